@@ -6,6 +6,7 @@
 //! row_scan                              scans one ReadView for each page
 //! live_rows, raw_read                   build the answer: live rows for clients, all stored data for replicas
 //! row_merge                             merges the fragments of a row
+//! range_copy                            copies the stored rows of a range of tokens to another store
 //! size_estimate                         estimates how many partitions a table has
 //! ```
 //!
@@ -18,6 +19,7 @@
 pub(crate) mod fuzzing;
 mod live_rows;
 mod mutation;
+mod range_copy;
 mod raw_read;
 mod row_fragment;
 mod row_key;

@@ -7,6 +7,7 @@ pub(crate) mod allocator;
 mod any;
 mod bounds;
 mod model;
+mod range_copy;
 mod replica_merge;
 mod smoke;
 mod stories;

@@ -15,7 +15,7 @@
 //!                                                           block_codec, block_tree, filter
 //! caches       open files, blocks and merged rows           file_cache, cache, row_cache, admission_filter
 //! manifest     the list of live SSTs, replaced as a whole   manifest
-//! bulk data    checkpoints, sorted ingest, staged trees     checkpoint, ingest, staged_tree, run_writer
+//! bulk data    checkpoints, sorted ingest, staged trees     checkpoint, sorted_chunk, ingest, staged_tree, run_writer
 //! checks       detect corruption                            verify, sst_verifier
 //! estimates    sizes of trees, found without reading data   view_size
 //! for tests    sizes of trees, trees of single cells        tree_stats, last_write_wins
@@ -60,6 +60,7 @@ mod row_cache;
 mod run_writer;
 mod settings;
 mod snapshots;
+mod sorted_chunk;
 mod sst_builder;
 mod sst_reader;
 mod sst_verifier;
@@ -81,6 +82,7 @@ pub use block_codec::Compression;
 pub use core_types::ReadTier;
 pub use error::{Corruption, TreeError};
 pub use format::FOLDER;
+pub use ingest::{FinishedFile, IngestedFile};
 #[cfg(any(test, feature = "testing"))]
 pub use last_write_wins::{LastWriteWins, decode_cell, encode_cell};
 pub use lsm_store::{LsmStore, MergeOperators, Snapshot};
@@ -90,6 +92,7 @@ pub use range_tombstones::DeletionTime;
 pub(crate) use read::ReadView;
 pub use read::{Scan, ScanEntry};
 pub use settings::TreeSettings;
+pub use sorted_chunk::SortedChunk;
 pub use staged_tree::StagedTree;
 pub use stats::CompactionDebt;
 pub(crate) use tombstone_scan::{RangeTombstone, TombstoneScan};

@@ -53,10 +53,16 @@ impl LsmStore {
     /// Requests a flush of every memtable that has a change at or before `lsn`, even if the memtable is not full.
     /// Otherwise, rarely written trees would hold back WAL truncation. [`LsmStore::run_maintenance`] writes the SSTs.
     pub fn request_flush(&self, lsn: Lsn) {
+        self.request_flush_of(|_| true, lsn);
+    }
+
+    /// Works like [`LsmStore::request_flush`], but only for the trees for which `of` returns true.
+    pub fn request_flush_of(&self, of: impl Fn(TreeId) -> bool, lsn: Lsn) {
         let _writer = lock(&self.inner.writer);
         let state = self.inner.state();
         let is_affected = |tree: &TreeState| tree.active().first_lsn().is_some_and(|first| first <= lsn.0);
-        let chosen = state.trees.iter().filter(|(_, tree)| is_affected(tree)).map(|(id, _)| *id).collect();
+        let trees = state.trees.iter().filter(|(id, tree)| of(**id) && is_affected(tree));
+        let chosen = trees.map(|(id, _)| *id).collect();
         drop(state);
         self.inner.freeze(chosen);
     }
@@ -224,15 +230,8 @@ impl Inner {
 
 /// Rejects a change that the tree cannot store or merge.
 pub(crate) fn check(rule: &dyn MergeOperator, change: &WriteOp) -> Result<(), TreeError> {
-    let bounded = |bytes: usize, limit: usize| {
-        if bytes > limit { Err(TreeError::TooLarge { bytes, limit }) } else { Ok(()) }
-    };
     match change {
-        WriteOp::Put { key, value } => {
-            bounded(key.len(), MAX_KEY)?;
-            bounded(value.len(), MAX_VALUE)?;
-            rule.min_timestamp(value).map(drop).map_err(TreeError::InvalidValue)
-        }
+        WriteOp::Put { key, value } => check_entry(rule, key, value),
         WriteOp::DeleteRange { from, to, .. } => {
             bounded(from.len(), MAX_KEY)?;
             bounded(to.as_ref().map_or(0, Bytes::len), MAX_KEY)?;
@@ -244,4 +243,15 @@ pub(crate) fn check(rule: &dyn MergeOperator, change: &WriteOp) -> Result<(), Tr
             Ok(())
         }
     }
+}
+
+/// Rejects a key and a value that the tree cannot store or merge.
+pub(crate) fn check_entry(rule: &dyn MergeOperator, key: &[u8], value: &[u8]) -> Result<(), TreeError> {
+    bounded(key.len(), MAX_KEY)?;
+    bounded(value.len(), MAX_VALUE)?;
+    rule.min_timestamp(value).map(drop).map_err(TreeError::InvalidValue)
+}
+
+fn bounded(bytes: usize, limit: usize) -> Result<(), TreeError> {
+    if bytes > limit { Err(TreeError::TooLarge { bytes, limit }) } else { Ok(()) }
 }

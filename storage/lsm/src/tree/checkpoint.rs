@@ -11,12 +11,7 @@
 
 use runtime::{Disk, DiskError};
 
-use super::{
-    TreeError,
-    format::file_name,
-    lsm_store::{LsmStore, lock},
-    sst_reader::damage,
-};
+use super::{TreeError, format::file_name, lsm_store::LsmStore, sst_reader::damage};
 
 impl LsmStore {
     /// Creates a checkpoint with all current SSTs. Its directory is `checkpoint-NAME`. The checkpoint is durable when
@@ -31,7 +26,7 @@ impl LsmStore {
         let inner = &self.inner;
         inner.check_writable()?;
         // Held until the end, so that no SST of this manifest is deleted.
-        let maintenance = lock(&inner.maintenance);
+        let maintenance = inner.maintenance();
         let manifest = &maintenance.manifest;
         let (disk, folder) = (&inner.disk, folder_of(name));
         begin(disk, &folder)?;

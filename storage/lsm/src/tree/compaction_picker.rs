@@ -9,13 +9,14 @@
 //! overlaps nothing in the next level is moved without being rewritten.
 //!
 //! All choices preserve one invariant: for each key, a newer run holds later sequence numbers than an older one.
-//! Therefore, only adjacent runs are merged, and an SST that moves down is merged with all SSTs that it overlaps.
+//! Therefore, only adjacent runs are merged, and an SST that moves down is merged with all SSTs that it overlaps. Only
+//! ingested SSTs are exempt, because the order of their values does not matter (see `ingest`).
 
 use std::sync::Arc;
 
 use super::{
     settings::TreeSettings,
-    sst_reader::{SstReader, overlapping},
+    sst_reader::{SstMeta, SstReader, overlapping},
 };
 
 /// Maximum size of level 0 as a multiple of `base_level_bytes`. Most of level 0 is not compressed, and typical data
@@ -78,6 +79,24 @@ pub(crate) fn pick_compaction(runs: &[SortedRun], settings: &TreeSettings) -> Op
             with_overlapping_files(runs, vec![vec![file]], run.level + 1)
         })
     })
+}
+
+/// Returns the highest level below level 0 that has space for an SST and no keys in its range, except for `busy_level`.
+/// Returns 0 if there is none.
+pub(crate) fn level_for_new_file(
+    runs: &[SortedRun],
+    file: &SstMeta,
+    busy_level: Option<u8>,
+    settings: &TreeSettings,
+) -> u8 {
+    let fits = |level: &u8| {
+        let run = runs.iter().find(|run| run.level == *level);
+        let bytes = run.map_or(0, SortedRun::bytes) + file.bytes;
+        Some(*level) != busy_level
+            && (*level == MAX_LEVEL || bytes <= most_bytes(*level, settings))
+            && run.is_none_or(|run| overlapping(&run.files, &file.from, file.to.as_deref()).is_empty())
+    };
+    (1..=MAX_LEVEL).find(fits).unwrap_or(0)
 }
 
 /// Estimates how many bytes the due compactions will read. Data that moves down a level is merged with a proportional

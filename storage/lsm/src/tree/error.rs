@@ -97,6 +97,12 @@ impl fmt::Display for TreeError {
 
 impl std::error::Error for TreeError {}
 
+impl From<DecodeError> for TreeError {
+    fn from(error: DecodeError) -> TreeError {
+        TreeError::InvalidValue(error)
+    }
+}
+
 impl From<DiskError> for TreeError {
     fn from(error: DiskError) -> TreeError {
         match error {

@@ -1,106 +1,138 @@
-//! Sorted ingest: writes sorted data directly into SSTs, without WAL and memtable.
+//! [`IngestedFile`]: an SST that is written directly from sorted data, without WAL and memtable, and added to a tree.
 //!
-//! The SSTs become the newest sorted run of the tree. Therefore, the tree's memtables are flushed first. The entries
-//! get a separate sequence number, which is higher than that of all earlier batches.
+//! The SST goes to the highest level that has space for it and no keys in its range. So it causes no compaction, and
+//! does not slow down other writers of the tree.
+//!
+//! Runs above the SST may have earlier sequence numbers than the SST itself. Therefore, only trees whose values can be
+//! merged in any order may ingest data. Timestamps must decide there which value wins, as in tables.
 
-use std::sync::atomic::Ordering::SeqCst;
+use std::sync::{Arc, atomic::Ordering::SeqCst};
 
-use bytes::Bytes;
-use core_types::{DecodeError, Lsn};
+use core_types::DecodeError;
 
 use super::{
-    TreeError, TreeId,
-    lsm_store::{Inner, LsmStore, lock},
-    maintenance::{FlushedMemtables, MaintenanceState, sync_names},
+    RangeTombstone, TreeError, TreeId,
+    apply::check,
+    background_job::ReplacedInputs,
+    compaction_picker::level_for_new_file,
+    lsm_store::{LsmStore, lock},
+    maintenance::{FlushedMemtables, MaintenanceState, replaced, sync_names},
+    range_tombstones::RangeTombstones,
     run_writer::RunWriter,
+    sst_reader::{SstMeta, SstReader},
+    write_batch::WriteOp,
 };
 
+/// An SST under construction. The file is deleted if this value is dropped before it is installed. After an
+/// error, it must be dropped.
+pub struct IngestedFile {
+    run_writer: RunWriter,
+    range_tombstones: RangeTombstones,
+}
+
+/// An [`IngestedFile`] that is complete and durable, but not a part of its tree yet.
+pub struct FinishedFile(RunWriter);
+
 impl LsmStore {
-    /// Merges entries with ascending keys into a tree, with the same result as a write batch at `lsn`. The entries are
-    /// durable when this function returns, so the WAL need not contain them.
-    ///
-    /// All entries become visible at the same time, when this function returns. Snapshots that are taken during the
-    /// call see them from then on. During the call, other threads may write with later LSNs, but
-    /// [`LsmStore::run_maintenance`] waits.
+    /// Begins an SST for a tree.
+    pub(crate) fn begin_ingest(&self, tree: TreeId) -> IngestedFile {
+        IngestedFile {
+            run_writer: RunWriter::new(&self.inner, tree),
+            range_tombstones: RangeTombstones::default(),
+        }
+    }
+}
+
+impl IngestedFile {
+    /// Adds an entry. Its key must be higher than all keys that were added before.
+    pub(crate) fn add(&mut self, key: &[u8], value: &[u8]) -> Result<(), TreeError> {
+        self.run_writer.add(key, value)
+    }
+
+    /// Adds a range tombstone, in any order.
+    pub(crate) fn delete_range(&mut self, tombstone: RangeTombstone) -> Result<(), TreeError> {
+        let RangeTombstone { from, to, deletion_time } = tombstone;
+        let change = WriteOp::DeleteRange { from: from.clone(), to: to.clone(), deletion_time };
+        check(self.run_writer.rule.as_ref(), &change)?;
+        self.range_tombstones.add(&from, to.as_deref(), (self.run_writer.sequence, deletion_time));
+        Ok(())
+    }
+
+    /// Returns whether the file has reached the size of an SST.
+    pub fn is_full(&self) -> bool {
+        self.run_writer.is_file_full()
+            || self.range_tombstones.memory_bytes() as u64 >= self.run_writer.inner.settings.file_bytes
+    }
+
+    /// Completes the file, and makes it durable.
     ///
     /// # Errors
-    /// - [`TreeError::InvalidValue`]: the keys do not ascend, the merge operator cannot decode a value, or the tree has
-    ///   already received `lsn` or a later LSN.
-    /// - [`TreeError::TooLarge`], [`TreeError::DiskFull`].
-    /// - [`TreeError::Fatal`]: the disk has failed.
+    /// [`TreeError::DiskFull`], or [`TreeError::Fatal`] if the disk has failed.
+    pub fn finish(self) -> Result<FinishedFile, TreeError> {
+        let IngestedFile { mut run_writer, range_tombstones } = self;
+        run_writer.end_file(&range_tombstones)?;
+        sync_names(&run_writer.inner, run_writer.files())?;
+        Ok(FinishedFile(run_writer))
+    }
+}
+
+impl FinishedFile {
+    /// Merges the contents of the file into the tree, all at the same time and durably. Snapshots that were taken since
+    /// the file was begun see them from now on. A dropped tree ignores the file.
     ///
-    /// After an error other than `Fatal`, the tree has none of the entries, and another attempt needs a later LSN.
-    pub fn ingest(
-        &self,
-        tree: TreeId,
-        lsn: Lsn,
-        entries: impl IntoIterator<Item = (Bytes, Bytes)>,
-    ) -> Result<(), TreeError> {
-        let inner = &self.inner;
+    /// First calls `confirm`, and changes nothing if it fails. No removal of keys can begin between this call and the
+    /// installation.
+    ///
+    /// # Errors
+    /// - [`TreeError::InvalidValue`]: the tree has no timestamps, or keys are being removed from it.
+    /// - [`TreeError::DiskFull`]: nothing has changed.
+    /// - [`TreeError::Fatal`]: the disk has failed.
+    pub fn install<E: From<TreeError>>(self, confirm: impl FnOnce() -> Result<(), E>) -> Result<(), E> {
+        let FinishedFile(run_writer) = self;
+        let inner = run_writer.inner.clone();
         inner.check_writable()?;
-        let mut maintenance = lock(&inner.maintenance);
-        let Some(sequence) = inner.begin_ingest(tree, lsn)? else { return Ok(()) };
-        maintenance.flush_tree(inner, tree, sequence)?;
-        let mut run_writer = RunWriter::new(inner.clone(), tree, sequence);
-        let ended = entries
-            .into_iter()
-            .try_for_each(|(key, value)| run_writer.add(key, value, || maintenance.take_file_id()))
-            .and_then(|()| run_writer.end_file())
-            .and_then(|()| sync_names(inner, run_writer.files()))
-            .and_then(|()| install(&mut maintenance, &mut run_writer, lsn));
-        match ended {
-            Ok(()) => {
-                run_writer.keep_files();
-                Ok(())
-            }
-            Err(error) => Err(inner.failed(error)),
+        let mut maintenance = inner.maintenance();
+        confirm()?;
+        if let [file] = run_writer.files()
+            && add_to_tree(&mut maintenance, &run_writer, file)?
+        {
+            run_writer.keep_files();
         }
+        Ok(())
     }
 }
 
-impl Inner {
-    /// Freezes the tree's memtable, and reserves a sequence number for the ingested entries. Returns `None` if the tree
-    /// was dropped.
-    fn begin_ingest(&self, id: TreeId, lsn: Lsn) -> Result<Option<u64>, TreeError> {
-        let _writer = lock(&self.writer);
-        self.make_trees([id]);
-        self.freeze(vec![id]);
-        let state = self.state();
-        let Some(tree) = state.trees.get(&id) else { return Ok(None) };
-        if tree.applied.load(SeqCst) >= lsn.0 {
-            return Err(TreeError::InvalidValue(DecodeError(
-                "ingest: the tree has already received this LSN or a later one",
-            )));
-        }
-        tree.applied.store(lsn.0, SeqCst);
-        self.applied.fetch_max(lsn.0, SeqCst);
-        let sequence = lsn.0.max(self.snapshots.visible_sequence() + 1);
-        self.snapshots.publish(sequence);
-        Ok(Some(sequence))
+/// Adds an SST to its tree. Returns `false` if the tree was dropped.
+fn add_to_tree(
+    maintenance: &mut MaintenanceState,
+    run_writer: &RunWriter,
+    file: &SstMeta,
+) -> Result<bool, TreeError> {
+    let RunWriter { inner, tree: id, sequence, rule, .. } = run_writer;
+    if rule.newest_replaces_all() {
+        return Err(DecodeError("ingest: this tree has no timestamps").into());
     }
-}
-
-/// Adds the ingested SSTs to the tree, as its newest run.
-fn install(
-    maintenance_state: &mut MaintenanceState,
-    run_writer: &mut RunWriter,
-    lsn: Lsn,
-) -> Result<(), TreeError> {
-    let inner = run_writer.inner.clone();
-    let super_version = {
-        let state = inner.state();
-        let tree = state.trees.get(&run_writer.tree).expect("dropping a tree waits for the ingest");
-        tree.super_version.clone()
+    inner.make_trees([*id]);
+    let super_version = match inner.state().trees.get(id) {
+        None => return Ok(false),
+        Some(tree) if tree.removals.is_empty() => tree.super_version.clone(),
+        Some(_) => return Err(DecodeError("ingest: keys are being removed from this tree").into()),
     };
-    let mut runs = super_version.runs.to_vec();
-    runs.splice(0..0, run_writer.run());
-    let flushed = FlushedMemtables { count: 0, up_to: lsn.0, sequence: run_writer.sequence };
-    // Two readers with the same sequence number see different data if one starts before the SSTs are installed and the
+    // The output of a running compaction may span the keys of the file.
+    let busy_level = maintenance.compaction_level(*id);
+    let level = level_for_new_file(&super_version.runs, file, busy_level, &inner.settings);
+    let reader = SstReader::new(file.clone(), &inner.files);
+    reader.preload_footer();
+    let runs =
+        replaced(&super_version.runs, &ReplacedInputs::Files(Vec::new()), vec![Arc::new(reader)], level);
+    let up_to = maintenance.manifest.trees.get(id).map_or(0, |record| record.flushed_lsn);
+    let flushed = FlushedMemtables { count: 0, up_to, sequence: *sequence };
+    // Two readers with the same sequence number see different data if one starts before the SST is installed and the
     // other afterwards. So the row cache must not return a value of the first reader to the second one. `u64::MAX`
-    // disables the row cache for this tree until the SSTs are installed.
+    // disables the row cache for this tree until the SST is installed.
     super_version.row_cache_valid_from.store(u64::MAX, SeqCst);
-    let committed = maintenance_state.commit(&inner, run_writer.tree, runs, Some(flushed));
+    let committed = maintenance.commit(inner, *id, runs, Some(flushed));
     let _writer = lock(&inner.writer);
     super_version.row_cache_valid_from.store(inner.snapshots.visible_sequence() + 1, SeqCst);
-    committed
+    committed.map(|()| true)
 }

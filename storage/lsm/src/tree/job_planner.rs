@@ -33,13 +33,11 @@ pub(crate) struct CompactionChoice {
 
 impl Inner {
     /// Plans a flush of all frozen memtables of one tree: the tree with the oldest unflushed change, because it holds
-    /// back WAL truncation. `only` restricts the flush to one tree, and to memtables whose sequence numbers are all
-    /// below the given number.
-    pub(crate) fn plan_flush(&self, only: Option<(TreeId, u64)>) -> Option<JobPlan> {
+    /// back WAL truncation.
+    pub(crate) fn plan_flush(&self) -> Option<JobPlan> {
         let (id, super_version, removals) = {
             let state = self.state();
-            let wanted = |id: TreeId| only.is_none_or(|only| only.0 == id);
-            let waiting = state.trees.iter().filter(|(id, tree)| wanted(**id) && !tree.frozen().is_empty());
+            let waiting = state.trees.iter().filter(|(_, tree)| !tree.frozen().is_empty());
             let (id, tree) = waiting.min_by_key(|(_, tree)| tree.frozen()[0].first_lsn())?;
             (*id, tree.super_version.clone(), tree.removals.clone())
         };
@@ -49,9 +47,7 @@ impl Inner {
         } else {
             removals
         };
-        let before = only.map_or(u64::MAX, |only| only.1);
         let frozen = super_version.frozen();
-        let frozen = &frozen[..frozen.partition_point(|memtable| memtable.last_sequence() < before)];
         let last = frozen.last()?;
         let mut ranges = RangeTombstones::default();
         let mut sources: Vec<Box<dyn InternalIterator>> = Vec::new();

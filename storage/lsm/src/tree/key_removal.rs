@@ -60,7 +60,7 @@ impl LsmStore {
     ) -> bool {
         let inner = &self.inner;
         // Held until the end, so that nothing is removed before `confirm` has returned.
-        let mut maintenance = lock(&inner.maintenance);
+        let mut maintenance = inner.maintenance();
         let sequence = {
             let _writer = lock(&inner.writer);
             inner.freeze(vec![tree]);

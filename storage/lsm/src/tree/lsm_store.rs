@@ -68,7 +68,9 @@ pub(crate) struct Inner {
     pub(crate) debt: CompactionDebtCounters,
     /// Held while a batch is applied or a memtable is frozen.
     pub(crate) writer: Mutex<()>,
-    pub(crate) maintenance: Mutex<MaintenanceState>,
+    maintenance: Mutex<MaintenanceState>,
+    /// Held by the thread that waits for `maintenance`.
+    maintenance_queue: Mutex<()>,
     /// Description of the disk error after which the store rejects all writes; not set if there was none.
     fatal: OnceLock<String>,
 }
@@ -115,6 +117,7 @@ impl LsmStore {
             debt: CompactionDebtCounters::default(),
             writer: Mutex::default(),
             maintenance: Mutex::new(MaintenanceState::new(manifest)),
+            maintenance_queue: Mutex::default(),
             fatal: OnceLock::new(),
         };
         inner.debt.count(&inner.state());
@@ -221,6 +224,13 @@ impl Inner {
 
     pub(crate) fn state_mut(&self) -> RwLockWriteGuard<'_, StoreState> {
         self.state.write().expect(UNPOISONED)
+    }
+
+    /// Locks the state of maintenance. A waiting thread gets the lock before the one that has just released it.
+    /// Otherwise, the steps of a long compaction would follow each other, and an ingest would have to wait for all.
+    pub(crate) fn maintenance(&self) -> MutexGuard<'_, MaintenanceState> {
+        let _next = lock(&self.maintenance_queue);
+        lock(&self.maintenance)
     }
 
     pub(crate) fn check_writable(&self) -> Result<(), TreeError> {

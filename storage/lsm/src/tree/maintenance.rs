@@ -23,7 +23,7 @@ use super::{
     compaction_picker::{SortedRun, pick_compaction, pick_recent_runs},
     format::{FOLDER, file_name},
     job_planner::{CompactionChoice, gc_horizon_of},
-    lsm_store::{Inner, LsmStore, lock},
+    lsm_store::{Inner, LsmStore},
     manifest::{self, Manifest, RunRecord},
     memtable_reclaim::MemtableReclaimer,
     sst_reader::{SstMeta, SstReader},
@@ -132,7 +132,7 @@ impl LsmStore {
     ) -> Result<WorkStatus, TreeError> {
         let inner = &self.inner;
         inner.check_writable()?;
-        let mut maintenance = lock(&inner.maintenance);
+        let mut maintenance = inner.maintenance();
         maintenance.collect_garbage(inner)?;
         let frees = maintenance.memtable_reclaimer.free_some();
         // On a full disk, a flush may need the space that this frees.
@@ -141,7 +141,7 @@ impl LsmStore {
             return Ok(WorkStatus::More);
         }
         if maintenance.flush.is_none() {
-            maintenance.flush = inner.plan_flush(None).map(|plan| inner.job(plan));
+            maintenance.flush = inner.plan_flush().map(|plan| inner.job(plan));
             if maintenance.flush.is_some() {
                 // A step may flush more keys than it frees. This call ensures that the memtables of at most one flush
                 // wait to be freed.
@@ -180,7 +180,7 @@ impl LsmStore {
     /// has to search all of them. A run that is much larger than all newer runs together is not merged, because
     /// rewriting it repeatedly would cost more than it gains.
     pub fn compact_recent_runs(&self) -> bool {
-        let mut maintenance = lock(&self.inner.maintenance);
+        let mut maintenance = self.inner.maintenance();
         let state = self.inner.state();
         let readable = state.trees.iter().filter(|(_, tree)| !tree.is_unreadable);
         let recent = readable.filter(|(_, tree)| pick_recent_runs(&tree.super_version.runs).is_some());
@@ -193,7 +193,7 @@ impl LsmStore {
     pub fn drop_tree(&self, tree: TreeId) -> Result<(), TreeError> {
         let inner = &self.inner;
         inner.check_writable()?;
-        let mut maintenance = lock(&inner.maintenance);
+        let mut maintenance = inner.maintenance();
         let mut manifest = maintenance.manifest.clone();
         manifest.trees.remove(&tree);
         manifest.dropped.insert(tree);
@@ -223,7 +223,7 @@ impl LsmStore {
     pub fn forget_dropped_tree(&self, tree: TreeId) -> Result<(), TreeError> {
         let inner = &self.inner;
         inner.check_writable()?;
-        let mut maintenance = lock(&inner.maintenance);
+        let mut maintenance = inner.maintenance();
         if !maintenance.manifest.dropped.contains(&tree) {
             return Ok(());
         }
@@ -409,16 +409,9 @@ impl MaintenanceState {
         self.commit(inner, choice.tree, runs, None)
     }
 
-    /// Flushes frozen memtables of `tree`: those in which all sequence numbers are below `sequence`. If a flush is in
-    /// progress, finishes it first.
-    pub(crate) fn flush_tree(&mut self, inner: &Inner, tree: TreeId, sequence: u64) -> Result<(), TreeError> {
-        loop {
-            if self.flush.is_none() {
-                let Some(plan) = inner.plan_flush(Some((tree, sequence))) else { return Ok(()) };
-                self.flush = Some(inner.job(plan));
-            }
-            self.run(inner, u64::MAX, MaintenanceState::flush)?;
-        }
+    /// Returns the level to which a running compaction of the tree writes.
+    pub(crate) fn compaction_level(&self, tree: TreeId) -> Option<u8> {
+        self.compaction.as_ref().filter(|job| job.plan.tree == tree).map(|job| job.plan.level)
     }
 
     /// Runs one step of a job. Installs its output after the last step, and abandons the job if it fails.
@@ -573,7 +566,7 @@ fn record_of(run: &SortedRun) -> RunRecord {
 
 /// Returns the runs of a tree after a job. The inputs of the job are removed, and its output `new_files` is added to
 /// `level`.
-fn replaced(
+pub(crate) fn replaced(
     runs: &[SortedRun],
     replaced_inputs: &ReplacedInputs,
     new_files: Vec<Arc<SstReader>>,

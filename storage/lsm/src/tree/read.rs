@@ -115,6 +115,18 @@ impl ReadView {
         backward: bool,
         tier: ReadTier,
     ) -> Result<Scan, TreeError> {
+        self.scan_with_access(from, to, backward, AccessMode::Cached(tier))
+    }
+
+    /// Works like [`ReadView::scan`], but the caller decides whether the scan uses the block cache.
+    pub(crate) fn scan_with_access(
+        self,
+        from: Bytes,
+        to: Option<Bytes>,
+        backward: bool,
+        access: AccessMode,
+    ) -> Result<Scan, TreeError> {
+        let tier = access.read_tier();
         let mut scan = Scan {
             sources: MergingIterator::new(Vec::new(), backward),
             run_tombstones: Vec::new(),
@@ -160,7 +172,7 @@ impl ReadView {
                 scan.files_read += files.len();
             }
             if !files.is_empty() {
-                let (bounds, access) = ((from.clone(), to.clone()), AccessMode::Cached(tier));
+                let bounds = (from.clone(), to.clone());
                 sources.push(Box::new(RunIterator::new(files, bounds, backward, access)?));
             }
         }

@@ -5,19 +5,18 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use core_types::DecodeError;
 
 use super::{
     TreeError, TreeId,
+    apply::check_entry,
     compaction_picker::SortedRun,
     format::file_name,
-    lsm_store::Inner,
+    lsm_store::{Inner, lock},
     merge_operator::MergeOperator,
     range_tombstones::RangeTombstones,
     sst_builder::SstBuilder,
     sst_reader::{SstMeta, SstReader},
-    write_batch::WriteOp,
 };
 
 /// Writes the SSTs of a new sorted run.
@@ -26,57 +25,65 @@ pub(crate) struct RunWriter {
     pub(crate) tree: TreeId,
     /// Sequence number of all entries.
     pub(crate) sequence: u64,
-    rule: Arc<dyn MergeOperator>,
+    pub(crate) rule: Arc<dyn MergeOperator>,
     builder: Option<SstBuilder>,
-    last: Option<Bytes>,
+    last: Option<Vec<u8>>,
     done: Vec<SstMeta>,
 }
 
 impl RunWriter {
-    pub(crate) fn new(inner: Arc<Inner>, tree: TreeId, sequence: u64) -> RunWriter {
+    /// Creates a writer. Its entries get a sequence number of their own, higher than that of all earlier batches.
+    pub(crate) fn new(inner: &Arc<Inner>, tree: TreeId) -> RunWriter {
+        let _writer = lock(&inner.writer);
+        let sequence = inner.snapshots.visible_sequence() + 1;
+        inner.snapshots.publish(sequence);
         let rule = (inner.merge_operators)(tree);
-        RunWriter { inner, tree, sequence, rule, builder: None, last: None, done: Vec::new() }
+        RunWriter { inner: inner.clone(), tree, sequence, rule, builder: None, last: None, done: Vec::new() }
     }
 
-    /// Adds the next entry. `next_file` returns the id for a new SST, if one is needed.
-    pub(crate) fn add(
-        &mut self,
-        key: Bytes,
-        value: Bytes,
-        next_file: impl FnOnce() -> u64,
-    ) -> Result<(), TreeError> {
-        if self.last.as_ref().is_some_and(|last| *last >= key) {
-            return Err(TreeError::InvalidValue(DecodeError("keys that do not ascend")));
+    /// Adds the next entry to the open SST, or to a new one.
+    pub(crate) fn add(&mut self, key: &[u8], value: &[u8]) -> Result<(), TreeError> {
+        if self.last.as_deref().is_some_and(|last| last >= key) {
+            return Err(DecodeError("keys that do not ascend").into());
         }
-        let change = WriteOp::Put { key: key.clone(), value: value.clone() };
-        super::apply::check(self.rule.as_ref(), &change)?;
-        let settings = &self.inner.settings;
-        if self.builder.as_ref().is_some_and(|builder| builder.bytes() >= settings.file_bytes) {
-            self.end_file()?;
-        }
-        let builder = match &mut self.builder {
-            Some(builder) => builder,
-            None => {
-                let Inner { disk, settings, .. } = self.inner.as_ref();
-                let builder = SstBuilder::create(disk, settings, &self.rule, self.tree, next_file())?;
-                self.builder.insert(builder)
-            }
-        };
-        builder.add(&key, self.sequence, &value)?;
-        self.last = Some(key);
+        check_entry(self.rule.as_ref(), key, value)?;
+        let sequence = self.sequence;
+        let added = self.builder().and_then(|builder| builder.add(key, sequence, value));
+        added.map_err(|error| self.inner.failed(error))?;
+        key.clone_into(self.last.get_or_insert_default());
         Ok(())
     }
 
-    /// Finishes the open SST, and makes its contents durable.
-    pub(crate) fn end_file(&mut self) -> Result<(), TreeError> {
+    /// Returns the open SST. Creates one if there is none.
+    fn builder(&mut self) -> Result<&mut SstBuilder, TreeError> {
+        if self.builder.is_none() {
+            self.inner.check_writable()?;
+            let Inner { disk, settings, .. } = self.inner.as_ref();
+            let id = self.inner.maintenance().take_file_id();
+            self.builder = Some(SstBuilder::create(disk, settings, &self.rule, self.tree, id)?);
+        }
+        Ok(self.builder.as_mut().expect("the builder was just created"))
+    }
+
+    /// Returns whether the open SST has reached the size of an SST.
+    pub(crate) fn is_file_full(&self) -> bool {
+        self.builder.as_ref().is_some_and(|builder| builder.bytes() >= self.inner.settings.file_bytes)
+    }
+
+    /// Finishes the open SST with these range tombstones, and makes its contents durable. Writes no empty SST.
+    pub(crate) fn end_file(&mut self, range_tombstones: &RangeTombstones) -> Result<(), TreeError> {
+        let inner = self.inner.clone();
+        if !range_tombstones.is_empty() {
+            self.builder().map_err(|error| inner.failed(error))?;
+        }
         if let Some(builder) = self.builder.take() {
             let name = file_name(builder.id());
-            let ended = builder.finish(&RangeTombstones::default()).inspect_err(|_| {
+            let ended = builder.finish(range_tombstones).inspect_err(|_| {
                 // The manifest does not name the file. If the file cannot be deleted here, opening the store deletes
                 // it.
-                let _ = self.inner.disk.remove(&name);
+                let _ = inner.disk.remove(&name);
             });
-            self.done.push(ended?);
+            self.done.push(ended.map_err(|error| inner.failed(error))?);
         }
         Ok(())
     }

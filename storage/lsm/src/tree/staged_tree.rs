@@ -11,6 +11,7 @@ use super::{
     TreeError, TreeId,
     lsm_store::{Inner, LsmStore, lock},
     maintenance::{FlushedMemtables, sync_names},
+    range_tombstones::RangeTombstones,
     run_writer::RunWriter,
 };
 
@@ -20,11 +21,7 @@ pub struct StagedTree(RunWriter);
 impl LsmStore {
     /// Starts to build a tree. [`StagedTree::install`] fails if a tree with this id exists by then, or was dropped.
     pub fn stage_tree(&self, tree: TreeId) -> StagedTree {
-        let inner = &self.inner;
-        let _writer = lock(&inner.writer);
-        let sequence = inner.snapshots.visible_sequence() + 1;
-        inner.snapshots.publish(sequence);
-        StagedTree(RunWriter::new(inner.clone(), tree, sequence))
+        StagedTree(RunWriter::new(&self.inner, tree))
     }
 }
 
@@ -38,12 +35,13 @@ impl StagedTree {
     ///
     /// After an error, the staged tree is incomplete and must be dropped.
     pub fn add(&mut self, entries: impl IntoIterator<Item = (Bytes, Bytes)>) -> Result<(), TreeError> {
-        let inner = self.0.inner.clone();
-        inner.check_writable()?;
-        let mut entries = entries.into_iter();
-        let added = entries
-            .try_for_each(|(key, value)| self.0.add(key, value, || lock(&inner.maintenance).take_file_id()));
-        added.map_err(|error| inner.failed(error))
+        self.0.inner.check_writable()?;
+        entries.into_iter().try_for_each(|(key, value)| {
+            if self.0.is_file_full() {
+                self.0.end_file(&RangeTombstones::default())?;
+            }
+            self.0.add(&key, &value)
+        })
     }
 
     /// Creates the tree with all entries that were added. The tree is durable when this function returns. The applied
@@ -57,20 +55,17 @@ impl StagedTree {
         let StagedTree(mut run_writer) = self;
         let inner = run_writer.inner.clone();
         inner.check_writable()?;
-        let ended = run_writer.end_file().and_then(|()| sync_names(&inner, run_writer.files()));
-        match ended.and_then(|()| begin_tree(&inner, &run_writer)) {
-            Ok(()) => {
-                run_writer.keep_files();
-                Ok(())
-            }
-            Err(error) => Err(inner.failed(error)),
-        }
+        run_writer.end_file(&RangeTombstones::default())?;
+        sync_names(&inner, run_writer.files())?;
+        begin_tree(&inner, &run_writer)?;
+        run_writer.keep_files();
+        Ok(())
     }
 }
 
 fn begin_tree(inner: &Inner, run_writer: &RunWriter) -> Result<(), TreeError> {
     let id = run_writer.tree;
-    let mut maintenance = lock(&inner.maintenance);
+    let mut maintenance = inner.maintenance();
     {
         // Write batches create trees under this lock, so the id cannot be taken between check and creation.
         let _writer = lock(&inner.writer);

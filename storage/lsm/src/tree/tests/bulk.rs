@@ -76,7 +76,7 @@ fn a_checkpoint_keeps_its_content() {
 fn an_unfinished_checkpoint_is_replaced() {
     let (disk, sim) = Disk::simulated(1);
     let store = open(&disk);
-    store.ingest(TREE, Lsn(1), keys(0..200, 1)).unwrap();
+    (0..4).for_each(|nth| store.ingest(TREE, keys(nth * 50..nth * 50 + 50, 1)).unwrap());
     sim.inject("fail nth(3) link".parse().unwrap());
     assert!(matches!(store.checkpoint("one"), Err(TreeError::Disk(_))));
     assert!(!disk.list("checkpoint-one").unwrap().is_empty());
@@ -87,19 +87,16 @@ fn an_unfinished_checkpoint_is_replaced() {
 }
 
 #[test]
-fn ingested_entries_are_newer_than_earlier_writes_and_older_than_later_ones() {
+fn ingested_entries_are_merged_with_earlier_and_later_writes() {
     let disk = Disk::in_memory();
     let store = open(&disk);
     put(&store, 1, "00010");
     put(&store, 2, "00500");
-    store.ingest(TREE, Lsn(3), keys(0..400, 2)).unwrap();
+    store.ingest(TREE, keys(0..400, 2)).unwrap();
     put(&store, 4, "00011");
     let timestamps = |lsm: &LsmStore| ["00010", "00011", "00012", "00500"].map(|key| timestamp(lsm, key));
     assert_eq!(timestamps(&store), [2, 4, 2, 2]);
-    let stats = store.tree_stats(TREE);
-    assert!(stats.files > 4 && stats.runs == 2, "{stats:?}");
-    // Only the last put is not in an SST yet. The ingested entries do not need the WAL.
-    assert_eq!((store.flushed_lsn(), store.tree_applied_lsn(TREE)), (Lsn(3), Lsn(4)));
+    assert_eq!(store.oldest_unflushed(|_| true), Some(Lsn(1)), "the other writes still need the WAL");
     drop(store);
     let store = open(&disk);
     for (lsn, key) in [(1, "00010"), (2, "00500"), (4, "00011")] {
@@ -113,6 +110,20 @@ fn ingested_entries_are_newer_than_earlier_writes_and_older_than_later_ones() {
 }
 
 #[test]
+fn ingested_files_fill_the_levels_and_need_no_compaction() {
+    let settings = TreeSettings { base_level_bytes: 16 << 10, ..settings() };
+    let store = LsmStore::open(Disk::in_memory(), settings, merge_operators()).unwrap();
+    (0..100).for_each(|nth| store.ingest(TREE, keys(nth * 50..nth * 50 + 50, 1)).unwrap());
+    let debt = store.compaction_debt();
+    assert_eq!((debt.level0_runs, debt.pending_compaction_bytes), (0, 0));
+    assert_eq!((store.tree_stats(TREE).runs, count(&store, TREE)), (3, 5_000));
+    // The same keys arrive again and again, until no level is left for them.
+    (2..10).for_each(|timestamp| store.ingest(TREE, keys(0..50, timestamp)).unwrap());
+    assert!(store.compaction_debt().level0_runs > 0);
+    assert_eq!((timestamp(&store, "00010"), count(&store, TREE), store.verify()), (9, 5_000, vec![]));
+}
+
+#[test]
 fn a_failed_ingestion_leaves_nothing_behind() {
     let (disk, sim) = Disk::simulated(1);
     let store = open(&disk);
@@ -120,29 +131,32 @@ fn a_failed_ingestion_leaves_nothing_behind() {
     store.request_flush(Lsn(1));
     finish_work(&store, None).unwrap();
     let files = disk.list("tree").unwrap();
-    let rejected = |lsn: u64, entries: Vec<(Bytes, Bytes)>| {
-        let error = store.ingest(TREE, Lsn(lsn), entries).unwrap_err();
+    let rejected = |outcome: Result<(), TreeError>| {
+        let error = outcome.unwrap_err();
         assert_eq!(disk.list("tree").unwrap(), files, "{error}");
-        assert_eq!(store.scan(TREE, "", None, false).unwrap().count(), 1, "{error}");
+        assert_eq!(count(&store, TREE), 1, "{error}");
         error
     };
     let mut twice: Vec<_> = keys(0..100, 5).collect();
     twice.push(twice[99].clone());
-    assert!(matches!(rejected(2, twice), TreeError::InvalidValue(_)));
-    assert!(
-        matches!(rejected(2, keys(0..100, 5).collect()), TreeError::InvalidValue(_)),
-        "an LSN that was already applied"
-    );
+    assert!(matches!(rejected(store.ingest(TREE, twice)), TreeError::InvalidValue(_)));
     let mut bad: Vec<_> = keys(0..100, 5).collect();
     bad[99].1 = Bytes::from_static(b"no cell");
-    assert!(matches!(rejected(3, bad), TreeError::InvalidValue(_)));
-    sim.inject(r#"full nth(2) create on "tree/*.tree""#.parse().unwrap());
-    assert_eq!(rejected(4, keys(0..100, 5).collect()), TreeError::DiskFull);
-    store.ingest(TREE, Lsn(5), keys(0..100, 5)).unwrap();
+    assert!(matches!(rejected(store.ingest(TREE, bad)), TreeError::InvalidValue(_)));
+    let mut unconfirmed = store.begin_ingest(TREE);
+    unconfirmed.add(b"00020", &cell(5)).unwrap();
+    let outcome = unconfirmed.finish().unwrap().install(|| Err(TreeError::WouldBlock));
+    assert_eq!(rejected(outcome), TreeError::WouldBlock);
+    sim.inject(r#"full nth(1) create on "tree/*.tree""#.parse().unwrap());
+    assert_eq!(rejected(store.ingest(TREE, keys(0..100, 5))), TreeError::DiskFull);
+    store.ingest(TREE, keys(0..100, 5)).unwrap();
     assert_eq!((timestamp(&store, "00010"), store.verify()), (5, vec![]));
+    assert!(store.remove_keys(TREE, vec![("00050".into(), None)], || true));
+    assert!(matches!(store.ingest(TREE, keys(0..100, 6)), Err(TreeError::InvalidValue(_))));
     store.drop_tree(TREE).unwrap();
-    store.ingest(TREE, Lsn(6), keys(0..100, 5)).unwrap();
+    store.ingest(TREE, keys(0..100, 5)).unwrap();
     assert_eq!(store.trees(), [], "all changes of a dropped tree are ignored");
+    assert_eq!(disk.list("tree").unwrap(), ["MANIFEST"]);
 }
 
 /// Counts the keys of a tree that have a value.

@@ -229,14 +229,14 @@ fn ingest_stage_and_checkpoint(disk: &Disk) -> Result<(LsmStore, BulkResults), T
         ..TreeSettings::default()
     };
     let lsm = LsmStore::open(disk.clone(), settings, merge_operators())?;
-    // A value in the memtable, which an ingestion flushes first.
+    // A value in the memtable, which an ingestion leaves there.
     let mut batch = WriteBatch::new();
     batch.put(BULK, "before", encode_cell(&Cell::live(1, "here".into())));
     lsm.apply(Lsn(1), batch)?;
     let entries = |range: std::ops::Range<u8>| {
         range.map(|n| (format!("{n:05}").into(), encode_cell(&Cell::live(1, vec![n; 60].into()))))
     };
-    let ingested = lsm.ingest(BULK, Lsn(2), entries(0..80));
+    let ingested = lsm.ingest(BULK, entries(0..80));
     let mut stage = lsm.stage_tree(STAGED);
     let staged = stage.add(entries(0..40)).and_then(|()| stage.add(entries(40..80)));
     let staged = staged.and_then(|()| stage.install());

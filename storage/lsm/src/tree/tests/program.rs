@@ -18,8 +18,8 @@ use super::{
     },
 };
 use crate::tree::{
-    Compression, GcHorizon, LsmStore, ReadTier, Scan, Snapshot, TreeError, TreeId, TreeSettings, WorkStatus,
-    encode_cell, settings::InjectedBug,
+    Compression, GcHorizon, LsmStore, RangeTombstone, ReadTier, Scan, Snapshot, TreeError, TreeId,
+    TreeSettings, WorkStatus, encode_cell, settings::InjectedBug,
 };
 
 /// Description of a difference from the expected behaviour, and the error of the store, if there was one.
@@ -366,20 +366,27 @@ impl Program {
 
     /// Ingests sorted cells into an SST, which bypasses the log.
     fn ingest(&mut self) -> Result<(), Violation> {
-        if !self.bulk {
+        let tree = CELLS[self.random.below(3) as usize];
+        if !self.bulk || self.lsm.is_removing_keys(tree) {
             return Ok(());
         }
-        let tree = CELLS[self.random.below(3) as usize];
         let mut cells = BTreeMap::new();
         for _ in 0..self.random.below(20) {
             let timestamp = self.memory.low + self.random.below(10) as i64;
             let value = Bytes::from(vec![self.random.below(256) as u8; self.random.below(60) as usize]);
             cells.insert(self.draw_key(), Cell::live(timestamp, value));
         }
-        self.memory.position += 1;
-        let entries = cells.iter().map(|(key, cell)| (Bytes::from(key.clone()), encode_cell(cell)));
-        self.lsm.ingest(tree, Lsn(self.memory.position), entries.collect::<Vec<_>>())?;
-        let changes: Vec<_> = cells.into_iter().map(|(key, cell)| (tree, Change::Cell(key, cell))).collect();
+        let mut file = self.lsm.begin_ingest(tree);
+        cells.iter().try_for_each(|(key, cell)| file.add(key, &encode_cell(cell)))?;
+        let mut changes: Vec<_> =
+            cells.into_iter().map(|(key, cell)| (tree, Change::Cell(key, cell))).collect();
+        if self.random.below(3) == 0 {
+            let (from, to, timestamp) = (self.draw_key(), self.draw_key(), self.memory.low);
+            let (start, end) = (from.clone().into(), Some(to.clone().into()));
+            file.delete_range(RangeTombstone { from: start, to: end, deletion_time: timestamp.into() })?;
+            changes.push((tree, Change::Delete(from, Some(to), timestamp)));
+        }
+        file.finish()?.install(|| Ok::<(), TreeError>(()))?;
         self.memory.moment += 1;
         self.memory.model.apply(self.memory.moment, &changes);
         self.memory.ingested += 1;

@@ -30,15 +30,26 @@ impl LsmStore {
         self.inner.freeze(vec![tree]);
     }
 
+    /// Ingests sorted entries as one SST.
+    pub(crate) fn ingest(
+        &self,
+        tree: TreeId,
+        entries: impl IntoIterator<Item = (bytes::Bytes, bytes::Bytes)>,
+    ) -> Result<(), TreeError> {
+        let mut file = self.begin_ingest(tree);
+        entries.into_iter().try_for_each(|(key, value)| file.add(&key, &value))?;
+        file.finish()?.install(|| Ok(()))
+    }
+
     /// Requests a compaction of all SSTs of a tree into one run.
     pub(crate) fn request_full_compaction(&self, tree: TreeId) {
-        lock(&self.inner.maintenance).full_compactions.insert(tree);
+        self.inner.maintenance().full_compactions.insert(tree);
     }
 
     /// Reads and verifies all data without using the block cache. Returns an error for each fault.
     pub(crate) fn verify(&self) -> Vec<TreeError> {
         let mut faults = Vec::new();
-        let expected = lock(&self.inner.maintenance).manifest.clone();
+        let expected = self.inner.maintenance().manifest.clone();
         match Manifest::load(&self.inner.disk) {
             Ok(Some(found)) if found.trees == expected.trees && found.dropped == expected.dropped => {}
             Ok(_) => faults.push(TreeError::Corrupt(Corruption {
