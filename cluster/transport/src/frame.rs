@@ -19,8 +19,10 @@ pub(crate) const PART_MAX: usize = 32 << 10;
 pub(crate) const FRAME_MAX: usize = PART_MAX;
 /// Maximum payload of a hello or a rejection, in bytes. This limit leaves space for fields of later versions.
 pub(crate) const HELLO_MAX: usize = 4 << 10;
-/// Maximum payload of a one-shot request, in bytes.
+/// Maximum payload of a frame of a one-shot request, in bytes. A client without a certificate may send only one.
 pub(crate) const ASK_MAX: usize = 64 << 10;
+/// Maximum size of a one-shot request from a client with a certificate, in bytes. It may contain the longest value.
+pub(crate) const CERTIFIED_ASK_MAX: usize = 20 << 20;
 /// Maximum payload of the response to a one-shot request, in bytes.
 pub(crate) const ANSWER_MAX: usize = 1 << 20;
 /// Number of bytes that each part takes from the flow-control window in addition to its payload. Without this cost, a
@@ -38,6 +40,8 @@ pub(crate) enum FrameKind {
     Rejected,
     /// One-shot request, sent instead of a hello. The transport does not interpret its payload.
     Request,
+    /// A part of a long one-shot request. The last part is a [`FrameKind::Request`].
+    RequestPart,
     /// Response to a one-shot request.
     Response,
     /// Asks the other side for a pong, to check that it is alive.
@@ -65,6 +69,7 @@ impl FrameKind {
             FrameKind::Response => 5,
             FrameKind::Ping => 6,
             FrameKind::Pong => 7,
+            FrameKind::RequestPart => 8,
             FrameKind::Credit(class) => 0x10 | class as u8,
             FrameKind::Part { class, last: false } => 0x20 | class as u8,
             FrameKind::Part { class, last: true } => 0x30 | class as u8,
@@ -81,6 +86,7 @@ impl FrameKind {
             5 => FrameKind::Response,
             6 => FrameKind::Ping,
             7 => FrameKind::Pong,
+            8 => FrameKind::RequestPart,
             0x10..0x20 => FrameKind::Credit(class()?),
             0x20..0x30 => FrameKind::Part { class: class()?, last: false },
             0x30..0x40 => FrameKind::Part { class: class()?, last: true },

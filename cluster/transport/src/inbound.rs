@@ -16,8 +16,8 @@ use tokio::sync::{OwnedSemaphorePermit, oneshot};
 use crate::{
     Hello, MessageClass, OneShotResponder,
     frame::{
-        self, ANSWER_MAX, ASK_MAX, ConnectRequest, ConnectResponse, ConnectionType, FORMAT, FrameKind,
-        HELLO_MAX,
+        self, ANSWER_MAX, ASK_MAX, CERTIFIED_ASK_MAX, ConnectRequest, ConnectResponse, ConnectionType,
+        FORMAT, FrameKind, HELLO_MAX,
     },
     framed_tls::{DisconnectReason, FramedTls},
     inbound_registry::InboundSlot,
@@ -153,6 +153,9 @@ async fn shake_hands(
     framed_tls.shake_hands().await?;
     let (kind, bytes) = framed_tls.next(ASK_MAX).await?;
     match kind {
+        FrameKind::RequestPart if framed_tls.is_certified() => {
+            return receive_long_request(framed_tls, bytes.into()).await.map(InboundPurpose::Request);
+        }
         FrameKind::Request if framed_tls.is_certified() => return Ok(InboundPurpose::Request(bytes)),
         FrameKind::Request => return Ok(InboundPurpose::AnonymousRequest(bytes)),
         _ if !framed_tls.is_certified() => {
@@ -254,6 +257,22 @@ impl InboundStream<'_> {
             if let Some(bytes) = self.reassembly.grants.next_credit(class) {
                 frame::put(&mut framed_tls.writer.out, FrameKind::Credit(class), &bytes.to_le_bytes());
             }
+        }
+    }
+}
+
+/// Receives the remaining parts of a one-shot request, and appends them to the first one.
+async fn receive_long_request(
+    framed_tls: &mut FramedTls<UnbufferedServerConnection>,
+    mut request: Vec<u8>,
+) -> Result<Bytes, DisconnectReason> {
+    loop {
+        let (kind, part) = framed_tls.next(ASK_MAX.min(CERTIFIED_ASK_MAX - request.len())).await?;
+        request.extend_from_slice(&part);
+        match kind {
+            FrameKind::RequestPart => {}
+            FrameKind::Request => return Ok(request.into()),
+            _ => return Err(DisconnectReason::Malformed(core_types::DecodeError("part of a request"))),
         }
     }
 }

@@ -16,7 +16,7 @@ use tls::{AuthorityPublicKey, Certificates};
 use tokio::sync::oneshot;
 
 use crate::{
-    frame::{ANSWER_MAX, ASK_MAX, FrameKind},
+    frame::{ANSWER_MAX, ASK_MAX, CERTIFIED_ASK_MAX, FrameKind},
     framed_tls::{DisconnectReason, FramedTls},
 };
 
@@ -49,7 +49,7 @@ impl OneShotResponder {
     }
 }
 
-/// Sends a request to the node at `address` and returns the response. `payload` may have up to 64 KiB. The transport
+/// Sends a request to the node at `address` and returns the response. `payload` may have up to 20 MiB. The transport
 /// does not interpret `payload`; the node's [`crate::PeerAuthorizer`] does.
 ///
 /// # Errors
@@ -60,11 +60,11 @@ pub async fn request(
     payload: &[u8],
     timeout_ms: u64,
 ) -> Result<Bytes, RequestError> {
-    request_with(address, client_config(certificates), payload, timeout_ms).await
+    request_with(address, client_config(certificates), (payload, CERTIFIED_ASK_MAX), timeout_ms).await
 }
 
 /// Sends a request to the node at `address` without presenting a certificate. The node must present a certificate
-/// signed by `authority`.
+/// signed by `authority`. `payload` may have up to 64 KiB.
 ///
 /// # Errors
 /// Like [`request()`].
@@ -75,21 +75,26 @@ pub async fn request_anonymously(
     payload: &[u8],
     timeout_ms: u64,
 ) -> Result<Bytes, RequestError> {
-    request_with(address, Ok(authority.anonymous_client_config(clock)), payload, timeout_ms).await
+    request_with(address, Ok(authority.anonymous_client_config(clock)), (payload, ASK_MAX), timeout_ms).await
 }
 
 async fn request_with(
     address: SocketAddr,
     config: Result<Arc<ClientConfig>, DisconnectReason>,
-    payload: &[u8],
+    (payload, bytes_max): (&[u8], usize),
     timeout_ms: u64,
 ) -> Result<Bytes, RequestError> {
-    if payload.len() > ASK_MAX {
+    if payload.len() > bytes_max {
         return Err(RequestError::Retryable("the request is too long".into()));
     }
     let exchange = async {
         let mut connection = connect(address, config?).await?;
-        connection.send(FrameKind::Request, payload).await?;
+        let mut parts = payload.chunks(ASK_MAX);
+        let last = parts.next_back().unwrap_or_default();
+        for part in parts {
+            connection.send(FrameKind::RequestPart, part).await?;
+        }
+        connection.send(FrameKind::Request, last).await?;
         match connection.next(ANSWER_MAX).await? {
             (FrameKind::Response, response) => {
                 connection.lingering_close().await;

@@ -239,7 +239,9 @@ fn a_one_shot_request_gets_a_response_or_a_reason() {
         assert_eq!(crate::request(address, &certificates, b"?", 10_000).await.unwrap(), "!");
         let error = crate::request(address, &certificates, b"what", 10_000).await.unwrap_err();
         assert!(error.to_string().contains("the node has no answer"), "{error:?}");
-        let too_long = crate::request(address, &certificates, &[7; 70_000], 10_000).await.unwrap_err();
+        let long = crate::request(address, &certificates, &vec![7; 17 << 20], 60_000).await.unwrap_err();
+        assert!(long.to_string().contains("the node has no answer"), "{long:?}");
+        let too_long = crate::request(address, &certificates, &vec![7; 21 << 20], 10_000).await.unwrap_err();
         assert!(too_long.to_string().contains("too long"), "{too_long:?}");
         let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let error = crate::request(silent.local_addr().unwrap(), &certificates, b"?", 50).await.unwrap_err();
