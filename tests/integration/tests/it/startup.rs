@@ -60,8 +60,11 @@ fn every_write_is_synced_before_it_is_acknowledged() {
         assert!(synced() > before, "write {n} was acknowledged without a sync");
     }
     let before = synced();
-    connection.must("SELECT * FROM s.t WHERE id = 1");
-    assert_eq!(synced(), before, "a read syncs nothing");
+    for _ in 0..10 {
+        connection.must("SELECT * FROM s.t WHERE id = 1");
+    }
+    // A new node also syncs a change of its catalog, in its first second.
+    assert!(synced() <= before + 1.0, "a read syncs nothing");
 }
 
 #[test]

@@ -10,7 +10,10 @@ use std::{
     fs,
     io::{Read, Write},
     net::{Ipv4Addr, Shutdown, SocketAddr, SocketAddrV4, TcpListener, TcpStream},
-    sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError},
+    sync::{
+        Arc, Condvar, Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicU16, Ordering::Relaxed},
+    },
     thread::JoinHandle,
     time::Duration,
 };
@@ -197,8 +200,11 @@ fn v4(address: SocketAddr) -> SocketAddrV4 {
 /// Returns a free address for a node. The loopback IP address is derived from the id of this process, so no other
 /// program takes the port before the node starts or while the node is down.
 fn free_address() -> SocketAddrV4 {
+    // The system would offer a port again that is not used yet. It chooses its own ports from 32768 on.
+    static NEXT_PORT: AtomicU16 = AtomicU16::new(20_000);
     let [.., high, low] = std::process::id().to_be_bytes();
-    v4(TcpListener::bind((Ipv4Addr::new(127, 71, high, low), 0)).unwrap().local_addr().unwrap())
+    let next = || SocketAddrV4::new(Ipv4Addr::new(127, 71, high, low), NEXT_PORT.fetch_add(1, Relaxed));
+    std::iter::repeat_with(next).take(1_000).find(|address| TcpListener::bind(address).is_ok()).unwrap()
 }
 
 /// Returns the node whose process opened the connection `client` to `proxy`. The node is recognized by the address in
