@@ -37,7 +37,7 @@ pub use core_types::ReadTier;
 pub use core_types::{Page, PagePosition, PartitionRows, Row, Selection, Slice, TableSize};
 pub use index_entries::{EntryOrigin, IndexEntryBuilder};
 pub use key_interval::KeyInterval;
-pub use ring::{ChangeStage, OwnerChange, Ring, RingChange, RingRange};
+pub use ring::{ChangeStage, LostRange, OwnerChange, Ring, RingChange, RingRange};
 pub use state_machines::{
     BlockingTask, EmptyStateStore, Proposal, RaftRole, RaftStatus, ReadError, StateChanges, StateIterator,
     StateMachine, StateMachines, StateStore,

@@ -6,9 +6,10 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     iter,
+    ops::RangeInclusive,
 };
 
-use core_types::{MAX_TOKEN, MIN_TOKEN, NodeId, Token};
+use core_types::{MAX_TOKEN, MIN_TOKEN, NodeId, TableId, Token};
 
 /// Ranges of tokens of a keyspace, each with the nodes that store its rows. Together, the ranges contain every token.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,6 +27,20 @@ pub struct Ring {
     pub change: Option<RingChange>,
     /// Nodes that may still store rows of ranges which they do not own any more.
     pub former_owners: BTreeSet<NodeId>,
+    /// Ranges whose owners were all removed from the cluster. Reads of these ranges fail until an operator accepts the
+    /// loss, so that no client concludes that its rows never existed. Writes succeed.
+    pub lost_ranges: Vec<LostRange>,
+}
+
+/// A range of tokens that has lost all its copies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LostRange {
+    /// First token of the range.
+    pub first: Token,
+    /// Last token of the range, inclusive.
+    pub last: Token,
+    /// Highest id of a table at the time of the loss. Tables that were created or truncated since have lost nothing.
+    pub last_table: TableId,
 }
 
 /// A range of tokens and its owners. The range begins after the last token of the previous range.
@@ -51,6 +66,13 @@ pub struct OwnerChange {
     pub is_copied: bool,
 }
 
+impl OwnerChange {
+    /// Returns the nodes that get the range, ascending.
+    pub fn gaining_nodes(&self) -> impl Iterator<Item = NodeId> {
+        difference(&self.new, &self.old)
+    }
+}
+
 /// Change of the owners of a keyspace.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RingChange {
@@ -58,6 +80,17 @@ pub struct RingChange {
     pub stage: ChangeStage,
     /// Replication settings from which the new owners follow.
     pub replication: BTreeMap<String, String>,
+    /// Size of the rows in the ranges that are copied, in bytes. Each row counts once.
+    pub copied_bytes: u64,
+    /// Time at which the copying of the first of these ranges began, in microseconds since 1970; 0 if none is copied.
+    pub copying_since_micros: u64,
+}
+
+impl RingChange {
+    /// Creates a change of which nothing is copied.
+    pub fn new(stage: ChangeStage, replication: BTreeMap<String, String>) -> RingChange {
+        RingChange { stage, replication, copied_bytes: 0, copying_since_micros: 0 }
+    }
 }
 
 /// Stage of a change of owners. The numbers are part of the catalog's format.
@@ -105,7 +138,14 @@ impl Ring {
             replication: BTreeMap::new(),
             change: None,
             former_owners: BTreeSet::new(),
+            lost_ranges: Vec::new(),
         }
+    }
+
+    /// Returns whether a table may have lost rows with one of these tokens: see [`Ring::lost_ranges`].
+    pub fn is_lost(&self, table: TableId, tokens: RangeInclusive<Token>) -> bool {
+        let overlaps = |lost: &&LostRange| lost.first <= *tokens.end() && *tokens.start() <= lost.last;
+        self.lost_ranges.iter().filter(overlaps).any(|lost| table <= lost.last_table)
     }
 
     /// Returns the range that contains `token`.
@@ -134,7 +174,7 @@ impl Ring {
 
     /// Returns the nodes that get a range by the current change.
     pub fn gaining_nodes(&self) -> BTreeSet<NodeId> {
-        self.owner_changes().flat_map(|change| difference(&change.new, &change.old)).collect()
+        self.owner_changes().flat_map(OwnerChange::gaining_nodes).collect()
     }
 
     /// Returns the nodes that give up a range by the current change.
@@ -230,7 +270,7 @@ mod tests {
             (ChangeStage::Switching, [2, 3]),
             (ChangeStage::Leaving, [2, 3]),
         ] {
-            ring.change = Some(RingChange { stage, replication: BTreeMap::new() });
+            ring.change = Some(RingChange::new(stage, BTreeMap::new()));
             assert_eq!(ring.readers(&ring.ranges[0]), ids(readers), "{stage:?}");
             assert_eq!(ring.readers(&ring.ranges[1]), ids([4]), "this range does not move");
         }
@@ -245,7 +285,7 @@ mod tests {
     #[test]
     fn nobody_owns_everything_alone_while_the_owners_change() {
         let alone = Ring::of_one(NodeId(1), String::new());
-        let change = RingChange { stage: ChangeStage::Preparing, replication: BTreeMap::new() };
+        let change = RingChange::new(ChangeStage::Preparing, BTreeMap::new());
         assert!(!Ring { change: Some(change), ..alone }.has_only(NodeId(1)));
     }
 }

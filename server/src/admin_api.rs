@@ -9,6 +9,7 @@
 //! /nodes/ID/decommission    moves all data away from the node, and then removes it from the cluster
 //! /nodes/ID/forget          removes the node from the cluster, unless it has the only copy of some rows
 //! /nodes/ID/forget/discard-rows    removes the node from the cluster, even if rows are lost
+//! /keyspaces/NAME/accept-loss      lets clients read the ranges whose rows were lost
 //! /tables/ID/check/TOKEN    compares the replicas of the table for a few seconds, from the token on
 //! /etcd/restore/ID/STEP     executes a step of the restoration of etcd's keys, and returns the number of the next one
 //! ```
@@ -77,6 +78,7 @@ fn parse_command(parts: &[&str]) -> Option<AdminCommand> {
             value: Some(value.to_owned()).filter(|value| value != "default"),
         },
         ["leaders", "move"] => AdminCommand::MoveLeaders,
+        ["keyspaces", name, "accept-loss"] => AdminCommand::AcceptLoss(name.to_owned()),
         ["nodes", id, "decommission"] => AdminCommand::Decommission(node(id)?),
         ["nodes", id, "forget"] => AdminCommand::Forget { node: node(id)?, discard_rows: false },
         ["nodes", id, "forget", "discard-rows"] => {
@@ -141,6 +143,7 @@ mod tests {
                 "/nodes/3/forget/discard-rows",
                 Some(AdminCommand::Forget { node: NodeId(3), discard_rows: true }),
             ),
+            ("/keyspaces/shop/accept-loss", Some(AdminCommand::AcceptLoss("shop".to_owned()))),
             ("/nodes/-3/forget", None),
             ("/nodes/3", None),
             ("", None),

@@ -1,5 +1,5 @@
 //! Implements the commands that an operator sends to a running node: `holdfast status`, `settings`, `move-leaders`,
-//! `drain`, `decommission` and `forget`.
+//! `drain`, `decommission`, `forget` and `repair accept-loss`.
 //!
 //! The commands are idempotent. Each exits with code 0 only after its work is done.
 
@@ -13,7 +13,7 @@ use serde_json::Value;
 
 pub(crate) use self::decommission::decommission;
 use crate::{
-    cli::{ForgetArgs, NodeArgs, SettingsArgs, StatusArgs},
+    cli::{AcceptLossArgs, ForgetArgs, NodeArgs, SettingsArgs, StatusArgs},
     exit::{ExitError, ExitReason},
     http_client::{list, table, text},
     node_client::NodeClient,
@@ -73,9 +73,7 @@ fn describe_replicas(tables: &Value) -> String {
     let mut rows = vec![titles.map(str::to_owned)];
     for table in tables["tables"].as_array().into_iter().flatten().filter(|table| table["shared"] == true) {
         let compared = match table["compared_seconds_ago"].as_u64() {
-            Some(seconds @ 0..120) => format!("{seconds} s ago"),
-            Some(seconds @ 120..7_200) => format!("{} min ago", seconds / 60),
-            Some(seconds) => format!("{} h ago", seconds / 3_600),
+            Some(seconds) => format!("{} ago", duration_text(seconds)),
             None => "not since the start of this node".to_owned(),
         };
         rows.push([
@@ -86,6 +84,15 @@ fn describe_replicas(tables: &Value) -> String {
         ]);
     }
     if rows.len() == 1 { String::new() } else { table(&rows) }
+}
+
+/// Returns a time in seconds, minutes or hours, whichever is easiest to read.
+fn duration_text(seconds: u64) -> String {
+    match seconds {
+        0..120 => format!("{seconds} s"),
+        120..7_200 => format!("{} min", seconds / 60),
+        _ => format!("{} h", seconds / 3_600),
+    }
 }
 
 /// Returns a description of each problem that the responses to `/nodes` and `/groups` show.
@@ -160,10 +167,6 @@ pub(crate) fn settings(options: &SettingsArgs) -> Result<(), ExitError> {
     if let Some(change) = &options.change {
         let invalid = || ExitError::new(ExitReason::Settings, format!("{change:?} is not NAME=VALUE"));
         let (name, value) = change.split_once('=').ok_or_else(invalid)?;
-        let is_plain = |text: &str| {
-            !text.is_empty()
-                && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
-        };
         if !is_plain(name) || !is_plain(value) {
             return Err(invalid());
         }
@@ -177,6 +180,11 @@ pub(crate) fn settings(options: &SettingsArgs) -> Result<(), ExitError> {
     }
     print!("{}", table(&rows));
     Ok(())
+}
+
+/// Returns whether a text can be a part of a path without escaping.
+fn is_plain(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
 }
 
 /// Hands over the Raft leadership of a node to other nodes.
@@ -204,6 +212,20 @@ pub(crate) fn forget(options: &ForgetArgs) -> Result<(), ExitError> {
     let rows = if options.discard_rows { "/discard-rows" } else { "" };
     NodeClient::new(&target.node_args)?.post(&format!("/nodes/{}/forget{rows}", target.node))?;
     println!("node {} was removed from the cluster", target.node);
+    Ok(())
+}
+
+/// Lets clients read the ranges of a keyspace whose rows were lost.
+pub(crate) fn accept_loss(options: &AcceptLossArgs) -> Result<(), ExitError> {
+    let keyspace = &options.keyspace;
+    if !is_plain(keyspace) {
+        return Err(ExitError::new(
+            ExitReason::Settings,
+            format!("{keyspace:?} is not the name of a keyspace"),
+        ));
+    }
+    NodeClient::new(&options.node_args)?.post(&format!("/keyspaces/{keyspace}/accept-loss"))?;
+    println!("clients can read all rows of {keyspace} that still exist");
     Ok(())
 }
 

@@ -193,6 +193,19 @@ pub(crate) enum RepairCommand {
     ///
     /// Run this command on the machine of the surviving node, while the node is stopped.
     QuorumLoss(QuorumLossArgs),
+    /// Let clients read a keyspace again, although all copies of some of its rows were lost.
+    ///
+    /// Until then, reads that could miss such rows fail. Writes succeed, so the rows can be imported first.
+    AcceptLoss(AcceptLossArgs),
+}
+
+/// Arguments of `holdfast repair accept-loss`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct AcceptLossArgs {
+    /// Name of the keyspace.
+    pub(crate) keyspace: String,
+    #[command(flatten)]
+    pub(crate) node_args: NodeArgs,
 }
 
 /// Arguments of `holdfast repair quorum-loss`.

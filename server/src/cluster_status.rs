@@ -7,18 +7,20 @@ use std::sync::{Arc, Mutex, PoisonError};
 use api::{Action, Principal, Resource, Store};
 use core_types::{Error, NodeId, TableId, Token};
 use node::{AdminCommand, Node, NodeStatus, TableCheck, TableRepairStatus};
+use runtime::Clock;
 use serde_json::{Value, json};
 
 /// The state of the cluster, as this node last saw it.
 pub(crate) struct ClusterStatus {
     node: Arc<Node>,
+    clock: Clock,
     /// State of the Raft groups and the other nodes at the last update.
     node_status: Mutex<NodeStatus>,
 }
 
 impl ClusterStatus {
-    pub(crate) fn new(node: Arc<Node>) -> ClusterStatus {
-        ClusterStatus { node, node_status: Mutex::default() }
+    pub(crate) fn new(node: Arc<Node>, clock: Clock) -> ClusterStatus {
+        ClusterStatus { node, clock, node_status: Mutex::default() }
     }
 
     /// Returns the interface of the store.
@@ -107,9 +109,10 @@ impl ClusterStatus {
         };
         let tables: Vec<Value> = self.node.repair_status().iter().map(table).collect();
         let (schema, cluster) = (self.store().catalog.schema(), self.store().catalog.cluster());
+        let now_micros = self.clock.wall_micros();
         let keyspaces = schema.keyspaces.values().filter(|keyspace| !keyspace.tables.is_empty());
         let keyspaces: Vec<Value> =
-            keyspaces.map(|keyspace| owner_changes::describe(keyspace, &cluster)).collect();
+            keyspaces.map(|keyspace| owner_changes::describe(keyspace, &cluster, now_micros)).collect();
         json!({ "seen_by": cluster.local.0, "tables": tables, "keyspaces": keyspaces }).to_string() + "\n"
     }
 

@@ -31,6 +31,7 @@ use crate::{
     cli::{PeerAddress, StartArgs},
     exit::{ExitError, ExitReason},
     join_token_exchange,
+    peer_network::is_removal,
     settings::invalid_setting,
 };
 
@@ -220,6 +221,8 @@ impl JoinAttempt<'_> {
             JoinOutcome::Rejected(rejection) if node::was_forced_new_cluster(self.disk, &identity)? => {
                 rejection.message
             }
+            // The node must start, to hand over its writes. It asks again before it serves clients.
+            JoinOutcome::Rejected(rejection) if is_removal(&rejection) => rejection.message,
             JoinOutcome::Rejected(rejection) => return Err(rejection),
         };
         tracing::warn!("cannot find out the current addresses of other nodes: {why}");

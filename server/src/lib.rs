@@ -22,6 +22,7 @@ mod exit;
 #[cfg(any(test, feature = "fuzzing"))]
 #[doc(hidden)]
 pub mod fuzzing;
+mod handover;
 mod http;
 mod http_client;
 mod http_credentials;
@@ -79,6 +80,7 @@ pub fn main() -> ExitCode {
         cli::Command::Settings(options) => admin_client::settings(&options),
         cli::Command::Drain(options) => admin_client::drain(&options),
         cli::Command::Repair(cli::RepairCommand::QuorumLoss(options)) => repair::quorum_loss(&options),
+        cli::Command::Repair(cli::RepairCommand::AcceptLoss(options)) => admin_client::accept_loss(&options),
         cli::Command::MoveLeaders(options) => admin_client::move_leaders(&options),
         cli::Command::Decommission(options) => admin_client::decommission(&options),
         cli::Command::Forget(options) => admin_client::forget(&options),

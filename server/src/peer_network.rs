@@ -10,6 +10,7 @@ use std::{
     time::Duration,
 };
 
+use api::NodeState;
 use core_types::{GroupId, NodeId};
 use node::{AdvertisedAddresses, BootstrapConfig, JoinRequest, JoinResponse, Node, Settings};
 use protocol_common::Shutdown;
@@ -32,6 +33,16 @@ const RELOAD: Duration = Duration::from_secs(10);
 /// Number of intervals [`RECONCILE_EVERY`] after which a node sends its address to its peers again, if it is not
 /// registered or lacks the address of a peer. Ten intervals take two seconds.
 const RUNS_UNTIL_CONTACT: u32 = 10;
+
+/// Interval between two checks whether this node was removed from the cluster.
+const REMOVAL_CHECK: Duration = Duration::from_secs(1);
+/// Time limit for a request that contains rows, in milliseconds.
+const REQUEST_MS: u64 = 10_000;
+
+/// Returns whether another node has rejected this one because it was removed from the cluster.
+pub(crate) fn is_removal(rejection: &ExitError) -> bool {
+    rejection.message.contains(node::IS_GONE)
+}
 
 /// Certificates, transport and addresses for communication with other nodes.
 pub(crate) struct PeerNetwork {
@@ -118,9 +129,15 @@ impl PeerNetwork {
     }
 
     /// Returns the latest known addresses of the peers.
-    fn peer_addresses(&self, node: &Node) -> BTreeMap<NodeId, SocketAddr> {
+    pub(crate) fn peer_addresses(&self, node: &Node) -> BTreeMap<NodeId, SocketAddr> {
         let known = node.peer_addresses();
         if known.is_empty() { self.known_peers.clone() } else { known }
+    }
+
+    /// Sends a one-shot request to the node at `address`. Returns its response, or the reason why there is none.
+    pub(crate) async fn request(&self, address: SocketAddr, request: &[u8]) -> Result<bytes::Bytes, String> {
+        let response = transport::request(address, &self.certificates, request, REQUEST_MS).await;
+        response.map_err(|error| error.to_string())
     }
 
     /// Sends this node's address to one of `peers` after the other, until a peer accepts it. Returns the addresses that
@@ -167,19 +184,21 @@ impl PeerNetwork {
     /// Waits until another node says that this node was removed from the cluster, and returns the reason.
     ///
     /// A node can be removed while it is suspended or cut off from the others. After that, they no longer talk to it, so
-    /// it would not hear of its removal. It therefore asks them whenever it sees too few other nodes for a majority.
+    /// it would not hear of its removal. It therefore asks them whenever it sees too few other nodes for a majority,
+    /// or if its own copy of the catalog says that it was removed.
     pub(crate) async fn wait_for_removal(&self, node: &Node) -> ExitError {
         loop {
-            runtime::time::sleep(RECONCILE_EVERY * RUNS_UNTIL_CONTACT).await;
+            runtime::time::sleep(REMOVAL_CHECK).await;
             let cluster = node.store().catalog.cluster();
             let has_majority = 2 * (cluster.live_nodes.len() + 1) > cluster.remaining_nodes().count();
-            if has_majority || self.is_isolated.load(Ordering::Relaxed) {
+            let is_removed = cluster.local_node().is_some_and(|own| own.state == NodeState::Removed);
+            if has_majority && !is_removed || self.is_isolated.load(Ordering::Relaxed) {
                 continue;
             }
             // Each node is asked, because one that was removed too would still accept this one.
             for peer in self.peer_addresses(node) {
                 match self.announce_address(node, [peer].into()).await {
-                    Err(rejection) if rejection.message.contains(node::IS_GONE) => return rejection,
+                    Err(rejection) if is_removal(&rejection) => return rejection,
                     // For example, a node of another cluster has the peer's address now.
                     Err(rejection) => tracing::warn!("{}", rejection.message),
                     Ok(_) => {}

@@ -51,7 +51,8 @@ pub(crate) fn quorum_loss(options: &QuorumLossArgs) -> Result<(), ExitError> {
     }
     node::force_new_cluster(&env, &replicas)?;
     println!(
-        "\nThis node is now a cluster of its own. Start it, and let other nodes join it with empty directories."
+        "\nThis node is now a cluster of its own. Start it, and let other nodes join it with empty directories.\n\
+         `holdfast status` then names the tables that have lost rows."
     );
     Ok(())
 }

@@ -9,7 +9,8 @@
 //! 4. The client protocols accept connections, once all acknowledged data is readable again.
 //!
 //! When the node stops, it asks its clients to leave, hands over its Raft leadership and closes the client connections.
-//! Then it leaves its peers, stops the event loop, and records the clean shutdown in the write-ahead log.
+//! Then it leaves its peers, stops the event loop, and records the clean shutdown in the write-ahead log. A node that was
+//! removed from its cluster stops in the same way, but first hands over the writes that only it has.
 
 use std::{collections::BTreeMap, future::Future, net::SocketAddr, pin::pin, sync::Arc, time::Duration};
 
@@ -27,6 +28,7 @@ use crate::{
     data_directory, descriptors,
     drain::ClientDrain,
     exit::{ExitError, ExitReason},
+    handover::hand_over,
     http::HttpContext,
     join,
     key_rotation::KeyRotation,
@@ -305,7 +307,7 @@ pub(crate) async fn serve(
     let mut stop = pin!(stop);
     let (trigger, shutdown) = protocol_common::shutdown();
     let observed = node.clone();
-    let cluster_status = Arc::new(ClusterStatus::new(node.clone()));
+    let cluster_status = Arc::new(ClusterStatus::new(node.clone(), parts.env.clock.clone()));
     let reconciliation = peer_network::run_reconciliation(
         node.clone(),
         groups(),
@@ -342,11 +344,19 @@ pub(crate) async fn serve(
         tasks.push(runtime::task::spawn(async move { peer_network.run(listener, &node, shutdown).await }));
     }
     tasks.push(runtime::task::spawn(leave_leadership_to_others(node.clone(), shutdown.clone())));
-    let is_stopped = runtime::select! {
-        registered = peer_network::wait_until_registered(&node, parts.peer_network.as_deref()) =>
-            registered.map(|()| false)?,
-        () = &mut stop => true,
-    };
+    let peer_network = parts.peer_network.as_deref();
+    let mut removed = pin!(removed(&node, peer_network));
+    let (mut removal, mut is_stopped) = (None, false);
+    runtime::select! {
+        registered = peer_network::wait_until_registered(&node, peer_network) => match registered {
+            Err(rejection) if !peer_network::is_removal(&rejection) => return Err(rejection),
+            registered => removal = registered.err(),
+        },
+        reason = &mut removed => removal = Some(reason),
+        () = &mut stop => is_stopped = true,
+    }
+    // A removed node must not answer clients, because its data is outdated.
+    let open = if removal.is_none() { open } else { Vec::new() };
     tasks.push(runtime::task::spawn(cql::build_indexes(node.store().clone(), shutdown.clone())));
     // Only the leader of a Raft group expires sessions and leases, and it may have no listener for their clients.
     let (store, for_zookeeper, for_etcd) = (node.store(), authenticator.clone(), authenticator.clone());
@@ -401,24 +411,28 @@ pub(crate) async fn serve(
     if let Some(certificates) = parts.certificates {
         runtime::task::spawn(certificates.run_renewal(shutdown));
     }
-    let mut removal = None;
-    if !is_stopped {
+    if !is_stopped && removal.is_none() {
         ready();
         runtime::select! {
-            () = stop => {
+            () = &mut stop => {
                 // Leadership is handed over before the node stops, so that clients do not have to wait for an election.
                 if let Err(cause) = clients.end_service(node.move_leaders()).await {
                     tracing::info!("{cause}");
                 }
             }
-            // A removed node must not answer clients any longer, because its data is outdated.
-            reason = removed(&node, parts.peer_network.as_deref()) => removal = Some(reason),
+            reason = &mut removed => removal = Some(reason),
         }
     }
     clients.end_connections();
     // The requests of clients need the other nodes until they are answered.
     if let Err(cause) = clients.wait_until_drained().await {
         tracing::info!("{cause}");
+    }
+    if let Some((reason, peer_network)) = removal.take().zip(peer_network) {
+        removal = Some(runtime::select! {
+            ended = hand_over(&node, peer_network, reason) => ended,
+            () = stop => ExitError::new(ExitReason::Unanswered, "this node has not handed over all its writes"),
+        });
     }
     trigger.trigger();
     for task in tasks {

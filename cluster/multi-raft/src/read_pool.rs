@@ -48,6 +48,11 @@ impl ReadPool {
         Ok(())
     }
 
+    /// Returns `false` if jobs run on the thread that submits them, or if the pool has stopped.
+    pub fn has_threads(&self) -> bool {
+        !self.lock().threads.is_empty()
+    }
+
     /// Queues `job` for one of the threads. If the queue is full or the pool has stopped, calls `job` with an error
     /// instead.
     pub fn submit(&self, job: BlockingTask) {

@@ -134,4 +134,8 @@ pub enum InjectedBug {
     DecreesNotSettled,
     /// A former owner reports that it has removed its rows, and keeps them.
     FormerRowsKept,
+    /// A new owner installs a file with rows although the owners or the indexes have changed since it began the file.
+    LateFileInstalled,
+    /// A removed node hands over all its rows, also those whose deletions may have been purged.
+    OldRowsHandedOver,
 }

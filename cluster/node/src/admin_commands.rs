@@ -6,12 +6,12 @@
 
 use std::time::Duration;
 
-use api::{Action, Permit, Resource};
+use api::{Action, Keyspace, Permit, Resource};
 use core_types::{Error, NodeId};
 
 use crate::{
     Node, NodeStatus, ReplicaStatus,
-    catalog::{CatalogCommand, check_setting, last_copies},
+    catalog::{CatalogCommand, check_setting, last_copies, ring_change::RingStep},
     node_removal::{confirmed_status, decommission, forget, is_alive},
 };
 
@@ -42,6 +42,8 @@ pub enum AdminCommand {
         /// True if the node is removed even if it has the only complete copy of some rows.
         discard_rows: bool,
     },
+    /// Lets clients read the ranges of this keyspace whose rows were lost.
+    AcceptLoss(String),
     /// Transfers the leadership of Raft groups from the node that executes the command to other nodes.
     MoveLeaders,
 }
@@ -63,6 +65,18 @@ impl Node {
             }
             AdminCommand::MoveLeaders => return self.move_leaders().await,
             AdminCommand::Decommission(id) => decommission(&self.store().catalog.cluster(), id)?,
+            AdminCommand::AcceptLoss(name) => {
+                self.store().catalog_barrier().await?;
+                let schema = self.store().catalog.schema();
+                let missing = || Error::not_found(format!("the keyspace {name} does not exist"));
+                let Keyspace { id, ring, .. } = &**schema.keyspaces.get(&name).ok_or_else(missing)?;
+                let (version, step) = (ring.version, RingStep::AcceptLoss);
+                (!ring.lost_ranges.is_empty()).then_some(CatalogCommand::StepRing {
+                    keyspace: *id,
+                    version,
+                    step,
+                })
+            }
             AdminCommand::Forget { node: id, discard_rows } => {
                 let (catalog, status) = (&self.store().catalog, self.status().await?);
                 if !discard_rows {

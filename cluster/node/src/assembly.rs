@@ -122,10 +122,10 @@ pub(crate) fn assemble<L>(
     let store = Store {
         authorizer: Arc::new(create_authorizer(&context)),
         catalog: catalog.clone(),
-        tables,
+        tables: tables.clone(),
         state_machines: machines,
     };
-    let node_core = NodeCore { store, context, catalog, repairer, log, identity, start: node_start };
+    let node_core = NodeCore { store, context, catalog, tables, repairer, log, identity, start: node_start };
     Ok((node_core, event_loop, log_handle))
 }
 

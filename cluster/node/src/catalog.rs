@@ -53,8 +53,8 @@ use rpc::ServiceId;
 use tokio::sync::broadcast;
 
 pub(crate) use api::CATALOG_GROUP;
-pub(crate) use cluster_settings::check as check_setting;
 pub use cluster_settings::{CLUSTER_SETTINGS, ClusterSetting};
+pub(crate) use cluster_settings::{check as check_setting, move_percent};
 pub(crate) use codec::CatalogCommand;
 pub(crate) use state_machine::CatalogStateMachine;
 

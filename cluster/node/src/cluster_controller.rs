@@ -36,6 +36,7 @@ use crate::{
     context::NodeContext,
     event_loop::Event,
     node_removal::{self, next_removal},
+    tables::{TablesHandle, handover},
 };
 use multi_raft::wal_records::BOOTSTRAP_INDEX;
 
@@ -121,6 +122,7 @@ impl Node {
         Arc::new(CatalogPeerAuthorizer {
             context: self.node_core.context.clone(),
             catalog: self.node_core.catalog.clone(),
+            tables: self.node_core.tables.clone(),
             identity: self.identity(),
             start: self.incarnation(),
         })
@@ -304,6 +306,7 @@ fn next_step(
 struct CatalogPeerAuthorizer {
     context: Arc<NodeContext>,
     catalog: Arc<CatalogHandle>,
+    tables: Arc<TablesHandle>,
     identity: NodeIdentity,
     start: u64,
 }
@@ -332,6 +335,9 @@ impl PeerAuthorizer for CatalogPeerAuthorizer {
     }
 
     fn on_request(&self, request: Bytes, responder: OneShotResponder) {
+        if request.first() == Some(&handover::REQUEST) {
+            return self.tables.receive_handover(request, |response| responder.send(response.into()));
+        }
         let join_request = match JoinRequest::decode(&request) {
             Ok(join_request) => join_request,
             Err(decode_error) => {

@@ -2,6 +2,7 @@
 
 use std::{
     collections::BTreeMap,
+    ops::RangeInclusive,
     sync::{
         Arc, Mutex, OnceLock, PoisonError, RwLock,
         atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering},
@@ -10,7 +11,9 @@ use std::{
 };
 
 use api::{Completion, Consistency, IndexEntryBuilder, ReplicationFactors, Ring};
-use core_types::{ColumnId, Error, ErrorKind, GroupId, Hlc, Lsn, Mutation, NodeId, TableId};
+use core_types::{
+    ColumnId, Error, ErrorKind, GroupId, Hlc, Lsn, MAX_TOKEN, MIN_TOKEN, Mutation, NodeId, TableId, Token,
+};
 use lsm::{
     RawPage, ReadSpec, TableStore,
     tree::{ReadTier, TreeError, TreeId},
@@ -106,6 +109,8 @@ pub(crate) struct NodeContext {
     pub(crate) serves_clients: AtomicBool,
     /// True as soon as this node could not read rows from its disk.
     pub(crate) has_unreadable_rows: AtomicBool,
+    /// True if the disk had no space for another segment of the log at the last tick.
+    pub(crate) is_disk_full: AtomicBool,
     /// True as soon as the catalog has rejected the registration of this node.
     pub(crate) was_rejected: AtomicBool,
     /// LSN of the last record with mutations that was applied.
@@ -120,6 +125,8 @@ pub(crate) struct NodeContext {
     infos: RwLock<BTreeMap<TableId, Arc<TableInfo>>>,
     /// Epoch of the schema that contains `infos`, or a slightly later one.
     infos_epoch: AtomicU64,
+    /// True if a ring in `infos` has lost ranges. Otherwise, reads need not look for them.
+    has_lost_ranges: AtomicBool,
     groups: RwLock<BTreeMap<GroupId, Arc<ReplicaShared>>>,
     scheduled_drops: Mutex<Vec<TreeId>>,
     in_flight_bytes: Arc<AtomicUsize>,
@@ -165,6 +172,7 @@ impl NodeContext {
             has_current_schema: AtomicBool::new(false),
             serves_clients: AtomicBool::new(false),
             has_unreadable_rows: AtomicBool::new(false),
+            is_disk_full: AtomicBool::new(false),
             was_rejected: AtomicBool::new(false),
             tables_at: AtomicU64::new(0),
             maintenance_lsn: AtomicU64::new(MAINTENANCE_RECORDS),
@@ -172,6 +180,7 @@ impl NodeContext {
             failed: OnceLock::new(),
             infos: RwLock::default(),
             infos_epoch: AtomicU64::new(0),
+            has_lost_ranges: AtomicBool::new(false),
             groups: RwLock::default(),
             scheduled_drops: Mutex::default(),
             in_flight_bytes: Arc::default(),
@@ -248,6 +257,26 @@ impl NodeContext {
     /// Fails if a table does not exist any more.
     pub(crate) fn check_table(&self, table: TableId) -> Result<(), Error> {
         self.with_info(table, |_| ())
+    }
+
+    /// Fails if a client could miss rows that were lost ([`Ring::lost_ranges`]) when it reads a table or index. `tokens`
+    /// returns the tokens that it reads.
+    pub(crate) fn check_not_lost(
+        &self,
+        table: TableId,
+        tokens: impl FnOnce() -> RangeInclusive<Token>,
+    ) -> Result<(), Error> {
+        let is_lost = |info: &TableInfo| match info.index_of {
+            Some(indexed) => info.ring.is_lost(indexed, MIN_TOKEN..=MAX_TOKEN),
+            None => info.ring.is_lost(table, tokens()),
+        };
+        if !self.has_lost_ranges.load(Ordering::Acquire) || !self.with_info(table, is_lost)? {
+            return Ok(());
+        }
+        Err(Error::corrupt(
+            "all nodes that stored these rows were removed from the cluster. To read what was written since, accept \
+             the loss with `holdfast repair accept-loss KEYSPACE`",
+        ))
     }
 
     /// Returns the columns that were removed from a table; none if the table does not exist.
@@ -347,6 +376,8 @@ impl NodeContext {
         // The epoch must be stored before the tables. Otherwise, a request could name an earlier schema than the one with
         // its ring. Its receiver would then not wait for this ring, and would reject the request.
         self.infos_epoch.store(epoch, Ordering::Release);
+        let has_lost_ranges = infos.values().any(|info| !info.ring.lost_ranges.is_empty());
+        self.has_lost_ranges.store(has_lost_ranges, Ordering::Release);
         *self.infos.write().unwrap_or_else(PoisonError::into_inner) = infos;
     }
 

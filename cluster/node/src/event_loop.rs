@@ -12,7 +12,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
+    sync::{Arc, atomic::Ordering},
     time::Duration,
 };
 
@@ -246,6 +246,7 @@ impl EventLoop {
     /// Runs one tick, which stands for 50 ms.
     pub(crate) fn tick(&mut self) {
         let Some(raft_transport) = &mut self.raft_transport else { return };
+        self.context.is_disk_full.store(!self.log.stats().has_reserve, Ordering::Relaxed);
         let lost = raft_transport.tick(&self.context, &self.log, &self.groups);
         for node in lost {
             self.groups.values_mut().for_each(|group| group.on_node_lost(node));

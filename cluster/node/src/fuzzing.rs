@@ -12,7 +12,10 @@ use quorum::paxos::Acceptor;
 use raft::eraftpb::{Entry, HardState};
 use runtime::fuzz_inputs::FuzzTarget;
 
-use crate::catalog::{CatalogCommand, ring_change::RingStep};
+use crate::catalog::{
+    CatalogCommand,
+    ring_change::{CopiedRange, RingStep},
+};
 use multi_raft::{
     replica::message::{self, GroupMessage, Incarnation, NodeFrame},
     snapshot::{ChunkRequest, SnapshotMessage},
@@ -230,7 +233,11 @@ fn commands() -> Vec<Vec<u8>> {
         CatalogCommand::SetNodeState { id: NodeId(2), state: NodeState::Removed },
         CatalogCommand::AnnounceNode { address: ([10, 0, 0, 4].into(), 7071), is_learner: true },
         CatalogCommand::SetNodeAddress { id: NodeId(2), address: ([10, 0, 0, 4].into(), 7071) },
-        CatalogCommand::StepRing { keyspace: KeyspaceId(1), version: 3, step: RingStep::Copied(vec![-5, 9]) },
+        CatalogCommand::StepRing {
+            keyspace: KeyspaceId(1),
+            version: 3,
+            step: RingStep::Copied(vec![CopiedRange { last: -5, bytes: 9, began_micros: 7 }]),
+        },
         CatalogCommand::StepRing { keyspace: KeyspaceId(1), version: 4, step: RingStep::Removed(NodeId(2)) },
         CatalogCommand::RestoreBackup(vec![(Bytes::from_static(b"m"), Bytes::from_static(b"1"))]),
     ];

@@ -110,6 +110,7 @@ pub use bootstrap::{BootstrapConfig, NodeStatus};
 pub use catalog::{
     CLUSTER_SETTINGS, ClusterSetting,
     join::{IS_GONE, JoinRequest, JoinResponse, NodeStart},
+    ring_change::is_move_planned,
 };
 pub use cluster_secret::{load_secret, save_secret};
 #[cfg(any(test, feature = "bug-injection"))]
@@ -126,6 +127,7 @@ pub use quorum_loss::{SurvivingReplica, force_new_cluster, surviving_replicas, w
 pub use repair::{TableCheck, TableRepairStatus};
 pub use saved_peers::{load_peers, save_peers};
 pub use settings::Settings;
+pub use tables::handover::{Handover, HandoverPage};
 pub use verify::{Finding, VerifyStats, verify};
 pub use wal::FOLDER as LOG_FOLDER;
 
@@ -136,6 +138,7 @@ use crate::{
     event_loop::{Event, EventLoop},
     maintenance::{MaintenanceResult, MaintenanceWorker},
     repair::Repairer,
+    tables::TablesHandle,
 };
 
 /// Maps the name of each listener, such as `cql`, to its address and port. Other nodes connect to the listener `node`.
@@ -154,6 +157,7 @@ struct NodeCore {
     store: Store,
     context: Arc<NodeContext>,
     catalog: Arc<CatalogHandle>,
+    tables: Arc<TablesHandle>,
     repairer: Arc<Repairer>,
     log: LogWriter,
     identity: NodeIdentity,
@@ -230,6 +234,11 @@ impl Node {
 
     fn shared(&self) -> &Arc<NodeContext> {
         &self.node_core.context
+    }
+
+    /// Begins to read the writes that other nodes may lack, after this node was removed from the cluster.
+    pub fn begin_handover(&self) -> Handover {
+        Handover::new(self.node_core.context.clone(), self.node_core.identity)
     }
 
     /// Returns a backup of the catalog as last applied on this node. [`restore_catalog`] restores such a backup.

@@ -18,15 +18,16 @@
 //! session follows sooner if hints may be missing: after the start or the death of a node, and if there were too many
 //! hints. It also follows sooner if a table has many deletions that can be purged only after a session.
 //!
-//! While the owners of a range change, such sessions also bring its rows to the new owners.
+//! While the owners of a range change, sessions of another kind bring its rows to the new owners.
 //!
 //! Entries of indexes are not compared, because each owner derives them from its rows. Neither are the states of Paxos
 //! acceptors, which differ between nodes.
 //!
 //! - [`schedule`] decides when sessions are due, and [`session`] runs them. [`deletion_growth`] finds the tables whose
 //!   sessions should come early.
-//! - [`copying`] runs the sessions of ranges whose owners change. In these, [`decree_settlement`] finishes conditional
-//!   writes.
+//! - [`copying`] decides when ranges whose owners change have their sessions, and [`range_copy`] runs them. In these,
+//!   [`survey`] finds the tables with rows, [`decree_settlement`] finishes conditional writes, [`file_load`] brings
+//!   large tables as files, and [`pacing`] leaves time for clients.
 //! - [`comparison`] compares the rows of a range on its owners, with digests from [`range_digest`]. [`table_check`]
 //!   uses it for `holdfast check tables`.
 //! - [`decree_search`] finds unfinished conditional writes, which hold back purging.
@@ -38,13 +39,17 @@ mod copying;
 mod decree_search;
 mod decree_settlement;
 mod deletion_growth;
+mod file_load;
 mod message;
+mod pacing;
+mod range_copy;
 mod range_digest;
 mod raw_pages;
 mod schedule;
 mod service;
 mod session;
 mod status;
+mod survey;
 mod table_check;
 mod table_range;
 
@@ -72,6 +77,7 @@ use crate::{
 };
 use copying::CopySessions;
 use message::{RepairRequest, RequestContent, SessionResult};
+use pacing::LargeCopies;
 use schedule::{Schedule, SessionReason};
 use session::SessionOutcome;
 use table_range::{TableRange, ranges_of};
@@ -103,6 +109,7 @@ pub(crate) struct Repairer {
     local: NodeId,
     schedule: Mutex<Schedule>,
     copy_sessions: Mutex<CopySessions>,
+    large_copies: LargeCopies,
 }
 
 impl Repairer {
@@ -112,8 +119,8 @@ impl Repairer {
         catalog: Arc<CatalogHandle>,
         local: NodeId,
     ) -> Arc<Repairer> {
-        let (schedule, copy_sessions) = (Mutex::default(), Mutex::default());
-        Arc::new(Repairer { context, log, catalog, local, schedule, copy_sessions })
+        let (schedule, copy_sessions, large_copies) = Default::default();
+        Arc::new(Repairer { context, log, catalog, local, schedule, copy_sessions, large_copies })
     }
 
     /// Runs sessions from now on, whenever they are due. Must not be called if there are no other nodes, because its
@@ -209,7 +216,7 @@ impl Repairer {
             }
             for (runner, range) in runners {
                 let request = RequestContent::RequestSessions(owner, reason);
-                if self.send(runner, range, request).await.is_err() {
+                if self.send(runner, range.table_version(), request).await.is_err() {
                     // The next check tries again, and may find another runner.
                     self.schedule().requests.insert((table, owner, reason));
                 }
@@ -265,7 +272,7 @@ impl Repairer {
         }
         due.sort_by_key(|(urgency, _)| *urgency);
         let due = due.into_iter().take(SESSIONS_AT_ONCE);
-        due.map(|(_, range)| TableRange { change: None, ..range.clone() }).collect()
+        due.map(|(_, range)| range.clone()).collect()
     }
 
     /// Returns the node that runs the sessions of a range.
@@ -273,9 +280,8 @@ impl Repairer {
         range.owners.iter().copied().find(|owner| self.context.is_alive(*owner)).unwrap_or(self.local)
     }
 
-    /// Runs the session of a range, and tells the owners its result. Returns the owners that did not take part, or
-    /// `None` if another node has to run the session.
-    async fn run_session(self: &Arc<Self>, range: &TableRange) -> Option<BTreeSet<NodeId>> {
+    /// Runs the session of a range, and tells the owners its result.
+    async fn run_session(self: &Arc<Self>, range: &TableRange) {
         self.schedule().begin(range.id(), self.context.clock.time_since_boot());
         let started_micros = self.context.clock.wall_micros();
         let SessionOutcome { absent, purge_floor } = match session::run(self, range).await {
@@ -283,8 +289,8 @@ impl Repairer {
             Err(runner) => {
                 // The answer does not matter: that node runs the session sooner or later in any case.
                 let request = RequestContent::RequestSessions(self.local, SessionReason::MissedRows);
-                drop(self.send(runner, range, request));
-                return None;
+                drop(self.send(runner, range.table_version(), request));
+                return;
             }
         };
         let outcome = if absent.is_empty() { "complete" } else { "incomplete" };
@@ -299,21 +305,20 @@ impl Repairer {
         };
         for owner in informed {
             // An owner that misses the result shows an older one to the operator, and purges less until the next one.
-            drop(self.send(owner, range, RequestContent::Result(result.clone())));
+            drop(self.send(owner, range.table_version(), RequestContent::Result(result.clone())));
         }
-        Some(absent)
     }
 
-    /// Sends a request about a range to a node, which may be this node.
+    /// Sends a request about a table to a node, which may be this node. The node was chosen with this version of
+    /// the table's ring.
     fn send(
         self: &Arc<Self>,
         to: NodeId,
-        range: &TableRange,
+        (table, ring_version): (TableId, u64),
         content: RequestContent,
     ) -> CompletionFuture<Bytes> {
         let (completion, answer) = api::completion();
         let schema_epoch = self.context.schema_epoch();
-        let TableRange { table, ring_version, .. } = *range;
         let request = RepairRequest { table, schema_epoch, ring_version, content };
         if to == self.local {
             self.answer(request, REQUEST_LIMIT, completion);

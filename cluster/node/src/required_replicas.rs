@@ -379,7 +379,7 @@ mod tests {
         ) -> (u32, Vec<bool>) {
             let [factors, new_factors] = self.factors.clone();
             let stable = table(1, &[]);
-            let change = Some(RingChange { stage, replication: BTreeMap::new() });
+            let change = Some(RingChange::new(stage, BTreeMap::new()));
             let ring = Arc::new(Ring { change, ..Ring::clone(&stable.ring) });
             let info = TableInfo { factors, new_factors: Some(new_factors), ring, ..stable };
             let mut owners = self.new.clone();

@@ -6,7 +6,8 @@
 //!
 //! Each step raises the version of a ring by one, and a node accepts only requests that were planned with its own
 //! version or the one before. So the leader first waits until all live nodes know the previous step, and then for a
-//! pause. Requests that are running can end in this time.
+//! pause. Requests that are running can end in this time. The pause runs while rows are copied, and for all keyspaces at
+//! the same time.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -18,15 +19,22 @@ use api::{Cluster, Keyspace, NodeState, Schema};
 use core_types::{KeyspaceId, NodeId};
 
 use crate::{
-    background_task::{self, sleep},
+    background_task,
     catalog::{
         CatalogCommand, CatalogHandle,
-        ring_change::{Observed, RingStep, blocks_writes, next_step},
+        ring_change::{Observed, RingStep, blocks_writes, has_steps_left, next_step},
     },
     context::NodeContext,
     schema_agreement::answer_after_agreement,
 };
 
+/// Number of checks for the next steps in the time of one pause.
+const CHECKS_PER_PAUSE: u32 = 5;
+/// Maximum length of a pause, as a multiple of the configured one.
+const LONGEST_PAUSE: u32 = 5;
+/// Number of pauses for which no change begins after nodes have joined or left. Nodes that are started together do not
+/// join at exactly the same time.
+const SETTLING_PAUSES: u32 = 2;
 /// Time for which no change begins while a node is about to join. If several nodes are added, rows then move only once.
 const JOIN_LIMIT: Duration = Duration::from_secs(300);
 /// Minimum and maximum time after which a change is withdrawn that prevents writes. It may prevent them for as long as it
@@ -38,7 +46,8 @@ const BLOCKED_LIMITS: (Duration, Duration) = (Duration::from_secs(60), Duration:
 pub(crate) fn start(context: &Arc<NodeContext>, catalog: &Arc<CatalogHandle>) {
     if let Some(pause) = context.settings.ring_step_pause {
         let (context, catalog) = (context.clone(), catalog.clone());
-        RingDriver { context, catalog, pause, observations: Observations::default() }.check_later();
+        let (observations, pause_ends) = (Observations::default(), BTreeMap::new());
+        RingDriver { context, catalog, pause, observations, pause_ends, settled: None }.check_later();
     }
 }
 
@@ -49,45 +58,47 @@ struct RingDriver {
     /// Minimum time between two steps.
     pause: Duration,
     observations: Observations,
+    /// Ring version that all live nodes know, and the time since the start of the computer at which its pause ends. Only
+    /// keyspaces that have steps left are included.
+    pause_ends: BTreeMap<KeyspaceId, (u64, Duration)>,
+    /// State of the catalog in which no keyspace had steps left. Until it changes, a check has nothing to do.
+    settled: Option<(Arc<Cluster>, Arc<Schema>)>,
 }
 
 impl RingDriver {
-    /// Takes the next steps after a while: after a second during a change, otherwise after ten, with the default pause.
+    /// Takes the next steps after a while, and so on.
     fn check_later(mut self) {
-        let context = self.context.clone();
-        let schema = context.published.schema();
-        let is_changing = schema.keyspaces.values().any(|keyspace| keyspace.ring.change.is_some());
-        let delay = if is_changing { self.pause / 5 } else { self.pause * 2 };
+        let (rpc, delay) = (self.context.rpc.clone(), self.pause / CHECKS_PER_PAUSE);
         let check = move || {
             let context = self.context.clone();
+            let (cluster, schema) = (context.published.cluster(), context.published.schema());
+            let is_same = |(one, other): &(_, _)| Arc::ptr_eq(one, &cluster) && Arc::ptr_eq(other, &schema);
+            if self.settled.as_ref().is_some_and(is_same) {
+                return self.check_later();
+            }
             let task = async move {
-                self.take_steps().await;
+                self.take_steps(cluster, schema).await;
                 self.check_later();
             };
             background_task::run(context, Box::pin(task));
         };
-        context.rpc.after(delay, Box::new(check));
+        rpc.after(delay, Box::new(check));
     }
 
-    /// Takes the next step of each keyspace that needs one.
-    async fn take_steps(&mut self) {
-        if !self.context.status().await.is_ok_and(|status| status.leads_catalog()) {
-            self.observations = Observations::default();
+    /// Takes the next step of each keyspace that needs one, if its pause has ended.
+    async fn take_steps(&mut self, cluster: Arc<Cluster>, schema: Arc<Schema>) {
+        let unsettled = schema.keyspaces.values().filter(|keyspace| has_steps_left(&cluster, keyspace));
+        let versions: BTreeMap<KeyspaceId, u64> =
+            unsettled.map(|keyspace| (keyspace.id, keyspace.ring.version)).collect();
+        self.settled = versions.is_empty().then(|| (cluster, schema.clone()));
+        if versions.is_empty() || !self.context.status().await.is_ok_and(|status| status.leads_catalog()) {
+            (self.observations, self.pause_ends) = Default::default();
             return;
         }
-        let planned = self.next_steps();
-        if planned.is_empty() {
-            return;
-        }
-        let (completion, agreed) = api::completion();
-        answer_after_agreement(&self.context, self.context.published.schema(), completion);
-        if agreed.await.is_err() {
-            return;
-        }
-        sleep(&self.context, self.pause).await;
+        self.begin_pauses(schema, versions).await;
+        let now = self.context.clock.time_since_boot();
         for (keyspace, version, step) in self.next_steps() {
-            // The nodes may not know a later version yet.
-            if planned.iter().any(|(id, known, _)| (*id, *known) == (keyspace, version)) {
+            if self.pause_ends.get(&keyspace).is_some_and(|(known, end)| *known == version && *end <= now) {
                 let (completion, taken) = api::completion();
                 let command = CatalogCommand::StepRing { keyspace, version, step };
                 self.catalog.propose_command(&command, completion);
@@ -98,12 +109,33 @@ impl RingDriver {
         }
     }
 
+    /// Begins the pause of each of these ring versions that has none yet, as soon as all live nodes know `schema`, which
+    /// contains them.
+    async fn begin_pauses(&mut self, schema: Arc<Schema>, mut versions: BTreeMap<KeyspaceId, u64>) {
+        self.pause_ends.retain(|keyspace, (version, _)| versions.get(keyspace) == Some(version));
+        versions.retain(|keyspace, _| !self.pause_ends.contains_key(keyspace));
+        if versions.is_empty() {
+            return;
+        }
+        let asked_at = self.context.clock.time_since_boot();
+        let (completion, agreed) = api::completion();
+        answer_after_agreement(&self.context, schema, completion);
+        if agreed.await.is_ok() {
+            // The question has waited in the same queues as requests do, and a request may need several round trips.
+            let now = self.context.clock.time_since_boot();
+            let end = now + ((now - asked_at) * 10).clamp(self.pause, self.pause * LONGEST_PAUSE);
+            self.pause_ends
+                .extend(versions.into_iter().map(|(keyspace, version)| (keyspace, (version, end))));
+        }
+    }
+
     /// Returns the next step of each keyspace that needs one, with the version of its ring.
     fn next_steps(&mut self) -> Vec<(KeyspaceId, u64, RingStep)> {
         let NodeContext { published, clock, .. } = &*self.context;
         let (cluster, schema) = (published.cluster(), published.schema());
         let is_alive = |node: NodeId| self.context.is_alive(node);
-        self.observations.next_steps(&cluster, &schema, &is_alive, clock.time_since_boot())
+        let times = (clock.time_since_boot(), self.pause * SETTLING_PAUSES);
+        self.observations.next_steps(&cluster, &schema, &is_alive, times)
     }
 }
 
@@ -111,6 +143,8 @@ impl RingDriver {
 /// computer.
 #[derive(Default)]
 struct Observations {
+    /// Active nodes, and the time since which they have been the same.
+    active_since: (Vec<NodeId>, Duration),
     /// Time from which on there has always been a node that is about to join. A node that fails and tries again with
     /// another id does not count anew, because changes would then wait for ever.
     joining_since: Option<Duration>,
@@ -121,14 +155,20 @@ struct Observations {
 }
 
 impl Observations {
-    /// Updates the observations, and returns the next steps that follow from them.
+    /// Updates the observations, and returns the next steps that follow from them. No change begins until the
+    /// active nodes have been the same for the time `settling`.
     fn next_steps(
         &mut self,
         cluster: &Cluster,
         schema: &Schema,
         is_alive: &dyn Fn(NodeId) -> bool,
-        now: Duration,
+        (now, settling): (Duration, Duration),
     ) -> Vec<(KeyspaceId, u64, RingStep)> {
+        let active = cluster.nodes.iter().filter(|node| node.state == NodeState::Active);
+        let active: Vec<NodeId> = active.map(|node| node.id).collect();
+        if self.active_since.0 != active {
+            self.active_since = (active, now);
+        }
         let is_joining = cluster.nodes.iter().any(|node| node.state == NodeState::Joining);
         self.joining_since = is_joining.then(|| self.joining_since.unwrap_or(now));
         let ids = |is_included: &dyn Fn(&Keyspace) -> bool| {
@@ -138,7 +178,8 @@ impl Observations {
         note(&mut self.changing_since, &ids(&|keyspace| keyspace.ring.change.is_some()), now);
         note(&mut self.blocked_since, &ids(&|keyspace| blocks_writes(&keyspace.ring, is_alive)), now);
 
-        let awaits_node = self.joining_since.is_some_and(|since| now.saturating_sub(since) < JOIN_LIMIT);
+        let awaits_node = self.joining_since.is_some_and(|since| now.saturating_sub(since) < JOIN_LIMIT)
+            || now.saturating_sub(self.active_since.1) < settling;
         let step_of = |keyspace: &Arc<Keyspace>| {
             let is_blocked = self.blocked_since.get(&keyspace.id).is_some_and(|since| {
                 let changing_since = self.changing_since.get(&keyspace.id).unwrap_or(since);
@@ -219,7 +260,12 @@ pub(crate) mod tests {
         seconds: u64,
     ) -> Vec<RingStep> {
         let is_alive = |node: NodeId| alive.contains(&node.0);
-        let next = observations.next_steps(cluster, schema, &is_alive, Duration::from_secs(seconds));
+        let next = observations.next_steps(
+            cluster,
+            schema,
+            &is_alive,
+            (Duration::from_secs(seconds), Duration::from_secs(2)),
+        );
         next.into_iter().map(|(_, _, step)| step).collect()
     }
 
@@ -230,7 +276,7 @@ pub(crate) mod tests {
         let replication = BTreeMap::new();
         let ring = Ring {
             ranges: vec![RingRange { change: Some(change), ..both }],
-            change: Some(RingChange { stage: ChangeStage::Copying, replication }),
+            change: Some(RingChange::new(ChangeStage::Copying, replication)),
             ..Ring::of_one(NodeId(1), String::new())
         };
         let (cluster, schema) = (cluster(&[Active, Active]), schema(ring));
@@ -250,7 +296,8 @@ pub(crate) mod tests {
         let schema = schema(Ring::of_one(NodeId(1), Locality::default().region));
         let mut observations = Observations::default();
         let complete = cluster(&[Active, Active]);
-        assert_eq!(steps(&mut observations, (&complete, &schema), &[1, 2], 0), [RingStep::Begin]);
+        assert_eq!(steps(&mut observations, (&complete, &schema), &[1, 2], 0), [], "another node may follow");
+        assert_eq!(steps(&mut observations, (&complete, &schema), &[1, 2], 2), [RingStep::Begin]);
         let growing = cluster(&[Active, Active, Joining]);
         let mut steps =
             |cluster: &Cluster, seconds| steps(&mut observations, (cluster, &schema), &[1, 2], seconds);

@@ -172,7 +172,7 @@ fn await_catalog_flush(context: &Arc<NodeContext>, lsn: Lsn, deadline: Duration,
     if context.clock.time_until(deadline).is_zero() {
         return done(Err(Error::busy("the current schema could not be written to files in time")));
     }
-    lsm.request_flush(lsn);
+    lsm.request_flush_of(is_catalog, lsn);
     context.maintenance.notify();
     let own = context.clone();
     context.rpc.after(PAUSE, Box::new(move || await_catalog_flush(&own, lsn, deadline, done)));

@@ -53,8 +53,11 @@ pub struct Settings {
     pub row_age_max: Duration,
     /// Minimum time between two steps of a change of the nodes that store a keyspace. Requests that were planned before
     /// a step may end in this time. `None`: such changes never begin or continue by themselves, as some tests need.
-    /// Default five seconds.
+    /// Default one second. The pause is up to five times as long while nodes answer slowly.
     pub ring_step_pause: Option<Duration>,
+    /// Size of a table's rows in a range from which on a new owner gets them as files, in bytes. For fewer rows, a file
+    /// is not worth its three syncs. Default 128 KiB; at least 1.
+    pub file_load_bytes: u64,
     /// Bug to inject.
     #[cfg(any(test, feature = "bug-injection"))]
     pub injected_bug: Option<InjectedBug>,
@@ -78,7 +81,8 @@ impl Default for Settings {
             early_repair_deletions: 10_000,
             repair_pause: Duration::from_millis(200),
             row_age_max: Duration::from_secs(600),
-            ring_step_pause: Some(Duration::from_secs(5)),
+            ring_step_pause: Some(Duration::from_secs(1)),
+            file_load_bytes: 128 << 10,
             #[cfg(any(test, feature = "bug-injection"))]
             injected_bug: None,
         }

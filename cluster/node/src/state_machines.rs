@@ -48,9 +48,14 @@ impl StateMachinesHandle {
             || (until_us > 0 && self.context.clock.time_since_boot().as_micros() < u128::from(until_us))
     }
 
+    fn is_disk_full(&self) -> bool {
+        self.context.is_disk_full.load(Ordering::Relaxed)
+    }
+
     fn admit(&self, group: GroupId, bytes: usize, frees_memory: bool) -> Result<MemoryReservation, Error> {
         if self.context.group(group)?.stalled.load(Ordering::Acquire) {
-            return Err(Error::busy("the log has no space at the moment; try again later"));
+            let for_a_moment = || Error::busy("the log has no space at the moment; try again later");
+            return Err(if self.is_disk_full() { disk_full() } else { for_a_moment() });
         }
         let limit = self.context.settings.log.max_record_bytes as usize;
         // The record also contains a kind, an index, a term, an entry type and the id of a forwarded proposal.
@@ -63,9 +68,15 @@ impl StateMachinesHandle {
     }
 }
 
+fn disk_full() -> Error {
+    Error::busy("the disk of this node is full: use another node, or free some space")
+}
+
 impl api::StateMachines for StateMachinesHandle {
     fn propose(&self, permit: Permit, group: GroupId, proposal: Proposal, completion: Completion<Bytes>) {
         match permit.check(Action::Write, Resource::StateMachine(group)) {
+            // Another node would commit the entry, but this one might never apply it, and could not answer the client.
+            Ok(()) if !proposal.frees_memory && self.is_disk_full() => completion.complete(Err(disk_full())),
             Ok(()) => self.propose_unchecked(group, proposal, completion),
             Err(cause) => completion.complete(Err(cause)),
         }
@@ -78,6 +89,9 @@ impl api::StateMachines for StateMachinesHandle {
         match replica {
             Err(cause) => completion.complete(Err(cause)),
             Ok(group) if self.can_read_locally(&group) => completion.complete(Ok(())),
+            Ok(group) if self.is_disk_full() && group.stalled.load(Ordering::Acquire) => {
+                completion.complete(Err(disk_full()));
+            }
             Ok(_) => self.context.post(Event::Barrier { group, completion }),
         }
     }

@@ -11,12 +11,13 @@
 //! those for rows that are older than an index.
 //!
 //! If different nodes store the partitions of a logged batch, the [`batch_log`] makes sure that all of them get their
-//! parts.
+//! parts. A node that was removed from the cluster sends its recent writes to the others in a [`handover`].
 
 mod batch_log;
 pub(crate) mod batch_log_ages;
 pub(crate) mod batch_log_record;
 mod batch_log_search;
+pub(crate) mod handover;
 pub(crate) mod hints;
 mod index_build;
 mod index_entries;
@@ -33,6 +34,7 @@ mod write_service;
 use std::{
     collections::BTreeSet,
     iter,
+    ops::RangeInclusive,
     sync::{Arc, Weak},
 };
 
@@ -43,7 +45,7 @@ use api::{
 use bytes::Bytes;
 use core_types::{
     ColumnId, Encoder, Error, ErrorKind, Lsn, MAX_CLUSTERING_KEY_BYTES, MAX_PARTITION_KEY_BYTES, Mutation,
-    NodeId, PartitionChange, TableId, TableSize,
+    NodeId, PartitionChange, Selection, TableId, TableSize, Token, token_of,
 };
 use lsm::{
     ReadSpec,
@@ -262,16 +264,12 @@ impl TablesHandle {
         Ok(())
     }
 
-    /// Checks the permit for a conditional write or a serial read, and reserves memory.
-    fn admit_serial(
-        &self,
-        permit: Permit,
-        action: Action,
-        table: TableId,
-        bytes: usize,
-    ) -> Result<MemoryReservation, Error> {
-        permit.check(action, Resource::Table(table))?;
-        self.context.admit(bytes)
+    /// Checks a conditional write, and reserves memory.
+    fn admit_conditional(&self, permit: Permit, cas: &CasRequest) -> Result<MemoryReservation, Error> {
+        permit.check(Action::Write, Resource::Table(cas.table))?;
+        self.context.check_not_lost(cas.table, || token_range(&cas.key))?;
+        let reservation = self.context.admit(ROUND_BYTES + cas.key.len())?;
+        self.context.check_schema().map(|()| reservation)
     }
 }
 
@@ -306,24 +304,27 @@ impl api::Tables for TablesHandle {
     }
 
     fn read(&self, permit: Permit, read: ReadRequest, completion: Completion<Page>) {
-        if read.consistency.is_serial() {
-            match self.admit_serial(permit, Action::Read, read.table, ROUND_BYTES) {
-                Ok(reservation) => {
-                    self.context.post(Event::Paxos(PaxosEvent::Read { read, completion, reservation }));
-                }
-                Err(cause) => completion.complete(Err(cause)),
-            }
-            return;
+        let allowed = permit.check(Action::Read, Resource::Table(read.table));
+        let tokens = || match &read.selection {
+            Selection::Partition { key, .. } => token_range(key),
+            Selection::Tokens { first, last } => *first..=*last,
+        };
+        if let Err(cause) = allowed.and_then(|()| self.context.check_not_lost(read.table, tokens)) {
+            return completion.complete(Err(cause));
         }
-        match permit.check(Action::Read, Resource::Table(read.table)) {
-            Ok(()) => self.read_rows(read, SCAN_ROWS_MAX, completion),
+        if !read.consistency.is_serial() {
+            return self.read_rows(read, SCAN_ROWS_MAX, completion);
+        }
+        match self.context.admit(ROUND_BYTES) {
+            Ok(reservation) => {
+                self.context.post(Event::Paxos(PaxosEvent::Read { read, completion, reservation }));
+            }
             Err(cause) => completion.complete(Err(cause)),
         }
     }
 
     fn compare_and_set(&self, permit: Permit, cas: CasRequest, completion: Completion<CasOutcome>) {
-        let admitted = self.admit_serial(permit, Action::Write, cas.table, ROUND_BYTES + cas.key.len());
-        match admitted.and_then(|reservation| self.context.check_schema().map(|()| reservation)) {
+        match self.admit_conditional(permit, &cas) {
             Ok(reservation) => {
                 self.context.post(Event::Paxos(PaxosEvent::Write { cas, completion, reservation }));
             }
@@ -359,6 +360,12 @@ impl api::Tables for TablesHandle {
 
 /// Memory of a conditional write or serial read in progress, in bytes. The partition key is not included.
 const ROUND_BYTES: usize = 1024;
+
+/// Returns the range that contains only the token of a partition.
+fn token_range(key: &[u8]) -> RangeInclusive<Token> {
+    let token = token_of(key);
+    token..=token
+}
 
 /// Checks that a batch has a permit for each of its tables, in the order in which the tables first occur.
 fn check_permits(permits: &[Permit], mutations: &[Mutation]) -> Result<(), Error> {

@@ -56,7 +56,7 @@ mod tests {
         let change = OwnerChange { old: vec![NodeId(1)], new: vec![NodeId(2)], is_copied: true };
         ring.ranges[0].change = Some(change);
         for (stage, replica) in [(ChangeStage::Copying, 1), (ChangeStage::Switching, 2)] {
-            ring.change = Some(RingChange { stage, replication: BTreeMap::new() });
+            ring.change = Some(RingChange::new(stage, BTreeMap::new()));
             assert_eq!(list(&ring)[0], (-5, vec![replica]));
         }
     }

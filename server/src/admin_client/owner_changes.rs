@@ -5,15 +5,37 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
+use super::duration_text;
 use crate::http_client::{list, table, text};
 
 /// Returns a table of the keyspaces whose owners change, or an empty text if there are none.
 pub(super) fn describe(tables: &Value) -> String {
-    let mut rows = vec![["keyspace", "owners change", "waits for node"].map(str::to_owned)];
+    let titles = ["keyspace", "owners change", "to node", "copied", "speed", "time left", "waits for node"];
+    let mut rows = vec![titles.map(str::to_owned)];
     rows.extend(keyspaces(tables).filter_map(|keyspace| {
-        Some([text(&keyspace["name"]), progress(keyspace)?, list(&keyspace["waits_for"])])
+        let number = |field: &str, describe: fn(u64) -> String| {
+            keyspace[field].as_u64().map_or("-".to_owned(), describe)
+        };
+        Some([
+            text(&keyspace["name"]),
+            progress(keyspace)?,
+            list(&keyspace["gaining"]),
+            number("copied_bytes", size_text),
+            number("bytes_per_second", |bytes| format!("{}/s", size_text(bytes))),
+            number("seconds_left", duration_text),
+            list(&keyspace["waits_for"]),
+        ])
     }));
     if rows.len() == 1 { String::new() } else { table(&rows) }
+}
+
+/// Returns a size with at most four digits, in decimal units.
+fn size_text(bytes: u64) -> String {
+    match bytes {
+        0..10_000_000 => format!("{} kB", bytes / 1_000),
+        10_000_000..10_000_000_000 => format!("{} MB", bytes / 1_000_000),
+        _ => format!("{} GB", bytes / 1_000_000_000),
+    }
 }
 
 /// Returns the entries of all keyspaces with tables.
@@ -35,7 +57,8 @@ pub(super) fn progress(keyspace: &Value) -> Option<String> {
     }
 }
 
-/// Returns a description of each problem: rows do not have all their copies yet, or a node is down, and changes need it.
+/// Returns a description of each problem: rows were lost, rows do not have all their copies yet, or a node is down, and
+/// changes need it.
 pub(super) fn problems(tables: &Value) -> Vec<String> {
     let moving = keyspaces(tables).filter(|keyspace| !keyspace["stage"].is_null());
     let moving: Vec<String> = moving.map(|keyspace| text(&keyspace["name"])).collect();
@@ -53,7 +76,18 @@ pub(super) fn problems(tables: &Value) -> Vec<String> {
             keyspaces.join(", ")
         )
     };
-    moving.into_iter().chain(waiting.into_iter().map(problem)).collect()
+    let lost = keyspaces(tables).filter_map(|keyspace| {
+        let names: Vec<String> = keyspace["lost"].as_array().into_iter().flatten().map(text).collect();
+        let name = text(&keyspace["name"]);
+        (!names.is_empty()).then(|| {
+            format!(
+                "all copies of some rows were lost in the keyspace {name}, so reads of {} fail: import the rows if \
+                 you have them, and run `holdfast repair accept-loss {name}`",
+                names.join(", ")
+            )
+        })
+    });
+    lost.chain(moving).chain(waiting.into_iter().map(problem)).collect()
 }
 
 #[cfg(test)]
@@ -70,6 +104,11 @@ mod tests {
                 "stage": stage,
                 "copied": 12,
                 "ranges": 64,
+                "gaining": waits_for,
+                "copied_bytes": (name == "shop").then_some(18_800_000_000u64),
+                "bytes_per_second": (name == "shop").then_some(85_000_000),
+                "seconds_left": (name == "shop").then_some(960),
+                "lost": (name == "stable").then_some(["a", "b"]),
                 "removing": removing,
                 "waits_for": waits_for,
             })
@@ -80,13 +119,14 @@ mod tests {
             keyspace("stock", Some("waiting"), &[3], &[]),
             keyspace("users", None, &[3, 4], &[4]),
         ] });
-        let expected = "keyspace  owners change                  waits for node\n\
-                        shop      copying, 12 of 64 ranges done  4\n\
-                        stock     waiting                        -\n\
-                        users     removing old rows              4\n";
+        let expected = "keyspace  owners change                  to node  copied  speed    time left  waits for node\n\
+                        shop      copying, 12 of 64 ranges done  4        18 GB   85 MB/s  16 min     4\n\
+                        stock     waiting                        -        -       -        -          -\n\
+                        users     removing old rows              4        -       -        -          4\n";
         assert_eq!(describe(&tables), expected);
         let problems = problems(&tables);
-        let [moving, waiting] = &problems[..] else { panic!("{problems:?}") };
+        let [lost, moving, waiting] = &problems[..] else { panic!("{problems:?}") };
+        assert!(lost.contains("reads of a, b fail") && lost.contains("accept-loss stable"), "{lost}");
         assert!(moving.contains("the rows of shop, stock are"), "{moving}");
         assert!(waiting.contains("shop, users waits for node 4"), "{waiting}");
         assert_eq!(describe(&json!({ "keyspaces": [keyspace("stable", None, &[], &[])] })), "");

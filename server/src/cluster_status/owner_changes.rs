@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use api::{ChangeStage, Cluster, Keyspace, NodeState, ReplicationFactors, Ring, RingChange};
-use core_types::NodeId;
+use core_types::{MAX_TOKEN, MIN_TOKEN, NodeId};
 use serde_json::{Value, json};
 
 use super::ids;
@@ -20,7 +20,9 @@ const WAITING: &str = "waiting";
 /// - `waits_for`: nodes that are down, and without which the change or the removal cannot begin or go on
 ///
 /// `stage` is null if there is no change. Of the `ranges` of tokens that move, `copied` have been copied.
-pub(super) fn describe(keyspace: &Keyspace, cluster: &Cluster) -> Value {
+/// `copied_bytes`, `bytes_per_second` and `seconds_left` follow from these ranges and from the time `now_micros`. They are
+/// null unless rows are being copied, and until the first range is done. `lost` names the tables that have lost rows.
+pub(super) fn describe(keyspace: &Keyspace, cluster: &Cluster, now_micros: u64) -> Value {
     let ring = &keyspace.ring;
     let (copied, ranges) = ring.copied_ranges();
     let is_alive = |id: &NodeId| *id == cluster.local || cluster.live_nodes.contains_key(id);
@@ -34,11 +36,16 @@ pub(super) fn describe(keyspace: &Keyspace, cluster: &Cluster) -> Value {
         let staying = cluster.remaining_nodes().filter(|node| node.state != NodeState::Decommissioning);
         waits_for.extend(staying.map(|node| node.id).filter(|id| down.contains(id)));
     }
+    let speed = speed(ring, now_micros);
     json!({
         "name": keyspace.name,
         "stage": stage,
         "copied": copied,
         "ranges": ranges,
+        "copied_bytes": speed.map(|speed| speed.copied_bytes),
+        "bytes_per_second": speed.map(|speed| speed.bytes_per_second),
+        "seconds_left": speed.map(|speed| speed.seconds_left),
+        "lost": lost_tables(keyspace).collect::<Vec<_>>(),
         "owners": ids(ring.regions.keys()),
         "gaining": ids(&ring.gaining_nodes()),
         "losing": ids(&ring.losing_nodes()),
@@ -47,23 +54,56 @@ pub(super) fn describe(keyspace: &Keyspace, cluster: &Cluster) -> Value {
     })
 }
 
-/// Returns whether the rows of a keyspace have all their copies, and no change of the owners is necessary.
-pub(super) fn is_complete(keyspace: &Keyspace, cluster: &Cluster) -> bool {
-    keyspace.tables.is_empty() || stage(keyspace, cluster).is_none()
+/// Speed of copying, as the average since its beginning.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct CopySpeed {
+    copied_bytes: u64,
+    bytes_per_second: u64,
+    seconds_left: u64,
 }
 
-/// Returns the stage of the change. Returns `None` if there is no change, or if only a new node makes one necessary and
-/// it has not begun yet.
+/// Returns how fast the rows of a ring are being copied. Tokens are hashes, so the time for a range follows from its number
+/// of tokens.
+fn speed(ring: &Ring, now_micros: u64) -> Option<CopySpeed> {
+    let is_measured =
+        |change: &&RingChange| change.stage == ChangeStage::Copying && change.copying_since_micros > 0;
+    let RingChange { copied_bytes, copying_since_micros, .. } = *ring.change.as_ref().filter(is_measured)?;
+    let seconds = (now_micros.saturating_sub(copying_since_micros) as f64 / 1e6).max(0.001);
+    let tokens = |is_copied: bool| {
+        let ranges = ring.ranges_with_first();
+        let ranges =
+            ranges.filter(|(_, range)| range.change.as_ref().is_some_and(|it| it.is_copied == is_copied));
+        ranges.map(|(first, range)| range.last.abs_diff(first) as f64 + 1.0).sum::<f64>()
+    };
+    let seconds_left = (seconds * tokens(false) / tokens(true)).round() as u64;
+    Some(CopySpeed { copied_bytes, bytes_per_second: (copied_bytes as f64 / seconds) as u64, seconds_left })
+}
+
+/// Returns the names of the tables that have lost all copies of some rows.
+fn lost_tables(keyspace: &Keyspace) -> impl Iterator<Item = &str> {
+    let lost =
+        keyspace.tables.values().filter(|table| keyspace.ring.is_lost(table.id, MIN_TOKEN..=MAX_TOKEN));
+    lost.map(|table| table.name.as_str())
+}
+
+/// Returns whether the rows of a keyspace have all their copies, and no change of the owners is planned or running.
+pub(super) fn is_complete(keyspace: &Keyspace, cluster: &Cluster) -> bool {
+    keyspace.tables.is_empty() || stage(keyspace, cluster).is_none() && lost_tables(keyspace).next().is_none()
+}
+
+/// Returns the stage of the change. Returns `None` if no change is planned or running.
 fn stage(keyspace: &Keyspace, cluster: &Cluster) -> Option<&'static str> {
-    let is_waiting = keyspace.needs_other_owners(&cluster.nodes);
-    keyspace.ring.stage().map(ChangeStage::name).or(is_waiting.then_some(WAITING))
+    let waiting = || node::is_move_planned(cluster, keyspace).then_some(WAITING);
+    keyspace.ring.stage().map(ChangeStage::name).or_else(waiting)
 }
 
 /// Returns the nodes of `down` that must return before all ranges can be copied, and before all former owners have
 /// removed their rows. Nodes that are neither `alive` nor `down` have left the cluster.
 fn awaited_nodes(ring: &Ring, alive: &BTreeSet<NodeId>, down: &BTreeSet<NodeId>) -> BTreeSet<NodeId> {
     let mut awaited: BTreeSet<NodeId> = ring.former_owners.intersection(down).copied().collect();
-    let Some(RingChange { stage: ChangeStage::Copying, replication }) = &ring.change else { return awaited };
+    let Some(RingChange { stage: ChangeStage::Copying, replication, .. }) = &ring.change else {
+        return awaited;
+    };
     let counts_by_region = [&ring.replication, replication]
         .map(|replication| !ReplicationFactors::of(replication).by_region.is_empty());
     for change in ring.owner_changes().filter(|change| !change.is_copied) {
@@ -87,7 +127,7 @@ mod tests {
     use std::{collections::BTreeMap, sync::Arc};
 
     use api::{Locality, NodeDescriptor, OwnerChange, RingRange, VersionRange};
-    use core_types::{KeyspaceId, MAX_TOKEN};
+    use core_types::KeyspaceId;
 
     use super::*;
 
@@ -109,7 +149,7 @@ mod tests {
             ranges: vec![RingRange { change: Some(change), ..range }],
             regions: owners.iter().map(region).collect(),
             replication: replication.clone(),
-            change: Some(RingChange { stage: ChangeStage::Copying, replication }),
+            change: Some(RingChange::new(ChangeStage::Copying, replication)),
             ..Ring::of_one(NodeId(1), String::new())
         }
     }
@@ -140,6 +180,19 @@ mod tests {
     }
 
     #[test]
+    fn the_time_left_follows_from_the_tokens_that_are_copied() {
+        let mut ring = copying(&[1], &[2], "SimpleStrategy");
+        assert_eq!(speed(&ring, 30_000_000), None);
+        let mut first_quarter = RingRange { last: MIN_TOKEN / 2, ..ring.ranges[0].clone() };
+        first_quarter.change.as_mut().expect("the range moves").is_copied = true;
+        ring.ranges.insert(0, first_quarter);
+        let change = ring.change.as_mut().expect("the owners change");
+        (change.copied_bytes, change.copying_since_micros) = (500, 20_000_000);
+        let expected = CopySpeed { copied_bytes: 500, bytes_per_second: 50, seconds_left: 30 };
+        assert_eq!(speed(&ring, 30_000_000), Some(expected));
+    }
+
+    #[test]
     fn a_keyspace_is_described_before_during_and_after_a_change() {
         let node = |id| NodeDescriptor {
             id: NodeId(id),
@@ -161,14 +214,14 @@ mod tests {
             tables: BTreeMap::new(),
             types: BTreeMap::new(),
         };
-        let stable = describe(&keyspace, &cluster);
+        let stable = describe(&keyspace, &cluster, 0);
         assert_eq!((&stable["stage"], &stable["owners"]), (&Value::Null, &json!([1])));
 
         keyspace.replication = [("class".to_owned(), "SimpleStrategy".to_owned())].into();
-        assert_eq!(describe(&keyspace, &cluster)["stage"], "waiting");
+        assert_eq!(describe(&keyspace, &cluster, 0)["stage"], "waiting");
         keyspace.replication.clear();
         [0, 2].into_iter().for_each(|at| cluster.nodes[at].state = NodeState::Decommissioning);
-        let waiting = describe(&keyspace, &cluster);
+        let waiting = describe(&keyspace, &cluster, 0);
         assert_eq!((&waiting["stage"], &waiting["waits_for"]), (&json!("waiting"), &json!([2])));
 
         // Node 4 was removed from the cluster, and the others are down.
@@ -179,12 +232,16 @@ mod tests {
             "stage": "copying",
             "copied": 0,
             "ranges": 1,
+            "copied_bytes": null,
+            "bytes_per_second": null,
+            "seconds_left": null,
+            "lost": [],
             "owners": [1, 2],
             "gaining": [2],
             "losing": [1],
             "removing": [3],
             "waits_for": [2, 3],
         });
-        assert_eq!(describe(&keyspace, &cluster), expected);
+        assert_eq!(describe(&keyspace, &cluster, 0), expected);
     }
 }

@@ -117,6 +117,14 @@ pub const BUGS_WITH_OWN_TEST: &[(&str, &str)] = &[
         "a former owner reports that it has removed its rows, and keeps them",
         "tables_ring_bugs::former_owners_remove_their_rows_before_they_get_others",
     ),
+    (
+        "a new owner installs a file with rows although an index was created since it began the file",
+        "tables_ring_files::rows_in_files_get_the_entries_of_all_indexes",
+    ),
+    (
+        "a removed node hands over rows whose deletions may have been purged",
+        "tables_removed_nodes::a_removed_node_does_not_bring_back_what_was_deleted",
+    ),
 ];
 
 impl Bug {

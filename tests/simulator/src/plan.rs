@@ -302,6 +302,7 @@ impl Scenario {
             settings.tree.memtable_bytes = 16 << 10;
             return settings;
         }
+        settings.file_load_bytes = 1;
         settings.groups.retained_entries = 10;
         settings.groups.retained_bytes_during_snapshot = 100_000;
         settings.groups.snapshot_chunk_bytes = 200;

@@ -49,8 +49,17 @@ const REBALANCE: ClusterSetting = ClusterSetting {
                   needs one",
 };
 
+/// Share of the time in which a node copies large tables, in percent.
+const MOVE_PERCENT: ClusterSetting = ClusterSetting {
+    name: "tables.move_percent",
+    default: 50,
+    range: (1, 100),
+    description: "share of the time in which a node that gets rows copies them; it pauses for the rest. 100: no \
+                  pauses, and several ranges at once",
+};
+
 /// All settings of the cluster.
-pub const CLUSTER_SETTINGS: &[ClusterSetting] = &[VOTERS, REBALANCE];
+pub const CLUSTER_SETTINGS: &[ClusterSetting] = &[VOTERS, REBALANCE, MOVE_PERCENT];
 
 impl ClusterSetting {
     /// Returns the value of this setting in `set`, or the default if the value is missing or not allowed.
@@ -68,6 +77,11 @@ pub(super) fn voters(set: &BTreeMap<String, String>) -> usize {
 /// Returns whether rows move to new nodes by themselves.
 pub(super) fn rebalances_tables(set: &BTreeMap<String, String>) -> bool {
     REBALANCE.value_in(set) == 1
+}
+
+/// Returns the share of the time in which a node copies large tables, from 1 to 100 percent.
+pub(crate) fn move_percent(set: &BTreeMap<String, String>) -> u32 {
+    MOVE_PERCENT.value_in(set) as u32
 }
 
 /// Checks that the setting `name` exists and accepts `value`.

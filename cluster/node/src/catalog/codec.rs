@@ -771,7 +771,7 @@ pub(super) fn take_address(reader: &mut Decoder<'_>) -> Result<(IpAddr, u16), De
 mod tests {
     use proptest::prelude::*;
 
-    use super::*;
+    use super::{super::ring_change::CopiedRange, *};
 
     fn columns() -> Vec<Column> {
         let kinds = [
@@ -825,7 +825,11 @@ mod tests {
             step_ring(RingStep::Begin),
             step_ring(RingStep::Advance),
             step_ring(RingStep::Withdraw),
-            step_ring(RingStep::Copied(vec![-5, 7])),
+            step_ring(RingStep::Copied(vec![
+                CopiedRange::empty(-5),
+                CopiedRange { last: 7, bytes: 300, began_micros: 9 },
+            ])),
+            step_ring(RingStep::AcceptLoss),
             step_ring(RingStep::Removed(NodeId(300))),
         ] {
             let bytes = command.encode();

@@ -555,7 +555,10 @@ mod tests {
 
     use super::{
         super::{
-            backup, join::NODE_LISTENER, ring_change::RingStep, roles::tests::access_change,
+            backup,
+            join::NODE_LISTENER,
+            ring_change::{CopiedRange, RingStep},
+            roles::tests::access_change,
             table_alteration::tests::alteration,
         },
         *,
@@ -715,7 +718,7 @@ mod tests {
 
     fn ring_step() -> impl Strategy<Value = RingStep> {
         prop_oneof![
-            4 => select(vec![RingStep::Begin, RingStep::Advance, RingStep::Copied(Vec::new())]),
+            4 => select(vec![RingStep::Begin, RingStep::Advance, RingStep::Copied(Vec::new()), RingStep::AcceptLoss]),
             1 => Just(RingStep::Withdraw),
             1 => (1..4u64).prop_map(|node| RingStep::Removed(NodeId(node))),
         ]
@@ -778,7 +781,9 @@ mod tests {
                 let version = ring.as_ref().map_or(1, |ring| ring.version);
                 let lasts = ring.iter().flat_map(|ring| &ring.ranges).map(|range| range.last);
                 let step = match step {
-                    RingStep::Copied(_) => RingStep::Copied(lasts.collect()),
+                    RingStep::Copied(_) => RingStep::Copied(
+                        lasts.map(|last| CopiedRange { last, bytes: 300, began_micros: 7 }).collect(),
+                    ),
                     step => step,
                 };
                 state.step_ring(KeyspaceId(id), version, step, changes)
@@ -907,8 +912,9 @@ mod tests {
             ranges: vec![range],
             regions: [1, 2].map(|id| (NodeId(id), "r".to_owned())).into(),
             replication: BTreeMap::new(),
-            change: Some(RingChange { stage: ChangeStage::Copying, replication: replication.clone() }),
+            change: Some(RingChange::new(ChangeStage::Copying, replication.clone())),
             former_owners: [NodeId(4)].into(),
+            lost_ranges: Vec::new(),
         };
         let keyspace = Keyspace {
             id: KeyspaceId(1),

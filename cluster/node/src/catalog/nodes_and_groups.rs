@@ -11,7 +11,7 @@ use api::{
     Cluster, GroupDescriptor, Keyspace, Locality, NodeDescriptor, NodeState, Placement, Ring, StateChanges,
     VersionRange,
 };
-use core_types::{Error, GroupId, NodeId};
+use core_types::{Error, GroupId, NodeId, TableId};
 
 use super::{
     durable_state, last_copies, ring_placement,
@@ -73,12 +73,15 @@ impl CatalogState {
             let others = self.nodes.iter().filter(|other| other.id != node.id);
             let removed: Vec<NodeDescriptor> =
                 others.map(|other| NodeDescriptor { state: NodeState::Removed, ..other.clone() }).collect();
+            let before = self.nodes.clone();
             removed.into_iter().for_each(|other| self.put_node(other, changes));
+            self.record_lost_ranges(&before, changes)?;
             self.withdraw_announcements(changes);
             for keyspace in self.keyspaces.clone().into_values() {
                 let (version, replication) = (keyspace.ring.version + 1, keyspace.replication.clone());
                 let ring = Ring::of_one(node.id, node.locality.region.clone());
-                self.replace_ring(&keyspace, Ring { version, replication, ..ring }, changes)?;
+                let lost_ranges = keyspace.ring.lost_ranges.clone();
+                self.replace_ring(&keyspace, Ring { version, replication, lost_ranges, ..ring }, changes)?;
             }
         }
         // A node that continues alone can no longer be decommissioned, because it has the only copy of all data.
@@ -234,8 +237,26 @@ impl CatalogState {
             }
             self.check_copies_without(id)?;
         }
-        let updated = NodeDescriptor { state, ..known.clone() };
+        let (updated, before) = (NodeDescriptor { state, ..known.clone() }, self.nodes.clone());
         self.put_node(updated, changes);
+        self.record_lost_ranges(&before, changes)
+    }
+
+    /// Records the ranges that have lost their last copy, because nodes were removed. `before` contains the nodes as they
+    /// were until then.
+    fn record_lost_ranges(
+        &mut self,
+        before: &[NodeDescriptor],
+        changes: &mut StateChanges,
+    ) -> Result<(), Error> {
+        for keyspace in self.keyspaces.clone().into_values().filter(|keyspace| !keyspace.tables.is_empty()) {
+            let ring = &*keyspace.ring;
+            let lost = last_copies::newly_lost((ring, before), (ring, &self.nodes), TableId(self.last_table));
+            if !lost.is_empty() {
+                let lost_ranges = [&ring.lost_ranges[..], &lost].concat();
+                self.replace_ring(&keyspace, Ring { lost_ranges, ..ring.clone() }, changes)?;
+            }
+        }
         Ok(())
     }
 

@@ -21,10 +21,11 @@ use std::{collections::BTreeSet, mem, sync::Arc};
 use api::{
     ChangeStage, Cluster, Keyspace, NodeDescriptor, NodeState, ReplicationFactors, Ring, StateChanges,
 };
-use core_types::{Error, ErrorKind, KeyspaceId, NodeId, Token};
+use core_types::{Error, ErrorKind, KeyspaceId, NodeId, TableId, Token};
 
 use super::{
-    cluster_settings::rebalances_tables, durable_state, indexes, ring_placement, state::CatalogState,
+    cluster_settings::rebalances_tables, durable_state, indexes, last_copies, ring_placement,
+    state::CatalogState,
 };
 
 /// Cluster version from which on the rows of tables can move to other nodes.
@@ -39,10 +40,30 @@ pub(crate) enum RingStep {
     Advance,
     /// Goes back to the old owners. This is possible until reads need the new ones.
     Withdraw,
-    /// Records that the new owners have all rows of some ranges. Contains the last token of each range.
-    Copied(Vec<Token>),
+    /// Records that the new owners have all rows of some ranges.
+    Copied(Vec<CopiedRange>),
     /// Records that a former owner has no rows any more that it does not own.
     Removed(NodeId),
+    /// Lets clients read the ranges whose rows were lost: see [`Ring::lost_ranges`].
+    AcceptLoss,
+}
+
+/// A range whose new owners have all rows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct CopiedRange {
+    /// Last token of the range.
+    pub(crate) last: Token,
+    /// Size of the rows in the range, in bytes.
+    pub(crate) bytes: u64,
+    /// Time at which their copying began, in microseconds since 1970; 0 if there was nothing to do.
+    pub(crate) began_micros: u64,
+}
+
+impl CopiedRange {
+    /// Describes a range of which nothing had to be copied.
+    pub(crate) fn empty(last: Token) -> CopiedRange {
+        CopiedRange { last, bytes: 0, began_micros: 0 }
+    }
 }
 
 /// Observations of the catalog's leader that the catalog does not contain.
@@ -93,6 +114,25 @@ pub(crate) fn next_step(cluster: &Cluster, keyspace: &Keyspace, observed: &Obser
     (stage != ChangeStage::Copying || copied == all).then_some(RingStep::Advance)
 }
 
+/// Returns whether the rows of a keyspace will move to other nodes, although this has not begun yet.
+pub fn is_move_planned(cluster: &Cluster, keyspace: &Keyspace) -> bool {
+    let (nodes, ring) = (&cluster.nodes, &keyspace.ring);
+    let is_unbalanced = || {
+        let target = ring_placement::place(nodes, &keyspace.replication, ring.version);
+        !keyspace.tables.is_empty() && target.ranges != ring.ranges
+    };
+    let rebalances = cluster.version >= MIN_VERSION && rebalances_tables(&cluster.settings);
+    ring.change.is_none() && (keyspace.needs_other_owners(nodes) || rebalances && is_unbalanced())
+}
+
+/// Returns whether [`next_step`] may return a step for a keyspace, now or when other nodes are alive.
+pub(crate) fn has_steps_left(cluster: &Cluster, keyspace: &Keyspace) -> bool {
+    let Ring { change, former_owners, .. } = &*keyspace.ring;
+    let is_removed = |node: &NodeId| is_in(&cluster.nodes, *node, NodeState::Removed);
+    !keyspace.tables.is_empty()
+        && (change.is_some() || former_owners.iter().any(is_removed) || is_move_planned(cluster, keyspace))
+}
+
 /// Returns whether a change prevents writes that were possible before: too few new owners of a range are alive for a
 /// majority, but enough old ones. Returns `false` as soon as the change cannot be withdrawn any more.
 pub(crate) fn blocks_writes(ring: &Ring, is_alive: &dyn Fn(NodeId) -> bool) -> bool {
@@ -117,11 +157,14 @@ pub(crate) fn blocks_writes(ring: &Ring, is_alive: &dyn Fn(NodeId) -> bool) -> b
     })
 }
 
-/// Returns whether the owners of a keyspace follow from the settings that clients want, and no former owner has to
-/// remove rows. The state store of an older build can hold only such keyspaces.
+/// Returns whether the owners of a keyspace follow from the settings that clients want, no former owner has to
+/// remove rows, and no rows were lost. The state store of an older build can hold only such keyspaces.
 pub(super) fn is_settled(keyspace: &Keyspace) -> bool {
-    let Ring { replication, change, former_owners, .. } = &*keyspace.ring;
-    change.is_none() && former_owners.is_empty() && *replication == keyspace.replication
+    let Ring { replication, change, former_owners, lost_ranges, .. } = &*keyspace.ring;
+    change.is_none()
+        && former_owners.is_empty()
+        && lost_ranges.is_empty()
+        && *replication == keyspace.replication
 }
 
 impl CatalogState {
@@ -149,12 +192,19 @@ impl CatalogState {
         let keyspace = self.keyspaces.values().find(|keyspace| keyspace.id == id);
         let keyspace = keyspace.ok_or_else(|| Error::not_found(format!("there is no keyspace {id}")))?;
         let is_current = keyspace.ring.version == version;
+        let is_withdrawn = step == RingStep::Withdraw;
         let next = if is_current { after_step(&self.nodes, keyspace, step) } else { None };
-        let next = next.ok_or_else(|| {
+        let mut next = next.ok_or_else(|| {
             let message =
                 format!("the owners of the keyspace {} have changed in the meantime", keyspace.name);
             Error::new(ErrorKind::Conflict, message)
         })?;
+        if is_withdrawn {
+            // The old owners of a range that was already copied may have been removed.
+            let (before, after) = ((&*keyspace.ring, &self.nodes[..]), (&next, &self.nodes[..]));
+            let lost = last_copies::newly_lost(before, after, TableId(self.last_table));
+            next.lost_ranges.extend(lost);
+        }
         let keyspace = keyspace.clone();
         self.replace_ring(&keyspace, next, changes)
     }
@@ -186,22 +236,31 @@ fn after_step(nodes: &[NodeDescriptor], keyspace: &Keyspace, step: RingStep) -> 
         (RingStep::Begin, None) => begun(nodes, keyspace),
         (RingStep::Advance, Some(stage)) => advanced(nodes, ring, stage),
         (RingStep::Withdraw, Some(stage)) if can_withdraw(stage) => Some(withdrawn(ring)),
-        (RingStep::Copied(lasts), Some(ChangeStage::Copying)) => {
-            let lasts: BTreeSet<Token> = lasts.into_iter().collect();
-            let mut next = ring.clone();
-            for range in next.ranges.iter_mut().filter(|range| lasts.contains(&range.last)) {
-                if let Some(change) = &mut range.change {
-                    change.is_copied = true;
-                }
-            }
-            Some(next)
-        }
+        (RingStep::Copied(ranges), Some(ChangeStage::Copying)) => Some(with_copied(ring, &ranges)),
+        (RingStep::AcceptLoss, _) => Some(Ring { lost_ranges: Vec::new(), ..ring.clone() }),
         (RingStep::Removed(node), _) => {
             let mut next = ring.clone();
             next.former_owners.remove(&node).then_some(next)
         }
         _ => None,
     }
+}
+
+/// Returns the ring after some of its ranges were copied. A range that is reported twice counts once.
+fn with_copied(ring: &Ring, copied: &[CopiedRange]) -> Ring {
+    let mut next = ring.clone();
+    for CopiedRange { last, bytes, began_micros } in copied {
+        let range = next.ranges.binary_search_by_key(last, |range| range.last).ok();
+        let owner_change = range.and_then(|nth| next.ranges[nth].change.as_mut());
+        if let (Some(owner_change), Some(change)) = (owner_change, &mut next.change)
+            && !mem::replace(&mut owner_change.is_copied, true)
+        {
+            change.copied_bytes = change.copied_bytes.saturating_add(*bytes);
+            let times = [change.copying_since_micros, *began_micros].into_iter().filter(|time| *time > 0);
+            change.copying_since_micros = times.min().unwrap_or(0);
+        }
+    }
+    next
 }
 
 /// Returns the ring with which a change begins. Returns `None` if nothing needs to change, or if a node may not get
@@ -361,7 +420,8 @@ mod tests {
             return ring.former_owners.difference(dead).next().map(|node| RingStep::Removed(*node));
         }
         let is_uncopied = |range: &&RingRange| range.change.as_ref().is_some_and(|change| !change.is_copied);
-        let lasts: Vec<Token> = ring.ranges.iter().filter(is_uncopied).map(|range| range.last).collect();
+        let lasts: Vec<_> =
+            ring.ranges.iter().filter(is_uncopied).map(|range| CopiedRange::empty(range.last)).collect();
         let may_copy = ring.stage() == Some(ChangeStage::Copying) && !lasts.is_empty();
         may_copy.then_some(RingStep::Copied(lasts))
     }
@@ -506,7 +566,7 @@ mod tests {
             Ring {
                 ranges: vec![RingRange { change: Some(change), ..all }],
                 regions: (1..=5).map(|node| (NodeId(node), region(node).to_owned())).collect(),
-                change: Some(RingChange { stage: ChangeStage::Copying, replication }),
+                change: Some(RingChange::new(ChangeStage::Copying, replication)),
                 ..Ring::of_one(NodeId(1), String::new())
             }
         };
@@ -521,15 +581,61 @@ mod tests {
         let mut state = with_new_node();
         take(&mut state, RingStep::Begin).unwrap();
         let last = ring(&state).ranges.iter().find(|range| range.change.is_some()).unwrap().last;
+        let last = CopiedRange { last, bytes: 500, began_micros: 7 };
         assert!(take(&mut state, RingStep::Copied(vec![last])).is_err(), "old writes may still arrive");
         take(&mut state, RingStep::Advance).unwrap();
         let (version, epoch) = (ring(&state).version, state.epoch);
         take(&mut state, RingStep::Copied(vec![last])).unwrap();
         assert_eq!((ring(&state).version, state.epoch), (version, epoch + 1));
-        assert_eq!(ring(&state).copied_ranges().0, 1);
+        take(&mut state, RingStep::Copied(vec![last])).unwrap();
+        let RingChange { copied_bytes, copying_since_micros, .. } = ring(&state).change.clone().unwrap();
+        assert_eq!((ring(&state).copied_ranges().0, copied_bytes, copying_since_micros), (1, 500, 7));
         assert!(take(&mut state, RingStep::Advance).is_err());
         let outdated = state.step_ring(KEYSPACE, version - 1, RingStep::Withdraw, &mut StateChanges::new());
         assert_eq!(outdated.map_err(|error| error.kind), Err(ErrorKind::Conflict));
+    }
+
+    #[test]
+    fn a_move_is_planned_from_the_joining_of_a_node_until_it_begins() {
+        let mut state = with_new_node();
+        let is_planned =
+            |state: &CatalogState| is_move_planned(&state.cluster(NodeId(1)), &state.keyspaces["s"]);
+        assert!(is_planned(&state));
+        state.settings.insert("tables.rebalance".to_owned(), "0".to_owned());
+        assert!(!is_planned(&state));
+        state.settings.clear();
+        run(&mut state, &BTreeSet::new());
+        assert!(!is_planned(&state) && !has_steps_left(&state.cluster(NodeId(1)), &state.keyspaces["s"]));
+    }
+
+    #[test]
+    fn ranges_without_a_copy_count_as_lost_until_the_loss_is_accepted() {
+        let mut state = with_new_node();
+        run(&mut state, &BTreeSet::new());
+        let before = ring(&state).clone();
+        state.set_node_state(NodeId(2), NodeState::Removed, &mut StateChanges::new()).unwrap();
+        run(&mut state, &BTreeSet::new());
+        assert!(ring(&state).has_only(NodeId(1)));
+        for (first, range) in before.ranges_with_first() {
+            let is_lost =
+                |table| [first, range.last].map(|token| ring(&state).is_lost(TableId(table), token..=token));
+            assert_eq!(is_lost(1), [range.owners == [NodeId(2)]; 2]);
+            assert_eq!(is_lost(2), [false; 2], "later tables had no rows");
+        }
+        take(&mut state, RingStep::AcceptLoss).unwrap();
+        assert!(is_settled(&state.keyspaces["s"]));
+    }
+
+    #[test]
+    fn a_withdrawn_change_loses_the_copied_ranges_of_removed_nodes() {
+        let mut state = with_new_node();
+        [RingStep::Begin, RingStep::Advance].into_iter().for_each(|step| take(&mut state, step).unwrap());
+        let copied = ring(&state).ranges.iter().find(|range| range.change.is_some()).unwrap().last;
+        take(&mut state, RingStep::Copied(vec![CopiedRange::empty(copied)])).unwrap();
+        state.set_node_state(NodeId(1), NodeState::Removed, &mut StateChanges::new()).unwrap();
+        assert!(!ring(&state).is_lost(TableId(1), copied..=copied));
+        take(&mut state, RingStep::Withdraw).unwrap();
+        assert!(ring(&state).is_lost(TableId(1), copied..=copied));
     }
 
     #[test]

@@ -52,8 +52,8 @@ pub(super) fn place(nodes: &[NodeDescriptor], replication: &BTreeMap<String, Str
     let owners = all_owners(&ranges);
     let regions = nodes.iter().filter(|node| owners.contains(&node.id));
     let regions = regions.map(|node| (node.id, node.locality.region.clone())).collect();
-    let (change, former_owners) = (None, BTreeSet::new());
-    Ring { version, ranges, regions, replication: replication.clone(), change, former_owners }
+    let (change, former_owners, lost_ranges) = (None, BTreeSet::new(), Vec::new());
+    Ring { version, ranges, regions, replication: replication.clone(), change, former_owners, lost_ranges }
 }
 
 /// Returns a ring in which the first node of the cluster owns everything.
@@ -117,8 +117,9 @@ pub(super) fn joint(current: &Ring, target: Ring) -> Ring {
         ranges,
         regions: target.regions.into_iter().chain(current.regions.clone()).collect(),
         replication: current.replication.clone(),
-        change: Some(RingChange { stage: ChangeStage::Preparing, replication: target.replication }),
+        change: Some(RingChange::new(ChangeStage::Preparing, target.replication)),
         former_owners: current.former_owners.clone(),
+        lost_ranges: current.lost_ranges.clone(),
     }
 }
 
@@ -137,6 +138,7 @@ pub(super) fn ended(ring: &Ring) -> Ring {
         replication: replication.clone(),
         change: None,
         former_owners: &ring.former_owners | &ring.losing_nodes(),
+        lost_ranges: ring.lost_ranges.clone(),
         ranges,
     }
 }

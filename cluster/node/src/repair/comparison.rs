@@ -8,15 +8,17 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use api::CompletionFuture;
 use bytes::Bytes;
-use core_types::{DecodeError, Decoder, Error, Hlc, Mutation, NodeId, Token};
+use core_types::{DecodeError, Decoder, Error, Hlc, Mutation, NodeId, TableId, Token};
 use lsm::{MergedAnswer, RawPage, ReadSpec, merge_answers};
 use multi_raft::settings::InjectedBug;
 
 use super::{
     Repairer,
     decree_search::DecreeSearch,
+    file_load::RemainingRows,
     message::RequestContent,
     range_digest::{PARTS_MAX, RangeDigest, differing_ranges},
+    survey::{SurveyRequest, TableSurvey},
     table_range::TableRange,
 };
 use crate::background_task::sleep;
@@ -86,22 +88,69 @@ impl Comparison {
         }
     }
 
+    /// Works like [`Comparison::begin`], and returns what each owner stores of each of these tables, in their order.
+    pub(super) async fn survey(&mut self, tables: &[TableId]) -> Vec<(NodeId, Vec<TableSurvey>)> {
+        let empty_digest = RangeDigest::of_parts((self.range.first, self.range.last), 1, self.now_seconds);
+        let request = RequestContent::Survey(SurveyRequest { tables: tables.to_vec(), empty_digest });
+        let answers = self.ask(self.to_all(&request)).await;
+        self.decode(answers, |reader| {
+            let surveys = TableSurvey::decode_all(reader)?;
+            if surveys.len() == tables.len() { Ok(surveys) } else { Err(DecodeError("number of surveys")) }
+        })
+    }
+
+    /// Returns the table that is compared.
+    pub(super) fn table(&self) -> TableId {
+        self.range.table
+    }
+
+    /// Compares another table of the same keyspace from now on, with the same owners.
+    pub(super) fn continue_with(&mut self, table: TableId) {
+        (self.range.table, self.purged_before_seconds) = (table, 0);
+    }
+
     /// Compares the first piece of the tokens `first..=last`.
     pub(super) async fn compare(&mut self, first: Token, last: Token) -> ComparedPiece {
-        let beginning = RangeDigest::of_beginning((first, last), PIECE_BYTES, self.now_seconds);
-        let digests = self.digests(beginning).await;
-        let last = digests.iter().map(|digest| digest.last).min().unwrap_or(last).max(first);
-        let bytes = digests.iter().map(|digest| digest.bytes).max().unwrap_or(0);
-        if digests.windows(2).all(|pair| pair[0].matches(&pair[1])) {
+        let digests = self.digest_piece(first, last).await;
+        self.find_differences((first, last), &digests).await
+    }
+
+    /// Returns each owner's digest of the first piece of the tokens `first..=last`.
+    pub(super) async fn digest_piece(&mut self, first: Token, last: Token) -> Vec<(NodeId, RangeDigest)> {
+        self.digests(RangeDigest::of_beginning((first, last), PIECE_BYTES, self.now_seconds)).await
+    }
+
+    /// Finds out where the owners differ in a piece. `digests` is the result of [`Comparison::digest_piece`] for the
+    /// same tokens.
+    pub(super) async fn find_differences(
+        &mut self,
+        (first, last): (Token, Token),
+        digests: &[(NodeId, RangeDigest)],
+    ) -> ComparedPiece {
+        let last = digests.iter().map(|(_, digest)| digest.last).min().unwrap_or(last).max(first);
+        let bytes = digests.iter().map(|(_, digest)| digest.bytes).max().unwrap_or(0);
+        if digests.windows(2).all(|pair| pair[0].1.matches(&pair[1].1)) {
             return ComparedPiece { last, bytes, differing: Vec::new() };
         }
-        let parts = RangeDigest::of_parts((first, last), PARTS_MAX, self.now_seconds);
-        let differing = differing_ranges(&self.digests(parts).await);
-        ComparedPiece { last, bytes, differing }
+        let parts = self.digests(RangeDigest::of_parts((first, last), PARTS_MAX, self.now_seconds)).await;
+        let parts: Vec<RangeDigest> = parts.into_iter().map(|(_, digest)| digest).collect();
+        ComparedPiece { last, bytes, differing: differing_ranges(&parts) }
+    }
+
+    /// Lets each of some new owners load a file. A request contains the new owner, its source, and the rows that it has
+    /// not loaded yet. Returns the rows that remain afterwards.
+    pub(super) async fn load_files(
+        &mut self,
+        loads: Vec<(NodeId, NodeId, RemainingRows)>,
+    ) -> Vec<(NodeId, Option<RemainingRows>)> {
+        let request =
+            |(owner, source, rows)| (owner, OwnerRequest::Message(RequestContent::Load(source, rows)));
+        let answers = self.ask(loads.into_iter().map(request).collect()).await;
+        self.decode(answers, |reader| reader.option("remaining rows", RemainingRows::decode))
     }
 
     /// Completes the same digests on all owners.
-    async fn digests(&mut self, mut digest: RangeDigest) -> Vec<RangeDigest> {
+    async fn digests(&mut self, mut digest: RangeDigest) -> Vec<(NodeId, RangeDigest)> {
         digest.purged_before_seconds = self.purged_before_seconds;
         let begun = self.owners.iter().map(|owner| (*owner, digest.clone())).collect();
         self.complete(begun, RequestContent::Digest, RangeDigest::decode, |digest| digest.is_complete).await
@@ -115,7 +164,7 @@ impl Comparison {
         request: fn(T) -> RequestContent,
         decode: fn(&mut Decoder<'_>) -> Result<T, DecodeError>,
         is_complete: fn(&T) -> bool,
-    ) -> Vec<T> {
+    ) -> Vec<(NodeId, T)> {
         let mut complete = Vec::new();
         while !incomplete.is_empty() {
             let requests = incomplete.into_iter();
@@ -124,7 +173,7 @@ impl Comparison {
             incomplete = Vec::new();
             for (owner, result) in self.decode(answers, decode) {
                 if is_complete(&result) {
-                    complete.push(result);
+                    complete.push((owner, result));
                 } else {
                     incomplete.push((owner, result));
                 }
@@ -137,7 +186,7 @@ impl Comparison {
     /// from its client.
     pub(super) async fn oldest_decree(&mut self) -> Option<Hlc> {
         let searches = self.search_decrees(self.owners.clone(), RequestContent::FindDecrees).await;
-        searches.into_iter().filter_map(|search| search.oldest).min()
+        searches.into_iter().filter_map(|(_, search)| search.oldest).min()
     }
 
     /// Lets these owners finish the conditional writes of the range, as far as they take part. An owner that cannot
@@ -153,7 +202,7 @@ impl Comparison {
         &mut self,
         owners: Vec<NodeId>,
         request: fn(DecreeSearch) -> RequestContent,
-    ) -> Vec<DecreeSearch> {
+    ) -> Vec<(NodeId, DecreeSearch)> {
         let search = DecreeSearch::new((self.range.first, self.range.last));
         let begun = owners.into_iter().map(|owner| (owner, search.clone())).collect();
         self.complete(begun, request, DecreeSearch::decode, |search| search.is_complete).await
@@ -209,7 +258,9 @@ impl Comparison {
 
     fn send(&self, owner: NodeId, request: &OwnerRequest) -> CompletionFuture<Bytes> {
         match request {
-            OwnerRequest::Message(content) => self.repairer.send(owner, &self.range, content.clone()),
+            OwnerRequest::Message(content) => {
+                self.repairer.send(owner, self.range.table_version(), content.clone())
+            }
             OwnerRequest::Store(mutations, read_at) => {
                 self.repairer.store(owner, &self.range, mutations, *read_at)
             }
@@ -231,7 +282,7 @@ impl Comparison {
     fn decode<T>(
         &mut self,
         answers: Vec<(NodeId, Bytes)>,
-        decode: fn(&mut Decoder<'_>) -> Result<T, DecodeError>,
+        decode: impl Fn(&mut Decoder<'_>) -> Result<T, DecodeError>,
     ) -> Vec<(NodeId, T)> {
         let mut decoded = Vec::new();
         for (owner, answer) in answers {

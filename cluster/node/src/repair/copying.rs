@@ -1,7 +1,7 @@
-//! Brings the rows of ranges whose owners change to the new owners.
+//! Decides which ranges this node copies to their new owners, and tells the catalog when they are copied.
 //!
-//! In the stage [`ChangeStage::Copying`], the old and the new owners of such a range compare the rows of each table in
-//! an ordinary repair session. When all tables of the keyspace are copied, the catalog records the range as copied.
+//! In the stage [`ChangeStage::Copying`], each range whose owners change has a session ([`super::range_copy`]). The
+//! first node that gets the range runs it, so the new nodes share the work and each of them limits its own speed.
 //! Several sessions run at the same time, independently of the regular ones. None begins while a node is down without
 //! which it could not copy everything: it would only read all rows again and again.
 //!
@@ -16,85 +16,115 @@ use std::{
 };
 
 use api::{ChangeStage, Cluster, Keyspace, NodeState, OwnerChange, ReplicationFactors, Ring, Schema};
-use core_types::{NodeId, TableId, Token};
+use core_types::{KeyspaceId, NodeId, TableId, Token};
 use multi_raft::settings::InjectedBug;
 use quorum::majority;
 
 use super::{
     Repairer,
+    range_copy::{MovingRange, copy_range},
     table_range::{TableRange, ranges_of},
 };
 use crate::{
     background_task,
-    catalog::{CatalogCommand, ring_change::RingStep},
+    catalog::{
+        CatalogCommand,
+        ring_change::{CopiedRange, RingStep},
+    },
 };
 
 /// Maximum number of sessions that copy rows at the same time. They spend most of their time waiting.
 const SESSIONS_MAX: usize = 8;
 /// Time between two checks whether rows have to be copied.
-const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// Time after which a session is repeated that has not copied everything.
-const RETRY_INTERVAL: Duration = Duration::from_secs(30);
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+/// Minimum and maximum time after which a session is repeated that has not copied everything. The time doubles with
+/// each attempt.
+const RETRY_LIMITS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
 
-/// Sessions of this node that copy rows, by table, version of the ring, and last token of the range.
+/// Identifies a session by the keyspace, the version of its ring, and the last token of the range.
+type SessionId = (KeyspaceId, u64, Token);
+
+/// Sessions of this node that copy rows.
 #[derive(Default)]
-pub(super) struct CopySessions(BTreeMap<(TableId, u64, Token), CopyState>);
+pub(super) struct CopySessions(BTreeMap<SessionId, CopyState>);
 
 /// State of a session that copies rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum CopyState {
-    Running,
+    /// The session is running. If it fails, it is repeated after this pause.
+    Running { retry_pause: Duration },
     /// The new owners have the rows.
-    Copied,
-    /// The session has ended at this time since the start of the computer, and was not complete enough.
-    Failed(Duration),
+    Copied(CopiedRange),
+    /// The session was not complete enough. It is repeated at the time `retry_at`, which counts from the start of the
+    /// computer.
+    Failed { retry_at: Duration, retry_pause: Duration },
 }
 
 impl CopySessions {
-    /// Chooses the next table and range to copy, and marks its session as running. Returns `None` if enough sessions
-    /// run, or if none is due. All tables of a range come before the next range, so that the catalog can soon record
-    /// the range. `can_begin` says whether this node can now copy a range of a ring.
+    /// Chooses the next range to copy, and marks its session as running. Returns `None` if enough sessions run, or if
+    /// none is due. `can_begin` says whether this node can now copy a range of a ring.
     fn begin_next(
         &mut self,
         schema: &Schema,
         can_begin: impl Fn(&TableRange, &Ring) -> bool,
         now: Duration,
-    ) -> Option<TableRange> {
-        if self.0.values().filter(|state| **state == CopyState::Running).count() >= SESSIONS_MAX {
+    ) -> Option<(SessionId, MovingRange)> {
+        if self.0.values().filter(|state| matches!(state, CopyState::Running { .. })).count() >= SESSIONS_MAX
+        {
             return None;
         }
         for keyspace in schema.keyspaces.values() {
-            for range in uncopied_ranges(keyspace).filter(|range| can_begin(range, &keyspace.ring)) {
-                let is_due = |table: TableId| match self.0.get(&(table, range.ring_version, range.last)) {
-                    None => true,
-                    Some(CopyState::Failed(ended)) => now.saturating_sub(*ended) >= RETRY_INTERVAL,
-                    Some(CopyState::Running | CopyState::Copied) => false,
+            for range in uncopied_ranges(keyspace) {
+                let id = (keyspace.id, range.ring_version, range.last);
+                let retry_pause = match self.0.get(&id) {
+                    None => RETRY_LIMITS.0,
+                    Some(CopyState::Failed { retry_at, retry_pause }) if *retry_at <= now => {
+                        RETRY_LIMITS.1.min(*retry_pause * 2)
+                    }
+                    Some(_) => continue,
                 };
-                if let Some(table) = keyspace.tables.values().map(|table| table.id).find(|id| is_due(*id)) {
-                    self.0.insert((table, range.ring_version, range.last), CopyState::Running);
-                    return Some(TableRange { table, ..range });
+                if let Some(change) = range.change.clone().filter(|_| can_begin(&range, &keyspace.ring)) {
+                    self.0.insert(id, CopyState::Running { retry_pause });
+                    let tables = keyspace.tables.values().map(|table| table.id).collect();
+                    return Some((id, MovingRange { range, change, ring: keyspace.ring.clone(), tables }));
                 }
             }
         }
         None
     }
 
-    /// Records the end of a session.
-    fn end(&mut self, range: &TableRange, is_copied: bool, now: Duration) {
-        let state = if is_copied { CopyState::Copied } else { CopyState::Failed(now) };
-        self.0.insert((range.table, range.ring_version, range.last), state);
+    /// Records the end of a session. `copied` is `None` if it has failed.
+    fn end(&mut self, id: SessionId, copied: Option<CopiedRange>, now: Duration) {
+        if let Some(CopyState::Running { retry_pause }) = self.0.get(&id).copied() {
+            let failed = CopyState::Failed { retry_at: now + retry_pause, retry_pause };
+            self.0.insert(id, copied.map_or(failed, CopyState::Copied));
+        }
     }
 
-    /// Returns the last tokens of the ranges of a keyspace of which all tables are copied, although the catalog has not
-    /// recorded it yet. If all owners of a range were `removed` from the cluster, there is nothing to copy.
-    fn copied_ranges(&self, keyspace: &Keyspace, removed: &BTreeSet<NodeId>) -> Vec<Token> {
-        let is_copied = |range: &TableRange| {
-            let state_of = |table: TableId| self.0.get(&(table, range.ring_version, range.last));
-            let are_copied =
-                keyspace.tables.values().all(|table| state_of(table.id) == Some(&CopyState::Copied));
-            are_copied || range.owners.iter().all(|owner| removed.contains(owner))
+    /// Returns the ranges of a keyspace that are copied, although the catalog has not recorded it yet. If all owners of
+    /// a range were `removed` from the cluster, there is nothing to copy.
+    fn copied_ranges(&self, keyspace: &Keyspace, removed: &BTreeSet<NodeId>) -> Vec<CopiedRange> {
+        let copied = |range: TableRange| match self.0.get(&(keyspace.id, range.ring_version, range.last)) {
+            Some(CopyState::Copied(copied)) => Some(*copied),
+            _ => range
+                .owners
+                .iter()
+                .all(|owner| removed.contains(owner))
+                .then(|| CopiedRange::empty(range.last)),
         };
-        uncopied_ranges(keyspace).filter(is_copied).map(|range| range.last).collect()
+        uncopied_ranges(keyspace).filter_map(copied).collect()
+    }
+
+    /// Forgets the sessions that have ended, if their ranges need not be copied any more.
+    fn forget_finished(&mut self, schema: &Schema) {
+        if self.0.is_empty() {
+            return;
+        }
+        let ids_of = |keyspace: &Arc<Keyspace>| -> Vec<SessionId> {
+            uncopied_ranges(keyspace).map(|range| (keyspace.id, range.ring_version, range.last)).collect()
+        };
+        let uncopied: BTreeSet<SessionId> = schema.keyspaces.values().flat_map(ids_of).collect();
+        self.0.retain(|id, state| matches!(state, CopyState::Running { .. }) || uncopied.contains(id));
     }
 }
 
@@ -108,37 +138,24 @@ impl Repairer {
     pub(super) fn copy_later(self: &Arc<Self>) {
         let repairer = self.clone();
         let check = move || {
-            repairer.forget_copy_sessions();
             let schema = repairer.context.published.schema();
+            repairer.copy_sessions().forget_finished(&schema);
             let is_copying = |keyspace: &Arc<Keyspace>| keyspace.ring.stage() == Some(ChangeStage::Copying);
             if !schema.keyspaces.values().any(is_copying) {
                 return repairer.copy_later();
             }
             let context = repairer.context.clone();
             let task = async move {
-                repairer.record_copied_ranges(&schema).await;
-                while let Some(range) = repairer.next_to_copy() {
-                    let copying = Box::pin(repairer.clone().copy_ranges(range));
+                while let Some(first) = repairer.next_to_copy() {
+                    let copying = Box::pin(repairer.clone().copy_ranges(first));
                     background_task::run(repairer.context.clone(), copying);
                 }
+                repairer.record_copied_ranges(&schema).await;
                 repairer.copy_later();
             };
             background_task::run(context, Box::pin(task));
         };
         self.context.rpc.after(CHECK_INTERVAL, Box::new(check));
-    }
-
-    /// Forgets the sessions of all ranges that need not be copied any more.
-    fn forget_copy_sessions(&self) {
-        let is_uncopied = |table: TableId, version: u64, last: Token| {
-            self.context.with_info(table, |info| {
-                let change = info.ring.range_of(last).change.as_ref();
-                info.ring.version == version && change.is_some_and(|change| !change.is_copied)
-            })
-        };
-        self.copy_sessions().0.retain(|(table, version, last), state| {
-            *state == CopyState::Running || is_uncopied(*table, *version, *last).unwrap_or(false)
-        });
     }
 
     /// Tells the catalog which ranges are copied. If this fails, the next check repeats it.
@@ -159,14 +176,21 @@ impl Repairer {
         }
     }
 
-    fn next_to_copy(&self) -> Option<TableRange> {
+    fn next_to_copy(&self) -> Option<(SessionId, MovingRange)> {
         let (schema, now) = (self.context.published.schema(), self.context.clock.time_since_boot());
         let can_begin = |range: &TableRange, ring: &Ring| {
             range.owners.contains(&self.local)
-                && self.runner_of(range) == self.local
+                && self.copier_of(range) == self.local
                 && self.can_copy(range, ring)
         };
         self.copy_sessions().begin_next(&schema, can_begin, now)
+    }
+
+    /// Returns the node that copies a range: the first one that gets it. If there is none, this is the node that runs
+    /// the regular sessions.
+    fn copier_of(&self, range: &TableRange) -> NodeId {
+        let gaining = range.change.iter().flat_map(|change| change.gaining_nodes());
+        gaining.min().unwrap_or_else(|| self.runner_of(range))
     }
 
     /// Returns whether the rows of a range have to be copied, and enough of its owners are alive for that.
@@ -176,27 +200,28 @@ impl Repairer {
     }
 
     /// Returns whether a session without the nodes `absent` copies all rows of a range whose owners change.
-    fn is_copied_without(&self, absent: &BTreeSet<NodeId>, range: &TableRange, ring: &Ring) -> bool {
+    pub(super) fn is_copied_without(
+        &self,
+        absent: &BTreeSet<NodeId>,
+        range: &TableRange,
+        ring: &Ring,
+    ) -> bool {
         let Some(change) = &range.change else { return false };
-        self.context.settings.active_bug() == Some(InjectedBug::CopiedFromOneOwner)
+        absent.is_empty()
+            || self.context.settings.active_bug() == Some(InjectedBug::CopiedFromOneOwner)
             || has_copied(change, ring, absent, &removed_nodes(&self.context.published.cluster()))
     }
 
-    /// Copies a table's rows in a range, and then continues with the next ones as long as there are any.
-    async fn copy_ranges(self: Arc<Self>, first: TableRange) {
+    /// Copies a range, and then continues with the next ones as long as there are any.
+    async fn copy_ranges(self: Arc<Self>, first: (SessionId, MovingRange)) {
         let mut next = Some(first);
-        while let Some(range) = next {
-            let is_copied = self.copy_range(&range).await;
-            self.copy_sessions().end(&range, is_copied, self.context.clock.time_since_boot());
+        while let Some((id, moving)) = next {
+            let (last, began_micros) = (moving.range.last, self.context.clock.wall_micros());
+            let copied =
+                copy_range(&self, &moving).await.map(|bytes| CopiedRange { last, bytes, began_micros });
+            self.copy_sessions().end(id, copied, self.context.clock.time_since_boot());
             next = self.next_to_copy();
         }
-    }
-
-    /// Runs the session of a range whose owners change. Returns whether the new owners now have everything.
-    async fn copy_range(self: &Arc<Self>, range: &TableRange) -> bool {
-        let Some(absent) = self.run_session(range).await else { return false };
-        let Ok(info) = self.context.table_info(range.table) else { return false };
-        info.ring.version == range.ring_version && self.is_copied_without(&absent, range, &info.ring)
     }
 
     fn copy_sessions(&self) -> MutexGuard<'_, CopySessions> {
@@ -282,7 +307,7 @@ mod tests {
         Ring {
             ranges,
             regions: (1..20).map(|node| (NodeId(node), region(node).to_owned())).collect(),
-            change: Some(RingChange { stage: ChangeStage::Copying, replication: replication.clone() }),
+            change: Some(RingChange::new(ChangeStage::Copying, replication.clone())),
             replication,
             ..Ring::of_one(NodeId(1), String::new())
         }
@@ -333,7 +358,7 @@ mod tests {
     }
 
     #[test]
-    fn the_tables_of_a_range_are_copied_together_and_failed_sessions_are_repeated() {
+    fn each_range_has_one_session_and_failed_ones_are_repeated_less_and_less_often() {
         let ranges = vec![moving(0, &[1], &[2]), RingRange::new(5, ids(&[1])), moving(MAX_TOKEN, &[1], &[2])];
         let mut schema = schema(copying(ranges, &[]));
         let keyspace = Arc::make_mut(schema.keyspaces.get_mut("t").unwrap());
@@ -341,22 +366,26 @@ mod tests {
         keyspace.tables.insert("u".to_owned(), Arc::new(second));
 
         let (mut sessions, seconds) = (CopySessions::default(), Duration::from_secs);
-        let begin =
-            |sessions: &mut CopySessions, now| sessions.begin_next(&schema, |_, _| true, seconds(now));
-        let begun: Vec<TableRange> = (0..4).filter_map(|_| begin(&mut sessions, 0)).collect();
-        let order: Vec<_> = begun.iter().map(|range| (range.last, range.table.0)).collect();
-        assert_eq!(order, [(0, 1), (0, 2), (MAX_TOKEN, 1), (MAX_TOKEN, 2)]);
-        for (range, is_copied) in begun.iter().zip([true, true, true, false]) {
-            assert_eq!(begin(&mut sessions, 10), None);
-            sessions.end(range, is_copied, seconds(10));
+        let begin = |sessions: &mut CopySessions, now| {
+            let (id, moving) = sessions.begin_next(&schema, |_, _| true, seconds(now))?;
+            assert_eq!((moving.range.last, &moving.tables[..]), (id.2, &[TableId(1), TableId(2)][..]));
+            Some(id)
+        };
+        let begun: Vec<SessionId> = (0..3).filter_map(|_| begin(&mut sessions, 0)).collect();
+        let [first @ (_, _, 0), second @ (_, _, MAX_TOKEN)] = begun[..] else { panic!("{begun:?}") };
+        let copied = CopiedRange { last: 0, bytes: 7, began_micros: 1 };
+        sessions.end(first, Some(copied), seconds(10));
+        let mut now = 10;
+        for pause in [1, 2, 4, 8, 16, 30, 30] {
+            sessions.end(second, None, seconds(now));
+            now += pause;
+            assert_eq!((begin(&mut sessions, now - 1), begin(&mut sessions, now)), (None, Some(second)));
         }
-        let copied = |removed: &[u64]| {
+        let copied_ranges = |removed: &[u64]| {
             sessions.copied_ranges(&schema.keyspaces["t"], &ids(removed).into_iter().collect())
         };
-        assert_eq!(copied(&[1]), [0]);
-        assert_eq!(copied(&[1, 2]), [0, MAX_TOKEN], "the rows are lost");
-        assert_eq!(begin(&mut sessions, 39), None);
-        assert_eq!(begin(&mut sessions, 40).as_ref(), begun.last());
+        assert_eq!(copied_ranges(&[1]), [copied]);
+        assert_eq!(copied_ranges(&[1, 2]), [copied, CopiedRange::empty(MAX_TOKEN)], "the rows are lost");
     }
 
     #[test]
@@ -374,25 +403,22 @@ mod tests {
             repairer.schedule().update(&shared, NodeId(local), Duration::ZERO);
             repairer.schedule().request(range.id());
             assert_eq!(repairer.can_copy(&range, &ring), can_copy);
-            let regular = if can_copy { Vec::new() } else { vec![TableRange { change: None, ..range }] };
+            let regular = if can_copy { Vec::new() } else { vec![range] };
             assert_eq!(repairer.due_ranges(&shared), regular);
         }
     }
 
     #[test]
     fn sessions_are_forgotten_when_their_range_is_copied() {
-        let node = start_alone();
-        let (context, repairer) = (&node.node_core.context, &node.node_core.repairer);
         let mut copied = moving(0, &[1], &[2]);
         copied.change.as_mut().unwrap().is_copied = true;
-        let ring = Arc::new(copying(vec![copied, moving(MAX_TOKEN, &[1], &[2])], &[]));
-        let info = TableInfo::clone(&context.table_info(BATCH_LOG).unwrap());
-        let (table, version) = (TableId(1), ring.version);
-        context.publish_tables(0, [(table, Arc::new(TableInfo { ring, ..info }))].into());
-        let sessions = [(version, 0), (version, MAX_TOKEN), (version + 1, MAX_TOKEN)];
-        let sessions = sessions.map(|(version, last)| ((table, version, last), CopyState::Copied));
-        repairer.copy_sessions().0.extend(sessions);
-        repairer.forget_copy_sessions();
-        assert_eq!(repairer.copy_sessions().0, BTreeMap::from([sessions[1]]));
+        let schema = schema(copying(vec![copied, moving(MAX_TOKEN, &[1], &[2])], &[]));
+        let (keyspace, version) = (schema.keyspaces["t"].id, schema.keyspaces["t"].ring.version);
+        let all = [(version, 0), (version, MAX_TOKEN), (version + 1, MAX_TOKEN)];
+        let all = all
+            .map(|(version, last)| ((keyspace, version, last), CopyState::Copied(CopiedRange::empty(last))));
+        let mut sessions = CopySessions(all.into());
+        sessions.forget_finished(&schema);
+        assert_eq!(sessions.0, BTreeMap::from([all[1]]));
     }
 }

@@ -10,13 +10,19 @@
 //!                                                               answer: empty
 //! 6 decrees    search for decrees                               answer: search for decrees
 //! 7 settle     search for decrees                               answer: search for decrees
+//! 8 survey     tables | digests                                 answer: (digests | acceptors u8) for each table
+//! 9 load       source u64 | remaining rows                      answer: 0 | 1 remaining rows
+//! 10 chunk     remaining rows                                   answer: sorted chunk
 //! ```
 
 use bytes::Bytes;
 use core_types::{DecodeError, Decoder, Encoder, Hlc, NodeId, TableId, Token};
 use lsm::ReadSpec;
 
-use super::{decree_search::DecreeSearch, range_digest::RangeDigest, schedule::SessionReason};
+use super::{
+    decree_search::DecreeSearch, file_load::RemainingRows, range_digest::RangeDigest,
+    schedule::SessionReason, survey::SurveyRequest,
+};
 
 const BEGIN: u8 = 1;
 const DIGEST: u8 = 2;
@@ -25,6 +31,9 @@ const REQUEST: u8 = 4;
 const RESULT: u8 = 5;
 const DECREES: u8 = 6;
 const SETTLE: u8 = 7;
+const SURVEY: u8 = 8;
+const LOAD: u8 = 9;
+const CHUNK: u8 = 10;
 
 /// A request about the replicas of one table.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,6 +64,12 @@ pub(super) enum RequestContent {
     FindDecrees(DecreeSearch),
     /// Continues to finish the conditional writes of a range whose owners change: see [`super::decree_settlement`].
     SettleDecrees(DecreeSearch),
+    /// Begins a session like [`RequestContent::Begin`], for several tables of a keyspace: see [`super::survey`].
+    Survey(SurveyRequest),
+    /// Lets a new owner load the next file from this old owner: see [`super::file_load`].
+    Load(NodeId, RemainingRows),
+    /// Reads the next chunk of such a file.
+    Chunk(RemainingRows),
 }
 
 /// Result of a repair session.
@@ -107,6 +122,19 @@ impl RepairRequest {
                 out.u8(SETTLE);
                 search.encode(&mut out);
             }
+            RequestContent::Survey(survey) => {
+                out.u8(SURVEY);
+                survey.encode(&mut out);
+            }
+            RequestContent::Load(source, rows) => {
+                out.u8(LOAD);
+                out.u64(source.0);
+                rows.encode(&mut out);
+            }
+            RequestContent::Chunk(rows) => {
+                out.u8(CHUNK);
+                rows.encode(&mut out);
+            }
         }
         out.into_vec().into()
     }
@@ -137,6 +165,9 @@ impl RepairRequest {
             }),
             DECREES => RequestContent::FindDecrees(DecreeSearch::decode(&mut reader)?),
             SETTLE => RequestContent::SettleDecrees(DecreeSearch::decode(&mut reader)?),
+            SURVEY => RequestContent::Survey(SurveyRequest::decode(&mut reader)?),
+            LOAD => RequestContent::Load(NodeId(reader.u64("source")?), RemainingRows::decode(&mut reader)?),
+            CHUNK => RequestContent::Chunk(RemainingRows::decode(&mut reader)?),
             _ => return Err(DecodeError("kind of repair request")),
         };
         reader.end("repair request")?;
@@ -165,6 +196,12 @@ mod tests {
             RequestContent::Result(result),
             RequestContent::FindDecrees(DecreeSearch::new(tokens)),
             RequestContent::SettleDecrees(DecreeSearch::new(tokens)),
+            RequestContent::Survey(SurveyRequest {
+                tables: vec![table],
+                empty_digest: RangeDigest::of_parts(tokens, 1, 5),
+            }),
+            RequestContent::Load(NodeId(2), RemainingRows { from: "key".into(), last: 9 }),
+            RequestContent::Chunk(RemainingRows { from: "key".into(), last: 9 }),
         ] {
             let request = RepairRequest { table, schema_epoch: 4, ring_version: 2, content };
             let bytes = request.encode();
@@ -175,7 +212,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn arbitrary_bytes_never_panic(kind in 0u8..9, content: Vec<u8>) {
+        fn arbitrary_bytes_never_panic(kind in 0u8..12, content: Vec<u8>) {
             let _ = RepairRequest::decode(&[&[0; 24][..], &[kind], &content[..]].concat());
         }
     }

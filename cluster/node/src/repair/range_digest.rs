@@ -78,6 +78,11 @@ impl RangeDigest {
         (self.last, &self.sums) == (other.last, &other.sums)
     }
 
+    /// Returns the size of the rows divided by the number of tokens. The digest must be complete.
+    pub(super) fn bytes_per_token(&self) -> f64 {
+        self.bytes as f64 / self.width() as f64
+    }
+
     /// Returns the request for the next page.
     pub(super) fn next_page(&self, table: TableId) -> ReadSpec {
         page_spec(table, (self.first, self.last), self.after.clone())

@@ -14,10 +14,12 @@ use super::{
     Repairer,
     decree_search::DecreeSearch,
     decree_settlement::settle_next,
+    file_load::RemainingRows,
     message::{RepairRequest, RequestContent},
     range_digest::RangeDigest,
     raw_pages::limited,
     schedule::SessionReason,
+    survey::TableSurvey,
     table_range::ranges_of,
 };
 use crate::{
@@ -119,6 +121,33 @@ impl Repairer {
                 };
                 background_task::run(self.context.clone(), Box::pin(task));
             }
+            RequestContent::Survey(survey) => {
+                let context = self.context.clone();
+                let surveyed = on_completion(move |surveys: Result<Vec<TableSurvey>, Error>| {
+                    completion.complete(surveys.map(|all| encoded(|out| TableSurvey::encode_all(&all, out))));
+                });
+                self.prepare_session(table, info.ring.version, move |prepared| match prepared {
+                    Ok(()) => survey.answer(context, Vec::new(), surveyed),
+                    Err(cause) => surveyed.complete(Err(cause)),
+                });
+            }
+            RequestContent::Load(source, rows) => {
+                let repairer = self.clone();
+                let task = async move {
+                    let remaining = repairer.load_file((table, ring_version), source, rows).await;
+                    let encode = |rows: Option<RemainingRows>| {
+                        encoded(|out| out.option(rows.as_ref(), |out, rows| rows.encode(out)))
+                    };
+                    completion.complete(remaining.map(encode));
+                };
+                background_task::run(self.context.clone(), Box::pin(task));
+            }
+            RequestContent::Chunk(rows) => {
+                let context = self.context.clone();
+                self.context.read_pool.submit(Box::new(move |turn| {
+                    completion.complete(turn.and_then(|()| rows.read_chunk(&context, table)));
+                }));
+            }
             RequestContent::Result(result) => {
                 // In another version of the ring, the range may have owners that did not take part.
                 if ring_version == info.ring.version {
@@ -152,8 +181,8 @@ impl Repairer {
             if applied.is_err() || knows_ring {
                 return done(applied);
             }
-            // The files then contain the rings of all tables. Otherwise, the first session of each table would write
-            // all memtables to files again.
+            // The files then contain the rings of all tables. Otherwise, the first session of each table would wait
+            // for them again.
             let tables = context.all_tables().into_iter();
             let rings: Vec<(TableId, u64)> = tables.map(|(table, info)| (table, info.ring.version)).collect();
             await_durable_schema(&context, move |stored| {

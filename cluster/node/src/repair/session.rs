@@ -11,7 +11,7 @@ use crate::background_task::sleep;
 
 /// Maximum number of times that a request is sent to an owner. An owner that is busy for a few seconds does not miss
 /// the session.
-const ATTEMPTS: u32 = 10;
+pub(super) const ATTEMPTS: u32 = 10;
 /// Maximum number of times that the rows of a piece are exchanged. If the owners still differ afterwards, clients are
 /// writing these rows.
 const EXCHANGES_MAX: u32 = 3;
@@ -36,19 +36,13 @@ pub(super) async fn run(repairer: &Arc<Repairer>, range: &TableRange) -> Result<
     if let Some(runner) = comparison.owners.first().filter(|owner| **owner < repairer.local) {
         return Err(*runner);
     }
-    // Must end before the rows are compared: see [`super::decree_settlement`].
-    if let Some(change) = &range.change
-        && repairer.context.settings.active_bug() != Some(InjectedBug::DecreesNotSettled)
-    {
-        comparison.settle_decrees(&change.old).await;
-    }
     let (mut first, mut exchanges) = (range.first, 0);
     while comparison.owners.len() > 1 {
         let piece = comparison.compare(first, range.last).await;
         if !piece.differing.is_empty() && exchanges < EXCHANGES_MAX {
             exchanges += 1;
             for tokens in piece.differing {
-                exchange(&mut comparison, range, tokens).await;
+                exchange(&mut comparison, tokens).await;
             }
             // The same piece is compared again.
             continue;
@@ -83,8 +77,8 @@ async fn purge_floor(comparison: &mut Comparison, begun_at: Hlc) -> Hlc {
 }
 
 /// Reads the rows in a range of tokens from all owners, and stores on each owner what it lacks.
-async fn exchange(comparison: &mut Comparison, range: &TableRange, tokens: (Token, Token)) {
-    let mut next = Some(page_spec(range.table, tokens, None));
+pub(super) async fn exchange(comparison: &mut Comparison, tokens: (Token, Token)) {
+    let mut next = Some(page_spec(comparison.table(), tokens, None));
     while let Some(spec) = next.take() {
         let MergedAnswer { page, repairs } = comparison.read(&spec).await;
         comparison.store(repairs).await;

@@ -24,6 +24,11 @@ impl TableRange {
     pub(super) fn id(&self) -> RangeId {
         (self.table, self.last)
     }
+
+    /// Returns the table and the version of its ring, which each request about the range names.
+    pub(super) fn table_version(&self) -> (TableId, u64) {
+        (self.table, self.ring_version)
+    }
 }
 
 /// Returns the ranges of a table, ascending. Together they contain every token.

@@ -9,7 +9,7 @@
 
 use std::{
     sync::{
-        Mutex, PoisonError,
+        Mutex, MutexGuard, PoisonError,
         atomic::{
             AtomicUsize,
             Ordering::{Relaxed, SeqCst},
@@ -28,7 +28,8 @@ pub(crate) struct Preparations {
     /// Says which of the two counters of each stripe new preparations use.
     current: AtomicUsize,
     stripes: [Stripe; STRIPES],
-    /// Locked by the thread that waits. Two threads would change `current` for each other.
+    /// Locked by the thread that waits. Two threads would change `current` for each other. Slow preparations hold
+    /// the same lock.
     waiting: Mutex<()>,
 }
 
@@ -50,8 +51,14 @@ impl Preparations {
         Preparation(counter)
     }
 
-    /// Waits until all preparations have ended that began before this call. A preparation never waits, so this takes a
-    /// few milliseconds at most. The calling thread must have none itself.
+    /// Begins a preparation that may wait for the disk, such as the installation of a file with rows. It ends when the
+    /// result is dropped. The calling thread must be one that may wait.
+    pub(crate) fn begin_slow(&self) -> MutexGuard<'_, ()> {
+        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Waits until all preparations have ended that began before this call. This takes a few milliseconds at most,
+    /// unless a slow one is in progress. The calling thread must have none itself.
     pub(crate) fn wait_for_earlier(&self) {
         let _alone = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
         for earlier in [0, 1] {

@@ -162,7 +162,7 @@ fn check_acceptance(
 
 /// Removes and returns about half of the mutations, or of the changes of a single one. Returns `None` if there is only
 /// one cell.
-pub(super) fn split_in_half(mutations: &mut Vec<Mutation>) -> Option<Vec<Mutation>> {
+pub(crate) fn split_in_half(mutations: &mut Vec<Mutation>) -> Option<Vec<Mutation>> {
     if let [only] = &mut mutations[..] {
         let changes = split_off_half(&mut only.changes)?;
         return Some(vec![Mutation { table: only.table, key: only.key.clone(), changes }]);
@@ -251,12 +251,12 @@ fn store_requests(schema: &SenderSchema, mutations: &[Mutation], bytes_max: usiz
 }
 
 /// Returns the size in bytes above which mutations are sent and stored in several parts.
-fn part_bytes_max(context: &NodeContext) -> usize {
+pub(super) fn part_bytes_max(context: &NodeContext) -> usize {
     REQUEST_BYTES.min(context.settings.log.max_record_bytes as usize / 4)
 }
 
 /// Divides mutations into parts of at most `bytes_max` bytes. A single cell is not divided.
-fn in_parts(mutations: Vec<Mutation>, bytes_max: usize) -> Vec<Vec<Mutation>> {
+pub(super) fn in_parts(mutations: Vec<Mutation>, bytes_max: usize) -> Vec<Vec<Mutation>> {
     let mut pieces = Vec::new();
     mutations.into_iter().for_each(|mutation| split(mutation, bytes_max, &mut pieces));
     let (mut parts, mut bytes): (Vec<Vec<Mutation>>, usize) = (Vec::new(), 0);

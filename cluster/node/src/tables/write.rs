@@ -370,7 +370,7 @@ mod tests {
         let owners = ids(if stage == ChangeStage::Leaving { &[2, 3] } else { &[1, 2, 3] });
         let moving = OwnerChange { old: ids(&[1, 3]), new: ids(&[2, 3]), is_copied: true };
         let range = RingRange { change: Some(moving), ..RingRange::new(MAX_TOKEN, owners) };
-        let change = Some(RingChange { stage, replication: BTreeMap::new() });
+        let change = Some(RingChange::new(stage, BTreeMap::new()));
         let ring = Arc::new(Ring { change, ..Ring::of_one(NodeId(1), String::new()) });
         let info = Arc::new(TableInfo { ring, ..batch_log_info(NodeId(1)) });
         let replicas = Replicas::one(NodeId(1));

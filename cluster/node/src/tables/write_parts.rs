@@ -30,6 +30,10 @@ pub(super) fn split_client_completion(
     required: impl ExactSizeIterator<Item = u32>,
 ) -> Vec<Completion<()>> {
     let parts = required.len();
+    if parts == 0 {
+        completion.complete(Ok(()));
+        return Vec::new();
+    }
     if parts == 1 {
         return vec![completion];
     }

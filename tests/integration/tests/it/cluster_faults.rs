@@ -24,15 +24,16 @@ use zookeeper::script::requests;
 use self::load::Load;
 use crate::{
     harness::{
-        Program, SeededRng,
+        Program, SeededRng, Server,
         cluster::{Cluster, GroupView, LIMIT, groups, tool},
         eventually, http,
-        raw_cql::RawCqlConnection,
+        raw_cql::{ONE, OVERLOADED, RawCqlConnection},
         raw_zookeeper::{RawZooKeeperConnection as Session, opcode},
         server::can_mount,
         signal, skip,
     },
     need_python,
+    replicated_tables::{ask, create_keyspace},
 };
 
 const KILLS: u32 = 20;
@@ -191,8 +192,11 @@ fn a_full_disk_does_not_stop_the_other_nodes() {
     }
     cluster.settle();
     let load = Load::start(&cluster);
+    ask(&cluster.nodes[0], ONE, &create_keyspace("space")).unwrap();
+    ask(&cluster.nodes[0], ONE, "CREATE TABLE space.t (id int PRIMARY KEY, v text)").unwrap();
     let leader = cluster.leader("zookeeper");
     for full in [(leader + 1) % 3, leader] {
+        let mut session = Session::open(cluster.nodes[full].zookeeper());
         let ballast = cluster.nodes[full].data_seen_from_outside().join("ballast");
         fill(&ballast);
         let other = cluster.nodes[(full + 1) % 3].zookeeper();
@@ -210,12 +214,28 @@ fn a_full_disk_does_not_stop_the_other_nodes() {
         assert!(tool(&["status"], http).1.contains(&format!("the disk of node {} is full", full + 1)));
         eventually("another node leads", LIMIT, || (cluster.leader("zookeeper") != full).then_some(()));
         std::thread::sleep(Duration::from_secs(1));
+        check_writes_are_refused(&cluster.nodes[full], &mut session);
         assert!(cluster.nodes[full].runs(), "the node exited because its disk is full");
         fs::remove_file(&ballast).unwrap();
         let own = cluster.nodes[full].zookeeper();
         eventually("the node continues when there is space", LIMIT, || Session::can_open(own).then_some(()));
     }
     load.judge(&mut cluster);
+}
+
+/// Checks that a node with a full disk refuses the writes of each protocol with the error that lets clients try elsewhere.
+/// Timeouts have other codes.
+fn check_writes_are_refused(node: &Server, session: &mut Session) {
+    const THROTTLED: i32 = -127;
+    let create = requests::create("/refused", None, &requests::EVERYONE, 0);
+    assert_eq!(session.call(1, opcode::CREATE2, &create).unwrap().0, THROTTLED);
+    let (status, body) =
+        http::post_json(node.etcd(), "/v3/kv/put", r#"{"key":"YQ==","value":"Yg=="}"#).unwrap();
+    assert!(status == 503 && body.contains("disk of this node is full"), "{status}: {body}");
+    // Smaller rows may still fit into the log.
+    let insert = format!("INSERT INTO space.t (id, v) VALUES (1, '{}')", "v".repeat(250_000));
+    let (code, message) = RawCqlConnection::open(node.cql()).query(&insert).unwrap().error().unwrap();
+    assert!(code == OVERLOADED && message.contains("disk is full"), "{code:#x}: {message}");
 }
 
 /// Writes a large value to a znode four times. The caller repeats the call, so failures are ignored.

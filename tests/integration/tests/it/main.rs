@@ -33,6 +33,7 @@ mod network;
 mod node_outages;
 mod node_removal;
 mod node_restarts;
+mod operator;
 mod python_cql;
 mod replicated_tables;
 mod ring_changes;

@@ -1,14 +1,14 @@
 //! Tests that the removal of a dead node neither loses rows unnoticed, nor lets the node serve outdated rows when it
-//! returns.
+//! returns. Such a node hands over the writes that only it has.
 
 use crate::{
     harness::{
-        cluster::{LIMIT, tool},
-        eventually,
-        raw_cql::{ONE, QUORUM},
+        cluster::{Cluster, LIMIT, tool},
+        eventually, http,
+        raw_cql::{ALL, ONE, QUORUM, RawCqlConnection},
         signal,
     },
-    replicated_tables::{ask, create_keyspace, start},
+    replicated_tables::{ask, create_keyspace, start, wait_until_healthy},
 };
 
 /// Exit code of a node that the cluster rejects.
@@ -31,6 +31,46 @@ fn a_node_that_was_removed_while_it_was_suspended_ends() {
 }
 
 #[test]
+fn a_node_that_was_replaced_while_it_was_cut_off_hands_over_its_writes() {
+    for is_restarted in [false, true] {
+        let mut cluster = Cluster::plan("handover", &["a", "b", "c", "c"]);
+        (0..3).for_each(|_| cluster.grow(|launch| launch));
+        cluster.settle();
+        wait_until_healthy(&cluster);
+        ask(&cluster.nodes[0], ONE, &create_keyspace("s")).unwrap();
+        ask(&cluster.nodes[0], ONE, "CREATE TABLE s.t (id text PRIMARY KEY)").unwrap();
+        let insert = |id: usize| format!("INSERT INTO s.t (id) VALUES ('{id:03}')");
+        (0..2).for_each(|id| drop(ask(&cluster.nodes[0], ALL, &insert(id)).unwrap()));
+
+        cluster.proxy_network.part(&[2], &[0, 1, 3]);
+        // Otherwise, the writes would wait in the proxy, and arrive after the partition.
+        eventually("the node knows that it is alone", LIMIT, || {
+            let (_, output) = tool(&["status"], cluster.nodes[2].http());
+            (output.matches("does not respond").count() == 2).then_some(())
+        });
+        let mut alone = RawCqlConnection::open(cluster.nodes[2].cql());
+        (2..300).for_each(|id| drop(alone.must(&insert(id))));
+        cluster.grow(|launch| launch.flags(&["--replace", "3"]));
+        assert!(tool(&["status", "--wait", "120"], cluster.nodes[3].http()).0);
+        ask(&cluster.nodes[0], ALL, "DELETE FROM s.t WHERE id = '000'").unwrap();
+
+        let (code, output) = if is_restarted {
+            cluster.nodes[2].kill();
+            cluster.proxy_network.heal();
+            cluster.nodes[2].refused()
+        } else {
+            cluster.proxy_network.heal();
+            (cluster.nodes[2].wait_until_ended().code().unwrap(), cluster.nodes[2].said())
+        };
+        assert!(code == REJECTED && output.contains("have changed 298 partitions"), "{code}: {output}");
+        assert_eq!(output.contains("ready in"), !is_restarted, "a removed node serves no clients: {output}");
+        let mut found = ask(&cluster.nodes[3], ALL, "SELECT id FROM s.t").unwrap().texts().unwrap();
+        found.sort();
+        assert_eq!(found, (1..300).map(|id| format!("{id:03}")).collect::<Vec<_>>());
+    }
+}
+
+#[test]
 fn a_node_with_the_only_copy_of_rows_is_removed_only_on_demand() {
     let mut cluster = start("last-copy");
     let keyspace = create_keyspace("single").replace("'replication_factor': 3", "'replication_factor': 1");
@@ -39,10 +79,21 @@ fn a_node_with_the_only_copy_of_rows_is_removed_only_on_demand() {
     cluster.nodes[2].kill();
     let http = cluster.nodes[0].http();
     let (done, refusal) = tool(&["forget", "3"], http);
-    assert!(!done && refusal.contains("only complete copy of some rows in single"), "{refusal}");
+    assert!(!done && refusal.contains("only complete copy of some rows in single.t"), "{refusal}");
     eventually("the node counts as dead", LIMIT, || {
         tool(&["forget", "3", "--discard-rows"], http).0.then_some(())
     });
-    // The remaining nodes take over the ranges, which are empty now.
-    eventually("the rows have new owners", LIMIT, || tool(&["status"], http).0.then_some(()));
+    let mut connection = RawCqlConnection::open(cluster.nodes[0].cql());
+    let (_, message) = connection.query("SELECT id FROM single.t").unwrap().error().expect("rows are lost");
+    assert!(message.contains("holdfast repair accept-loss"), "{message}");
+    let problems = eventually("the remaining nodes take over the ranges", LIMIT, || {
+        Some(tool(&["status"], http)).filter(|(_, output)| !output.contains("being moved"))
+    });
+    assert!(!problems.0 && problems.1.contains("reads of t fail"), "{problems:?}");
+    assert_eq!(http::get(http, "/ready?copies").unwrap().0, 503);
+    (0..20).for_each(|id| drop(connection.must(&format!("INSERT INTO single.t (id) VALUES ({id})"))));
+    assert!(!tool(&["repair", "accept-loss", "other"], http).0);
+    assert!(tool(&["repair", "accept-loss", "single"], http).0);
+    connection.must("SELECT id FROM single.t");
+    assert!(tool(&["status", "--wait", "60"], http).0);
 }

@@ -10,17 +10,17 @@ use crate::{
         Program, Server,
         cluster::{Cluster, LIMIT, tool},
         eventually, http,
-        raw_cql::ONE,
+        raw_cql::{ALL, ONE, RawCqlConnection},
     },
     need_python,
     node_outages::row_load::RowLoad,
     replicated_tables::{ask, start, wait_until_healthy},
 };
 
-/// Time limit for a change. It usually takes one to two minutes, because the cluster waits before each of its steps.
+/// Time limit for a change. It usually takes ten seconds.
 const CHANGE_LIMIT: Duration = Duration::from_secs(400);
-/// Pause of each client between two requests. These tests take minutes, and others need processor time too. On an
-/// overloaded machine, requests would time out.
+/// Pause of each client between two requests. Other tests need processor time too. On an overloaded machine,
+/// requests would time out.
 const PAUSE: Duration = Duration::from_millis(100);
 /// Interval between two looks at the progress of a change.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
@@ -115,9 +115,22 @@ fn the_replication_factor_of_a_table_changes_while_it_is_used() {
 fn no_row_is_lost_when_nodes_are_killed_while_rows_move() {
     let mut cluster = start_three_of_four("ring-kills");
     let rows = RowLoad::start(&cluster, PAUSE);
+    // With these rows and pauses, copying takes a minute or more.
+    let mut connection = RawCqlConnection::open(cluster.nodes[0].cql());
+    connection.must("CREATE TABLE outages.large (id int PRIMARY KEY, v text)");
+    let insert = |id| format!("INSERT INTO outages.large (id, v) VALUES ({id}, '{}')", "v".repeat(150_000));
+    (0..100).for_each(|id| {
+        eventually("a row is written", LIMIT, || ask(&cluster.nodes[0], ALL, &insert(id)).ok().map(drop))
+    });
+    let set = |cluster: &Cluster, setting: &str| {
+        eventually("the setting changes", LIMIT, || {
+            tool(&["settings", setting], cluster.nodes[0].http()).0.then_some(())
+        });
+    };
+    set(&cluster, "tables.move_percent=1");
     cluster.grow(|launch| launch);
-    wait_for_keyspaces("some ranges are copied", &cluster.nodes[0], |keyspace| {
-        keyspace["stage"] == "copying" && keyspace["copied"] != 0
+    wait_for_keyspaces("some rows are copied", &cluster.nodes[0], |keyspace| {
+        keyspace["copied_bytes"].as_u64() > Some(100_000) && keyspace["seconds_left"].is_u64()
     });
     // The copying cannot end without the joining node, so it goes on until this node is back.
     cluster.nodes[3].kill();
@@ -131,6 +144,7 @@ fn no_row_is_lost_when_nodes_are_killed_while_rows_move() {
     });
     let (is_healthy, output) = tool(&["status"], cluster.nodes[0].http());
     assert!(!is_healthy && output.contains("outages waits for node 4"), "{output}");
+    set(&cluster, "tables.move_percent=100");
     cluster.nodes[3].restart();
     wait_for_owners(&cluster.nodes[0], &[1, 2, 3, 4]);
     rows.judge(&cluster);

@@ -173,7 +173,7 @@ mod tests {
         };
         Arc::new(Ring {
             ranges: ends.into_iter().zip(owners.iter().cycle()).map(range).collect(),
-            change: stage.map(|stage| RingChange { stage, replication: BTreeMap::new() }),
+            change: stage.map(|stage| RingChange::new(stage, BTreeMap::new())),
             ..Ring::of_one(NodeId(0), String::new())
         })
     }

@@ -51,7 +51,7 @@ pub(super) fn change_ring(
             let ring = Arc::make_mut(&mut info.ring);
             ring.version += 1;
             ring.ranges = vec![range.clone()];
-            ring.change = stage.map(|stage| RingChange { stage, replication: BTreeMap::new() });
+            ring.change = stage.map(|stage| RingChange::new(stage, BTreeMap::new()));
             info.is_only_here = info.ring.has_only(NodeId(*id));
             info.has_replicas = stage.is_some();
             info.new_factors = stage.map(|_| info.factors.clone());

@@ -19,12 +19,27 @@ pub(crate) fn request(
     path: &str,
     headers: &[(&str, &str)],
 ) -> io::Result<(u16, String)> {
+    request_with_body(address, (method, path), headers, "")
+}
+
+/// Sends JSON to `path`, and returns the status and body of the response.
+pub(crate) fn post_json(address: SocketAddr, path: &str, json: &str) -> io::Result<(u16, String)> {
+    let headers = [("content-type", "application/json"), ("content-length", &json.len().to_string())];
+    request_with_body(address, ("POST", path), &headers, json)
+}
+
+fn request_with_body(
+    address: SocketAddr,
+    (method, path): (&str, &str),
+    headers: &[(&str, &str)],
+    body: &str,
+) -> io::Result<(u16, String)> {
     let limit = Duration::from_secs(5);
     let mut stream = TcpStream::connect_timeout(&address, limit)?;
     stream.set_read_timeout(Some(limit))?;
     let headers: String = headers.iter().map(|(name, value)| format!("{name}: {value}\r\n")).collect();
     let head = format!("{method} {path} HTTP/1.1\r\n{headers}Host: {address}\r\nConnection: close\r\n\r\n");
-    stream.write_all(head.as_bytes())?;
+    stream.write_all((head + body).as_bytes())?;
     let mut answer = String::new();
     stream.read_to_string(&mut answer)?;
     let (head, body) = answer.split_once("\r\n\r\n").ok_or(io::ErrorKind::InvalidData)?;
