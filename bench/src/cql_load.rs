@@ -11,7 +11,7 @@ use scylla::{
         PoolSize, execution_profile::ExecutionProfile, session::Session, session_builder::SessionBuilder,
     },
     policies::retry::FallthroughRetryPolicy,
-    statement::prepared::PreparedStatement,
+    statement::{Consistency, prepared::PreparedStatement},
 };
 
 use crate::{
@@ -105,6 +105,12 @@ pub(crate) async fn session(server: &Server, definitions: &[&str]) -> BenchResul
 }
 
 impl Cql {
+    /// Uses this consistency level from now on.
+    pub(crate) fn set_level(&mut self, level: Consistency) {
+        self.insert.set_consistency(level);
+        self.select.set_consistency(level);
+    }
+
     /// Writes row `id` with a value that `random` selects.
     pub(crate) async fn write(&self, id: i64, random: u64) -> Result<(), String> {
         let value = self.values.value(random, VALUE_BYTES);

@@ -11,7 +11,6 @@
 //! The rows that a server has missed are those whose writes began after its end and were acknowledged before its first
 //! answer. Later writes may also reach it late, but they are not awaited, because the load never ends.
 
-mod constant_load;
 mod own_replica;
 
 use std::{
@@ -24,6 +23,7 @@ use serde_json::{Value, json};
 use crate::{
     BenchResult,
     cluster::{self, NodeLaunch},
+    constant_load::ConstantLoad,
     cql_load::Cql,
     holdfast,
     load::Load,
@@ -32,7 +32,6 @@ use crate::{
     peers::cassandra::{self, CassandraNode},
     process,
 };
-use constant_load::ConstantLoad;
 use own_replica::OwnReplica;
 
 /// Time for which the load runs before the outage. A JVM compiles most of its code in this time.
@@ -63,7 +62,11 @@ async fn measure(kind: ServerKind, warm_up: Duration, outage: Duration) -> Bench
     let mut servers = nodes.start().await?;
     let client = Cql::connect(&servers, 1).await?;
     client.session.query_unpaged(ONE_REPLICA_PER_READ, ()).await?;
-    let load = ConstantLoad::start(Arc::new(client));
+    let client = Arc::new(client);
+    let load = ConstantLoad::start(move |row| {
+        let client = Arc::clone(&client);
+        async move { client.fill(row).await }
+    });
     // The processor time of the load alone is measured in the second half, when a JVM compiles less.
     tokio::time::sleep(warm_up / 2).await;
     let halfway = servers.used()?.cpu;

@@ -93,7 +93,7 @@ fn parse_listen(bytes: &[u8]) -> Option<Addresses> {
 
 /// Returns the response to `GET path`, with its headers.
 pub(crate) fn get(address: SocketAddr, path: &str) -> std::io::Result<String> {
-    ask(address, format!("GET {path} HTTP/1.1\r\nHost: bench\r\nConnection: close\r\n\r\n").as_bytes())
+    ask(address, format!("GET {path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n").as_bytes())
 }
 
 /// Sends an admin command: `POST path`.

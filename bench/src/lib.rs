@@ -19,10 +19,12 @@
 pub mod alternation;
 pub mod api_overhead;
 pub mod cluster;
+mod constant_load;
 pub mod cpu_share;
 pub mod cql_diff;
 pub mod cql_features;
 pub mod cql_load;
+pub mod cql_moves;
 pub mod cql_outage;
 pub mod cql_three;
 pub mod diff;

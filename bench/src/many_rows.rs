@@ -78,7 +78,7 @@ pub async fn run(rows: u64, reading: Duration) -> BenchResult<Value> {
 }
 
 /// Returns an error if the disk does not have enough free space for `rows` rows.
-fn check_free_space(data: &Path, rows: u64) -> BenchResult<()> {
+pub(crate) fn check_free_space(data: &Path, rows: u64) -> BenchResult<()> {
     let output = Command::new("df").args(["-B1", "--output=avail"]).arg(data).output()?;
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     let free: u64 = text.lines().nth(1).ok_or("df did not print the free space")?.trim().parse()?;
@@ -171,7 +171,7 @@ async fn restart(data: &Path) -> BenchResult<(Server, Arc<Cql>, Value)> {
 }
 
 /// Writes `rows` rows, each once. Their ids begin at 0.
-async fn load(client: &Arc<Cql>, rows: u64) -> BenchResult<Value> {
+pub(crate) async fn load(client: &Arc<Cql>, rows: u64) -> BenchResult<Value> {
     let (next, refusals) = (Arc::new(AtomicU64::new(0)), Arc::new(AtomicU64::new(0)));
     let begun = Instant::now();
     let writer = |_| {

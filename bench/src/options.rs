@@ -33,6 +33,8 @@ pub enum Suite {
     CqlThree,
     /// The outage of one of three nodes under a CQL load, compared with Cassandra. Runs only if named.
     CqlOutage,
+    /// Rows that move to new nodes. Runs only if named.
+    CqlMoves,
     /// Three Holdfast nodes, compared with three ZooKeeper servers. Runs only if named.
     Three,
     /// Time without writes when three nodes lose their leader. Runs only if named.
@@ -45,7 +47,7 @@ pub enum Suite {
 
 impl Suite {
     /// All suites, in the order in which they run.
-    pub const ALL: [Suite; 18] = [
+    pub const ALL: [Suite; 19] = [
         Suite::Start,
         Suite::Wal,
         Suite::Api,
@@ -60,6 +62,7 @@ impl Suite {
         Suite::CqlFeatures,
         Suite::CqlThree,
         Suite::CqlOutage,
+        Suite::CqlMoves,
         Suite::Three,
         Suite::Failover,
         Suite::Etcd,
@@ -83,6 +86,7 @@ impl Suite {
             Suite::CqlFeatures => "cql-features",
             Suite::CqlThree => "cql-three",
             Suite::CqlOutage => "cql-outage",
+            Suite::CqlMoves => "cql-moves",
             Suite::Three => "zookeeper-three",
             Suite::Failover => "failover",
             Suite::Etcd => "etcd",
@@ -101,7 +105,7 @@ impl Suite {
         match self {
             Suite::Lsm => 5,
             Suite::Rows | Suite::Sessions | Suite::Groups | Suite::Znodes => 1,
-            Suite::CqlOutage | Suite::EtcdKeys => 1,
+            Suite::CqlOutage | Suite::CqlMoves | Suite::EtcdKeys => 1,
             Suite::Failover => 100,
             _ => 3,
         }
@@ -109,8 +113,11 @@ impl Suite {
 
     /// Returns whether the option `--seconds` is the measured time of the suite's runs.
     pub fn is_timed(self) -> bool {
-        use Suite::{Api, CqlOutage, EtcdKeys, Failover, Lsm, Sessions, Transport, Wal, Znodes};
-        !matches!(self, Wal | Api | Transport | Lsm | Sessions | Znodes | CqlOutage | Failover | EtcdKeys)
+        use Suite::{Api, CqlMoves, CqlOutage, EtcdKeys, Failover, Lsm, Sessions, Transport, Wal, Znodes};
+        !matches!(
+            self,
+            Wal | Api | Transport | Lsm | Sessions | Znodes | CqlOutage | CqlMoves | Failover | EtcdKeys
+        )
     }
 
     /// Returns the servers that the suite compares.
@@ -118,7 +125,7 @@ impl Suite {
         match self {
             Suite::Start => ServerKind::ALONE,
             Suite::Wal | Suite::Api | Suite::Transport | Suite::Lsm | Suite::Groups => &[],
-            Suite::Rows | Suite::Znodes => &[ServerKind::Holdfast],
+            Suite::Rows | Suite::CqlMoves | Suite::Znodes => &[ServerKind::Holdfast],
             Suite::CqlThree | Suite::CqlOutage => &[ServerKind::HoldfastThree, ServerKind::CassandraThree],
             Suite::Three => &[ServerKind::HoldfastThree, ServerKind::ZooKeeperThree],
             Suite::Failover => &[ServerKind::HoldfastThree],
@@ -142,7 +149,7 @@ pub struct Options {
     pub rounds: Option<usize>,
     /// True if this is only a short check that the suites work.
     pub quick: bool,
-    /// Number of rows that the suite `rows` loads.
+    /// Number of rows that the suites `rows` and `cql-moves` load.
     pub rows: u64,
     /// Measured time of each run, in seconds.
     pub seconds: u64,
@@ -168,8 +175,8 @@ pub struct Options {
 /// Printed after an error in the command line.
 pub const USAGE: &str = "\
 usage: cargo xtask bench [start] [wal] [api] [transport] [cql] [zookeeper] [lsm]   (all of these if none is named)
-       cargo xtask bench rows | cql-features | cql-three | cql-outage | zookeeper-sessions | zookeeper-znodes |
-                         groups | zookeeper-three | failover | etcd | etcd-keys
+       cargo xtask bench rows | cql-features | cql-three | cql-outage | cql-moves | zookeeper-sessions |
+                         zookeeper-znodes | groups | zookeeper-three | failover | etcd | etcd-keys
   --servers A,B     measure only these: holdfast, cassandra-batch, cassandra-periodic, zookeeper, etcd, holdfast-three,
                     zookeeper-three, cassandra-three
   --rounds N        rounds, in each of which all servers are measured (default: 3; lsm 5; failover 100 trials; rows,
@@ -179,7 +186,7 @@ usage: cargo xtask bench [start] [wal] [api] [transport] [cql] [zookeeper] [lsm]
   --first-warm-up N seconds of each load on each server before the first round (10); repeated for a JVM until it no
                     longer gets faster
   --quick           one round of 3 seconds, only to check that the suites work
-  --rows N          rows of 1 KB that the suite rows loads (10000000; with --quick 100000)
+  --rows N          rows of 1 KB that the suites rows and cql-moves load (10000000; with --quick 100000)
   --share N         percent of the processors for servers and client together, in the suites cql, cql-features,
                     cql-three, etcd, zookeeper and zookeeper-three (90; bench/src/cpu_share.rs explains why)
   --pin             pin servers to core 0 and the client to core 1

@@ -12,7 +12,7 @@ use bench::{
     cpu_share::Share,
     cql_features::CqlFeatures,
     cql_load::Cql,
-    cql_outage,
+    cql_moves, cql_outage,
     cql_three::CqlThree,
     etcd_keys,
     etcd_load::Etcd,
@@ -82,6 +82,7 @@ async fn suites(options: &Options) -> BenchResult<()> {
             Suite::CqlFeatures => run_load::<CqlFeatures>(suite, options).await?,
             Suite::CqlThree => run_load::<CqlThree>(suite, options).await?,
             Suite::CqlOutage => run_cql_outage(options).await?,
+            Suite::CqlMoves => run_cql_moves(options).await?,
             Suite::Three => run_load::<ThreeServers>(suite, options).await?,
             Suite::Failover => run_failover(options).await?,
             Suite::Etcd => run_load::<Etcd>(suite, options).await?,
@@ -174,6 +175,12 @@ async fn run_cql_outage(options: &Options) -> BenchResult<()> {
     let circumstances = report::circumstances(Suite::CqlOutage, options);
     let result = cql_outage::run(options).await?;
     report::keep(Suite::CqlOutage, options, &circumstances, result.clone(), &cql_outage::table(&result))
+}
+
+async fn run_cql_moves(options: &Options) -> BenchResult<()> {
+    let circumstances = report::circumstances(Suite::CqlMoves, options);
+    let result = cql_moves::run(options.rows).await?;
+    report::keep(Suite::CqlMoves, options, &circumstances, result.clone(), &cql_moves::tables(&result))
 }
 
 async fn run_etcd_keys(options: &Options) -> BenchResult<()> {

@@ -1,4 +1,4 @@
-//! Writes new rows at a constant rate, however fast the servers answer, and keeps the outcome of each write.
+//! Writes or reads rows at a constant rate, however fast the servers answer, and keeps the outcome of each request.
 //!
 //! Latencies count from the time at which a write was due. So if the servers pause, this shows in all writes that were
 //! due during the pause.
@@ -12,14 +12,12 @@ use std::{
 use serde_json::{Value, json};
 use tokio::task::JoinHandle;
 
-use crate::{cql_load::Cql, load::Load};
-
 /// Time between two writes. A Cassandra node that syncs each write needs up to 0.6 ms of CPU time for it. So three
 /// nodes use at most half of two cores, and one of them can start on the other half.
 const INTERVAL: Duration = Duration::from_millis(2);
 
 /// A running load. Dropping it stops it.
-pub(super) struct ConstantLoad {
+pub(crate) struct ConstantLoad {
     outcomes: Arc<Mutex<Vec<Outcome>>>,
     writer: JoinHandle<()>,
 }
@@ -33,22 +31,35 @@ struct Outcome {
 }
 
 impl ConstantLoad {
-    /// Begins to write. The rows have ascending ids, beginning with 0.
-    pub(super) fn start(client: Arc<Cql>) -> ConstantLoad {
+    /// Begins the load. `request` writes or reads the row with an id. The ids ascend, beginning with 0.
+    pub(crate) fn start<R>(request: impl Fn(u64) -> R + Send + 'static) -> ConstantLoad
+    where
+        R: Future<Output = Result<(), String>> + Send + 'static,
+    {
         let outcomes = Arc::new(Mutex::new(Vec::new()));
-        let writer = tokio::spawn(write_rows(client, Arc::clone(&outcomes)));
+        let writer = tokio::spawn(send_requests(request, Arc::clone(&outcomes)));
         ConstantLoad { outcomes, writer }
     }
 
     /// Returns the rows whose writes began after `from` and were acknowledged before `until`.
-    pub(super) fn rows(&self, from: Instant, until: Instant) -> Vec<i64> {
+    pub(crate) fn rows(&self, from: Instant, until: Instant) -> Vec<i64> {
         rows(&lock(&self.outcomes), from, until)
     }
 
     /// Summarizes the writes that ended between `from` and `until`: their number, their errors, the longest time
     /// without an acknowledgement, and the longest time that a client has waited.
-    pub(super) fn summary(&self, from: Instant, until: Instant) -> Value {
+    pub(crate) fn summary(&self, from: Instant, until: Instant) -> Value {
         summary(&lock(&self.outcomes), from, until)
+    }
+
+    /// Returns the 99th percentile of the latencies of the requests that ended between `from` and `until`.
+    pub(crate) fn p99_ms(&self, from: Instant, until: Instant) -> f64 {
+        let outcomes = lock(&self.outcomes);
+        let ended = outcomes.iter().filter(|request| (from..until).contains(&request.ended));
+        let mut waits: Vec<Duration> =
+            ended.map(|request| request.ended.duration_since(request.due)).collect();
+        waits.sort_unstable();
+        longest_ms(waits.iter().copied().take(waits.len() - waits.len() / 100))
     }
 }
 
@@ -58,14 +69,17 @@ impl Drop for ConstantLoad {
     }
 }
 
-async fn write_rows(client: Arc<Cql>, outcomes: Arc<Mutex<Vec<Outcome>>>) {
+async fn send_requests<R>(request: impl Fn(u64) -> R, outcomes: Arc<Mutex<Vec<Outcome>>>)
+where
+    R: Future<Output = Result<(), String>> + Send + 'static,
+{
     // After a delay, the interval makes up for the writes that were due.
     let mut interval = tokio::time::interval(INTERVAL);
     for row in 0_u64.. {
         let due = interval.tick().await.into_std();
-        let (client, outcomes) = (Arc::clone(&client), Arc::clone(&outcomes));
+        let (answer, outcomes) = (request(row), Arc::clone(&outcomes));
         drop(tokio::spawn(async move {
-            let error = client.fill(row).await.err();
+            let error = answer.await.err();
             let mut outcomes = lock(&outcomes);
             outcomes.push(Outcome { row: row as i64, due, ended: Instant::now(), error });
         }));
