@@ -6,6 +6,8 @@
 use api::{Keyspace, LostRange, NodeDescriptor, NodeState, Ring, RingRange};
 use core_types::{Error, ErrorKind, NodeId, TableId};
 
+use super::ring_change::is_in;
+
 /// Maximum number of tables that an error names.
 const NAMED_TABLES_MAX: usize = 20;
 
@@ -16,13 +18,14 @@ pub(crate) fn check_removal<'k>(
     keyspaces: impl IntoIterator<Item = &'k Keyspace>,
     id: NodeId,
 ) -> Result<(), Error> {
-    if is_removed(nodes, id) {
+    if is_in(nodes, id, NodeState::Removed) {
         return Ok(());
     }
     let loses_rows = |keyspace: &&Keyspace| {
         keyspace.ring.ranges.iter().any(|range| {
             let complete = keyspace.ring.readers(range);
-            complete.contains(&id) && complete.iter().all(|owner| *owner == id || is_removed(nodes, *owner))
+            complete.contains(&id)
+                && complete.iter().all(|owner| *owner == id || is_in(nodes, *owner, NodeState::Removed))
         })
     };
     let tables = keyspaces.into_iter().filter(loses_rows).flat_map(|keyspace| keyspace.tables.values());
@@ -51,15 +54,11 @@ pub(super) fn newly_lost(
 ) -> Vec<LostRange> {
     let has_copy = |(ring, nodes): (&Ring, &[NodeDescriptor]), range: &RingRange| {
         let copied = range.change.iter().filter(|change| change.is_copied).flat_map(|change| &change.new);
-        ring.readers(range).iter().chain(copied).any(|owner| !is_removed(nodes, *owner))
+        ring.readers(range).iter().chain(copied).any(|owner| !is_in(nodes, *owner, NodeState::Removed))
     };
     let ranges = before.0.ranges_with_first().zip(&after.0.ranges);
     let lost = ranges.filter(|((_, earlier), later)| has_copy(before, earlier) && !has_copy(after, later));
     lost.map(|((first, range), _)| LostRange { first, last: range.last, last_table }).collect()
-}
-
-fn is_removed(nodes: &[NodeDescriptor], id: NodeId) -> bool {
-    nodes.iter().any(|node| node.id == id && node.state == NodeState::Removed)
 }
 
 #[cfg(test)]

@@ -326,7 +326,7 @@ fn can_withdraw(stage: ChangeStage) -> bool {
     stage <= ChangeStage::Copying
 }
 
-fn is_in(nodes: &[NodeDescriptor], id: NodeId, state: NodeState) -> bool {
+pub(super) fn is_in(nodes: &[NodeDescriptor], id: NodeId, state: NodeState) -> bool {
     nodes.iter().any(|node| node.id == id && node.state == state)
 }
 

@@ -17,7 +17,7 @@ use crate::{background_task::sleep, catalog::move_percent, context::NodeContext}
 pub(super) struct Pacer {
     /// Time at which the current step has begun. All times count from the start of the computer.
     step_began: Duration,
-    /// Time until which the steps so far entitle others to the resources.
+    /// Time at which the next step may begin, so that the steps so far take only their share of the time.
     due: Duration,
 }
 
@@ -55,8 +55,8 @@ pub(super) struct LargeCopies(AtomicUsize);
 pub(super) struct LargeCopy<'c>(&'c AtomicUsize);
 
 impl LargeCopies {
-    /// Waits until no other large table is being copied, because one would fill the pauses of the other. Does not wait
-    /// if there are no pauses.
+    /// Waits until no other large table is being copied. Two copies would each work during the other's pauses, and leave
+    /// no time for clients. Does not wait if there are no pauses.
     pub(super) async fn begin(&self, context: &NodeContext) -> LargeCopy<'_> {
         loop {
             let has_pauses = move_percent(&context.published.cluster().settings) < 100;

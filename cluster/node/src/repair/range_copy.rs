@@ -2,12 +2,11 @@
 //!
 //! A [survey](super::survey) of all owners decides what each table needs:
 //!
-//! - Nothing, if all owners store the same. Usually, the table is empty in this range.
-//! - One exchange of its rows, if it is small.
-//! - Files, if it is large: see [`copy_large_table`].
+//! - If all owners store the same, nothing is sent. Usually, the table is empty in this range.
+//! - If the table is small, each owner gets the rows that it lacks.
+//! - If the table is large, the new owners load it as files: see [`copy_large_table`].
 //!
-//! Each of these ends like a repair session: every owner that takes part has everything that one of them had accepted
-//! before the survey.
+//! Afterwards, each owner that has taken part has all writes that any of them had accepted before the survey.
 
 use std::{collections::BTreeMap, sync::Arc};
 

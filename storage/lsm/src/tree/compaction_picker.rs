@@ -81,8 +81,8 @@ pub(crate) fn pick_compaction(runs: &[SortedRun], settings: &TreeSettings) -> Op
     })
 }
 
-/// Returns the highest level below level 0 that has space for an SST and no keys in its range, except for `busy_level`.
-/// Returns 0 if there is none.
+/// Chooses the level for an ingested SST: the first one from level 1 on that has space for it and no keys in its range.
+/// Skips `busy_level`, to which a compaction writes. Returns 0 if no level fits.
 pub(crate) fn level_for_new_file(
     runs: &[SortedRun],
     file: &SstMeta,

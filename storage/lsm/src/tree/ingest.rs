@@ -1,6 +1,6 @@
 //! [`IngestedFile`]: an SST that is written directly from sorted data, without WAL and memtable, and added to a tree.
 //!
-//! The SST goes to the highest level that has space for it and no keys in its range. So it causes no compaction, and
+//! The SST goes to the first level from 1 on that has space for it and no keys in its range. So it causes no compaction, and
 //! does not slow down other writers of the tree.
 //!
 //! Runs above the SST may have earlier sequence numbers than the SST itself. Therefore, only trees whose values can be

@@ -227,7 +227,7 @@ impl Inner {
     }
 
     /// Locks the state of maintenance. A waiting thread gets the lock before the one that has just released it.
-    /// Otherwise, the steps of a long compaction would follow each other, and an ingest would have to wait for all.
+    /// Otherwise, a long compaction would lock it again after each step, and an ingest would wait until its end.
     pub(crate) fn maintenance(&self) -> MutexGuard<'_, MaintenanceState> {
         let _next = lock(&self.maintenance_queue);
         lock(&self.maintenance)
