@@ -12,6 +12,8 @@ pub(crate) enum ExitReason {
     /// 65: the data directory cannot be used, because it has another disk format, corruption, or files of another
     /// program. Also used if `verify` has found faults, or if a node has rejected a command.
     Data,
+    /// 65: this node was removed from its cluster.
+    Removed,
     /// 69: another node did not respond, or could not complete a command. Also used by `status` if the cluster is not
     /// healthy.
     Unanswered,
@@ -36,7 +38,7 @@ impl ExitReason {
     pub(crate) fn code(self) -> u8 {
         match self {
             ExitReason::Different => 1,
-            ExitReason::Data => 65,
+            ExitReason::Data | ExitReason::Removed => 65,
             ExitReason::Unanswered => 69,
             ExitReason::Bug => 70,
             ExitReason::System => 71,

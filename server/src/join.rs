@@ -31,7 +31,6 @@ use crate::{
     cli::{PeerAddress, StartArgs},
     exit::{ExitError, ExitReason},
     join_token_exchange,
-    peer_network::is_removal,
     settings::invalid_setting,
 };
 
@@ -222,7 +221,7 @@ impl JoinAttempt<'_> {
                 rejection.message
             }
             // The node must start, to hand over its writes. It asks again before it serves clients.
-            JoinOutcome::Rejected(rejection) if is_removal(&rejection) => rejection.message,
+            JoinOutcome::Rejected(rejection) if rejection.exit == ExitReason::Removed => rejection.message,
             JoinOutcome::Rejected(rejection) => return Err(rejection),
         };
         tracing::warn!("cannot find out the current addresses of other nodes: {why}");
@@ -296,6 +295,7 @@ impl JoinAttempt<'_> {
                         unclustered.insert(host_uuid);
                     }
                     Ok(JoinResponse::Rejected(why)) => rejection = Some(join_rejected(address, &why)),
+                    Ok(JoinResponse::Removed(why)) => rejection = Some(node_removed(address, &why)),
                     Err(RequestError::ForeignCluster(why)) => {
                         rejection = Some(ExitError::new(ExitReason::Data, why))
                     }
@@ -355,6 +355,10 @@ impl PeerAuthorizer for StartupAuthorizer {
 
 pub(crate) fn join_rejected(peer: impl Display, why: &str) -> ExitError {
     ExitError::new(ExitReason::Data, format!("the node at {peer} rejects this node: {why}"))
+}
+
+pub(crate) fn node_removed(peer: impl Display, why: &str) -> ExitError {
+    ExitError { exit: ExitReason::Removed, ..join_rejected(peer, why) }
 }
 
 fn needs_token() -> ExitError {

@@ -39,11 +39,6 @@ const REMOVAL_CHECK: Duration = Duration::from_secs(1);
 /// Time limit for a request that contains rows, in milliseconds.
 const REQUEST_MS: u64 = 10_000;
 
-/// Returns whether another node has rejected this one because it was removed from the cluster.
-pub(crate) fn is_removal(rejection: &ExitError) -> bool {
-    rejection.message.contains(node::IS_GONE)
-}
-
 /// Certificates, transport and addresses for communication with other nodes.
 pub(crate) struct PeerNetwork {
     certificates: Arc<Certificates>,
@@ -155,6 +150,7 @@ impl PeerNetwork {
             {
                 Ok(JoinResponse::Accepted { peers, .. }) => return Ok(peers),
                 Ok(JoinResponse::Rejected(why)) => return Err(join::join_rejected(address, &why)),
+                Ok(JoinResponse::Removed(why)) => return Err(join::node_removed(address, &why)),
                 Ok(JoinResponse::Retry(why)) => {
                     tracing::warn!("the node at {address} has not registered this node yet: {why}")
                 }
@@ -198,7 +194,7 @@ impl PeerNetwork {
             // Each node is asked, because one that was removed too would still accept this one.
             for peer in self.peer_addresses(node) {
                 match self.announce_address(node, [peer].into()).await {
-                    Err(rejection) if is_removal(&rejection) => return rejection,
+                    Err(rejection) if rejection.exit == ExitReason::Removed => return rejection,
                     // For example, a node of another cluster has the peer's address now.
                     Err(rejection) => tracing::warn!("{}", rejection.message),
                     Ok(_) => {}

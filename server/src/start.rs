@@ -349,7 +349,7 @@ pub(crate) async fn serve(
     let (mut removal, mut is_stopped) = (None, false);
     runtime::select! {
         registered = peer_network::wait_until_registered(&node, peer_network) => match registered {
-            Err(rejection) if !peer_network::is_removal(&rejection) => return Err(rejection),
+            Err(rejection) if rejection.exit != ExitReason::Removed => return Err(rejection),
             registered => removal = registered.err(),
         },
         reason = &mut removed => removal = Some(reason),

@@ -1,5 +1,4 @@
-//! Membership of a node in its cluster: changes the cluster one step at a time ([`Node::reconcile`]), and decides which
-//! nodes may connect or join ([`Node::peer_authorizer`]).
+//! Membership of a node in its cluster: changes the cluster one step at a time ([`Node::reconcile`]).
 //!
 //! The leader of the catalog's group decides the next command for the catalog. The leader of each group changes the
 //! group's members to match the placement in the catalog (see [`crate::catalog::reconcile`]). Several times a second,
@@ -17,28 +16,26 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::SocketAddr,
-    sync::{Arc, Mutex, PoisonError, atomic::Ordering},
+    sync::{Arc, atomic::Ordering},
     time::Duration,
 };
 
-use api::{Cluster, Completion, CompletionQueue, GroupDescriptor, NodeDescriptor, NodeState, Schema};
-use bytes::Bytes;
+use api::{Cluster, GroupDescriptor, NodeDescriptor, NodeState, Schema};
 use core_types::{Error, ErrorKind, GroupId, NodeId};
-use transport::{HandshakeRejection, Hello, OneShotResponder, PeerAuthorizer};
+use multi_raft::wal_records::BOOTSTRAP_INDEX;
+use transport::PeerAuthorizer;
 
 use crate::{
-    Members, Node, NodeCore, NodeIdentity, NodeStatus, ReplicaStatus,
+    AdvertisedAddresses, Members, Node, NodeCore, NodeIdentity, NodeStatus, ReplicaStatus,
     catalog::{
-        CATALOG_GROUP, CatalogCommand, CatalogHandle,
-        join::{self, JoinDecision, JoinRequest, JoinResponse},
+        CATALOG_GROUP, CatalogCommand,
+        join::{self, JoinRequest},
         reconcile::{self, MembershipStep, ObservedGroup},
     },
-    context::NodeContext,
     event_loop::Event,
-    node_removal::{self, next_removal},
-    tables::{TablesHandle, handover},
+    node_removal::next_removal,
+    peer_authorizer::CatalogPeerAuthorizer,
 };
-use multi_raft::wal_records::BOOTSTRAP_INDEX;
 
 /// Maximum number of entries that a replica may still lack when it becomes a voter. The new voter will receive these
 /// entries soon.
@@ -119,13 +116,7 @@ impl Node {
 
     /// Returns the authorizer that decides which nodes may connect or join.
     pub fn peer_authorizer(&self) -> Arc<dyn PeerAuthorizer> {
-        Arc::new(CatalogPeerAuthorizer {
-            context: self.node_core.context.clone(),
-            catalog: self.node_core.catalog.clone(),
-            tables: self.node_core.tables.clone(),
-            identity: self.identity(),
-            start: self.incarnation(),
-        })
+        Arc::new(CatalogPeerAuthorizer::new(&self.node_core))
     }
 
     /// Returns whether the catalog contains the current descriptor of this node.
@@ -192,19 +183,7 @@ impl Node {
     /// Returns a request that contains the current addresses of this node. The node sends this request to other nodes
     /// if they cannot reach it.
     pub fn join_request(&self) -> JoinRequest {
-        let NodeDescriptor { host_uuid, locality, version_range: versions, addresses, .. } = self.own.clone();
-        let NodeIdentity { cluster, node, .. } = self.identity();
-        let (identity, now_us) = (Some((cluster, node)), self.node_core.context.clock.wall_micros());
-        JoinRequest {
-            host_uuid,
-            identity,
-            locality,
-            version_range: versions,
-            addresses,
-            replaces: None,
-            now_us,
-            start: Some(self.node_core.start.clone()),
-        }
+        self.node_core.join_request(self.own.addresses.clone())
     }
 }
 
@@ -230,6 +209,21 @@ fn log_error<T>(outcome: Option<Result<T, Error>>, what: &str) {
 }
 
 impl NodeCore {
+    /// Returns the request with which this node tells other nodes that it has these addresses.
+    pub(crate) fn join_request(&self, addresses: AdvertisedAddresses) -> JoinRequest {
+        let NodeIdentity { cluster, node, host_uuid } = self.identity;
+        JoinRequest {
+            host_uuid,
+            identity: Some((cluster, node)),
+            locality: self.context.settings.locality.clone(),
+            version_range: self.context.settings.version_range,
+            addresses,
+            replaces: None,
+            now_us: self.context.clock.wall_micros(),
+            start: Some(self.start.clone()),
+        }
+    }
+
     /// Creates the groups that do not exist yet and whose creator is this node.
     pub(crate) fn create_groups(&self) {
         // Until this node has the current catalog, it may not know that it was removed and that another node creates
@@ -300,153 +294,4 @@ fn next_step(
             .collect(),
     };
     reconcile::next_step(&wanted.placement, &actual, &live)
-}
-
-/// Decides which nodes may connect or join, according to the catalog.
-struct CatalogPeerAuthorizer {
-    context: Arc<NodeContext>,
-    catalog: Arc<CatalogHandle>,
-    tables: Arc<TablesHandle>,
-    identity: NodeIdentity,
-    start: u64,
-}
-
-impl PeerAuthorizer for CatalogPeerAuthorizer {
-    fn hello(&self) -> Hello {
-        let NodeIdentity { cluster, node, host_uuid } = self.identity;
-        let versions = self.context.settings.version_range;
-        Hello {
-            cluster,
-            node,
-            host_uuid,
-            incarnation: self.start,
-            version_min: versions.min,
-            version_max: versions.max,
-        }
-    }
-
-    fn authorize(&self, theirs: &Hello) -> Result<(), HandshakeRejection> {
-        let version_range = api::VersionRange { min: theirs.version_min, max: theirs.version_max };
-        let identity =
-            NodeIdentity { cluster: theirs.cluster, node: theirs.node, host_uuid: theirs.host_uuid };
-        join::check_peer(&self.context.published.cluster(), &self.identity, &identity, version_range)
-            .and_then(|()| self.context.check_only_process(theirs.node, theirs.incarnation))
-            .map_err(|cause| HandshakeRejection(cause.to_string()))
-    }
-
-    fn on_request(&self, request: Bytes, responder: OneShotResponder) {
-        if request.first() == Some(&handover::REQUEST) {
-            return self.tables.receive_handover(request, |response| responder.send(response.into()));
-        }
-        let join_request = match JoinRequest::decode(&request) {
-            Ok(join_request) => join_request,
-            Err(decode_error) => {
-                return responder.send(JoinResponse::Rejected(decode_error.to_string()).encode().into());
-            }
-        };
-        let pending_join =
-            PendingJoin { context: self.context.clone(), catalog: self.catalog.clone(), join_request };
-        let awaiting_status = Arc::new(AwaitingStatus(Mutex::new(Some((pending_join, responder)))));
-        self.context.post(Event::GetStatus { completion: Completion::new(awaiting_status, 0) });
-    }
-}
-
-/// A request to join that is not answered yet.
-struct PendingJoin {
-    context: Arc<NodeContext>,
-    catalog: Arc<CatalogHandle>,
-    join_request: JoinRequest,
-}
-
-impl PendingJoin {
-    fn acceptance(&self, node: NodeId) -> JoinResponse {
-        let cluster = self.context.published.cluster();
-        JoinResponse::Accepted { cluster: cluster.id, node, peers: join::peer_addresses(&cluster, node) }
-    }
-
-    /// Proposes `command` to the catalog, and answers the request with the result.
-    fn command(self, command: &CatalogCommand, known: Option<NodeId>, responder: OneShotResponder) {
-        let catalog = self.catalog.clone();
-        let awaiting_node_id = Arc::new(AwaitingNodeId(Mutex::new(Some((self, responder, known)))));
-        catalog.propose_command(command, Completion::new(awaiting_node_id, 0));
-    }
-}
-
-/// Waits for the node's status, which says which nodes are alive, and then decides on a join request.
-struct AwaitingStatus(Mutex<Option<(PendingJoin, OneShotResponder)>>);
-
-impl CompletionQueue<NodeStatus> for AwaitingStatus {
-    fn complete(&self, _tag: u64, status: Result<NodeStatus, Error>) {
-        let Some((pending_join, responder)) = self.0.lock().unwrap_or_else(PoisonError::into_inner).take()
-        else {
-            return;
-        };
-        let cluster = pending_join.context.published.cluster();
-        let decision = status.and_then(|status| {
-            let PendingJoin { context, join_request, .. } = &pending_join;
-            let is_alive = |node| node_removal::is_alive(&cluster, &status, node);
-            let decision = join::decide(&cluster, join_request, context.clock.wall_micros(), &is_alive)?;
-            if let (JoinDecision::Known(node), Some(start)) = (&decision, &join_request.start) {
-                context.check_start(*node, start, &status.peers)?;
-            }
-            Ok(decision)
-        });
-        match decision {
-            Ok(JoinDecision::Known(node)) => match moved(&cluster, node, &pending_join.join_request) {
-                None => responder.send(pending_join.acceptance(node).encode().into()),
-                Some(node) => {
-                    let (cluster, cluster_name) = (cluster.id, cluster.name.clone());
-                    let id = node.id;
-                    pending_join.command(
-                        &CatalogCommand::RegisterNode { cluster, cluster_name, node },
-                        Some(id),
-                        responder,
-                    );
-                }
-            },
-            Ok(JoinDecision::Assign { replaces }) => {
-                let JoinRequest { host_uuid, locality, version_range: versions, addresses, .. } =
-                    pending_join.join_request.clone();
-                let state = NodeState::Joining;
-                let (id, tokens) = (NodeId(0), Vec::new());
-                let node = NodeDescriptor {
-                    id,
-                    host_uuid,
-                    locality,
-                    state,
-                    version_range: versions,
-                    tokens,
-                    addresses,
-                };
-                pending_join.command(&CatalogCommand::JoinNode { node, replaces }, None, responder);
-            }
-            Err(cause) => responder.send(JoinResponse::rejection(&cause).encode().into()),
-        }
-    }
-}
-
-/// Returns the new descriptor of a node whose addresses have changed, or `None` if the addresses are the same. The node
-/// needs this help because it cannot register itself: as long as no leader can reach the node, it does not know any
-/// leader.
-fn moved(cluster: &Cluster, node: NodeId, join_request: &JoinRequest) -> Option<NodeDescriptor> {
-    let known = cluster.nodes.iter().find(|known| known.id == node)?;
-    let has_moved = join_request.start.is_some() && known.addresses != join_request.addresses;
-    let JoinRequest { locality, version_range: versions, addresses, .. } = join_request.clone();
-    has_moved.then(|| NodeDescriptor { locality, version_range: versions, addresses, ..known.clone() })
-}
-
-/// Waits for the id that the catalog assigns, and then answers the join request. A node that already has an id keeps
-/// it.
-struct AwaitingNodeId(Mutex<Option<(PendingJoin, OneShotResponder, Option<NodeId>)>>);
-
-impl CompletionQueue<u64> for AwaitingNodeId {
-    fn complete(&self, _tag: u64, given: Result<u64, Error>) {
-        let taken = self.0.lock().unwrap_or_else(PoisonError::into_inner).take();
-        let Some((pending_join, responder, known)) = taken else { return };
-        let response = match given {
-            Ok(id) => pending_join.acceptance(known.unwrap_or(NodeId(id))),
-            Err(cause) => JoinResponse::rejection(&cause),
-        };
-        responder.send(response.encode().into());
-    }
 }

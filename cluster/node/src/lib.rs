@@ -69,6 +69,7 @@ mod manual_driver;
 mod membership_change;
 mod node_removal;
 mod paxos;
+mod peer_authorizer;
 mod protocol_service;
 mod purge_floors;
 mod quorum_loss;
@@ -109,7 +110,7 @@ pub use admin_commands::AdminCommand;
 pub use bootstrap::{BootstrapConfig, NodeStatus};
 pub use catalog::{
     CLUSTER_SETTINGS, ClusterSetting,
-    join::{IS_GONE, JoinRequest, JoinResponse, NodeStart},
+    join::{JoinRequest, JoinResponse, NodeStart},
     ring_change::is_move_planned,
 };
 pub use cluster_secret::{load_secret, save_secret};

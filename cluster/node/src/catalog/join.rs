@@ -8,6 +8,7 @@
 //!          | 1 reason                                                          rejected
 //!          | 2 reason                                                          no decision yet: try again
 //!          | 3 host u128                                                       the other node is in no cluster
+//!          | 4 reason                                                          the node was removed
 //! ```
 //!
 //! The parts are encoded as in [`codec`]. A node may send its request to any node of the cluster. The receiver decides
@@ -83,6 +84,8 @@ pub enum JoinResponse {
     },
     /// The node may not join, for this reason.
     Rejected(String),
+    /// The node was removed from the cluster. The text says so to its operator.
+    Removed(String),
     /// There is no decision yet, for this reason. The node may try again.
     Retry(String),
     /// The node that received the request does not belong to a cluster either. Both nodes may be about to create one.
@@ -91,9 +94,6 @@ pub enum JoinResponse {
         host_uuid: u128,
     },
 }
-
-/// Part of the reason for which a node is rejected that was removed from the cluster.
-pub const IS_GONE: &str = "is gone: it was removed from the cluster";
 
 /// Decision about a [`JoinRequest`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -199,10 +199,18 @@ fn known(cluster: &Cluster, id: u128, node: NodeId, host_uuid: u128) -> Result<N
     }
     if found.state == NodeState::Removed {
         return Err(Error::invalid(format!(
-            "node {node} {IS_GONE}. It can join again with an empty directory"
+            "node {node} is gone: it was removed from the cluster. It can join again with an empty directory"
         )));
     }
     Ok(node)
+}
+
+/// Returns whether a request comes from a node that was removed from this cluster.
+pub(crate) fn is_removed(cluster: &Cluster, request: &JoinRequest) -> bool {
+    let is_sender = |node: &NodeDescriptor| {
+        request.identity == Some((cluster.id, node.id)) && request.host_uuid == node.host_uuid
+    };
+    cluster.nodes.iter().any(|node| node.state == NodeState::Removed && is_sender(node))
 }
 
 /// Checks whether this node accepts a connection from another node. `own` is the identity of this node, and `theirs`
@@ -357,6 +365,10 @@ impl JoinResponse {
                 out.u8(3);
                 out.u128(*host_uuid);
             }
+            JoinResponse::Removed(reason) => {
+                out.u8(4);
+                out.str(reason);
+            }
         }
         out.into_vec()
     }
@@ -381,6 +393,7 @@ impl JoinResponse {
             1 => JoinResponse::Rejected(codec::take_string(&mut reader)?),
             2 => JoinResponse::Retry(codec::take_string(&mut reader)?),
             3 => JoinResponse::NotInCluster { host_uuid: reader.u128("host uuid")? },
+            4 => JoinResponse::Removed(codec::take_string(&mut reader)?),
             _ => return Err(DecodeError("join response")),
         };
         reader.end("join response")?;

@@ -3,15 +3,18 @@
 //!
 //! This file covers elections, replication, restarts, forwarded proposals, linearizable reads, membership changes,
 //! leadership transfers, quiesced groups and restored disks. The submodules cover snapshots, leases, notifications,
-//! calls between nodes, corruption, the loss of a majority, changes of the nodes, new groups, roles, and tables that
+//! calls between nodes, corruption, full and copied disks, the loss of a majority, changes of the nodes, new groups, roles, and tables that
 //! several nodes store.
 
+mod copied_node;
 mod damage;
 mod dropped_tables;
+mod full_disk;
 mod group_creation;
 mod leases;
 mod membership;
 mod notifications;
+mod outdated_catalog;
 mod peer_calls;
 mod recovery;
 mod roles;
@@ -195,8 +198,10 @@ impl Cluster {
         member.node = Some(node);
         // A real transport reports a new connection on both nodes.
         for other in self.alive().into_iter().filter(|other| *other != id) {
-            self.node(other).message_handler().on_connected(NodeId(id), 0);
-            self.node(id).message_handler().on_connected(NodeId(other), 0);
+            for (to, from) in [(other, id), (id, other)] {
+                let start = self.node(from).incarnation();
+                self.node(to).message_handler().on_connected(NodeId(from), start);
+            }
         }
     }
 

@@ -1,0 +1,50 @@
+//! Tests a node whose disk is full: it rejects writes at once, and the other nodes continue.
+
+use api::Consistency;
+
+use super::{
+    tables::{DETECTION_TICKS, RECOVERY_TICKS},
+    tables_write::{ANSWER_TICKS, begin_write, holders, outcome, row},
+    *,
+};
+
+/// Writes a row at `QUORUM` through the node `id`, and waits for the answer.
+fn write_row(cluster: &mut Cluster, id: u64, table: TableId, number: u64) -> Result<(), ErrorKind> {
+    let answer = begin_write(cluster, id, row(table, number), Consistency::Quorum);
+    cluster.run_ticks(ANSWER_TICKS);
+    outcome(answer)
+}
+
+#[test]
+fn a_node_with_a_full_disk_rejects_proposals_at_once_and_catches_up_later() {
+    for seed in 0..3 {
+        let (mut cluster, table) = Cluster::with_table(seed, 3, 3);
+        let voters = cluster.node(1).change_members(TALLY_GROUP, Members::of((1..=3).map(NodeId)));
+        cluster.run_ticks(20);
+        voters.result_now().unwrap();
+        cluster.members[2].sim.set_capacity(0);
+        let mut rows = 0;
+        while !cluster.node(3).shared().is_disk_full.load(Ordering::Relaxed) {
+            assert!(rows < 1_000, "the disk never counts as full");
+            let written = begin_write(&mut cluster, 1, row(table, rows), Consistency::Quorum);
+            cluster.run_ticks(1);
+            assert_eq!(outcome(written), Ok(()));
+            rows += 1;
+        }
+
+        let rejection = cluster.propose(3, 7).result_now().unwrap_err();
+        assert_eq!(rejection.kind, ErrorKind::Busy);
+        assert!(rejection.message.contains("the disk of this node is full"), "{rejection}");
+        assert_eq!(cluster.tally(2, 1), [1], "the rejected entry has no effect");
+        assert_eq!(write_row(&mut cluster, 2, table, rows), Ok(()));
+
+        cluster.members[2].sim.set_capacity(u64::MAX);
+        cluster.run_ticks(DETECTION_TICKS);
+        cluster.node(3).retry_rejected_records();
+        cluster.run_ticks(10 * RECOVERY_TICKS);
+        assert_eq!(cluster.tally(3, 2), [1, 2]);
+        for number in 0..=rows {
+            assert_eq!(holders(&mut cluster, table, number), [1, 2, 3], "row {number}");
+        }
+    }
+}
