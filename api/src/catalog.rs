@@ -460,6 +460,9 @@ impl VersionRange {
     }
 }
 
+/// Maps the name of each listener, such as `cql`, to its address and port. Other nodes connect to the listener `node`.
+pub type AdvertisedAddresses = BTreeMap<String, (IpAddr, u16)>;
+
 /// Describes a node of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeDescriptor {
@@ -477,7 +480,7 @@ pub struct NodeDescriptor {
     pub tokens: Vec<Token>,
     /// Address and port of each listener, by the protocol's name. Other nodes connect to the listener `node`. A host
     /// name is in the key of a second entry: see [`NodeDescriptor::host_name_key`].
-    pub addresses: BTreeMap<String, (IpAddr, u16)>,
+    pub addresses: AdvertisedAddresses,
 }
 
 impl NodeDescriptor {

@@ -12,6 +12,8 @@
 //! does not compile. Every request also carries a [`Completion`], which delivers the answer to a queue of the caller. A
 //! request therefore needs no task and no boxed future (`docs/adr/0002-completion-queues.md`).
 
+#![warn(missing_docs)]
+
 mod access;
 mod authorizer;
 mod catalog;
@@ -27,10 +29,10 @@ mod tables;
 pub use access::{AccessChange, AccessRules, Permission, Permissions, ResourceName, Role, SYSTEM_KEYSPACES};
 pub use authorizer::{AccessObserver, Action, Authorizer, Login, Permit, Principal, Resource};
 pub use catalog::{
-    AnnouncedNode, CATALOG_GROUP, Catalog, Cluster, Column, ColumnKind, DroppedColumn, GroupDescriptor,
-    Index, Keyspace, LiveNode, Locality, MembershipChange, NewTable, NodeDescriptor, NodeState, PeerHandler,
-    Placement, ReplicationFactors, Schema, SchemaChange, SchemaEvent, Table, TableAlteration, UserType,
-    VersionRange,
+    AdvertisedAddresses, AnnouncedNode, CATALOG_GROUP, Catalog, Cluster, Column, ColumnKind, DroppedColumn,
+    GroupDescriptor, Index, Keyspace, LiveNode, Locality, MembershipChange, NewTable, NodeDescriptor,
+    NodeState, PeerHandler, Placement, ReplicationFactors, Schema, SchemaChange, SchemaEvent, Table,
+    TableAlteration, UserType, VersionRange,
 };
 pub use completion::{Completion, CompletionFuture, CompletionQueue, completion, on_completion};
 pub use core_types::ReadTier;

@@ -7,7 +7,6 @@
 
 use std::path::Path;
 
-use node::NodeIdentity;
 use runtime::{DirectoryLock, Disk, DiskKeys, Entropy, MasterKey};
 
 use crate::{
@@ -45,7 +44,7 @@ pub(crate) fn create(options: &DataDirectoryArgs) -> Result<(Disk, DirectoryLock
     let disk = Disk::real(&options.data_dir).map_err(unusable)?;
     let lock = disk.lock().map_err(unusable)?;
     // The command rejects a directory that has a node already, so this function does not begin to encrypt it.
-    if !DiskKeys::exist(&disk) && NodeIdentity::load(&disk)?.is_some() {
+    if !DiskKeys::exist(&disk) && node::load_identity(&disk)?.is_some() {
         return Ok((disk, lock));
     }
     let runtime = runtime::task::runtime(1).map_err(system)?;
@@ -76,7 +75,7 @@ pub(crate) async fn open_or_create_keys(
     };
     // Fails if the data keys are missing. This reason must come first, because no file can be read without them.
     let keys = DiskKeys::open(disk, &master_key, entropy).map_err(unusable)?;
-    if !is_encrypted && NodeIdentity::load(disk)?.is_some() {
+    if !is_encrypted && node::load_identity(disk)?.is_some() {
         eprintln!(
             "holdfast: {} was not encrypted until now, and is being encrypted in the background. `holdfast encryption \
              status` shows the progress",

@@ -54,7 +54,7 @@ pub(crate) async fn obtain_cluster_secret(
     entropy: &Entropy,
 ) -> Result<[u8; 32], ExitError> {
     let saved = node::load_secret(disk)?;
-    let identity = NodeIdentity::load(disk)?;
+    let identity = node::load_identity(disk)?;
     let secret = match (saved, token) {
         (Some(saved), _) if identity.is_some() => return Ok(saved),
         // An earlier start has already exchanged the token, but the node has not joined yet. The saved secret is still
@@ -179,7 +179,7 @@ impl JoinAttempt<'_> {
         transport: &TcpTransport,
         listener: &Listener,
     ) -> Result<Peers, ExitError> {
-        let identity = NodeIdentity::load(self.disk)?;
+        let identity = node::load_identity(self.disk)?;
         self.join_request.host_uuid = match &identity {
             Some(identity) => identity.host_uuid,
             None => node::join_host_uuid(self.disk, self.entropy)?,

@@ -2,7 +2,7 @@
 //! nodes was lost permanently.
 
 use core_types::GroupId;
-use node::{NodeIdentity, SurvivingReplica};
+use node::SurvivingReplica;
 use runtime::{Clock, Entropy, Env};
 
 use crate::{
@@ -17,7 +17,7 @@ use crate::{
 pub(crate) fn quorum_loss(options: &QuorumLossArgs) -> Result<(), ExitError> {
     let data_directory_args = &options.data_directory_args;
     let (disk, _, _lock) = data_directory::open_locked(data_directory_args)?;
-    let identity = NodeIdentity::load(&disk)?.ok_or_else(|| {
+    let identity = node::load_identity(&disk)?.ok_or_else(|| {
         let data_dir = data_directory_args.data_dir.display();
         ExitError::new(ExitReason::Data, format!("{data_dir} contains no node"))
     })?;

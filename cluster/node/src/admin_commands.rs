@@ -7,11 +7,11 @@
 use std::time::Duration;
 
 use api::{Action, Keyspace, Permit, Resource};
+use catalog::{CatalogCommand, CommandProposer, check_setting, last_copies, ring_change::RingStep};
 use core_types::{Error, NodeId};
 
 use crate::{
     Node, NodeStatus, ReplicaStatus,
-    catalog::{CatalogCommand, check_setting, last_copies, ring_change::RingStep},
     node_removal::{confirmed_status, decommission, forget, is_alive},
 };
 

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use api::{Authorizer, StateMachine, Store};
+use api::{Authorizer, CATALOG_GROUP, StateMachine, Store};
+use catalog::{CatalogStateMachine, PublishedCatalog};
 use core_types::{Error, GroupId, NodeId};
 use lsm::TableStore;
 use multi_raft::{
@@ -15,10 +16,11 @@ use transport::{NoPeers, Transport};
 use wal::{Log, LogWriter};
 
 use crate::{
-    BootstrapConfig, NodeCore, NodeIdentity, NodeStart, Settings, bootstrap,
-    catalog::{CATALOG_GROUP, CatalogHandle, CatalogStateMachine, PublishedCatalog},
+    BootstrapConfig, NodeCore, NodeStart, Settings, bootstrap,
+    catalog_handle::CatalogHandle,
     context::NodeContext,
     event_loop::EventLoop,
+    identity::load_or_create_identity,
     incarnations,
     paxos::{PaxosDriver, PaxosService},
     quorum_loss::QuorumLossRecovery,
@@ -42,7 +44,7 @@ pub(crate) fn assemble<L>(
     bootstrap_config: BootstrapConfig,
     run_log: impl FnOnce(Log) -> Result<(LogWriter, L), Error>,
 ) -> Result<(NodeCore, EventLoop, L), Error> {
-    let identity = NodeIdentity::load_or_create(&env.disk, &env.entropy)?;
+    let identity = load_or_create_identity(&env.disk, &env.entropy)?;
     let settings = settings.for_node(identity.node);
     let recovery = QuorumLossRecovery::load(&env.disk, &identity)?;
     let nonce = env.entropy.u64();
@@ -77,8 +79,14 @@ pub(crate) fn assemble<L>(
         RaftTransport::new(transport, node_start.clone(), identity.node, known, peers)
     });
     let mut event_loop = EventLoop::new(context.clone(), log.clone(), paxos, raft_transport);
-    let catalog: (GroupId, Box<dyn StateMachine>) =
-        (CATALOG_GROUP, Box::new(CatalogStateMachine::new(context.clone())));
+    let catalog: (GroupId, Box<dyn StateMachine>) = (
+        CATALOG_GROUP,
+        Box::new(CatalogStateMachine::new(
+            context.published.clone(),
+            context.clone(),
+            context.settings.version_range,
+        )),
+    );
     for (id, machine) in std::iter::once(catalog).chain(machines) {
         let replayed = recovered.take_group(id)?;
         let state = {
@@ -144,7 +152,7 @@ fn create_context(
     let hybrid_clock = Arc::new(HybridClock::new(env.clock.clone(), recovered.clock_bound));
     let rpc = Rpc::new(transport, hybrid_clock.clone(), incarnation, peers.clone());
     let timestamps = Timestamps::new(hybrid_clock, recovered.clock_bound, recovered.clock_bound_at);
-    let published = PublishedCatalog::new(local, &settings.cluster_name);
+    let published = Arc::new(PublishedCatalog::new(local, &settings.cluster_name));
     let mut context = NodeContext::new(settings, tables, published, (rpc, peers), timestamps, env);
     context.can_have_peers = can_have_peers;
     context.tables_at = recovered.tables_lsn.0.into();

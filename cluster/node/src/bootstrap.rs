@@ -28,16 +28,16 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use api::CompletionFuture;
+use api::{CATALOG_GROUP, CompletionFuture};
 use core_types::{Error, ErrorKind, GroupId};
+use multi_raft::replica::membership::Members;
 use runtime::Disk;
 use transport::{MessageHandler, Transport};
 
 use crate::{
-    FIRST_NODE, LOG_FOLDER, ManualNode, Node, NodeIdentity, catalog::CATALOG_GROUP, context::NodeContext,
-    event_loop::Event, incarnations, raft_transport::IncomingFrames,
+    FIRST_NODE, LOG_FOLDER, ManualNode, Node, context::NodeContext, event_loop::Event, incarnations,
+    load_identity, raft_transport::IncomingFrames,
 };
-use multi_raft::replica::membership::Members;
 
 pub use crate::event_loop::NodeStatus;
 
@@ -65,7 +65,7 @@ impl BootstrapConfig {
         transport: Arc<dyn Transport>,
         groups: impl IntoIterator<Item = GroupId>,
     ) -> Result<BootstrapConfig, Error> {
-        let is_first_node = NodeIdentity::load(disk)?.is_none_or(|identity| identity.node == FIRST_NODE);
+        let is_first_node = load_identity(disk)?.is_none_or(|identity| identity.node == FIRST_NODE);
         let is_first_start = !incarnations::is_there(disk, LOG_FOLDER)?;
         let created = groups.into_iter().filter(|_| is_first_start).chain([CATALOG_GROUP]);
         let initial_members =
@@ -174,6 +174,7 @@ impl ManualNode {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
+    use catalog::NodeIdentity;
     use core_types::NodeId;
     use transport::NoPeers;
 

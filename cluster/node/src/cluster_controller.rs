@@ -1,7 +1,7 @@
 //! Membership of a node in its cluster: changes the cluster one step at a time ([`Node::reconcile`]).
 //!
 //! The leader of the catalog's group decides the next command for the catalog. The leader of each group changes the
-//! group's members to match the placement in the catalog (see [`crate::catalog::reconcile`]). Several times a second,
+//! group's members to match the placement in the catalog (see [`catalog::reconcile`]). Several times a second,
 //! both leaders look at the current state and take one step. The leaders store nothing between the steps, so other
 //! nodes can replace them at any time.
 //!
@@ -20,21 +20,19 @@ use std::{
     time::Duration,
 };
 
-use api::{Cluster, GroupDescriptor, NodeDescriptor, NodeState, Schema};
+use api::{CATALOG_GROUP, Cluster, GroupDescriptor, NodeDescriptor, NodeState, Schema};
+use catalog::{
+    CatalogCommand, CommandProposer,
+    join::{self, JoinRequest},
+    reconcile::{self, MembershipStep, ObservedGroup},
+};
 use core_types::{Error, ErrorKind, GroupId, NodeId};
 use multi_raft::wal_records::BOOTSTRAP_INDEX;
 use transport::PeerAuthorizer;
 
 use crate::{
-    AdvertisedAddresses, Members, Node, NodeCore, NodeIdentity, NodeStatus, ReplicaStatus,
-    catalog::{
-        CATALOG_GROUP, CatalogCommand,
-        join::{self, JoinRequest},
-        reconcile::{self, MembershipStep, ObservedGroup},
-    },
-    event_loop::Event,
-    node_removal::next_removal,
-    peer_authorizer::CatalogPeerAuthorizer,
+    AdvertisedAddresses, Members, Node, NodeCore, NodeIdentity, NodeStatus, ReplicaStatus, event_loop::Event,
+    node_removal::next_removal, peer_authorizer::CatalogPeerAuthorizer,
 };
 
 /// Maximum number of entries that a replica may still lack when it becomes a voter. The new voter will receive these

@@ -10,7 +10,10 @@
 use core_types::{Error, from_hex, hex_digits};
 use runtime::Disk;
 
-use crate::identity::{self, NodeIdentity, damaged, field, unusable, with_checksum};
+use crate::{
+    identity::{self, damaged, field, unusable, with_checksum},
+    load_identity,
+};
 
 pub(crate) const FILE: &str = "SECRET";
 
@@ -19,7 +22,7 @@ pub(crate) const FILE: &str = "SECRET";
 /// # Errors
 /// If the directory contains files of another program, or if the disk fails.
 pub fn save_secret(disk: &Disk, secret: &[u8; 32]) -> Result<(), Error> {
-    if NodeIdentity::load(disk)?.is_none() {
+    if load_identity(disk)?.is_none() {
         identity::reject_unknown_directory(disk)?;
     }
     disk.replace_atomically(FILE, print(secret).as_bytes()).map_err(unusable)

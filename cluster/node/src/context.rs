@@ -11,6 +11,7 @@ use std::{
 };
 
 use api::{Completion, Consistency, IndexEntryBuilder, ReplicationFactors, Ring};
+use catalog::PublishedCatalog;
 use core_types::{
     ColumnId, Error, ErrorKind, GroupId, Hlc, Lsn, MAX_TOKEN, MIN_TOKEN, Mutation, NodeId, TableId, Token,
 };
@@ -18,11 +19,13 @@ use lsm::{
     RawPage, ReadSpec, TableStore,
     tree::{ReadTier, TreeError, TreeId},
 };
+use multi_raft::{
+    memory_reservation::MemoryReservation, read_pool::ReadPool, replica::ReplicaShared, settings::InjectedBug,
+};
 use rpc::{PeerTable, Rpc};
 use runtime::{Clock, Env};
 
 use crate::{
-    catalog::PublishedCatalog,
     event_loop::Event,
     event_loop_runner::EventLoopRunner,
     maintenance::WakeSignal,
@@ -34,8 +37,6 @@ use crate::{
     timestamps::Timestamps,
     write_throttle::{self, WriteThrottle},
 };
-use multi_raft::memory_reservation::MemoryReservation;
-use multi_raft::{read_pool::ReadPool, replica::ReplicaShared, settings::InjectedBug};
 
 /// Properties of a table or index, as needed for requests and for maintenance.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -77,7 +78,7 @@ pub(crate) struct NodeContext {
     pub(crate) clock: Clock,
     pub(crate) timestamps: Timestamps,
     pub(crate) tables: TableStore,
-    pub(crate) published: PublishedCatalog,
+    pub(crate) published: Arc<PublishedCatalog>,
     pub(crate) runner: Arc<EventLoopRunner>,
     pub(crate) maintenance: WakeSignal,
     pub(crate) read_pool: Arc<ReadPool>,
@@ -142,7 +143,7 @@ impl NodeContext {
     pub(crate) fn new(
         settings: Settings,
         tables: TableStore,
-        published: PublishedCatalog,
+        published: Arc<PublishedCatalog>,
         (rpc, peers): (Arc<Rpc>, Arc<PeerTable>),
         timestamps: Timestamps,
         env: &Env,

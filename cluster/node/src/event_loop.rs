@@ -16,22 +16,11 @@ use std::{
     time::Duration,
 };
 
-use api::Completion;
+use api::{CATALOG_GROUP, Completion};
 use bytes::Bytes;
 use core_types::{Error, GroupId, Hlc, Lsn, NodeId, StreamId};
-use rpc::Rpc;
-use transport::IncomingMessage;
-use wal::{AppendCallback, AppendRejected, LogWriter};
-
-use crate::{
-    catalog::CATALOG_GROUP,
-    context::{NodeContext, no_state_machine},
-    paxos::{PaxosDriver, PaxosEvent},
-    raft_transport::RaftTransport,
-    snapshot_tasks,
-};
-use multi_raft::TICK;
 use multi_raft::{
+    TICK,
     failure_detector::PeerStatus,
     memory_reservation::MemoryReservation,
     replica::{
@@ -42,6 +31,16 @@ use multi_raft::{
     },
     snapshot::SnapshotChunk,
     wal_records,
+};
+use rpc::Rpc;
+use transport::IncomingMessage;
+use wal::{AppendCallback, AppendRejected, LogWriter};
+
+use crate::{
+    context::{NodeContext, no_state_machine},
+    paxos::{PaxosDriver, PaxosEvent},
+    raft_transport::RaftTransport,
+    snapshot_tasks,
 };
 
 /// Maximum number of missed ticks that run at once. After a pause in which this node was suspended or got no CPU time,

@@ -5,16 +5,12 @@ use api::{
     Permissions, Placement, ResourceName, SchemaChange, TableAlteration, UserType, VersionRange,
 };
 use bytes::Bytes;
-use core_types::{
-    Cell, ColumnId, Decoder, Element, Encoder, GroupId, Hlc, KeyspaceId, Mutation, NodeId, RoleId, TableId,
-};
-use quorum::paxos::Acceptor;
-use raft::eraftpb::{Entry, HardState};
-use runtime::fuzz_inputs::FuzzTarget;
-
-use crate::catalog::{
+use catalog::{
     CatalogCommand,
     ring_change::{CopiedRange, RingStep},
+};
+use core_types::{
+    Cell, ColumnId, Decoder, Element, Encoder, GroupId, Hlc, KeyspaceId, Mutation, NodeId, RoleId, TableId,
 };
 use multi_raft::{
     replica::message::{self, GroupMessage, Incarnation, NodeFrame},
@@ -23,6 +19,9 @@ use multi_raft::{
         RaftRecord, TruncatedState, decode_clock_bound, encode_clock_bound, group_of, stream_of, voters_only,
     },
 };
+use quorum::paxos::Acceptor;
+use raft::eraftpb::{Entry, HardState};
+use runtime::fuzz_inputs::FuzzTarget;
 
 /// All fuzz targets. Each target checks that a decoded value can be encoded, and that the encoding decodes to the same
 /// value.

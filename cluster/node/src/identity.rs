@@ -15,6 +15,7 @@
 //! request contains its host UUID, which is stored in `JOINING` before the first request. So if the node crashes before
 //! it gets an answer, it repeats the request with the same host UUID, and gets the same id.
 
+use catalog::{FIRST_NODE, NodeIdentity};
 use core_types::{Error, NodeId};
 use runtime::{Disk, DiskError, Entropy};
 
@@ -28,67 +29,52 @@ pub(crate) const FILE: &str = "IDENTITY";
 const JOINING: &str = "JOINING";
 /// Size limit for reading `IDENTITY` and similar files, in bytes. Valid files are much smaller.
 pub(crate) const MAX_BYTES: u64 = 4096;
-/// Id of the first node of a cluster.
-pub const FIRST_NODE: NodeId = NodeId(1);
 
-/// Identity of a node. A node that loses its disk gets a new identity.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct NodeIdentity {
-    /// Id of the cluster that the node belongs to (a UUID).
-    pub cluster: u128,
-    /// Id of the node in the cluster.
-    pub node: NodeId,
-    /// Id of the data directory (a UUID), chosen at random when the directory is first used.
-    pub host_uuid: u128,
+/// Reads the identity of a data directory. Returns `None` if the directory has no identity.
+///
+/// # Errors
+/// `Corrupt` if the file is damaged, `Invalid` if the data has another disk format, otherwise an error of the disk.
+pub fn load_identity(disk: &Disk) -> Result<Option<NodeIdentity>, Error> {
+    read(disk, FILE, parse_identity)
 }
 
-impl NodeIdentity {
-    /// Reads the identity of a data directory. Returns `None` if the directory has no identity.
-    ///
-    /// # Errors
-    /// `Corrupt` if the file is damaged, `Invalid` if the data has another disk format, otherwise an error of the disk.
-    pub fn load(disk: &Disk) -> Result<Option<NodeIdentity>, Error> {
-        read(disk, FILE, NodeIdentity::parse)
+/// Reads the identity of a data directory. If the directory is empty, creates a new cluster with this node as its
+/// first node.
+pub(crate) fn load_or_create_identity(disk: &Disk, entropy: &Entropy) -> Result<NodeIdentity, Error> {
+    if let Some(identity) = load_identity(disk)? {
+        return Ok(identity);
     }
+    reject_unknown_directory(disk)?;
+    if read(disk, JOINING, parse_joining)?.is_some() {
+        return Err(Error::invalid(format!(
+            "{} belongs to a node that has not finished joining a cluster: start it with --join \
+             again, or empty the directory",
+            disk.describe()
+        )));
+    }
+    let identity = NodeIdentity { cluster: entropy.uuid(), node: FIRST_NODE, host_uuid: entropy.uuid() };
+    write(disk, &identity)?;
+    Ok(identity)
+}
 
-    /// Reads the identity of a data directory. If the directory is empty, creates a new cluster with this node as its
-    /// first node.
-    pub(crate) fn load_or_create(disk: &Disk, entropy: &Entropy) -> Result<NodeIdentity, Error> {
-        if let Some(identity) = NodeIdentity::load(disk)? {
-            return Ok(identity);
-        }
-        reject_unknown_directory(disk)?;
-        if read(disk, JOINING, parse_joining)?.is_some() {
-            return Err(Error::invalid(format!(
-                "{} belongs to a node that has not finished joining a cluster: start it with --join \
-                 again, or empty the directory",
-                disk.describe()
-            )));
-        }
-        let identity = NodeIdentity { cluster: entropy.uuid(), node: FIRST_NODE, host_uuid: entropy.uuid() };
-        identity.write(disk)?;
-        Ok(identity)
-    }
+fn write(disk: &Disk, identity: &NodeIdentity) -> Result<(), Error> {
+    disk.replace_atomically(FILE, print_identity(identity).as_bytes()).map_err(unusable)
+}
 
-    fn write(&self, disk: &Disk) -> Result<(), Error> {
-        disk.replace_atomically(FILE, self.print().as_bytes()).map_err(unusable)
-    }
+fn print_identity(identity: &NodeIdentity) -> String {
+    let NodeIdentity { cluster, node, host_uuid } = identity;
+    with_checksum(format!(
+        "holdfast {DISK_FORMAT}\ncluster {cluster:032x}\nnode {node}\nhost {host_uuid:032x}\n"
+    ))
+}
 
-    fn print(&self) -> String {
-        let NodeIdentity { cluster, node, host_uuid } = self;
-        with_checksum(format!(
-            "holdfast {DISK_FORMAT}\ncluster {cluster:032x}\nnode {node}\nhost {host_uuid:032x}\n"
-        ))
-    }
-
-    pub(crate) fn parse(bytes: &[u8]) -> Result<NodeIdentity, Error> {
-        let mut lines = lines_of(bytes)?;
-        let cluster = uuid(field(lines.next(), "cluster")?)?;
-        let node = field(lines.next(), "node")?.parse().map_err(|_| damaged())?;
-        let host_uuid = uuid(field(lines.next(), "host")?)?;
-        let identity = NodeIdentity { cluster, node: NodeId(node), host_uuid };
-        if identity.print().as_bytes() == bytes { Ok(identity) } else { Err(damaged()) }
-    }
+pub(crate) fn parse_identity(bytes: &[u8]) -> Result<NodeIdentity, Error> {
+    let mut lines = lines_of(bytes)?;
+    let cluster = uuid(field(lines.next(), "cluster")?)?;
+    let node = field(lines.next(), "node")?.parse().map_err(|_| damaged())?;
+    let host_uuid = uuid(field(lines.next(), "host")?)?;
+    let identity = NodeIdentity { cluster, node: NodeId(node), host_uuid };
+    if print_identity(&identity).as_bytes() == bytes { Ok(identity) } else { Err(damaged()) }
 }
 
 /// Creates a new cluster in a directory that was prepared for joining a cluster ([`join_host_uuid`]). Called if it
@@ -121,7 +107,7 @@ pub fn join_host_uuid(disk: &Disk, entropy: &Entropy) -> Result<u128, Error> {
 /// # Errors
 /// If the disk fails.
 pub fn save_identity(disk: &Disk, identity: NodeIdentity) -> Result<(), Error> {
-    identity.write(disk)?;
+    write(disk, &identity)?;
     match disk.remove(JOINING) {
         Ok(()) | Err(DiskError::NotFound { .. }) => Ok(()),
         Err(error) => Err(unusable(error)),
@@ -225,23 +211,23 @@ mod tests {
     #[test]
     fn an_identity_is_created_only_once() {
         let disk = Disk::in_memory();
-        let created = NodeIdentity::load_or_create(&disk, &Entropy::seeded(1)).expect("an empty disk");
-        let found = NodeIdentity::load_or_create(&disk, &Entropy::seeded(2)).expect("an identity");
+        let created = load_or_create_identity(&disk, &Entropy::seeded(1)).expect("an empty disk");
+        let found = load_or_create_identity(&disk, &Entropy::seeded(2)).expect("an identity");
         assert_eq!(created, found);
     }
 
     #[test]
     fn another_disk_format_and_damage_have_different_errors() {
         let identity = NodeIdentity { cluster: 3, node: NodeId(1), host_uuid: 5 };
-        let text = identity.print();
-        assert_eq!(NodeIdentity::parse(text.as_bytes()), Ok(identity));
+        let text = print_identity(&identity);
+        assert_eq!(parse_identity(text.as_bytes()), Ok(identity));
         let older = text.replace(&format!("holdfast {DISK_FORMAT}"), "holdfast 3");
-        let other = NodeIdentity::parse(older.as_bytes()).expect_err("format 3");
+        let other = parse_identity(older.as_bytes()).expect_err("format 3");
         assert!(other.message.contains("disk format 3"), "{other}");
         for offset in 0..text.len() {
             let mut bytes = text.clone().into_bytes();
             bytes[offset] ^= 1;
-            assert!(NodeIdentity::parse(&bytes).is_err(), "bit flipped at {offset}");
+            assert!(parse_identity(&bytes).is_err(), "bit flipped at {offset}");
         }
     }
 
@@ -249,7 +235,7 @@ mod tests {
     fn a_directory_with_unknown_files_is_rejected() {
         let disk = Disk::in_memory();
         disk.create("thesis.tex", 10).expect("enough space");
-        let error = NodeIdentity::load_or_create(&disk, &Entropy::seeded(1)).expect_err("an unknown file");
+        let error = load_or_create_identity(&disk, &Entropy::seeded(1)).expect_err("an unknown file");
         assert!(error.message.contains("thesis.tex"), "{error}");
     }
 
@@ -258,14 +244,14 @@ mod tests {
         let disk = Disk::in_memory();
         let host_uuid = join_host_uuid(&disk, &Entropy::seeded(1)).expect("an empty disk");
         assert_eq!(join_host_uuid(&disk, &Entropy::seeded(2)), Ok(host_uuid));
-        let error = NodeIdentity::load_or_create(&disk, &Entropy::seeded(3))
-            .expect_err("the directory is for joining");
+        let error =
+            load_or_create_identity(&disk, &Entropy::seeded(3)).expect_err("the directory is for joining");
         assert!(error.message.contains("--join"), "{error}");
 
         let identity = NodeIdentity { cluster: 3, node: NodeId(7), host_uuid };
         save_identity(&disk, identity).expect("enough space");
-        assert_eq!(NodeIdentity::load(&disk), Ok(Some(identity)));
-        assert_eq!(NodeIdentity::load_or_create(&disk, &Entropy::seeded(4)), Ok(identity));
+        assert_eq!(load_identity(&disk), Ok(Some(identity)));
+        assert_eq!(load_or_create_identity(&disk, &Entropy::seeded(4)), Ok(identity));
         assert_eq!(disk.read(JOINING, MAX_BYTES).map_err(|_| ()), Err(()));
 
         let disk = Disk::in_memory();

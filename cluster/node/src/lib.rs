@@ -49,7 +49,8 @@ mod admin_commands;
 mod assembly;
 mod background_task;
 mod bootstrap;
-mod catalog;
+mod catalog_handle;
+mod catalog_observer;
 mod cluster_controller;
 mod cluster_secret;
 mod context;
@@ -95,28 +96,28 @@ mod verify;
 mod write_throttle;
 
 use std::{
-    collections::BTreeMap,
-    net::IpAddr,
     sync::{Arc, Mutex, PoisonError},
     thread::JoinHandle,
 };
 
 use api::{NodeDescriptor, NodeState, StateMachine, Store};
+use catalog::{CatalogCommand, CommandProposer};
 use core_types::{Error, ErrorKind, GroupId};
 use runtime::Env;
 use wal::{LogWorker, LogWriter};
 
 pub use admin_commands::AdminCommand;
+pub use api::AdvertisedAddresses;
 pub use bootstrap::{BootstrapConfig, NodeStatus};
 pub use catalog::{
-    CLUSTER_SETTINGS, ClusterSetting,
+    CLUSTER_SETTINGS, ClusterSetting, FIRST_NODE, NodeIdentity,
     join::{JoinRequest, JoinResponse, NodeStart},
     ring_change::is_move_planned,
 };
 pub use cluster_secret::{load_secret, save_secret};
 #[cfg(any(test, feature = "bug-injection"))]
 pub use explain::{explain, grants_vote};
-pub use identity::{DISK_FORMAT, FIRST_NODE, NodeIdentity, create_cluster, join_host_uuid, save_identity};
+pub use identity::{DISK_FORMAT, create_cluster, join_host_uuid, load_identity, save_identity};
 pub use lsm::tree::{Compression, FOLDER as TREE_FOLDER, TreeSettings};
 pub use manual_driver::ManualDriver;
 pub use multi_raft::{
@@ -134,16 +135,13 @@ pub use wal::FOLDER as LOG_FOLDER;
 
 use crate::{
     assembly::assemble,
-    catalog::{CatalogCommand, CatalogHandle},
+    catalog_handle::CatalogHandle,
     context::NodeContext,
     event_loop::{Event, EventLoop},
     maintenance::{MaintenanceResult, MaintenanceWorker},
     repair::Repairer,
     tables::TablesHandle,
 };
-
-/// Maps the name of each listener, such as `cql`, to its address and port. Other nodes connect to the listener `node`.
-pub type AdvertisedAddresses = BTreeMap<String, (IpAddr, u16)>;
 
 /// A running node with its threads. Dropping this value stops the node.
 pub struct Node {
@@ -244,7 +242,8 @@ impl Node {
 
     /// Returns a backup of the catalog as last applied on this node. [`restore_catalog`] restores such a backup.
     pub fn backup_catalog(&self) -> Vec<u8> {
-        catalog::backup(&self.node_core.context.published)
+        let published = &self.node_core.context.published;
+        catalog::backup::write(&published.schema(), &published.cluster())
     }
 
     /// Updates the gauges that are computed only when metrics are requested.
@@ -445,8 +444,8 @@ impl ManualNode {
 /// If the directory is not empty, if `file` is damaged or is not a backup, or if the disk fails. After an interrupted
 /// restore, empty the directory before the next attempt.
 pub fn restore_catalog(env: &Env, settings: Settings, file: &[u8]) -> Result<(), Error> {
-    let command = catalog::restore_command(file)?;
-    if NodeIdentity::load(&env.disk)?.is_some() {
+    let command = CatalogCommand::RestoreBackup(catalog::backup::read(file)?);
+    if load_identity(&env.disk)?.is_some() {
         return Err(Error::already_exists(format!(
             "{} already contains a node: use an empty directory",
             env.disk.describe()

@@ -3,14 +3,11 @@
 use std::sync::Arc;
 
 use api::{Cluster, Completion, MembershipChange, Schema, on_completion};
+use catalog::{CatalogCommand, CommandProposer};
 use core_types::Error;
 
 use crate::{
-    NodeStatus,
-    catalog::{CatalogCommand, CatalogHandle},
-    context::NodeContext,
-    event_loop::Event,
-    node_removal,
+    NodeStatus, catalog_handle::CatalogHandle, context::NodeContext, event_loop::Event, node_removal,
 };
 
 /// Executes a change, and answers with the cluster after the change.

@@ -1,7 +1,7 @@
 //! Decides which nodes can leave the cluster, and when they have left.
 //!
 //! A node that is alive is first decommissioned: its replicas and rows move to other nodes, one step at a time
-//! ([`crate::cluster_controller`], [`crate::catalog::ring_change`]). When it has none any more, the leader of the
+//! ([`crate::cluster_controller`], [`catalog::ring_change`]). When it has none any more, the leader of the
 //! catalog removes it. A node that is dead or was only announced is removed at once, but only an operator can do this
 //! to a dead node that stores tables.
 //!
@@ -9,9 +9,10 @@
 //! the leaders of all Raft groups agree that it has no replica ([`confirmed_status`]).
 
 use api::{Cluster, NodeState, Schema, completion};
+use catalog::CatalogCommand;
 use core_types::{Error, NodeId};
 
-use crate::{NodeStatus, catalog::CatalogCommand, context::NodeContext, event_loop::Event};
+use crate::{NodeStatus, context::NodeContext, event_loop::Event};
 
 /// Returns the command that decommissions a node. Returns `None` if the node is already being decommissioned, or was
 /// removed.
@@ -136,13 +137,11 @@ mod tests {
         NodeState::{Active, Decommissioning, Joining, Removed},
         Placement, Ring,
     };
+    use catalog::testing::schema;
     use core_types::GroupId;
 
     use super::*;
-    use crate::{
-        Members, PeerStatus, ReplicaStatus,
-        ring_driver::{self, tests::schema},
-    };
+    use crate::{Members, PeerStatus, ReplicaStatus};
 
     /// Returns a cluster of nodes with these states. The voters of its only group, the catalog, should be `wanted`.
     fn cluster(states: &[NodeState], wanted: &[u64]) -> Cluster {
@@ -153,7 +152,7 @@ mod tests {
             placement: Placement { voters, learners: vec![] },
             creator: None,
         };
-        Cluster { local: NodeId(1), groups: vec![group], ..ring_driver::tests::cluster(states) }
+        Cluster { local: NodeId(1), groups: vec![group], ..catalog::testing::cluster(states) }
     }
 
     /// Returns a schema with a table whose rows are on node 3.

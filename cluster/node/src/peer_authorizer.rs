@@ -4,15 +4,16 @@ use std::sync::Arc;
 
 use api::{Cluster, NodeDescriptor, NodeState, VersionRange, on_completion};
 use bytes::Bytes;
+use catalog::{
+    CatalogCommand, CommandProposer,
+    join::{self, JoinDecision, JoinRequest, JoinResponse},
+};
 use core_types::{Error, NodeId};
 use transport::{HandshakeRejection, Hello, OneShotResponder, PeerAuthorizer};
 
 use crate::{
     NodeCore, NodeIdentity, NodeStatus,
-    catalog::{
-        CatalogCommand, CatalogHandle,
-        join::{self, JoinDecision, JoinRequest, JoinResponse},
-    },
+    catalog_handle::CatalogHandle,
     context::NodeContext,
     event_loop::Event,
     node_removal,

@@ -22,18 +22,19 @@ use std::{collections::BTreeMap, fmt::Write, sync::Arc};
 
 use core_types::{Decoder, Error, GroupId};
 use lsm::TableStore;
+use multi_raft::{
+    replica::{apply::MEMBERS_KEY, membership::Members},
+    state_store::LsmStateStore,
+    wal_records::take_members,
+};
 use runtime::{Disk, Env};
 use wal::Log;
 
 use crate::{
     NodeIdentity, Settings,
     identity::{self, damaged, field, unusable, with_checksum},
+    load_identity,
     replay::ReplayResult,
-};
-use multi_raft::{
-    replica::{apply::MEMBERS_KEY, membership::Members},
-    state_store::LsmStateStore,
-    wal_records::take_members,
 };
 
 pub(crate) const FILE: &str = "RECOVERY";
@@ -151,7 +152,7 @@ pub fn surviving_replicas(
 pub fn force_new_cluster(env: &Env, replicas: &[SurvivingReplica]) -> Result<(), Error> {
     let disk = &env.disk;
     let identity =
-        NodeIdentity::load(disk)?.ok_or_else(|| Error::not_found("the data directory contains no node"))?;
+        load_identity(disk)?.ok_or_else(|| Error::not_found("the data directory contains no node"))?;
     let from = replicas.iter().map(|replica| (replica.group, replica.last.0 + 1)).collect();
     let cluster = env.entropy.uuid();
     // The previous recovery stays valid until the new identity is stored.

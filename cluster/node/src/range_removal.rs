@@ -18,6 +18,7 @@ use std::{collections::BTreeMap, ops::RangeInclusive, sync::Arc, time::Duration}
 
 use api::{Keyspace, NodeState, Ring};
 use bytes::Bytes;
+use catalog::{CatalogCommand, CommandProposer, ring_change::RingStep};
 use core_types::{Error, KeyspaceId, NodeId, Selection, Slice, TableId, Token};
 use lsm::{ReadSpec, tree::ReadTier};
 use multi_raft::settings::InjectedBug;
@@ -25,7 +26,7 @@ use wal::LogWriter;
 
 use crate::{
     background_task,
-    catalog::{CatalogCommand, CatalogHandle, ring_change::RingStep},
+    catalog_handle::CatalogHandle,
     context::{NodeContext, rows_moved},
     paxos::acceptor_table,
     schema_agreement::await_durable_schema,
@@ -214,11 +215,10 @@ mod tests {
     use crate::{
         AdvertisedAddresses, ManualNode,
         context::TableInfo,
-        ring_driver,
         tests::{simulated_env, tiny},
     };
 
-    /// The only table of [`ring_driver::tests::schema`].
+    /// The only table of [`catalog::testing::schema`].
     const TABLE: TableId = TableId(1);
     const OTHER: NodeId = NodeId(9);
 
@@ -238,7 +238,7 @@ mod tests {
     /// Begins to remove the rows that a node does not own in this ring, and runs the node until it has ended.
     fn remove_rows(env: &Env, node: &mut ManualNode, ring: Ring) -> Result<Vec<TableId>, Error> {
         let context = node.node_core.context.clone();
-        let keyspace = ring_driver::tests::schema(ring).keyspaces["t"].clone();
+        let keyspace = catalog::testing::schema(ring).keyspaces["t"].clone();
         let remover = RangeRemover {
             context: context.clone(),
             log: node.node_core.log.clone(),

@@ -68,7 +68,7 @@ use wal::LogWriter;
 
 use crate::{
     background_task,
-    catalog::CatalogHandle,
+    catalog_handle::CatalogHandle,
     context::NodeContext,
     tables::{
         hints::needs_rows,

@@ -234,6 +234,7 @@ mod tests {
     use std::{collections::BTreeMap, sync::Arc};
 
     use api::{OwnerChange, Ring, RingChange};
+    use catalog::testing::ids;
     use core_types::MAX_TOKEN;
     use quorum::Unavailable;
 
@@ -241,7 +242,6 @@ mod tests {
         RequestKind::{QuorumRead, SingleRead, Write},
         *,
     };
-    use crate::tests::ids;
 
     fn factors(total: u32, by_region: &[(&str, u32)]) -> ReplicationFactors {
         let by_region = by_region.iter().map(|(region, factor)| ((*region).to_owned(), *factor));

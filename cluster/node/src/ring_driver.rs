@@ -1,6 +1,6 @@
 //! Lets the nodes that store the keyspaces change, one step at a time.
 //!
-//! [`catalog::ring_change`](crate::catalog::ring_change) decides what the next step is. This module takes it on the
+//! [`catalog::ring_change`](catalog::ring_change) decides what the next step is. This module takes it on the
 //! node that leads the catalog's group. The leader stores nothing between the steps, so another one can continue at any
 //! time.
 //!
@@ -16,15 +16,14 @@ use std::{
 };
 
 use api::{Cluster, Keyspace, NodeState, Schema};
+use catalog::{
+    CatalogCommand, CommandProposer,
+    ring_change::{Observed, RingStep, blocks_writes, has_steps_left, next_step},
+};
 use core_types::{KeyspaceId, NodeId};
 
 use crate::{
-    background_task,
-    catalog::{
-        CatalogCommand, CatalogHandle,
-        ring_change::{Observed, RingStep, blocks_writes, has_steps_left, next_step},
-    },
-    context::NodeContext,
+    background_task, catalog_handle::CatalogHandle, context::NodeContext,
     schema_agreement::answer_after_agreement,
 };
 
@@ -203,54 +202,16 @@ fn note(since: &mut BTreeMap<KeyspaceId, Duration>, present: &BTreeSet<KeyspaceI
 }
 
 #[cfg(test)]
-pub(crate) mod tests {
+mod tests {
     use api::{
-        ChangeStage, Locality, NodeDescriptor,
+        ChangeStage, Locality,
         NodeState::{Active, Joining, Removed},
-        OwnerChange, Ring, RingChange, RingRange, Table, VersionRange,
+        OwnerChange, Ring, RingChange, RingRange,
     };
-    use core_types::{MAX_TOKEN, TableId, Token};
+    use catalog::testing::{cluster, schema};
+    use core_types::MAX_TOKEN;
 
     use super::*;
-
-    /// Returns a cluster of nodes with these states. The ids of the nodes count from 1.
-    pub(crate) fn cluster(states: &[NodeState]) -> Cluster {
-        let node = |(id, state): (u64, &NodeState)| NodeDescriptor {
-            id: NodeId(id),
-            host_uuid: id.into(),
-            locality: Locality::default(),
-            state: *state,
-            version_range: VersionRange::BUILD,
-            tokens: vec![id as Token],
-            addresses: [].into(),
-        };
-        Cluster { version: 2, nodes: (1..).zip(states).map(node).collect(), ..Cluster::default() }
-    }
-
-    /// Returns a schema with the table `t.t`. Its rows should be on two nodes, and their present owners are in `ring`.
-    pub(crate) fn schema(ring: Ring) -> Schema {
-        let name = || "t".to_owned();
-        let table = Table {
-            id: TableId(1),
-            uuid: 1,
-            keyspace: name(),
-            name: name(),
-            columns: Vec::new(),
-            options: BTreeMap::new(),
-            dropped_columns: Vec::new(),
-            indexes: Vec::new(),
-        };
-        let keyspace = Keyspace {
-            id: KeyspaceId(1),
-            name: name(),
-            replication: [("replication_factor".to_owned(), "2".to_owned())].into(),
-            durable_writes: true,
-            ring: Arc::new(ring),
-            tables: [(name(), Arc::new(table))].into(),
-            types: BTreeMap::new(),
-        };
-        Schema { keyspaces: [(name(), Arc::new(keyspace))].into(), ..Schema::default() }
-    }
 
     /// Returns the steps that the leader would take at this time.
     fn steps(

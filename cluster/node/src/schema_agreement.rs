@@ -19,14 +19,14 @@ use std::{
     time::Duration,
 };
 
-use api::{Completion, Schema, on_completion};
+use api::{CATALOG_GROUP, Completion, Schema, on_completion};
 use bytes::Bytes;
 use core_types::{Decoder, Encoder, Error, Lsn, NodeId, TableId};
 use lsm::{TableStore, tree::TreeId};
 use rpc::{Responder, Service, ServiceId};
 use transport::IncomingMessage;
 
-use crate::{NodeStatus, catalog::CATALOG_GROUP, context::NodeContext, event_loop::Event};
+use crate::{NodeStatus, context::NodeContext, event_loop::Event};
 
 /// Maximum time to wait until the other nodes have a new schema. Afterwards the client gets its answer nevertheless,
 /// because the change has taken effect. Requests that need the new schema wait for it.

@@ -14,14 +14,11 @@ use std::{
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
+use catalog::join::{self, NodeStart};
 use core_types::{Error, NodeId};
 use multi_raft::failure_detector::PeerStatus;
 
-use crate::{
-    bootstrap::add_advice,
-    catalog::join::{self, NodeStart},
-    context::NodeContext,
-};
+use crate::{bootstrap::add_advice, context::NodeContext};
 
 /// Numbers of the starts of this node and of those to which it is connected.
 #[derive(Debug, Default)]

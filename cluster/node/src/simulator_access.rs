@@ -3,6 +3,7 @@
 
 use api::{NodeDescriptor, NodeState, Page};
 use bytes::Bytes;
+use catalog::{CatalogCommand, CommandProposer};
 use core_types::{Error, Mutation, NodeId, TableId};
 use lsm::{
     ReadSpec, TableStore,
@@ -11,7 +12,6 @@ use lsm::{
 
 use crate::{
     AdvertisedAddresses, ManualNode,
-    catalog::CatalogCommand,
     tables::batch_log_record::{BATCH_LOG, BatchRecord},
 };
 

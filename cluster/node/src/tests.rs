@@ -114,11 +114,6 @@ impl ManualStore {
     }
 }
 
-/// Returns the ids of nodes with these numbers.
-pub(crate) fn ids(ids: &[u64]) -> Vec<core_types::NodeId> {
-    ids.iter().copied().map(core_types::NodeId).collect()
-}
-
 /// Starts a node without threads and without peers, for unit tests that need the context of a node.
 pub(crate) fn start_alone() -> ManualNode {
     ManualStore::start(&simulated_env(Disk::in_memory(), 1))

@@ -8,16 +8,14 @@ use lsm::{
     TableStore,
     tree::{self, TreeError, TreeId},
 };
+use multi_raft::wal_records;
 use runtime::{Disk, DiskError};
 use wal::LogFinding;
 
 use crate::{
-    cluster_secret,
-    identity::{self, NodeIdentity},
-    incarnations, paxos, quorum_loss, saved_peers,
+    cluster_secret, identity, incarnations, paxos, quorum_loss, saved_peers,
     tables::batch_log_record::BATCH_LOG,
 };
-use multi_raft::wal_records;
 
 /// A fault or another observation that [`verify`] reports. It is printed as one line.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -125,7 +123,7 @@ fn verify_identity(
     let why = match disk.read(identity::FILE, identity::MAX_BYTES) {
         Ok(bytes) => {
             (verify_stats.files, verify_stats.bytes) = (1, bytes.len() as u64);
-            match NodeIdentity::parse(&bytes) {
+            match identity::parse_identity(&bytes) {
                 Ok(_) => return Ok(()),
                 Err(cause) if cause.kind == core_types::ErrorKind::Corrupt => cause.message.into_owned(),
                 Err(cause) => return Err(Error::new(cause.kind, format!("{}: {cause}", identity::FILE))),

@@ -3,6 +3,8 @@
 //!
 //! Nothing here does I/O, reads a clock or draws random numbers.
 
+#![warn(missing_docs)]
+
 mod cell;
 mod codec;
 mod error;

@@ -13,6 +13,8 @@
 //!
 //! After a login with a password, a client can get a [`SessionToken`], which needs no verifier of its own.
 
+#![warn(missing_docs)]
+
 mod session_token;
 
 use std::collections::BTreeMap;

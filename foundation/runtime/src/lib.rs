@@ -7,6 +7,8 @@
 //!
 //! Clippy's `disallowed-methods` (see `clippy.toml`) stops other crates from calling the system directly.
 
+#![warn(missing_docs)]
+
 mod allocator;
 mod clock;
 pub mod deferred_wakeups;

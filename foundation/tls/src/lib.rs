@@ -13,6 +13,8 @@
 //! Expiry times are checked with `runtime`'s clock. Keys come from the random numbers of the crypto library, which a
 //! simulation cannot control. The encrypted bytes therefore differ even between simulations with the same seed.
 
+#![warn(missing_docs)]
+
 mod certificate_authority;
 mod certificates;
 mod channel;

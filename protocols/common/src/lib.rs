@@ -26,6 +26,8 @@
 //! serves HTTP/1.1 and HTTP/2 on one port. The module [`grpc`] adds calls of gRPC, and [`accept_websocket`] opens
 //! WebSockets.
 
+#![warn(missing_docs)]
+
 mod authenticator;
 mod connection;
 mod connection_quota;

@@ -14,7 +14,7 @@ mod gateway;
 mod http_endpoints;
 mod key_store;
 mod lease_deadlines;
-#[allow(missing_docs, unreachable_pub, reason = "public only in `script`; etcd's .proto files explain them")]
+#[allow(unreachable_pub, reason = "public only in `script`")]
 mod messages;
 mod operations;
 mod response_stream;

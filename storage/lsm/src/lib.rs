@@ -10,6 +10,8 @@
 //! wire_codec           encodes read requests and raw answers for messages between nodes
 //! ```
 
+#![warn(missing_docs)]
+
 #[cfg(any(test, feature = "fuzzing"))]
 #[doc(hidden)]
 pub mod fuzzing;

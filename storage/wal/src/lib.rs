@@ -12,6 +12,8 @@
 //!
 //! `src/tests/usage.rs` is a short example.
 
+#![warn(missing_docs)]
+
 mod control;
 mod error;
 mod format;

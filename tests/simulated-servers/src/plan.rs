@@ -17,7 +17,6 @@ const RETAINED_ENTRIES: usize = 200;
 
 /// A kind of fault.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-#[expect(missing_docs, reason = "the names are self-explanatory")]
 pub enum ServerFault {
     Kill,
     PowerCut,

@@ -109,7 +109,7 @@ impl SimulatedNode for ManualNode {
     fn start(node_setup: NodeSetup) -> Result<ManualNode, Error> {
         let disk = &node_setup.env.disk;
         // The identity is missing at the first start, and after a first start that was interrupted.
-        if NodeIdentity::load(disk)?.is_none() {
+        if node::load_identity(disk)?.is_none() {
             let host_uuid = u128::from(node_setup.node.0);
             save_identity(disk, NodeIdentity { cluster: CLUSTER, node: node_setup.node, host_uuid })?;
         }

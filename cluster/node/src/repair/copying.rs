@@ -16,6 +16,10 @@ use std::{
 };
 
 use api::{ChangeStage, Cluster, Keyspace, NodeState, OwnerChange, ReplicationFactors, Ring, Schema};
+use catalog::{
+    CatalogCommand, CommandProposer,
+    ring_change::{CopiedRange, RingStep},
+};
 use core_types::{KeyspaceId, NodeId, TableId, Token};
 use multi_raft::settings::InjectedBug;
 use quorum::majority;
@@ -25,13 +29,7 @@ use super::{
     range_copy::{MovingRange, copy_range},
     table_range::{TableRange, ranges_of},
 };
-use crate::{
-    background_task,
-    catalog::{
-        CatalogCommand,
-        ring_change::{CopiedRange, RingStep},
-    },
-};
+use crate::background_task;
 
 /// Maximum number of sessions that copy rows at the same time. They spend most of their time waiting.
 const SESSIONS_MAX: usize = 8;
@@ -279,15 +277,11 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use api::{RingChange, RingRange, Table};
+    use catalog::testing::{ids, schema};
     use core_types::MAX_TOKEN;
 
     use super::*;
-    use crate::{
-        context::TableInfo,
-        ring_driver::tests::schema,
-        tables::batch_log_record::BATCH_LOG,
-        tests::{ids, start_alone},
-    };
+    use crate::{context::TableInfo, tables::batch_log_record::BATCH_LOG, tests::start_alone};
 
     /// Old and new owners of a range.
     type Owners = (&'static [u64], &'static [u64]);

@@ -9,9 +9,10 @@ use std::{
     time::Duration,
 };
 
+use catalog::move_percent;
 use multi_raft::TICK;
 
-use crate::{background_task::sleep, catalog::move_percent, context::NodeContext};
+use crate::{background_task::sleep, context::NodeContext};
 
 /// Inserts the pauses between the steps of one task.
 pub(super) struct Pacer {

@@ -168,10 +168,10 @@ fn source_for(new_owner: NodeId, present: &[NodeId], moving: &MovingRange) -> Op
 
 #[cfg(test)]
 mod tests {
+    use catalog::testing::ids;
     use core_types::MAX_TOKEN;
 
     use super::{super::table_range::ranges_of, *};
-    use crate::tests::ids;
 
     fn change(old: &[u64], new: &[u64]) -> OwnerChange {
         OwnerChange { old: ids(old), new: ids(new), is_copied: false }

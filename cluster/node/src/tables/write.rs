@@ -361,9 +361,10 @@ fn replica_request(
 #[cfg(test)]
 mod tests {
     use api::{OwnerChange, Ring, RingChange};
+    use catalog::testing::ids;
 
     use super::*;
-    use crate::{tables::batch_log_record::batch_log_info, tests::ids};
+    use crate::tables::batch_log_record::batch_log_info;
 
     /// Returns the plan of a write while its range moves from node 1 to node 2. Node 3 keeps the range.
     fn plan(stage: ChangeStage) -> OwnerPlan {

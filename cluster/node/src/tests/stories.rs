@@ -277,7 +277,7 @@ fn a_backup_of_the_catalog_is_restored_into_an_empty_directory() {
         ManualNode::start(&simulated_env(from, 1), settings(), tally(), AdvertisedAddresses::new()).unwrap();
     power_cut::define(&mut node);
     let (schema, id) = (node.store().catalog.schema(), node.identity().cluster);
-    let file = crate::catalog::backup(&node.node_core.context.published);
+    let file = catalog::backup::write(&node.store().catalog.schema(), &node.store().catalog.cluster());
     node.stop().unwrap();
 
     let to = Disk::in_memory();

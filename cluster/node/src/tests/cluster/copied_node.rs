@@ -1,6 +1,7 @@
 //! Tests that a copy of a node's data directory changes nothing when it is started at another address.
 
 use api::{Consistency, NodeState};
+use catalog::join::NODE_LISTENER;
 use transport::{NoPeers, PeerAuthorizer};
 
 use super::{
@@ -10,7 +11,6 @@ use super::{
 };
 use crate::{
     JoinResponse,
-    catalog::join::NODE_LISTENER,
     peer_authorizer::CatalogPeerAuthorizer,
     tests::{simulated_env, tally},
 };

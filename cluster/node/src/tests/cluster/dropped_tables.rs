@@ -1,11 +1,12 @@
 //! Tests that a node drops the data of a table whose removal it has missed.
 
+use api::CATALOG_GROUP;
+
 use super::{
     tables::{DETECTION_TICKS, RECOVERY_TICKS, write_number},
     tables_repair::restart_all,
     *,
 };
-use crate::catalog::CATALOG_GROUP;
 
 #[test]
 fn a_table_that_was_removed_while_a_node_was_down_frees_its_space_there_too() {

@@ -1,13 +1,11 @@
 //! Tests that a cluster creates the Raft groups that a later version adds.
 
-use api::NodeState;
+use api::{CATALOG_GROUP, NodeState};
+use catalog::{CatalogCommand, CommandProposer};
 use core_types::Lsn;
 
 use super::*;
-use crate::{
-    catalog::{CATALOG_GROUP, CatalogCommand},
-    cluster_controller::next_command,
-};
+use crate::cluster_controller::next_command;
 
 impl Cluster {
     /// Creates three nodes whose disks contain only the catalog, as if an earlier version had not had the test state

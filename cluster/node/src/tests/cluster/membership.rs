@@ -2,13 +2,11 @@
 
 use std::pin::pin;
 
-use api::{MembershipChange, NodeDescriptor, NodeState};
+use api::{CATALOG_GROUP, MembershipChange, NodeDescriptor, NodeState};
+use catalog::{CatalogCommand, CommandProposer, join::NODE_LISTENER};
 
 use super::{tables::DETECTION_TICKS, *};
-use crate::{
-    catalog::{CATALOG_GROUP, CatalogCommand, join::NODE_LISTENER},
-    node_removal::next_removal,
-};
+use crate::node_removal::next_removal;
 
 impl Cluster {
     /// Requests a change from the node `id`. Returns the cluster as this node knows it afterwards.

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use api::{Consistency, NodeState, TableAlteration};
+use catalog::{CatalogCommand, CommandProposer, ring_change::RingStep};
 use core_types::{Cell, Mutation, PartitionChange};
 use multi_raft::settings::InjectedBug;
 
@@ -18,10 +19,7 @@ use super::{
     tables_write::{ANSWER_TICKS, holders, row, write},
     *,
 };
-use crate::{
-    Handover,
-    catalog::{CatalogCommand, ring_change::RingStep},
-};
+use crate::Handover;
 
 /// Writes a row or deletes its partition through the node `id`, with a timestamp of this node.
 fn change_now(

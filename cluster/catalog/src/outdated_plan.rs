@@ -20,7 +20,7 @@ use std::{
 use api::{ColumnKind, Keyspace, SchemaChange, Table, TableAlteration, UserType};
 use core_types::{Encoder, Error, ErrorKind, token_of};
 
-use super::{codec, state::put_definition};
+use crate::{codec, state::put_definition};
 
 type Keyspaces = BTreeMap<String, Arc<Keyspace>>;
 
@@ -28,7 +28,7 @@ type Keyspaces = BTreeMap<String, Arc<Keyspace>>;
 ///
 /// # Errors
 /// `Conflict` if a definition that matters to the change is different now.
-pub(super) fn check(planned: Option<u64>, change: &SchemaChange, keyspaces: &Keyspaces) -> Result<(), Error> {
+pub(crate) fn check(planned: Option<u64>, change: &SchemaChange, keyspaces: &Keyspaces) -> Result<(), Error> {
     if planned.is_some() && planned != fingerprint(change, keyspaces) {
         return Err(Error::new(
             ErrorKind::Conflict,
@@ -42,7 +42,7 @@ pub(super) fn check(planned: Option<u64>, change: &SchemaChange, keyspaces: &Key
 /// is possible if the objects that it names exist, or do not exist yet. This is checked when it is applied.
 ///
 /// Replicas compare the result with the one in the log. So it must never change for the same schema.
-pub(super) fn fingerprint(change: &SchemaChange, keyspaces: &Keyspaces) -> Option<u64> {
+pub(crate) fn fingerprint(change: &SchemaChange, keyspaces: &Keyspaces) -> Option<u64> {
     let mut out = Encoder::new();
     match change {
         SchemaChange::AlterKeyspace { name, .. } => {
@@ -160,7 +160,8 @@ mod tests {
     use api::{Column, NewTable, StateChanges};
     use core_types::ColumnId;
 
-    use super::{super::state::CatalogState, *};
+    use super::*;
+    use crate::state::CatalogState;
 
     fn column(name: &str, kind: ColumnKind, type_name: &str) -> Column {
         Column { id: ColumnId(0), name: name.into(), kind, type_name: type_name.into() }

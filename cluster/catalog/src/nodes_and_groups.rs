@@ -1,7 +1,7 @@
 //! Applies changes of nodes and Raft groups to the catalog's state.
 //!
 //! A joining node first gets an id, and then registers every time it starts. Other modules decide before a command is
-//! proposed: [`join`](super::join) decides which nodes may join, and [`reconcile`](super::reconcile) where replicas
+//! proposed: [`join`](crate::join) decides which nodes may join, and [`reconcile`](crate::reconcile) where replicas
 //! should be. This module checks only the rules that must hold when the command is applied, whoever has proposed it and
 //! whatever was applied in the meantime.
 
@@ -13,7 +13,7 @@ use api::{
 };
 use core_types::{Error, GroupId, NodeId, TableId};
 
-use super::{
+use crate::{
     durable_state, last_copies, ring_placement,
     state::{CatalogState, check_name_length},
     token_placement,
@@ -29,7 +29,7 @@ const MAX_GROUPS: usize = 4096;
 impl CatalogState {
     /// Registers a node that has started. The first node that registers determines the id and the name of the cluster.
     /// All later nodes must already have an id from [`CatalogState::join`].
-    pub(super) fn register(
+    pub(crate) fn register(
         &mut self,
         cluster: u128,
         cluster_name: String,
@@ -66,7 +66,7 @@ impl CatalogState {
         let continues_alone = cluster != self.cluster;
         if continues_alone {
             // The old cluster has permanently lost its majority, and this node continues alone as a new cluster
-            // ([`crate::quorum_loss`]). Only this node can have proposed the command, because nodes of different
+            // (`holdfast repair quorum-loss`). Only this node can have proposed the command, because nodes of different
             // clusters reject each other's connections and requests.
             self.cluster = cluster;
             durable_state::put_counters(self, changes);
@@ -138,7 +138,7 @@ impl CatalogState {
     /// Assigns an id to a node and returns the id. A node that already has an id keeps it, and an announced node gets
     /// its reserved id. The node `replaces` is removed, unless rows would be lost with it. A new node of the same region
     /// takes over its tokens, so that only the rows of the removed node have to be copied.
-    pub(super) fn join(
+    pub(crate) fn join(
         &mut self,
         node: NodeDescriptor,
         replaces: Option<NodeId>,
@@ -184,7 +184,7 @@ impl CatalogState {
 
     /// Fails if the cluster cannot have another node. The first node chooses its own id, so no other node may get an id
     /// before the first one has registered.
-    pub(super) fn check_node_count(&self) -> Result<(), Error> {
+    pub(crate) fn check_node_count(&self) -> Result<(), Error> {
         if self.nodes.is_empty() {
             return Err(Error::invalid("the first node of the cluster has not registered yet"));
         }
@@ -197,14 +197,14 @@ impl CatalogState {
     }
 
     /// Returns an id that no node has had before.
-    pub(super) fn assign_node_id(&mut self, changes: &mut StateChanges) -> NodeId {
+    pub(crate) fn assign_node_id(&mut self, changes: &mut StateChanges) -> NodeId {
         self.last_node += 1;
         durable_state::put_counters(self, changes);
         NodeId(self.last_node)
     }
 
     /// Sets the membership state of a node. A removed node stays removed. An announced node can only be removed.
-    pub(super) fn set_node_state(
+    pub(crate) fn set_node_state(
         &mut self,
         id: NodeId,
         state: NodeState,
@@ -289,7 +289,7 @@ impl CatalogState {
     ///
     /// This command is idempotent. Another node becomes the creator only if the previous one was removed before it had
     /// confirmed that the group exists. No other node can have a replica then ([`CatalogState::set_placement`]).
-    pub(super) fn define_group(
+    pub(crate) fn define_group(
         &mut self,
         id: GroupId,
         name: String,
@@ -333,7 +333,7 @@ impl CatalogState {
 
     /// Sets the placement of a group. The creator of a group confirms with this command that the group exists. Until
     /// then, the placement cannot change, so no other node gets a replica.
-    pub(super) fn set_placement(
+    pub(crate) fn set_placement(
         &mut self,
         group: GroupId,
         wanted: Placement,
@@ -363,7 +363,7 @@ impl CatalogState {
     }
 
     /// Raises the cluster version. All nodes that were not removed must support the new version.
-    pub(super) fn raise_version(&mut self, version: u32, changes: &mut StateChanges) -> Result<(), Error> {
+    pub(crate) fn raise_version(&mut self, version: u32, changes: &mut StateChanges) -> Result<(), Error> {
         if version <= self.version {
             return Err(Error::already_exists(format!("the cluster already has version {}", self.version)));
         }
@@ -380,7 +380,7 @@ impl CatalogState {
 
     /// Returns the description of the cluster that is published on the node `local`. The catalog does not know which
     /// nodes are alive.
-    pub(super) fn cluster(&self, local: NodeId) -> Cluster {
+    pub(crate) fn cluster(&self, local: NodeId) -> Cluster {
         Cluster {
             id: self.cluster,
             name: self.cluster_name.clone(),
@@ -394,13 +394,13 @@ impl CatalogState {
         }
     }
 
-    pub(super) fn find_node(&self, id: NodeId) -> Result<&NodeDescriptor, Error> {
+    pub(crate) fn find_node(&self, id: NodeId) -> Result<&NodeDescriptor, Error> {
         let known = self.nodes.iter().find(|node| node.id == id);
         known.ok_or_else(|| Error::not_found(format!("the id {id} was never assigned to a node")))
     }
 
     /// Checks that a build with this version range supports the cluster version.
-    pub(super) fn check_version(&self, version_range: VersionRange) -> Result<(), Error> {
+    pub(crate) fn check_version(&self, version_range: VersionRange) -> Result<(), Error> {
         if self.nodes.is_empty() || version_range.supports(self.version) {
             return Ok(());
         }
@@ -410,7 +410,7 @@ impl CatalogState {
         )))
     }
 
-    pub(super) fn put_node(&mut self, node: NodeDescriptor, changes: &mut StateChanges) {
+    pub(crate) fn put_node(&mut self, node: NodeDescriptor, changes: &mut StateChanges) {
         durable_state::put_node(&node, changes);
         match self.nodes.binary_search_by_key(&node.id, |known| known.id) {
             Ok(at) => self.nodes[at] = node,

@@ -19,13 +19,13 @@ use api::{Cluster, Index, Keyspace, Schema, StateChanges, Table};
 use bytes::Bytes;
 use core_types::{DecodeError, Decoder, Encoder, Error};
 
-use super::{durable_state, ring_placement, state::CatalogState};
+use crate::{durable_state, ring_placement, state::CatalogState};
 
 const MAGIC: &[u8; 16] = b"holdfast catalog";
 const VERSION: u32 = 1;
 
 /// Encodes the catalog, as last applied on this node, as a backup file.
-pub(crate) fn write(schema: &Schema, cluster: &Cluster) -> Vec<u8> {
+pub fn write(schema: &Schema, cluster: &Cluster) -> Vec<u8> {
     let mut changes = StateChanges::new();
     let counters = CatalogState {
         epoch: schema.epoch,
@@ -84,7 +84,7 @@ fn without_rows(table: &Table) -> Table {
 ///
 /// # Errors
 /// `Invalid` if the file is not a backup or has a newer version, `Corrupt` if it is damaged.
-pub(crate) fn read(file: &[u8]) -> Result<Vec<(Bytes, Bytes)>, Error> {
+pub fn read(file: &[u8]) -> Result<Vec<(Bytes, Bytes)>, Error> {
     if !file.starts_with(MAGIC) {
         return Err(Error::invalid("the file is not a backup of a catalog"));
     }

@@ -16,7 +16,7 @@ const TOKENS_PER_NODE: u128 = 16;
 const RING: u128 = 1 << 64;
 
 /// Returns the tokens for a new node in `region`, ascending. `nodes` contains all other nodes.
-pub(super) fn place(nodes: &[NodeDescriptor], region: &str) -> Vec<Token> {
+pub(crate) fn place(nodes: &[NodeDescriptor], region: &str) -> Vec<Token> {
     let remaining = || nodes.iter().filter(|node| node.state != NodeState::Removed);
     let mut taken: BTreeSet<Token> = remaining().flat_map(|node| &node.tokens).copied().collect();
     let members: Vec<&NodeDescriptor> =
@@ -73,7 +73,8 @@ fn largest_range(ring: &BTreeMap<Token, Option<NodeId>>) -> Option<(Token, u128)
 mod tests {
     use api::Locality;
 
-    use super::{super::placement::tests::node, *};
+    use super::*;
+    use crate::placement::tests::node;
 
     /// Returns the share of the ring that each node of a region owns, in percent.
     fn shares(nodes: &[NodeDescriptor], region: &str) -> Vec<u128> {

@@ -12,11 +12,11 @@ use std::net::IpAddr;
 use api::{AnnouncedNode, NodeDescriptor, NodeState, StateChanges};
 use core_types::{Error, NodeId};
 
-use super::{durable_state, join::NODE_LISTENER, state::CatalogState};
+use crate::{durable_state, join::NODE_LISTENER, state::CatalogState};
 
 impl CatalogState {
     /// Reserves an id for a node that will join with this address, and returns the id.
-    pub(super) fn announce_node(
+    pub(crate) fn announce_node(
         &mut self,
         address: (IpAddr, u16),
         is_learner: bool,
@@ -32,7 +32,7 @@ impl CatalogState {
     }
 
     /// Sets the address at which the other nodes reach a node, or with which an announced node will join.
-    pub(super) fn set_node_address(
+    pub(crate) fn set_node_address(
         &mut self,
         id: NodeId,
         address: (IpAddr, u16),
@@ -54,13 +54,13 @@ impl CatalogState {
     }
 
     /// Returns the id that is reserved for a joining node.
-    pub(super) fn reserved_id(&self, node: &NodeDescriptor) -> Option<NodeId> {
+    pub(crate) fn reserved_id(&self, node: &NodeDescriptor) -> Option<NodeId> {
         let address = node.addresses.get(NODE_LISTENER)?;
         self.announced_nodes.iter().find(|announced| announced.address == *address).map(|found| found.id)
     }
 
     /// Removes an announced node. Returns whether there was one with this id.
-    pub(super) fn withdraw_announcement(&mut self, id: NodeId, changes: &mut StateChanges) -> bool {
+    pub(crate) fn withdraw_announcement(&mut self, id: NodeId, changes: &mut StateChanges) -> bool {
         let position = self.announced_nodes.iter().position(|node| node.id == id);
         if let Some(position) = position {
             self.announced_nodes.remove(position);
@@ -70,7 +70,7 @@ impl CatalogState {
     }
 
     /// Removes all announced nodes.
-    pub(super) fn withdraw_announcements(&mut self, changes: &mut StateChanges) {
+    pub(crate) fn withdraw_announcements(&mut self, changes: &mut StateChanges) {
         for node in std::mem::take(&mut self.announced_nodes) {
             durable_state::delete_announced_node(node.id, changes);
         }
@@ -93,7 +93,8 @@ impl CatalogState {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use super::{super::placement::tests::node, *};
+    use super::*;
+    use crate::placement::tests::node;
 
     fn address(port: u16) -> (IpAddr, u16) {
         ([127, 0, 0, 1].into(), port)

@@ -55,22 +55,22 @@ use std::{
 };
 
 use api::{
-    AccessChange, Column, ColumnKind, DroppedColumn, Index, Locality, NewTable, NodeDescriptor, NodeState,
-    Placement, SchemaChange, TableAlteration, UserType, VersionRange,
+    AccessChange, AdvertisedAddresses, Column, ColumnKind, Completion, DroppedColumn, Index, Locality,
+    NewTable, NodeDescriptor, NodeState, Placement, Schema, SchemaChange, TableAlteration, UserType,
+    VersionRange,
 };
 use bytes::Bytes;
 use core_types::{
     ColumnId, DecodeError, Decoder, Encoder, Error, GroupId, KeyspaceId, NodeId, RoleId, TableId,
 };
 
-use super::{access_codec, ring_change::RingStep, ring_codec};
-use crate::AdvertisedAddresses;
+use crate::{access_codec, ring_change::RingStep, ring_codec};
 
 /// Command that changes the catalog.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum CatalogCommand {
+pub enum CatalogCommand {
     /// Changes the schema. The change is rejected if its plan is outdated, which the fingerprint shows
-    /// ([`super::outdated_plan`]). The fingerprint is `None` if the plan cannot become outdated, or if an older build
+    /// ([`crate::outdated_plan`]). The fingerprint is `None` if the plan cannot become outdated, or if an older build
     /// has written the command. `author` is the role of the client that makes the change, or `None` if no client has
     /// logged in.
     ChangeSchema { change: SchemaChange, fingerprint: Option<u64>, author: Option<RoleId> },
@@ -105,10 +105,27 @@ pub(crate) enum CatalogCommand {
 const STATES: [NodeState; 4] =
     [NodeState::Joining, NodeState::Active, NodeState::Decommissioning, NodeState::Removed];
 
+/// Proposes commands to the catalog's Raft group.
+pub trait CommandProposer: Send + Sync {
+    /// Completes when this node has applied the command. The result is the id that the command has assigned, or 0.
+    fn propose_command(&self, command: &CatalogCommand, completion: Completion<u64>);
+}
+
 impl CatalogCommand {
+    /// Returns the command for a schema change that was planned on the schema `planned_on`. `author` is the role of the
+    /// client, if it has logged in.
+    pub fn change_schema(
+        change: SchemaChange,
+        planned_on: &Schema,
+        author: Option<RoleId>,
+    ) -> CatalogCommand {
+        let fingerprint = crate::outdated_plan::fingerprint(&change, &planned_on.keyspaces);
+        CatalogCommand::ChangeSchema { change, fingerprint, author }
+    }
+
     /// Returns whether the command permanently takes memory. The other commands are admitted even if the memory budget
     /// is used up: dropping a table frees memory, and nodes must still be able to start.
-    pub(crate) fn uses_memory(&self) -> bool {
+    pub fn uses_memory(&self) -> bool {
         match self {
             CatalogCommand::ChangeSchema { change, .. } => change_uses_memory(change),
             CatalogCommand::RestoreBackup(_) => true,
@@ -125,7 +142,7 @@ impl CatalogCommand {
         }
     }
 
-    pub(crate) fn encode(&self) -> Vec<u8> {
+    pub fn encode(&self) -> Vec<u8> {
         let mut out = Encoder::new();
         match self {
             CatalogCommand::ChangeSchema { change, fingerprint, author } => {
@@ -204,7 +221,7 @@ impl CatalogCommand {
         out.into_vec()
     }
 
-    pub(crate) fn decode(bytes: &[u8]) -> Result<CatalogCommand, DecodeError> {
+    pub fn decode(bytes: &[u8]) -> Result<CatalogCommand, DecodeError> {
         let mut reader = Decoder::new(bytes);
         let command = match reader.u8("command")? {
             5 => CatalogCommand::RegisterNode {
@@ -372,19 +389,19 @@ fn put_change(out: &mut Encoder, change: &SchemaChange) {
 }
 
 /// Appends the number of a command or of another variant, and two names, such as those of a keyspace and its table.
-pub(super) fn put_names(out: &mut Encoder, number: u8, first: &str, second: &str) {
+pub(crate) fn put_names(out: &mut Encoder, number: u8, first: &str, second: &str) {
     out.u8(number);
     out.str(first);
     out.str(second);
 }
 
 /// Appends the new value of a property that is true or false. `None` keeps the property.
-pub(super) fn put_choice(out: &mut Encoder, choice: Option<bool>) {
+pub(crate) fn put_choice(out: &mut Encoder, choice: Option<bool>) {
     out.u8(choice.map_or(2, u8::from));
 }
 
 /// Decodes what [`put_choice`] wrote.
-pub(super) fn take_choice(reader: &mut Decoder<'_>, what: &'static str) -> Result<Option<bool>, DecodeError> {
+pub(crate) fn take_choice(reader: &mut Decoder<'_>, what: &'static str) -> Result<Option<bool>, DecodeError> {
     match reader.u8(what)? {
         0 => Ok(Some(false)),
         1 => Ok(Some(true)),
@@ -511,7 +528,7 @@ pub(crate) fn encode_result(result: &Result<u64, Error>) -> Vec<u8> {
 }
 
 /// Decodes a result that [`encode_result`] encoded.
-pub(crate) fn decode_result(bytes: &[u8]) -> Result<Result<u64, Error>, DecodeError> {
+pub fn decode_result(bytes: &[u8]) -> Result<Result<u64, Error>, DecodeError> {
     let mut reader = Decoder::new(bytes);
     match reader.u8("result")? {
         0 => Ok(Ok(reader.varint("result")?)),
@@ -520,16 +537,16 @@ pub(crate) fn decode_result(bytes: &[u8]) -> Result<Result<u64, Error>, DecodeEr
     }
 }
 
-pub(super) fn take_string(reader: &mut Decoder<'_>) -> Result<String, DecodeError> {
+pub(crate) fn take_string(reader: &mut Decoder<'_>) -> Result<String, DecodeError> {
     Ok(reader.str("text")?.to_owned())
 }
 
-pub(super) fn put_map(out: &mut Encoder, map: &BTreeMap<String, String>) {
+pub(crate) fn put_map(out: &mut Encoder, map: &BTreeMap<String, String>) {
     put_pairs(out, map.iter());
 }
 
 /// Appends pairs in the given order, such as the fields of a type.
-pub(super) fn put_fields(out: &mut Encoder, fields: &[(String, String)]) {
+pub(crate) fn put_fields(out: &mut Encoder, fields: &[(String, String)]) {
     put_pairs(out, fields.iter().map(|(name, value)| (name, value)));
 }
 
@@ -542,14 +559,14 @@ fn put_pairs<'p>(out: &mut Encoder, pairs: impl ExactSizeIterator<Item = (&'p St
 }
 
 /// Decodes what [`put_map`] or [`put_fields`] wrote.
-pub(super) fn take_pairs<T: FromIterator<(String, String)>>(
+pub(crate) fn take_pairs<T: FromIterator<(String, String)>>(
     reader: &mut Decoder<'_>,
 ) -> Result<T, DecodeError> {
     let count = reader.count("map")?;
     (0..count).map(|_| Ok((take_string(reader)?, take_string(reader)?))).collect()
 }
 
-pub(super) fn put_user_type(out: &mut Encoder, user_type: &UserType) {
+pub(crate) fn put_user_type(out: &mut Encoder, user_type: &UserType) {
     out.str(&user_type.name);
     put_fields(out, &user_type.fields);
 }
@@ -558,17 +575,17 @@ fn take_user_type(reader: &mut Decoder<'_>) -> Result<UserType, DecodeError> {
     Ok(UserType { name: take_string(reader)?, fields: take_pairs(reader)? })
 }
 
-pub(super) fn put_columns(out: &mut Encoder, columns: &[Column]) {
+pub(crate) fn put_columns(out: &mut Encoder, columns: &[Column]) {
     out.varint(columns.len() as u64);
     columns.iter().for_each(|column| put_column(out, column));
 }
 
-pub(super) fn take_columns(reader: &mut Decoder<'_>) -> Result<Vec<Column>, DecodeError> {
+pub(crate) fn take_columns(reader: &mut Decoder<'_>) -> Result<Vec<Column>, DecodeError> {
     let count = reader.count("columns")?;
     (0..count).map(|_| take_column(reader)).collect()
 }
 
-pub(super) fn put_dropped_columns(out: &mut Encoder, dropped_columns: &[DroppedColumn]) {
+pub(crate) fn put_dropped_columns(out: &mut Encoder, dropped_columns: &[DroppedColumn]) {
     out.varint(dropped_columns.len() as u64);
     for dropped in dropped_columns {
         put_column(out, &dropped.column);
@@ -576,7 +593,7 @@ pub(super) fn put_dropped_columns(out: &mut Encoder, dropped_columns: &[DroppedC
     }
 }
 
-pub(super) fn take_dropped_columns(reader: &mut Decoder<'_>) -> Result<Vec<DroppedColumn>, DecodeError> {
+pub(crate) fn take_dropped_columns(reader: &mut Decoder<'_>) -> Result<Vec<DroppedColumn>, DecodeError> {
     let count = reader.count("dropped columns")?;
     let mut dropped_columns = Vec::new();
     for _ in 0..count {
@@ -586,7 +603,7 @@ pub(super) fn take_dropped_columns(reader: &mut Decoder<'_>) -> Result<Vec<Dropp
     Ok(dropped_columns)
 }
 
-pub(super) fn put_indexes(out: &mut Encoder, indexes: &[Index]) {
+pub(crate) fn put_indexes(out: &mut Encoder, indexes: &[Index]) {
     out.varint(indexes.len() as u64);
     for index in indexes {
         out.varint(index.id.0);
@@ -597,18 +614,18 @@ pub(super) fn put_indexes(out: &mut Encoder, indexes: &[Index]) {
     }
 }
 
-pub(super) fn take_indexes(reader: &mut Decoder<'_>) -> Result<Vec<Index>, DecodeError> {
+pub(crate) fn take_indexes(reader: &mut Decoder<'_>) -> Result<Vec<Index>, DecodeError> {
     let count = reader.count("indexes")?;
     (0..count).map(|_| take_index(reader)).collect()
 }
 
 /// Appends, for each index, the nodes that have built it.
-pub(super) fn put_builders(out: &mut Encoder, indexes: &[Index]) {
+pub(crate) fn put_builders(out: &mut Encoder, indexes: &[Index]) {
     indexes.iter().for_each(|index| put_ids(out, index.built_on.iter().copied()));
 }
 
 /// Decodes what [`put_builders`] wrote for the same indexes.
-pub(super) fn take_builders(reader: &mut Decoder<'_>, indexes: &mut [Index]) -> Result<(), DecodeError> {
+pub(crate) fn take_builders(reader: &mut Decoder<'_>, indexes: &mut [Index]) -> Result<(), DecodeError> {
     for index in indexes {
         index.built_on = take_ids(reader)?.into_iter().collect();
     }
@@ -665,24 +682,24 @@ fn take_records(reader: &mut Decoder<'_>) -> Result<Vec<(Bytes, Bytes)>, DecodeE
     Ok(records)
 }
 
-pub(super) fn put_replicas(out: &mut Encoder, replicas: &Placement) {
+pub(crate) fn put_replicas(out: &mut Encoder, replicas: &Placement) {
     put_ids(out, replicas.voters.iter().copied());
     put_ids(out, replicas.learners.iter().copied());
 }
 
 /// Appends the number of nodes, and their ids.
-pub(super) fn put_ids(out: &mut Encoder, nodes: impl ExactSizeIterator<Item = NodeId>) {
+pub(crate) fn put_ids(out: &mut Encoder, nodes: impl ExactSizeIterator<Item = NodeId>) {
     out.varint(nodes.len() as u64);
     nodes.for_each(|node| out.varint(node.0));
 }
 
 /// Decodes what [`put_ids`] wrote.
-pub(super) fn take_ids(reader: &mut Decoder<'_>) -> Result<Vec<NodeId>, DecodeError> {
+pub(crate) fn take_ids(reader: &mut Decoder<'_>) -> Result<Vec<NodeId>, DecodeError> {
     let count = reader.count("nodes")?;
     (0..count).map(|_| reader.varint("node id").map(NodeId)).collect()
 }
 
-pub(super) fn take_replicas(reader: &mut Decoder<'_>) -> Result<Placement, DecodeError> {
+pub(crate) fn take_replicas(reader: &mut Decoder<'_>) -> Result<Placement, DecodeError> {
     Ok(Placement { voters: take_ids(reader)?, learners: take_ids(reader)? })
 }
 
@@ -695,11 +712,11 @@ fn take_state(reader: &mut Decoder<'_>) -> Result<NodeState, DecodeError> {
     STATES.get(usize::from(reader.u8("node state")?)).copied().ok_or(DecodeError("node state"))
 }
 
-pub(super) fn take_version(reader: &mut Decoder<'_>) -> Result<u32, DecodeError> {
+pub(crate) fn take_version(reader: &mut Decoder<'_>) -> Result<u32, DecodeError> {
     u32::try_from(reader.varint("version")?).map_err(|_| DecodeError("version"))
 }
 
-pub(super) fn put_node(out: &mut Encoder, node: &NodeDescriptor) {
+pub(crate) fn put_node(out: &mut Encoder, node: &NodeDescriptor) {
     out.varint(node.id.0);
     out.u128(node.host_uuid);
     out.str(&node.locality.region);
@@ -712,7 +729,7 @@ pub(super) fn put_node(out: &mut Encoder, node: &NodeDescriptor) {
     put_addresses(out, &node.addresses);
 }
 
-pub(super) fn take_node(reader: &mut Decoder<'_>) -> Result<NodeDescriptor, DecodeError> {
+pub(crate) fn take_node(reader: &mut Decoder<'_>) -> Result<NodeDescriptor, DecodeError> {
     let mut node = NodeDescriptor {
         id: NodeId(reader.varint("node id")?),
         host_uuid: reader.u128("host uuid")?,
@@ -729,7 +746,7 @@ pub(super) fn take_node(reader: &mut Decoder<'_>) -> Result<NodeDescriptor, Deco
     Ok(node)
 }
 
-pub(super) fn put_addresses(out: &mut Encoder, addresses: &AdvertisedAddresses) {
+pub(crate) fn put_addresses(out: &mut Encoder, addresses: &AdvertisedAddresses) {
     out.varint(addresses.len() as u64);
     for (listener, address) in addresses {
         out.str(listener);
@@ -737,7 +754,7 @@ pub(super) fn put_addresses(out: &mut Encoder, addresses: &AdvertisedAddresses) 
     }
 }
 
-pub(super) fn take_addresses(reader: &mut Decoder<'_>) -> Result<AdvertisedAddresses, DecodeError> {
+pub(crate) fn take_addresses(reader: &mut Decoder<'_>) -> Result<AdvertisedAddresses, DecodeError> {
     let mut addresses = AdvertisedAddresses::new();
     for _ in 0..reader.count("addresses")? {
         let listener = take_string(reader)?;
@@ -747,7 +764,7 @@ pub(super) fn take_addresses(reader: &mut Decoder<'_>) -> Result<AdvertisedAddre
 }
 
 /// Appends an IP address and a port.
-pub(super) fn put_address(out: &mut Encoder, (ip, port): (IpAddr, u16)) {
+pub(crate) fn put_address(out: &mut Encoder, (ip, port): (IpAddr, u16)) {
     match ip {
         IpAddr::V4(ip) => out.bytes(&ip.octets()),
         IpAddr::V6(ip) => out.bytes(&ip.octets()),
@@ -756,7 +773,7 @@ pub(super) fn put_address(out: &mut Encoder, (ip, port): (IpAddr, u16)) {
 }
 
 /// Decodes what [`put_address`] wrote.
-pub(super) fn take_address(reader: &mut Decoder<'_>) -> Result<(IpAddr, u16), DecodeError> {
+pub(crate) fn take_address(reader: &mut Decoder<'_>) -> Result<(IpAddr, u16), DecodeError> {
     let octets = reader.bytes("address")?;
     let ip = if let Ok(v4) = <[u8; 4]>::try_from(octets) {
         IpAddr::V4(Ipv4Addr::from(v4))
@@ -771,7 +788,8 @@ pub(super) fn take_address(reader: &mut Decoder<'_>) -> Result<(IpAddr, u16), De
 mod tests {
     use proptest::prelude::*;
 
-    use super::{super::ring_change::CopiedRange, *};
+    use super::*;
+    use crate::ring_change::CopiedRange;
 
     fn columns() -> Vec<Column> {
         let kinds = [

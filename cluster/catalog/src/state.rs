@@ -1,9 +1,9 @@
 //! Holds the catalog's state in memory and applies changes of the schema.
 //!
 //! Every method that changes the state in memory also adds the change to the durable state ([`durable_state`]). A
-//! rejected change modifies neither of them. Changes of indexes are in [`indexes`](super::indexes), those of roles in
-//! [`roles`](super::roles), and those of nodes and groups in [`nodes_and_groups`](super::nodes_and_groups) and
-//! [`announced_nodes`](super::announced_nodes). If rows move to other nodes, [`ring_change`](super::ring_change)
+//! rejected change modifies neither of them. Changes of indexes are in [`indexes`](crate::indexes), those of roles in
+//! [`roles`](crate::roles), and those of nodes and groups in [`nodes_and_groups`](crate::nodes_and_groups) and
+//! [`announced_nodes`](crate::announced_nodes). If rows move to other nodes, [`ring_change`](crate::ring_change)
 //! contains the steps.
 
 use std::{
@@ -17,7 +17,7 @@ use api::{
 };
 use core_types::{ColumnId, Encoder, Error, ErrorKind, KeyspaceId, TableId, token_of};
 
-use super::{codec, durable_state, ring_change::is_settled, ring_placement, table_alteration};
+use crate::{codec, durable_state, ring_change::is_settled, ring_placement, table_alteration};
 
 /// Maximum length of a name, in bytes. All protocols have much lower limits, and a key of the state store may be
 /// longer.
@@ -28,33 +28,33 @@ const MAX_FIELDS: usize = u16::MAX as usize;
 
 /// The catalog's state.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct CatalogState {
+pub(crate) struct CatalogState {
     /// Number that increases with every change of the schema.
-    pub(super) epoch: u64,
+    pub(crate) epoch: u64,
     /// Highest keyspace id assigned so far. Ids are never reused.
-    pub(super) last_keyspace: u64,
+    pub(crate) last_keyspace: u64,
     /// Highest id assigned so far to the data of a table or index.
-    pub(super) last_table: u64,
+    pub(crate) last_table: u64,
     /// Highest node id assigned so far.
-    pub(super) last_node: u64,
+    pub(crate) last_node: u64,
     /// Highest role id assigned so far. A login with a dropped role is therefore never valid again.
-    pub(super) last_role: u64,
+    pub(crate) last_role: u64,
     /// Id of the cluster; 0 until its first node has registered.
-    pub(super) cluster: u128,
-    pub(super) cluster_name: String,
+    pub(crate) cluster: u128,
+    pub(crate) cluster_name: String,
     /// Cluster version, which every node supports; 0 until the first node has registered.
-    pub(super) version: u32,
+    pub(crate) version: u32,
     /// Nodes by ascending id. Removed nodes are kept, so that their ids are never reused.
-    pub(super) nodes: Vec<NodeDescriptor>,
+    pub(crate) nodes: Vec<NodeDescriptor>,
     /// Nodes that were announced and have not joined yet, by ascending id.
-    pub(super) announced_nodes: Vec<AnnouncedNode>,
+    pub(crate) announced_nodes: Vec<AnnouncedNode>,
     /// Raft groups by ascending id.
-    pub(super) groups: Vec<GroupDescriptor>,
-    pub(super) keyspaces: BTreeMap<String, Arc<Keyspace>>,
+    pub(crate) groups: Vec<GroupDescriptor>,
+    pub(crate) keyspaces: BTreeMap<String, Arc<Keyspace>>,
     /// Roles and their permissions.
-    pub(super) access: Arc<AccessRules>,
+    pub(crate) access: Arc<AccessRules>,
     /// Cluster settings that differ from their defaults.
-    pub(super) settings: BTreeMap<String, String>,
+    pub(crate) settings: BTreeMap<String, String>,
 }
 
 impl CatalogState {
@@ -62,7 +62,7 @@ impl CatalogState {
     ///
     /// # Errors
     /// If the change contradicts the current schema, for example because a table already exists.
-    pub(super) fn change(
+    pub(crate) fn change(
         &mut self,
         change: &SchemaChange,
         changes: &mut StateChanges,
@@ -360,12 +360,12 @@ impl CatalogState {
         Ok(())
     }
 
-    pub(super) fn keyspace_mut(&mut self, name: &str) -> Result<&mut Keyspace, Error> {
+    pub(crate) fn keyspace_mut(&mut self, name: &str) -> Result<&mut Keyspace, Error> {
         self.keyspaces.get_mut(name).map(Arc::make_mut).ok_or_else(|| keyspace_not_found(name))
     }
 
     /// Returns a table that is to be changed, and the id of its keyspace.
-    pub(super) fn table_mut(
+    pub(crate) fn table_mut(
         &mut self,
         keyspace_name: &str,
         name: &str,
@@ -376,7 +376,7 @@ impl CatalogState {
     }
 
     /// Returns the schema that is published to the rest of the node.
-    pub(super) fn schema(&self) -> Schema {
+    pub(crate) fn schema(&self) -> Schema {
         Schema {
             epoch: self.epoch,
             definitions_epoch: self.epoch,
@@ -414,7 +414,7 @@ impl CatalogState {
     }
 }
 
-pub(super) fn check_name_length(name: &str) -> Result<(), Error> {
+pub(crate) fn check_name_length(name: &str) -> Result<(), Error> {
     if name.len() > MAX_NAME_BYTES {
         return Err(Error::invalid(format!("a name may have at most {MAX_NAME_BYTES} bytes")));
     }
@@ -422,7 +422,7 @@ pub(super) fn check_name_length(name: &str) -> Result<(), Error> {
 }
 
 /// Appends the definition of a table as clients see it, for a hash.
-pub(super) fn put_definition(out: &mut Encoder, table: &Table) {
+pub(crate) fn put_definition(out: &mut Encoder, table: &Table) {
     out.str(&table.name);
     out.u128(table.uuid);
     codec::put_columns(out, &table.columns);

@@ -38,7 +38,7 @@ const CATALOG_VOTERS: usize = 5;
 /// Returns the placement of the catalog. A joining node gets a replica even before it is active, because it learns from
 /// the catalog that it was accepted. A node that leaves keeps its replica as long as it stores rows (`has_rows`),
 /// because it learns from the catalog which nodes need these rows.
-pub(super) fn place_catalog(
+pub(crate) fn place_catalog(
     nodes: &[NodeDescriptor],
     current: &Placement,
     has_rows: impl Fn(NodeId) -> bool,
@@ -53,7 +53,7 @@ pub(super) fn place_catalog(
 
 /// Returns the placement of a protocol's state machine, with up to `max_voters` voters. `load` contains the number of
 /// votes that each node has in other groups. New votes go to the nodes with the fewest votes.
-pub(super) fn place_group(
+pub(crate) fn place_group(
     nodes: &[NodeDescriptor],
     current: &Placement,
     max_voters: usize,
@@ -134,7 +134,7 @@ fn sorted(mut ids: Vec<NodeId>) -> Vec<NodeId> {
 }
 
 #[cfg(test)]
-pub(super) mod tests {
+pub(crate) mod tests {
     use std::collections::BTreeSet;
 
     use api::VersionRange;
@@ -147,7 +147,7 @@ pub(super) mod tests {
         super::place_catalog(nodes, current, |_| false)
     }
 
-    pub(in crate::catalog) fn node(id: u64, zone: &str, state: NodeState) -> NodeDescriptor {
+    pub(crate) fn node(id: u64, zone: &str, state: NodeState) -> NodeDescriptor {
         NodeDescriptor {
             id: NodeId(id),
             host_uuid: u128::from(id),
@@ -159,7 +159,7 @@ pub(super) mod tests {
         }
     }
 
-    pub(in crate::catalog) fn nodes() -> impl Strategy<Value = Vec<NodeDescriptor>> {
+    pub(crate) fn nodes() -> impl Strategy<Value = Vec<NodeDescriptor>> {
         let states = vec![
             NodeState::Active,
             NodeState::Active,

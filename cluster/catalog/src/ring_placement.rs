@@ -9,7 +9,7 @@
 //!   zones) that have no replica yet.
 //!
 //! If other nodes should own the ranges, [`joint`] returns the ring with which the change begins, and [`ended`] the one
-//! with which it ends. The steps in between are in [`ring_change`](super::ring_change).
+//! with which it ends. The steps in between are in [`ring_change`](crate::ring_change).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,7 +30,7 @@ const MOVING_TOKENS: u64 = 1 << 58;
 
 /// Returns the ring of a keyspace with the settings `replication`, for the current members of the cluster. `version` is
 /// the version of the new ring.
-pub(super) fn place(nodes: &[NodeDescriptor], replication: &BTreeMap<String, String>, version: u64) -> Ring {
+pub(crate) fn place(nodes: &[NodeDescriptor], replication: &BTreeMap<String, String>, version: u64) -> Ring {
     let members = members(nodes);
     let mut tokens: Vec<(Token, &NodeDescriptor)> =
         members.iter().flat_map(|node| node.tokens.iter().map(move |token| (*token, *node))).collect();
@@ -57,7 +57,7 @@ pub(super) fn place(nodes: &[NodeDescriptor], replication: &BTreeMap<String, Str
 }
 
 /// Returns a ring in which the first node of the cluster owns everything.
-pub(super) fn ring_of_first_node(nodes: &[NodeDescriptor], replication: &BTreeMap<String, String>) -> Ring {
+pub(crate) fn ring_of_first_node(nodes: &[NodeDescriptor], replication: &BTreeMap<String, String>) -> Ring {
     let first = nodes.first();
     let region = first.map(|node| node.locality.region.clone()).unwrap_or_default();
     let ring = Ring::of_one(first.map_or(FIRST_NODE, |node| node.id), region);
@@ -65,7 +65,7 @@ pub(super) fn ring_of_first_node(nodes: &[NodeDescriptor], replication: &BTreeMa
 }
 
 /// Returns whether the rows of a keyspace would have fewer copies without the node `id`.
-pub(super) fn needs_node(
+pub(crate) fn needs_node(
     nodes: &[NodeDescriptor],
     replication: &BTreeMap<String, String>,
     id: NodeId,
@@ -78,7 +78,7 @@ pub(super) fn needs_node(
 
 /// Returns the ring at the beginning of a change from `current` to the owners of `target`. If all ranges keep their
 /// owners, the result has no change, but the settings of `target`.
-pub(super) fn joint(current: &Ring, target: Ring) -> Ring {
+pub(crate) fn joint(current: &Ring, target: Ring) -> Ring {
     // A level such as `LOCAL_QUORUM` needs fewer answers if the replicas of each region are counted separately. So the
     // owners in each region must have all rows first, even if they stay the same.
     let is_by_region = |ring: &Ring| !ReplicationFactors::of(&ring.replication).by_region.is_empty();
@@ -124,7 +124,7 @@ pub(super) fn joint(current: &Ring, target: Ring) -> Ring {
 }
 
 /// Returns the ring at the end of a change. The nodes that have given up ranges become former owners.
-pub(super) fn ended(ring: &Ring) -> Ring {
+pub(crate) fn ended(ring: &Ring) -> Ring {
     let mut ranges = Vec::new();
     for range in &ring.ranges {
         push(&mut ranges, range.last, range.new_owners().to_vec());
@@ -230,10 +230,11 @@ fn owners_in_region<'n>(walk: impl Iterator<Item = &'n NodeDescriptor>, copies: 
 }
 
 #[cfg(test)]
-pub(super) mod tests {
+pub(crate) mod tests {
     use api::Locality;
 
-    use super::{super::placement::tests::node, *};
+    use super::*;
+    use crate::placement::tests::node;
 
     fn member(id: u64, region: &str, zone: &str, tokens: &[Token]) -> NodeDescriptor {
         let locality = Locality { region: region.to_owned(), zone: zone.to_owned() };
@@ -241,7 +242,7 @@ pub(super) mod tests {
     }
 
     /// Returns replication settings.
-    pub(in crate::catalog) fn settings(settings: &[(&str, &str)]) -> BTreeMap<String, String> {
+    pub(crate) fn settings(settings: &[(&str, &str)]) -> BTreeMap<String, String> {
         settings.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
     }
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use api::{AccessChange, AccessRules, ResourceName, Role, SYSTEM_KEYSPACES, SchemaChange, StateChanges};
 use core_types::{Error, ErrorKind, RoleId, TableId};
 
-use super::{
+use crate::{
     durable_state,
     state::{CatalogState, check_name_length},
 };
@@ -22,7 +22,7 @@ impl CatalogState {
     ///
     /// # Errors
     /// Also `PermissionDenied` if the author was dropped or locked since the change was authorized.
-    pub(super) fn change_by(
+    pub(crate) fn change_by(
         &mut self,
         author: Option<RoleId>,
         change: &SchemaChange,
@@ -69,7 +69,7 @@ impl CatalogState {
     }
 
     /// Applies a change of roles or permissions.
-    pub(super) fn change_access(
+    pub(crate) fn change_access(
         &mut self,
         change: &AccessChange,
         changes: &mut StateChanges,
@@ -94,7 +94,7 @@ impl CatalogState {
     }
 
     /// Removes all permissions on a resource that was dropped, and on everything in it.
-    pub(super) fn remove_grants(&mut self, dropped: &ResourceName, changes: &mut StateChanges) {
+    pub(crate) fn remove_grants(&mut self, dropped: &ResourceName, changes: &mut StateChanges) {
         let mut access = AccessRules::clone(&self.access);
         access.remove_grants(dropped);
         // Connections are checked again whenever the roles are replaced.
@@ -161,13 +161,13 @@ fn check_size(role: &Role) -> Result<(), Error> {
 }
 
 /// Returns roughly how much memory a role takes.
-pub(super) fn memory_bytes_of(role: &Role) -> usize {
+pub(crate) fn memory_bytes_of(role: &Role) -> usize {
     let verifiers: usize = role.verifiers.values().map(String::len).sum();
     1024 + verifiers + 256 * (role.member_of.len() + role.grants.len())
 }
 
 #[cfg(test)]
-pub(super) mod tests {
+pub(crate) mod tests {
     #![allow(clippy::unwrap_used)]
 
     use std::collections::BTreeMap;
@@ -182,7 +182,7 @@ pub(super) mod tests {
     }
 
     /// Returns changes of the roles `a`, `b` and `ab`, and of permissions on keyspaces and tables with these names.
-    pub(in crate::catalog) fn access_change() -> impl Strategy<Value = AccessChange> {
+    pub(crate) fn access_change() -> impl Strategy<Value = AccessChange> {
         let verifiers =
             || select(vec!["", "v"]).prop_map(|text| BTreeMap::from([("k".to_owned(), text.to_owned())]));
         let resource = prop_oneof![

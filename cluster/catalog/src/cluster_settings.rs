@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use api::StateChanges;
 use core_types::Error;
 
-use super::{
+use crate::{
     durable_state,
     state::{CatalogState, check_name_length},
 };
@@ -70,17 +70,17 @@ impl ClusterSetting {
 }
 
 /// Returns the maximum number of voters per group.
-pub(super) fn voters(set: &BTreeMap<String, String>) -> usize {
+pub(crate) fn voters(set: &BTreeMap<String, String>) -> usize {
     VOTERS.value_in(set) as usize
 }
 
 /// Returns whether rows move to new nodes by themselves.
-pub(super) fn rebalances_tables(set: &BTreeMap<String, String>) -> bool {
+pub(crate) fn rebalances_tables(set: &BTreeMap<String, String>) -> bool {
     REBALANCE.value_in(set) == 1
 }
 
 /// Returns the share of the time in which a node copies large tables, from 1 to 100 percent.
-pub(crate) fn move_percent(set: &BTreeMap<String, String>) -> u32 {
+pub fn move_percent(set: &BTreeMap<String, String>) -> u32 {
     MOVE_PERCENT.value_in(set) as u32
 }
 
@@ -88,7 +88,7 @@ pub(crate) fn move_percent(set: &BTreeMap<String, String>) -> u32 {
 ///
 /// # Errors
 /// `NotFound` with a list of the existing settings, or `Invalid` with the allowed values.
-pub(crate) fn check(name: &str, value: &str) -> Result<(), Error> {
+pub fn check(name: &str, value: &str) -> Result<(), Error> {
     let known = CLUSTER_SETTINGS.iter().find(|known| known.name == name).ok_or_else(|| {
         let names: Vec<&str> = CLUSTER_SETTINGS.iter().map(|known| known.name).collect();
         Error::not_found(format!(
@@ -105,7 +105,7 @@ pub(crate) fn check(name: &str, value: &str) -> Result<(), Error> {
 
 impl CatalogState {
     /// Changes a setting. An empty value resets the setting to its default.
-    pub(super) fn set(
+    pub(crate) fn set(
         &mut self,
         name: String,
         value: String,

@@ -19,20 +19,19 @@
 //! request, it gets the same id again. A node that already has an identity sends a request to learn the addresses of
 //! the other nodes. Its request also contains the identity, so that the receiver notices if the disk was erased or
 //! belongs to another node. Once the node has started, its request also contains the number of this start. With it, the
-//! receiver can rule out that another process of the node is running ([`crate::second_process`]), and only then changes
+//! receiver can rule out that another process of the node is running, and only then changes
 //! the node's address in the catalog.
 
 use std::{collections::BTreeMap, net::SocketAddr};
 
-use api::{Cluster, Locality, NodeDescriptor, NodeState, VersionRange};
+use api::{AdvertisedAddresses, Cluster, Locality, NodeDescriptor, NodeState, VersionRange};
 use core_types::{DecodeError, Decoder, Encoder, Error, ErrorKind, NodeId};
 use multi_raft::replica::message::Incarnation;
 
-use super::codec;
-use crate::{AdvertisedAddresses, NodeIdentity};
+use crate::{NodeIdentity, codec};
 
 /// Name of the listener to which other nodes connect.
-pub(crate) const NODE_LISTENER: &str = "node";
+pub const NODE_LISTENER: &str = "node";
 /// Format version of join requests. No other version exists so far.
 const FORMAT: u8 = 1;
 /// Maximum difference between the clocks of a joining node and of this node, in microseconds. The measured difference
@@ -43,7 +42,7 @@ const CLOCKS_APART_US: u64 = 5_000_000;
 /// Request of a node that wants to join the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JoinRequest {
-    /// Id of the node's disk ([`crate::join_host_uuid`]).
+    /// Id of the node's disk, which the node has chosen at random.
     pub host_uuid: u128,
     /// Id of the cluster and id of the node, if the node already belongs to a cluster.
     pub identity: Option<(u128, NodeId)>,
@@ -65,9 +64,9 @@ pub struct JoinRequest {
 /// Identifies the current start of a node, and the previous ones.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeStart {
-    pub(crate) incarnation: Incarnation,
+    pub incarnation: Incarnation,
     /// Random numbers of the latest starts, newest first.
-    pub(crate) nonces: Vec<u64>,
+    pub nonces: Vec<u64>,
 }
 
 /// Response to a [`JoinRequest`].
@@ -97,7 +96,7 @@ pub enum JoinResponse {
 
 /// Decision about a [`JoinRequest`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum JoinDecision {
+pub enum JoinDecision {
     /// The node already has this id.
     Known(NodeId),
     /// The node gets the id that is reserved for its address, or a new one. It replaces the dead node `replaces`, if
@@ -110,7 +109,7 @@ pub(crate) enum JoinDecision {
 ///
 /// # Errors
 /// Returns an error if the node may not join. The message is for the operator who started the node.
-pub(crate) fn decide(
+pub fn decide(
     cluster: &Cluster,
     join_request: &JoinRequest,
     now_us: u64,
@@ -206,7 +205,7 @@ fn known(cluster: &Cluster, id: u128, node: NodeId, host_uuid: u128) -> Result<N
 }
 
 /// Returns whether a request comes from a node that was removed from this cluster.
-pub(crate) fn is_removed(cluster: &Cluster, request: &JoinRequest) -> bool {
+pub fn is_removed(cluster: &Cluster, request: &JoinRequest) -> bool {
     let is_sender = |node: &NodeDescriptor| {
         request.identity == Some((cluster.id, node.id)) && request.host_uuid == node.host_uuid
     };
@@ -216,7 +215,7 @@ pub(crate) fn is_removed(cluster: &Cluster, request: &JoinRequest) -> bool {
 /// Checks whether this node accepts a connection from another node. `own` is the identity of this node, and `theirs`
 /// that of the other node. An unknown node is accepted: it may have joined recently, and the local copy of the catalog
 /// may be old or empty.
-pub(crate) fn check_peer(
+pub fn check_peer(
     cluster: &Cluster,
     own: &NodeIdentity,
     theirs: &NodeIdentity,
@@ -244,13 +243,13 @@ pub(crate) fn check_peer(
 }
 
 /// Returns the addresses of all nodes that were not removed, except for the node `excluded`.
-pub(crate) fn peer_addresses(cluster: &Cluster, excluded: NodeId) -> BTreeMap<NodeId, SocketAddr> {
+pub fn peer_addresses(cluster: &Cluster, excluded: NodeId) -> BTreeMap<NodeId, SocketAddr> {
     let others = cluster.remaining_nodes().filter(|node| node.id != excluded);
     others.filter_map(|node| Some((node.id, address_of(node)?))).collect()
 }
 
 /// Returns the address at which other nodes reach a node.
-pub(crate) fn address_of(node: &NodeDescriptor) -> Option<SocketAddr> {
+pub fn address_of(node: &NodeDescriptor) -> Option<SocketAddr> {
     node.addresses.get(NODE_LISTENER).copied().map(SocketAddr::from)
 }
 
@@ -281,7 +280,7 @@ impl JoinRequest {
         out.into_vec()
     }
 
-    pub(crate) fn decode(bytes: &[u8]) -> Result<JoinRequest, DecodeError> {
+    pub fn decode(bytes: &[u8]) -> Result<JoinRequest, DecodeError> {
         let mut reader = Decoder::new(bytes);
         if reader.u8("join request")? != FORMAT {
             return Err(DecodeError("join request"));
@@ -325,7 +324,7 @@ impl NodeStart {
 
 impl JoinResponse {
     /// Returns the response to a request that failed with `error`.
-    pub(crate) fn rejection(error: &Error) -> JoinResponse {
+    pub fn rejection(error: &Error) -> JoinResponse {
         match error.kind {
             // These errors may be temporary, so the node tries again. `NotFound` is one of them, because this replica's
             // catalog may not contain a node that has just joined.
@@ -405,7 +404,8 @@ impl JoinResponse {
 mod tests {
     use proptest::prelude::*;
 
-    use super::{super::placement::tests::node, *};
+    use super::*;
+    use crate::placement::tests::node;
 
     const NOW_US: u64 = 1 << 50;
 

@@ -6,14 +6,14 @@
 use api::{Keyspace, LostRange, NodeDescriptor, NodeState, Ring, RingRange};
 use core_types::{Error, ErrorKind, NodeId, TableId};
 
-use super::ring_change::is_in;
+use crate::ring_change::is_in;
 
 /// Maximum number of tables that an error names.
 const NAMED_TABLES_MAX: usize = 20;
 
 /// Fails if the node `id` has the only complete copy of some rows in these keyspaces. Copies on new owners do not count
 /// while their change may still be withdrawn.
-pub(crate) fn check_removal<'k>(
+pub fn check_removal<'k>(
     nodes: &[NodeDescriptor],
     keyspaces: impl IntoIterator<Item = &'k Keyspace>,
     id: NodeId,
@@ -47,7 +47,7 @@ pub(crate) fn check_removal<'k>(
 
 /// Returns the ranges that had a complete copy `before` a change of a ring or of the nodes, and have none `after` it.
 /// Both rings must have the same ranges of tokens. `last_table` is the highest id that a table has had so far.
-pub(super) fn newly_lost(
+pub(crate) fn newly_lost(
     before: (&Ring, &[NodeDescriptor]),
     after: (&Ring, &[NodeDescriptor]),
     last_table: TableId,
@@ -69,7 +69,7 @@ mod tests {
     use core_types::MAX_TOKEN;
 
     use super::*;
-    use crate::ring_driver::tests::{cluster, schema};
+    use crate::testing::{cluster, schema};
 
     #[test]
     fn the_last_complete_copy_cannot_be_removed() {

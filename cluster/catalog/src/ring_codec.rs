@@ -15,7 +15,7 @@
 //!            | 7                           accept the loss of rows
 //! ```
 //!
-//! Maps, and lists of nodes, are encoded as in [`codec`](super::codec). The numbers are part of the format and must
+//! Maps, and lists of nodes, are encoded as in [`codec`](crate::codec). The numbers are part of the format and must
 //! never change. Builds that only support cluster version 1 cannot read a transition.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,7 +23,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use api::{ChangeStage, LostRange, OwnerChange, Ring, RingChange, RingRange};
 use core_types::{DecodeError, Decoder, Encoder, MAX_TOKEN, NodeId, TableId};
 
-use super::{
+use crate::{
     codec::{put_ids, put_map, take_ids, take_pairs, take_string},
     ring_change::{CopiedRange, RingStep},
 };
@@ -32,7 +32,7 @@ const STAGES: [ChangeStage; 4] =
     [ChangeStage::Preparing, ChangeStage::Copying, ChangeStage::Switching, ChangeStage::Leaving];
 
 /// Appends the owners of a ring.
-pub(super) fn put_ring(out: &mut Encoder, ring: &Ring) {
+pub(crate) fn put_ring(out: &mut Encoder, ring: &Ring) {
     out.varint(ring.version);
     out.varint(ring.ranges.len() as u64);
     for range in &ring.ranges {
@@ -47,7 +47,7 @@ pub(super) fn put_ring(out: &mut Encoder, ring: &Ring) {
 }
 
 /// Decodes a ring that [`put_ring`] wrote. The result has no replication settings.
-pub(super) fn take_ring(reader: &mut Decoder<'_>) -> Result<Ring, DecodeError> {
+pub(crate) fn take_ring(reader: &mut Decoder<'_>) -> Result<Ring, DecodeError> {
     let version = reader.varint("ring version")?;
     let mut ranges: Vec<RingRange> = Vec::new();
     for _ in 0..reader.count("token ranges")? {
@@ -70,7 +70,7 @@ pub(super) fn take_ring(reader: &mut Decoder<'_>) -> Result<Ring, DecodeError> {
 
 /// Appends the parts of a ring that matter only while owners change, or while their settings differ from those that
 /// clients want.
-pub(super) fn put_transition(out: &mut Encoder, ring: &Ring) {
+pub(crate) fn put_transition(out: &mut Encoder, ring: &Ring) {
     put_map(out, &ring.replication);
     put_ids(out, ring.former_owners.iter().copied());
     out.u8(ring.stage().map_or(0, |stage| stage as u8));
@@ -94,7 +94,7 @@ pub(super) fn put_transition(out: &mut Encoder, ring: &Ring) {
 }
 
 /// Decodes what [`put_transition`] wrote, and adds it to the ring. Nothing may follow it in `reader`.
-pub(super) fn take_transition(reader: &mut Decoder<'_>, ring: &mut Ring) -> Result<(), DecodeError> {
+pub(crate) fn take_transition(reader: &mut Decoder<'_>, ring: &mut Ring) -> Result<(), DecodeError> {
     ring.replication = take_pairs(reader)?;
     ring.former_owners = take_ids(reader)?.into_iter().collect();
     let number = reader.u8("stage")?;
@@ -134,7 +134,7 @@ fn take_owner_change(reader: &mut Decoder<'_>) -> Result<OwnerChange, DecodeErro
 }
 
 /// Appends a step of a change.
-pub(super) fn put_step(out: &mut Encoder, step: &RingStep) {
+pub(crate) fn put_step(out: &mut Encoder, step: &RingStep) {
     match step {
         RingStep::Begin => out.u8(1),
         RingStep::Advance => out.u8(2),
@@ -156,7 +156,7 @@ pub(super) fn put_step(out: &mut Encoder, step: &RingStep) {
 }
 
 /// Decodes what [`put_step`] wrote.
-pub(super) fn take_step(reader: &mut Decoder<'_>) -> Result<RingStep, DecodeError> {
+pub(crate) fn take_step(reader: &mut Decoder<'_>) -> Result<RingStep, DecodeError> {
     Ok(match reader.u8("step")? {
         1 => RingStep::Begin,
         2 => RingStep::Advance,

@@ -38,7 +38,7 @@ use api::{
 use bytes::Bytes;
 use core_types::{DecodeError, Decoder, Encoder, Error, GroupId, KeyspaceId, NodeId, RoleId, TableId};
 
-use super::{access_codec, codec, ring_change::is_settled, ring_codec, ring_placement, state::CatalogState};
+use crate::{access_codec, codec, ring_change::is_settled, ring_codec, ring_placement, state::CatalogState};
 
 const ANNOUNCED_NODE: u8 = b'a';
 const SETTING: u8 = b'c';
@@ -88,7 +88,7 @@ fn value() -> Encoder {
 }
 
 /// Writes the counters, and the id, name and version of the cluster.
-pub(super) fn put_counters(state: &CatalogState, changes: &mut StateChanges) {
+pub(crate) fn put_counters(state: &CatalogState, changes: &mut StateChanges) {
     let mut out = Encoder::new();
     out.u8(if state.last_role == 0 { VERSION } else { VERSION_WITH_ROLES });
     out.varint(state.epoch);
@@ -105,29 +105,29 @@ pub(super) fn put_counters(state: &CatalogState, changes: &mut StateChanges) {
 }
 
 /// Writes a role.
-pub(super) fn put_role(role: &Role, changes: &mut StateChanges) {
+pub(crate) fn put_role(role: &Role, changes: &mut StateChanges) {
     changes.put(numbered(ROLE, role.id.0), encode_role(role));
 }
 
 /// Returns the value of a role.
-pub(super) fn encode_role(role: &Role) -> Vec<u8> {
+pub(crate) fn encode_role(role: &Role) -> Vec<u8> {
     let mut out = value();
     access_codec::put_role(&mut out, role);
     out.into_vec()
 }
 
 /// Removes a role.
-pub(super) fn delete_role(role: RoleId, changes: &mut StateChanges) {
+pub(crate) fn delete_role(role: RoleId, changes: &mut StateChanges) {
     changes.delete(numbered(ROLE, role.0));
 }
 
 /// Records that clients of a protocol must log in.
-pub(super) fn put_login_requirement(protocol: &str, changes: &mut StateChanges) {
+pub(crate) fn put_login_requirement(protocol: &str, changes: &mut StateChanges) {
     changes.put(login_requirement(protocol), value().into_vec());
 }
 
 /// Removes the record that clients of a protocol must log in.
-pub(super) fn delete_login_requirement(protocol: &str, changes: &mut StateChanges) {
+pub(crate) fn delete_login_requirement(protocol: &str, changes: &mut StateChanges) {
     changes.delete(login_requirement(protocol));
 }
 
@@ -136,14 +136,14 @@ fn login_requirement(protocol: &str) -> Vec<u8> {
 }
 
 /// Writes the descriptor of a node.
-pub(super) fn put_node(node: &NodeDescriptor, changes: &mut StateChanges) {
+pub(crate) fn put_node(node: &NodeDescriptor, changes: &mut StateChanges) {
     let mut out = value();
     codec::put_node(&mut out, node);
     changes.put(numbered(NODE, node.id.0), out.into_vec());
 }
 
 /// Writes an announced node.
-pub(super) fn put_announced_node(node: &AnnouncedNode, changes: &mut StateChanges) {
+pub(crate) fn put_announced_node(node: &AnnouncedNode, changes: &mut StateChanges) {
     let mut out = value();
     codec::put_address(&mut out, node.address);
     out.u8(u8::from(node.is_learner));
@@ -151,12 +151,12 @@ pub(super) fn put_announced_node(node: &AnnouncedNode, changes: &mut StateChange
 }
 
 /// Removes an announced node.
-pub(super) fn delete_announced_node(node: NodeId, changes: &mut StateChanges) {
+pub(crate) fn delete_announced_node(node: NodeId, changes: &mut StateChanges) {
     changes.delete(numbered(ANNOUNCED_NODE, node.0));
 }
 
 /// Writes the descriptor of a group.
-pub(super) fn put_group(group: &GroupDescriptor, changes: &mut StateChanges) {
+pub(crate) fn put_group(group: &GroupDescriptor, changes: &mut StateChanges) {
     let mut out = Encoder::new();
     out.u8(if group.creator.is_some() { VERSION_WITH_CREATOR } else { VERSION });
     out.str(&group.name);
@@ -172,19 +172,19 @@ fn setting_key(name: &str) -> Vec<u8> {
 }
 
 /// Writes a setting of the cluster.
-pub(super) fn put_setting(name: &str, text: &str, changes: &mut StateChanges) {
+pub(crate) fn put_setting(name: &str, text: &str, changes: &mut StateChanges) {
     let mut out = value();
     out.str(text);
     changes.put(setting_key(name), out.into_vec());
 }
 
 /// Removes a setting, which resets it to its default.
-pub(super) fn delete_setting(name: &str, changes: &mut StateChanges) {
+pub(crate) fn delete_setting(name: &str, changes: &mut StateChanges) {
     changes.delete(setting_key(name));
 }
 
 /// Writes a keyspace without its tables and types.
-pub(super) fn put_keyspace(keyspace: &Keyspace, changes: &mut StateChanges) {
+pub(crate) fn put_keyspace(keyspace: &Keyspace, changes: &mut StateChanges) {
     changes.put(numbered(KEYSPACE, keyspace.id.0), encode_keyspace(keyspace));
 }
 
@@ -193,7 +193,7 @@ pub(super) fn put_keyspace(keyspace: &Keyspace, changes: &mut StateChanges) {
 ///
 /// # Errors
 /// `Unsupported` if the keyspace or a table does not fit into a value of the state store.
-pub(super) fn replace_keyspace(
+pub(crate) fn replace_keyspace(
     state: &mut CatalogState,
     altered: Keyspace,
     changes: &mut StateChanges,
@@ -254,12 +254,12 @@ fn decode_keyspace(
 }
 
 /// Removes a keyspace. The caller must also remove each of its tables and types.
-pub(super) fn delete_keyspace(keyspace: KeyspaceId, changes: &mut StateChanges) {
+pub(crate) fn delete_keyspace(keyspace: KeyspaceId, changes: &mut StateChanges) {
     changes.delete(numbered(KEYSPACE, keyspace.0));
 }
 
 /// Writes a table of a keyspace.
-pub(super) fn put_table(keyspace: KeyspaceId, table: &Table, changes: &mut StateChanges) {
+pub(crate) fn put_table(keyspace: KeyspaceId, table: &Table, changes: &mut StateChanges) {
     changes.put(named(TABLE, keyspace, &table.name), encode_table(table));
 }
 
@@ -268,7 +268,7 @@ pub(super) fn put_table(keyspace: KeyspaceId, table: &Table, changes: &mut State
 /// # Errors
 /// `Invalid` if the new definition does not fit into a value of the state store. Each change of a table is small, but
 /// their sum may not be.
-pub(super) fn replace_table(
+pub(crate) fn replace_table(
     keyspace: KeyspaceId,
     table: &mut Arc<Table>,
     altered: Table,
@@ -340,19 +340,19 @@ fn decode_table(
 }
 
 /// Removes a table.
-pub(super) fn delete_table(keyspace: KeyspaceId, name: &str, changes: &mut StateChanges) {
+pub(crate) fn delete_table(keyspace: KeyspaceId, name: &str, changes: &mut StateChanges) {
     changes.delete(named(TABLE, keyspace, name));
 }
 
 /// Writes a user-defined type of a keyspace.
-pub(super) fn put_type(keyspace: KeyspaceId, user_type: &UserType, changes: &mut StateChanges) {
+pub(crate) fn put_type(keyspace: KeyspaceId, user_type: &UserType, changes: &mut StateChanges) {
     let mut out = value();
     codec::put_fields(&mut out, &user_type.fields);
     changes.put(named(USER_TYPE, keyspace, &user_type.name), out.into_vec());
 }
 
 /// Removes a user-defined type.
-pub(super) fn delete_type(keyspace: KeyspaceId, name: &str, changes: &mut StateChanges) {
+pub(crate) fn delete_type(keyspace: KeyspaceId, name: &str, changes: &mut StateChanges) {
     changes.delete(named(USER_TYPE, keyspace, name));
 }
 
@@ -360,7 +360,7 @@ pub(super) fn delete_type(keyspace: KeyspaceId, name: &str, changes: &mut StateC
 ///
 /// # Errors
 /// If `entries` returns an error, or `Corrupt` if an entry is not valid.
-pub(super) fn restore(
+pub(crate) fn restore(
     entries: &mut dyn Iterator<Item = Result<(Bytes, Bytes), Error>>,
 ) -> Result<CatalogState, Error> {
     let mut state = CatalogState::default();
@@ -377,7 +377,7 @@ pub(super) fn restore(
 ///
 /// # Errors
 /// `AlreadyExists` if the schema of this cluster was already changed, `Corrupt` if the records are not from a backup.
-pub(super) fn restore_backup(
+pub(crate) fn restore_backup(
     state: &CatalogState,
     records: &[(Bytes, Bytes)],
     changes: &mut StateChanges,
@@ -553,15 +553,13 @@ mod tests {
     use core_types::{ColumnId, MAX_TOKEN};
     use proptest::{collection::vec, prelude::*, sample::select};
 
-    use super::{
-        super::{
-            backup,
-            join::NODE_LISTENER,
-            ring_change::{CopiedRange, RingStep},
-            roles::tests::access_change,
-            table_alteration::tests::alteration,
-        },
-        *,
+    use super::*;
+    use crate::{
+        backup,
+        join::NODE_LISTENER,
+        ring_change::{CopiedRange, RingStep},
+        roles::tests::access_change,
+        table_alteration::tests::alteration,
     };
 
     /// Content of the state store.

@@ -14,7 +14,7 @@ const MAX_COLUMNS: usize = 20_000;
 ///
 /// # Errors
 /// If the change contradicts the current columns, for example because a column already exists.
-pub(super) fn apply(alteration: &TableAlteration, table: &Table) -> Result<Table, Error> {
+pub(crate) fn apply(alteration: &TableAlteration, table: &Table) -> Result<Table, Error> {
     let mut altered = table.clone();
     match alteration {
         TableAlteration::AddColumns(columns) => add_columns(&mut altered, columns)?,
@@ -100,7 +100,7 @@ fn name_outside_key(column: &Column) -> Option<&str> {
 }
 
 #[cfg(test)]
-pub(super) mod tests {
+pub(crate) mod tests {
     use std::collections::BTreeSet;
 
     use core_types::{ErrorKind, TableId};
@@ -113,7 +113,7 @@ pub(super) mod tests {
     }
 
     /// Returns changes of a table that has the columns `a`, `b` and `c`, of which `c` is outside the primary key.
-    pub(in crate::catalog) fn alteration() -> impl Strategy<Value = TableAlteration> {
+    pub(crate) fn alteration() -> impl Strategy<Value = TableAlteration> {
         let name = || select(vec!["a", "b", "c", "d", "e"]).prop_map(str::to_owned);
         let kind = select(vec![ColumnKind::Regular, ColumnKind::Static]);
         let new_column = (name(), kind).prop_map(|(name, kind)| column(&name, kind));

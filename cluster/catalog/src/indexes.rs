@@ -7,14 +7,14 @@ use std::{collections::BTreeMap, sync::Arc};
 use api::{Index, Ring, StateChanges, Table};
 use core_types::{Error, NodeId, TableId};
 
-use super::{
+use crate::{
     durable_state,
     state::{CatalogState, check_name_length},
 };
 
 impl CatalogState {
     /// Adds an index to a table. The id of the index must be the next one after [`CatalogState::last_table`].
-    pub(super) fn create_index(
+    pub(crate) fn create_index(
         &mut self,
         keyspace_name: &str,
         table_name: &str,
@@ -42,7 +42,7 @@ impl CatalogState {
 
     /// Records that `node` has built an index, or all nodes if `node` is `None`. The index is ready when it was built
     /// on all nodes that store rows of the keyspace.
-    pub(super) fn set_index_ready(
+    pub(crate) fn set_index_ready(
         &mut self,
         keyspace_name: &str,
         table_name: &str,
@@ -65,7 +65,7 @@ impl CatalogState {
     }
 
     /// Removes an index. Returns its id.
-    pub(super) fn drop_index(
+    pub(crate) fn drop_index(
         &mut self,
         keyspace_name: &str,
         name: &str,
@@ -85,7 +85,7 @@ impl CatalogState {
 }
 
 /// Adapts the unfinished indexes of a keyspace to its new ring. `before` is the previous one.
-pub(super) fn follow_ring(tables: &mut BTreeMap<String, Arc<Table>>, before: &Ring, ring: &Ring) {
+pub(crate) fn follow_ring(tables: &mut BTreeMap<String, Arc<Table>>, before: &Ring, ring: &Ring) {
     // A node without rows need not build an index: it creates each entry when it gets the row.
     let added = ring.regions.keys().filter(|node| !before.regions.contains_key(*node));
     let is_unfinished = |index: &Index| !index.is_ready;
@@ -108,7 +108,8 @@ fn is_built(index: &Index, ring: &Ring) -> bool {
 mod tests {
     use api::{NewTable, NodeState, SchemaChange};
 
-    use super::{super::placement::tests::node, *};
+    use super::*;
+    use crate::placement::tests::node;
 
     /// Returns a state whose keyspace `s` has the tables `t` and `u`, with the ids 1 and 2.
     fn two_tables() -> CatalogState {

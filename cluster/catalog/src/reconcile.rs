@@ -15,13 +15,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use api::{Cluster, Placement, Schema};
+use api::{CATALOG_GROUP, Cluster, Placement, Schema};
 use core_types::{GroupId, NodeId};
 
-use super::{CATALOG_GROUP, CatalogCommand, cluster_settings, placement};
+use crate::{CatalogCommand, cluster_settings, placement};
 
 /// Returns the next command for the catalog, if one is needed.
-pub(crate) fn next_command(cluster: &Cluster, schema: &Schema) -> Option<CatalogCommand> {
+pub fn next_command(cluster: &Cluster, schema: &Schema) -> Option<CatalogCommand> {
     let common = cluster.remaining_nodes().map(|node| node.version_range.max).min()?;
     let all_support_it = cluster.remaining_nodes().all(|node| node.version_range.supports(common));
     if common > cluster.version && all_support_it {
@@ -56,18 +56,18 @@ fn wanted(
 
 /// The members of a group as its leader sees them, while no joint change is in progress.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct ObservedGroup {
+pub struct ObservedGroup {
     /// Id of the leader, which provides this data.
-    pub(crate) leader: NodeId,
-    pub(crate) voters: BTreeSet<NodeId>,
-    pub(crate) learners: BTreeSet<NodeId>,
+    pub leader: NodeId,
+    pub voters: BTreeSet<NodeId>,
+    pub learners: BTreeSet<NodeId>,
     /// Replicas that have all or nearly all committed entries, including the leader.
-    pub(crate) caught_up: BTreeSet<NodeId>,
+    pub caught_up: BTreeSet<NodeId>,
 }
 
 /// Next step in the change of a group's members.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum MembershipStep {
+pub enum MembershipStep {
     /// Make these nodes the members of the group.
     Members { voters: BTreeSet<NodeId>, learners: BTreeSet<NodeId> },
     /// Transfer the leadership to this node.
@@ -76,7 +76,7 @@ pub(crate) enum MembershipStep {
 
 /// Returns the next step that brings a group closer to its placement `wanted`. Returns `None` if the group already
 /// matches the placement, or must wait. `live` contains the nodes that are alive.
-pub(crate) fn next_step(
+pub fn next_step(
     wanted: &Placement,
     actual: &ObservedGroup,
     live: &BTreeSet<NodeId>,
@@ -137,10 +137,8 @@ mod tests {
     use api::{GroupDescriptor, NodeState, VersionRange};
     use proptest::{collection::btree_set, prelude::*};
 
-    use super::{
-        super::placement::tests::{node, nodes},
-        *,
-    };
+    use super::*;
+    use crate::placement::tests::{node, nodes};
 
     fn ids(ids: impl IntoIterator<Item = u64>) -> BTreeSet<NodeId> {
         ids.into_iter().map(NodeId).collect()

@@ -25,16 +25,16 @@
 //! verifiers     = map
 //! ```
 //!
-//! Strings and maps are encoded as in [`codec`](super::codec). The numbers are part of the format and must never
+//! Strings and maps are encoded as in [`codec`](crate::codec). The numbers are part of the format and must never
 //! change.
 
 use api::{AccessChange, KeyInterval, Permissions, ResourceName, Role};
 use core_types::{DecodeError, Decoder, Encoder, RoleId};
 
-use super::codec::{put_choice, put_map, put_names, take_choice, take_pairs, take_string};
+use crate::codec::{put_choice, put_map, put_names, take_choice, take_pairs, take_string};
 
 /// Appends a change of roles or permissions.
-pub(super) fn put_change(out: &mut Encoder, change: &AccessChange) {
+pub(crate) fn put_change(out: &mut Encoder, change: &AccessChange) {
     match change {
         AccessChange::CreateRole { name, is_superuser, can_login, verifiers } => {
             put_name(out, 1, name);
@@ -67,7 +67,7 @@ pub(super) fn put_change(out: &mut Encoder, change: &AccessChange) {
 }
 
 /// Decodes what [`put_change`] wrote.
-pub(super) fn take_change(reader: &mut Decoder<'_>) -> Result<AccessChange, DecodeError> {
+pub(crate) fn take_change(reader: &mut Decoder<'_>) -> Result<AccessChange, DecodeError> {
     let kind = reader.u8("change of roles")?;
     let name = take_string(reader)?;
     Ok(match kind {
@@ -99,7 +99,7 @@ pub(super) fn take_change(reader: &mut Decoder<'_>) -> Result<AccessChange, Deco
 }
 
 /// Appends a role without its id.
-pub(super) fn put_role(out: &mut Encoder, role: &Role) {
+pub(crate) fn put_role(out: &mut Encoder, role: &Role) {
     out.str(&role.name);
     out.u8(u8::from(role.is_superuser));
     out.u8(u8::from(role.can_login));
@@ -111,7 +111,7 @@ pub(super) fn put_role(out: &mut Encoder, role: &Role) {
 }
 
 /// Decodes the role with this id, which [`put_role`] wrote.
-pub(super) fn take_role(id: RoleId, reader: &mut Decoder<'_>) -> Result<Role, DecodeError> {
+pub(crate) fn take_role(id: RoleId, reader: &mut Decoder<'_>) -> Result<Role, DecodeError> {
     Ok(Role {
         id,
         name: take_string(reader)?,

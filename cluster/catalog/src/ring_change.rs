@@ -23,7 +23,7 @@ use api::{
 };
 use core_types::{Error, ErrorKind, KeyspaceId, NodeId, TableId, Token};
 
-use super::{
+use crate::{
     cluster_settings::rebalances_tables, durable_state, indexes, last_copies, ring_placement,
     state::CatalogState,
 };
@@ -33,7 +33,7 @@ const MIN_VERSION: u32 = 2;
 
 /// A step in the change of a keyspace's owners.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum RingStep {
+pub enum RingStep {
     /// Begins a change to the owners that follow from the present nodes and settings.
     Begin,
     /// Goes to the next stage. After the last one, the change has ended.
@@ -50,35 +50,35 @@ pub(crate) enum RingStep {
 
 /// A range whose new owners have all rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct CopiedRange {
+pub struct CopiedRange {
     /// Last token of the range.
-    pub(crate) last: Token,
+    pub last: Token,
     /// Size of the rows in the range, in bytes.
-    pub(crate) bytes: u64,
+    pub bytes: u64,
     /// Time at which their copying began, in microseconds since 1970; 0 if there was nothing to do.
-    pub(crate) began_micros: u64,
+    pub began_micros: u64,
 }
 
 impl CopiedRange {
     /// Describes a range of which nothing had to be copied.
-    pub(crate) fn empty(last: Token) -> CopiedRange {
+    pub fn empty(last: Token) -> CopiedRange {
         CopiedRange { last, bytes: 0, began_micros: 0 }
     }
 }
 
 /// Observations of the catalog's leader that the catalog does not contain.
-pub(crate) struct Observed<'o> {
+pub struct Observed<'o> {
     /// Returns whether a node is alive.
-    pub(crate) is_alive: &'o dyn Fn(NodeId) -> bool,
+    pub is_alive: &'o dyn Fn(NodeId) -> bool,
     /// True if a node will soon join.
-    pub(crate) awaits_node: bool,
+    pub awaits_node: bool,
     /// True if the change has prevented writes for too long.
-    pub(crate) is_blocked: bool,
+    pub is_blocked: bool,
 }
 
 /// Returns the next step in the change of a keyspace's owners. Returns `None` if they need not change, or if the next
 /// step must wait.
-pub(crate) fn next_step(cluster: &Cluster, keyspace: &Keyspace, observed: &Observed<'_>) -> Option<RingStep> {
+pub fn next_step(cluster: &Cluster, keyspace: &Keyspace, observed: &Observed<'_>) -> Option<RingStep> {
     let (nodes, ring) = (&cluster.nodes, &keyspace.ring);
     if cluster.version < MIN_VERSION || keyspace.tables.is_empty() {
         return None;
@@ -126,7 +126,7 @@ pub fn is_move_planned(cluster: &Cluster, keyspace: &Keyspace) -> bool {
 }
 
 /// Returns whether [`next_step`] may return a step for a keyspace, now or when other nodes are alive.
-pub(crate) fn has_steps_left(cluster: &Cluster, keyspace: &Keyspace) -> bool {
+pub fn has_steps_left(cluster: &Cluster, keyspace: &Keyspace) -> bool {
     let Ring { change, former_owners, .. } = &*keyspace.ring;
     let is_removed = |node: &NodeId| is_in(&cluster.nodes, *node, NodeState::Removed);
     !keyspace.tables.is_empty()
@@ -135,7 +135,7 @@ pub(crate) fn has_steps_left(cluster: &Cluster, keyspace: &Keyspace) -> bool {
 
 /// Returns whether a change prevents writes that were possible before: too few new owners of a range are alive for a
 /// majority, but enough old ones. Returns `false` as soon as the change cannot be withdrawn any more.
-pub(crate) fn blocks_writes(ring: &Ring, is_alive: &dyn Fn(NodeId) -> bool) -> bool {
+pub fn blocks_writes(ring: &Ring, is_alive: &dyn Fn(NodeId) -> bool) -> bool {
     let Some(change) = ring.change.as_ref().filter(|change| can_withdraw(change.stage)) else { return false };
     // Some consistency levels need a majority in a region.
     let mut regions: BTreeSet<Option<&String>> = [None].into();
@@ -159,7 +159,7 @@ pub(crate) fn blocks_writes(ring: &Ring, is_alive: &dyn Fn(NodeId) -> bool) -> b
 
 /// Returns whether the owners of a keyspace follow from the settings that clients want, no former owner has to
 /// remove rows, and no rows were lost. The state store of an older build can hold only such keyspaces.
-pub(super) fn is_settled(keyspace: &Keyspace) -> bool {
+pub(crate) fn is_settled(keyspace: &Keyspace) -> bool {
     let Ring { replication, change, former_owners, lost_ranges, .. } = &*keyspace.ring;
     change.is_none()
         && former_owners.is_empty()
@@ -169,7 +169,7 @@ pub(super) fn is_settled(keyspace: &Keyspace) -> bool {
 
 impl CatalogState {
     /// Returns whether all nodes can move the rows of tables to other nodes.
-    pub(super) fn can_move_rows(&self) -> bool {
+    pub(crate) fn can_move_rows(&self) -> bool {
         self.version >= MIN_VERSION
     }
 
@@ -179,7 +179,7 @@ impl CatalogState {
     /// # Errors
     /// `Conflict` if the ring has another version, or if the step is not possible now. `Unsupported` if the ring would
     /// have too many ranges.
-    pub(super) fn step_ring(
+    pub(crate) fn step_ring(
         &mut self,
         id: KeyspaceId,
         version: u64,
@@ -213,7 +213,7 @@ impl CatalogState {
     ///
     /// # Errors
     /// `Unsupported` if the ring has too many ranges.
-    pub(super) fn replace_ring(
+    pub(crate) fn replace_ring(
         &mut self,
         keyspace: &Keyspace,
         ring: Ring,
@@ -326,7 +326,7 @@ fn can_withdraw(stage: ChangeStage) -> bool {
     stage <= ChangeStage::Copying
 }
 
-pub(super) fn is_in(nodes: &[NodeDescriptor], id: NodeId, state: NodeState) -> bool {
+pub(crate) fn is_in(nodes: &[NodeDescriptor], id: NodeId, state: NodeState) -> bool {
     nodes.iter().any(|node| node.id == id && node.state == state)
 }
 
@@ -344,13 +344,11 @@ mod tests {
         sample::select,
     };
 
-    use super::{
-        super::{
-            placement::tests::node,
-            ring_placement::{place, tests::settings},
-            token_placement,
-        },
-        *,
+    use super::*;
+    use crate::{
+        placement::tests::node,
+        ring_placement::{place, tests::settings},
+        token_placement,
     };
 
     const KEYSPACE: KeyspaceId = KeyspaceId(1);

@@ -1,0 +1,48 @@
+//! The catalog: a replicated state machine that contains the nodes, keyspaces, tables and settings of the cluster. The
+//! catalog has a Raft group of its own.
+//!
+//! - `state`, `table_alteration`, `indexes`, `roles`, `nodes_and_groups` and `announced_nodes` contain the
+//!   data and the rules for changing it.
+//! - `state_machine` applies commands, `codec`, `access_codec` and `ring_codec` encode them, and
+//!   `durable_state` stores the result. `outdated_plan` finds out whether a schema change was planned for an
+//!   outdated schema.
+//! - `placement` and [`reconcile`] decide which commands the cluster needs next. [`join`] decides which nodes may
+//!   join.
+//! - `token_placement` chooses the tokens of a node, and `ring_placement` the nodes that store a keyspace.
+//!   [`ring_change`] moves a keyspace to other nodes, one step at a time.
+//! - `cluster_settings` lists the cluster-wide settings. [`backup`] writes and reads backups.
+//!
+//! A node runs a [`CatalogStateMachine`], changes it through a [`CommandProposer`], and reads the [`PublishedCatalog`].
+//! This crate does no I/O, and reads no clock.
+
+mod access_codec;
+mod announced_nodes;
+pub mod backup;
+mod cluster_settings;
+mod codec;
+mod durable_state;
+mod identity;
+mod indexes;
+pub mod join;
+pub mod last_copies;
+mod nodes_and_groups;
+mod outdated_plan;
+mod placement;
+mod published;
+pub mod reconcile;
+pub mod ring_change;
+mod ring_codec;
+mod ring_placement;
+mod roles;
+mod state;
+mod state_machine;
+mod table_alteration;
+#[cfg(any(test, feature = "testing"))]
+pub mod testing;
+mod token_placement;
+
+pub use cluster_settings::{CLUSTER_SETTINGS, ClusterSetting, check as check_setting, move_percent};
+pub use codec::{CatalogCommand, CommandProposer, decode_result};
+pub use identity::{FIRST_NODE, NodeIdentity};
+pub use published::PublishedCatalog;
+pub use state_machine::{CatalogObserver, CatalogStateMachine};

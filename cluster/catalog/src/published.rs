@@ -1,0 +1,94 @@
+//! Publishes the schema and the cluster to the threads of a node, as immutable values. A reader clones a reference to
+//! such a value, and holds no lock afterwards.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, PoisonError, RwLock},
+};
+
+use api::{Cluster, LiveNode, Schema, SchemaEvent};
+use core_types::NodeId;
+use tokio::sync::broadcast;
+
+/// Number of events that are kept for a slow subscriber. A subscriber that lags behind by more events misses the oldest
+/// ones.
+const EVENTS_KEPT: usize = 256;
+
+/// Schema and cluster as last applied on this node.
+pub struct PublishedCatalog {
+    /// This node.
+    pub local: NodeId,
+    schema: RwLock<Arc<Schema>>,
+    cluster: RwLock<Arc<Cluster>>,
+    events: broadcast::Sender<SchemaEvent>,
+    cluster_changes: broadcast::Sender<Arc<Cluster>>,
+}
+
+impl PublishedCatalog {
+    /// Creates an empty catalog for the node `local`.
+    pub fn new(local: NodeId, cluster_name: &str) -> PublishedCatalog {
+        let cluster = Cluster { name: cluster_name.to_owned(), local, ..Cluster::default() };
+        PublishedCatalog {
+            local,
+            schema: RwLock::new(Arc::new(Schema::default())),
+            cluster: RwLock::new(Arc::new(cluster)),
+            events: broadcast::channel(EVENTS_KEPT).0,
+            cluster_changes: broadcast::channel(EVENTS_KEPT).0,
+        }
+    }
+
+    /// Returns the keyspaces, tables and roles.
+    pub fn schema(&self) -> Arc<Schema> {
+        self.schema.read().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Returns the nodes, groups and settings.
+    pub fn cluster(&self) -> Arc<Cluster> {
+        self.cluster.read().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Subscribes to the changes of the schema.
+    pub fn events(&self) -> broadcast::Receiver<SchemaEvent> {
+        self.events.subscribe()
+    }
+
+    /// Subscribes to the changes of the cluster.
+    pub fn cluster_changes(&self) -> broadcast::Receiver<Arc<Cluster>> {
+        self.cluster_changes.subscribe()
+    }
+
+    pub(crate) fn publish_schema(&self, schema: Arc<Schema>) {
+        *self.schema.write().unwrap_or_else(PoisonError::into_inner) = schema;
+    }
+
+    /// Publishes what the catalog says about the cluster. The live nodes stay the same.
+    pub(crate) fn publish_cluster(&self, cluster: Cluster) {
+        self.change_cluster(|before| Cluster { live_nodes: before.live_nodes.clone(), ..cluster });
+    }
+
+    /// Publishes which other nodes are alive.
+    pub fn publish_live_nodes(&self, live_nodes: BTreeMap<NodeId, LiveNode>) {
+        if self.cluster().live_nodes != live_nodes {
+            self.change_cluster(|before| Cluster { live_nodes, ..before.clone() });
+        }
+    }
+
+    /// Replaces the cluster, and notifies the subscribers if it has changed. Only the event loop calls this method, so
+    /// the subscribers see the changes in their order.
+    fn change_cluster(&self, change: impl FnOnce(&Cluster) -> Cluster) {
+        let before = self.cluster();
+        let cluster = change(&before);
+        if cluster == *before {
+            return;
+        }
+        let cluster = Arc::new(cluster);
+        *self.cluster.write().unwrap_or_else(PoisonError::into_inner) = cluster.clone();
+        // Sending fails if there are no subscribers, which is not an error.
+        let _ = self.cluster_changes.send(cluster);
+    }
+
+    pub(crate) fn announce(&self, event: SchemaEvent) {
+        // Sending fails if there are no subscribers, which is not an error.
+        let _ = self.events.send(event);
+    }
+}

@@ -1,0 +1,128 @@
+//! Implements [`api::Catalog`]: proposes commands to the catalog's Raft group, and reads what this node has applied.
+
+use std::{sync::Arc, time::Duration};
+
+use api::{
+    AccessChange, Action, CATALOG_GROUP, Cluster, Completion, MembershipChange, PeerHandler, Permit,
+    Proposal, Resource, Schema, SchemaChange, SchemaEvent, on_completion,
+};
+use bytes::Bytes;
+use catalog::{CatalogCommand, CommandProposer};
+use core_types::{Error, NodeId};
+use rpc::ServiceId;
+use tokio::sync::broadcast;
+
+use crate::{
+    context::NodeContext, membership_change, protocol_service::ProtocolService,
+    schema_agreement::answer_after_agreement, state_machines::StateMachinesHandle,
+};
+
+/// Cluster version from which on a single protocol can require a login.
+const LOGIN_PER_PROTOCOL_VERSION: u32 = 3;
+
+/// Implements [`api::Catalog`].
+#[derive(Clone)]
+pub(crate) struct CatalogHandle {
+    context: Arc<NodeContext>,
+    machines: Arc<StateMachinesHandle>,
+}
+
+impl CatalogHandle {
+    pub(crate) fn new(context: Arc<NodeContext>, machines: Arc<StateMachinesHandle>) -> CatalogHandle {
+        CatalogHandle { context, machines }
+    }
+}
+
+impl CommandProposer for CatalogHandle {
+    fn propose_command(&self, command: &CatalogCommand, completion: Completion<u64>) {
+        let proposal =
+            Proposal { frees_memory: !command.uses_memory(), ..Bytes::from(command.encode()).into() };
+        let applied = on_completion(move |result: Result<Bytes, Error>| {
+            completion.complete(result.and_then(|bytes| catalog::decode_result(&bytes)?));
+        });
+        self.machines.propose_unchecked(CATALOG_GROUP, proposal, applied);
+    }
+}
+
+/// Fails if the cluster may have nodes with an older build, which cannot decode the change.
+fn check_version(change: &SchemaChange, version: u32) -> Result<(), Error> {
+    let is_known = !matches!(change, SchemaChange::ChangeAccess(AccessChange::RequireLogin { .. }))
+        || version >= LOGIN_PER_PROTOCOL_VERSION;
+    is_known.then_some(()).ok_or_else(|| {
+        Error::unsupported(
+            "logins for a single protocol need a newer build on all nodes; try again after the upgrade",
+        )
+    })
+}
+
+impl api::Catalog for CatalogHandle {
+    fn schema(&self) -> Arc<Schema> {
+        self.context.published.schema()
+    }
+
+    fn cluster(&self) -> Arc<Cluster> {
+        self.context.published.cluster()
+    }
+
+    fn change_schema(
+        &self,
+        permit: Permit,
+        change: SchemaChange,
+        planned_on: &Schema,
+        completion: Completion<Arc<Schema>>,
+    ) {
+        let can_decode = || check_version(&change, self.context.published.cluster().version);
+        match permit.check(Action::Alter, Resource::Cluster).and_then(|()| can_decode()) {
+            Ok(()) => {
+                let context = self.context.clone();
+                let applied = on_completion(move |result: Result<u64, Error>| match result {
+                    Ok(_) => answer_after_agreement(&context, context.published.schema(), completion),
+                    Err(cause) => completion.complete(Err(cause)),
+                });
+                self.propose_command(
+                    &CatalogCommand::change_schema(change, planned_on, permit.role()),
+                    applied,
+                );
+            }
+            Err(cause) => completion.complete(Err(cause)),
+        }
+    }
+
+    fn change_membership(
+        &self,
+        permit: Permit,
+        change: MembershipChange,
+        completion: Completion<Arc<Cluster>>,
+    ) {
+        match permit.check(Action::Alter, Resource::Cluster) {
+            Ok(()) => membership_change::execute(self.context.clone(), self.clone(), change, completion),
+            Err(cause) => completion.complete(Err(cause)),
+        }
+    }
+
+    fn events(&self) -> broadcast::Receiver<SchemaEvent> {
+        self.context.published.events()
+    }
+
+    fn cluster_changes(&self) -> broadcast::Receiver<Arc<Cluster>> {
+        self.context.published.cluster_changes()
+    }
+
+    fn call_peer(
+        &self,
+        permit: Permit,
+        to: NodeId,
+        request: Bytes,
+        timeout: Duration,
+        completion: Completion<Bytes>,
+    ) {
+        match permit.check(Action::Read, Resource::Cluster) {
+            Ok(()) => self.context.rpc.call(to, ServiceId::Protocol, request, timeout, completion),
+            Err(cause) => completion.complete(Err(cause)),
+        }
+    }
+
+    fn serve_peers(&self, handler: PeerHandler) {
+        self.context.rpc.register(ServiceId::Protocol, Arc::new(ProtocolService(handler)));
+    }
+}
