@@ -210,8 +210,8 @@ impl Repair {
     fn apply_to(&self, node: &mut node::Settings) -> Result<(), ExitError> {
         let interval = self.early_interval_ms.map(Duration::from_millis);
         let is_interval = within(Duration::from_secs(60), Duration::from_secs(86_400));
-        set("repair.early_interval_ms", &mut node.early_repair_interval, interval, is_interval)?;
-        let deletions = &mut node.early_repair_deletions;
+        set("repair.early_interval_ms", &mut node.repair.early_interval, interval, is_interval)?;
+        let deletions = &mut node.repair.early_deletions;
         set("repair.early_deletions", deletions, self.early_deletions, within(1, 1_000_000_000_000))
     }
 }
@@ -516,7 +516,7 @@ mod tests {
         let components = read(&given).and_then(|settings| settings.components()).expect("known names");
         assert_eq!(components.cql.filtering, cql::Filtering::Strict);
         assert_eq!(components.node.memory_budget_bytes, 2_000_000);
-        assert_eq!(components.node.early_repair_interval, Duration::from_secs(600));
+        assert_eq!(components.node.repair.early_interval, Duration::from_secs(600));
         for wrong in ["cql.filterin=strict", "memory.budget_bytes=many", "x", "x=y", "nothing.at_all=1"] {
             let error = read(&[wrong]).expect_err(wrong);
             assert_eq!(error.exit, ExitReason::Settings);

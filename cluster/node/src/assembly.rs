@@ -3,36 +3,23 @@
 use std::sync::Arc;
 
 use api::{Authorizer, CATALOG_GROUP, StateMachine, Store};
-use catalog::{CatalogStateMachine, PublishedCatalog};
+use catalog::{CatalogStateMachine, CommandProposer, PublishedCatalog};
 use core_types::{Error, GroupId, NodeId};
 use lsm::TableStore;
 use multi_raft::{
     replica::{RaftReplica, ReplicaConfig, membership::Members, message::Incarnation},
     state_store::LsmStateStore,
 };
-use rpc::{IncarnationKey, PeerTable, Rpc, ServiceId};
-use runtime::{Env, HybridClock};
-use transport::{NoPeers, Transport};
+use repair::{Repairer, range_removal, ring_driver};
+use runtime::Env;
+use tables::{RecoveredTables, TablesHandle};
 use wal::{Log, LogWriter};
 
 use crate::{
-    BootstrapConfig, NodeCore, NodeStart, Settings, bootstrap,
-    catalog_handle::CatalogHandle,
-    context::NodeContext,
-    event_loop::EventLoop,
-    identity::load_or_create_identity,
-    incarnations,
-    paxos::{PaxosDriver, PaxosService},
-    quorum_loss::QuorumLossRecovery,
-    raft_transport::RaftTransport,
-    range_removal,
-    repair::{RepairService, Repairer},
-    replay::ReplayResult,
-    ring_driver,
-    schema_agreement::{SchemaService, await_current_schema},
+    BootstrapConfig, NodeCore, NodeStart, Settings, bootstrap, catalog_handle::CatalogHandle,
+    context::NodeContext, event_loop::EventLoop, identity::load_or_create_identity, incarnations,
+    quorum_loss::QuorumLossRecovery, raft_transport::RaftTransport, replay::ReplayResult,
     state_machines::StateMachinesHandle,
-    tables::{ReadService, TablesHandle, WriteService},
-    timestamps::Timestamps,
 };
 
 /// Opens the disk, replays the log and creates the parts of the node. `run_log` starts the log. If this node is the
@@ -63,19 +50,24 @@ pub(crate) fn assemble<L>(
     let found_at = log.next_lsn().0 - 1;
     let (log, log_handle) = run_log(log)?;
     let BootstrapConfig { transport, mut initial_members } = bootstrap_config;
-    let (local, incarnation_key) = (identity.node, (start, nonce));
-    let context =
-        create_context(env, settings, tables, local, transport.clone(), incarnation_key, &recovered);
+    let recovered_tables = RecoveredTables {
+        store: tables,
+        applied_lsn: recovered.tables_lsn,
+        clock_bound: (recovered.clock_bound, recovered.clock_bound_at),
+    };
+    let published = Arc::new(PublishedCatalog::new(identity.node, &settings.cluster_name));
+    let network = (transport.clone(), (start, nonce));
+    let context = Arc::new(NodeContext::new(env, settings, recovered_tables, published, network));
 
-    let tables = TablesHandle::new(context.clone(), log.clone(), identity.node);
-    let paxos = PaxosDriver::new(identity.node, env, TablesHandle::clone(&tables));
+    let tables = TablesHandle::new(context.tables.clone(), log.clone(), identity.node);
+    let paxos = tables.paxos_driver(env);
     let is_alone = transport.is_none();
     let incarnation = Incarnation { number: start, nonce, log_found: found_at, log_durable: found_at };
     context.connected_starts.insert(identity.node, start);
     let node_start = NodeStart { incarnation, nonces: starts.lives };
     let raft_transport = transport.map(|transport| {
         let known = std::mem::take(&mut recovered.incarnations);
-        let peers = context.peers.clone();
+        let peers = context.tables.peers.clone();
         RaftTransport::new(transport, node_start.clone(), identity.node, known, peers)
     });
     let mut event_loop = EventLoop::new(context.clone(), log.clone(), paxos, raft_transport);
@@ -83,19 +75,19 @@ pub(crate) fn assemble<L>(
         CATALOG_GROUP,
         Box::new(CatalogStateMachine::new(
             context.published.clone(),
-            context.clone(),
+            context.tables.clone(),
             context.settings.version_range,
         )),
     );
     for (id, machine) in std::iter::once(catalog).chain(machines) {
         let replayed = recovered.take_group(id)?;
         let state = {
-            let lsm = context.tables.lsm().clone();
+            let lsm = context.tables.store.lsm().clone();
             LsmStateStore::new(lsm, id, replayed.generation, context.read_pool.clone())
         };
         // Drop trees with an incomplete snapshot, which this node was receiving when it stopped, and trees whose state
         // was replaced by a newer one.
-        state.orphans().into_iter().for_each(|tree| context.schedule_tree_drop(tree));
+        state.orphans().into_iter().for_each(|tree| context.tables.schedule_tree_drop(tree));
         let injected_bug = context.settings.active_bug();
         let state = state.with_bug(injected_bug);
         let replica = ReplicaConfig {
@@ -126,7 +118,7 @@ pub(crate) fn assemble<L>(
 
     let machines = Arc::new(StateMachinesHandle::new(context.clone()));
     let catalog = Arc::new(CatalogHandle::new(context.clone(), machines.clone()));
-    let repairer = register_services(&context, &log, &tables, &catalog);
+    let repairer = start_table_work(&context, &log, &tables, catalog.clone());
     let store = Store {
         authorizer: Arc::new(create_authorizer(&context)),
         catalog: catalog.clone(),
@@ -135,28 +127,6 @@ pub(crate) fn assemble<L>(
     };
     let node_core = NodeCore { store, context, catalog, tables, repairer, log, identity, start: node_start };
     Ok((node_core, event_loop, log_handle))
-}
-
-/// Creates the state that the threads of a node share. `incarnation` is that of the node.
-fn create_context(
-    env: &Env,
-    settings: Settings,
-    tables: TableStore,
-    local: NodeId,
-    transport: Option<Arc<dyn Transport>>,
-    incarnation: IncarnationKey,
-    recovered: &ReplayResult,
-) -> Arc<NodeContext> {
-    let (peers, can_have_peers) = (Arc::new(PeerTable::default()), transport.is_some());
-    let transport = transport.unwrap_or_else(|| Arc::new(NoPeers));
-    let hybrid_clock = Arc::new(HybridClock::new(env.clock.clone(), recovered.clock_bound));
-    let rpc = Rpc::new(transport, hybrid_clock.clone(), incarnation, peers.clone());
-    let timestamps = Timestamps::new(hybrid_clock, recovered.clock_bound, recovered.clock_bound_at);
-    let published = Arc::new(PublishedCatalog::new(local, &settings.cluster_name));
-    let mut context = NodeContext::new(settings, tables, published, (rpc, peers), timestamps, env);
-    context.can_have_peers = can_have_peers;
-    context.tables_at = recovered.tables_lsn.0.into();
-    Arc::new(context)
 }
 
 /// Creates the authorizer for the clients of this node.
@@ -168,28 +138,20 @@ fn create_authorizer(context: &Arc<NodeContext>) -> Authorizer {
     Authorizer::with_roles(move || context.published.schema())
 }
 
-/// Registers the services that answer the requests of other nodes. If there can be other nodes, also starts the work
-/// that needs them.
-fn register_services(
-    context: &Arc<NodeContext>,
+/// Begins to answer the requests of other nodes about rows. If there can be other nodes, also starts the work that needs
+/// them.
+fn start_table_work(
+    context: &NodeContext,
     log: &LogWriter,
     tables: &Arc<TablesHandle>,
-    catalog: &Arc<CatalogHandle>,
+    catalog: Arc<dyn CommandProposer>,
 ) -> Arc<Repairer> {
-    let rpc = &context.rpc;
-    rpc.register(ServiceId::Catalog, Arc::new(SchemaService { context: context.clone() }));
-    rpc.register(ServiceId::Reads, Arc::new(ReadService { context: context.clone() }));
-    rpc.register(ServiceId::Writes, Arc::new(WriteService { tables: tables.clone() }));
-    rpc.register(ServiceId::Paxos, Arc::new(PaxosService { context: context.clone() }));
-    let local = context.published.local;
-    let repairer = Repairer::new(context.clone(), log.clone(), catalog.clone(), local);
-    rpc.register(ServiceId::Repair, Arc::new(RepairService(repairer.clone())));
+    let (context, settings) = (&context.tables, context.settings.repair);
+    let repairer = Repairer::start(context.clone(), log.clone(), catalog.clone(), settings);
+    tables.serve_other_nodes();
     if context.can_have_peers {
-        repairer.start();
-        tables.start_finishing_batches();
-        await_current_schema(context);
-        ring_driver::start(context, catalog);
-        range_removal::start(context, log, catalog);
+        ring_driver::start(context, &catalog, &settings);
+        range_removal::start(context, log, &catalog);
     }
     repairer
 }

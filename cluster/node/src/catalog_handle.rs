@@ -10,11 +10,12 @@ use bytes::Bytes;
 use catalog::{CatalogCommand, CommandProposer};
 use core_types::{Error, NodeId};
 use rpc::ServiceId;
+use tables::schema_agreement::answer_after_agreement;
 use tokio::sync::broadcast;
 
 use crate::{
     context::NodeContext, membership_change, protocol_service::ProtocolService,
-    schema_agreement::answer_after_agreement, state_machines::StateMachinesHandle,
+    state_machines::StateMachinesHandle,
 };
 
 /// Cluster version from which on a single protocol can require a login.
@@ -74,7 +75,7 @@ impl api::Catalog for CatalogHandle {
         let can_decode = || check_version(&change, self.context.published.cluster().version);
         match permit.check(Action::Alter, Resource::Cluster).and_then(|()| can_decode()) {
             Ok(()) => {
-                let context = self.context.clone();
+                let context = self.context.tables.clone();
                 let applied = on_completion(move |result: Result<u64, Error>| match result {
                     Ok(_) => answer_after_agreement(&context, context.published.schema(), completion),
                     Err(cause) => completion.complete(Err(cause)),

@@ -141,7 +141,7 @@ impl Node {
     pub async fn wait_for_current_schema(&self) -> bool {
         let context = &self.node_core.context;
         let began = context.clock.time_since_boot();
-        while context.check_schema().is_err() {
+        while context.tables.check_schema().is_err() {
             let waited = context.clock.time_since_boot() - began;
             let is_hopeless =
                 waited >= FIRST_CONTACT_LIMIT && !has_live_majority(&context.published.cluster());
@@ -226,7 +226,7 @@ impl NodeCore {
     pub(crate) fn create_groups(&self) {
         // Until this node has the current catalog, it may not know that it was removed and that another node creates
         // the groups.
-        if self.context.check_schema().is_err() {
+        if self.context.tables.check_schema().is_err() {
             return;
         }
         let cluster = self.context.published.cluster();

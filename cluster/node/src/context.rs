@@ -2,407 +2,97 @@
 
 use std::{
     collections::BTreeMap,
-    ops::RangeInclusive,
     sync::{
-        Arc, Mutex, OnceLock, PoisonError, RwLock,
-        atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering},
+        Arc, PoisonError, RwLock,
+        atomic::{AtomicBool, Ordering},
     },
-    time::Duration,
 };
 
-use api::{Completion, Consistency, IndexEntryBuilder, ReplicationFactors, Ring};
 use catalog::PublishedCatalog;
-use core_types::{
-    ColumnId, Error, ErrorKind, GroupId, Hlc, Lsn, MAX_TOKEN, MIN_TOKEN, Mutation, NodeId, TableId, Token,
-};
-use lsm::{
-    RawPage, ReadSpec, TableStore,
-    tree::{ReadTier, TreeError, TreeId},
-};
-use multi_raft::{
-    memory_reservation::MemoryReservation, read_pool::ReadPool, replica::ReplicaShared, settings::InjectedBug,
-};
-use rpc::{PeerTable, Rpc};
+use core_types::{Error, GroupId};
+use multi_raft::{read_pool::ReadPool, replica::ReplicaShared};
+use rpc::{IncarnationKey, Rpc};
 use runtime::{Clock, Env};
+use tables::{RecoveredTables, TablesContext, TablesEvent, TablesHost};
+use transport::Transport;
 
 use crate::{
-    event_loop::Event,
-    event_loop_runner::EventLoopRunner,
-    maintenance::WakeSignal,
-    purge_floors::PurgeFloors,
-    schema_agreement::SchemaWaiters,
-    second_process::ConnectedStarts,
-    settings::Settings,
-    tables::{batch_log_ages::UnfinishedBatches, hints::Hints, preparations::Preparations},
-    timestamps::Timestamps,
-    write_throttle::{self, WriteThrottle},
+    event_loop::Event, event_loop_runner::EventLoopRunner, maintenance::WakeSignal,
+    second_process::ConnectedStarts, settings::Settings,
 };
-
-/// Properties of a table or index, as needed for requests and for maintenance.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct TableInfo {
-    /// Numbers of replicas. While the owners change, these are the numbers before the change.
-    pub(crate) factors: ReplicationFactors,
-    /// Numbers of replicas after the change of the owners that is in progress.
-    pub(crate) new_factors: Option<ReplicationFactors>,
-    /// True if some rows have several owners, or if the owners are changing.
-    pub(crate) has_replicas: bool,
-    /// Number of seconds for which deletions are kept.
-    pub(crate) deletions_kept_seconds: u64,
-    /// Columns that were removed from the table, ascending. Reads must ignore their cells.
-    pub(crate) dropped_columns: Arc<[ColumnId]>,
-    /// Nodes that store the rows.
-    pub(crate) ring: Arc<Ring>,
-    /// True if this node is the only owner of all rows.
-    pub(crate) is_only_here: bool,
-    /// Table to which the index belongs. `None` if this is not an index.
-    pub(crate) index_of: Option<TableId>,
-    /// True if the table has indexes.
-    pub(crate) has_indexes: bool,
-}
-
-impl TableInfo {
-    /// Returns whether a read at this level needs a single answer, from any owner that has all rows.
-    pub(crate) fn needs_one(&self, level: Consistency) -> bool {
-        let is_lowest = matches!(level, Consistency::Any | Consistency::One | Consistency::LocalOne);
-        is_lowest || self.ring.change.is_none() && level.required(self.factors.total) == 1
-    }
-}
-
-/// Number of log records after which maintenance checks whether it can truncate the log.
-const MAINTENANCE_RECORDS: u64 = 4096;
 
 /// State that several threads use. All other state belongs to the event loop.
 pub(crate) struct NodeContext {
     pub(crate) settings: Settings,
     pub(crate) clock: Clock,
-    pub(crate) timestamps: Timestamps,
-    pub(crate) tables: TableStore,
     pub(crate) published: Arc<PublishedCatalog>,
+    /// The LSM trees and the memory budget, which state machines share with tables, and all other state of tables.
+    pub(crate) tables: Arc<TablesContext>,
     pub(crate) runner: Arc<EventLoopRunner>,
-    pub(crate) maintenance: WakeSignal,
+    pub(crate) maintenance: Arc<WakeSignal>,
     pub(crate) read_pool: Arc<ReadPool>,
-    pub(crate) write_throttle: Arc<WriteThrottle>,
     /// Calls to other nodes.
     pub(crate) rpc: Arc<Rpc>,
-    /// Current start and liveness of each other node.
-    pub(crate) peers: Arc<PeerTable>,
     /// Starts of the nodes to which this node is connected.
     pub(crate) connected_starts: ConnectedStarts,
-    /// Requests that wait for a newer schema.
-    pub(crate) schema_waiters: Arc<SchemaWaiters>,
-    /// Hints: they name rows that other owners may lack, so that this node sends the rows later.
-    pub(crate) hints: Hints,
-    /// Batches whose parts will be written again. They limit what may be purged.
-    pub(crate) unfinished_batches: UnfinishedBatches,
-    /// Purge floors of the tables that have several owners.
-    pub(crate) purge_floors: PurgeFloors,
-    /// Creates the entries of secondary indexes. Set before the node serves clients or other nodes.
-    pub(crate) index_entry_builder: OnceLock<Arc<dyn IndexEntryBuilder>>,
-    /// Writes that are not in the queue of the log yet.
-    pub(crate) preparations: Preparations,
-    /// False if this node cannot communicate with other nodes.
-    pub(crate) can_have_peers: bool,
-    /// True as soon as this node has all schema changes that were acknowledged before its start. Without peers, it has
-    /// them from the beginning, and this field is not used.
-    pub(crate) has_current_schema: AtomicBool,
     /// True if this node serves CQL clients. Heartbeats tell the other nodes.
     pub(crate) serves_clients: AtomicBool,
-    /// True as soon as this node could not read rows from its disk.
-    pub(crate) has_unreadable_rows: AtomicBool,
     /// True if the disk had no space for another segment of the log at the last tick.
     pub(crate) is_disk_full: AtomicBool,
     /// True as soon as the catalog has rejected the registration of this node.
     pub(crate) was_rejected: AtomicBool,
-    /// LSN of the last record with mutations that was applied.
-    pub(crate) tables_at: AtomicU64,
-    /// LSN at which maintenance runs next, even if no memtable waits to be flushed.
-    maintenance_lsn: AtomicU64,
-    is_real: bool,
-    memtables_max: usize,
-    cache_bytes: usize,
-    failed: OnceLock<Error>,
-    /// All existing tables and indexes.
-    infos: RwLock<BTreeMap<TableId, Arc<TableInfo>>>,
-    /// Epoch of the schema that contains `infos`, or a slightly later one.
-    infos_epoch: AtomicU64,
-    /// True if a ring in `infos` has lost ranges. Otherwise, reads need not look for them.
-    has_lost_ranges: AtomicBool,
     groups: RwLock<BTreeMap<GroupId, Arc<ReplicaShared>>>,
-    scheduled_drops: Mutex<Vec<TreeId>>,
-    in_flight_bytes: Arc<AtomicUsize>,
-    machines_bytes: AtomicUsize,
+}
+
+/// Passes the events of tables to the event loop and to the maintenance thread.
+struct NodeThreads {
+    runner: Arc<EventLoopRunner>,
+    maintenance: Arc<WakeSignal>,
+}
+
+impl TablesHost for NodeThreads {
+    fn post(&self, event: TablesEvent) {
+        self.runner.post(Event::Tables(event));
+    }
+
+    fn wake_maintenance(&self) {
+        self.maintenance.notify();
+    }
 }
 
 impl NodeContext {
-    /// Returns whether a node is alive, which this node always is.
-    pub(crate) fn is_alive(&self, node: NodeId) -> bool {
-        node == self.published.local || self.peers.is_alive(node)
-    }
-
+    /// Creates the state of a node. See [`TablesContext::new`] for `network`.
     pub(crate) fn new(
-        settings: Settings,
-        tables: TableStore,
-        published: Arc<PublishedCatalog>,
-        (rpc, peers): (Arc<Rpc>, Arc<PeerTable>),
-        timestamps: Timestamps,
         env: &Env,
+        settings: Settings,
+        recovered: RecoveredTables,
+        published: Arc<PublishedCatalog>,
+        network: (Option<Arc<dyn Transport>>, IncarnationKey),
     ) -> NodeContext {
+        let (runner, maintenance) = (Arc::new(EventLoopRunner::new()), Arc::<WakeSignal>::default());
+        let host = Arc::new(NodeThreads { runner: runner.clone(), maintenance: maintenance.clone() });
+        let tables =
+            TablesContext::new(env, settings.tables_settings(), recovered, published.clone(), host, network);
         NodeContext {
-            memtables_max: settings.memtables_max(),
-            cache_bytes: settings.tree_settings().cache_bytes,
             settings,
             clock: env.clock.clone(),
-            timestamps,
-            tables,
             published,
-            runner: Arc::new(EventLoopRunner::new()),
-            maintenance: WakeSignal::default(),
-            read_pool: Arc::default(),
-            write_throttle: Arc::default(),
-            rpc,
-            peers,
+            read_pool: tables.read_pool.clone(),
+            rpc: tables.rpc.clone(),
+            tables: Arc::new(tables),
+            runner,
+            maintenance,
             connected_starts: ConnectedStarts::default(),
-            schema_waiters: Arc::default(),
-            hints: Hints::default(),
-            unfinished_batches: UnfinishedBatches::default(),
-            purge_floors: PurgeFloors::default(),
-            index_entry_builder: OnceLock::new(),
-            preparations: Preparations::default(),
-            can_have_peers: false,
-            has_current_schema: AtomicBool::new(false),
             serves_clients: AtomicBool::new(false),
-            has_unreadable_rows: AtomicBool::new(false),
             is_disk_full: AtomicBool::new(false),
             was_rejected: AtomicBool::new(false),
-            tables_at: AtomicU64::new(0),
-            maintenance_lsn: AtomicU64::new(MAINTENANCE_RECORDS),
-            is_real: env.disk.is_real(),
-            failed: OnceLock::new(),
-            infos: RwLock::default(),
-            infos_epoch: AtomicU64::new(0),
-            has_lost_ranges: AtomicBool::new(false),
             groups: RwLock::default(),
-            scheduled_drops: Mutex::default(),
-            in_flight_bytes: Arc::default(),
-            machines_bytes: AtomicUsize::new(0),
         }
-    }
-
-    /// Stops the node after an error that leaves its data on disk in doubt, so that it writes nothing more. With a real
-    /// disk, the process ends. With a simulated disk, the first error is kept, and all further requests fail with it.
-    pub(crate) fn fail(&self, error: Error) {
-        if self.is_real {
-            runtime::process::abort(&format!("the node cannot continue: {error}"));
-        }
-        if self.failed.get().is_some() {
-            return;
-        }
-        tracing::error!("the node cannot continue: {error}");
-        let _ = self.failed.set(error);
-    }
-
-    /// Returns the error that has stopped the node, if there is one.
-    pub(crate) fn failure(&self) -> Option<&Error> {
-        self.failed.get()
-    }
-
-    /// Logs the first read that fails because of this node's disk. Clients may not notice the failure, because other
-    /// nodes answer their reads.
-    pub(crate) fn report_unreadable_rows(&self, error: &Error) {
-        if !self.has_unreadable_rows.swap(true, Ordering::Relaxed) {
-            tracing::error!("this node cannot read some rows from its disk: {error}");
-        }
-    }
-
-    /// Applies the mutations of the record at `lsn`, which is durable. Only the log calls this method, so mutations are
-    /// applied in the order of the log.
-    pub(crate) fn apply(&self, lsn: Lsn, mutations: &[Mutation]) -> Result<(), Error> {
-        if let Err(error) = self.tables.apply(lsn, mutations) {
-            let cause = Error::from(error);
-            self.fail(cause.clone());
-            // The record is in the log, so the next start may apply it.
-            return Err(Error::uncertain(cause.message));
-        }
-        self.tables_at.store(lsn.0, Ordering::Release);
-        self.wake_maintenance(lsn);
-        Ok(())
-    }
-
-    /// Wakes maintenance if it may have work after the log has reached `lsn`. Usually, the work is to flush frozen
-    /// memtables. Maintenance also runs once for every [`MAINTENANCE_RECORDS`] records, because some records extend the
-    /// log without filling a memtable.
-    pub(crate) fn wake_maintenance(&self, lsn: Lsn) {
-        let due = self.maintenance_lsn.load(Ordering::Relaxed);
-        if lsn.0 >= due || self.tables.lsm().compaction_debt().frozen_bytes > 0 {
-            self.maintenance_lsn.store(lsn.0 + MAINTENANCE_RECORDS, Ordering::Relaxed);
-            self.maintenance.notify();
-        }
-    }
-
-    /// Completes a write. If there is much compaction debt, the answer is delayed.
-    pub(crate) fn answer_write(&self, completion: Completion<()>, reservation: MemoryReservation) {
-        self.write_throttle.answer(completion, reservation, &self.clock, self.write_delay());
-    }
-
-    /// Returns by how much answers to writes are currently delayed.
-    pub(crate) fn write_delay(&self) -> Duration {
-        write_throttle::delay(&self.tables.lsm().compaction_debt(), self.memtables_max)
     }
 
     /// Sends an event to the event loop. Runs the event loop on this thread, unless another thread is running it.
     pub(crate) fn post(&self, event: Event) {
         self.runner.post(event);
-    }
-
-    /// Fails if a table does not exist any more.
-    pub(crate) fn check_table(&self, table: TableId) -> Result<(), Error> {
-        self.with_info(table, |_| ())
-    }
-
-    /// Fails if a client could miss rows that were lost ([`Ring::lost_ranges`]) when it reads a table or index. `tokens`
-    /// returns the tokens that it reads.
-    pub(crate) fn check_not_lost(
-        &self,
-        table: TableId,
-        tokens: impl FnOnce() -> RangeInclusive<Token>,
-    ) -> Result<(), Error> {
-        let is_lost = |info: &TableInfo| match info.index_of {
-            Some(indexed) => info.ring.is_lost(indexed, MIN_TOKEN..=MAX_TOKEN),
-            None => info.ring.is_lost(table, tokens()),
-        };
-        if !self.has_lost_ranges.load(Ordering::Acquire) || !self.with_info(table, is_lost)? {
-            return Ok(());
-        }
-        Err(Error::corrupt(
-            "all nodes that stored these rows were removed from the cluster. To read what was written since, accept \
-             the loss with `holdfast repair accept-loss KEYSPACE`",
-        ))
-    }
-
-    /// Returns the columns that were removed from a table; none if the table does not exist.
-    pub(crate) fn dropped_columns(&self, table: TableId) -> Vec<ColumnId> {
-        self.with_info(table, |info| info.dropped_columns.to_vec()).unwrap_or_default()
-    }
-
-    /// Returns the properties of a table or index, or an error if it does not exist.
-    pub(crate) fn table_info(&self, table: TableId) -> Result<Arc<TableInfo>, Error> {
-        let infos = self.infos.read().unwrap_or_else(PoisonError::into_inner);
-        infos.get(&table).cloned().ok_or_else(table_dropped)
-    }
-
-    /// Passes the properties of a table to `get`, and returns its result. This costs less than a counted reference,
-    /// which all threads would change.
-    pub(crate) fn with_info<T>(&self, table: TableId, get: impl FnOnce(&TableInfo) -> T) -> Result<T, Error> {
-        let infos = self.infos.read().unwrap_or_else(PoisonError::into_inner);
-        infos.get(&table).map(|info| get(info)).ok_or_else(table_dropped)
-    }
-
-    /// Returns the epoch of the schema that other nodes need for requests of this node. Must be called after the
-    /// properties of the tables were read. They may be part of a schema that this node will publish in a moment.
-    pub(crate) fn schema_epoch(&self) -> u64 {
-        self.infos_epoch.load(Ordering::Acquire)
-    }
-
-    /// Rejects a request whose nodes were chosen with this version of a table's ring, if owners have changed since. The
-    /// version before the current one is still accepted, because the quorums of neighbouring versions overlap. This
-    /// node must have the schema of the node that has planned the request, or a later one.
-    pub(crate) fn check_ring(&self, table: TableId, version: u64) -> Result<(), Error> {
-        let current = self.with_info(table, |info| info.ring.version)?;
-        let accepts_all = self.settings.active_bug() == Some(InjectedBug::OldRingAccepted);
-        let oldest = if accepts_all { 0 } else { current.saturating_sub(1) };
-        if (oldest..=current).contains(&version) { Ok(()) } else { Err(rows_moved()) }
-    }
-
-    /// Returns the time before which the deletions of a table with several owners may be purged, in seconds since 1970;
-    /// 0 if none may be purged yet. Whatever the purge floor is, deletions are kept for `gc_grace_seconds`, and until
-    /// earlier batches are finished.
-    pub(crate) fn purged_before_seconds(&self, table: TableId) -> u32 {
-        let purged_before = |info: &TableInfo| {
-            let kept_micros = info.deletions_kept_seconds.saturating_mul(1_000_000);
-            let old_enough = self.clock.wall_micros().saturating_sub(kept_micros);
-            let floor = self.purge_floors.lowest(table, info.ring.version);
-            let ignores_batches = self.settings.active_bug() == Some(InjectedBug::UnfinishedBatchIgnored);
-            let oldest_batch = self.unfinished_batches.oldest().filter(|_| !ignores_batches).unwrap_or(floor);
-            floor.min(oldest_batch).0.min(old_enough) / 1_000_000
-        };
-        let seconds = self.with_info(table, purged_before).unwrap_or(0);
-        u32::try_from(seconds).unwrap_or(u32::MAX)
-    }
-
-    /// Reads everything that this node stores for the selected rows, including deletions. The page also contains the
-    /// time before which this node may have purged deletions.
-    pub(crate) fn read_raw(&self, spec: &ReadSpec, tier: ReadTier) -> Result<RawPage, TreeError> {
-        let page = self.tables.read_raw(spec, tier)?;
-        Ok(RawPage { purged_before_seconds: self.purged_before_seconds(spec.table), ..page })
-    }
-
-    /// Returns the current time of this node's hybrid clock.
-    pub(crate) fn hybrid_now(&self) -> Hlc {
-        self.timestamps.clock().now()
-    }
-
-    /// Sets the time of death of each deletion in a client's write: see [`Mutation::date_deletions`].
-    pub(crate) fn date_deletions(&self, mutations: &mut [Mutation]) {
-        let now_seconds = u32::try_from(self.hybrid_now().0 / 1_000_000).unwrap_or(u32::MAX);
-        mutations.iter_mut().for_each(|mutation| mutation.date_deletions(now_seconds));
-    }
-
-    /// Rejects rows that are too old: see [`Settings::row_age_max`]. `accepted_at` is the time at which the oldest of
-    /// them was accepted from a client or read from storage. Must be called just before the rows enter the queue of the
-    /// log, while a [preparation](Preparations) is in progress.
-    pub(crate) fn check_age(&self, accepted_at: Hlc) -> Result<(), Error> {
-        let age_max = self.settings.row_age_max.as_micros() as u64;
-        let is_too_old = match self.settings.active_bug() {
-            Some(InjectedBug::LateRowsStored | InjectedBug::OldCommitRepeated) => false,
-            Some(InjectedBug::AgeLimitedByFloor) => self
-                .all_tables()
-                .iter()
-                .any(|(table, info)| accepted_at < self.purge_floors.lowest(*table, info.ring.version)),
-            _ => self.hybrid_now().0 > accepted_at.0.saturating_add(age_max),
-        };
-        if !is_too_old {
-            return Ok(());
-        }
-        reject("old_rows", "the rows were on their way for too long".into())
-    }
-
-    /// Returns the properties of all existing tables and indexes.
-    pub(crate) fn all_tables(&self) -> BTreeMap<TableId, Arc<TableInfo>> {
-        self.infos.read().unwrap_or_else(PoisonError::into_inner).clone()
-    }
-
-    /// Replaces the set of existing tables and indexes. `epoch` is that of the schema that contains them.
-    pub(crate) fn publish_tables(&self, epoch: u64, infos: BTreeMap<TableId, Arc<TableInfo>>) {
-        // The epoch must be stored before the tables. Otherwise, a request could name an earlier schema than the one with
-        // its ring. Its receiver would then not wait for this ring, and would reject the request.
-        self.infos_epoch.store(epoch, Ordering::Release);
-        let has_lost_ranges = infos.values().any(|info| !info.ring.lost_ranges.is_empty());
-        self.has_lost_ranges.store(has_lost_ranges, Ordering::Release);
-        *self.infos.write().unwrap_or_else(PoisonError::into_inner) = infos;
-    }
-
-    /// Schedules a table and its Paxos state to be dropped. The maintenance thread drops them, because dropping writes
-    /// to the disk. Mutations of the table that are still in flight will have no effect.
-    pub(crate) fn drop_table(&self, table: TableId) {
-        self.schedule_table_drop(table);
-        self.schedule_table_drop(crate::paxos::acceptor_table(table));
-        self.maintenance.notify();
-    }
-
-    /// Schedules the tree of a table to be dropped.
-    pub(crate) fn schedule_table_drop(&self, table: TableId) {
-        self.schedule_tree_drop(TableStore::table_tree(table));
-    }
-
-    /// Schedules a tree to be dropped.
-    pub(crate) fn schedule_tree_drop(&self, tree: TreeId) {
-        self.scheduled_drops.lock().unwrap_or_else(PoisonError::into_inner).push(tree);
-    }
-
-    /// Removes and returns the trees that are scheduled to be dropped.
-    pub(crate) fn take_scheduled_drops(&self) -> Vec<TreeId> {
-        std::mem::take(&mut *self.scheduled_drops.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     pub(crate) fn register_group(&self, id: GroupId, group: Arc<ReplicaShared>) {
@@ -424,79 +114,11 @@ impl NodeContext {
     pub(crate) fn update_state_machine_memory(&self) {
         let groups = self.groups.read().unwrap_or_else(PoisonError::into_inner);
         let bytes = groups.values().map(|group| group.memory_bytes.load(Ordering::Relaxed)).sum();
-        self.machines_bytes.store(bytes, Ordering::Relaxed);
+        self.tables.set_state_machine_bytes(bytes);
     }
-
-    /// Returns the memory of memtables and state machines, in bytes. Only flushes and deletions free this memory.
-    pub(crate) fn memory_bytes(&self) -> usize {
-        self.tables.lsm().compaction_debt().memtable_bytes as usize
-            + self.machines_bytes.load(Ordering::Relaxed)
-    }
-
-    /// Reserves memory for a request of `bytes` bytes. If a limit is exceeded, fails as busy, and the request has no
-    /// effect.
-    pub(crate) fn admit(self: &Arc<Self>, bytes: usize) -> Result<MemoryReservation, Error> {
-        if let Some(cause) = self.failure() {
-            return Err(cause.clone());
-        }
-        let memtables = self.tables.lsm().compaction_debt().memtable_bytes as usize;
-        if memtables > self.memtables_max {
-            self.maintenance.notify();
-            return reject(
-                "memtables",
-                "too much data waits to be written to files: the disk is full or too slow".into(),
-            );
-        }
-        let stored = memtables + self.machines_bytes.load(Ordering::Relaxed);
-        let reservation = self.reserve(bytes);
-        let in_flight = self.in_flight_bytes.load(Ordering::Relaxed);
-        let budget = self.settings.memory_budget_bytes - self.cache_bytes;
-        if stored + in_flight > budget {
-            return reject(
-                "memory",
-                format!(
-                    "the memory budget (memory.budget_bytes) is used up: data takes {stored} of the \
-                     {budget} bytes that are not for the cache"
-                ),
-            );
-        }
-        if in_flight > self.settings.in_flight_bytes {
-            return reject("in_flight", "too many requests are in flight".into());
-        }
-        Ok(reservation)
-    }
-
-    /// Reserves memory for mutations: see [`NodeContext::admit`].
-    pub(crate) fn admit_mutations(
-        self: &Arc<Self>,
-        mutations: &[Mutation],
-    ) -> Result<MemoryReservation, Error> {
-        self.admit(mutations.iter().map(Mutation::memory_bytes).sum())
-    }
-
-    /// Reserves memory without checking the limits, for work that must continue when memory is short: the start of a
-    /// node, and requests that free memory.
-    pub(crate) fn reserve(self: &Arc<Self>, bytes: usize) -> MemoryReservation {
-        MemoryReservation::new(self.in_flight_bytes.clone(), bytes)
-    }
-}
-
-/// Returns the error for a request to a table that was dropped or truncated.
-pub(crate) fn table_dropped() -> Error {
-    Error::not_found("the table does not exist any more")
-}
-
-/// Returns the error for a request to a node that does not store the rows.
-pub(crate) fn rows_moved() -> Error {
-    Error::new(ErrorKind::Moved, "other nodes store these rows now")
 }
 
 /// Returns the error for a request to an unknown state machine.
 pub(crate) fn no_state_machine(id: GroupId) -> Error {
     Error::not_found(format!("no state machine has the id {id}"))
-}
-
-fn reject<T>(why: &'static str, message: String) -> Result<T, Error> {
-    metrics::counter!("holdfast_refused_total", "why" => why).increment(1);
-    Err(Error::busy(message))
 }

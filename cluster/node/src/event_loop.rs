@@ -18,7 +18,7 @@ use std::{
 
 use api::{CATALOG_GROUP, Completion};
 use bytes::Bytes;
-use core_types::{Error, GroupId, Hlc, Lsn, NodeId, StreamId};
+use core_types::{Error, GroupId, Lsn, NodeId, StreamId};
 use multi_raft::{
     TICK,
     failure_detector::PeerStatus,
@@ -33,12 +33,12 @@ use multi_raft::{
     wal_records,
 };
 use rpc::Rpc;
+use tables::{PaxosDriver, TablesEvent};
 use transport::IncomingMessage;
 use wal::{AppendCallback, AppendRejected, LogWriter};
 
 use crate::{
     context::{NodeContext, no_state_machine},
-    paxos::{PaxosDriver, PaxosEvent},
     raft_transport::RaftTransport,
     snapshot_tasks,
 };
@@ -75,10 +75,8 @@ pub(crate) enum Event {
     ChunkRead { group: GroupId, generation: u64, to: NodeId, chunk: Result<SnapshotChunk, Error> },
     /// A chunk of another replica's snapshot was written to disk, or could not be written.
     ChunkStaged { group: GroupId, staging_ticket: StagingTicket, outcome: Result<(), Error> },
-    /// An event for the Paxos rounds, such as a conditional write.
-    Paxos(PaxosEvent),
-    /// A new upper bound for the times that this node issues is durable.
-    ClockBoundDurable { bound: Hlc, lsn: Lsn },
+    /// An event of the tables, such as a conditional write.
+    Tables(TablesEvent),
     /// A frame has arrived from another node. The frame occupies a part of the flow-control window until `received` is
     /// dropped.
     Frame { from: NodeId, incarnation: Incarnation, frame: NodeFrame, received: IncomingMessage },
@@ -213,7 +211,7 @@ impl EventLoop {
             touched.into_iter().for_each(|group| self.pump(group));
             self.context.update_state_machine_memory();
         }
-        self.paxos.advance(&self.context, &self.log);
+        self.paxos.advance(&self.context.tables, &self.log);
         self.send();
         any
     }
@@ -335,7 +333,7 @@ impl EventLoop {
                 Some(group)
             }
             Event::RewriteRecordsBefore { floor } => {
-                self.context.timestamps.rewrite_record_before(&self.context, &self.log, floor);
+                self.context.tables.timestamps.rewrite_record_before(&self.log, floor);
                 if let Some(raft_transport) = &mut self.raft_transport {
                     raft_transport.rewrite_records_before(floor);
                 }
@@ -388,15 +386,25 @@ impl EventLoop {
                 completion.complete(Ok(self.status()));
                 None
             }
-            Event::Paxos(event) => {
-                self.paxos.react(&self.context, &self.log, event);
-                None
-            }
-            Event::ClockBoundDurable { bound, lsn } => {
-                self.context.timestamps.on_bound_durable(&self.log, bound, lsn);
-                None
-            }
+            Event::Tables(event) => self.react_for_tables(event),
         }
+    }
+
+    /// Like [`EventLoop::react`], for an event of the tables.
+    fn react_for_tables(&mut self, event: TablesEvent) -> Option<GroupId> {
+        let tables = &self.context.tables;
+        match event {
+            TablesEvent::Paxos(event) => self.paxos.react(tables, &self.log, event),
+            TablesEvent::ClockBoundDurable { bound, lsn } => {
+                tables.timestamps.on_bound_durable(&self.log, bound, lsn)
+            }
+            TablesEvent::SchemaChanged => return self.react(Event::SendHeartbeats),
+            TablesEvent::AwaitCatalog(completion) => {
+                return self.react(Event::Barrier { group: CATALOG_GROUP, completion });
+            }
+            TablesEvent::LeadsCatalog(completion) => completion.complete(Ok(self.status().leads_catalog())),
+        }
+        None
     }
 
     /// Handles a frame from another node.
@@ -460,10 +468,10 @@ impl EventLoop {
             self.log.trim(wal_records::stream_of(id), up_to);
         }
         if let Some(cause) = &group.failed {
-            self.context.fail(cause.clone());
+            self.context.tables.fail(cause.clone());
         }
         if let Some(lsn) = last {
-            self.context.wake_maintenance(lsn);
+            self.context.tables.on_log_grown(lsn);
         }
     }
 }
@@ -501,6 +509,6 @@ impl Drop for EventLoop {
     fn drop(&mut self) {
         self.context.runner.events.close();
         self.context.rpc.close();
-        self.context.schema_waiters.close();
+        self.context.tables.schema_waiters.close();
     }
 }

@@ -47,14 +47,11 @@
 
 mod admin_commands;
 mod assembly;
-mod background_task;
 mod bootstrap;
 mod catalog_handle;
-mod catalog_observer;
 mod cluster_controller;
 mod cluster_secret;
 mod context;
-mod counters;
 mod event_loop;
 mod event_loop_runner;
 #[cfg(any(test, feature = "bug-injection"))]
@@ -69,40 +66,33 @@ mod maintenance;
 mod manual_driver;
 mod membership_change;
 mod node_removal;
-mod paxos;
 mod peer_authorizer;
 mod protocol_service;
-mod purge_floors;
 mod quorum_loss;
 mod raft_transport;
-mod range_removal;
-mod repair;
 mod replay;
-mod required_replicas;
-mod ring_driver;
 mod saved_peers;
-mod schema_agreement;
 mod second_process;
 mod settings;
 #[cfg(any(test, feature = "bug-injection"))]
 mod simulator_access;
 mod snapshot_tasks;
 mod state_machines;
-mod tables;
 #[cfg(test)]
 mod tests;
-mod timestamps;
 mod verify;
-mod write_throttle;
 
 use std::{
     sync::{Arc, Mutex, PoisonError},
     thread::JoinHandle,
 };
 
-use api::{NodeDescriptor, NodeState, StateMachine, Store};
+use api::{
+    Action, CompletionFuture, IndexEntryBuilder, NodeDescriptor, NodeState, Permit, Resource, StateMachine,
+    Store,
+};
 use catalog::{CatalogCommand, CommandProposer};
-use core_types::{Error, ErrorKind, GroupId};
+use core_types::{Error, ErrorKind, GroupId, TableId, Token};
 use runtime::Env;
 use wal::{LogWorker, LogWriter};
 
@@ -126,12 +116,17 @@ pub use multi_raft::{
     settings::{InjectedBug, RaftSettings},
 };
 pub use quorum_loss::{SurvivingReplica, force_new_cluster, surviving_replicas, was_forced_new_cluster};
-pub use repair::{TableCheck, TableRepairStatus};
+pub use repair::{
+    RepairSettings, TableCheck, TableRepairStatus,
+    handover::{Handover, HandoverPage},
+};
 pub use saved_peers::{load_peers, save_peers};
 pub use settings::Settings;
-pub use tables::handover::{Handover, HandoverPage};
 pub use verify::{Finding, VerifyStats, verify};
 pub use wal::FOLDER as LOG_FOLDER;
+
+use repair::Repairer;
+use tables::TablesHandle;
 
 use crate::{
     assembly::assemble,
@@ -139,8 +134,6 @@ use crate::{
     context::NodeContext,
     event_loop::{Event, EventLoop},
     maintenance::{MaintenanceResult, MaintenanceWorker},
-    repair::Repairer,
-    tables::TablesHandle,
 };
 
 /// A running node with its threads. Dropping this value stops the node.
@@ -237,7 +230,31 @@ impl Node {
 
     /// Begins to read the writes that other nodes may lack, after this node was removed from the cluster.
     pub fn begin_handover(&self) -> Handover {
-        Handover::new(self.node_core.context.clone(), self.node_core.identity)
+        Handover::new(self.node_core.context.tables.clone(), self.node_core.identity)
+    }
+
+    /// Compares the replicas of a table from the token `first` on, for a few seconds. Needs a `Read` permit on the
+    /// table. If clients are writing to the table, rows that have not reached all owners yet may be returned as
+    /// differences.
+    pub fn check_table(&self, permit: Permit, table: TableId, first: Token) -> CompletionFuture<TableCheck> {
+        if let Err(cause) = permit.check(Action::Read, Resource::Table(table)) {
+            let (completion, answer) = api::completion();
+            completion.complete(Err(cause));
+            return answer;
+        }
+        self.node_core.repairer.begin_check(table, first)
+    }
+
+    /// Returns the state of the replicas of all tables, ordered by keyspace and name.
+    pub fn repair_status(&self) -> Vec<TableRepairStatus> {
+        self.node_core.repairer.status()
+    }
+
+    /// Sets the object that creates the entries of secondary indexes. Must be called before the node serves clients or
+    /// other nodes. Until then, it rejects writes to tables with indexes as busy.
+    pub fn set_index_entry_builder(&self, builder: Arc<dyn IndexEntryBuilder>) {
+        // A second call has no effect.
+        let _ = self.shared().tables.index_entry_builder.set(builder);
     }
 
     /// Returns a backup of the catalog as last applied on this node. [`restore_catalog`] restores such a backup.
@@ -249,16 +266,17 @@ impl Node {
     /// Updates the gauges that are computed only when metrics are requested.
     pub fn update_gauges(&self) {
         let context = &self.node_core.context;
-        let lsm = context.tables.lsm();
+        let lsm = context.tables.store.lsm();
         let debt = lsm.compaction_debt();
-        let (hinted_partitions, tables_to_repair) = context.hints.counts();
-        let now = context.hybrid_now().0;
-        let batch_age_us = context.unfinished_batches.oldest().map_or(0, |time| now.saturating_sub(time.0));
+        let (hinted_partitions, tables_to_repair) = context.tables.hints.counts();
+        let now = context.tables.hybrid_now().0;
+        let batch_age_us =
+            context.tables.unfinished_batches.oldest().map_or(0, |time| now.saturating_sub(time.0));
         let gauges = [
             ("holdfast_memory_budget_bytes", context.settings.memory_budget_bytes as f64),
             ("holdfast_memory_memtables_bytes", debt.memtable_bytes as f64),
             ("holdfast_memory_cache_bytes", lsm.cache_bytes() as f64),
-            ("holdfast_memory_stored_bytes", context.memory_bytes() as f64),
+            ("holdfast_memory_stored_bytes", context.tables.memory_bytes() as f64),
             ("holdfast_lsm_frozen_bytes", debt.frozen_bytes as f64),
             ("holdfast_lsm_level0_runs", debt.level0_runs as f64),
             ("holdfast_lsm_pending_compaction_bytes", debt.pending_compaction_bytes as f64),
@@ -296,7 +314,7 @@ impl Node {
         }
         let sealed = self.node_core.log.close();
         // The throttle stops last, because it may delay answers to the writes that the log has just synced.
-        context.write_throttle.stop();
+        context.tables.write_throttle.stop();
         sealed
     }
 }
@@ -309,7 +327,7 @@ fn start_threads(
 ) -> std::io::Result<Vec<JoinHandle<()>>> {
     let context = &node_core.context;
     context.read_pool.start()?;
-    context.write_throttle.start(context)?;
+    context.tables.start_write_throttle()?;
     let maintenance_worker =
         MaintenanceWorker::new(context.clone(), node_core.log.clone(), env.clock.clone());
     Ok(vec![maintenance::start(maintenance_worker)?, event_loop_runner::start(context, event_loop)?])
@@ -418,7 +436,7 @@ impl ManualNode {
 
     /// Returns the error that has stopped the node, if there is one.
     pub fn failure(&self) -> Option<Error> {
-        self.node_core.context.failure().cloned()
+        self.node_core.context.tables.failure().cloned()
     }
 
     /// Runs all steps until nothing is left to do.
@@ -427,7 +445,7 @@ impl ManualNode {
     /// `Busy` if the disk is full; the next call then tries again. Any other error has stopped the node.
     pub fn run_until_idle(&mut self) -> Result<(), Error> {
         while self.step_event_loop() | self.step_log()? | self.step_maintenance() {}
-        self.node_core.context.failure().map_or(Ok(()), |cause| Err(cause.clone()))
+        self.node_core.context.tables.failure().map_or(Ok(()), |cause| Err(cause.clone()))
     }
 
     /// Finishes all pending work, then closes the log and records the clean shutdown in it.

@@ -26,11 +26,12 @@ use lsm::{
     TableStore,
     tree::{Corruption, GcHorizon, TreeError, TreeId, WorkStatus},
 };
+use multi_raft::{settings::InjectedBug, wal_records};
 use runtime::Clock;
+use tables::table_info::data_table;
 use wal::LogWriter;
 
-use crate::{context::NodeContext, event_loop::Event, paxos::data_table};
-use multi_raft::{settings::InjectedBug, wal_records};
+use crate::{context::NodeContext, event_loop::Event};
 
 /// Number of bytes to flush or compact in one step, before other work is checked.
 const STEP_BYTES: u64 = 1 << 20;
@@ -102,7 +103,7 @@ impl MaintenanceWorker {
     pub(crate) fn step(&mut self) -> MaintenanceResult {
         let dropped = self.drop_trees();
         self.raise_floor();
-        let lsm = self.context.tables.lsm();
+        let lsm = self.context.tables.store.lsm();
         let worked = lsm.run_maintenance(STEP_BYTES, &|tree| self.horizon(tree));
         let result = match worked {
             Ok(WorkStatus::More) => MaintenanceResult::More,
@@ -116,7 +117,7 @@ impl MaintenanceWorker {
                 MaintenanceResult::More
             }
             Err(error) => {
-                self.context.fail(error.into());
+                self.context.tables.fail(error.into());
                 return MaintenanceResult::Done;
             }
         };
@@ -137,22 +138,22 @@ impl MaintenanceWorker {
     /// Drops the trees of dropped tables, and trees of state machines whose state was replaced by a snapshot.
     fn drop_trees(&self) -> MaintenanceResult {
         let mut full = false;
-        for tree in self.context.take_scheduled_drops() {
+        for tree in self.context.tables.take_scheduled_drops() {
             match self.drop_tree(tree) {
                 Ok(()) => {}
                 // The tree stays scheduled until the disk has space for a new manifest.
                 Err(TreeError::DiskFull) => {
-                    self.context.schedule_tree_drop(tree);
+                    self.context.tables.schedule_tree_drop(tree);
                     full = true;
                 }
-                Err(error) => self.context.fail(error.into()),
+                Err(error) => self.context.tables.fail(error.into()),
             }
         }
         if full { MaintenanceResult::DiskFull } else { MaintenanceResult::Done }
     }
 
     fn drop_tree(&self, tree: TreeId) -> Result<(), TreeError> {
-        let lsm = self.context.tables.lsm();
+        let lsm = self.context.tables.store.lsm();
         if TableStore::table_of(tree).is_some() {
             return lsm.drop_tree(tree);
         }
@@ -178,10 +179,10 @@ impl MaintenanceWorker {
         let now_micros = self.clock.wall_micros();
         let now_seconds = u32::try_from(now_micros / 1_000_000).unwrap_or(u32::MAX);
         let data_table = data_table(table);
-        let info = self.context.table_info(data_table).ok()?;
+        let info = self.context.tables.table_info(data_table).ok()?;
         let has_rows = table == data_table && info.index_of.is_none();
         if has_rows && info.has_replicas {
-            let died_before_seconds = self.context.purged_before_seconds(table);
+            let died_before_seconds = self.context.tables.purged_before_seconds(table);
             if self.context.settings.active_bug() == Some(InjectedBug::PurgedByTimestamp) {
                 let before = i64::from(died_before_seconds) * 1_000_000;
                 return Some(GcHorizon::by_timestamp(before, now_seconds));
@@ -196,10 +197,10 @@ impl MaintenanceWorker {
     /// Trims the log's stream of tables up to the last flushed write, and reports to each Raft group up to which LSN
     /// its state is flushed.
     fn trim(&mut self) {
-        let lsm = self.context.tables.lsm();
+        let lsm = self.context.tables.store.lsm();
         // This LSN must be read before the memtables are checked. A change that is applied in between is then still
         // found in a memtable.
-        let applied = self.context.tables_at.load(Ordering::Acquire);
+        let applied = self.context.tables.tables_at.load(Ordering::Acquire);
         let pinned = lsm.oldest_unflushed(|tree| TableStore::table_of(tree).is_some());
         let pinned =
             pinned.filter(|_| self.context.settings.active_bug() != Some(InjectedBug::TrimAtApplied));
@@ -242,7 +243,7 @@ impl MaintenanceWorker {
         }
         // Every step must request this flush again, because an entry of a state machine may be applied long after it
         // was logged.
-        let lsm = self.context.tables.lsm();
+        let lsm = self.context.tables.store.lsm();
         if lsm.oldest_unflushed(|_| true).is_some_and(|first| first <= self.floor) {
             lsm.request_flush(self.floor);
         }
@@ -316,7 +317,7 @@ pub(crate) fn start(
         loop {
             match context.maintenance.wait(maintenance_worker.step(), may_have_new_runs) {
                 WakeReason::Wanted => may_have_new_runs = true,
-                WakeReason::Quiet => may_have_new_runs = context.tables.lsm().compact_recent_runs(),
+                WakeReason::Quiet => may_have_new_runs = context.tables.store.lsm().compact_recent_runs(),
                 WakeReason::Stopped => return,
             }
         }

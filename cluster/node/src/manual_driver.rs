@@ -62,7 +62,7 @@ impl ManualDriver {
     /// `Busy` if the disk is full; the next call then tries again. Any other error has stopped the node.
     pub fn sync(&mut self) -> Result<bool, Error> {
         let any = self.log.step()? > 0;
-        self.event_loop.0.failure().map_or(Ok(any), |cause| Err(cause.clone()))
+        self.event_loop.0.tables.failure().map_or(Ok(any), |cause| Err(cause.clone()))
     }
 
     /// Runs one maintenance step. Returns whether there may be more to do.
@@ -71,7 +71,7 @@ impl ManualDriver {
     /// Like [`ManualDriver::sync`].
     pub fn run_maintenance(&mut self) -> Result<bool, Error> {
         let more = self.maintenance_worker.step() == MaintenanceResult::More;
-        self.event_loop.0.failure().map_or(Ok(more), |cause| Err(cause.clone()))
+        self.event_loop.0.tables.failure().map_or(Ok(more), |cause| Err(cause.clone()))
     }
 
     /// Runs the ticks and retries of the event loop that are due. Must be called at least every 50 ms.

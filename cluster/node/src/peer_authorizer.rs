@@ -9,15 +9,13 @@ use catalog::{
     join::{self, JoinDecision, JoinRequest, JoinResponse},
 };
 use core_types::{Error, NodeId};
+use repair::handover;
+use tables::TablesHandle;
 use transport::{HandshakeRejection, Hello, OneShotResponder, PeerAuthorizer};
 
 use crate::{
-    NodeCore, NodeIdentity, NodeStatus,
-    catalog_handle::CatalogHandle,
-    context::NodeContext,
-    event_loop::Event,
-    node_removal,
-    tables::{TablesHandle, handover},
+    NodeCore, NodeIdentity, NodeStatus, catalog_handle::CatalogHandle, context::NodeContext,
+    event_loop::Event, node_removal,
 };
 
 /// Answers the handshakes and the one-shot requests of other nodes.
@@ -48,7 +46,9 @@ impl PeerAuthorizer for CatalogPeerAuthorizer {
 
     fn on_request(&self, request: Bytes, responder: OneShotResponder) {
         if request.first() == Some(&handover::REQUEST) {
-            return self.tables.receive_handover(request, |response| responder.send(response.into()));
+            return handover::receive(&self.context.tables, &self.tables, request, |response| {
+                responder.send(response.into())
+            });
         }
         let respond = |response: JoinResponse| responder.send(response.encode().into());
         match JoinRequest::decode(&request) {

@@ -170,9 +170,9 @@ impl RaftTransport {
             stalled: self.unsynced > 0 && self.ticks - self.synced_at >= STALLED_AFTER_TICKS,
             serves_clients: context.serves_clients.load(Ordering::Relaxed),
             schema_version: context.published.schema().version,
-            time: context.timestamps.clock().now(),
+            time: context.tables.timestamps.clock().now(),
             wall_micros: context.clock.wall_micros(),
-            oldest_batch: context.unfinished_batches.oldest_of(self.node),
+            oldest_batch: context.tables.unfinished_batches.oldest_of(self.node),
             lives: self.lives.clone(),
         });
         self.put((to, MessageClass::Control), frame);
@@ -197,7 +197,7 @@ impl RaftTransport {
         if self.ticks.is_multiple_of(HEARTBEAT_TICKS) {
             // Writes to tables do not pass the event loop. But the other nodes must also recognise a disk that has lost
             // only such writes: this node would otherwise continue to count from old subtotals of counters.
-            let tables_at = context.tables_at.load(Ordering::Acquire);
+            let tables_at = context.tables.tables_at.load(Ordering::Acquire);
             self.incarnation.log_durable = self.incarnation.log_durable.max(tables_at);
             self.send_heartbeats(context, groups);
         }
@@ -205,7 +205,7 @@ impl RaftTransport {
             self.write_starts(context, log);
         }
         let down = self.peers.tick(self.ticks);
-        down.iter().for_each(|node| context.unfinished_batches.set(*node, None));
+        down.iter().for_each(|node| context.tables.unfinished_batches.set(*node, None));
         if self.check_clocks(context) || !down.is_empty() {
             self.publish(context);
         }
@@ -217,7 +217,7 @@ impl RaftTransport {
     fn check_clocks(&mut self, context: &NodeContext) -> bool {
         let (valid, wrong): (Vec<_>, Vec<_>) = self.peers.status().into_iter().partition(has_valid_clock);
         let live = |peers: &[PeerStatus]| peers.iter().filter(|peer| peer.alive).count();
-        context.timestamps.set_clock_is_wrong(live(&wrong) > live(&valid) + 1);
+        context.tables.timestamps.set_clock_is_wrong(live(&wrong) > live(&valid) + 1);
         for peer in wrong.iter().filter(|peer| !self.wrong_clocks.contains(&peer.node)) {
             let relation = if peer.clock_ahead_us > 0 { "ahead of" } else { "behind" };
             tracing::warn!(
@@ -288,8 +288,8 @@ impl RaftTransport {
                 ..
             } => {
                 self.peers.on_heartbeat(from, stalled, self.ticks);
-                context.unfinished_batches.set(from, oldest_batch);
-                let clock = context.timestamps.clock();
+                context.tables.unfinished_batches.set(from, oldest_batch);
+                let clock = context.tables.timestamps.clock();
                 let wall_clock_ahead_us = wall_micros.wrapping_sub(context.clock.wall_micros()).cast_signed();
                 self.peers.on_clock_difference(from, clock.difference_to(time), wall_clock_ahead_us);
                 // If the time is too far ahead, `check_clocks` reports it.
@@ -304,7 +304,7 @@ impl RaftTransport {
                         "node {from} knows a later state of this node than its disk contains: \
                          the disk was set back"
                     );
-                    context.fail(add_advice(Error::corrupt(reason), true));
+                    context.tables.fail(add_advice(Error::corrupt(reason), true));
                 }
                 Vec::new()
             }
@@ -408,7 +408,7 @@ impl MessageHandler for IncomingFrames {
     fn on_message(&self, from: NodeId, class: MessageClass, received: IncomingMessage) {
         if class == MessageClass::Rows {
             // A node that has failed must not answer. Usually its process has ended by now.
-            if self.context.failure().is_none() {
+            if self.context.tables.failure().is_none() {
                 self.context.rpc.on_message(from, received);
             }
             return;

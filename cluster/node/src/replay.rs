@@ -37,7 +37,10 @@ pub(crate) struct ReplayResult {
 impl ReplayResult {
     /// Creates an empty result for a node with these settings.
     pub(crate) fn new(settings: &Settings) -> ReplayResult {
-        ReplayResult { frozen_bytes_max: settings.memtables_max() as u64 / 4, ..ReplayResult::default() }
+        ReplayResult {
+            frozen_bytes_max: settings.tables_settings().memtables_max as u64 / 4,
+            ..ReplayResult::default()
+        }
     }
 
     /// Processes one record.

@@ -45,7 +45,7 @@ impl NodeContext {
     /// `Invalid` if another process of the node is running.
     pub(crate) fn check_only_process(&self, node: NodeId, start: u64) -> Result<(), Error> {
         let connected = self.connected_starts.lock().get(&node).copied();
-        if connected.is_none_or(|connected| connected == start) || !self.is_alive(node) {
+        if connected.is_none_or(|connected| connected == start) || !self.tables.is_alive(node) {
             return Ok(());
         }
         let cluster = self.published.cluster();

@@ -6,6 +6,8 @@ use api::{Locality, VersionRange};
 use core_types::NodeId;
 use lsm::tree::TreeSettings;
 use multi_raft::settings::{InjectedBug, RaftSettings};
+use repair::RepairSettings;
+use tables::TablesSettings;
 
 /// Settings of a node.
 #[derive(Clone, Debug)]
@@ -35,29 +37,12 @@ pub struct Settings {
     pub groups: RaftSettings,
     /// `true` if clients of this node must log in, and may do only what was granted to their roles. Default `false`.
     pub requires_login: bool,
-    /// Maximum time between two comparisons of the replicas of a table. They are compared sooner if there is a reason.
-    /// Default one day.
-    pub repair_interval: Duration,
-    /// Minimum time after which a node again requests an early comparison of a table, because the table has many
-    /// deletions. The comparison lets the owners purge these deletions. Default one hour.
-    pub early_repair_interval: Duration,
-    /// Minimum number of deletions that such a comparison must help to purge. They must also make up a tenth of the
-    /// rows. Expired rows count too. Default 10,000; at least 1.
-    pub early_repair_deletions: u64,
-    /// Pause after each 4 MiB of rows that a repair session has compared. Default 200 ms. A session then reads at most
-    /// about 16 MiB per second, or 1 TiB in 18 hours.
-    pub repair_pause: Duration,
     /// Maximum age of rows that arrive from another node. The age counts from the time at which a client's write was
     /// accepted, or at which the rows were read from storage. Older rows are rejected, and the owners get them later.
     /// Deletions are kept for at least twice this time. Must be the same on all nodes. Default ten minutes.
     pub row_age_max: Duration,
-    /// Minimum time between two steps of a change of the nodes that store a keyspace. Requests that were planned before
-    /// a step may end in this time. `None`: such changes never begin or continue by themselves, as some tests need.
-    /// Default one second. The pause is up to five times as long while nodes answer slowly.
-    pub ring_step_pause: Option<Duration>,
-    /// Size of a table's rows in a range from which on a new owner gets them as files, in bytes. For fewer rows, a file
-    /// is not worth its three syncs. Default 128 KiB; at least 1.
-    pub file_load_bytes: u64,
+    /// When replicas are compared, and how rows move to other nodes.
+    pub repair: RepairSettings,
     /// Bug to inject.
     #[cfg(any(test, feature = "bug-injection"))]
     pub injected_bug: Option<InjectedBug>,
@@ -76,13 +61,8 @@ impl Default for Settings {
             version_range: VersionRange::BUILD,
             groups: RaftSettings::default(),
             requires_login: false,
-            repair_interval: Duration::from_secs(24 * 3600),
-            early_repair_interval: Duration::from_secs(3600),
-            early_repair_deletions: 10_000,
-            repair_pause: Duration::from_millis(200),
             row_age_max: Duration::from_secs(600),
-            ring_step_pause: Some(Duration::from_secs(1)),
-            file_load_bytes: 128 << 10,
+            repair: RepairSettings::default(),
             #[cfg(any(test, feature = "bug-injection"))]
             injected_bug: None,
         }
@@ -111,10 +91,21 @@ impl Settings {
         }
     }
 
-    /// Returns the maximum size of all memtables, including frozen ones, in bytes. Above this size, writes are
-    /// rejected.
-    pub(crate) fn memtables_max(&self) -> usize {
-        2 * self.tree_settings().all_memtables_bytes
+    /// Returns the limits of tables that follow from these settings.
+    pub(crate) fn tables_settings(&self) -> TablesSettings {
+        let tree = self.tree_settings();
+        TablesSettings {
+            region: self.locality.region.clone(),
+            max_record_bytes: self.log.max_record_bytes,
+            file_bytes: tree.file_bytes,
+            memory_budget_bytes: self.memory_budget_bytes,
+            cache_bytes: tree.cache_bytes,
+            // Half of them are active, and half are frozen.
+            memtables_max: 2 * tree.all_memtables_bytes,
+            in_flight_bytes: self.in_flight_bytes,
+            row_age_max: self.row_age_max,
+            injected_bug: self.active_bug(),
+        }
     }
 
     /// Returns the settings for one node of a cluster, with slightly lower limits on most nodes. The replicas of a

@@ -9,11 +9,9 @@ use lsm::{
     ReadSpec, TableStore,
     tree::{GcHorizon, ReadTier},
 };
+use tables::{batch_log_record::BatchRecord, table_info::BATCH_LOG};
 
-use crate::{
-    AdvertisedAddresses, ManualNode,
-    tables::batch_log_record::{BATCH_LOG, BatchRecord},
-};
+use crate::{AdvertisedAddresses, ManualNode};
 
 impl ManualNode {
     /// Adds a node to the catalog, as if it had joined the cluster and started. Its host UUID must be the same number
@@ -47,13 +45,13 @@ impl ManualNode {
     /// Returns the live rows of a partition as this node stores them, without asking other nodes.
     pub fn stored_rows(&self, table: TableId, key: Bytes, now_seconds: u32) -> Result<Page, Error> {
         let spec = ReadSpec::partition(table, key, now_seconds);
-        Ok(self.node_core.context.tables.read(&spec, ReadTier::Disk)?)
+        Ok(self.node_core.context.tables.store.read(&spec, ReadTier::Disk)?)
     }
 
     /// Returns everything that this node stores of a partition, including deletions.
     pub fn stored_changes(&self, table: TableId, key: Bytes) -> Result<Vec<Mutation>, Error> {
         let spec = ReadSpec::partition(table, key, 0);
-        Ok(self.node_core.context.tables.read_raw(&spec, ReadTier::Disk)?.mutations)
+        Ok(self.node_core.context.tables.store.read_raw(&spec, ReadTier::Disk)?.mutations)
     }
 
     /// Returns which deletions this node may purge from a table. Returns `None` if it may purge nothing.

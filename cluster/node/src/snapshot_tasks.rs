@@ -32,7 +32,7 @@ pub(crate) fn run(context: &Arc<NodeContext>, group: GroupId, snapshot_task: Sna
             }))
         }
         SnapshotTask::DropTree { generation } => {
-            context.schedule_tree_drop(TableStore::state_machine_tree(group, generation));
+            context.tables.schedule_tree_drop(TableStore::state_machine_tree(group, generation));
             context.maintenance.notify();
         }
     }
@@ -56,7 +56,7 @@ fn stage(
 /// If the bug `SnapshotNotAtomic` is injected, returns the current state instead of the snapshot.
 fn with_injected_bug(context: &NodeContext, snapshot_tree: SnapshotTree) -> SnapshotTree {
     if context.settings.active_bug() == Some(InjectedBug::SnapshotNotAtomic) {
-        return SnapshotTree { snapshot: Arc::new(context.tables.lsm().snapshot()), ..snapshot_tree };
+        return SnapshotTree { snapshot: Arc::new(context.tables.store.lsm().snapshot()), ..snapshot_tree };
     }
     snapshot_tree
 }

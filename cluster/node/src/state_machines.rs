@@ -64,7 +64,7 @@ impl StateMachinesHandle {
                 "an entry of {bytes} bytes does not fit into a log record, which has at most {limit} bytes"
             )));
         }
-        if frees_memory { Ok(self.context.reserve(bytes)) } else { self.context.admit(bytes) }
+        if frees_memory { Ok(self.context.tables.reserve(bytes)) } else { self.context.tables.admit(bytes) }
     }
 }
 

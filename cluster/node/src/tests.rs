@@ -74,8 +74,8 @@ pub(crate) fn tiny() -> Settings {
         cache_bytes: 4_000,
         ..TreeSettings::default()
     };
-    let mut settings =
-        Settings { log_retained_bytes: 16 << 10, tree, ring_step_pause: None, ..Settings::default() };
+    let mut settings = Settings { log_retained_bytes: 16 << 10, tree, ..Settings::default() };
+    settings.repair.ring_step_pause = None;
     settings.log.segment_bytes = 8 << 10;
     settings.log.max_record_bytes = 3 << 10;
     settings.log.queue_bytes = 7 << 10;
@@ -114,14 +114,9 @@ impl ManualStore {
     }
 }
 
-/// Starts a node without threads and without peers, for unit tests that need the context of a node.
-pub(crate) fn start_alone() -> ManualNode {
-    ManualStore::start(&simulated_env(Disk::in_memory(), 1))
-}
-
 /// Lets a node create index entries as the conformance tests expect.
 fn create_index_entries(node: &ManualNode) {
-    assert!(node.shared().index_entry_builder.set(Arc::new(ValueIndex)).is_ok());
+    assert!(node.shared().tables.index_entry_builder.set(Arc::new(ValueIndex)).is_ok());
 }
 
 impl TestedStore for ManualStore {

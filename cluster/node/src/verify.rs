@@ -10,12 +10,10 @@ use lsm::{
 };
 use multi_raft::wal_records;
 use runtime::{Disk, DiskError};
+use tables::table_info::{BATCH_LOG, data_table};
 use wal::LogFinding;
 
-use crate::{
-    cluster_secret, identity, incarnations, paxos, quorum_loss, saved_peers,
-    tables::batch_log_record::BATCH_LOG,
-};
+use crate::{cluster_secret, identity, incarnations, quorum_loss, saved_peers};
 
 /// A fault or another observation that [`verify`] reports. It is printed as one line.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -234,8 +232,8 @@ fn stream_name(stream: StreamId) -> String {
 fn tree_name(tree: TreeId) -> String {
     match TableStore::table_of(tree) {
         Some(BATCH_LOG) => "batch log".to_owned(),
-        Some(table) if table != paxos::data_table(table) => {
-            format!("Paxos rounds of table {}", paxos::data_table(table))
+        Some(table) if table != data_table(table) => {
+            format!("Paxos rounds of table {}", data_table(table))
         }
         Some(table) => format!("table {table}"),
         None => match TableStore::state_machine_of(tree) {

@@ -283,15 +283,15 @@ impl Scenario {
 
     /// Returns the settings of the nodes.
     pub fn settings(&self) -> Settings {
-        let ring_step_pause = self.moves_rows().then_some(RING_STEP_PAUSE);
-        let mut settings = Settings { ring_step_pause, ..Settings::default() };
+        let mut settings = Settings::default();
+        settings.repair.ring_step_pause = self.moves_rows().then_some(RING_STEP_PAUSE);
         settings.groups.support_ms = self.support_ms;
         if self.workload.has_rows() {
-            settings.repair_interval = REPAIR_INTERVAL;
+            settings.repair.interval = REPAIR_INTERVAL;
         }
         if self.purges {
-            settings.repair_interval = PURGE_INTERVAL;
-            settings.repair_pause = Duration::ZERO;
+            settings.repair.interval = PURGE_INTERVAL;
+            settings.repair.pause = Duration::ZERO;
             settings.row_age_max = PURGE_INTERVAL;
         }
         if self.limits == LimitProfile::Small {
@@ -302,7 +302,7 @@ impl Scenario {
             settings.tree.memtable_bytes = 16 << 10;
             return settings;
         }
-        settings.file_load_bytes = 1;
+        settings.repair.file_load_bytes = 1;
         settings.groups.retained_entries = 10;
         settings.groups.retained_bytes_during_snapshot = 100_000;
         settings.groups.snapshot_chunk_bytes = 200;

@@ -19,7 +19,7 @@ mod peer_calls;
 mod recovery;
 mod roles;
 mod snapshots;
-mod tables;
+mod table_setup;
 mod tables_batches;
 mod tables_early_sessions;
 mod tables_failures;
@@ -65,8 +65,8 @@ use super::{
     tiny,
 };
 use crate::{
-    AdvertisedAddresses, BootstrapConfig, ManualNode, Members, NodeIdentity, ReplicaStatus, Settings,
-    save_identity,
+    AdvertisedAddresses, BootstrapConfig, ManualNode, Members, NodeIdentity, RepairSettings, ReplicaStatus,
+    Settings, save_identity,
 };
 use multi_raft::TICK;
 

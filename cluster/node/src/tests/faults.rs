@@ -159,5 +159,5 @@ fn a_temporarily_full_disk_ends_no_node_and_loses_nothing() {
 }
 
 fn frozen_bytes(node: &ManualNode) -> u64 {
-    node.node_core.context.tables.lsm().compaction_debt().frozen_bytes
+    node.node_core.context.tables.store.lsm().compaction_debt().frozen_bytes
 }

@@ -130,7 +130,7 @@ fn writes_are_accepted_after_a_crash_with_full_memtables() {
     drop(Log::open(env.disk.clone(), settings.log.clone(), &env.entropy, &mut visit).unwrap());
     let left = tables.lsm().compaction_debt().memtable_bytes as usize;
     assert!(
-        (1..settings.memtables_max() / 2).contains(&left),
+        (1..settings.tables_settings().memtables_max / 2).contains(&left),
         "{left} bytes in memtables: writes are neither rejected nor delayed"
     );
 }

@@ -133,7 +133,7 @@ fn a_dropped_table_frees_its_disk_space() {
     node.stop().unwrap();
     let node =
         ManualNode::start(&simulated_env(disk, 2), tiny(), tally(), AdvertisedAddresses::new()).unwrap();
-    assert!(!node.node_core.context.tables.tables().contains(&table));
+    assert!(!node.node_core.context.tables.store.tables().contains(&table));
 }
 
 /// An idle node writes nothing, so that the disk can spin down.
@@ -260,13 +260,13 @@ fn tables_dropped_on_a_full_disk_are_removed_once_there_is_space() {
     node.run_until_idle().unwrap();
     dropped.block().unwrap();
     assert_eq!(
-        node.node_core.context.tables.tables().len(),
+        node.node_core.context.tables.store.tables().len(),
         2,
         "there is no space to record that they were dropped"
     );
     sim.set_capacity(u64::MAX);
     node.run_until_idle().unwrap();
-    assert_eq!(node.node_core.context.tables.tables(), []);
+    assert_eq!(node.node_core.context.tables.store.tables(), []);
 }
 
 #[test]

@@ -5,7 +5,7 @@ use catalog::join::NODE_LISTENER;
 use transport::{NoPeers, PeerAuthorizer};
 
 use super::{
-    tables::DETECTION_TICKS,
+    table_setup::DETECTION_TICKS,
     tables_write::{row, write},
     *,
 };

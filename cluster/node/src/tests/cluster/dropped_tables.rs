@@ -3,7 +3,7 @@
 use api::CATALOG_GROUP;
 
 use super::{
-    tables::{DETECTION_TICKS, RECOVERY_TICKS, write_number},
+    table_setup::{DETECTION_TICKS, RECOVERY_TICKS, write_number},
     tables_repair::restart_all,
     *,
 };
@@ -15,7 +15,7 @@ fn a_table_that_was_removed_while_a_node_was_down_frees_its_space_there_too() {
     cluster.settings.groups.retained_entries = 3;
     restart_all(&mut cluster);
     write_number(&mut cluster, 1, table, 1);
-    assert!(cluster.node(3).shared().tables.tables().contains(&table));
+    assert!(cluster.node(3).shared().tables.store.tables().contains(&table));
     cluster.crash(3);
     // Otherwise the simulated network would keep the missed entries, and deliver them when the node starts.
     cluster.cut(3, true);
@@ -34,5 +34,5 @@ fn a_table_that_was_removed_while_a_node_was_down_frees_its_space_there_too() {
     let context = cluster.node(3).shared().clone();
     let catalog = context.group_trees().into_iter().find(|(group, _)| *group == CATALOG_GROUP);
     assert!(catalog.is_some_and(|(_, generation)| generation > 0), "the catalog came as a snapshot");
-    assert!(!context.tables.tables().contains(&table));
+    assert!(!context.tables.store.tables().contains(&table));
 }

@@ -3,7 +3,7 @@
 use api::Consistency;
 
 use super::{
-    tables::{DETECTION_TICKS, RECOVERY_TICKS},
+    table_setup::{DETECTION_TICKS, RECOVERY_TICKS},
     tables_write::{ANSWER_TICKS, begin_write, holders, outcome, row},
     *,
 };

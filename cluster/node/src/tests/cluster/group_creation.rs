@@ -74,7 +74,7 @@ fn only_a_removed_creator_is_replaced() {
         let creator = creator.expect("the leader of the catalog adds the group");
         // The creator stops before it has created the group. Its stored state says that it has to create the group.
         assert!(cluster.members_of_new_group().is_empty());
-        cluster.node(creator.0).shared().tables.lsm().request_flush(Lsn(u64::MAX));
+        cluster.node(creator.0).shared().tables.store.lsm().request_flush(Lsn(u64::MAX));
         cluster.run_ticks(5);
         cluster.crash(creator.0);
         cluster.cut(creator.0, true);

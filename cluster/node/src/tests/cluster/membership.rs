@@ -5,7 +5,7 @@ use std::pin::pin;
 use api::{CATALOG_GROUP, MembershipChange, NodeDescriptor, NodeState};
 use catalog::{CatalogCommand, CommandProposer, join::NODE_LISTENER};
 
-use super::{tables::DETECTION_TICKS, *};
+use super::{table_setup::DETECTION_TICKS, *};
 use crate::node_removal::next_removal;
 
 impl Cluster {

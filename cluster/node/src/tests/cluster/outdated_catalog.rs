@@ -32,7 +32,7 @@ fn a_barrier_succeeds_only_if_the_node_knows_that_a_table_was_dropped() {
     for (seed, isolated_ticks) in (0..).zip([0, 5, 40, 400]) {
         let (mut cluster, _) = Cluster::with_table(seed, 3, 3);
         cluster.cut(3, true);
-        cluster.run_ticks(tables::DETECTION_TICKS);
+        cluster.run_ticks(table_setup::DETECTION_TICKS);
         cluster.change_schema(SchemaChange::DropTable { keyspace: "s".into(), name: "t".into() });
         let mut barrier = cluster.catalog_barrier(3);
         cluster.run_ticks(isolated_ticks);
@@ -57,7 +57,7 @@ fn a_barrier_succeeds_only_if_the_node_knows_that_a_table_was_dropped() {
 fn a_change_that_was_planned_on_an_outdated_schema_is_rejected() {
     let (mut cluster, _) = Cluster::with_table(1, 3, 3);
     cluster.cut(3, true);
-    cluster.run_ticks(tables::DETECTION_TICKS);
+    cluster.run_ticks(table_setup::DETECTION_TICKS);
     cluster.change_schema(add_column("b"));
     let outdated = cluster.schema(3);
     cluster.cut(3, false);

@@ -32,16 +32,16 @@ fn a_node_answers_calls_until_it_dies_and_again_after_a_restart() {
     let mut cluster = three_voters(7);
     cluster.node(2).shared().rpc.register(ServiceId::Repair, Arc::new(Echo));
     assert_eq!(call(&mut cluster), Ok(Bytes::from_static(b"?")));
-    assert!(cluster.node(1).shared().peers.is_alive(NodeId(2)));
+    assert!(cluster.node(1).shared().tables.peers.is_alive(NodeId(2)));
     cluster.crash(2);
     cluster.run_ticks(40);
-    assert!(!cluster.node(1).shared().peers.is_alive(NodeId(2)));
+    assert!(!cluster.node(1).shared().tables.peers.is_alive(NodeId(2)));
     let outcome = call(&mut cluster);
     assert!(matches!(outcome, Err(Error { kind: ErrorKind::Uncertain { .. }, .. })), "{outcome:?}");
     cluster.start(2);
     cluster.node(2).shared().rpc.register(ServiceId::Repair, Arc::new(Echo));
     cluster.run_ticks(40);
-    assert!(cluster.node(1).shared().peers.is_alive(NodeId(2)));
+    assert!(cluster.node(1).shared().tables.peers.is_alive(NodeId(2)));
     assert_eq!(call(&mut cluster), Ok(Bytes::from_static(b"?")));
 }
 

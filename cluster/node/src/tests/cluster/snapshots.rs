@@ -65,7 +65,7 @@ impl Cluster {
 
 /// Returns the generations of the test state machine's trees on a node.
 fn trees(node: &ManualNode) -> Vec<u64> {
-    let forest = node.shared().tables.lsm();
+    let forest = node.shared().tables.store.lsm();
     let all =
         forest.trees().into_iter().chain(forest.dropped_trees()).filter_map(TableStore::state_machine_of);
     all.filter(|(group, _)| *group == TALLY_GROUP).map(|(_, generation)| generation).collect()

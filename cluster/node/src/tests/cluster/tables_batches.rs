@@ -1,13 +1,13 @@
 //! Tests logged batches whose partitions are stored on different nodes.
 
 use api::{BatchRequest, Consistency};
+use tables::{batch_log_record::BatchId, replica_writes::append_mutations};
 
 use super::{
-    tables::key,
+    table_setup::key,
     tables_write::{ANSWER_TICKS, holders, known_table, outcome, row, shift_clock, truncation},
     *,
 };
-use crate::tables::{batch_log_record::BatchId, replica_writes::append_mutations};
 
 /// Number of ticks after which the other nodes have finished the batches of a dead coordinator, and the owners of all
 /// rows are equal.
@@ -164,13 +164,13 @@ fn an_old_batch_is_finished_only_if_most_nodes_have_its_record() {
     let (mut cluster, table) = Cluster::with_table(7, 3, 1);
     for with_record in 1..=3 {
         let pair = partitions_on(&mut cluster, [1, 2], 1_000 * with_record);
-        let now = cluster.node(1).shared().hybrid_now().0 as i64;
+        let now = cluster.node(1).shared().tables.hybrid_now().0 as i64;
         let owners = (1..=3).map(NodeId).collect();
         let id = BatchId { time: now - 3_600_000_000, coordinator: NodeId(1), owners };
         let record = id.record_of(&pair.map(|number| row(table, number)));
         for id in 1..=with_record {
             let core = &cluster.node(id).node_core;
-            append_mutations(&core.context, &core.log, vec![record.clone()], |stored| stored.unwrap());
+            append_mutations(&core.context.tables, &core.log, vec![record.clone()], |stored| stored.unwrap());
         }
         cluster.run_until_idle();
         assert_eq!(unfinished(&mut cluster), 2 * with_record as usize);

@@ -15,12 +15,11 @@ use super::{
 const SESSION_TICKS: u32 = 500;
 
 /// Creates three nodes that store the same table, and writes and deletes a few rows. The nodes compare the table once a
-/// day, or after a few seconds if `early_repair_deletions` deletions wait for this. Returns how many deletions each
+/// day, or after a few seconds if `early_deletions` deletions wait for this. Returns how many deletions each
 /// node keeps.
-fn kept_deletions(early_repair_deletions: u64) -> [usize; 3] {
+fn kept_deletions(early_deletions: u64) -> [usize; 3] {
     let settings = Settings {
-        early_repair_interval: Duration::from_secs(5),
-        early_repair_deletions,
+        repair: RepairSettings { early_interval: Duration::from_secs(5), early_deletions, ..tiny().repair },
         row_age_max: Duration::from_secs(2),
         ..tiny()
     };

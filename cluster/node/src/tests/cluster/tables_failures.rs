@@ -4,7 +4,7 @@ use api::Consistency;
 use core_types::{Cell, Element, Lsn, Mutation, PartitionChange, ReplicaFailures};
 
 use super::{
-    tables::{key, write_number},
+    table_setup::{key, write_number},
     tables_read::finds,
     tables_write::{begin_addition, write},
     *,
@@ -14,7 +14,7 @@ use super::{
 fn a_read_names_the_replica_whose_data_is_corrupt() {
     let (mut cluster, table) = Cluster::with_table(1, 3, 3);
     (0..40).for_each(|number| write_number(&mut cluster, 1, table, number));
-    cluster.node(2).shared().tables.lsm().request_flush(Lsn(u64::MAX));
+    cluster.node(2).shared().tables.store.lsm().request_flush(Lsn(u64::MAX));
     cluster.run_until_idle();
     cluster.damage_state(2);
     let mut damaged = 0;

@@ -4,7 +4,7 @@ use api::{Consistency, Index, WriteRequest, conformance::ValueIndex};
 use core_types::{Cell, Mutation, PartitionChange};
 
 use super::{
-    tables::{DETECTION_TICKS, RECOVERY_TICKS, key, write_number},
+    table_setup::{DETECTION_TICKS, RECOVERY_TICKS, key, write_number},
     *,
 };
 use crate::tests::power_cut::{COUNTER, NOW_SECONDS};

@@ -7,6 +7,8 @@ use std::{slice, time::Duration};
 
 use api::Consistency;
 use core_types::{Lsn, Mutation};
+use multi_raft::settings::InjectedBug;
+use tables::replica_writes::{append_mutations, send_mutations};
 
 use super::{
     tables_purge::{deletion, end_grace, purge},
@@ -14,8 +16,6 @@ use super::{
     tables_write::{row, write},
     *,
 };
-use crate::tables::replica_writes::{append_mutations, send_mutations};
-use multi_raft::settings::InjectedBug;
 
 /// Number of the partition with the row that is deleted.
 const ROW: u64 = 7;
@@ -30,8 +30,7 @@ const SESSION_TICKS: u32 = 40;
 /// Creates three nodes that all store the same table. After this function, they compare it only on request.
 fn start(injected_bug: Option<InjectedBug>) -> (Cluster, TableId) {
     let settings = Settings {
-        repair_interval: Duration::from_secs(200),
-        repair_pause: Duration::ZERO,
+        repair: RepairSettings { interval: Duration::from_secs(200), pause: Duration::ZERO, ..tiny().repair },
         row_age_max: ROW_AGE_MAX,
         injected_bug,
         ..tiny()
@@ -46,7 +45,7 @@ fn start(injected_bug: Option<InjectedBug>) -> (Cluster, TableId) {
 
 /// Requests a repair session, which node 1 begins within a few ticks.
 fn request_session(cluster: &mut Cluster, table: TableId) {
-    cluster.node(1).shared().hints.add_repair(NodeId(2), table);
+    cluster.node(1).shared().tables.hints.add_repair(NodeId(2), table);
 }
 
 /// Works like [`Cluster::run_ticks`], but the node `stalled` cannot write its log.
@@ -60,19 +59,19 @@ fn run_without_log(cluster: &mut Cluster, stalled: u64, ticks: u32) {
 /// Returns the deletion of the row, accepted from a client now.
 fn new_deletion(cluster: &mut Cluster, table: TableId) -> Mutation {
     let mut deletion = deletion(row(table, ROW));
-    cluster.node(1).shared().date_deletions(slice::from_mut(&mut deletion));
+    cluster.node(1).shared().tables.date_deletions(slice::from_mut(&mut deletion));
     deletion
 }
 
 /// Appends a mutation to the log of a single node. The other owners miss it, and get no hints.
 fn append(cluster: &mut Cluster, id: u64, mutation: &Mutation) {
     let core = &cluster.node(id).node_core;
-    append_mutations(&core.context, &core.log, vec![mutation.clone()], |stored| stored.unwrap());
+    append_mutations(&core.context.tables, &core.log, vec![mutation.clone()], |stored| stored.unwrap());
 }
 
 /// Sends a mutation from one node to another. Returns the message, which does not arrive before [`deliver`] is called.
 fn send(cluster: &mut Cluster, from: u64, to: u64, mutation: &Mutation) -> VecDeque<QueuedMessage> {
-    let context = cluster.node(from).shared().clone();
+    let context = cluster.node(from).shared().tables.clone();
     send_mutations(&context, NodeId(to), slice::from_ref(mutation), ROW_AGE_MAX, |_| ());
     cluster.network.to.lock().unwrap().remove(&NodeId(to)).unwrap()
 }
@@ -111,7 +110,7 @@ fn row_arrives_after_the_purge(injected_bug: Option<InjectedBug>) -> bool {
     let message = send(&mut cluster, 1, 3, &row(table, ROW));
     delete_and_purge(&mut cluster, table);
     // A restart has the same effect, because purge floors are only in memory.
-    cluster.node(3).shared().purge_floors.retain_tables(|_| false);
+    cluster.node(3).shared().tables.purge_floors.retain_tables(|_| false);
     deliver(&cluster, 3, message);
     is_back(&mut cluster, table)
 }
@@ -124,10 +123,10 @@ fn rows_that_arrive_too_late_are_rejected() {
 /// A batch is finished when all nodes could already have purged a later deletion of its row.
 fn batch_ends_after_the_purge(injected_bug: Option<InjectedBug>) -> bool {
     let (mut cluster, table) = start(injected_bug);
-    let accepted_at = cluster.node(1).shared().hybrid_now();
+    let accepted_at = cluster.node(1).shared().tables.hybrid_now();
     for id in 1..=3 {
         // Heartbeats of a node without rows of the table say that it has an unfinished batch.
-        cluster.node(id).shared().unfinished_batches.set(NodeId(9), Some(accepted_at));
+        cluster.node(id).shared().tables.unfinished_batches.set(NodeId(9), Some(accepted_at));
     }
     delete_and_purge(&mut cluster, table);
     assert_eq!(write(&mut cluster, 1, row(table, ROW), Consistency::All), Ok(()));
@@ -176,7 +175,7 @@ fn row_waits_during_the_purge(injected_bug: Option<InjectedBug>) -> bool {
     cluster.run_ticks(SESSION_TICKS);
     deliver(&cluster, 2, message);
     // Only compactions purge, and they look for deletions every ten seconds.
-    cluster.node(2).shared().tables.lsm().request_flush(Lsn(u64::MAX));
+    cluster.node(2).shared().tables.store.lsm().request_flush(Lsn(u64::MAX));
     run_without_log(&mut cluster, 2, 300);
     is_back(&mut cluster, table)
 }

@@ -2,16 +2,14 @@
 
 use api::{CasOutcome, CasRequest, Consistency, Page, Slice};
 use core_types::{Cell, Mutation, PartitionChange};
+use tables::table_info::acceptor_table;
 
 use super::{
-    tables::key,
+    table_setup::key,
     tables_write::{row, write},
     *,
 };
-use crate::{
-    paxos::acceptor_table,
-    tests::power_cut::{COUNTER, NOW_SECONDS, count_of},
-};
+use crate::tests::power_cut::{COUNTER, NOW_SECONDS, count_of};
 
 /// Number of ticks after which a round has ended in any case.
 pub(super) const ROUND_TICKS: u32 = 45;

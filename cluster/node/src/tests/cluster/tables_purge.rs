@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use api::{Consistency, TableAlteration};
 use core_types::{Cell, Hlc, Lsn, Mutation, PartitionChange};
+use multi_raft::settings::InjectedBug;
+use tables::replica_writes::{planned_schema, send_planned};
 
 use super::{
     tables_paxos::Counter,
@@ -11,8 +13,6 @@ use super::{
     tables_write::{holders, outcome, row, write},
     *,
 };
-use crate::tables::replica_writes::{planned_schema, send_planned};
-use multi_raft::settings::InjectedBug;
 
 /// Number of ticks after which deletions are purged that all owners have, with the settings of [`purge_soon`].
 const PURGE_TICKS: u32 = 600;
@@ -27,8 +27,8 @@ pub(super) fn end_grace(cluster: &mut Cluster) {
 /// Lets the nodes purge deletions a few seconds after they have died, if a repair session allows it.
 fn purge_soon(cluster: &mut Cluster) {
     end_grace(cluster);
-    cluster.settings.repair_interval = Duration::from_secs(4);
-    cluster.settings.repair_pause = Duration::ZERO;
+    cluster.settings.repair.interval = Duration::from_secs(4);
+    cluster.settings.repair.pause = Duration::ZERO;
     cluster.settings.row_age_max = Duration::from_secs(2);
     restart_all(cluster);
 }
@@ -37,12 +37,12 @@ fn purge_soon(cluster: &mut Cluster) {
 /// only compactions purge.
 pub(super) fn purge(cluster: &mut Cluster) {
     for id in cluster.alive() {
-        cluster.node(id).shared().tables.lsm().request_flush(Lsn(u64::MAX));
+        cluster.node(id).shared().tables.store.lsm().request_flush(Lsn(u64::MAX));
     }
     cluster.run_ticks(PURGE_TICKS);
     // A running node does so in a pause between writes.
     for id in cluster.alive() {
-        cluster.node(id).shared().tables.lsm().compact_recent_runs();
+        cluster.node(id).shared().tables.store.lsm().compact_recent_runs();
     }
     cluster.run_ticks(PURGE_TICKS);
 }
@@ -82,9 +82,9 @@ fn deletions_are_purged_as_soon_as_all_owners_have_them() {
     assert_eq!(write(&mut cluster, 1, row(table, 0), Consistency::All), Ok(()));
     assert_eq!(holders(&mut cluster, table, 0), [1, 2, 3], "a new write is seen");
     let context = cluster.node(1).shared();
-    assert!(context.purged_before_seconds(table) > 7);
-    context.unfinished_batches.set(NodeId(9), Some(Hlc(7_500_000)));
-    assert_eq!(context.purged_before_seconds(table), 7, "the batch may still write older rows");
+    assert!(context.tables.purged_before_seconds(table) > 7);
+    context.tables.unfinished_batches.set(NodeId(9), Some(Hlc(7_500_000)));
+    assert_eq!(context.tables.purged_before_seconds(table), 7, "the batch may still write older rows");
 }
 
 /// Rows that a session has not seen may still arrive for some time. Until then, deletions must hide them.
@@ -96,8 +96,9 @@ fn purge_floors_rise_only_when_no_older_rows_can_arrive() {
     for _ in 0..PURGE_TICKS {
         cluster.run_ticks(1);
         let context = cluster.node(3).shared();
-        let ring_version = context.table_info(table).unwrap().ring.version;
-        let (lowest, now) = (context.purge_floors.lowest(table, ring_version).0, context.hybrid_now().0);
+        let ring_version = context.tables.table_info(table).unwrap().ring.version;
+        let (lowest, now) =
+            (context.tables.purge_floors.lowest(table, ring_version).0, context.tables.hybrid_now().0);
         let row_age_max = context.settings.row_age_max.as_micros() as u64;
         // The clocks of the nodes differ by a few microseconds.
         assert!(lowest + 2 * row_age_max <= now + 1_000, "the floor is {lowest} at {now}");
@@ -111,7 +112,7 @@ fn purge_floors_rise_only_when_no_older_rows_can_arrive() {
 fn rows_that_were_on_their_way_for_too_long_are_rejected() {
     let (mut cluster, table) = Cluster::with_table(2, 3, 3);
     for (number, age_seconds, expected) in [(1, 590, Ok(())), (2, 610, Err(ErrorKind::Busy))] {
-        let context = cluster.node(1).shared().clone();
+        let context = cluster.node(1).shared().tables.clone();
         let accepted_at = Hlc(context.hybrid_now().0 - age_seconds * 1_000_000);
         let (done, answer) = completion();
         let done = move |outcome: Result<(), Error>| done.complete(outcome);
@@ -139,7 +140,7 @@ fn count_after_purge(injected_bug: Option<InjectedBug>) -> u64 {
     counter.cluster.run_ticks(PURGE_TICKS);
     assert_eq!(counter.stored(3), 2, "it has the row, but not the commit");
 
-    let now = counter.cluster.node(1).shared().hybrid_now().0 as i64;
+    let now = counter.cluster.node(1).shared().tables.hybrid_now().0 as i64;
     let cells = vec![(ColumnId(2), Cell::tombstone(now))];
     let change = PartitionChange::Row { clustering: Bytes::new(), cells, elements: Vec::new() };
     let key = Bytes::from_static(power_cut::COUNTER);

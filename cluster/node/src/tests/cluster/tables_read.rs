@@ -4,7 +4,7 @@ use api::{Consistency, Page, ReadRequest, Selection, WriteRequest, conformance::
 use core_types::{Cell, Lsn, MAX_TOKEN, MIN_TOKEN, Mutation, PartitionChange, token_of};
 
 use super::{
-    tables::{DETECTION_TICKS, key, write_number},
+    table_setup::{DETECTION_TICKS, key, write_number},
     *,
 };
 use crate::tests::power_cut::{NOW_SECONDS, whole_partition};
@@ -166,7 +166,7 @@ fn another_node_answers_if_the_data_of_the_reader_is_damaged() {
         let (mut cluster, table) = Cluster::with_table(6, size, factor);
         let index = cluster.create_index();
         (0..ROWS).for_each(|number| write_number(&mut cluster, 1, table, number));
-        cluster.node(2).shared().tables.lsm().request_flush(Lsn(u64::MAX));
+        cluster.node(2).shared().tables.store.lsm().request_flush(Lsn(u64::MAX));
         cluster.run_until_idle();
         cluster.damage_state(2);
         let is_damaged = |number| cluster.node(2).stored_rows(table, key(number), NOW_SECONDS).is_err();
@@ -179,7 +179,7 @@ fn another_node_answers_if_the_data_of_the_reader_is_damaged() {
         for read in [whole_table(table, Consistency::One), entries] {
             assert_eq!(all_rows(&mut cluster, 2, &read, 7).len() as u64, ROWS, "{read:?}");
         }
-        let has_reported = |id| cluster.node(id).shared().has_unreadable_rows.load(Ordering::Relaxed);
+        let has_reported = |id| cluster.node(id).shared().tables.has_unreadable_rows.load(Ordering::Relaxed);
         assert_eq!([1, 2].map(has_reported), [false, true], "only the damaged node reports a failure");
     }
 }

@@ -4,7 +4,7 @@
 use api::Consistency;
 
 use super::{
-    tables::{DETECTION_TICKS, RECOVERY_TICKS},
+    table_setup::{DETECTION_TICKS, RECOVERY_TICKS},
     tables_paxos::begin_creation,
     tables_write::{ANSWER_TICKS, holders, row, write},
     *,

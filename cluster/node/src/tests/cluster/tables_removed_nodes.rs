@@ -9,7 +9,7 @@ use core_types::{Cell, Mutation, PartitionChange};
 use multi_raft::settings::InjectedBug;
 
 use super::{
-    tables::{DETECTION_TICKS, key},
+    table_setup::{DETECTION_TICKS, key},
     tables_injected_bugs::must_find,
     tables_paxos::begin_creation,
     tables_purge::purge,
@@ -42,12 +42,13 @@ fn change_now(
 /// Lets the node `from` send all its pages to the node `to`. Returns the number of partitions that have changed.
 fn hand_over(cluster: &mut Cluster, from: u64, to: u64) -> Result<u64, String> {
     let core = &cluster.node(from).node_core;
-    let (mut handover, mut changed) = (Handover::new(core.context.clone(), core.identity), 0);
+    let (mut handover, mut changed) = (Handover::new(core.context.tables.clone(), core.identity), 0);
     while let Some(page) = handover.next_page().unwrap() {
         for request in page.requests {
             let (done, response) = completion();
             let respond = move |response| done.complete(Ok(response));
-            cluster.node(to).node_core.tables.receive_handover(request.into(), respond);
+            let core = &cluster.node(to).node_core;
+            repair::handover::receive(&core.context.tables, &core.tables, request.into(), respond);
             cluster.run_until_idle();
             changed += Handover::decode_response(&response.result_now().unwrap())?;
         }
@@ -87,9 +88,9 @@ fn a_replaced_node_hands_over_the_writes_that_it_has_acknowledged_alone() {
 
 /// A row is deleted and purged after node 3 was removed. Then this node returns.
 fn removed_node_has_a_purged_row(injected_bug: Option<InjectedBug>) -> bool {
-    let (repair_interval, row_age_max) = (Duration::from_secs(4), Duration::from_secs(2));
-    let (mut cluster, table) =
-        start(3, 3, 3, Settings { injected_bug, repair_interval, row_age_max, ..settings() });
+    let repair = RepairSettings { interval: Duration::from_secs(4), ..settings().repair };
+    let row_age_max = Duration::from_secs(2);
+    let (mut cluster, table) = start(3, 3, 3, Settings { injected_bug, repair, row_age_max, ..settings() });
     let alteration = TableAlteration::SetOptions([("gc_grace_seconds".to_owned(), "20".to_owned())].into());
     cluster.change_schema(SchemaChange::AlterTable { keyspace: "s".into(), name: "t".into(), alteration });
     change_now(&mut cluster, 1, (table, 7), Consistency::All, false);

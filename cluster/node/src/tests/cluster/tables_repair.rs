@@ -5,9 +5,10 @@ use std::time::Duration;
 use api::Selection;
 use core_types::{Cell, MAX_TOKEN, MIN_TOKEN, Mutation, PartitionChange};
 use lsm::{ReadSpec, tree::ReadTier};
+use tables::replica_writes::append_mutations;
 
-use super::{tables::key, *};
-use crate::{TableCheck, tables::replica_writes::append_mutations};
+use super::{table_setup::key, *};
+use crate::TableCheck;
 
 /// Number of ticks after which several sessions have run, with the settings of [`start`].
 const SESSION_TICKS: u32 = 400;
@@ -17,8 +18,8 @@ const FIRST_SESSION_TICKS: u32 = 500;
 /// Creates three nodes that all store the same table, and compare it every few seconds.
 fn start(seed: u64) -> (Cluster, TableId) {
     let (mut cluster, table) = Cluster::with_table(seed, 3, 3);
-    cluster.settings.repair_interval = Duration::from_secs(4);
-    cluster.settings.repair_pause = Duration::ZERO;
+    cluster.settings.repair.interval = Duration::from_secs(4);
+    cluster.settings.repair.pause = Duration::ZERO;
     restart_all(&mut cluster);
     (cluster, table)
 }
@@ -37,7 +38,7 @@ fn change(cluster: &mut Cluster, id: u64, table: TableId, number: u64, change: P
     let mutation = Mutation { table, key: key(number), changes: vec![change] };
     let (done, answer) = completion();
     let core = &cluster.node(id).node_core;
-    append_mutations(&core.context, &core.log, vec![mutation], move |outcome| done.complete(outcome));
+    append_mutations(&core.context.tables, &core.log, vec![mutation], move |outcome| done.complete(outcome));
     cluster.run_until_idle();
     answer.result_now().unwrap();
 }
@@ -53,7 +54,7 @@ fn write(cluster: &mut Cluster, id: u64, table: TableId, number: u64, timestamp:
 pub(super) fn stored(cluster: &mut Cluster, id: u64, table: TableId) -> Vec<Mutation> {
     let selection = Selection::Tokens { first: MIN_TOKEN, last: MAX_TOKEN };
     let spec = ReadSpec { selection, ..ReadSpec::partition(table, Bytes::new(), 0) };
-    cluster.node(id).shared().tables.read_raw(&spec, ReadTier::Disk).unwrap().mutations
+    cluster.node(id).shared().tables.store.read_raw(&spec, ReadTier::Disk).unwrap().mutations
 }
 
 /// Returns the nodes that did not take part in the latest session, as the node `id` knows them. Returns `None` if there
@@ -121,7 +122,7 @@ fn a_session_follows_soon_if_there_were_too_many_hints() {
     write(&mut cluster, 3, table, 7, 5);
     cluster.run_ticks(FIRST_SESSION_TICKS);
     assert!(stored(&mut cluster, 2, table).is_empty(), "the next session is a day later");
-    cluster.node(3).shared().hints.add_repair(NodeId(2), table);
+    cluster.node(3).shared().tables.hints.add_repair(NodeId(2), table);
     cluster.run_ticks(FIRST_SESSION_TICKS);
     assert!((1..=3).all(|id| stored(&mut cluster, id, table).len() == 1));
 }

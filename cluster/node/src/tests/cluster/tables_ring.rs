@@ -7,7 +7,7 @@ use api::{ChangeStage, Consistency, NodeState, Ring};
 use core_types::token_of;
 
 use super::{
-    tables::{DETECTION_TICKS, key},
+    table_setup::{DETECTION_TICKS, key},
     tables_read::finds,
     tables_write::{holders, row, write},
     *,
@@ -18,7 +18,8 @@ const CHANGE_TICKS: u32 = 4_000;
 
 /// Returns settings with which rows move soon.
 pub(super) fn settings() -> Settings {
-    Settings { repair_pause: Duration::ZERO, ring_step_pause: Some(Duration::from_millis(100)), ..tiny() }
+    let ring_step_pause = Some(Duration::from_millis(100));
+    Settings { repair: RepairSettings { pause: Duration::ZERO, ring_step_pause, ..tiny().repair }, ..tiny() }
 }
 
 /// Creates a cluster of `size` nodes with a table. Each of its rows is stored by `factor` nodes. Only the first

@@ -3,9 +3,10 @@
 
 use api::{ChangeStage, Consistency, NodeState};
 use core_types::Lsn;
+use multi_raft::settings::InjectedBug;
 
 use super::{
-    tables::{DETECTION_TICKS, key},
+    table_setup::{DETECTION_TICKS, key},
     tables_injected_bugs::must_find,
     tables_paxos::begin_creation,
     tables_purge::{deletion, end_grace, purge},
@@ -16,7 +17,6 @@ use super::{
     tables_write::{ANSWER_TICKS, begin_write, outcome, row, write},
     *,
 };
-use multi_raft::settings::InjectedBug;
 
 /// Maximum number of ticks for which a node may pause. Its clock stands still, and nodes exchange no rows if their
 /// clocks differ by more than ten seconds.
@@ -30,7 +30,7 @@ fn start_with_outdated_node(injected_bug: Option<InjectedBug>) -> (Cluster, Tabl
     settings.tree.memtable_bytes = 1 << 20;
     let (mut cluster, table) = start(3, 2, 1, settings);
     let number = (0..100).find(|number| cluster.owners(&key(*number)) == [2]).unwrap();
-    cluster.node(2).shared().tables.lsm().request_flush(Lsn(u64::MAX));
+    cluster.node(2).shared().tables.store.lsm().request_flush(Lsn(u64::MAX));
     cluster.disconnect(1, 3);
     cluster.run_ticks(DETECTION_TICKS);
     (cluster, table, number)

@@ -5,7 +5,7 @@ use core_types::{Cell, Mutation, PartitionChange};
 use multi_raft::settings::InjectedBug;
 
 use super::{
-    tables::{DETECTION_TICKS, key},
+    table_setup::{DETECTION_TICKS, key},
     tables_injected_bugs::must_find,
     tables_repair::stored,
     tables_ring::{ring, run_until, run_until_owned_by, settings, start},
@@ -19,7 +19,8 @@ const WIDE_ROWS: u64 = 150;
 
 /// Returns settings with which all tables move as files. Memtables are so large that no other rows reach files.
 fn with_files() -> Settings {
-    let mut settings = Settings { file_load_bytes: 1, log_retained_bytes: 1 << 20, ..settings() };
+    let mut settings = Settings { log_retained_bytes: 1 << 20, ..settings() };
+    settings.repair.file_load_bytes = 1;
     settings.tree.memtable_bytes = 1 << 20;
     settings
 }
@@ -52,7 +53,7 @@ fn start_with_rows(settings: Settings) -> (Cluster, TableId) {
 
 /// Returns the number of rows in the files of a node.
 fn rows_in_files(cluster: &mut Cluster, id: u64, table: TableId) -> u64 {
-    cluster.node(id).shared().tables.rows_on_disk(table, NOW_SECONDS).0
+    cluster.node(id).shared().tables.store.rows_on_disk(table, NOW_SECONDS).0
 }
 
 /// Runs the nodes until node 2 has installed some files of the wide partition, but not all.
@@ -137,7 +138,7 @@ fn index_is_built_during_a_load(injected_bug: Option<InjectedBug>) -> bool {
     // Node 1 pauses while node 2 has begun its next file.
     let has_open_file = |cluster: &mut Cluster| {
         let files = cluster.members[1].env.disk.list(crate::TREE_FOLDER).unwrap();
-        let lsm = cluster.node(2).shared().tables.lsm();
+        let lsm = cluster.node(2).shared().tables.store.lsm();
         files.len() - 1 > lsm.trees().into_iter().map(|tree| lsm.tree_stats(tree).files).sum()
     };
     assert!((0..20).any(|_| {

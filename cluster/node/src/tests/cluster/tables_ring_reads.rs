@@ -7,18 +7,19 @@ use api::{
     ChangeStage, Consistency, OwnerChange, ReadRequest, RingChange, RingRange, conformance::ValueIndex,
 };
 use core_types::MAX_TOKEN;
+use tables::{
+    paxos::{settle, unfinished_since},
+    table_info::acceptor_table,
+};
 
 use super::{
-    tables::write_number,
+    table_setup::write_number,
     tables_paxos::{Counter, ROUND_TICKS},
     tables_read::{all_rows, whole_table},
     tables_write::holders,
     *,
 };
-use crate::{
-    paxos::{acceptor_table, settle, unfinished_since},
-    tests::power_cut::{COUNTER, NOW_SECONDS, whole_partition},
-};
+use crate::tests::power_cut::{COUNTER, NOW_SECONDS, whole_partition};
 
 pub(super) const ALL: &[u64] = &[1, 2, 3];
 /// Number of ticks after which the catalog of a new cluster does not change any more. Every change of the catalog would
@@ -45,7 +46,7 @@ pub(super) fn change_ring(
     }
     for id in nodes {
         let context = cluster.node(*id).shared();
-        let mut infos = context.all_tables();
+        let mut infos = context.tables.all_tables();
         for table in tables {
             let info = Arc::make_mut(infos.get_mut(table).unwrap());
             let ring = Arc::make_mut(&mut info.ring);
@@ -56,7 +57,7 @@ pub(super) fn change_ring(
             info.has_replicas = stage.is_some();
             info.new_factors = stage.map(|_| info.factors.clone());
         }
-        context.publish_tables(context.schema_epoch(), infos);
+        context.tables.publish_tables(context.tables.schema_epoch(), infos);
     }
 }
 
@@ -146,7 +147,7 @@ fn a_settled_partition_has_no_unfinished_write() {
         unfinished += u32::from(was_unfinished);
 
         let (done, answer) = completion();
-        settle(counter.cluster.node(1).shared(), (table, key.clone()), Consistency::Serial, done);
+        settle(&counter.cluster.node(1).shared().tables, (table, key.clone()), Consistency::Serial, done);
         counter.cluster.run_ticks(ROUND_TICKS);
         assert_eq!(answer.result_now(), Ok(()), "{steps} steps");
         assert!(!has_unfinished_write(&mut counter.cluster, 1, table, &key), "{steps} steps");

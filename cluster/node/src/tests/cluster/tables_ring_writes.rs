@@ -4,13 +4,13 @@
 use std::time::Duration;
 
 use api::{BatchRequest, ChangeStage, Consistency, NewTable};
+use tables::replica_writes::{append_mutations, planned_schema, send_planned};
 
 use super::{
     tables_ring_reads::{ALL, SETTLING_TICKS, change_ring},
     tables_write::{ANSWER_TICKS, begin_addition, counter, holders, outcome, row, write},
     *,
 };
-use crate::tables::replica_writes::{append_mutations, planned_schema, send_planned};
 
 const STAGES: [ChangeStage; 4] =
     [ChangeStage::Preparing, ChangeStage::Copying, ChangeStage::Switching, ChangeStage::Leaving];
@@ -139,7 +139,7 @@ fn an_addition_that_waits_while_the_ring_changes_twice_is_rejected() {
 
 /// Sends a row from node 3 to node 1, which was chosen with this version of the ring.
 fn send(cluster: &mut Cluster, table: TableId, number: u64, ring_version: u64) -> Result<(), ErrorKind> {
-    let context = cluster.node(3).shared().clone();
+    let context = cluster.node(3).shared().tables.clone();
     let schema = planned_schema(&context, vec![(table, ring_version)], context.hybrid_now());
     let (done, answer) = completion();
     let done = move |stored: Result<(), Error>| done.complete(stored);
@@ -152,7 +152,7 @@ fn send(cluster: &mut Cluster, table: TableId, number: u64, ring_version: u64) -
 fn a_node_rejects_rows_if_its_ring_has_changed_twice_or_it_is_no_owner_any_more() {
     let (mut cluster, table) = Cluster::with_table(5, 3, 1);
     (0..3).for_each(|_| change_ring(&mut cluster, ALL, &[table], (1, 1), None));
-    let current = cluster.node(1).shared().table_info(table).unwrap().ring.version;
+    let current = cluster.node(1).shared().tables.table_info(table).unwrap().ring.version;
     assert_eq!(send(&mut cluster, table, 1, current), Ok(()));
     assert_eq!(send(&mut cluster, table, 2, current - 1), Ok(()));
     assert_eq!(send(&mut cluster, table, 3, current - 2), Err(ErrorKind::Moved));
@@ -172,14 +172,14 @@ fn a_former_owner_does_not_send_the_rows_that_others_have_missed() {
         cluster.run_ticks(SETTLING_TICKS);
         change_ring(&mut cluster, ALL, &[table], (1, 1), None);
         let core = &cluster.node(1).node_core;
-        append_mutations(&core.context, &core.log, vec![row(table, 7)], |stored| stored.unwrap());
+        append_mutations(&core.context.tables, &core.log, vec![row(table, 7)], |stored| stored.unwrap());
         cluster.run_until_idle();
         change_ring(&mut cluster, ALL, &[table], (1, 3), stage);
         let context = cluster.node(1).shared().clone();
-        context.hints.add(&context, NodeId(3), &[row(table, 7)]);
+        tables::hint_delivery::add_hints(&context.tables, NodeId(3), &[row(table, 7)]);
         cluster.run_ticks(HINT_TICKS);
         assert_eq!(holders(&mut cluster, table, 7), expected, "{stage:?}");
-        assert_eq!(context.hints.counts(), (0, 0), "{stage:?}");
+        assert_eq!(context.tables.hints.counts(), (0, 0), "{stage:?}");
     }
 }
 
@@ -193,16 +193,16 @@ fn nothing_is_remembered_for_a_node_that_owns_no_rows_any_more() {
         assert_eq!(write(&mut cluster, 1, row(table, 1), Consistency::Quorum), Ok(()));
         let context = cluster.node(1).shared().clone();
         if needs_session {
-            context.hints.add_repair(NodeId(3), table);
+            context.tables.hints.add_repair(NodeId(3), table);
         }
         cluster.run_ticks(HINT_TICKS);
-        assert_ne!(context.hints.counts(), (0, 0), "node 3 may return");
+        assert_ne!(context.tables.hints.counts(), (0, 0), "node 3 may return");
 
-        let mut infos = context.all_tables();
+        let mut infos = context.tables.all_tables();
         let info = Arc::make_mut(infos.get_mut(&table).unwrap());
         Arc::make_mut(&mut info.ring).regions.remove(&NodeId(3));
-        context.publish_tables(context.schema_epoch(), infos);
+        context.tables.publish_tables(context.tables.schema_epoch(), infos);
         cluster.run_ticks(REPAIR_TICKS);
-        assert_eq!(context.hints.counts(), (0, 0), "{needs_session}");
+        assert_eq!(context.tables.hints.counts(), (0, 0), "{needs_session}");
     }
 }

@@ -4,7 +4,7 @@ use api::{Consistency, CounterRequest, Increment, WriteRequest};
 use core_types::{Cell, Mutation, PartitionChange};
 
 use super::{
-    tables::{RECOVERY_TICKS, key},
+    table_setup::{RECOVERY_TICKS, key},
     *,
 };
 use crate::tests::power_cut::NOW_SECONDS;

@@ -1,0 +1,391 @@
+//! Implements [`api::Tables`]: checks the requests of clients, and coordinates them.
+//!
+//! The calling thread adds a write to the queue of the log, and the log's thread completes the write. If other nodes
+//! store the rows too, [`mod@write`] sends the write to them. If different nodes store the partitions of a logged batch,
+//! the [`batch_log`] makes sure that all of them get their parts. [`write_service`] receives the writes of other nodes.
+
+mod batch_log;
+mod batch_log_search;
+mod write;
+mod write_service;
+
+use std::{
+    collections::BTreeSet,
+    iter,
+    ops::RangeInclusive,
+    sync::{Arc, Weak},
+};
+
+use api::{
+    Action, BatchRequest, CasOutcome, CasRequest, Completion, Consistency, CounterRequest, EntryOrigin, Page,
+    Permit, ReadRequest, Resource, SizeRequest, WriteRequest, on_completion,
+};
+use core_types::{
+    Encoder, Error, ErrorKind, Lsn, Mutation, NodeId, Selection, TableId, TableSize, Token, token_of,
+};
+use lsm::tree::{ReadTier, TreeError};
+use multi_raft::{memory_reservation::MemoryReservation, settings::InjectedBug};
+use quorum::{Replicas, Requirement, WriteRound};
+use rpc::ServiceId;
+use wal::{AppendCallback, LogWriter};
+
+use crate::{
+    context::TablesContext,
+    counters::{CounterUpdate, CounterWriter, increments_bytes, partition_bytes},
+    host::TablesEvent,
+    index_build::IndexBuilder,
+    log_record::{append, check_key_lengths, check_keys},
+    paxos::{PaxosDriver, PaxosService},
+    paxos_event::PaxosEvent,
+    read::{ReadService, ReplicaReader},
+    schema_agreement::{SchemaService, await_current_schema},
+    table_info::TableInfo,
+    write_messages::WriteLevel,
+    write_round::ClientWrite,
+};
+use write::WriteOrigin;
+use write_service::WriteService;
+
+/// Maximum number of rows that a read scans for one page, including deleted rows. At up to 1 µs per row, a read
+/// occupies its thread for at most 2 ms.
+const SCAN_ROWS_MAX: u64 = 2_000;
+/// Implements [`api::Tables`].
+#[derive(Clone)]
+pub struct TablesHandle {
+    /// Reference to this object, for the callbacks of unfinished requests. Not an [`Arc`], because the object contains
+    /// the log, and the log must not keep itself alive.
+    own: Weak<TablesHandle>,
+    context: Arc<TablesContext>,
+    log: LogWriter,
+    local: NodeId,
+    counters: Arc<CounterWriter>,
+    replica_reader: Arc<ReplicaReader>,
+    index_builder: Arc<IndexBuilder>,
+}
+
+impl TablesHandle {
+    pub fn new(context: Arc<TablesContext>, log: LogWriter, local: NodeId) -> Arc<TablesHandle> {
+        let counters = Arc::new(CounterWriter::new(context.clone(), log.clone(), local));
+        let replica_reader = Arc::new(ReplicaReader::new(context.clone(), log.clone(), local));
+        let index_builder = Arc::new(IndexBuilder::new(context.clone(), log.clone()));
+        Arc::new_cyclic(|own| TablesHandle {
+            own: own.clone(),
+            context,
+            log,
+            local,
+            counters,
+            replica_reader,
+            index_builder,
+        })
+    }
+
+    /// Creates the part of the event loop that runs Paxos rounds.
+    pub fn paxos_driver(&self, env: &runtime::Env) -> PaxosDriver {
+        PaxosDriver::new(self.local, env, self.replica_reader.clone())
+    }
+
+    /// Registers the services that answer the requests of other nodes. If there can be other nodes, also begins to
+    /// finish their batches, and to wait for the current schema.
+    pub fn serve_other_nodes(self: &Arc<Self>) {
+        let (rpc, context) = (&self.context.rpc, || self.context.clone());
+        rpc.register(ServiceId::Catalog, Arc::new(SchemaService { context: context() }));
+        rpc.register(ServiceId::Reads, Arc::new(ReadService { context: context() }));
+        rpc.register(ServiceId::Writes, Arc::new(WriteService { tables: self.clone() }));
+        rpc.register(ServiceId::Paxos, Arc::new(PaxosService { context: context() }));
+        if self.context.can_have_peers {
+            self.start_finishing_batches();
+            await_current_schema(&self.context);
+        }
+    }
+
+    /// Writes mutations without a permit, each partition by itself.
+    pub fn write_unchecked(&self, mutations: Vec<Mutation>, level: Consistency, completion: Completion<()>) {
+        self.begin_write(mutations, level, false, completion);
+    }
+
+    /// Writes mutations. `M` is a vector, or an array if there is only one mutation, which saves an allocation.
+    fn begin_write<M: AsRef<[Mutation]> + AsMut<[Mutation]> + Into<Vec<Mutation>> + Send + 'static>(
+        &self,
+        mut mutations: M,
+        consistency: Consistency,
+        is_atomic: bool,
+        completion: Completion<()>,
+    ) {
+        let _preparation = self.context.preparations.begin();
+        self.context.date_deletions(mutations.as_mut());
+        let tables = mutations.as_ref().iter().map(|mutation| mutation.table);
+        match self.begin_own_round(tables, consistency) {
+            Ok(Some((round, false))) => self.write_here(mutations, round, completion),
+            Ok(Some((round, true))) => self.write_with_entries(mutations.into(), round, completion),
+            Ok(None) => {
+                let level = WriteLevel { consistency, region: &self.context.settings.region };
+                let origin = WriteOrigin::Client { is_atomic };
+                self.write_to_owners(mutations.into(), level, origin, completion);
+            }
+            Err(cause) => completion.complete(Err(cause)),
+        }
+    }
+
+    /// Starts the quorum round of an unconditional write if this node is the only owner of all rows of the `tables`.
+    /// Also returns whether any of the tables has indexes. Returns `None` if other nodes store rows too.
+    fn begin_own_round(
+        &self,
+        tables: impl Iterator<Item = TableId>,
+        consistency: Consistency,
+    ) -> Result<Option<(WriteRound, bool)>, Error> {
+        self.context.check_schema()?;
+        if consistency.is_serial() {
+            return Err(Error::invalid("an unconditional write cannot have a serial consistency level"));
+        }
+        let (mut needed, mut has_indexes) = (0, false);
+        for table in tables {
+            let properties = |info: &TableInfo| (info.is_only_here, info.factors.total, info.has_indexes);
+            let (is_only_here, factor, is_indexed) = self.context.with_info(table, properties)?;
+            if !is_only_here {
+                return Ok(None);
+            }
+            needed = needed.max(consistency.required(factor));
+            has_indexes |= is_indexed;
+        }
+        let replicas = Replicas::one(self.local);
+        let round = WriteRound::begin(replicas, Requirement::of_all(&replicas, needed))?;
+        Ok(Some((round, has_indexes)))
+    }
+
+    /// Writes mutations that only this node stores, as one record of the log.
+    fn write_here<M: AsRef<[Mutation]> + Send + 'static>(
+        &self,
+        mutations: M,
+        round: WriteRound,
+        completion: Completion<()>,
+    ) {
+        let (reservation, payload) = match self.prepare_record(mutations.as_ref()) {
+            Ok(prepared) => prepared,
+            Err(cause) => return completion.complete(Err(cause)),
+        };
+        let client = ClientWrite { round, completion, reservation };
+        let pending = PendingWrite { context: self.context.clone(), local: self.local, mutations, client };
+        append(&self.log, &payload, Box::new(pending));
+    }
+
+    /// Works like [`TablesHandle::write_here`], and also writes the index entries that follow from the mutations.
+    fn write_with_entries(
+        &self,
+        mut mutations: Vec<Mutation>,
+        round: WriteRound,
+        completion: Completion<()>,
+    ) {
+        match self.context.index_entries_of(&mutations, EntryOrigin::NewWrite) {
+            Ok(entries) => {
+                mutations.extend(entries);
+                self.write_here(mutations, round, completion);
+            }
+            Err(cause) => completion.complete(Err(cause)),
+        }
+    }
+
+    /// Checks mutations, reserves memory, and encodes the record for the log.
+    fn prepare_record(&self, mutations: &[Mutation]) -> Result<(MemoryReservation, Vec<u8>), Error> {
+        mutations.iter().try_for_each(check_keys)?;
+        let bytes = mutations.iter().map(Mutation::memory_bytes).sum();
+        let reservation = self.context.admit(bytes)?;
+        let mut payload = Encoder::with_capacity(bytes);
+        mutations.iter().for_each(|mutation| mutation.encode(&mut payload));
+        self.check_record(payload.len())?;
+        Ok((reservation, payload.into_vec()))
+    }
+
+    /// Adds to counters, on this node or at an owner.
+    fn begin_addition(&self, request: CounterRequest, completion: Completion<()>) {
+        // Read before the owners are known. If they change in between, the version is too low, which does no harm.
+        let ring_version = self.context.with_info(request.table, |info| info.ring.version).unwrap_or(0);
+        match self.begin_own_round(iter::once(request.table), request.consistency) {
+            Ok(Some((round, _))) => self.add_here(request, round, ring_version, completion),
+            Ok(None) => {
+                let region = &self.context.settings.region;
+                self.add_at_owner(request, region, WriteOrigin::Client { is_atomic: true }, completion);
+            }
+            Err(cause) => completion.complete(Err(cause)),
+        }
+    }
+
+    /// Adds to counters, and adds again if the outcome is uncertain. This is wrong: see
+    /// [`InjectedBug::CounterRepeated`].
+    fn add_repeatedly(&self, request: CounterRequest, completion: Completion<()>) {
+        let (tables, repeated) = (self.clone(), request.clone());
+        let answered = on_completion(move |answer: Result<(), Error>| match answer {
+            Err(cause) if matches!(cause.kind, ErrorKind::Uncertain { .. }) => {
+                tables.begin_addition(repeated, completion);
+            }
+            answer => completion.complete(answer),
+        });
+        self.begin_addition(request, answered);
+    }
+
+    /// Adds to counters of a partition that this node stores. `round` counts the owners that have confirmed. They were
+    /// chosen with this version of the ring.
+    fn add_here(
+        &self,
+        request: CounterRequest,
+        round: WriteRound,
+        ring_version: u64,
+        completion: Completion<()>,
+    ) {
+        let reservation = match self.admit_counters(&request) {
+            Ok(reservation) => reservation,
+            Err(cause) => return completion.complete(Err(cause)),
+        };
+        let client = ClientWrite { round, completion, reservation };
+        let CounterRequest { table, key, increments, .. } = request;
+        self.counters.add((table, key), CounterUpdate { increments, client, ring_version });
+    }
+
+    /// Checks an addition to counters, and reserves memory.
+    fn admit_counters(&self, request: &CounterRequest) -> Result<MemoryReservation, Error> {
+        let longest = request.increments.iter().map(|increment| increment.clustering.len()).max();
+        check_key_lengths(request.key.len(), longest.unwrap_or(0))?;
+        let bytes = partition_bytes(&request.key) + increments_bytes(&request.increments);
+        self.check_record(bytes)?;
+        self.context.admit(bytes)
+    }
+
+    /// Rejects a write whose record would be too long for the log.
+    fn check_record(&self, bytes: usize) -> Result<(), Error> {
+        let limit = self.context.settings.max_record_bytes;
+        if bytes as u64 > limit {
+            return Err(Error::invalid(format!(
+                "a write has {bytes} bytes, but at most {limit} are allowed"
+            )));
+        }
+        Ok(())
+    }
+
+    /// Checks a conditional write, and reserves memory.
+    fn admit_conditional(&self, permit: Permit, cas: &CasRequest) -> Result<MemoryReservation, Error> {
+        permit.check(Action::Write, Resource::Table(cas.table))?;
+        self.context.check_not_lost(cas.table, || token_range(&cas.key))?;
+        let reservation = self.context.admit(ROUND_BYTES + cas.key.len())?;
+        self.context.check_schema().map(|()| reservation)
+    }
+}
+
+impl api::Tables for TablesHandle {
+    fn next_timestamp(&self) -> i64 {
+        self.context.next_timestamp(&self.log)
+    }
+
+    fn write(&self, permit: Permit, write: WriteRequest, completion: Completion<()>) {
+        match permit.check(Action::Write, Resource::Table(write.mutation.table)) {
+            Ok(()) => self.begin_write([write.mutation], write.consistency, true, completion),
+            Err(cause) => completion.complete(Err(cause)),
+        }
+    }
+
+    fn write_batch(&self, permits: Vec<Permit>, batch: BatchRequest, completion: Completion<()>) {
+        match check_permits(&permits, &batch.mutations) {
+            Ok(()) if batch.mutations.is_empty() => completion.complete(Ok(())),
+            Ok(()) => self.begin_write(batch.mutations, batch.consistency, batch.is_atomic, completion),
+            Err(cause) => completion.complete(Err(cause)),
+        }
+    }
+
+    fn add_to_counters(&self, permit: Permit, request: CounterRequest, completion: Completion<()>) {
+        match permit.check(Action::Write, Resource::Table(request.table)) {
+            Ok(()) if self.context.settings.active_bug() == Some(InjectedBug::CounterRepeated) => {
+                self.add_repeatedly(request, completion);
+            }
+            Ok(()) => self.begin_addition(request, completion),
+            Err(cause) => completion.complete(Err(cause)),
+        }
+    }
+
+    fn read(&self, permit: Permit, read: ReadRequest, completion: Completion<Page>) {
+        let allowed = permit.check(Action::Read, Resource::Table(read.table));
+        let tokens = || match &read.selection {
+            Selection::Partition { key, .. } => token_range(key),
+            Selection::Tokens { first, last } => *first..=*last,
+        };
+        if let Err(cause) = allowed.and_then(|()| self.context.check_not_lost(read.table, tokens)) {
+            return completion.complete(Err(cause));
+        }
+        if !read.consistency.is_serial() {
+            return self.replica_reader.read_rows(read, SCAN_ROWS_MAX, completion);
+        }
+        match self.context.admit(ROUND_BYTES) {
+            Ok(reservation) => {
+                self.context.post(TablesEvent::Paxos(PaxosEvent::Read { read, completion, reservation }));
+            }
+            Err(cause) => completion.complete(Err(cause)),
+        }
+    }
+
+    fn compare_and_set(&self, permit: Permit, cas: CasRequest, completion: Completion<CasOutcome>) {
+        match self.admit_conditional(permit, &cas) {
+            Ok(reservation) => {
+                self.context.post(TablesEvent::Paxos(PaxosEvent::Write { cas, completion, reservation }));
+            }
+            Err(cause) => completion.complete(Err(cause)),
+        }
+    }
+
+    fn estimate_size(&self, permit: Permit, size: SizeRequest, completion: Completion<TableSize>) {
+        let SizeRequest { table, ranges } = size;
+        let allowed = permit.check(Action::Read, Resource::Table(table));
+        if let Err(cause) = allowed.and_then(|()| self.context.check_table(table)) {
+            return completion.complete(Err(cause));
+        }
+        match self.context.store.estimate_size(table, &ranges, ReadTier::Memory) {
+            Err(TreeError::WouldBlock) => {}
+            size => return completion.complete(size.map_err(Error::from)),
+        }
+        let context = self.context.clone();
+        self.context.read_pool.submit(Box::new(move |turn| {
+            let size = turn.and_then(|()| Ok(context.store.estimate_size(table, &ranges, ReadTier::Disk)?));
+            completion.complete(size);
+        }));
+    }
+
+    fn build_index(&self, permit: Permit, index: TableId, completion: Completion<()>) {
+        match permit.check(Action::Write, Resource::Table(index)) {
+            Ok(()) => self.index_builder.build(index, completion),
+            Err(cause) => completion.complete(Err(cause)),
+        }
+    }
+}
+
+/// Memory of a conditional write or serial read in progress, in bytes. The partition key is not included.
+const ROUND_BYTES: usize = 1024;
+
+/// Returns the range that contains only the token of a partition.
+fn token_range(key: &[u8]) -> RangeInclusive<Token> {
+    let token = token_of(key);
+    token..=token
+}
+
+/// Checks that a batch has a permit for each of its tables, in the order in which the tables first occur.
+fn check_permits(permits: &[Permit], mutations: &[Mutation]) -> Result<(), Error> {
+    let (mut permits, mut tables) = (permits.iter(), BTreeSet::new());
+    for Mutation { table, .. } in mutations {
+        if tables.insert(*table) {
+            let permit = permits.next().ok_or_else(|| Error::bug("a batch has no permit for a table"))?;
+            permit.check(Action::Write, Resource::Table(*table))?;
+        }
+    }
+    Ok(())
+}
+
+/// A write that only this node stores, which was appended to the log and is not answered yet. The queue of the log owns
+/// this value.
+struct PendingWrite<M> {
+    context: Arc<TablesContext>,
+    local: NodeId,
+    mutations: M,
+    client: ClientWrite,
+}
+
+impl<M: AsRef<[Mutation]> + Send> AppendCallback for PendingWrite<M> {
+    fn on_durable(self: Box<Self>, outcome: Result<Lsn, Error>) {
+        let applied = outcome.and_then(|lsn| self.context.apply(lsn, self.mutations.as_ref()));
+        self.client.finish(&self.context, self.local, applied);
+    }
+}

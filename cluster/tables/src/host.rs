@@ -1,0 +1,29 @@
+//! Defines what tables need from the node that runs them.
+
+use api::Completion;
+use core_types::{Hlc, Lsn};
+
+use crate::paxos_event::PaxosEvent;
+
+/// The event loop and the maintenance of a node. Any thread may call the methods, and they must not wait.
+pub trait TablesHost: Send + Sync {
+    /// Sends an event to the event loop, which may run on the calling thread.
+    fn post(&self, event: TablesEvent);
+
+    /// Wakes maintenance, because there may be something to flush, compact or drop.
+    fn wake_maintenance(&self);
+}
+
+/// An event for the event loop.
+pub enum TablesEvent {
+    /// Goes to [`PaxosDriver::react`](crate::PaxosDriver::react).
+    Paxos(PaxosEvent),
+    /// A new upper bound for the times that this node issues is durable.
+    ClockBoundDurable { bound: Hlc, lsn: Lsn },
+    /// This node has another version of the schema, which other nodes should learn at once.
+    SchemaChanged,
+    /// Completes when this node has applied all changes of the catalog that were acknowledged before.
+    AwaitCatalog(Completion<()>),
+    /// Asks whether this node leads the catalog's Raft group.
+    LeadsCatalog(Completion<bool>),
+}
