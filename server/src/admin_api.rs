@@ -28,9 +28,7 @@ use core_types::{Error, NodeId, TableId, Token};
 use etcd::RestoreStep;
 use node::AdminCommand;
 
-use crate::{
-    cluster_status::ClusterStatus, drain::ClientDrain, key_rotation::KeyRotation, start::ETCD_GROUP,
-};
+use crate::{cluster_status::ClusterStatus, drain::ClientDrain, key_rotation::KeyRotation};
 
 /// Name of the HTTP header that every admin command must have.
 pub(crate) const ADMIN_HEADER: &str = "x-holdfast-order";
@@ -115,7 +113,7 @@ impl AdminRequest {
                 cluster_status.check_table(principal, table, first).await
             }
             AdminRequest::RestoreEtcd(step) => {
-                let next_step = etcd::restore(cluster_status.store(), principal, ETCD_GROUP, step).await?;
+                let next_step = etcd::restore(cluster_status.store(), principal, etcd::GROUP, step).await?;
                 Ok(format!("{next_step}\n"))
             }
         }

@@ -14,7 +14,7 @@ use std::{
 use clap::{Parser, Subcommand};
 use tls::JoinToken;
 
-use crate::{exit::ExitError, settings::invalid_setting};
+use crate::{exit::ExitError, protocols::Protocol, settings::invalid_setting};
 
 pub(crate) use access_args::{
     CertificateArgs, GrantArgs, PasswordArgs, RoleCommand, ShowUserArgs, UserCommand,
@@ -379,52 +379,6 @@ impl StartArgs {
     }
 }
 
-/// Protocols that a node serves. `holdfast start` lists the protocols in the order of the variants.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Protocol {
-    Cql,
-    ZooKeeper,
-    Etcd,
-    Http,
-    /// The protocol between nodes.
-    Node,
-}
-
-impl Protocol {
-    pub(crate) const ALL: [Protocol; 5] =
-        [Protocol::Cql, Protocol::ZooKeeper, Protocol::Etcd, Protocol::Http, Protocol::Node];
-
-    /// Parses `PROTOCOL=ADDRESS`. Returns the address as text.
-    fn parse_with_address(text: &str) -> Result<(Protocol, &str), String> {
-        let (name, address) = text.split_once('=').ok_or("expected PROTOCOL=IP:PORT")?;
-        let protocol = Protocol::ALL.into_iter().find(|protocol| protocol.name() == name);
-        let protocol = protocol.ok_or_else(|| {
-            format!("unknown protocol {name:?}; known protocols: cql, zookeeper, etcd, http, node")
-        })?;
-        Ok((protocol, address))
-    }
-
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Protocol::Cql => "cql",
-            Protocol::ZooKeeper => "zookeeper",
-            Protocol::Etcd => "etcd",
-            Protocol::Http => "http",
-            Protocol::Node => "node",
-        }
-    }
-
-    pub(crate) fn standard_port(self) -> u16 {
-        match self {
-            Protocol::Cql => 9042,
-            Protocol::ZooKeeper => 2181,
-            Protocol::Etcd => 2379,
-            Protocol::Http => 7070,
-            Protocol::Node => 7071,
-        }
-    }
-}
-
 /// Address of a node: a host name or IP address, and the port of a listener. The default is the standard port of the
 /// listener `node`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -532,7 +486,7 @@ impl FromStr for AdvertisedAddress {
         let (protocol, address) = Protocol::parse_with_address(text)?;
         let (host, port) = match parse_ip_and_port(address) {
             Ok(address) => (AdvertisedHost::Ip(address.ip()), address.port()),
-            Err(reason) if ![Protocol::Etcd, Protocol::Http].contains(&protocol) => return Err(reason),
+            Err(reason) if !protocol.sends_urls() => return Err(reason),
             Err(_) => {
                 let PeerAddress { host, port } = PeerAddress::parse(address, protocol.standard_port())?;
                 let is_valid = |c: char| c.is_ascii_alphanumeric() || "-._".contains(c);
@@ -593,7 +547,10 @@ mod tests {
         let read: ListenAddress = "cql=127.0.0.1:0".parse().expect("an address");
         assert_eq!(
             read,
-            ListenAddress { protocol: Protocol::Cql, address: Some(([127, 0, 0, 1], 0).into()) }
+            ListenAddress {
+                protocol: Protocol::of(&cql::PROTOCOL),
+                address: Some(([127, 0, 0, 1], 0).into())
+            }
         );
         assert_eq!("http=off".parse(), Ok(ListenAddress { protocol: Protocol::Http, address: None }));
         for wrong in ["cql", "kafka=off", "cql=9042", "cql=example.org:9042"] {

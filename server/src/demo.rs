@@ -26,8 +26,9 @@ use runtime::{
 use tls::JoinToken;
 
 use crate::{
-    cli::{DemoArgs, Protocol},
+    cli::DemoArgs,
     exit::{ExitError, ExitReason},
+    protocols::Protocol,
     start::system,
 };
 use row_prober::RowProber;
@@ -62,7 +63,7 @@ async fn run(options: &DemoArgs) -> Result<(), ExitError> {
         let node = Node::start(number, *node_addresses, temp_dir.path(), &peers, &token, &clock)?;
         let row_prober = RowProber {
             node: number,
-            cql: node_addresses.of(Protocol::Cql),
+            cql: node_addresses.of(Protocol::of(&cql::PROTOCOL)),
             http: node_addresses.of(Protocol::Http),
             written_rows: written_rows.clone(),
             observed_node: node.observed_node.clone(),
@@ -186,13 +187,14 @@ impl Node {
             .collect();
         arguments.extend(["--data-dir".to_owned(), data.display().to_string()]);
         arguments.extend(["--locality".to_owned(), format!("zone=z{number}")]);
-        for protocol in Protocol::ALL {
+        for protocol in Protocol::all() {
             arguments
                 .extend(["--listen".to_owned(), format!("{}={}", protocol.name(), addresses.of(protocol))]);
         }
         let log = folder.join(format!("node-{number}.log"));
         let program = ChildProcess::start_self(&arguments, &log).map_err(system)?;
-        let (zookeeper, cql) = (addresses.of(Protocol::ZooKeeper), addresses.of(Protocol::Cql));
+        let (zookeeper, cql) =
+            (addresses.of(Protocol::of(&zookeeper::PROTOCOL)), addresses.of(Protocol::of(&cql::PROTOCOL)));
         let observed = Arc::new(Mutex::new(ObservedNode::new(number, zookeeper, cql)));
         drop(runtime::task::spawn(prober::watch(
             addresses.of(Protocol::Http),

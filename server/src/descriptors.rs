@@ -18,10 +18,7 @@ const HTTP_MAX: usize = 256;
 pub(crate) fn divide(limit: u64, components: &mut ComponentSettings) {
     let limit = usize::try_from(limit).unwrap_or(usize::MAX).min(1 << 30);
     let own = OWN_MAX.min(limit / 2);
-    let clients = ConnectionQuota::new(limit - own);
-    components.cql.limits.quota = clients.clone();
-    components.zookeeper.connections.quota = clients.clone();
-    components.etcd.connections.quota = clients;
+    components.client_quota = ConnectionQuota::new(limit - own);
     components.http.quota = ConnectionQuota::new(HTTP_MAX.min(own / 8));
     let tree = &mut components.node.tree;
     tree.max_open_files = tree.max_open_files.min(own / 4).max(1);

@@ -37,6 +37,7 @@ mod operator_token;
 mod passwords;
 mod peer_network;
 mod process_metrics;
+mod protocols;
 mod repair;
 mod settings;
 #[cfg(feature = "simulation")]
@@ -50,9 +51,14 @@ mod verify;
 use std::process::ExitCode;
 
 use clap::Parser;
+use protocol_common::ProtocolSpec;
 
-/// Parses the command line, runs the command, and returns the exit code.
-pub fn main() -> ExitCode {
+pub use protocols::CLIENT_PROTOCOLS;
+
+/// Parses the command line, runs the command, and returns the exit code. Nodes serve the client protocols
+/// `protocols`, which must begin with [`CLIENT_PROTOCOLS`].
+pub fn main(protocols: &[&'static ProtocolSpec]) -> ExitCode {
+    protocols::install(protocols);
     let cli = cli::Cli::parse();
     tracing_subscriber::fmt()
         .with_max_level(tracing::Level::WARN)

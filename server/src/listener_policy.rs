@@ -7,9 +7,10 @@
 use std::{collections::BTreeMap, net::SocketAddr, path::PathBuf};
 
 use crate::{
-    cli::{Protocol, StartArgs},
+    cli::StartArgs,
     exit::{ExitError, ExitReason},
     listeners,
+    protocols::Protocol,
     settings::{Settings, invalid_setting},
     tls_settings::TlsSetting,
 };
@@ -32,7 +33,7 @@ impl ListenerPolicy {
     /// If the settings allow access from other machines without a login or without TLS.
     pub(crate) fn new(options: &StartArgs, settings: &Settings) -> Result<ListenerPolicy, ExitError> {
         let (mut tls, mut exposed) = (BTreeMap::new(), BTreeMap::new());
-        for protocol in Protocol::ALL {
+        for protocol in Protocol::all() {
             let setting = settings.tls(protocol);
             let address = listeners::listen_address_of(options, protocol);
             // The protocol `node` may listen anywhere, because it authenticates peers with certificates.
@@ -136,11 +137,11 @@ mod tests {
     fn listeners_that_other_machines_can_reach_demand_tls_and_a_login() {
         let exposed = policy("--listen zookeeper=10.0.0.1:2181").expect("a valid policy");
         assert!(exposed.requires_login);
-        for protocol in Protocol::ALL {
+        for protocol in Protocol::all() {
             let is_demanded = exposed.tls(protocol) == TlsSetting::Required;
-            assert_eq!(is_demanded, protocol == Protocol::ZooKeeper, "{protocol:?}");
+            assert_eq!(is_demanded, protocol == Protocol::of(&zookeeper::PROTOCOL), "{protocol:?}");
         }
-        let error = exposed.missing_certificate(Protocol::ZooKeeper);
+        let error = exposed.missing_certificate(Protocol::of(&zookeeper::PROTOCOL));
         assert_eq!(error.exit, ExitReason::Insecure);
         for part in
             ["zookeeper", "holdfast certificate HOST...", "holdfast user add NAME --superuser", "--insecure"]

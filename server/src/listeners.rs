@@ -10,8 +10,9 @@ use node::AdvertisedAddresses;
 use runtime::{Disk, net::Listener};
 
 use crate::{
-    cli::{AdvertisedAddress, AdvertisedHost, ListenAddress, Protocol, StartArgs},
+    cli::{AdvertisedAddress, AdvertisedHost, ListenAddress, StartArgs},
     exit::{ExitError, ExitReason},
+    protocols::Protocol,
     settings::invalid_setting,
 };
 
@@ -46,7 +47,7 @@ pub(crate) fn can_have_peers(options: &StartArgs) -> bool {
 /// Opens a listener for every enabled protocol. The listener `node` is opened only if `has_peers` is true.
 pub(crate) async fn open_all(options: &StartArgs, has_peers: bool) -> Result<Vec<OpenListener>, ExitError> {
     let mut open = Vec::new();
-    for protocol in Protocol::ALL {
+    for protocol in Protocol::all() {
         let Some(address) = listen_address_of(options, protocol) else { continue };
         if protocol == Protocol::Node && !has_peers {
             if last_of(&options.listen, protocol).is_some() {

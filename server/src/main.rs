@@ -7,5 +7,5 @@ static ALLOCATOR: runtime::Allocator = runtime::Allocator;
 
 fn main() -> ExitCode {
     runtime::return_unused_memory_at_once();
-    server::main()
+    server::main(server::CLIENT_PROTOCOLS)
 }

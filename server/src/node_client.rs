@@ -24,12 +24,13 @@ use crate::{
     access_api::AccessRequest,
     admin_api::ADMIN_HEADER,
     certificate,
-    cli::{NodeArgs, PeerAddress, Protocol},
+    cli::{NodeArgs, PeerAddress},
     exit::{ExitError, ExitReason},
     http::{RUN_HEADER, proof_of_run},
     http_credentials::HttpCredentials,
     listeners::{self, RunningNode},
     operator_token, passwords,
+    protocols::Protocol,
     start::system,
 };
 

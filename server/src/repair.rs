@@ -10,7 +10,7 @@ use crate::{
     data_directory,
     exit::{ExitError, ExitReason},
     http_client::table,
-    start::groups,
+    protocols::groups,
 };
 
 /// Shows which data the node has. With `--yes`, turns the node into a new cluster.

@@ -1,180 +1,48 @@
 //! Reads the settings of a node from a TOML file and the `--set` options, and converts them for each component.
 //!
 //! Each component has its own settings type, which defines the defaults and explains them. This module defines the
-//! names that users may set. `docs/settings.md` lists these names.
+//! names that users may set, except those of client protocols, which read their own sections. `docs/settings.md` lists
+//! all names.
 
 use std::{
+    collections::BTreeMap,
     path::{Path, PathBuf},
     time::Duration,
 };
 
-use protocol_common::ConnectionLimits;
-use serde::Deserialize;
+use core_types::Error;
+use protocol_common::{
+    ConnectionLimits, ConnectionQuota, NodeLimits, ProtocolSettings, SettingsSection, any_value, within,
+};
 
 use crate::{
-    cli::Protocol,
     exit::{ExitError, ExitReason},
     listener_policy::ListenerPolicy,
-    tls_settings::{self, TlsSetting},
+    protocols::{Protocol, client_protocols},
+    tls_settings::{self, PeerCertificates, TlsSetting, TlsSettings},
 };
 
 /// All settings that users may set. A setting that is missing has its default.
-#[derive(Debug, Default, Deserialize)]
-#[serde(deny_unknown_fields, default)]
+#[derive(Debug)]
 pub(crate) struct Settings {
-    cluster: Cluster,
-    memory: Memory,
-    log: Log,
-    engine: Engine,
-    repair: Repair,
-    cql: Cql,
-    zookeeper: ZooKeeper,
-    etcd: Etcd,
-    http: Http,
-    auth: Auth,
-    audit: Audit,
-    encryption: Encryption,
-    tls: tls_settings::TlsSettings,
-    node: tls_settings::PeerCertificates,
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-struct Cluster {
-    name: Option<String>,
-    region: Option<String>,
-    zone: Option<String>,
-    leases: Option<bool>,
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-struct Memory {
-    budget_bytes: Option<usize>,
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-struct Log {
-    segment_bytes: Option<u64>,
-    max_record_bytes: Option<u64>,
-    queue_bytes: Option<u64>,
-    group_commit_wait_us: Option<u64>,
-    prewrite_bytes: Option<u64>,
-    retained_bytes: Option<u64>,
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-struct Engine {
-    cache_bytes: Option<usize>,
-    memtable_bytes: Option<usize>,
-    block_bytes: Option<usize>,
-    file_bytes: Option<u64>,
-    level_bytes: Option<u64>,
-    compression: Option<Compression>,
-}
-
-#[derive(Clone, Copy, Debug, Deserialize)]
-#[serde(rename_all = "lowercase")]
-enum Compression {
-    None,
-    Lz4,
-    Zstd,
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-struct Repair {
-    early_interval_ms: Option<u64>,
-    early_deletions: Option<u64>,
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-struct Cql {
-    filtering: Option<Filtering>,
-    filtering_rows: Option<u64>,
-    filtering_bytes: Option<u64>,
-    filtering_ms: Option<u64>,
-    read_ms: Option<u64>,
-    range_read_ms: Option<u64>,
-    max_frame_bytes: Option<usize>,
-    connections: Option<u32>,
-    tls: Option<TlsSetting>,
-}
-
-#[derive(Clone, Copy, Debug, Deserialize)]
-#[serde(rename_all = "lowercase")]
-enum Filtering {
-    Strict,
-    Bounded,
-    Permissive,
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-struct ZooKeeper {
-    tick_ms: Option<u32>,
-    min_session_ticks: Option<u32>,
-    max_session_ticks: Option<u32>,
-    max_request_bytes: Option<usize>,
-    max_response_bytes: Option<usize>,
-    in_flight: Option<usize>,
-    watch_bytes: Option<usize>,
-    cache_bytes: Option<usize>,
-    expiry_check_ms: Option<u32>,
-    enforce_quota: Option<bool>,
-    super_digest: Option<String>,
-    four_letter_words: Option<Vec<String>>,
-    connections: Option<u32>,
-    tls: Option<TlsSetting>,
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-struct Etcd {
-    max_request_bytes: Option<usize>,
-    max_txn_ops: Option<usize>,
-    min_lease_ttl_s: Option<i64>,
-    auto_compaction_ms: Option<u64>,
-    watch_queue_bytes: Option<usize>,
-    watch_bytes: Option<usize>,
-    progress_notify_ms: Option<u64>,
-    connections: Option<u32>,
-    tls: Option<TlsSetting>,
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-struct Http {
-    tls: Option<TlsSetting>,
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-struct Auth {
-    required: Option<bool>,
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-struct Audit {
-    max_bytes: Option<u64>,
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-struct Encryption {
-    key_file: Option<PathBuf>,
+    node: node::Settings,
+    /// Section of each client protocol, in the order of [`client_protocols`].
+    protocols: Vec<SettingsSection>,
+    listener_tls: BTreeMap<Protocol, TlsSetting>,
+    requires_login: Option<bool>,
+    audit_bytes: u64,
+    encryption_key_file: Option<PathBuf>,
+    tls: TlsSettings,
+    peers: PeerCertificates,
 }
 
 /// Settings of the components of a node.
 pub(crate) struct ComponentSettings {
     pub(crate) node: node::Settings,
-    pub(crate) cql: cql::Settings,
-    pub(crate) zookeeper: zookeeper::Settings,
-    pub(crate) etcd: etcd::Settings,
+    /// Settings of each client protocol, in the order of [`client_protocols`].
+    pub(crate) protocols: Vec<Box<dyn ProtocolSettings>>,
+    /// Connections that the clients of all protocols share.
+    pub(crate) client_quota: ConnectionQuota,
     /// Limits for connections to the HTTP API.
     pub(crate) http: ConnectionLimits,
     /// Limits for connections to other nodes.
@@ -183,228 +51,138 @@ pub(crate) struct ComponentSettings {
     pub(crate) audit_bytes: u64,
 }
 
+#[cfg(any(test, feature = "simulation"))]
+impl ComponentSettings {
+    /// Returns the settings of the client protocol whose type of settings is `T`.
+    pub(crate) fn of_protocol<T: ProtocolSettings>(&mut self) -> &mut T {
+        let mut all = self.protocols.iter_mut().map(|settings| &mut **settings as &mut dyn std::any::Any);
+        all.find_map(|settings| settings.downcast_mut()).expect("the protocol is installed")
+    }
+}
+
 /// Default maximum size of the audit log, in bytes. This is enough for about 400,000 lines.
 const AUDIT_BYTES: u64 = 64 << 20;
 /// Zstandard's default compression level. Higher levels are slower and save little space.
 const ZSTD_LEVEL: u8 = 3;
 
-impl Engine {
-    fn apply_to(&self, tree: &mut node::TreeSettings) -> Result<(), ExitError> {
-        set("engine.cache_bytes", &mut tree.cache_bytes, self.cache_bytes, |_| true)?;
-        let memtable = self.memtable_bytes;
-        set("engine.memtable_bytes", &mut tree.memtable_bytes, memtable, within(64 << 10, 1 << 30))?;
-        set("engine.block_bytes", &mut tree.block_bytes, self.block_bytes, within(512, 1 << 20))?;
-        let least = (tree.block_bytes as u64).max(64 << 10);
-        set("engine.file_bytes", &mut tree.file_bytes, self.file_bytes, within(least, 1 << 30))?;
-        set("engine.level_bytes", &mut tree.base_level_bytes, self.level_bytes, within(64 << 10, 1 << 40))?;
-        let compression = self.compression.map(|compression| match compression {
-            Compression::None => node::Compression::None,
-            Compression::Lz4 => node::Compression::Lz4,
-            Compression::Zstd => node::Compression::Zstd { level: ZSTD_LEVEL },
-        });
-        set("engine.compression", &mut tree.compression, compression, |_| true)
-    }
+/// Removes a section from all settings, and lets `read` read it. Fails if it has other keys too.
+fn read_section<T>(
+    all: &mut toml::Table,
+    name: &'static str,
+    read: impl FnOnce(&mut SettingsSection) -> Result<T, Error>,
+) -> Result<T, Error> {
+    let mut section = SettingsSection::take(all, name)?;
+    let value = read(&mut section)?;
+    section.finish().map(|()| value)
 }
 
-impl Repair {
-    fn apply_to(&self, node: &mut node::Settings) -> Result<(), ExitError> {
-        let interval = self.early_interval_ms.map(Duration::from_millis);
-        let is_interval = within(Duration::from_secs(60), Duration::from_secs(86_400));
-        set("repair.early_interval_ms", &mut node.repair.early_interval, interval, is_interval)?;
-        let deletions = &mut node.repair.early_deletions;
-        set("repair.early_deletions", deletions, self.early_deletions, within(1, 1_000_000_000_000))
-    }
+fn read_node(all: &mut toml::Table) -> Result<node::Settings, Error> {
+    let mut node = node::Settings::default();
+    read_section(all, "cluster", |section| {
+        let is_name = |name: &String| (1..=255).contains(&name.len());
+        section.read("name", &mut node.cluster_name, |name| !name.is_empty())?;
+        section.read("region", &mut node.locality.region, is_name)?;
+        section.read("zone", &mut node.locality.zone, is_name)?;
+        section.read("leases", &mut node.groups.leases_enabled, any_value)
+    })?;
+    read_section(all, "memory", |section| {
+        section.read("budget_bytes", &mut node.memory_budget_bytes, within(1 << 20, usize::MAX))
+    })?;
+    read_section(all, "log", |section| {
+        let log = &mut node.log;
+        section.read("segment_bytes", &mut log.segment_bytes, within(256 << 10, 1 << 30))?;
+        section.read("max_record_bytes", &mut log.max_record_bytes, within(1 << 10, 16 << 20))?;
+        section.read("queue_bytes", &mut log.queue_bytes, within(64 << 10, 1 << 30))?;
+        section.read("group_commit_wait_us", &mut log.group_commit_wait_us, within(0, 10_000))?;
+        section.read("prewrite_bytes", &mut log.prewrite_bytes, within(0, 32 << 20))?;
+        section.read("retained_bytes", &mut node.log_retained_bytes, within(64 << 10, 1 << 40))
+    })?;
+    read_section(all, "engine", |section| read_engine(section, &mut node.tree))?;
+    read_section(all, "repair", |section| {
+        if let Some(ms) = section.get("early_interval_ms", within(60_000, 86_400_000))? {
+            node.repair.early_interval = Duration::from_millis(ms);
+        }
+        section.read("early_deletions", &mut node.repair.early_deletions, within(1, 1_000_000_000_000))
+    })?;
+    Ok(node)
 }
 
-impl Etcd {
-    fn apply_to(&self, etcd: &mut etcd::Settings) -> Result<(), ExitError> {
-        set(
-            "etcd.max_request_bytes",
-            &mut etcd.max_request_bytes,
-            self.max_request_bytes,
-            within(64 << 10, 7 << 20),
-        )?;
-        set("etcd.max_txn_ops", &mut etcd.max_txn_ops, self.max_txn_ops, within(1, 100_000))?;
-        set("etcd.min_lease_ttl_s", &mut etcd.min_lease_ttl_s, self.min_lease_ttl_s, within(1, 3_600))?;
-        let is_age = |ms: &u64| *ms == 0 || within(1_000, 31_536_000_000)(ms);
-        set("etcd.auto_compaction_ms", &mut etcd.auto_compaction_ms, self.auto_compaction_ms, is_age)?;
-        set(
-            "etcd.watch_queue_bytes",
-            &mut etcd.watch_queue_bytes,
-            self.watch_queue_bytes,
-            within(64 << 10, 1 << 30),
-        )?;
-        set("etcd.watch_bytes", &mut etcd.watch_bytes, self.watch_bytes, within(64 << 10, 1 << 40))?;
-        set(
-            "etcd.progress_notify_ms",
-            &mut etcd.progress_notify_ms,
-            self.progress_notify_ms,
-            within(100, 86_400_000),
-        )?;
-        let connections = &mut etcd.connections.max_connections;
-        set("etcd.connections", connections, self.connections, within(1, 1_000_000))
-    }
+fn read_engine(section: &mut SettingsSection, tree: &mut node::TreeSettings) -> Result<(), Error> {
+    use node::Compression::{Lz4, None, Zstd};
+    section.read("cache_bytes", &mut tree.cache_bytes, any_value)?;
+    section.read("memtable_bytes", &mut tree.memtable_bytes, within(64 << 10, 1 << 30))?;
+    section.read("block_bytes", &mut tree.block_bytes, within(512, 1 << 20))?;
+    let least = (tree.block_bytes as u64).max(64 << 10);
+    section.read("file_bytes", &mut tree.file_bytes, within(least, 1 << 30))?;
+    section.read("level_bytes", &mut tree.base_level_bytes, within(64 << 10, 1 << 40))?;
+    let methods = [("none", None), ("lz4", Lz4), ("zstd", Zstd { level: ZSTD_LEVEL })];
+    section.read_choice("compression", &mut tree.compression, &methods)
 }
 
 impl Settings {
+    fn from_table(mut all: toml::Table) -> Result<Settings, Error> {
+        let (mut protocols, mut listener_tls) = (Vec::new(), BTreeMap::new());
+        // The protocol between nodes always uses TLS, with certificates of its own.
+        for protocol in Protocol::all().filter(|protocol| *protocol != Protocol::Node) {
+            let mut section = SettingsSection::take(&mut all, protocol.name())?;
+            listener_tls.extend(section.get("tls", any_value)?.map(|tls: TlsSetting| (protocol, tls)));
+            match protocol {
+                Protocol::Client(_) => protocols.push(section),
+                Protocol::Http | Protocol::Node => section.finish()?,
+            }
+        }
+        let is_size = |bytes: &u64| *bytes == 0 || within(64 << 10, 1 << 40)(bytes);
+        let all = &mut all;
+        let settings = Settings {
+            node: read_node(all)?,
+            protocols,
+            listener_tls,
+            requires_login: read_section(all, "auth", |section| section.get("required", any_value))?,
+            audit_bytes: read_section(all, "audit", |section| section.get("max_bytes", is_size))?
+                .unwrap_or(AUDIT_BYTES),
+            encryption_key_file: read_section(all, "encryption", |section| {
+                section.get("key_file", any_value)
+            })?,
+            tls: read_section(all, "tls", TlsSettings::read)?,
+            peers: read_section(all, "node", PeerCertificates::read)?,
+        };
+        match all.keys().next() {
+            Some(name) => Err(Error::invalid(format!("the section {name} is unknown (docs/settings.md)"))),
+            None => Ok(settings),
+        }
+    }
+
     /// Returns the settings of each component: its defaults, changed by the values that the user has set.
     pub(crate) fn components(&self) -> Result<ComponentSettings, ExitError> {
-        let mut node = node::Settings::default();
-        set("cluster.name", &mut node.cluster_name, self.cluster.name.clone(), |name| !name.is_empty())?;
-        let (locality, cluster) = (&mut node.locality, &self.cluster);
-        let is_name = |name: &String| (1..=255).contains(&name.len());
-        set("cluster.region", &mut locality.region, cluster.region.clone(), is_name)?;
-        set("cluster.zone", &mut locality.zone, cluster.zone.clone(), is_name)?;
-        set("cluster.leases", &mut node.groups.leases_enabled, cluster.leases, |_| true)?;
-        set("memory.budget_bytes", &mut node.memory_budget_bytes, self.memory.budget_bytes, |n| {
-            *n >= 1 << 20
-        })?;
-        let log = &mut node.log;
-        set("log.segment_bytes", &mut log.segment_bytes, self.log.segment_bytes, within(256 << 10, 1 << 30))?;
-        set(
-            "log.max_record_bytes",
-            &mut log.max_record_bytes,
-            self.log.max_record_bytes,
-            within(1 << 10, 16 << 20),
-        )?;
-        set("log.queue_bytes", &mut log.queue_bytes, self.log.queue_bytes, within(64 << 10, 1 << 30))?;
-        set(
-            "log.group_commit_wait_us",
-            &mut log.group_commit_wait_us,
-            self.log.group_commit_wait_us,
-            within(0, 10_000),
-        )?;
-        set("log.prewrite_bytes", &mut log.prewrite_bytes, self.log.prewrite_bytes, within(0, 32 << 20))?;
-        set(
-            "log.retained_bytes",
-            &mut node.log_retained_bytes,
-            self.log.retained_bytes,
-            within(64 << 10, 1 << 40),
-        )?;
-        self.engine.apply_to(&mut node.tree)?;
-        self.repair.apply_to(&mut node)?;
-
-        let mut cql = cql::Settings::default();
-        let filtering = self.cql.filtering.map(|filtering| match filtering {
-            Filtering::Strict => cql::Filtering::Strict,
-            Filtering::Bounded => cql::Filtering::Bounded,
-            Filtering::Permissive => cql::Filtering::Permissive,
-        });
-        set("cql.filtering", &mut cql.filtering, filtering, |_| true)?;
-        set(
-            "cql.filtering_rows",
-            &mut cql.filtering_rows,
-            self.cql.filtering_rows,
-            within(1, 1_000_000_000_000),
-        )?;
-        set(
-            "cql.filtering_bytes",
-            &mut cql.filtering_bytes,
-            self.cql.filtering_bytes,
-            within(1 << 10, 1 << 40),
-        )?;
-        set("cql.filtering_ms", &mut cql.filtering_ms, self.cql.filtering_ms, within(1, 3_600_000))?;
-        set("cql.read_ms", &mut cql.read_ms, self.cql.read_ms, within(1, 3_600_000))?;
-        set("cql.range_read_ms", &mut cql.range_read_ms, self.cql.range_read_ms, within(1, 3_600_000))?;
-        set(
-            "cql.max_frame_bytes",
-            &mut cql.max_frame_bytes,
-            self.cql.max_frame_bytes,
-            within(64 << 10, 256 << 20),
-        )?;
-        set("cql.connections", &mut cql.limits.max_connections, self.cql.connections, within(1, 1_000_000))?;
-
-        let mut zookeeper = zookeeper::Settings::default();
-        let user_settings = &self.zookeeper;
-        set("zookeeper.tick_ms", &mut zookeeper.tick_ms, user_settings.tick_ms, within(10, 60_000))?;
-        set(
-            "zookeeper.min_session_ticks",
-            &mut zookeeper.min_session_ticks,
-            user_settings.min_session_ticks,
-            within(1, 1_000),
-        )?;
-        let shortest = zookeeper.min_session_ticks;
-        set(
-            "zookeeper.max_session_ticks",
-            &mut zookeeper.max_session_ticks,
-            user_settings.max_session_ticks,
-            within(shortest, 100_000),
-        )?;
-        set(
-            "zookeeper.max_request_bytes",
-            &mut zookeeper.max_request_bytes,
-            user_settings.max_request_bytes,
-            within(1 << 10, 64 << 20),
-        )?;
-        set(
-            "zookeeper.max_response_bytes",
-            &mut zookeeper.max_response_bytes,
-            user_settings.max_response_bytes,
-            within(64 << 10, 1 << 30),
-        )?;
-        set("zookeeper.in_flight", &mut zookeeper.in_flight, user_settings.in_flight, within(1, 100_000))?;
-        set(
-            "zookeeper.watch_bytes",
-            &mut zookeeper.watch_bytes,
-            user_settings.watch_bytes,
-            within(64 << 10, 1 << 40),
-        )?;
-        zookeeper.cache_bytes = node.memory_budget_bytes / 8;
-        set("zookeeper.cache_bytes", &mut zookeeper.cache_bytes, user_settings.cache_bytes, |_| true)?;
-        set(
-            "zookeeper.expiry_check_ms",
-            &mut zookeeper.expiry_check_ms,
-            user_settings.expiry_check_ms,
-            within(10, 86_400_000),
-        )?;
-        set("zookeeper.enforce_quota", &mut zookeeper.enforce_quota, user_settings.enforce_quota, |_| true)?;
-        set(
-            "zookeeper.super_digest",
-            &mut zookeeper.super_digest,
-            user_settings.super_digest.clone().map(Some),
-            |digest| digest.as_ref().is_none_or(|digest| digest.contains(':')),
-        )?;
-        set(
-            "zookeeper.four_letter_words",
-            &mut zookeeper.four_letter_words,
-            user_settings.four_letter_words.clone(),
-            |_| true,
-        )?;
-        set(
-            "zookeeper.connections",
-            &mut zookeeper.connections.max_connections,
-            user_settings.connections,
-            within(1, 1_000_000),
-        )?;
-        let mut etcd = etcd::Settings::default();
-        self.etcd.apply_to(&mut etcd)?;
-        let mut audit_bytes = AUDIT_BYTES;
-        let is_size = |bytes: &u64| *bytes == 0 || within(64 << 10, 1 << 40)(bytes);
-        set("audit.max_bytes", &mut audit_bytes, self.audit.max_bytes, is_size)?;
-        let (http, transport) = (ConnectionLimits::default(), transport::Settings::default());
-        Ok(ComponentSettings { node, cql, zookeeper, etcd, http, transport, audit_bytes })
+        let limits = NodeLimits { memory_budget_bytes: self.node.memory_budget_bytes };
+        let mut protocols = Vec::new();
+        for (spec, mut section) in client_protocols().iter().zip(self.protocols.clone()) {
+            protocols.push((spec.configure)(&mut section, limits).map_err(rejected)?);
+            section.finish().map_err(rejected)?;
+        }
+        Ok(ComponentSettings {
+            node: self.node.clone(),
+            protocols,
+            client_quota: ConnectionQuota::default(),
+            http: ConnectionLimits::default(),
+            transport: transport::Settings::default(),
+            audit_bytes: self.audit_bytes,
+        })
     }
 
     /// Returns whether clients must log in, if the user has set this.
     pub(crate) fn requires_login(&self) -> Option<bool> {
-        self.auth.required
+        self.requires_login
     }
 
     /// Returns the file with the master key of the data directory, if the user has set it.
     pub(crate) fn encryption_key_file(&self) -> Option<&Path> {
-        self.encryption.key_file.as_deref()
+        self.encryption_key_file.as_deref()
     }
 
     /// Returns the TLS setting of a protocol, if the user has set it.
     pub(crate) fn tls(&self, protocol: Protocol) -> Option<TlsSetting> {
-        match protocol {
-            Protocol::Cql => self.cql.tls,
-            Protocol::ZooKeeper => self.zookeeper.tls,
-            Protocol::Etcd => self.etcd.tls,
-            Protocol::Http => self.http.tls,
-            // The protocol between nodes always uses TLS, with certificates of its own.
-            Protocol::Node => None,
-        }
+        self.listener_tls.get(&protocol).copied()
     }
 
     /// Returns the source of the certificates for the client protocols, if there is one. `own` is the certificate that
@@ -419,7 +197,7 @@ impl Settings {
 
     /// Returns the certificate files for the protocol between nodes, if they are configured.
     pub(crate) fn peers(&self) -> Result<Option<::tls::CertificateFiles>, ExitError> {
-        self.node.files()
+        self.peers.files()
     }
 
     /// Reads the settings file, if there is one. The options of the command line override it.
@@ -435,7 +213,7 @@ impl Settings {
         for flag in flags {
             apply_option(&mut table, flag)?;
         }
-        table.try_into().map_err(|error: toml::de::Error| invalid_setting(error.message().to_owned()))
+        Settings::from_table(table).map_err(rejected)
     }
 }
 
@@ -465,24 +243,8 @@ fn apply_option(table: &mut toml::Table, flag: &str) -> Result<(), ExitError> {
     Ok(())
 }
 
-/// Sets `setting` to the value that the user has given, if there is one. Fails if the value is not allowed.
-pub(crate) fn set<T: std::fmt::Debug>(
-    name: &str,
-    setting: &mut T,
-    given: Option<T>,
-    allowed: impl Fn(&T) -> bool,
-) -> Result<(), ExitError> {
-    let Some(given) = given else { return Ok(()) };
-    if !allowed(&given) {
-        return Err(invalid_setting(format!("{name} = {given:?} is out of its range (docs/settings.md)")));
-    }
-    *setting = given;
-    Ok(())
-}
-
-/// Returns a condition for [`set`]: the value must be from `least` to `most`.
-pub(crate) fn within<T: PartialOrd>(least: T, most: T) -> impl Fn(&T) -> bool {
-    move |given| (&least..=&most).contains(&given)
+fn rejected(cause: Error) -> ExitError {
+    invalid_setting(cause.to_string())
 }
 
 /// Returns the error for an invalid setting.
@@ -513,12 +275,12 @@ mod tests {
     fn options_are_parsed_and_invalid_settings_are_rejected() {
         let given =
             ["cql.filtering=strict", "memory.budget_bytes=2000000", "repair.early_interval_ms=600000"];
-        let components = read(&given).and_then(|settings| settings.components()).expect("known names");
-        assert_eq!(components.cql.filtering, cql::Filtering::Strict);
+        let mut components = read(&given).and_then(|settings| settings.components()).expect("known names");
+        assert_eq!(components.of_protocol::<cql::Settings>().filtering, cql::Filtering::Strict);
         assert_eq!(components.node.memory_budget_bytes, 2_000_000);
         assert_eq!(components.node.repair.early_interval, Duration::from_secs(600));
         for wrong in ["cql.filterin=strict", "memory.budget_bytes=many", "x", "x=y", "nothing.at_all=1"] {
-            let error = read(&[wrong]).expect_err(wrong);
+            let error = read(&[wrong]).and_then(|settings| settings.components().map(drop)).expect_err(wrong);
             assert_eq!(error.exit, ExitReason::Settings);
         }
         for (given, wanted) in [
@@ -539,8 +301,10 @@ mod tests {
         let given = ["cql.tls=required", "tls.certificate=a", "tls.key=b", "tls.client_ca=c"];
         let settings = read(&given).expect("known names");
         assert_eq!(
-            Protocol::ALL.map(|protocol| settings.tls(protocol)),
-            [Some(TlsSetting::Required), None, None, None, None]
+            Protocol::all()
+                .filter_map(|protocol| Some((protocol.name(), settings.tls(protocol)?)))
+                .collect::<Vec<_>>(),
+            [("cql", TlsSetting::Required)]
         );
         assert!(certificates(&settings).expect("complete").is_some());
         for (name, value) in [

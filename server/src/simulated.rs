@@ -3,7 +3,7 @@
 //! The server is assembled in the same way as by `holdfast start`, but with a simulated environment and without
 //! threads.
 
-use std::{future::Future, sync::Arc};
+use std::{future::Future, mem::take, sync::Arc};
 
 use clap::Parser;
 use node::{ManualDriver, Node};
@@ -41,7 +41,10 @@ pub async fn start(
     let served = async {
         let settings = Settings::read(None, &options.settings())?;
         let mut components = settings.components()?;
-        tune(&mut components.node, &mut components.zookeeper, &mut components.etcd);
+        let (mut zookeeper, mut etcd) = (take(components.of_protocol()), take(components.of_protocol()));
+        tune(&mut components.node, &mut zookeeper, &mut etcd);
+        *components.of_protocol() = zookeeper;
+        *components.of_protocol() = etcd;
         let Env { clock, entropy, disk } = env;
         let prepared = start::prepare(&options, &settings, components, (clock, entropy), || Ok(disk)).await?;
         let PreparedNode { parts, open, node_config, _lock } = prepared;

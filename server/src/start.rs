@@ -12,17 +12,17 @@
 //! Then it leaves its peers, stops the event loop, and records the clean shutdown in the write-ahead log. A node that was
 //! removed from its cluster stops in the same way, but first hands over the writes that only it has.
 
-use std::{collections::BTreeMap, future::Future, net::SocketAddr, pin::pin, sync::Arc, time::Duration};
-
-use metrics_exporter_prometheus::PrometheusHandle;
+use std::{future::Future, net::SocketAddr, pin::pin, sync::Arc, time::Duration};
 
 use core_types::{GroupId, hex_digits};
+use metrics_exporter_prometheus::PrometheusHandle;
 use node::{BootstrapConfig, Node};
+use protocol_common::{DataFolders, ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup};
 use runtime::{Clock, Disk, DiskError, Entropy, Env};
 
 use crate::{
     certificate,
-    cli::{Protocol, StartArgs},
+    cli::StartArgs,
     client_access::ClientAccess,
     cluster_status::ClusterStatus,
     data_directory, descriptors,
@@ -37,22 +37,13 @@ use crate::{
     metrics_recorder, operator_token,
     peer_network::{self, PeerNetwork},
     process_metrics,
+    protocols::{Protocol, client_protocols, groups},
     settings::{ComponentSettings, Settings, invalid_setting},
     tls_settings::{LoadedCertificates, TlsSetting},
 };
 
-/// Raft group of the ZooKeeper znode tree.
-const ZOOKEEPER_GROUP: GroupId = GroupId(1);
-/// Raft group of etcd's keys.
-pub(crate) const ETCD_GROUP: GroupId = GroupId(2);
-
 /// Interval between two checks whether the disk is full.
 const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-
-/// Returns the names of the Raft groups that this build uses, by group id.
-pub(crate) fn groups() -> BTreeMap<GroupId, &'static str> {
-    [(GroupId(0), "catalog"), (ZOOKEEPER_GROUP, "zookeeper"), (ETCD_GROUP, "etcd")].into()
-}
 
 /// Runs a node until a signal arrives. Returns after a clean stop.
 pub(crate) fn start(options: StartArgs) -> Result<(), ExitError> {
@@ -169,7 +160,7 @@ pub(crate) struct NodeConfig {
 }
 
 /// Holds what [`serve`] needs besides the running [`Node`]: the environment, the network between nodes, the client
-/// protocols with their settings, and the certificates.
+/// protocols, and the certificates.
 pub(crate) struct NodeParts {
     pub(crate) env: Env,
     /// Requirements for clients: a login, and TLS for each protocol.
@@ -177,9 +168,8 @@ pub(crate) struct NodeParts {
     /// Maximum size of the audit log, in bytes.
     pub(crate) audit_bytes: u64,
     peer_network: Option<Arc<PeerNetwork>>,
-    zookeeper: zookeeper::ZooKeeperServer,
-    etcd: etcd::EtcdServer,
-    cql: cql::Settings,
+    /// Server of each client protocol, in the order of [`client_protocols`].
+    servers: Vec<Arc<dyn ProtocolServer>>,
     http: protocol_common::ConnectionLimits,
     http_tls: protocol_common::TlsPolicy,
     /// Host names that clients may use for this node.
@@ -210,11 +200,7 @@ pub(crate) async fn prepare(
         None => None,
     };
     let host_names = listeners::host_names(options);
-    component_settings.etcd.host_names = host_names.clone();
     let offer = |protocol| LoadedCertificates::offer(certificates.as_ref(), policy.tls(protocol));
-    component_settings.zookeeper.tls = offer(Protocol::ZooKeeper);
-    component_settings.etcd.tls = offer(Protocol::Etcd);
-    component_settings.cql.tls = offer(Protocol::Cql);
     let http_tls = offer(Protocol::Http);
     let files = settings.peers()?;
     let may_have_peers = listeners::can_have_peers(options);
@@ -224,8 +210,7 @@ pub(crate) async fn prepare(
     }
     let token = options.join_token()?;
     let disk = disk()?;
-    let (data, log) = (node::TREE_FOLDER, node::LOG_FOLDER);
-    component_settings.zookeeper.folders = Some(zookeeper::DataFolders { disk: disk.clone(), data, log });
+    let folders = DataFolders { disk: disk.clone(), data: node::TREE_FOLDER, log: node::LOG_FOLDER };
     let _lock = disk.lock().map_err(unusable)?;
     let keys = match options.in_memory {
         true => None,
@@ -246,8 +231,18 @@ pub(crate) async fn prepare(
         }
     };
 
-    let (tree, zookeeper) = zookeeper::create(component_settings.zookeeper, clock.clone(), entropy.clone());
-    let (etcd_keys, etcd) = etcd::create(component_settings.etcd, clock.clone(), entropy.clone());
+    let create = |(index, settings): (usize, Box<dyn ProtocolSettings>)| {
+        settings.create(ProtocolSetup {
+            clock: clock.clone(),
+            entropy: entropy.clone(),
+            tls: offer(Protocol::Client(index)),
+            quota: component_settings.client_quota.clone(),
+            host_names: host_names.clone(),
+            folders: folders.clone(),
+        })
+    };
+    let servers: Vec<_> = component_settings.protocols.into_iter().enumerate().map(create).collect();
+    let state_machines = state_machines_of(&servers);
     let addresses = listeners::advertised_addresses(&open);
     let bootstrap_config = match &mut peer_network {
         Some(peer_network) => {
@@ -272,9 +267,7 @@ pub(crate) async fn prepare(
     let parts = NodeParts {
         env: Env { clock, entropy, disk },
         peer_network: peer_network.map(Arc::new),
-        zookeeper,
-        etcd,
-        cql: component_settings.cql,
+        servers,
         http: component_settings.http,
         http_tls,
         host_names,
@@ -284,13 +277,20 @@ pub(crate) async fn prepare(
         audit_bytes: component_settings.audit_bytes,
         key_rotation,
     };
-    let node_config = NodeConfig {
-        settings: component_settings.node,
-        state_machines: vec![(ZOOKEEPER_GROUP, tree), (ETCD_GROUP, etcd_keys)],
-        addresses,
-        bootstrap_config,
-    };
+    let node_config =
+        NodeConfig { settings: component_settings.node, state_machines, addresses, bootstrap_config };
     Ok(PreparedNode { parts, open, node_config, _lock })
+}
+
+/// Returns the state machines of all client protocols, each with its Raft group.
+fn state_machines_of(servers: &[Arc<dyn ProtocolServer>]) -> Vec<(GroupId, Box<dyn api::StateMachine>)> {
+    let mut all = Vec::new();
+    for (spec, server) in client_protocols().iter().zip(servers) {
+        let machines = server.state_machines();
+        assert_eq!(machines.len(), spec.groups.len(), "{} needs a state machine for each group", spec.name);
+        all.extend(spec.groups.iter().map(|(group, _)| *group).zip(machines));
+    }
+    all
 }
 
 /// Accepts connections, calls `ready`, and returns when `stop` has completed and all connections have ended.
@@ -303,7 +303,9 @@ pub(crate) async fn serve(
     stop: impl Future<Output = ()>,
     ready: impl FnOnce(),
 ) -> Result<(), ExitError> {
-    node.set_index_entry_builder(cql::index_entry_builder(parts.env.clock.clone()));
+    if let Some(builder) = parts.servers.iter().find_map(|server| server.index_entry_builder()) {
+        node.set_index_entry_builder(builder);
+    }
     let mut stop = pin!(stop);
     let (trigger, shutdown) = protocol_common::shutdown();
     let observed = node.clone();
@@ -357,44 +359,21 @@ pub(crate) async fn serve(
     }
     // A removed node must not answer clients, because its data is outdated.
     let open = if removal.is_none() { open } else { Vec::new() };
-    tasks.push(runtime::task::spawn(cql::build_indexes(node.store().clone(), shutdown.clone())));
-    // Only the leader of a Raft group expires sessions and leases, and it may have no listener for their clients.
-    let (store, for_zookeeper, for_etcd) = (node.store(), authenticator.clone(), authenticator.clone());
-    let (zookeeper, etcd) = (parts.zookeeper.clone(), parts.etcd.clone());
-    tasks.push(runtime::task::spawn(zookeeper.run_background(
-        store.clone(),
-        for_zookeeper,
-        ZOOKEEPER_GROUP,
-        shutdown.clone(),
-    )));
-    tasks.push(runtime::task::spawn(etcd.run_background(
-        store.clone(),
-        for_etcd,
-        ETCD_GROUP,
-        shutdown.clone(),
-    )));
+    let rendering = http_context.clone();
+    let metrics = Arc::new(move || rendering.render_metrics());
+    let host = ProtocolHost { store: node.store().clone(), authenticator, metrics };
+    for server in &parts.servers {
+        tasks.push(runtime::task::spawn(server.clone().run_background(host.clone(), shutdown.clone())));
+    }
     for OpenListener { protocol, listener, .. } in open {
-        let (store, authenticator) = (node.store().clone(), authenticator.clone());
-        let Env { clock, entropy, .. } = parts.env.clone();
         tasks.push(match protocol {
-            Protocol::Cql => {
-                let (settings, service) = (parts.cql.clone(), clients.clone());
+            Protocol::Client(index) => {
+                let (server, host, service) = (parts.servers[index].clone(), host.clone(), clients.clone());
                 clients.serve(|shutdown| async move {
-                    service.begin_service().await;
-                    cql::serve(listener, store, authenticator, clock, entropy, settings, shutdown).await;
-                })
-            }
-            Protocol::ZooKeeper => {
-                let zookeeper = parts.zookeeper.clone();
-                clients.serve(|shutdown| async move {
-                    zookeeper.serve(listener, store, authenticator, ZOOKEEPER_GROUP, shutdown).await
-                })
-            }
-            Protocol::Etcd => {
-                let (etcd, http_context) = (parts.etcd.clone(), http_context.clone());
-                let metrics = Arc::new(move || http_context.render_metrics());
-                clients.serve(|shutdown| async move {
-                    etcd.serve(listener, store, authenticator, ETCD_GROUP, metrics, shutdown).await
+                    if client_protocols()[index].is_announced {
+                        service.begin_service().await;
+                    }
+                    server.serve(listener, host, shutdown).await;
                 })
             }
             Protocol::Http => {
@@ -497,9 +476,7 @@ fn banner(
         let try_it = match protocol {
             Protocol::Http if is_tls_required => format!("curl --insecure https://{address}/{path}"),
             _ if is_tls_required => format!("openssl s_client -connect {address}"),
-            Protocol::Cql => format!("cqlsh {} {}", address.ip(), address.port()),
-            Protocol::ZooKeeper => format!("zkCli.sh -server {address}"),
-            Protocol::Etcd => format!("etcdctl --endpoints={address} put greeting hello"),
+            Protocol::Client(index) => (client_protocols()[*index].example)(*address),
             Protocol::Http => format!("curl http://{address}/{path}"),
             Protocol::Node => "holdfast token".to_owned(),
         };

@@ -2,16 +2,16 @@
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
-use serde::Deserialize;
-
 use ::tls::{CertificateFiles, Certificates, ClientAuth};
-use protocol_common::Shutdown;
+use core_types::Error;
+use protocol_common::{SettingsSection, Shutdown, any_value, within};
 use runtime::Clock;
+use serde::Deserialize;
 
 use crate::{
     exit::{ExitError, ExitReason},
     listener_policy::ListenerPolicy,
-    settings::{invalid_setting, set, within},
+    settings::invalid_setting,
 };
 
 /// Default interval between checks for changed certificate files, in milliseconds. Users can set `tls.reload_ms` to a
@@ -20,8 +20,7 @@ use crate::{
 const RELOAD_MS: u64 = 10_000;
 
 /// The section `tls` of the settings.
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(deny_unknown_fields, default)]
+#[derive(Clone, Debug)]
 pub(crate) struct TlsSettings {
     certificate: Option<PathBuf>,
     key: Option<PathBuf>,
@@ -39,8 +38,7 @@ enum ClientAuthSetting {
 
 /// The section `node` of the settings: certificates for the protocol between nodes. Users must set all three files or
 /// none.
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(deny_unknown_fields, default)]
+#[derive(Clone, Debug)]
 pub(crate) struct PeerCertificates {
     certificate: Option<PathBuf>,
     key: Option<PathBuf>,
@@ -48,6 +46,11 @@ pub(crate) struct PeerCertificates {
 }
 
 impl PeerCertificates {
+    pub(crate) fn read(section: &mut SettingsSection) -> Result<PeerCertificates, Error> {
+        let mut path = |key| section.get(key, any_value);
+        Ok(PeerCertificates { certificate: path("certificate")?, key: path("key")?, ca: path("ca")? })
+    }
+
     /// Returns the certificate files, if they are set.
     pub(crate) fn files(&self) -> Result<Option<CertificateFiles>, ExitError> {
         match (&self.certificate, &self.key, &self.ca) {
@@ -85,6 +88,16 @@ pub(crate) struct CertificateSource {
 }
 
 impl TlsSettings {
+    pub(crate) fn read(section: &mut SettingsSection) -> Result<TlsSettings, Error> {
+        Ok(TlsSettings {
+            certificate: section.get("certificate", any_value)?,
+            key: section.get("key", any_value)?,
+            client_ca: section.get("client_ca", any_value)?,
+            client_auth: section.get("client_auth", any_value)?,
+            reload_ms: section.get("reload_ms", within(100, 86_400_000))?,
+        })
+    }
+
     /// Returns the certificate files to load, if there are any. `own` is a file with the certificate and the key that
     /// `holdfast certificate` has created. It is used only if the settings name no other certificate. Fails if the
     /// settings contradict each other.
@@ -122,10 +135,8 @@ impl TlsSettings {
             (None, None) => None,
             (None, Some(_)) => return Err(invalid_setting("tls.client_auth needs tls.client_ca".to_owned())),
         };
-        let mut reload_ms = RELOAD_MS;
-        set("tls.reload_ms", &mut reload_ms, self.reload_ms, within(100, 86_400_000))?;
         let files = CertificateFiles { certificate, key, client_auth: clients };
-        Ok(CertificateSource { files, period: Duration::from_millis(reload_ms) })
+        Ok(CertificateSource { files, period: Duration::from_millis(self.reload_ms.unwrap_or(RELOAD_MS)) })
     }
 }
 

@@ -39,7 +39,7 @@ fn for_cluster_of_node(options: &TokenArgs) -> Result<(JoinToken, String), ExitE
     })?;
     let until_s = Clock::real().wall_micros() / 1_000_000 + options.minutes * 60;
     let token = CertificateAuthority::new(secret).issue_join_token(until_s);
-    let address = listeners::listen_address(&disk, crate::cli::Protocol::Node);
+    let address = listeners::listen_address(&disk, crate::protocols::Protocol::Node);
     let (listen, hint) = match address.is_some_and(|address| address.ip().is_loopback()) {
         true => (
             "",

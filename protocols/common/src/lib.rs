@@ -1,5 +1,7 @@
 //! Provides what every client protocol over TCP needs: a listener, TLS, limits, flow control and a clean shutdown.
 //!
+//! A protocol describes itself to the server in a [`ProtocolSpec`].
+//!
 //! A protocol calls [`serve`] with a listener and a function that creates a [`ConnectionHandler`]. This crate accepts
 //! the connections and runs one task for each connection. The task passes the received bytes to the handler, which
 //! never touches a socket. Any thread may push responses into the connection's [`Outbox`]. All responses that wait in
@@ -42,7 +44,9 @@ mod http_server;
 mod limits;
 mod memory_budget;
 mod outbox;
+mod protocol;
 mod serve;
+mod settings_section;
 mod shutdown;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
@@ -62,5 +66,9 @@ pub use http_server::{
 pub use limits::ConnectionLimits;
 pub use memory_budget::MemoryBudget;
 pub use outbox::{Outbox, Sealer};
+pub use protocol::{
+    DataFolders, NodeLimits, ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup, ProtocolSpec,
+};
 pub use serve::serve;
+pub use settings_section::{SettingsSection, any_value, within};
 pub use shutdown::{Shutdown, ShutdownTrigger, shutdown};

@@ -9,9 +9,6 @@
 //!   [`types`].
 //! - [`executor`] executes the plan over the store.
 //!
-//! [`index_entry_builder`] and [`build_indexes`] maintain secondary indexes. Every node needs them, even if it serves
-//! no CQL clients.
-//!
 //! If clients must log in, [`revocation`] closes their connections when their role is dropped.
 //!
 //! [`system_tables`] answers the queries that drivers send when they connect. `README.md` lists the tested clients, the
@@ -36,6 +33,7 @@ mod password_text;
 mod plan_cache;
 mod planner;
 mod prepared_statements;
+mod protocol;
 mod revocation;
 mod sasi;
 mod schema_events;
@@ -55,54 +53,20 @@ use std::sync::Arc;
 
 use api::{Catalog, Store};
 use metrics::Counter;
-use protocol_common::{Authenticator, ConnectionHandler, Shutdown, request_counter};
+use protocol_common::{Authenticator, request_counter};
 use runtime::{Clock, Entropy};
 
-pub use executor::{build_indexes, index_entry_builder};
+pub use protocol::PROTOCOL;
 pub use settings::{Filtering, Settings};
 
 use crate::{
-    clients::Clients, event_subscribers::EventSubscribers, executor::Executor, handler::CqlConnectionHandler,
-    node_events::NodeWatcher, ops::OPERATIONS, plan_cache::PlanCache,
-    prepared_statements::PreparedStatements, system_tables::SystemTables, traces::Traces,
+    clients::Clients, event_subscribers::EventSubscribers, executor::Executor, ops::OPERATIONS,
+    plan_cache::PlanCache, prepared_statements::PreparedStatements, system_tables::SystemTables,
+    traces::Traces,
 };
 
 /// Name of the protocol in settings, node addresses, metrics and log lines.
 pub const NAME: &str = "cql";
-
-/// Serves `listener` until `shutdown`, and returns when every connection has ended. `authenticator` checks the
-/// passwords of clients, if they must log in.
-pub async fn serve(
-    listener: runtime::net::Listener,
-    store: Store,
-    authenticator: Arc<Authenticator>,
-    clock: Clock,
-    entropy: Entropy,
-    settings: Settings,
-    shutdown: Shutdown,
-) {
-    let (limits, tls) = (settings.limits.clone(), settings.tls.clone());
-    let (events, node_watcher) = (store.catalog.events(), NodeWatcher::new(&*store.catalog));
-    let server = Arc::new(CqlServer::new(store, authenticator, clock, entropy, &settings));
-    let notifier = schema_events::notify_subscribers(
-        server.subscribers.clone(),
-        server.statements.clone(),
-        events,
-        shutdown.clone(),
-    );
-    runtime::task::spawn(notifier);
-    runtime::task::spawn(node_watcher.notify_subscribers(server.subscribers.clone(), shutdown.clone()));
-    if server.authenticator.is_required() {
-        let (clients, catalog) = (server.clients.clone(), server.catalog.clone());
-        let events = catalog.events();
-        let task = revocation::close_revoked_connections(clients, catalog, events, shutdown.clone());
-        runtime::task::spawn(task);
-    }
-    let new_handler = move |context| {
-        Box::new(CqlConnectionHandler::new(server.clone(), context)) as Box<dyn ConnectionHandler>
-    };
-    protocol_common::serve(NAME, listener, limits, tls, shutdown, new_handler).await;
-}
 
 /// State of the server that all CQL connections share.
 pub(crate) struct CqlServer {

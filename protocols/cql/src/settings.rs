@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+use core_types::Error;
+use protocol_common::{SettingsSection, within};
+
 use crate::limits::FRAME_BYTES_CEILING;
 
 /// Defines how the server handles a SELECT without `ALLOW FILTERING` that must read more rows than it returns.
@@ -68,6 +71,25 @@ impl Default for Settings {
 }
 
 impl Settings {
+    /// Reads the section of the settings file. A value that is missing has its default.
+    pub(crate) fn read(section: &mut SettingsSection) -> Result<Settings, Error> {
+        let mut settings = Settings::default();
+        let modes = [
+            ("strict", Filtering::Strict),
+            ("bounded", Filtering::Bounded),
+            ("permissive", Filtering::Permissive),
+        ];
+        section.read_choice("filtering", &mut settings.filtering, &modes)?;
+        section.read("filtering_rows", &mut settings.filtering_rows, within(1, 1_000_000_000_000))?;
+        section.read("filtering_bytes", &mut settings.filtering_bytes, within(1 << 10, 1 << 40))?;
+        section.read("filtering_ms", &mut settings.filtering_ms, within(1, 3_600_000))?;
+        section.read("read_ms", &mut settings.read_ms, within(1, 3_600_000))?;
+        section.read("range_read_ms", &mut settings.range_read_ms, within(1, 3_600_000))?;
+        section.read("max_frame_bytes", &mut settings.max_frame_bytes, within(64 << 10, 256 << 20))?;
+        section.read("connections", &mut settings.limits.max_connections, within(1, 1_000_000))?;
+        Ok(settings)
+    }
+
     pub(crate) fn frame_bytes(&self) -> usize {
         self.max_frame_bytes.min(FRAME_BYTES_CEILING)
     }

@@ -339,7 +339,8 @@ fn entries() -> Vec<Vec<u8>> {
 
 /// Starts a replica from its durable state.
 fn replica(state: &Arc<MemoryState>) -> Box<dyn StateMachine> {
-    let (mut machine, _) = crate::create(Settings::default(), Clock::simulated(0), Entropy::seeded(1));
+    let (mut machine, _) =
+        crate::server::create(Settings::default(), Clock::simulated(0), Entropy::seeded(1));
     machine.restore(state.clone()).expect("a replica can read its own state");
     machine
 }

@@ -1,7 +1,6 @@
 //! Implements the client protocol of etcd v3: gRPC and JSON on one port.
 //!
-//! The keys are a replicated state machine in a Raft group of its own. [`create`] returns it together with the server
-//! that answers clients.
+//! The keys are a replicated state machine in a Raft group of its own.
 
 mod bbolt;
 mod entry;
@@ -32,5 +31,5 @@ mod watch_hub;
 
 pub use entry::RestoreStep;
 pub use restore::{MAX_SNAPSHOT_PART_BYTES, SnapshotFile, empty_snapshot, restore};
-pub use server::{EtcdServer, create};
+pub use server::{GROUP, PROTOCOL};
 pub use settings::{InjectedEtcdBug, Settings};

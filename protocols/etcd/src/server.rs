@@ -4,15 +4,16 @@ mod compaction;
 
 use std::{sync::Arc, time::Duration};
 
-use api::{Authorizer, Store};
+use api::{Authorizer, StateMachine, Store};
 use bytes::Bytes;
 use core_types::GroupId;
 use protocol_common::{
-    Authenticator, BoxFuture, HttpClient, HttpRequest, HttpResponse, HttpService, ResponseBody, Shutdown,
+    Authenticator, BoxFuture, HttpClient, HttpRequest, HttpResponse, HttpService, ProtocolHost,
+    ProtocolServer, ProtocolSettings, ProtocolSetup, ProtocolSpec, ResponseBody, Shutdown,
     grpc::{self, Call, GrpcService, MethodKind, Requests, Responses, Status},
     serve_http,
 };
-use runtime::{Clock, Entropy, watch};
+use runtime::{Clock, Entropy, net::Listener, watch};
 
 use crate::{
     exported_metrics::{CallCounters, ProposalCounters},
@@ -28,6 +29,8 @@ use crate::{
 
 /// The protocol's name in metrics, log lines, and the addresses of nodes.
 pub(crate) const NAME: &str = "etcd";
+/// Raft group of the keys and leases.
+pub const GROUP: GroupId = GroupId(2);
 
 /// Number of bytes by which a message may exceed the maximum size of a request. A slightly larger request then gets
 /// etcd's error instead of one of gRPC.
@@ -37,13 +40,30 @@ const LEADER_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Number of checks without a leader after which streams that need one end. Waiting costs less than new streams.
 const LEADER_CHECKS: u32 = 3;
 
-/// Creates an etcd server and its state machine. The store has to apply the entries of a Raft group's log to the state
-/// machine. Times come from `clock`, ids of leases from `entropy`.
-pub fn create(
+/// The protocol, as the server sees it.
+pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
+    name: NAME,
+    port: 2379,
+    groups: &[(GROUP, NAME)],
+    sends_urls: true,
+    is_announced: false,
+    example: |address| format!("etcdctl --endpoints={address} put greeting hello"),
+    configure: |section, _| Ok(Box::new(Settings::read(section)?)),
+};
+
+impl ProtocolSettings for Settings {
+    fn create(mut self: Box<Self>, setup: ProtocolSetup) -> Arc<dyn ProtocolServer> {
+        (self.tls, self.connections.quota, self.host_names) = (setup.tls, setup.quota, setup.host_names);
+        Arc::new(create(*self, setup.clock, setup.entropy).1)
+    }
+}
+
+/// Creates an etcd server and its state machine. Times come from `clock`, ids of leases from `entropy`.
+pub(crate) fn create(
     settings: Settings,
     clock: Clock,
     entropy: Entropy,
-) -> (Box<dyn api::StateMachine>, EtcdServer) {
+) -> (Box<dyn StateMachine>, EtcdServer) {
     let hub = Arc::new(WatchHub::new(&settings));
     let (calls, proposals) = (Arc::new(CallCounters::new(clock.clone())), Arc::default());
     let deadlines = Arc::new(LeaseDeadlines::new(clock).with_bug(settings.active_bug()));
@@ -52,9 +72,9 @@ pub fn create(
     (Box::new(state_machine), EtcdServer { settings, entropy, keys, hub, deadlines, calls, proposals })
 }
 
-/// An etcd server, which can serve several listeners, each through its own clone. Clones share all state.
+/// The etcd server of a node. Clones share all state.
 #[derive(Clone)]
-pub struct EtcdServer {
+pub(crate) struct EtcdServer {
     settings: Settings,
     entropy: Entropy,
     keys: Arc<KeyStore>,
@@ -64,51 +84,42 @@ pub struct EtcdServer {
     proposals: Arc<ProposalCounters>,
 }
 
-impl EtcdServer {
-    /// Serves clients on `listener` until `shutdown`. `store` applies the log of the Raft group `group` to this
-    /// server's state machine, which must have caught up with the log. `authenticator` checks the clients' credentials,
-    /// and `metrics` returns the node's metrics in the text format of Prometheus.
-    pub async fn serve(
-        self,
-        listener: runtime::net::Listener,
-        store: Store,
-        authenticator: Arc<Authenticator>,
-        group: GroupId,
-        metrics: Arc<dyn Fn() -> String + Send + Sync>,
-        shutdown: Shutdown,
-    ) {
+impl ProtocolServer for EtcdServer {
+    fn state_machines(&self) -> Vec<Box<dyn StateMachine>> {
+        vec![Box::new(EtcdStateMachine { keys: self.keys.clone() })]
+    }
+
+    /// Revokes expired leases, and removes old history.
+    fn run_background(self: Arc<Self>, host: ProtocolHost, mut shutdown: Shutdown) -> BoxFuture<()> {
+        let service = self.service(host.store, host.authenticator, shutdown.clone());
+        Box::pin(async move {
+            runtime::select! {
+                () = shutdown.wait() => {}
+                () = run_lease_expiry(service.clone()) => {}
+                () = compaction::run_automatic_compaction(&service) => {}
+                () = compaction::run_removal(&service) => {}
+            }
+        })
+    }
+
+    fn serve(self: Arc<Self>, listener: Listener, host: ProtocolHost, shutdown: Shutdown) -> BoxFuture<()> {
         let (limits, tls) = (self.settings.connections.clone(), self.settings.tls.clone());
-        let service = self.service(store, authenticator, group, shutdown.clone());
-        let endpoints = Arc::new(Endpoints { service: service.clone(), metrics });
-        runtime::select! {
-            () = serve_http(NAME, listener, limits, tls, shutdown, endpoints) => {}
-            () = watch_leader(&service) => {}
-        }
+        let service = self.service(host.store, host.authenticator, shutdown.clone());
+        let endpoints = Arc::new(Endpoints { service: service.clone(), metrics: host.metrics });
+        Box::pin(async move {
+            runtime::select! {
+                () = serve_http(NAME, listener, limits, tls, shutdown, endpoints) => {}
+                () = watch_leader(&service) => {}
+            }
+        })
     }
+}
 
-    /// Does the work that no client has requested, until `shutdown`: revokes expired leases, and removes old history.
-    /// Every node has to call this method, even if it serves no clients, because only the Raft leader does the work.
-    pub async fn run_background(
-        self,
-        store: Store,
-        authenticator: Arc<Authenticator>,
-        group: GroupId,
-        mut shutdown: Shutdown,
-    ) {
-        let service = self.service(store, authenticator, group, shutdown.clone());
-        runtime::select! {
-            () = shutdown.wait() => {}
-            () = run_lease_expiry(service.clone()) => {}
-            () = compaction::run_automatic_compaction(&service) => {}
-            () = compaction::run_removal(&service) => {}
-        }
-    }
-
+impl EtcdServer {
     pub(crate) fn service(
         &self,
         mut store: Store,
         authenticator: Arc<Authenticator>,
-        group: GroupId,
         shutdown: Shutdown,
     ) -> Arc<EtcdService> {
         let EtcdServer { settings, entropy, keys, hub, deadlines, calls, proposals } = self.clone();
@@ -120,7 +131,7 @@ impl EtcdServer {
         Arc::new(EtcdService {
             store,
             is_login_optional,
-            group,
+            group: GROUP,
             keys,
             hub,
             deadlines,

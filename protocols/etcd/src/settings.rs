@@ -1,5 +1,8 @@
 //! The server's settings. Each has a default, a range, and the reasons for both.
 
+use core_types::Error;
+use protocol_common::{SettingsSection, within};
+
 /// Settings of the etcd server.
 #[derive(Clone, Debug)]
 pub struct Settings {
@@ -74,6 +77,21 @@ impl Default for Settings {
 }
 
 impl Settings {
+    /// Reads the section of the settings file. A value that is missing has its default.
+    pub(crate) fn read(section: &mut SettingsSection) -> Result<Settings, Error> {
+        let mut settings = Settings::default();
+        let is_age = |ms: &u64| *ms == 0 || within(1_000, 31_536_000_000)(ms);
+        section.read("max_request_bytes", &mut settings.max_request_bytes, within(64 << 10, 7 << 20))?;
+        section.read("max_txn_ops", &mut settings.max_txn_ops, within(1, 100_000))?;
+        section.read("min_lease_ttl_s", &mut settings.min_lease_ttl_s, within(1, 3_600))?;
+        section.read("auto_compaction_ms", &mut settings.auto_compaction_ms, is_age)?;
+        section.read("watch_queue_bytes", &mut settings.watch_queue_bytes, within(64 << 10, 1 << 30))?;
+        section.read("watch_bytes", &mut settings.watch_bytes, within(64 << 10, 1 << 40))?;
+        section.read("progress_notify_ms", &mut settings.progress_notify_ms, within(100, 86_400_000))?;
+        section.read("connections", &mut settings.connections.max_connections, within(1, 1_000_000))?;
+        Ok(settings)
+    }
+
     /// Returns the injected bug. Always `None` outside of tests.
     pub(crate) fn active_bug(&self) -> Option<InjectedEtcdBug> {
         #[cfg(any(test, feature = "bug-injection"))]

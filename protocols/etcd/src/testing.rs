@@ -19,7 +19,7 @@ use bytes::Bytes;
 use core_types::{Error, ErrorKind, GroupId, NodeId};
 use prost::Message;
 use protocol_common::{
-    Authenticator, HttpClient, ShutdownTrigger,
+    Authenticator, HttpClient, ProtocolHost, ProtocolServer, ShutdownTrigger,
     grpc::Requests,
     shutdown,
     testing::{NoTables, RoleCatalog},
@@ -31,17 +31,14 @@ use test_cluster::test_cluster;
 pub(crate) use test_cluster::{LOCAL, OTHER};
 
 use crate::{
-    EtcdServer, Settings,
+    Settings,
     errors::EtcdError,
     messages::SnapshotResponse,
     operations::{UnaryHandler, maintenance::snapshot},
     response_stream::ResponseStream,
-    server::NAME,
+    server::{EtcdServer, NAME},
     service::{Caller, EtcdService},
 };
-
-/// Raft group of the keys.
-const GROUP: GroupId = GroupId(2);
 
 /// Runs a state machine without a replicated log: each entry is applied when it is proposed.
 pub(crate) struct TestStore {
@@ -161,12 +158,19 @@ impl TestControls {
     pub(crate) async fn listen(&self, service: &EtcdService) -> SocketAddr {
         let listener = runtime::net::listen(SocketAddr::from((Ipv4Addr::LOCALHOST, 0))).await.unwrap();
         let address = listener.local_addr().unwrap();
-        let (store, authenticator) = (service.store.clone(), service.authenticator.clone());
-        let (metrics, shutdown) = (Arc::new(String::new), service.shutdown.clone());
-        let server = self.server.clone();
-        runtime::task::spawn(server.serve(listener, store, authenticator, service.group, metrics, shutdown));
+        runtime::task::spawn(Arc::new(self.server.clone()).serve(
+            listener,
+            host_of(service),
+            service.shutdown.clone(),
+        ));
         address
     }
+}
+
+/// Returns the services of the node on which a server under test runs.
+pub(crate) fn host_of(service: &EtcdService) -> ProtocolHost {
+    let (store, authenticator) = (service.store.clone(), service.authenticator.clone());
+    ProtocolHost { store, authenticator, metrics: Arc::new(String::new) }
 }
 
 /// Starts a server with default settings and without logins.
@@ -181,7 +185,7 @@ pub(crate) fn test_service_with(
     state: Arc<MemoryState>,
 ) -> (Arc<EtcdService>, TestControls) {
     let clock = Clock::simulated(1_700_000_000_000_000);
-    let (machine, server) = crate::create(settings, clock.clone(), Entropy::seeded(1));
+    let (machine, server) = crate::server::create(settings, clock.clone(), Entropy::seeded(1));
     let test_store = TestStore::new(machine, state.clone());
     let catalog = Arc::new(RoleCatalog::new(test_cluster()));
     let roles = catalog.clone();
@@ -195,7 +199,7 @@ pub(crate) fn test_service_with(
     };
     let authenticator = Authenticator::new(&store, clock.clone(), &Entropy::seeded(2));
     let (trigger, shutdown) = shutdown();
-    let service = server.service(store, authenticator, GROUP, shutdown);
+    let service = server.service(store, authenticator, shutdown);
     (service, TestControls { clock, store: test_store, state, server, shutdown: trigger })
 }
 

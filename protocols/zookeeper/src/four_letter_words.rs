@@ -19,12 +19,12 @@ use std::{
 
 use api::{Permission, RaftRole, ReadTier};
 use core_types::Error;
+use protocol_common::DataFolders;
 
 use crate::{
     client_connection::{ClientConnection, ConnectionPhase},
     quota,
     server_state::ServerState,
-    settings::DataFolders,
     watches::ConnectionId,
     wire::request::opcode,
 };

@@ -371,7 +371,7 @@ fn restored(bytes: &[u8]) -> Result<usize, Error> {
         state.insert(key, value);
     }
     let clock = Clock::simulated(1_700_000_000_000_000);
-    let (mut machine, _server) = crate::create(Settings::default(), clock, Entropy::seeded(1));
+    let (mut machine, _server) = crate::serve::create(Settings::default(), clock, Entropy::seeded(1));
     machine.restore(MemoryState::of(state).handle())?;
     let memory_bytes = machine.memory_bytes();
     // Most records are read only when a transaction needs them, so transactions are applied here.

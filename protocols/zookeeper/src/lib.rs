@@ -44,8 +44,8 @@ mod wire;
 mod znode_expiry;
 mod znode_tree;
 
-pub use serve::{ZooKeeperServer, create};
-pub use settings::{DataFolders, InjectedSessionBug, Settings};
+pub use serve::PROTOCOL;
+pub use settings::{InjectedSessionBug, Settings};
 
 #[cfg(any(test, feature = "fuzzing"))]
 #[cfg_attr(not(test), allow(dead_code, reason = "the fuzzers need a part of what the tests work with"))]

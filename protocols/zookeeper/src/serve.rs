@@ -2,12 +2,15 @@
 
 use std::{sync::Arc, time::Duration};
 
-use api::{Completion, CompletionQueue, Principal, RaftRole, Store};
+use api::{Completion, CompletionQueue, Principal, RaftRole, StateMachine, Store};
 use bytes::Bytes;
 use core_types::{Error, GroupId};
 use metrics::{Gauge, gauge};
-use protocol_common::{Authenticator, Shutdown};
-use runtime::{Clock, Entropy};
+use protocol_common::{
+    Authenticator, BoxFuture, ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup, ProtocolSpec,
+    Shutdown,
+};
+use runtime::{Clock, Entropy, net::Listener};
 
 use crate::{
     Settings,
@@ -24,85 +27,99 @@ use crate::{
 
 /// The protocol's name in metrics and log lines.
 pub(crate) const NAME: &str = "zookeeper";
+/// Raft group of the znodes and sessions.
+const GROUP: GroupId = GroupId(1);
 
 /// Minimum time between two checks for expired sessions, in milliseconds. A leader that has lost contact with the other
 /// nodes checks repeatedly, until it knows whether it is still the leader.
 const MIN_CHECK_MS: u64 = 10;
 
-/// Creates a ZooKeeper server and its state machine. The store has to apply the entries of a Raft group's log to the
-/// state machine. Times come from `clock`, session passwords from `entropy`.
-pub fn create(
+/// The protocol, as the server sees it.
+pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
+    name: NAME,
+    port: 2181,
+    groups: &[(GROUP, NAME)],
+    sends_urls: false,
+    is_announced: false,
+    example: |address| format!("zkCli.sh -server {address}"),
+    configure: |section, node| Ok(Box::new(Settings::read(section, node)?)),
+};
+
+impl ProtocolSettings for Settings {
+    fn create(mut self: Box<Self>, setup: ProtocolSetup) -> Arc<dyn ProtocolServer> {
+        (self.tls, self.connections.quota, self.folders) = (setup.tls, setup.quota, Some(setup.folders));
+        Arc::new(create(*self, setup.clock, setup.entropy).1)
+    }
+}
+
+/// Creates a ZooKeeper server and its state machine. Times come from `clock`, session passwords from `entropy`.
+pub(crate) fn create(
     settings: Settings,
     clock: Clock,
     entropy: Entropy,
-) -> (Box<dyn api::StateMachine>, ZooKeeperServer) {
-    let server = Arc::new(ServerState::new(settings, clock, entropy));
-    (Box::new(ZooKeeperStateMachine { server: server.clone() }), ZooKeeperServer { server })
+) -> (Box<dyn StateMachine>, ZooKeeperServer) {
+    let server = ZooKeeperServer { server: Arc::new(ServerState::new(settings, clock, entropy)) };
+    (server.state_machine(), server)
 }
 
-/// A ZooKeeper server, which can serve several listeners, each through its own clone. Clones share all state.
-#[derive(Clone)]
-pub struct ZooKeeperServer {
+/// The ZooKeeper server of a node.
+pub(crate) struct ZooKeeperServer {
     server: Arc<ServerState>,
 }
 
-impl ZooKeeperServer {
-    /// Serves clients on `listener` until `shutdown`. `store` applies the log of the Raft group `group` to this
-    /// server's state machine, which must have caught up with the log. `authenticator` checks the clients' credentials.
-    pub async fn serve(
-        self,
-        listener: runtime::net::Listener,
-        store: Store,
-        authenticator: Arc<Authenticator>,
-        group: GroupId,
-        shutdown: Shutdown,
-    ) {
+impl ProtocolServer for ZooKeeperServer {
+    fn state_machines(&self) -> Vec<Box<dyn StateMachine>> {
+        vec![self.state_machine()]
+    }
+
+    /// Closes expired sessions, and deletes expired znodes.
+    fn run_background(self: Arc<Self>, host: ProtocolHost, mut shutdown: Shutdown) -> BoxFuture<()> {
+        let service = Arc::new(self.service(host.store, host.authenticator));
+        Box::pin(async move {
+            // No client could send a heartbeat before now, so every session gets a full timeout.
+            let now_ms = service.server.now_ms();
+            service.server.lock().sessions.reset_timeouts(now_ms);
+            runtime::select! {
+                () = shutdown.wait() => {}
+                () = run_session_expiry(service.clone()) => {}
+                () = run_expiry(service) => {}
+            }
+        })
+    }
+
+    fn serve(self: Arc<Self>, listener: Listener, host: ProtocolHost, shutdown: Shutdown) -> BoxFuture<()> {
         let (limits, tls) = (self.server.settings.connections.clone(), self.server.settings.tls.clone());
         if let Ok(address) = listener.local_addr() {
             // With several listeners, the first one determines the reported port.
             let _ = self.server.port.set(address.port());
         }
-        let service = Arc::new(self.service(store, authenticator, group));
+        let service = Arc::new(self.service(host.store, host.authenticator));
         let connections = {
             let service = service.clone();
             protocol_common::serve(NAME, listener, limits, tls, shutdown, move |context| {
                 Box::new(ZkConnectionHandler::new(context, service.clone()))
             })
         };
-        runtime::select! {
-            () = connections => {}
-            () = run_revocation(service) => {}
-        }
+        Box::pin(async move {
+            runtime::select! {
+                () = connections => {}
+                () = run_revocation(service) => {}
+            }
+        })
+    }
+}
+
+impl ZooKeeperServer {
+    fn state_machine(&self) -> Box<dyn StateMachine> {
+        Box::new(ZooKeeperStateMachine { server: self.server.clone() })
     }
 
-    /// Does the work that no client has requested, until `shutdown`: closes expired sessions, and deletes expired znodes.
-    /// Every node has to call this method, even if it serves no clients, because only the Raft leader does the work.
-    pub async fn run_background(
-        self,
-        store: Store,
-        authenticator: Arc<Authenticator>,
-        group: GroupId,
-        mut shutdown: Shutdown,
-    ) {
-        let service = Arc::new(self.service(store, authenticator, group));
-        {
-            // No client could send a heartbeat before now, so every session gets a full timeout.
-            let now_ms = service.server.now_ms();
-            service.server.lock().sessions.reset_timeouts(now_ms);
-        }
-        runtime::select! {
-            () = shutdown.wait() => {}
-            () = run_session_expiry(service.clone()) => {}
-            () = run_expiry(service) => {}
-        }
-    }
-
-    pub(crate) fn service(self, store: Store, authenticator: Arc<Authenticator>, group: GroupId) -> Service {
+    pub(crate) fn service(&self, store: Store, authenticator: Arc<Authenticator>) -> Service {
         let counters = OPERATIONS
             .iter()
             .map(|operation| protocol_common::request_counter(NAME, operation.name))
             .collect();
-        Service { server: self.server, store, authenticator, group, counters }
+        Service { server: self.server.clone(), store, authenticator, group: GROUP, counters }
     }
 }
 

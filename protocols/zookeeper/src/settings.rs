@@ -1,6 +1,7 @@
 //! The server's settings. Each has a default, a range, and the reasons for both.
 
-use runtime::Disk;
+use core_types::Error;
+use protocol_common::{DataFolders, NodeLimits, SettingsSection, any_value, within};
 
 /// Settings of the ZooKeeper server.
 #[derive(Clone, Debug)]
@@ -108,31 +109,30 @@ impl Default for Settings {
     }
 }
 
-/// The folders with the data of all protocols.
-#[derive(Clone, Debug)]
-pub struct DataFolders {
-    /// The disk with the folders.
-    pub disk: Disk,
-    /// The folder with the data.
-    pub data: &'static str,
-    /// The folder with the write-ahead log.
-    pub log: &'static str,
-}
-
-impl DataFolders {
-    /// Returns the total size of the files in each of the two folders, in bytes. A file that cannot be opened counts as
-    /// 0, because it may have been deleted meanwhile.
-    pub(crate) fn bytes(&self) -> (u64, u64) {
-        let bytes_of = |folder: &str| {
-            let names = self.disk.list(folder).unwrap_or_default();
-            let len = |name| self.disk.open(&format!("{folder}/{name}")).and_then(|file| file.len());
-            names.into_iter().map(|name| len(name).unwrap_or(0)).sum()
-        };
-        (bytes_of(self.data), bytes_of(self.log))
-    }
-}
-
 impl Settings {
+    /// Reads the section of the settings file. A value that is missing has its default.
+    pub(crate) fn read(section: &mut SettingsSection, node: NodeLimits) -> Result<Settings, Error> {
+        let mut settings = Settings { cache_bytes: node.memory_budget_bytes / 8, ..Settings::default() };
+        section.read("tick_ms", &mut settings.tick_ms, within(10, 60_000))?;
+        section.read("min_session_ticks", &mut settings.min_session_ticks, within(1, 1_000))?;
+        section.read(
+            "max_session_ticks",
+            &mut settings.max_session_ticks,
+            within(settings.min_session_ticks, 100_000),
+        )?;
+        section.read("max_request_bytes", &mut settings.max_request_bytes, within(1 << 10, 64 << 20))?;
+        section.read("max_response_bytes", &mut settings.max_response_bytes, within(64 << 10, 1 << 30))?;
+        section.read("in_flight", &mut settings.in_flight, within(1, 100_000))?;
+        section.read("watch_bytes", &mut settings.watch_bytes, within(64 << 10, 1 << 40))?;
+        section.read("cache_bytes", &mut settings.cache_bytes, any_value)?;
+        section.read("expiry_check_ms", &mut settings.expiry_check_ms, within(10, 86_400_000))?;
+        section.read("enforce_quota", &mut settings.enforce_quota, any_value)?;
+        section.read("four_letter_words", &mut settings.four_letter_words, any_value)?;
+        section.read("connections", &mut settings.connections.max_connections, within(1, 1_000_000))?;
+        settings.super_digest = section.get("super_digest", |digest: &String| digest.contains(':'))?;
+        Ok(settings)
+    }
+
     /// Returns the injected bug. Always `None` outside of tests.
     pub(crate) fn active_bug(&self) -> Option<InjectedSessionBug> {
         #[cfg(any(test, feature = "bug-injection"))]

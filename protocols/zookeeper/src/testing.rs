@@ -44,8 +44,6 @@ pub(crate) use memory_state::UnreadableState;
 
 use crate::{Settings, client_connection::Service, server_state::ServerState};
 
-pub(crate) const GROUP: GroupId = GroupId(7);
-
 /// Runs a state machine without a replicated log. Entries are applied when they are proposed, or later if they are held
 /// back.
 pub(crate) struct LocalStateMachines {
@@ -216,12 +214,12 @@ impl TestServer {
         catalog: Arc<dyn Catalog>,
     ) -> TestServer {
         let clock = Clock::simulated(1_700_000_000_000_000);
-        let (machine, server) = crate::create(settings, clock.clone(), Entropy::seeded(1));
+        let (machine, server) = crate::serve::create(settings, clock.clone(), Entropy::seeded(1));
         let machine = LocalStateMachines::over(machine, state);
         log.iter().for_each(|entry| machine.state.lock().unwrap().apply(entry.clone(), completion().0));
         let store = machine.store(authorizer, catalog);
         let authenticator = Authenticator::new(&store, clock.clone(), &Entropy::seeded(2));
-        let service = Arc::new(server.service(store, authenticator, GROUP));
+        let service = Arc::new(server.service(store, authenticator));
         TestServer { clock, machine, service }
     }
 

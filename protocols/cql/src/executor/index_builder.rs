@@ -23,7 +23,7 @@ struct UnbuiltIndex {
 
 /// Builds all indexes that this node has not built yet, and then the new ones, until `shutdown`. Every node with rows
 /// has to do this, even if it serves no CQL clients.
-pub async fn build_indexes(store: Store, mut shutdown: Shutdown) {
+pub(crate) async fn build_indexes(store: Store, mut shutdown: Shutdown) {
     let mut events = store.catalog.events();
     loop {
         let is_done = runtime::select! {

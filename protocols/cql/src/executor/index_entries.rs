@@ -48,7 +48,7 @@ pub(super) fn entries_key() -> Bytes {
 
 /// Returns the object with which a node creates the entries of CQL's indexes. Every node needs it, even if it serves no
 /// CQL clients.
-pub fn index_entry_builder(clock: Clock) -> Arc<dyn IndexEntryBuilder> {
+pub(crate) fn index_entry_builder(clock: Clock) -> Arc<dyn IndexEntryBuilder> {
     Arc::new(EntryBuilder { clock, metadata_cache: TableMetadataCache::default() })
 }
 

@@ -54,7 +54,7 @@ use protocol_common::Authenticator;
 use runtime::{Clock, Entropy, task::RuntimeHandle};
 
 use self::in_flight::OperationsInFlight;
-pub use self::{index_builder::build_indexes, index_entries::index_entry_builder};
+pub(crate) use self::{index_builder::build_indexes, index_entries::index_entry_builder};
 use crate::{
     cql_error::{CqlError, StoreOperation},
     planner::{self, BindScope, BoundStatement, EvaluationContext, StatementPlan},

@@ -26,10 +26,10 @@ use self::{
     model::Model,
     story::{StatementRunner, row_texts},
 };
-use crate::messages::{BoundValue, BoundValues, ColumnSpec, ResultBody, StatementRequest};
 use crate::{
     cql_error::CqlError,
-    index_entry_builder,
+    executor::index_entry_builder,
+    messages::{BoundValue, BoundValues, ColumnSpec, ResultBody, StatementRequest},
     plan_cache::PlanCache,
     types::{CqlType, Native, compare},
 };

@@ -4,10 +4,12 @@
 //! because the seed determines the operations.
 #![allow(clippy::unwrap_used, clippy::disallowed_methods, reason = "tests read the recording")]
 
-use std::{collections::BTreeMap, fs, path::Path};
+use std::{collections::BTreeMap, fs, path::Path, sync::Arc};
+
+use protocol_common::ProtocolServer;
 
 use super::*;
-use crate::testing::{block_on, test_service};
+use crate::testing::{block_on, host_of, test_service};
 
 const RECORDING: &str = "tests/golden/etcd-3.7.3.json.zst";
 /// Size limit for the decompressed recording, in bytes. The recording is much smaller.
@@ -19,12 +21,9 @@ async fn replay(seed: u64, recorded_answers: &[String]) {
     // Some reads have to wait for the disk.
     test.state.set_cold(20);
     // Removes compacted history.
-    runtime::task::spawn(test.server.clone().run_background(
-        service.store.clone(),
-        service.authenticator.clone(),
-        service.group,
-        service.shutdown.clone(),
-    ));
+    runtime::task::spawn(
+        Arc::new(test.server.clone()).run_background(host_of(&service), service.shutdown.clone()),
+    );
     let mut clients = ScriptClients::connect(test.listen(&service).await).await.unwrap();
     let mut generator = ScriptGenerator::new(seed, recorded_answers.len());
     for (index, recorded_answer) in recorded_answers.iter().enumerate() {

@@ -3,6 +3,7 @@
 
 use std::{net::SocketAddr, time::Duration};
 
+use protocol_common::{ProtocolHost, ProtocolServer};
 use runtime::{Clock, Entropy, net::Stream};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
@@ -15,16 +16,17 @@ use crate::wire::{
 /// Starts a server with ticks of 50 ms. Returns its address, the trigger that stops it, and its task.
 async fn start_server() -> (SocketAddr, protocol_common::ShutdownTrigger, runtime::task::JoinHandle<()>) {
     let settings = Settings { tick_ms: 50, expiry_check_ms: 20, ..Settings::default() };
-    let (machine, server) = crate::create(settings, Clock::real(), Entropy::real());
+    let (machine, server) = crate::serve::create(settings, Clock::real(), Entropy::real());
     let machines = LocalStateMachines::over(machine, MemoryState::default());
     let store = machines.store(Authorizer::allow_all(), Arc::new(RoleCatalog::default()));
     let authenticator = Authenticator::new(&store, Clock::real(), &Entropy::real());
     let listener = runtime::net::listen("127.0.0.1:0".parse().unwrap()).await.unwrap();
     let address = listener.local_addr().unwrap();
     let (trigger, shutdown) = protocol_common::shutdown();
-    let (background, shared) = (server.clone(), (store.clone(), authenticator.clone(), shutdown.clone()));
-    runtime::task::spawn(background.run_background(shared.0, shared.1, GROUP, shared.2));
-    let serving = runtime::task::spawn(server.serve(listener, store, authenticator, GROUP, shutdown));
+    let (server, host) =
+        (Arc::new(server), ProtocolHost { store, authenticator, metrics: Arc::new(String::new) });
+    runtime::task::spawn(server.clone().run_background(host.clone(), shutdown.clone()));
+    let serving = runtime::task::spawn(server.serve(listener, host, shutdown));
     (address, trigger, serving)
 }
 

@@ -21,7 +21,7 @@ use core_types::{
 use runtime::{Clock, HybridClock};
 use tokio::sync::broadcast;
 
-use crate::index_entry_builder;
+use crate::executor::index_entry_builder;
 
 /// Key of a cell within a row: the cell's column, and for an element of a column also the key of the element.
 type CellKey = (ColumnId, Option<Bytes>);

@@ -1,0 +1,121 @@
+//! Defines what a client protocol is to the server, which knows no protocol by name.
+//!
+//! A protocol exports one [`ProtocolSpec`]. At its start, a node takes these steps with each spec:
+//!
+//! 1. [`ProtocolSpec::configure`] reads the protocol's section of the settings.
+//! 2. [`ProtocolSettings::create`] creates the server, before the node has read its data.
+//! 3. The node restores the [state machines](ProtocolServer::state_machines).
+//! 4. The node runs [`ProtocolServer::run_background`], and [`ProtocolServer::serve`] if the protocol has a listener.
+
+use std::{any::Any, net::SocketAddr, sync::Arc};
+
+use api::{IndexEntryBuilder, StateMachine, Store};
+use core_types::{Error, GroupId};
+use runtime::{Clock, Disk, Entropy, net::Listener};
+
+use crate::{Authenticator, BoxFuture, ConnectionQuota, SettingsSection, Shutdown, TlsPolicy};
+
+/// Constant properties of a client protocol.
+#[derive(Debug)]
+pub struct ProtocolSpec {
+    /// Name in `--listen`, settings, metrics and the addresses of nodes.
+    pub name: &'static str,
+    /// Standard port.
+    pub port: u16,
+    /// Id and name of the Raft group of each state machine. No other protocol may have these ids, and they never change.
+    pub groups: &'static [(GroupId, &'static str)],
+    /// `true` if the protocol runs over HTTP. `--advertise` may then give it a host name.
+    pub sends_urls: bool,
+    /// `true` if nodes tell their clients which other nodes serve the protocol. The listener then waits for the other
+    /// nodes, and clients get time to leave before a node stops.
+    pub is_announced: bool,
+    /// Returns a command with which a user can try the listener at this address.
+    pub example: fn(SocketAddr) -> String,
+    /// Reads the settings of the protocol. The server has read `tls`, and rejects what the protocol leaves unread.
+    pub configure: fn(&mut SettingsSection, NodeLimits) -> Result<Box<dyn ProtocolSettings>, Error>,
+}
+
+/// Limits of the node, from which defaults of a protocol may follow.
+#[derive(Clone, Copy, Debug)]
+pub struct NodeLimits {
+    /// The setting `memory.budget_bytes`.
+    pub memory_budget_bytes: usize,
+}
+
+/// Valid settings of a protocol.
+pub trait ProtocolSettings: Any + Send {
+    /// Creates the server.
+    fn create(self: Box<Self>, setup: ProtocolSetup) -> Arc<dyn ProtocolServer>;
+}
+
+/// Parts of a node that exist before it has read its data.
+#[derive(Clone)]
+pub struct ProtocolSetup {
+    /// Source of all times.
+    pub clock: Clock,
+    /// Source of all random numbers.
+    pub entropy: Entropy,
+    /// Says whether clients may or must use TLS.
+    pub tls: TlsPolicy,
+    /// Connections that the clients of all protocols share.
+    pub quota: ConnectionQuota,
+    /// Host names that clients may use for this node, besides `localhost`.
+    pub host_names: Vec<String>,
+    /// Folders of the node. A protocol may report their sizes, but owns no files.
+    pub folders: DataFolders,
+}
+
+/// The server of a protocol on one node.
+pub trait ProtocolServer: Send + Sync {
+    /// Returns the state machine of each of [`ProtocolSpec::groups`], in the same order. Called once.
+    fn state_machines(&self) -> Vec<Box<dyn StateMachine>> {
+        Vec::new()
+    }
+
+    /// Returns the object that defines the entries of the secondary indexes of tables. At most one protocol has one.
+    fn index_entry_builder(&self) -> Option<Arc<dyn IndexEntryBuilder>> {
+        None
+    }
+
+    /// Does the work that no client has requested, until `shutdown`. Every node calls this method, even without a
+    /// listener, because it may lead the protocol's Raft groups.
+    fn run_background(self: Arc<Self>, host: ProtocolHost, shutdown: Shutdown) -> BoxFuture<()>;
+
+    /// Serves clients until `shutdown`, and returns when all their connections have ended.
+    fn serve(self: Arc<Self>, listener: Listener, host: ProtocolHost, shutdown: Shutdown) -> BoxFuture<()>;
+}
+
+/// Services of a running node.
+#[derive(Clone)]
+pub struct ProtocolHost {
+    /// The replicated store.
+    pub store: Store,
+    /// Checks the credentials of clients.
+    pub authenticator: Arc<Authenticator>,
+    /// Returns the metrics of the node, in the text format of Prometheus.
+    pub metrics: Arc<dyn Fn() -> String + Send + Sync>,
+}
+
+/// The folders with the data of all protocols.
+#[derive(Clone, Debug)]
+pub struct DataFolders {
+    /// The disk with the folders.
+    pub disk: Disk,
+    /// The folder with the data.
+    pub data: &'static str,
+    /// The folder with the write-ahead log.
+    pub log: &'static str,
+}
+
+impl DataFolders {
+    /// Returns the total size of the files in each of the two folders, in bytes. A file that cannot be opened counts as
+    /// 0, because it may have been deleted meanwhile.
+    pub fn bytes(&self) -> (u64, u64) {
+        let bytes_of = |folder: &str| {
+            let names = self.disk.list(folder).unwrap_or_default();
+            let len = |name| self.disk.open(&format!("{folder}/{name}")).and_then(|file| file.len());
+            names.into_iter().map(|name| len(name).unwrap_or(0)).sum()
+        };
+        (bytes_of(self.data), bytes_of(self.log))
+    }
+}

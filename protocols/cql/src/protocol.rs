@@ -1,0 +1,77 @@
+//! Describes the protocol to the server, and starts the tasks that serve clients.
+
+use std::sync::Arc;
+
+use api::IndexEntryBuilder;
+use protocol_common::{
+    BoxFuture, ConnectionHandler, ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup,
+    ProtocolSpec, Shutdown,
+};
+use runtime::{Clock, Entropy, net::Listener};
+
+use crate::{
+    CqlServer, NAME, Settings, executor, handler::CqlConnectionHandler, node_events::NodeWatcher, revocation,
+    schema_events,
+};
+
+/// The protocol, as the server sees it.
+pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
+    name: NAME,
+    port: 9042,
+    groups: &[],
+    sends_urls: false,
+    is_announced: true,
+    example: |address| format!("cqlsh {} {}", address.ip(), address.port()),
+    configure: |section, _| Ok(Box::new(Settings::read(section)?)),
+};
+
+/// The CQL protocol on one node. The state for clients exists only if there is a listener.
+struct CqlProtocol {
+    settings: Settings,
+    clock: Clock,
+    entropy: Entropy,
+}
+
+impl ProtocolSettings for Settings {
+    fn create(mut self: Box<Self>, setup: ProtocolSetup) -> Arc<dyn ProtocolServer> {
+        (self.tls, self.limits.quota) = (setup.tls, setup.quota);
+        Arc::new(CqlProtocol { settings: *self, clock: setup.clock, entropy: setup.entropy })
+    }
+}
+
+impl ProtocolServer for CqlProtocol {
+    fn index_entry_builder(&self) -> Option<Arc<dyn IndexEntryBuilder>> {
+        Some(executor::index_entry_builder(self.clock.clone()))
+    }
+
+    /// Builds new indexes for the rows of this node.
+    fn run_background(self: Arc<Self>, host: ProtocolHost, shutdown: Shutdown) -> BoxFuture<()> {
+        Box::pin(executor::build_indexes(host.store, shutdown))
+    }
+
+    fn serve(self: Arc<Self>, listener: Listener, host: ProtocolHost, shutdown: Shutdown) -> BoxFuture<()> {
+        let ProtocolHost { store, authenticator, .. } = host;
+        let (settings, clock, entropy) = (&self.settings, self.clock.clone(), self.entropy.clone());
+        let (limits, tls) = (settings.limits.clone(), settings.tls.clone());
+        let (events, node_watcher) = (store.catalog.events(), NodeWatcher::new(&*store.catalog));
+        let server = Arc::new(CqlServer::new(store, authenticator, clock, entropy, settings));
+        let notifier = schema_events::notify_subscribers(
+            server.subscribers.clone(),
+            server.statements.clone(),
+            events,
+            shutdown.clone(),
+        );
+        runtime::task::spawn(notifier);
+        runtime::task::spawn(node_watcher.notify_subscribers(server.subscribers.clone(), shutdown.clone()));
+        if server.authenticator.is_required() {
+            let (clients, catalog) = (server.clients.clone(), server.catalog.clone());
+            let events = catalog.events();
+            let task = revocation::close_revoked_connections(clients, catalog, events, shutdown.clone());
+            runtime::task::spawn(task);
+        }
+        let new_handler = move |context| {
+            Box::new(CqlConnectionHandler::new(server.clone(), context)) as Box<dyn ConnectionHandler>
+        };
+        Box::pin(protocol_common::serve(NAME, listener, limits, tls, shutdown, new_handler))
+    }
+}

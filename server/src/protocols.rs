@@ -1,0 +1,112 @@
+//! Lists the protocols that a node serves.
+
+use std::{collections::BTreeMap, sync::OnceLock};
+
+use api::CATALOG_GROUP;
+use core_types::GroupId;
+use protocol_common::ProtocolSpec;
+
+/// The client protocols of `holdfast`, in the order in which `holdfast start` lists them.
+pub static CLIENT_PROTOCOLS: &[&ProtocolSpec] = &[&cql::PROTOCOL, &zookeeper::PROTOCOL, &etcd::PROTOCOL];
+
+/// The client protocols of this process. They are global, because parsers of the command line take no context.
+static INSTALLED: OnceLock<Vec<&'static ProtocolSpec>> = OnceLock::new();
+
+/// Replaces [`CLIENT_PROTOCOLS`] for this process. Has no effect after the first use of a protocol.
+pub(crate) fn install(protocols: &[&'static ProtocolSpec]) {
+    INSTALLED.get_or_init(|| protocols.to_vec());
+}
+
+/// Returns the client protocols of this process.
+pub(crate) fn client_protocols() -> &'static [&'static ProtocolSpec] {
+    INSTALLED.get_or_init(|| CLIENT_PROTOCOLS.to_vec())
+}
+
+/// Returns the names of all Raft groups, by group id.
+pub(crate) fn groups() -> BTreeMap<GroupId, &'static str> {
+    let of_protocols = client_protocols().iter().flat_map(|spec| spec.groups).copied();
+    of_protocols.chain([(CATALOG_GROUP, "catalog")]).collect()
+}
+
+/// A protocol that can have a listener.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Protocol {
+    /// A client protocol, by its position in [`client_protocols`].
+    Client(usize),
+    Http,
+    /// The protocol between nodes.
+    Node,
+}
+
+impl Protocol {
+    pub(crate) fn all() -> impl Iterator<Item = Protocol> {
+        (0..client_protocols().len()).map(Protocol::Client).chain([Protocol::Http, Protocol::Node])
+    }
+
+    /// Returns the client protocol with this spec, which must be installed.
+    pub(crate) fn of(spec: &ProtocolSpec) -> Protocol {
+        Protocol::named(spec.name).expect("the protocol is installed")
+    }
+
+    fn named(name: &str) -> Option<Protocol> {
+        Protocol::all().find(|protocol| protocol.name() == name)
+    }
+
+    /// Parses `PROTOCOL=ADDRESS`. Returns the address as text.
+    pub(crate) fn parse_with_address(text: &str) -> Result<(Protocol, &str), String> {
+        let (name, address) = text.split_once('=').ok_or("expected PROTOCOL=IP:PORT")?;
+        let protocol = Protocol::named(name).ok_or_else(|| {
+            let known: Vec<&str> = Protocol::all().map(Protocol::name).collect();
+            format!("unknown protocol {name:?}; known protocols: {}", known.join(", "))
+        })?;
+        Ok((protocol, address))
+    }
+
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Protocol::Client(index) => client_protocols()[index].name,
+            Protocol::Http => "http",
+            Protocol::Node => "node",
+        }
+    }
+
+    pub(crate) fn standard_port(self) -> u16 {
+        match self {
+            Protocol::Client(index) => client_protocols()[index].port,
+            Protocol::Http => 7070,
+            Protocol::Node => 7071,
+        }
+    }
+
+    /// See [`ProtocolSpec::sends_urls`].
+    pub(crate) fn sends_urls(self) -> bool {
+        match self {
+            Protocol::Client(index) => client_protocols()[index].sends_urls,
+            Protocol::Http => true,
+            Protocol::Node => false,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn names_ports_and_groups_are_unique() {
+        let count = Protocol::all().count();
+        assert_eq!(Protocol::all().map(Protocol::name).collect::<BTreeSet<_>>().len(), count);
+        assert_eq!(Protocol::all().map(Protocol::standard_port).collect::<BTreeSet<_>>().len(), count);
+        let of_protocols: usize = CLIENT_PROTOCOLS.iter().map(|spec| spec.groups.len()).sum();
+        assert_eq!(groups().len(), of_protocols + 1);
+    }
+
+    #[test]
+    fn groups_keep_their_ids() {
+        for (id, name) in (0..).zip(["catalog", "zookeeper", "etcd"]) {
+            assert_eq!(groups()[&GroupId(id)], name);
+        }
+    }
+}
