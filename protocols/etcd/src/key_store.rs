@@ -9,7 +9,6 @@
 
 mod commands;
 mod history;
-mod overlay;
 mod ranges;
 mod records;
 mod restoration;

@@ -1,22 +1,18 @@
 //! Test utilities of this crate: a server without nodes, whose store applies each entry at once.
 #![allow(clippy::unwrap_used)]
 
-mod memory_state;
 mod test_cluster;
 
 use std::{
     collections::BTreeMap,
     net::{Ipv4Addr, SocketAddr},
-    sync::{Arc, Mutex},
+    sync::Arc,
 };
 
 use api::{
-    AccessChange, Action, Authorizer, Catalog, Completion, KeyInterval, Login, Permission, Permit, Principal,
-    Proposal, RaftRole, RaftStatus, Resource, ResourceName, SchemaChange, StateChanges, StateMachine,
-    StateMachines, Store, completion,
+    AccessChange, Authorizer, Catalog, KeyInterval, Login, Permission, Principal, ResourceName, SchemaChange,
+    Store, completion,
 };
-use bytes::Bytes;
-use core_types::{Error, ErrorKind, GroupId, NodeId};
 use prost::Message;
 use protocol_common::{
     Authenticator, HttpClient, ProtocolHost, ProtocolServer, ShutdownTrigger,
@@ -24,9 +20,10 @@ use protocol_common::{
     shutdown,
     testing::{NoTables, RoleCatalog},
 };
+use replicated_state::testing::TestGroup;
 use runtime::{Clock, Entropy};
 
-pub(crate) use memory_state::MemoryState;
+pub(crate) use replicated_state::testing::MemoryState;
 use test_cluster::test_cluster;
 pub(crate) use test_cluster::{LOCAL, OTHER};
 
@@ -40,112 +37,10 @@ use crate::{
     service::{Caller, EtcdService},
 };
 
-/// Runs a state machine without a replicated log: each entry is applied when it is proposed.
-pub(crate) struct TestStore {
-    state: Mutex<Inner>,
-}
-
-struct Inner {
-    machine: Box<dyn StateMachine>,
-    state: Arc<MemoryState>,
-    status: RaftStatus,
-    failure: Option<Error>,
-    /// Number of barriers so far.
-    barriers: u32,
-}
-
-impl TestStore {
-    /// Creates the store, and restores `machine` from `state`. This node is the leader.
-    pub(crate) fn new(mut machine: Box<dyn StateMachine>, state: Arc<MemoryState>) -> Arc<TestStore> {
-        machine.restore(state.clone()).unwrap();
-        machine.on_role_change(RaftRole::Standalone);
-        let status = RaftStatus { term: 2, leader: Some(LOCAL), ..RaftStatus::default() };
-        let inner = Inner { machine, state, status, failure: None, barriers: 0 };
-        Arc::new(TestStore { state: Mutex::new(inner) })
-    }
-
-    /// Returns how many barriers were requested so far.
-    pub(crate) fn barriers(&self) -> u32 {
-        self.state.lock().unwrap().barriers
-    }
-
-    /// Makes another node the leader, or none.
-    pub(crate) fn set_leader(&self, leader: Option<NodeId>) {
-        self.state.lock().unwrap().set_leader(leader);
-    }
-
-    /// Fails all proposals, barriers and notifications from now on. `None` ends this.
-    pub(crate) fn fail_with(&self, failure: Option<Error>) {
-        self.state.lock().unwrap().failure = failure;
-    }
-}
-
-impl Inner {
-    fn set_leader(&mut self, leader: Option<NodeId>) {
-        self.status.term += 1;
-        self.status.leader = leader;
-        let is_leader = leader == Some(LOCAL);
-        self.machine.on_role_change(if is_leader { RaftRole::Leader } else { RaftRole::Follower });
-    }
-
-    /// Fails if the test wants it, or if there is no leader.
-    fn check(&self) -> Result<(), Error> {
-        match &self.failure {
-            Some(failure) => Err(failure.clone()),
-            None if self.status.leader.is_none() => Err(Error::busy("the group has no leader")),
-            None => Ok(()),
-        }
-    }
-
-    fn propose(&mut self, proposal: &Proposal) -> Result<Bytes, Error> {
-        self.check()?;
-        if proposal.leader_only && self.status.leader != Some(LOCAL) {
-            return Err(Error::new(ErrorKind::Moved, "this node is not the leader"));
-        }
-        self.status.committed_index += 1;
-        self.status.applied_index += 1;
-        let mut changes = StateChanges::new();
-        let result = self.machine.apply(self.status.applied_index, &proposal.entry, &mut changes)?;
-        self.machine.finish_batch(&mut changes);
-        self.state.write(&mut changes);
-        Ok(result)
-    }
-}
-
-impl StateMachines for TestStore {
-    fn propose(&self, permit: Permit, group: GroupId, proposal: Proposal, completion: Completion<Bytes>) {
-        permit.check(Action::Write, Resource::StateMachine(group)).unwrap();
-        completion.complete(self.state.lock().unwrap().propose(&proposal));
-    }
-
-    fn barrier(&self, permit: Permit, group: GroupId, completion: Completion<()>) {
-        permit.check(Action::Read, Resource::StateMachine(group)).unwrap();
-        let mut inner = self.state.lock().unwrap();
-        inner.barriers += 1;
-        completion.complete(inner.check());
-    }
-
-    fn notify_leader(&self, permit: Permit, group: GroupId, note: Bytes, completion: Completion<Bytes>) {
-        permit.check(Action::Write, Resource::StateMachine(group)).unwrap();
-        let mut inner = self.state.lock().unwrap();
-        completion.complete(inner.check().map(|()| inner.machine.on_notification(&note)));
-    }
-
-    fn raft_status(&self, _: GroupId) -> Result<RaftStatus, Error> {
-        Ok(self.state.lock().unwrap().status)
-    }
-
-    fn transfer_leadership(&self, permit: Permit, _: GroupId, to: NodeId, completion: Completion<()>) {
-        permit.check(Action::Alter, Resource::Cluster).unwrap();
-        self.set_leader(Some(to));
-        completion.complete(Ok(()));
-    }
-}
-
 /// Clock, store and shutdown of a server under test.
 pub(crate) struct TestControls {
     pub(crate) clock: Clock,
-    pub(crate) store: Arc<TestStore>,
+    pub(crate) store: Arc<TestGroup>,
     /// Durable state of the keys.
     pub(crate) state: Arc<MemoryState>,
     pub(crate) server: EtcdServer,
@@ -186,7 +81,7 @@ pub(crate) fn test_service_with(
 ) -> (Arc<EtcdService>, TestControls) {
     let clock = Clock::simulated(1_700_000_000_000_000);
     let (machine, server) = crate::server::create(settings, clock.clone(), Entropy::seeded(1));
-    let test_store = TestStore::new(machine, state.clone());
+    let test_store = TestGroup::new(machine, state.same());
     let catalog = Arc::new(RoleCatalog::new(test_cluster()));
     let roles = catalog.clone();
     let authorizer =

@@ -32,6 +32,8 @@ use protocol_common::ConnectionContext;
 
 pub(crate) use self::{login::RoleCredentials, service::Service};
 
+use replicated_state::LastRenewal;
+
 use self::blocked_reads::{BlockedRead, BlockingWork, ReadBlocked};
 use crate::{
     InjectedSessionBug,
@@ -39,7 +41,6 @@ use crate::{
     errors::{self, ErrorAction, ErrorCode},
     ops::{ReadContext, ReadFn},
     request_stats::{LastResponse, RequestStats},
-    session_tracker::LastHeard,
     watches::{ConnectionId, Watcher},
     wire::{
         jute::{JuteReader, put_i32},
@@ -66,7 +67,7 @@ pub(crate) struct AttachedSession {
     /// The session's id.
     pub(crate) session: i64,
     /// Time of the client's last request. The session timeout begins at this time.
-    pub(crate) heard: LastHeard,
+    pub(crate) heard: LastRenewal,
 }
 
 /// Type of a request in flight, which determines what the request waits for.

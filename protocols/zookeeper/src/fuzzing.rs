@@ -339,7 +339,7 @@ fn apply(bytes: &[u8]) -> bool {
 /// Returns the durable state that a session left: keys and values, each after its length in two bytes.
 fn states() -> Vec<Vec<u8>> {
     let mut out = Vec::new();
-    for (key, value) in server_before_close().machine.state().map() {
+    for (key, value) in server_before_close().machine.state().records() {
         for part in [&key, &value] {
             out.extend_from_slice(&(part.len() as u16).to_be_bytes());
             out.extend_from_slice(part);

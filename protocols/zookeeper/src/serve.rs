@@ -132,17 +132,16 @@ impl ZooKeeperServer {
 pub(crate) async fn run_session_expiry(service: Arc<Service>) {
     let server = service.server.clone();
     let gauges = Gauges::new();
+    let mut max_pause_ms = u64::MAX;
     loop {
+        let now_ms = server.now_ms();
+        if server.lock().sessions.reset_timeouts_if_suspended(now_ms, max_pause_ms) {
+            tracing::warn!("the process was suspended, so every session gets a full timeout");
+        }
         let wait_ms = expire(&service).min(session_heartbeats::send_heartbeats(&service));
         gauges.set(&server);
-        let asleep_ms = server.now_ms();
+        max_pause_ms = wait_ms + u64::from(server.settings.tick_ms);
         runtime::time::sleep(Duration::from_millis(wait_ms)).await;
-        let now_ms = server.now_ms();
-        let late_ms = now_ms.saturating_sub(asleep_ms + wait_ms);
-        if late_ms > u64::from(server.settings.tick_ms) {
-            tracing::warn!(late_ms, "the process was suspended, so every session gets a full timeout");
-            server.lock().sessions.reset_timeouts(now_ms);
-        }
     }
 }
 
@@ -158,12 +157,12 @@ pub(crate) fn expire(service: &Arc<Service>) -> u64 {
         // cluster of several nodes, a leader therefore expires sessions only up to the last time at which it was
         // certainly the leader.
         let checked_ms = if state.role == RaftRole::Leader { state.led_ms } else { now_ms };
-        let expired = if state.role.is_leader() { state.sessions.expire(checked_ms) } else { Vec::new() };
+        let expired = state.sessions.expire(checked_ms);
         // The entry names the session's current connection. If the client reconnects before the entry is applied, the
         // session stays open.
         let on = |session| state.replica.sessions.get(&session).map_or(0, |known| known.connection);
         let expired: Vec<_> = expired.into_iter().map(|session| (session, on(session))).collect();
-        (expired, state.sessions.next_deadline_ms().filter(|_| state.role.is_leader()), checked_ms)
+        (expired, state.sessions.next_deadline_ms(), checked_ms)
     };
     for (session, connection) in expired {
         tracing::debug!(session, "closing an expired session");

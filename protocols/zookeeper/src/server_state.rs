@@ -246,6 +246,7 @@ impl ServerState {
         let began = raft_role.is_leader() && !state.role.is_leader();
         let has_company = state.role == RaftRole::Standalone && raft_role == RaftRole::Leader;
         state.role = raft_role;
+        state.sessions.on_role_change(raft_role, now_ms);
         if began || has_company {
             state.sessions.reset_timeouts(now_ms);
             state.sessions.confirm_all(now_ms);
@@ -266,7 +267,7 @@ impl ServerState {
         // missed events.
         self.connections().iter().for_each(|connection| connection.context.outbox.close());
         let mut state = self.lock();
-        state.sessions = SessionTracker::default();
+        state.sessions.clear();
         for (id, session) in &replica.sessions {
             state.sessions.open(*id, session.timeout_ms, now_ms);
         }

@@ -4,32 +4,26 @@
 //! The replicated state says which sessions exist. The leader decides which sessions have expired, by its boot clock.
 //! The other nodes send the heartbeats of their clients to the leader ([`crate::session_heartbeats`]).
 //!
-//! Every message from a client is a heartbeat. A heartbeat only updates an atomic timestamp. Heartbeats are not logged,
-//! and do not change the ordered set of deadlines. When a session's deadline has passed, the tracker checks the time of
-//! the last heartbeat, and sets a new deadline if the session is still alive. This check happens about once per session
-//! timeout.
+//! Every message from a client is a heartbeat, which renews its session in the [`Deadlines`].
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering},
-    },
+    collections::BTreeMap,
+    sync::{Arc, atomic::Ordering},
 };
 
+use api::RaftRole;
 use protocol_common::Outbox;
+use replicated_state::{Deadlines, LastRenewal};
 
 use crate::watches::ConnectionId;
 
 /// Delay before the next attempt to close a session, after an attempt has failed, in milliseconds.
 const RETRY_MS: u64 = 1000;
 
-/// Time of a session's last heartbeat, in milliseconds of the boot clock. The session's connection updates it.
-pub(crate) type LastHeard = Arc<AtomicU64>;
-
 struct Session {
     timeout_ms: u32,
-    heard: LastHeard,
+    /// Time of the last heartbeat. The session's connection updates it.
+    heard: LastRenewal,
     /// True if the last heartbeat arrived at this node. False if it arrived at another node.
     is_ours: bool,
     /// Time of the last heartbeat that the leader has confirmed to this node, in milliseconds of the boot clock.
@@ -37,18 +31,10 @@ struct Session {
     /// Time at which the first unconfirmed heartbeat was sent to the leader, in milliseconds of the boot clock. `None`
     /// if no heartbeat waits for a confirmation.
     telling_ms: Option<u64>,
-    /// Time at which the tracker next checks whether the session has expired, in milliseconds of the boot clock.
-    /// [`SessionTracker::deadlines`] contains the same time. `None` while the session is being closed.
-    deadline_ms: Option<u64>,
     on: Option<Attached>,
 }
 
 impl Session {
-    /// Returns the time at which the session expires without another heartbeat, in milliseconds of the boot clock.
-    fn due_ms(&self) -> u64 {
-        self.heard_ms() + u64::from(self.timeout_ms)
-    }
-
     fn heard_ms(&self) -> u64 {
         self.heard.load(Ordering::Relaxed)
     }
@@ -72,27 +58,29 @@ struct Attached {
 #[derive(Default)]
 pub(crate) struct SessionTracker {
     sessions: BTreeMap<i64, Session>,
-    deadlines: BTreeSet<(u64, i64)>,
+    deadlines: Deadlines<i64>,
 }
 
 impl SessionTracker {
     /// Adds a session that was created, or found in the durable state.
     pub(crate) fn open(&mut self, id: i64, timeout_ms: u32, now_ms: u64) {
-        let deadline_ms = now_ms + u64::from(timeout_ms);
-        self.deadlines.insert((deadline_ms, id));
-        let heard = Arc::new(AtomicU64::new(now_ms));
-        let (is_ours, told_ms, telling_ms, deadline_ms, on) = (false, now_ms, None, Some(deadline_ms), None);
-        let session = Session { timeout_ms, heard, is_ours, told_ms, telling_ms, deadline_ms, on };
+        let heard = self.deadlines.insert(id, timeout_ms.into(), now_ms);
+        let session =
+            Session { timeout_ms, heard, is_ours: false, told_ms: now_ms, telling_ms: None, on: None };
         self.sessions.insert(id, session);
+    }
+
+    /// Removes all sessions, before the state is restored.
+    pub(crate) fn clear(&mut self) {
+        self.sessions.clear();
+        self.deadlines.clear();
     }
 
     /// Removes a closed session and closes its connection. If the client itself has closed the session, the connection
     /// stays open, because the client must still receive the response.
     pub(crate) fn close(&mut self, id: i64) {
         let Some(session) = self.sessions.remove(&id) else { return };
-        if let Some(deadline_ms) = session.deadline_ms {
-            self.deadlines.remove(&(deadline_ms, id));
-        }
+        self.deadlines.remove(&id);
         if let Some(on) = session.on.filter(|on| !on.leaving) {
             on.outbox.close();
         }
@@ -109,14 +97,8 @@ impl SessionTracker {
         is_on: impl Fn(ConnectionId) -> bool,
     ) {
         let Some(session) = self.sessions.get_mut(&id) else { return };
-        session.heard.store(now_ms, Ordering::Relaxed);
+        self.deadlines.insert(id, timeout_ms.into(), now_ms);
         (session.is_ours, session.told_ms, session.telling_ms) = (false, now_ms, None);
-        if let Some(deadline_ms) = session.deadline_ms {
-            self.deadlines.remove(&(deadline_ms, id));
-        }
-        let deadline_ms = now_ms + u64::from(timeout_ms);
-        session.deadline_ms = Some(deadline_ms);
-        self.deadlines.insert((deadline_ms, id));
         session.timeout_ms = timeout_ms;
         if let Some(before) = session.on.take_if(|on| !is_on(on.link)) {
             before.outbox.close();
@@ -134,7 +116,7 @@ impl SessionTracker {
         outbox: &Arc<Outbox>,
         timeout_ms: u32,
         (asked_ms, now_ms): (u64, u64),
-    ) -> Option<LastHeard> {
+    ) -> Option<LastRenewal> {
         self.reattach(id, timeout_ms, now_ms, |on| on == connection);
         let session = self.sessions.get_mut(&id)?;
         (session.is_ours, session.told_ms) = (true, asked_ms);
@@ -166,46 +148,34 @@ impl SessionTracker {
         }
     }
 
-    /// Returns the sessions that have expired, and marks them as being closed.
+    /// Returns the sessions that have expired, and marks them as being closed. Only the leader finds any.
     pub(crate) fn expire(&mut self, now_ms: u64) -> Vec<i64> {
-        let mut expired = Vec::new();
-        while let Some(&(deadline_ms, id)) = self.deadlines.first()
-            && deadline_ms <= now_ms
-        {
-            self.deadlines.pop_first();
-            let Some(session) = self.sessions.get_mut(&id) else { continue };
-            let deadline_ms = session.due_ms();
-            if deadline_ms > now_ms {
-                session.deadline_ms = Some(deadline_ms);
-                self.deadlines.insert((deadline_ms, id));
-            } else {
-                session.deadline_ms = None;
-                expired.push(id);
-            }
-        }
-        expired
+        self.deadlines.take_expired(now_ms, usize::MAX)
     }
 
     /// Schedules another attempt to close an expired session, because the last one failed.
     pub(crate) fn retry(&mut self, id: i64, now_ms: u64) {
-        if let Some(session) = self.sessions.get_mut(&id)
-            && session.deadline_ms.is_none()
-        {
-            session.deadline_ms = Some(now_ms + RETRY_MS);
-            self.deadlines.insert((now_ms + RETRY_MS, id));
-        }
+        self.deadlines.retry_at(&id, now_ms + RETRY_MS);
     }
 
-    /// Returns the next time at which a session may expire.
+    /// Returns the next time at which a session may expire, if this node is the leader.
     pub(crate) fn next_deadline_ms(&self) -> Option<u64> {
-        self.deadlines.first().map(|&(deadline_ms, _)| deadline_ms)
+        self.deadlines.next_check_ms()
     }
 
     /// Gives every session a full timeout from now, because this node may have missed heartbeats.
     pub(crate) fn reset_timeouts(&mut self, now_ms: u64) {
-        for session in self.sessions.values() {
-            session.heard.store(now_ms, Ordering::Relaxed);
-        }
+        self.deadlines.renew_all(now_ms);
+    }
+
+    /// See [`Deadlines::renew_all_if_suspended`].
+    pub(crate) fn reset_timeouts_if_suspended(&mut self, now_ms: u64, max_pause_ms: u64) -> bool {
+        self.deadlines.renew_all_if_suspended(now_ms, max_pause_ms)
+    }
+
+    /// See [`Deadlines::on_role_change`].
+    pub(crate) fn on_role_change(&mut self, raft_role: RaftRole, now_ms: u64) {
+        self.deadlines.on_role_change(raft_role, now_ms);
     }
 
     /// Records a heartbeat that arrived at another node. Ignores sessions whose last heartbeat arrived at this node,
@@ -266,8 +236,7 @@ impl SessionTracker {
     /// Returns all sessions that are not being closed, each with the time at which it expires without another
     /// heartbeat.
     pub(crate) fn all_deadlines(&self) -> impl Iterator<Item = (i64, u64)> {
-        let alive = self.sessions.iter().filter(|(_, session)| session.deadline_ms.is_some());
-        alive.map(|(id, session)| (*id, session.due_ms()))
+        self.deadlines.all().map(|(id, deadline_ms)| (*id, deadline_ms))
     }
 
     /// Returns the timeout of a session.
@@ -287,9 +256,15 @@ mod tests {
 
     use super::*;
 
+    fn tracker_of_leader() -> SessionTracker {
+        let mut sessions = SessionTracker::default();
+        sessions.on_role_change(RaftRole::Leader, 0);
+        sessions
+    }
+
     #[test]
     fn a_session_expires_exactly_when_its_timeout_has_passed() {
-        let mut sessions = SessionTracker::default();
+        let mut sessions = tracker_of_leader();
         sessions.open(1, 4000, 100);
         assert_eq!(sessions.expire(4099), []);
         assert_eq!(sessions.expire(4100), [1]);
@@ -300,7 +275,7 @@ mod tests {
 
     #[test]
     fn heartbeats_postpone_the_expiry_of_a_session() {
-        let mut sessions = SessionTracker::default();
+        let mut sessions = tracker_of_leader();
         sessions.open(1, 4000, 0);
         let outbox = Arc::new(Outbox::detached());
         let heard = sessions.attach(1, 9, &outbox, 6000, (1000, 1000)).unwrap();
@@ -320,7 +295,7 @@ mod tests {
 
     #[test]
     fn a_node_closes_connections_before_the_leader_may_expire_their_sessions() {
-        let mut sessions = SessionTracker::default();
+        let mut sessions = tracker_of_leader();
         let [silent, confirmed, unconfirmed] = [1, 2, 3].map(|id| {
             sessions.open(id, 6000, 0);
             let outbox = Arc::new(Outbox::detached());
@@ -353,7 +328,7 @@ mod tests {
 
     #[test]
     fn a_session_has_at_most_one_connection() {
-        let mut sessions = SessionTracker::default();
+        let mut sessions = tracker_of_leader();
         sessions.open(1, 4000, 0);
         let (old, new) = (Arc::new(Outbox::detached()), Arc::new(Outbox::detached()));
         sessions.attach(1, 7, &old, 4000, (0, 0)).unwrap();
@@ -362,12 +337,12 @@ mod tests {
         sessions.detach(1, 7);
         sessions.close(1);
         assert!(new.is_closed(), "the end of the old connection does not detach the new one");
-        assert!(sessions.deadlines.is_empty());
+        assert_eq!(sessions.next_deadline_ms(), None);
     }
 
     #[test]
     fn a_client_that_closes_its_session_still_gets_the_response() {
-        let mut sessions = SessionTracker::default();
+        let mut sessions = tracker_of_leader();
         sessions.open(1, 4000, 0);
         let outbox = Arc::new(Outbox::detached());
         sessions.attach(1, 7, &outbox, 4000, (0, 0)).unwrap();

@@ -6,10 +6,10 @@ use api::{EmptyStateStore, ReadError, ReadTier, StateChanges, StateStore};
 use bytes::Bytes;
 use core_types::Error;
 use prost::Message;
+use replicated_state::Overlay;
 
 use super::{
     Revisions,
-    overlay::Overlay,
     records::{self, COUNTERS, Change, Counters, EarlierVersion, KeyRange, decode},
     view::{QueryError, View},
 };

@@ -10,10 +10,10 @@ use std::{
 
 use api::{ReadError, ReadTier};
 use bytes::Bytes;
+use replicated_state::{Merge, Overlay};
 
 use super::{
     Revisions,
-    overlay::{Merge, Overlay},
     records::{self, Bounds, Change, EarlierVersion, KeyRange, decode},
     state::State,
 };

@@ -6,7 +6,7 @@ use api::{Cluster, Locality, NodeDescriptor, NodeState, VersionRange};
 use core_types::NodeId;
 
 /// Id of this node.
-pub(crate) const LOCAL: NodeId = NodeId(1);
+pub(crate) const LOCAL: NodeId = replicated_state::testing::TestGroup::LOCAL;
 /// Id of the other node.
 pub(crate) const OTHER: NodeId = NodeId(2);
 

@@ -74,7 +74,7 @@ impl TestReplica {
         let mut changes = StateChanges::new();
         self.replica.apply(&entry, &mut effects).unwrap();
         self.replica.finish_batch(&mut changes);
-        self.state.take(&mut changes);
+        self.state.write(&mut changes);
         self.session = effects.opened.unwrap_or(self.session);
     }
 

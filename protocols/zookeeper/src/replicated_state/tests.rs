@@ -389,13 +389,13 @@ fn set_acl_of(drawn: &DrawnChange) -> ZnodeChange<'_> {
 /// Applies a log entry and writes its changes to the durable state.
 fn apply<'a>(
     replica: &mut ReplicatedState,
-    state: &mut MemoryState,
+    state: &MemoryState,
     entry: &'a Transaction<'a>,
 ) -> (Vec<u8>, Effects<'a>) {
     let (mut effects, mut changes) = (Effects::default(), StateChanges::new());
     let result = replica.apply(entry, &mut effects).unwrap();
     replica.finish_batch(&mut changes);
-    state.take(&mut changes);
+    state.write(&mut changes);
     (result, effects)
 }
 
@@ -413,7 +413,7 @@ fn restored(state: &MemoryState) -> ReplicatedState {
 /// number `cut`, a second replica is restored from the durable state. The second replica must give the same results for
 /// all later operations.
 fn run(drawn: &[(u8, bool, Drawn)], cut: usize, cache_bytes: usize) {
-    let (mut state, mut follower_state) = (MemoryState::default().cold(), MemoryState::default());
+    let (state, mut follower_state) = (MemoryState::default().cold(), MemoryState::default());
     let (mut replica, mut model) = (ReplicatedState::new(state.handle(), cache_bytes), Model::new());
     let mut opened: Vec<i64> = Vec::new();
     let mut passwords: BTreeMap<i64, [u8; 16]> = BTreeMap::new();
@@ -444,9 +444,9 @@ fn run(drawn: &[(u8, bool, Drawn)], cut: usize, cache_bytes: usize) {
         let bytes =
             Transaction { ids, ..Transaction::plain(1000 + step as i64, session, transaction_kind) }.encode();
         let entry = Transaction::decode(&bytes).unwrap();
-        let (result, effects) = apply(&mut replica, &mut state, &entry);
+        let (result, effects) = apply(&mut replica, &state, &entry);
         if let Some(follower) = &mut follower {
-            let follower_result = apply(follower, &mut follower_state, &entry);
+            let follower_result = apply(follower, &follower_state, &entry);
             assert_eq!((&follower_result.0, &follower_result.1), (&result, &effects));
             assert_eq!(follower_state, state);
         }

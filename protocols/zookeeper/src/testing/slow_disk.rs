@@ -89,9 +89,9 @@ fn creating_a_znode_reads_the_store_once() {
     assert_eq!(create_znodes(&restarted(), &["/a", "/not-in-memory"]).len(), 2);
     let restarted = restarted();
     create_znodes(&restarted, &["/a/b"]);
-    let before = disk.looks();
+    let before = disk.reads().0;
     assert_eq!(create_znodes(&restarted, &["/a/c", "/a/c"]).len(), 2);
-    assert_eq!(disk.looks() - before, 1, "/a is in memory, and the first create looks for /a/c");
+    assert_eq!(disk.reads().0 - before, 1, "/a is in memory, and the first create looks for /a/c");
 }
 
 /// Later writes of the client may already be proposed when a read has to wait for the disk.
@@ -128,7 +128,7 @@ fn a_read_completes_before_the_next_write_even_without_its_barrier() {
     let mut client = Client::connect(&server, 10_000, SessionCredentials::default());
     client.request(opcode::CREATE, &create("/a", Some(b"old"), &EVERYONE, 0));
     client.receive();
-    server.machine.doubt();
+    server.machine.hold_barriers();
     let look = look("/a", false);
     client.request(opcode::GET_DATA, &look);
     assert_eq!(client.receive(), [""; 0], "the barrier is not completed");
@@ -141,7 +141,7 @@ fn a_read_completes_before_the_next_write_even_without_its_barrier() {
         received.len() == 2 && received[0].contains("\"old\"") && received[0].ends_with(" zxid=2"),
         "{received:?}"
     );
-    server.machine.assure();
+    server.machine.release_barriers();
     let received = client.receive();
     assert!(received.len() == 1 && received[0].contains("\"new\""), "{received:?}");
 }

@@ -17,8 +17,8 @@ use crate::wire::{
 async fn start_server() -> (SocketAddr, protocol_common::ShutdownTrigger, runtime::task::JoinHandle<()>) {
     let settings = Settings { tick_ms: 50, expiry_check_ms: 20, ..Settings::default() };
     let (machine, server) = crate::serve::create(settings, Clock::real(), Entropy::real());
-    let machines = LocalStateMachines::over(machine, MemoryState::default());
-    let store = machines.store(Authorizer::allow_all(), Arc::new(RoleCatalog::default()));
+    let machines = TestGroup::new(machine, MemoryState::default());
+    let store = store_of(&machines, Authorizer::allow_all(), Arc::new(RoleCatalog::default()));
     let authenticator = Authenticator::new(&store, Clock::real(), &Entropy::real());
     let listener = runtime::net::listen("127.0.0.1:0".parse().unwrap()).await.unwrap();
     let address = listener.local_addr().unwrap();

@@ -63,9 +63,11 @@ impl Transcript {
             ["hold"] => self.server.machine.hold(),
             ["release"] => self.server.machine.release(),
             ["release", "one"] => self.server.machine.release_one(),
-            ["refuse", "busy"] => self.server.machine.refuse(Some(core_types::Error::busy("full"))),
-            ["refuse", "uncertain"] => self.server.machine.refuse(Some(core_types::Error::uncertain("late"))),
-            ["refuse", "nothing"] => self.server.machine.refuse(None),
+            ["refuse", "busy"] => self.server.machine.reject_proposals(Some(core_types::Error::busy("full"))),
+            ["refuse", "uncertain"] => {
+                self.server.machine.reject_proposals(Some(core_types::Error::uncertain("late")))
+            }
+            ["refuse", "nothing"] => self.server.machine.reject_proposals(None),
             ["reap"] => {
                 // Twice, because a container may become empty when the container in it is deleted.
                 for _ in 0..2 {

@@ -39,25 +39,25 @@ pub(super) fn full_dump(replica: &mut ReplicatedState) -> MemoryState {
             changes.put(session_key(*id), session.encode());
         }
     }
-    let mut state = MemoryState::default();
-    state.take(&mut changes);
+    let state = MemoryState::default();
+    state.write(&mut changes);
     state
 }
 
 /// Creates a replica, a session, and the given znodes with their create modes. Returns the replica, its durable state
 /// and the session id.
 fn replica_with(nodes: &[(&str, i32)]) -> (ReplicatedState, MemoryState, i64) {
-    let mut state = MemoryState::default();
+    let state = MemoryState::default();
     let mut replica = ReplicatedState::new(state.handle(), LARGE_CACHE);
     let transaction_kind = TransactionKind::CreateSession { timeout_ms: 9, password: [5; 16] };
     let open = Transaction::plain(0, 0, transaction_kind);
-    let session = apply(&mut replica, &mut state, &open).1.opened.unwrap();
+    let session = apply(&mut replica, &state, &open).1.opened.unwrap();
     for (path, mode) in nodes {
         let acl = vec![OPEN_ACL];
         let change =
             ZnodeChange::Create { path, data: Some(b"x"), acl, mode: *mode, form: CreateForm::Plain };
         let entry = Transaction::plain(258, session, TransactionKind::Change(change));
-        let (result, _) = apply(&mut replica, &mut state, &entry);
+        let (result, _) = apply(&mut replica, &state, &entry);
         assert_eq!(errors_of(&result, false), (0, vec![]), "{path}");
     }
     (replica, state, session)
@@ -81,7 +81,7 @@ const VERSION_2: &str = include_str!("../../../tests/golden/state-2.txt");
 
 #[test]
 fn the_encoding_of_version_2_does_not_change() {
-    let (mut replica, mut state, session) = replica_with(&[("/a", 0), ("/a/b", 1)]);
+    let (mut replica, state, session) = replica_with(&[("/a", 0), ("/a/b", 1)]);
     let change = ZnodeChange::Create {
         path: "/é",
         data: None,
@@ -90,9 +90,9 @@ fn the_encoding_of_version_2_does_not_change() {
         form: CreateForm::Plain,
     };
     let entry = Transaction::plain(259, session, TransactionKind::Change(change));
-    apply(&mut replica, &mut state, &entry);
+    apply(&mut replica, &state, &entry);
     let lines: String =
-        state.map().iter().map(|(key, value)| format!("{} {}\n", hex(key), hex(value))).collect();
+        state.records().iter().map(|(key, value)| format!("{} {}\n", hex(key), hex(value))).collect();
     assert_eq!(lines, VERSION_2);
     let stat = |replica: &mut ReplicatedState, path| {
         let slot_index = replica.tree.find(path).unwrap().unwrap();
@@ -141,7 +141,7 @@ fn an_entry_writes_only_the_keys_that_it_changed() {
 
 #[test]
 fn a_batch_writes_each_changed_key_once() {
-    let (mut replica, mut state, session) = replica_with(&[("/a", 0), ("/a/b", 0)]);
+    let (mut replica, state, session) = replica_with(&[("/a", 0), ("/a/b", 0)]);
     let mut changes = StateChanges::new();
     for (nth, data) in ["x", "y", "z"].into_iter().enumerate() {
         let set = ZnodeChange::SetData { path: "/a/b", data: Some(data.as_bytes()), version: nth as i32 };
@@ -152,13 +152,13 @@ fn a_batch_writes_each_changed_key_once() {
     let mut keys = changes.clone();
     let keys: Vec<_> = keys.drain().map(|(key, _)| key).collect();
     assert_eq!(keys, [&b"m"[..], b"n/a\0b"]);
-    state.take(&mut changes);
+    state.write(&mut changes);
     assert_eq!(full_dump(&mut replica), state);
 }
 
 #[test]
 fn paths_and_data_that_are_too_long_are_rejected() {
-    let (mut replica, mut state, session) = replica_with(&[("/a", 0)]);
+    let (mut replica, state, session) = replica_with(&[("/a", 0)]);
     let (long, large) = (format!("/{}", "x".repeat(60_000)), vec![0; (7 << 20) + 1]);
     let create = |path, data| ZnodeChange::Create {
         path,
@@ -174,20 +174,20 @@ fn paths_and_data_that_are_too_long_are_rejected() {
     ];
     for change in changes {
         let entry = Transaction::plain(0, session, TransactionKind::Change(change));
-        let (result, _) = apply(&mut replica, &mut state, &entry);
+        let (result, _) = apply(&mut replica, &state, &entry);
         assert_eq!(errors_of(&result, false), (-8, vec![]));
     }
     let longest = &long[..60_000];
     let entry = Transaction::plain(0, session, TransactionKind::Change(create(longest, Some(&large[1..]))));
-    assert_eq!(errors_of(&apply(&mut replica, &mut state, &entry).0, false), (0, vec![]));
-    assert!(state.map().keys().all(|key| key.len() < StateChanges::MAX_KEY_BYTES));
-    assert!(state.map().values().all(|value| value.len() < StateChanges::MAX_VALUE_BYTES));
+    assert_eq!(errors_of(&apply(&mut replica, &state, &entry).0, false), (0, vec![]));
+    assert!(state.records().keys().all(|key| key.len() < StateChanges::MAX_KEY_BYTES));
+    assert!(state.records().values().all(|value| value.len() < StateChanges::MAX_VALUE_BYTES));
 }
 
 #[test]
 fn a_missing_key_is_detected_as_corruption() {
     let (_, state, session) = replica_with(&[("/a", 0), ("/a/b", 0), ("/a/b/c", 1), ("/q", 4)]);
-    let whole = state.map();
+    let whole = state.records();
     for key in whole.keys() {
         let mut records = whole.clone();
         records.remove(key);
@@ -219,7 +219,7 @@ fn a_missing_key_is_detected_as_corruption() {
 fn a_restart_fails_on_invalid_keys_and_read_errors() {
     let (_, state, _) = replica_with(&[("/a", 0), ("/a/e", 1)]);
     for key in [&b"e123"[..], b"e12345678/nobody", b"s123", b"r\xff", b"n/zookeeper/quota\0\xff"] {
-        let mut records = state.map();
+        let mut records = state.records();
         records.insert(Bytes::copy_from_slice(key), Bytes::new());
         corrupt(records);
     }
@@ -234,7 +234,7 @@ fn a_restart_reads_only_the_permanent_znodes() {
     let names: Vec<String> = (0..50).map(|nth| format!("/{nth}")).collect();
     let nodes: Vec<(&str, i32)> = names.iter().map(|name| (&**name, 0)).chain([("/e", 1)]).collect();
     let (_, state, session) = replica_with(&nodes);
-    let mut records = state.map();
+    let mut records = state.records();
     // Makes the values of these znodes unreadable.
     let is_znode = |key: &[u8]| key.starts_with(b"n\0") && !key.ends_with(b"zookeeper");
     records
@@ -252,13 +252,13 @@ fn a_restart_reads_only_the_permanent_znodes() {
 fn a_tree_ten_times_the_cache_limit_works_with_bounded_memory() {
     const ZNODES: usize = 1000;
     const CACHE_BYTES: usize = ZNODES * 350 / 10;
-    let mut state = MemoryState::default();
+    let state = MemoryState::default();
     let mut replica = ReplicatedState::new(state.handle(), CACHE_BYTES);
     let mut apply = |transaction_kind| {
         let entry = Transaction::plain(0, 0, transaction_kind);
         let session = replica.sessions.keys().next().copied().unwrap_or(0);
         let entry = Transaction { session, ..entry };
-        let (_, effects) = apply(&mut replica, &mut state, &entry);
+        let (_, effects) = apply(&mut replica, &state, &entry);
         assert_eq!(effects.tree_effects.events.len(), usize::from(session != 0));
         assert!(replica.memory_bytes() < CACHE_BYTES + 4000, "{}", replica.memory_bytes());
     };
@@ -302,7 +302,7 @@ fn a_deep_tree_neither_overflows_the_stack_nor_loses_a_node() {
     let mut restored_replica = restored(&state);
     assert_eq!(full_dump(&mut restored_replica), state);
     let close = Transaction::plain(0, session, TransactionKind::CloseSession);
-    let (_, effects) = apply(&mut restored_replica, &mut state.clone(), &close);
+    let (_, effects) = apply(&mut restored_replica, &state.clone(), &close);
     assert_eq!(effects.tree_effects.events.len(), 1);
     assert_eq!(effects.tree_effects.events[0].path, nodes[3000]);
 }
@@ -320,7 +320,7 @@ proptest! {
     ) {
         let (_, state, session) = replica_with(&[("/a", 0), ("/a/b", 1), ("/c", 0)]);
         let mut given: Vec<_> =
-            state.map().into_iter().map(|(key, value)| (key.to_vec(), value.to_vec())).collect();
+            state.records().into_iter().map(|(key, value)| (key.to_vec(), value.to_vec())).collect();
         for (which, at, byte) in flips {
             let which = which.index(given.len());
             let (key, value) = given[which].clone();
@@ -335,7 +335,7 @@ proptest! {
         }
         given.extend(records);
         let records = given.into_iter().map(|(key, value)| (Bytes::from(key), Bytes::from(value)));
-        let mut state = MemoryState::of(records.collect());
+        let state = MemoryState::of(records.collect());
         match ReplicatedState::restore(state.handle(), LARGE_CACHE) {
             Err(cause) => prop_assert_eq!(cause.kind, ErrorKind::Corrupt),
             Ok(mut replica) => {
@@ -353,7 +353,7 @@ proptest! {
                         return Ok(());
                     }
                     replica.finish_batch(&mut changes);
-                    state.take(&mut changes);
+                    state.write(&mut changes);
                 }
             }
         }

@@ -12,7 +12,7 @@ const CHANGE_BYTES: usize = 160;
 type Changes = BTreeMap<Bytes, Option<Bytes>>;
 
 /// The records of the replicated state, as they are after the last applied entry.
-pub(super) struct Overlay {
+pub struct Overlay {
     store: Arc<dyn StateStore>,
     /// Changes since the last finished batch.
     running: Changes,
@@ -24,34 +24,35 @@ pub(super) struct Overlay {
 
 impl Overlay {
     /// Creates an overlay without changes.
-    pub(super) fn new(store: Arc<dyn StateStore>) -> Overlay {
+    pub fn new(store: Arc<dyn StateStore>) -> Overlay {
         Overlay { store, running: Changes::new(), settling: Changes::new(), bytes: (0, 0) }
     }
 
-    pub(super) fn store(&self) -> &Arc<dyn StateStore> {
+    /// Returns the store below the changes.
+    pub fn store(&self) -> &Arc<dyn StateStore> {
         &self.store
     }
 
     /// Returns the records as they are now. Later changes do not affect them.
-    pub(super) fn snapshot(&self) -> Overlay {
+    pub fn snapshot(&self) -> Overlay {
         let (running, settling) = (self.running.clone(), self.settling.clone());
         Overlay { store: self.store.snapshot(), running, settling, bytes: self.bytes }
     }
 
     /// Returns the approximate memory use of the changes, in bytes.
-    pub(super) fn memory_bytes(&self) -> usize {
+    pub fn memory_bytes(&self) -> usize {
         self.bytes.0 + self.bytes.1
     }
 
     /// Sets a record, or deletes it if `value` is `None`.
-    pub(super) fn set(&mut self, key: impl Into<Bytes>, value: Option<Vec<u8>>) {
+    pub fn set(&mut self, key: impl Into<Bytes>, value: Option<Vec<u8>>) {
         let key = key.into();
         self.bytes.0 += CHANGE_BYTES + key.len() + value.as_ref().map_or(0, Vec::len);
         self.running.insert(key, value.map(Bytes::from));
     }
 
     /// Passes all changes since the last call to the cluster. The store has written those of the last call by now.
-    pub(super) fn finish_batch(&mut self, changes: &mut StateChanges) {
+    pub fn finish_batch(&mut self, changes: &mut StateChanges) {
         for (key, value) in &self.running {
             match value {
                 Some(value) => changes.put(key, value),
@@ -62,7 +63,8 @@ impl Overlay {
         self.bytes = (0, self.bytes.0);
     }
 
-    pub(super) fn get(&self, key: &[u8], tier: ReadTier) -> Result<Option<Bytes>, ReadError> {
+    /// Returns the value of `key`.
+    pub fn get(&self, key: &[u8], tier: ReadTier) -> Result<Option<Bytes>, ReadError> {
         match self.running.get(key).or_else(|| self.settling.get(key)) {
             Some(value) => Ok(value.clone()),
             None => self.store.get(key, tier),
@@ -71,7 +73,7 @@ impl Overlay {
 
     /// Returns the records with `from <= key < to`, in ascending order. Later changes do not affect them. After an
     /// error, the caller must not read on.
-    pub(super) fn scan(&self, from: &[u8], to: &[u8], tier: ReadTier) -> Result<StateIterator, ReadError> {
+    pub fn scan(&self, from: &[u8], to: &[u8], tier: ReadTier) -> Result<StateIterator, ReadError> {
         if from >= to {
             return Ok(Box::new(std::iter::empty()));
         }
@@ -94,13 +96,14 @@ impl Overlay {
 }
 
 /// Merges two ascending iterators. If both have an item with the same key, only that of the first one is returned.
-pub(super) struct Merge<A: Iterator, B: Iterator> {
+pub struct Merge<A: Iterator, B: Iterator> {
     first: Peekable<A>,
     second: Peekable<B>,
 }
 
 impl<A: Iterator, B: Iterator> Merge<A, B> {
-    pub(super) fn new(first: A, second: B) -> Merge<A, B> {
+    /// Creates the merged iterator.
+    pub fn new(first: A, second: B) -> Merge<A, B> {
         Merge { first: first.peekable(), second: second.peekable() }
     }
 }
