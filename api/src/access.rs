@@ -13,6 +13,7 @@ use std::{
 };
 
 use core_types::{Error, RoleId};
+use serde::{Deserialize, Serialize};
 
 use crate::KeyInterval;
 
@@ -29,7 +30,7 @@ pub const SYSTEM_KEYSPACES: [&str; 7] = [
 ];
 
 /// A user, or a group of users.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Role {
     /// Id of the role. A role that is dropped and created again has a new id.
     pub id: RoleId,
@@ -111,7 +112,7 @@ impl Permission {
 }
 
 /// A set of permissions, with one bit for each [`Permission`].
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Permissions(pub u8);
 
 impl Permissions {
@@ -149,7 +150,7 @@ impl FromIterator<Permission> for Permissions {
 
 /// Names something on which permissions can be granted. The text form ([`fmt::Display`], [`FromStr`]) is that of the
 /// command `holdfast grant`.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum ResourceName {
     /// All keyspaces: `keyspaces`.
     Keyspaces,
@@ -279,7 +280,7 @@ fn unknown_resource(text: &str) -> Error {
 }
 
 /// A change of the roles and their permissions.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AccessChange {
     /// Creates a role without memberships and permissions.
     CreateRole {

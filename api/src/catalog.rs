@@ -3,6 +3,9 @@
 //!
 //! The type of a column is text in the language of the protocol that created the table. The store needs to know which
 //! columns form the key, and which user-defined types may occur in this text. It does not interpret the text otherwise.
+//!
+//! The catalog stores the types that derive `Serialize`. The names of their fields and variants are part of the disk
+//! format, and a new field needs `#[serde(default)]`.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -13,6 +16,7 @@ use std::{
 
 use bytes::Bytes;
 use core_types::{ColumnId, Error, ErrorKind, GroupId, KeyspaceId, NodeId, TableId, Token};
+use serde::{Deserialize, Serialize};
 use tokio::sync::broadcast;
 
 use crate::{AccessChange, AccessRules, Completion, Consistency, Permit, Ring};
@@ -22,7 +26,7 @@ use crate::{AccessChange, AccessRules, Completion, Consistency, Permit, Ring};
 pub const CATALOG_GROUP: GroupId = GroupId(0);
 
 /// The role of a column in its table.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ColumnKind {
     /// Component of the partition key.
     PartitionKey,
@@ -38,7 +42,7 @@ pub enum ColumnKind {
 }
 
 /// A column of a table.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Column {
     /// Id of the column, unique within the table.
     pub id: ColumnId,
@@ -52,7 +56,7 @@ pub struct Column {
 
 /// A table to be created. Its columns must be in this order: partition key, clustering key, then all others by name.
 /// The catalog assigns column ids in this order, starting from 1.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewTable {
     /// Name of the keyspace that will contain the table.
     pub keyspace: String,
@@ -67,7 +71,7 @@ pub struct NewTable {
 }
 
 /// A table.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Table {
     /// Id of the table's data, which reads and writes refer to. Truncating the table changes this id.
     pub id: TableId,
@@ -101,7 +105,7 @@ impl Table {
 
 /// A secondary index of a table. Its entries are rows of a table without a name. The protocol defines
 /// ([`crate::IndexEntryBuilder`]) and reads them.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Index {
     /// Id of the index's entries, which reads and writes refer to. Truncating the table changes this id.
     pub id: TableId,
@@ -127,7 +131,7 @@ impl Index {
 }
 
 /// A column that was removed from its table.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DroppedColumn {
     /// The column as it was before it was removed.
     pub column: Column,
@@ -136,7 +140,7 @@ pub struct DroppedColumn {
 }
 
 /// A data type that users have defined: named fields, each with a type of its own.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UserType {
     /// Name of the type, unique within its keyspace.
     pub name: String,
@@ -145,7 +149,7 @@ pub struct UserType {
 }
 
 /// A keyspace: tables with common replication settings.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Keyspace {
     /// Id of the keyspace.
     pub id: KeyspaceId,
@@ -162,8 +166,10 @@ pub struct Keyspace {
     /// nodes join or leave the cluster.
     pub ring: Arc<Ring>,
     /// Tables of the keyspace, by name.
+    #[serde(skip)]
     pub tables: BTreeMap<String, Arc<Table>>,
     /// User-defined types of the keyspace, by name.
+    #[serde(skip)]
     pub types: BTreeMap<String, Arc<UserType>>,
 }
 
@@ -256,7 +262,7 @@ impl Schema {
 
 /// A change of the schema. The change fails with `AlreadyExists` or `NotFound` if it is not possible in the current
 /// schema. The protocol decides whether to report this to the client as an error (`IF NOT EXISTS`).
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SchemaChange {
     /// Creates a keyspace. Needs an `Alter` permit on the cluster.
     CreateKeyspace {
@@ -371,7 +377,7 @@ pub enum SchemaChange {
 }
 
 /// A change of a table's definition.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TableAlteration {
     /// Adds columns. They get new ids; the ids in the request are ignored.
     AddColumns(Vec<Column>),
@@ -398,7 +404,7 @@ pub struct SchemaEvent {
 }
 
 /// Location of a node. Nodes that are likely to fail together share a region or zone.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Locality {
     /// Region of the node, which is far from other regions. Cassandra calls it datacenter.
     pub region: String,
@@ -414,7 +420,7 @@ impl Default for Locality {
 }
 
 /// Membership state of a node in the cluster.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NodeState {
     /// The cluster has assigned an id to the node, but the node has not started with this id yet.
     Joining,
@@ -440,7 +446,7 @@ impl NodeState {
 
 /// Range of cluster versions that a build supports. The cluster version ([`Cluster::version`]) rises when every node
 /// supports a higher one. Until then, the features of the higher version are not used.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VersionRange {
     /// Lowest supported version.
     pub min: u32,
@@ -464,7 +470,7 @@ impl VersionRange {
 pub type AdvertisedAddresses = BTreeMap<String, (IpAddr, u16)>;
 
 /// Describes a node of the cluster.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeDescriptor {
     /// Id of the node.
     pub id: NodeId,
@@ -507,7 +513,7 @@ impl NodeDescriptor {
 /// A node that a client has announced, and that has not joined the cluster yet. The node that joins with this address
 /// gets the reserved id. Until then, the cluster does nothing with the announced node: it has neither data nor a vote,
 /// and [`Cluster::nodes`] does not contain it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AnnouncedNode {
     /// Id that is reserved for the node.
     pub id: NodeId,
@@ -545,7 +551,7 @@ pub enum MembershipChange {
 }
 
 /// Nodes that should hold the replicas of a Raft group, ascending. Learners receive the state but do not vote.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Placement {
     /// Nodes whose replicas vote. A majority of these nodes decides.
     pub voters: Vec<NodeId>,
@@ -554,7 +560,7 @@ pub struct Placement {
 }
 
 /// Describes a Raft group and its intended placement.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupDescriptor {
     /// Id of the group.
     pub id: GroupId,

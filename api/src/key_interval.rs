@@ -6,11 +6,13 @@
 
 use std::fmt::{self, Write};
 
+use serde::{Deserialize, Serialize};
+
 /// Characters with a meaning in the text form. Keys need escapes for them.
 const SPECIAL: &[u8] = b"%*[,";
 
 /// An interval of etcd's keys, in the order of their bytes.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct KeyInterval {
     /// First key of the interval.
     pub start: Vec<u8>,

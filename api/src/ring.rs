@@ -10,9 +10,10 @@ use std::{
 };
 
 use core_types::{MAX_TOKEN, MIN_TOKEN, NodeId, TableId, Token};
+use serde::{Deserialize, Serialize};
 
 /// Ranges of tokens of a keyspace, each with the nodes that store its rows. Together, the ranges contain every token.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ring {
     /// Number that increases with every change of the owners, and with every stage of such a change.
     pub version: u64,
@@ -33,7 +34,7 @@ pub struct Ring {
 }
 
 /// A range of tokens that has lost all its copies.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LostRange {
     /// First token of the range.
     pub first: Token,
@@ -44,7 +45,7 @@ pub struct LostRange {
 }
 
 /// A range of tokens and its owners. The range begins after the last token of the previous range.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RingRange {
     /// Last token of the range, inclusive.
     pub last: Token,
@@ -55,7 +56,7 @@ pub struct RingRange {
 }
 
 /// Change of the owners of one range.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OwnerChange {
     /// Owners before the change, ascending. Never empty.
     pub old: Vec<NodeId>,
@@ -74,7 +75,7 @@ impl OwnerChange {
 }
 
 /// Change of the owners of a keyspace.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RingChange {
     /// Stage that the change has reached. All ranges reach it together.
     pub stage: ChangeStage,
@@ -104,7 +105,7 @@ impl RingChange {
 ///
 /// "The old and the new owners" means enough of the old ones, and also enough of the new ones. Often, the same nodes
 /// are both. If a single answer is enough for a read, it comes from a node that has all rows: see [`Ring::readers`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum ChangeStage {
     /// Nodes learn of the new owners. Writes that were sent only to the old owners may still arrive.
     Preparing = 1,

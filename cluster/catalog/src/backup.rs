@@ -22,7 +22,7 @@ use core_types::{DecodeError, Decoder, Encoder, Error};
 use crate::{durable_state, ring_placement, state::CatalogState};
 
 const MAGIC: &[u8; 16] = b"holdfast catalog";
-const VERSION: u32 = 1;
+const VERSION: u32 = 2;
 
 /// Encodes the catalog, as last applied on this node, as a backup file.
 pub fn write(schema: &Schema, cluster: &Cluster) -> Vec<u8> {
@@ -67,7 +67,7 @@ pub fn write(schema: &Schema, cluster: &Cluster) -> Vec<u8> {
     bytes
 }
 
-/// Returns a keyspace with a ring of one node, which older builds can also read. The new cluster chooses its own owners.
+/// Returns a keyspace with a ring of one node. The new cluster chooses its own owners.
 fn without_owners(keyspace: &Keyspace) -> Keyspace {
     let ring = ring_placement::ring_of_first_node(&[], &keyspace.replication);
     Keyspace { ring: Arc::new(ring), ..keyspace.clone() }
@@ -83,7 +83,7 @@ fn without_rows(table: &Table) -> Table {
 /// Decodes a backup file and returns its records.
 ///
 /// # Errors
-/// `Invalid` if the file is not a backup or has a newer version, `Corrupt` if it is damaged.
+/// `Invalid` if the file is not a backup or has another version, `Corrupt` if it is damaged.
 pub fn read(file: &[u8]) -> Result<Vec<(Bytes, Bytes)>, Error> {
     if !file.starts_with(MAGIC) {
         return Err(Error::invalid("the file is not a backup of a catalog"));
@@ -92,9 +92,9 @@ pub fn read(file: &[u8]) -> Result<Vec<(Bytes, Bytes)>, Error> {
     let mut reader = Decoder::new(body);
     reader.take(MAGIC.len(), "backup")?;
     let version = reader.u32("backup")?;
-    if version > VERSION {
+    if version != VERSION {
         return Err(Error::invalid(format!(
-            "the backup has version {version}, but this build only reads versions up to {VERSION}"
+            "the backup has version {version}, but this build only reads version {VERSION}"
         )));
     }
     if checksum(body) != u32::from_le_bytes(*check) {

@@ -3,42 +3,34 @@
 //!
 //! ```text
 //! key                           value
-//! a  node id u64                1 | address of an announced node, as in commands | learner u8
-//! c  setting                    1 | value
-//! g  group id u64               1 | name | voters | learners
-//!                               2 | the same | id of the node that has to create the group varint
-//! l  protocol                   1; clients of this protocol must log in
-//! m                             1 | epoch varint | last keyspace id varint | last table id varint
-//!                                 | last node id varint | cluster id u128 | cluster name | cluster version varint
-//!                               2 | the same | last role id varint
-//! n  node id u64                1 | node, as in commands
-//! r  role id u64                1 | role, as in access_codec.rs
-//! s  keyspace id u64            1 | name | replication map | durable u8
-//!                               2 | the same | ring, as in ring_codec.rs
-//!                               3 | as 2 | transition
-//! t  keyspace id u64  name      1 | table id varint | uuid u128 | columns | options map
-//!                               2 | the same | count | (column | time of its removal i64)...
-//!                               3 | as 2 | count | (index id varint | name | target | options map | ready u8)...
-//!                               4 | as 3 | (count | (id of a node that has built it varint)...) for each index
-//! u  keyspace id u64  name      1 | fields of a user-defined type
+//! a  node id u64                announced node
+//! c  setting                    text
+//! g  group id u64               descriptor of the group
+//! l  protocol                   nothing; clients of this protocol must log in
+//! m                             counters, and the id, name and version of the cluster
+//! n  node id u64                descriptor of the node
+//! r  role id u64                role
+//! s  keyspace id u64            keyspace, without its tables and types
+//! t  keyspace id u64  name      table
+//! u  keyspace id u64  name      user-defined type
 //! ```
 //!
-//! Numbers in keys are big-endian. A name ends its key, so its length is not stored. The number at the beginning of
-//! each value is the version of its format. Only tables with dropped columns have version 2, and only tables with
-//! indexes have version 3, or version 4 while an index is being built. Older builds wrote keyspaces without a ring
-//! (version 1). A keyspace has version 3 until its owners are settled ([`is_settled`]). A group has version 2 until it
-//! exists, and the key `m` has version 2 as soon as a role was created. The other parts are encoded as in [`codec`].
-//! Keys are read in ascending order, so a keyspace comes before its tables and types.
+//! Values are [records](crate::record). Numbers in keys are big-endian. Keys are read in ascending order, so a keyspace
+//! comes before its tables and types.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, mem, sync::Arc};
 
 use api::{
     AnnouncedNode, GroupDescriptor, Keyspace, NodeDescriptor, Ring, Role, StateChanges, Table, UserType,
 };
 use bytes::Bytes;
-use core_types::{DecodeError, Decoder, Encoder, Error, GroupId, KeyspaceId, NodeId, RoleId, TableId};
+use core_types::{DecodeError, Decoder, Error, KeyspaceId, MAX_TOKEN, NodeId, RoleId};
 
-use crate::{access_codec, codec, ring_change::is_settled, ring_codec, ring_placement, state::CatalogState};
+use crate::{
+    record::{decode, encode},
+    ring_placement,
+    state::CatalogState,
+};
 
 const ANNOUNCED_NODE: u8 = b'a';
 const SETTING: u8 = b'c';
@@ -50,22 +42,6 @@ const ROLE: u8 = b'r';
 const KEYSPACE: u8 = b's';
 const TABLE: u8 = b't';
 const USER_TYPE: u8 = b'u';
-
-const VERSION: u8 = 1;
-/// Version of a table with dropped columns.
-const VERSION_WITH_DROPPED_COLUMNS: u8 = 2;
-/// Version of a table with indexes.
-const VERSION_WITH_INDEXES: u8 = 3;
-/// Version of a table with an index that only some of the nodes have built.
-const VERSION_WITH_BUILDERS: u8 = 4;
-/// Version of the counters if there was a role.
-const VERSION_WITH_ROLES: u8 = 2;
-/// Version of a keyspace with a ring.
-const VERSION_WITH_RING: u8 = 2;
-/// Version of a keyspace whose owners are not settled: see [`is_settled`].
-const VERSION_WITH_TRANSITION: u8 = 3;
-/// Version of a group that does not exist yet.
-const VERSION_WITH_CREATOR: u8 = 2;
 
 fn numbered(kind: u8, number: u64) -> Vec<u8> {
     let mut key = vec![kind];
@@ -80,40 +56,14 @@ fn named(kind: u8, keyspace: KeyspaceId, name: &str) -> Vec<u8> {
     key
 }
 
-/// Starts the encoding of a new value with the format version.
-fn value() -> Encoder {
-    let mut out = Encoder::new();
-    out.u8(VERSION);
-    out
-}
-
 /// Writes the counters, and the id, name and version of the cluster.
 pub(crate) fn put_counters(state: &CatalogState, changes: &mut StateChanges) {
-    let mut out = Encoder::new();
-    out.u8(if state.last_role == 0 { VERSION } else { VERSION_WITH_ROLES });
-    out.varint(state.epoch);
-    out.varint(state.last_keyspace);
-    out.varint(state.last_table);
-    out.varint(state.last_node);
-    out.u128(state.cluster);
-    out.str(&state.cluster_name);
-    out.varint(u64::from(state.version));
-    if state.last_role > 0 {
-        out.varint(state.last_role);
-    }
-    changes.put(vec![COUNTERS], out.into_vec());
+    changes.put(vec![COUNTERS], encode(state));
 }
 
 /// Writes a role.
 pub(crate) fn put_role(role: &Role, changes: &mut StateChanges) {
-    changes.put(numbered(ROLE, role.id.0), encode_role(role));
-}
-
-/// Returns the value of a role.
-pub(crate) fn encode_role(role: &Role) -> Vec<u8> {
-    let mut out = value();
-    access_codec::put_role(&mut out, role);
-    out.into_vec()
+    changes.put(numbered(ROLE, role.id.0), encode(role));
 }
 
 /// Removes a role.
@@ -123,7 +73,7 @@ pub(crate) fn delete_role(role: RoleId, changes: &mut StateChanges) {
 
 /// Records that clients of a protocol must log in.
 pub(crate) fn put_login_requirement(protocol: &str, changes: &mut StateChanges) {
-    changes.put(login_requirement(protocol), value().into_vec());
+    changes.put(login_requirement(protocol), encode(&()));
 }
 
 /// Removes the record that clients of a protocol must log in.
@@ -137,17 +87,12 @@ fn login_requirement(protocol: &str) -> Vec<u8> {
 
 /// Writes the descriptor of a node.
 pub(crate) fn put_node(node: &NodeDescriptor, changes: &mut StateChanges) {
-    let mut out = value();
-    codec::put_node(&mut out, node);
-    changes.put(numbered(NODE, node.id.0), out.into_vec());
+    changes.put(numbered(NODE, node.id.0), encode(node));
 }
 
 /// Writes an announced node.
 pub(crate) fn put_announced_node(node: &AnnouncedNode, changes: &mut StateChanges) {
-    let mut out = value();
-    codec::put_address(&mut out, node.address);
-    out.u8(u8::from(node.is_learner));
-    changes.put(numbered(ANNOUNCED_NODE, node.id.0), out.into_vec());
+    changes.put(numbered(ANNOUNCED_NODE, node.id.0), encode(node));
 }
 
 /// Removes an announced node.
@@ -157,14 +102,7 @@ pub(crate) fn delete_announced_node(node: NodeId, changes: &mut StateChanges) {
 
 /// Writes the descriptor of a group.
 pub(crate) fn put_group(group: &GroupDescriptor, changes: &mut StateChanges) {
-    let mut out = Encoder::new();
-    out.u8(if group.creator.is_some() { VERSION_WITH_CREATOR } else { VERSION });
-    out.str(&group.name);
-    codec::put_replicas(&mut out, &group.placement);
-    if let Some(creator) = group.creator {
-        out.varint(creator.0);
-    }
-    changes.put(numbered(GROUP, group.id.0), out.into_vec());
+    changes.put(numbered(GROUP, group.id.0), encode(group));
 }
 
 fn setting_key(name: &str) -> Vec<u8> {
@@ -173,9 +111,7 @@ fn setting_key(name: &str) -> Vec<u8> {
 
 /// Writes a setting of the cluster.
 pub(crate) fn put_setting(name: &str, text: &str, changes: &mut StateChanges) {
-    let mut out = value();
-    out.str(text);
-    changes.put(setting_key(name), out.into_vec());
+    changes.put(setting_key(name), encode(&text));
 }
 
 /// Removes a setting, which resets it to its default.
@@ -185,7 +121,7 @@ pub(crate) fn delete_setting(name: &str, changes: &mut StateChanges) {
 
 /// Writes a keyspace without its tables and types.
 pub(crate) fn put_keyspace(keyspace: &Keyspace, changes: &mut StateChanges) {
-    changes.put(numbered(KEYSPACE, keyspace.id.0), encode_keyspace(keyspace));
+    changes.put(numbered(KEYSPACE, keyspace.id.0), encode(keyspace));
 }
 
 /// Replaces the keyspace that has the same name as `altered`, in memory and in the durable state. The types must be the
@@ -198,12 +134,12 @@ pub(crate) fn replace_keyspace(
     altered: Keyspace,
     changes: &mut StateChanges,
 ) -> Result<(), Error> {
-    let mut values = vec![(numbered(KEYSPACE, altered.id.0), encode_keyspace(&altered))];
+    let mut values = vec![(numbered(KEYSPACE, altered.id.0), encode(&altered))];
     let before = state.keyspaces.get(&altered.name);
     for (name, table) in &altered.tables {
         let known = before.and_then(|before| before.tables.get(name));
         if !known.is_some_and(|known| Arc::ptr_eq(known, table)) {
-            values.push((named(TABLE, altered.id, name), encode_table(table)));
+            values.push((named(TABLE, altered.id, name), encode(table)));
         }
     }
     if values.iter().any(|(_, value)| value.len() > StateChanges::MAX_VALUE_BYTES) {
@@ -217,42 +153,6 @@ pub(crate) fn replace_keyspace(
     Ok(())
 }
 
-fn encode_keyspace(keyspace: &Keyspace) -> Vec<u8> {
-    let version = if is_settled(keyspace) { VERSION_WITH_RING } else { VERSION_WITH_TRANSITION };
-    let mut out = Encoder::new();
-    out.u8(version);
-    out.str(&keyspace.name);
-    codec::put_map(&mut out, &keyspace.replication);
-    out.u8(u8::from(keyspace.durable_writes));
-    ring_codec::put_ring(&mut out, &keyspace.ring);
-    if version == VERSION_WITH_TRANSITION {
-        ring_codec::put_transition(&mut out, &keyspace.ring);
-    }
-    out.into_vec()
-}
-
-/// Decodes the value of a keyspace, without its version.
-fn decode_keyspace(
-    version: u8,
-    id: KeyspaceId,
-    state: &CatalogState,
-    value: &mut Decoder<'_>,
-) -> Result<Keyspace, DecodeError> {
-    let name = codec::take_string(value)?;
-    let replication: BTreeMap<String, String> = codec::take_pairs(value)?;
-    let durable_writes = value.u8("durable writes")? != 0;
-    let mut ring = match version {
-        // Such builds stored rows only on the first node.
-        VERSION => ring_placement::ring_of_first_node(&state.nodes, &replication),
-        _ => Ring { replication: replication.clone(), ..ring_codec::take_ring(value)? },
-    };
-    if version == VERSION_WITH_TRANSITION {
-        ring_codec::take_transition(value, &mut ring)?;
-    }
-    let (tables, types) = (BTreeMap::new(), BTreeMap::new());
-    Ok(Keyspace { id, name, replication, durable_writes, ring: Arc::new(ring), tables, types })
-}
-
 /// Removes a keyspace. The caller must also remove each of its tables and types.
 pub(crate) fn delete_keyspace(keyspace: KeyspaceId, changes: &mut StateChanges) {
     changes.delete(numbered(KEYSPACE, keyspace.0));
@@ -260,7 +160,7 @@ pub(crate) fn delete_keyspace(keyspace: KeyspaceId, changes: &mut StateChanges) 
 
 /// Writes a table of a keyspace.
 pub(crate) fn put_table(keyspace: KeyspaceId, table: &Table, changes: &mut StateChanges) {
-    changes.put(named(TABLE, keyspace, &table.name), encode_table(table));
+    changes.put(named(TABLE, keyspace, &table.name), encode(table));
 }
 
 /// Replaces the definition of a table by `altered`, in memory and in the durable state.
@@ -274,7 +174,7 @@ pub(crate) fn replace_table(
     altered: Table,
     changes: &mut StateChanges,
 ) -> Result<(), Error> {
-    let value = encode_table(&altered);
+    let value = encode(&altered);
     if value.len() > StateChanges::MAX_VALUE_BYTES {
         return Err(Error::invalid(format!(
             "the definition of a table may have at most {} bytes",
@@ -286,59 +186,6 @@ pub(crate) fn replace_table(
     Ok(())
 }
 
-fn encode_table(table: &Table) -> Vec<u8> {
-    let version = match (table.dropped_columns.is_empty(), table.indexes.is_empty()) {
-        _ if table.indexes.iter().any(|index| !index.built_on.is_empty()) => VERSION_WITH_BUILDERS,
-        (_, false) => VERSION_WITH_INDEXES,
-        (false, true) => VERSION_WITH_DROPPED_COLUMNS,
-        (true, true) => VERSION,
-    };
-    let mut out = Encoder::new();
-    out.u8(version);
-    out.varint(table.id.0);
-    out.u128(table.uuid);
-    codec::put_columns(&mut out, &table.columns);
-    codec::put_map(&mut out, &table.options);
-    if version >= VERSION_WITH_DROPPED_COLUMNS {
-        codec::put_dropped_columns(&mut out, &table.dropped_columns);
-    }
-    if version >= VERSION_WITH_INDEXES {
-        codec::put_indexes(&mut out, &table.indexes);
-    }
-    if version >= VERSION_WITH_BUILDERS {
-        codec::put_builders(&mut out, &table.indexes);
-    }
-    out.into_vec()
-}
-
-/// Decodes the value of a table, without its version.
-fn decode_table(
-    version: u8,
-    (keyspace, name): (&str, &str),
-    value: &mut Decoder<'_>,
-) -> Result<Table, DecodeError> {
-    let mut table = Table {
-        keyspace: keyspace.to_owned(),
-        name: name.to_owned(),
-        id: TableId(value.varint("table id")?),
-        uuid: value.u128("uuid")?,
-        columns: codec::take_columns(value)?,
-        options: codec::take_pairs(value)?,
-        dropped_columns: match version {
-            VERSION => Vec::new(),
-            _ => codec::take_dropped_columns(value)?,
-        },
-        indexes: match version {
-            VERSION | VERSION_WITH_DROPPED_COLUMNS => Vec::new(),
-            _ => codec::take_indexes(value)?,
-        },
-    };
-    if version == VERSION_WITH_BUILDERS {
-        codec::take_builders(value, &mut table.indexes)?;
-    }
-    Ok(table)
-}
-
 /// Removes a table.
 pub(crate) fn delete_table(keyspace: KeyspaceId, name: &str, changes: &mut StateChanges) {
     changes.delete(named(TABLE, keyspace, name));
@@ -346,9 +193,7 @@ pub(crate) fn delete_table(keyspace: KeyspaceId, name: &str, changes: &mut State
 
 /// Writes a user-defined type of a keyspace.
 pub(crate) fn put_type(keyspace: KeyspaceId, user_type: &UserType, changes: &mut StateChanges) {
-    let mut out = value();
-    codec::put_fields(&mut out, &user_type.fields);
-    changes.put(named(USER_TYPE, keyspace, &user_type.name), out.into_vec());
+    changes.put(named(USER_TYPE, keyspace, &user_type.name), encode(user_type));
 }
 
 /// Removes a user-defined type.
@@ -426,94 +271,55 @@ fn take(
     value: &[u8],
 ) -> Result<(), DecodeError> {
     let mut key = Decoder::new(key);
-    let mut value = Decoder::new(value);
-    let kind = key.u8("catalog key")?;
-    let version = value.u8("catalog version")?;
-    let newest = match kind {
-        TABLE => VERSION_WITH_BUILDERS,
-        KEYSPACE => VERSION_WITH_TRANSITION,
-        COUNTERS => VERSION_WITH_ROLES,
-        GROUP => VERSION_WITH_CREATOR,
-        _ => VERSION,
-    };
-    if !(VERSION..=newest).contains(&version) {
-        return Err(DecodeError("catalog version"));
-    }
-    match kind {
+    match key.u8("catalog key")? {
         COUNTERS => {
-            state.epoch = value.varint("epoch")?;
-            state.last_keyspace = value.varint("last keyspace")?;
-            state.last_table = value.varint("last table")?;
-            state.last_node = value.varint("last node")?;
-            state.cluster = value.u128("cluster id")?;
-            state.cluster_name = codec::take_string(&mut value)?;
-            state.version = codec::take_version(&mut value)?;
-            if version == VERSION_WITH_ROLES {
-                state.last_role = value.varint("last role")?;
-            }
+            let counters = decode(value, "counters of the catalog")?;
+            let CatalogState { nodes, announced_nodes, groups, keyspaces, access, settings, .. } =
+                mem::take(state);
+            *state = CatalogState { nodes, announced_nodes, groups, keyspaces, access, settings, ..counters };
         }
-        ANNOUNCED_NODE => state.announced_nodes.push(AnnouncedNode {
-            id: NodeId(take_number(&mut key)?),
-            address: codec::take_address(&mut value)?,
-            is_learner: value.u8("learner")? != 0,
-        }),
-        SETTING => {
-            let name = take_name(&mut key, "setting")?;
-            state.settings.insert(name, codec::take_string(&mut value)?);
-        }
+        ANNOUNCED_NODE => state.announced_nodes.push(decode(value, "announced node")?),
+        SETTING => _ = state.settings.insert(take_name(&mut key, "setting")?, decode(value, "setting")?),
         LOGIN_REQUIREMENT => {
             let protocol = take_name(&mut key, "protocol")?;
             Arc::make_mut(&mut state.access).protocols_with_login.insert(protocol);
         }
-        GROUP => {
-            let group = GroupDescriptor {
-                id: GroupId(take_number(&mut key)?),
-                name: codec::take_string(&mut value)?,
-                placement: codec::take_replicas(&mut value)?,
-                creator: match version {
-                    VERSION => None,
-                    _ => Some(NodeId(value.varint("node id")?)),
-                },
-            };
-            state.groups.push(group);
-        }
-        NODE => {
-            let node = codec::take_node(&mut value)?;
-            if take_number(&mut key)? != node.id.0 {
-                return Err(DecodeError("node id"));
-            }
-            state.nodes.push(node);
-        }
+        GROUP => state.groups.push(decode(value, "group")?),
+        NODE => state.nodes.push(decode(value, "node")?),
         ROLE => {
-            let role = access_codec::take_role(RoleId(take_number(&mut key)?), &mut value)?;
+            let role: Role = decode(value, "role")?;
             let roles = &mut Arc::make_mut(&mut state.access).roles;
             if roles.insert(role.name.clone(), Arc::new(role)).is_some() {
                 return Err(DecodeError("role name"));
             }
         }
         KEYSPACE => {
-            let keyspace = decode_keyspace(version, KeyspaceId(take_number(&mut key)?), state, &mut value)?;
+            let keyspace: Keyspace = decode(value, "keyspace")?;
+            check_ring(&keyspace.ring)?;
             names.insert(keyspace.id, keyspace.name.clone());
             if state.keyspaces.insert(keyspace.name.clone(), Arc::new(keyspace)).is_some() {
                 return Err(DecodeError("keyspace name"));
             }
         }
         TABLE => {
-            let keyspace = take_keyspace(&mut key, state, names)?;
-            let name = take_name(&mut key, "table name")?;
-            let table = decode_table(version, (&keyspace.name, &name), &mut value)?;
-            keyspace.tables.insert(name, Arc::new(table));
+            let table: Table = decode(value, "table")?;
+            take_keyspace(&mut key, state, names)?.tables.insert(table.name.clone(), Arc::new(table));
         }
         USER_TYPE => {
-            let keyspace = take_keyspace(&mut key, state, names)?;
-            let name = take_name(&mut key, "type name")?;
-            let user_type = UserType { name: name.clone(), fields: codec::take_pairs(&mut value)? };
-            keyspace.types.insert(name, Arc::new(user_type));
+            let user_type: UserType = decode(value, "type")?;
+            take_keyspace(&mut key, state, names)?.types.insert(user_type.name.clone(), Arc::new(user_type));
         }
         _ => return Err(DecodeError("catalog key")),
     }
-    key.end("catalog key")?;
-    value.end("catalog value")
+    Ok(())
+}
+
+/// Checks that every token belongs to exactly one range, and that each range has an owner.
+fn check_ring(Ring { ranges, .. }: &Ring) -> Result<(), DecodeError> {
+    let is_valid = ranges.is_sorted_by(|one, next| one.last < next.last)
+        && ranges.last().is_some_and(|range| range.last == MAX_TOKEN)
+        && ranges.iter().all(|range| !range.owners.is_empty());
+    if is_valid { Ok(()) } else { Err(DecodeError("token ranges")) }
 }
 
 /// Reads the id of a keyspace in a key, and returns this keyspace.
@@ -546,18 +352,17 @@ mod tests {
     use std::{collections::BTreeSet, net::IpAddr};
 
     use api::{
-        AccessChange, ChangeStage, Cluster, Column, ColumnKind, Index, Locality, NewTable, NodeState,
-        OwnerChange, Permission, Placement, ResourceName, RingChange, RingRange, SchemaChange,
-        TableAlteration, VersionRange,
+        AccessChange, Cluster, Column, ColumnKind, Index, Locality, NewTable, NodeState, Permission,
+        Placement, ResourceName, SchemaChange, TableAlteration, VersionRange,
     };
-    use core_types::{ColumnId, MAX_TOKEN};
+    use core_types::{ColumnId, GroupId, TableId};
     use proptest::{collection::vec, prelude::*, sample::select};
 
     use super::*;
     use crate::{
         backup,
         join::NODE_LISTENER,
-        ring_change::{CopiedRange, RingStep},
+        ring_change::{CopiedRange, RingStep, is_settled},
         roles::tests::access_change,
         table_alteration::tests::alteration,
     };
@@ -848,182 +653,59 @@ mod tests {
             key: Vec<u8>,
             value: Vec<u8>,
             kind in select(b"acgmnrstu".to_vec()),
-            version in 1..5u8,
         ) {
             for key in [key.clone(), [&[kind], &key[..]].concat()] {
-                for value in [value.clone(), [&[version], &value[..]].concat()] {
-                    if let Err(error) = restored(&[(key.clone().into(), value.into())].into()) {
-                        prop_assert_eq!(error.kind, core_types::ErrorKind::Corrupt);
-                    }
+                if let Err(error) = restored(&[(key.into(), value.clone().into())].into()) {
+                    prop_assert_eq!(error.kind, core_types::ErrorKind::Corrupt);
                 }
             }
         }
     }
 
-    /// Existing disks contain values in this encoding, so it must not change.
+    /// The names of fields and variants are part of the disk format. This test fails if one of them changes by mistake.
     #[test]
-    fn the_encoding_does_not_change() {
+    fn the_records_of_a_state_do_not_change() {
         let (mut state, mut changes) = (CatalogState::default(), StateChanges::new());
-        state.register(1, "c".to_owned(), node(2, 9042), &mut changes).unwrap();
-        state.define_group(GroupId(5), "tally".to_owned(), None, &mut changes).unwrap();
-        let replication = [("class".to_owned(), "S".to_owned())].into();
-        let create = SchemaChange::CreateKeyspace { name: "s".to_owned(), replication, durable_writes: true };
-        state.change(&create, &mut changes).unwrap();
-        state.change(&SchemaChange::CreateTable(new_table("s", "t", 9)), &mut changes).unwrap();
-        let truncate = SchemaChange::TruncateTable { keyspace: "s".to_owned(), name: "t".to_owned() };
-        state.change(&truncate, &mut changes).unwrap();
-        assert_eq!(records(&mut changes), GOLDEN);
-    }
-
-    #[test]
-    fn the_encoding_of_announced_nodes_does_not_change() {
-        let mut changes = StateChanges::new();
-        put_announced_node(
-            &AnnouncedNode { id: NodeId(4), address: address(7071), is_learner: true },
-            &mut changes,
-        );
-        assert_eq!(records(&mut changes), ["610000000000000004 = 01047f0000019f3701"]);
-    }
-
-    #[test]
-    fn a_keyspace_of_an_older_build_belongs_to_the_first_node() {
-        let (mut state, mut changes) = (CatalogState::default(), StateChanges::new());
-        state.register(1, "c".to_owned(), node(2, 9042), &mut changes).unwrap();
-        // Version 1 | the name `s` | no replication settings | durable writes
-        changes.put(numbered(KEYSPACE, 1), vec![1, 1, b's', 0, 1]);
-        let mut tree = Tree::new();
-        write(&mut tree, &mut changes);
-        let ring = restored(&tree).unwrap().keyspaces["s"].ring.clone();
-        assert_eq!(*ring, Ring::of_one(NodeId(2), "datacenter1".to_owned()));
-    }
-
-    #[test]
-    fn the_encoding_of_a_ring_change_does_not_change() {
-        let replication: BTreeMap<String, String> = [("class".to_owned(), "S".to_owned())].into();
-        let (old, new) = (vec![NodeId(1)], vec![NodeId(2)]);
-        let range = RingRange {
-            change: Some(OwnerChange { old, new, is_copied: true }),
-            ..RingRange::new(MAX_TOKEN, vec![NodeId(1), NodeId(2)])
-        };
-        let ring = Ring {
-            version: 3,
-            ranges: vec![range],
-            regions: [1, 2].map(|id| (NodeId(id), "r".to_owned())).into(),
-            replication: BTreeMap::new(),
-            change: Some(RingChange::new(ChangeStage::Copying, replication.clone())),
-            former_owners: [NodeId(4)].into(),
-            lost_ranges: Vec::new(),
-        };
-        let keyspace = Keyspace {
-            id: KeyspaceId(1),
-            name: "s".to_owned(),
-            replication,
-            durable_writes: true,
-            ring: Arc::new(ring),
-            tables: BTreeMap::new(),
-            types: BTreeMap::new(),
-        };
-        let mut changes = StateChanges::new();
-        put_keyspace(&keyspace, &mut changes);
-        assert_eq!(records(&mut changes), GOLDEN_OF_RING_CHANGE);
-    }
-
-    const GOLDEN_OF_RING_CHANGE: [&str; 1] = [
-        "730000000000000001 = 0301730105636c6173730153010301ffffffffffffff7f02010202010172020172000104020105636c6173730153010101010201",
-    ];
-
-    /// Returns the changed keys and their values in hexadecimal form.
-    fn records(changes: &mut StateChanges) -> Vec<String> {
-        let mut tree = Tree::new();
-        write(&mut tree, changes);
-        let hex = |bytes: &[u8]| core_types::hex_digits(bytes).collect::<String>();
-        tree.iter().map(|(key, value)| format!("{} = {}", hex(key), hex(value))).collect()
-    }
-
-    const GOLDEN: [&str; 5] = [
-        "670000000000000005 = 010574616c6c79010200",
-        "6d = 010301020201000000000000000000000000000000016301",
-        "6e0000000000000002 = 0102070000000000000000000000000000000b6461746163656e74657231057261636b3101010110ffffffffffffff8fffffffffffffff9fffffffffffffffafffffffffffffffbfffffffffffffffcfffffffffffffffdfffffffffffffffefffffffffffffffffffffffffffffff0fffffffffffffff1fffffffffffffff2fffffffffffffff3fffffffffffffff4fffffffffffffff5fffffffffffffff6fffffffffffffff7f010363716c047f000001d246",
-        "730000000000000001 = 0201730105636c6173730153010101ffffffffffffff7f010201020b6461746163656e74657231",
-        "74000000000000000174 = 010209000000000000000000000000000000030101610003696e740201620203696e740301630403696e74011067635f67726163655f7365636f6e64730139",
-    ];
-
-    #[test]
-    fn the_encoding_of_dropped_columns_and_types_does_not_change() {
-        let (mut state, mut changes) = (CatalogState::default(), StateChanges::new());
-        let keyspace = || "s".to_owned();
+        let (a, no_pairs) = (|| "a".to_owned(), BTreeMap::new);
+        let replication = [("replication_factor".to_owned(), "2".to_owned())].into();
         let alteration = TableAlteration::DropColumns { names: vec!["c".to_owned()], dropped_at_micros: 7 };
-        let user_type = UserType { name: "p".to_owned(), fields: vec![("x".to_owned(), "int".to_owned())] };
-        for change in [
-            SchemaChange::CreateKeyspace { name: keyspace(), replication: [].into(), durable_writes: true },
-            SchemaChange::CreateTable(new_table("s", "t", 9)),
-            SchemaChange::AlterTable { keyspace: keyspace(), name: "t".to_owned(), alteration },
-            SchemaChange::CreateType { keyspace: keyspace(), user_type },
-        ] {
-            state.change(&change, &mut changes).unwrap();
-        }
-        assert_eq!(records(&mut changes)[2..], GOLDEN_OF_DROPPED_COLUMNS_AND_TYPES);
-    }
-
-    const GOLDEN_OF_DROPPED_COLUMNS_AND_TYPES: [&str; 2] = [
-        "74000000000000000174 = 020109000000000000000000000000000000020101610003696e740201620203696e74011067635f67726163655f7365636f6e64730139010301630403696e740700000000000000",
-        "75000000000000000170 = 0101017803696e74",
-    ];
-
-    #[test]
-    fn the_encoding_of_indexes_does_not_change() {
-        let (mut state, mut changes) = (CatalogState::default(), StateChanges::new());
-        let keyspace = || "s".to_owned();
-        for change in [
-            SchemaChange::CreateKeyspace { name: keyspace(), replication: [].into(), durable_writes: true },
-            SchemaChange::CreateTable(new_table("s", "t", 9)),
-            SchemaChange::CreateIndex {
-                keyspace: keyspace(),
-                table: "t".to_owned(),
-                name: "i".to_owned(),
-                target: "keys(c)".to_owned(),
-                options: [("kind".to_owned(), "CUSTOM".to_owned())].into(),
-            },
-        ] {
-            state.change(&change, &mut changes).unwrap();
-        }
-        assert_eq!(records(&mut changes)[2], GOLDEN_OF_INDEXES);
-    }
-
-    const GOLDEN_OF_INDEXES: &str = "74000000000000000174 = 030109000000000000000000000000000000030101610003696e740201620203696e740301630403696e74011067635f67726163655f7365636f6e647301390001020169076b65797328632901046b696e6406435553544f4d00";
-
-    #[test]
-    fn the_encoding_of_roles_does_not_change() {
-        let (mut state, mut changes) = (CatalogState::default(), StateChanges::new());
-        let (role, member) = (|| "r".to_owned(), || "m".to_owned());
-        for change in [
-            AccessChange::CreateRole {
-                name: role(),
+        let access = |change| Step::Change(SchemaChange::ChangeAccess(change));
+        let permissions = [Permission::Alter].into_iter().collect();
+        for step in [
+            Step::Register(1, 3),
+            Step::Define(1, None),
+            Step::Announce(9, true),
+            Step::Change(SchemaChange::CreateKeyspace { name: a(), replication, durable_writes: true }),
+            Step::Change(SchemaChange::CreateTable(new_table("a", "a", 1))),
+            Step::Change(SchemaChange::AlterTable { keyspace: a(), name: a(), alteration }),
+            Step::Change(SchemaChange::CreateIndex {
+                keyspace: a(),
+                table: a(),
+                name: a(),
+                target: a(),
+                options: no_pairs(),
+            }),
+            Step::Change(SchemaChange::CreateType {
+                keyspace: a(),
+                user_type: UserType { name: a(), fields: vec![(a(), a())] },
+            }),
+            access(AccessChange::CreateRole {
+                name: a(),
                 is_superuser: false,
                 can_login: true,
-                verifiers: [("k".to_owned(), "v".to_owned())].into(),
-            },
-            AccessChange::CreateRole {
-                name: member(),
-                is_superuser: true,
-                can_login: false,
-                verifiers: [].into(),
-            },
-            AccessChange::GrantRole { role: role(), member: member() },
-            AccessChange::Grant {
-                role: member(),
-                resource: ResourceName::Cluster,
-                permissions: [Permission::Alter].into_iter().collect(),
-            },
+                verifiers: no_pairs(),
+            }),
+            access(AccessChange::Grant { role: a(), resource: ResourceName::Cluster, permissions }),
+            Step::Join(2, None),
+            Step::Register(2, 3),
+            Step::Ring(1, RingStep::Begin),
         ] {
-            state.change(&SchemaChange::ChangeAccess(change), &mut changes).unwrap();
+            execute(&mut state, step.clone(), &mut changes)
+                .unwrap_or_else(|error| panic!("{step:?}: {error}"));
         }
-        assert_eq!(records(&mut changes), GOLDEN_OF_ROLES);
+        let mut tree = Tree::new();
+        write(&mut tree, &mut changes);
+        let all: Vec<u8> = tree.into_iter().flat_map(|(key, value)| [key, value]).flatten().collect();
+        assert_eq!((all.len(), core_types::token_of(&all)), (0, 0));
     }
-
-    const GOLDEN_OF_ROLES: [&str; 3] = [
-        "6d = 020400000000000000000000000000000000000000000002",
-        "720000000000000001 = 010172000101016b01760000",
-        "720000000000000002 = 01016d010000010172010702",
-    ];
 }

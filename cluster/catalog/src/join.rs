@@ -1,17 +1,6 @@
 //! Decides whether a node may join the cluster, and encodes join requests and responses.
 //!
-//! ```text
-//! request  = 1 | host u128 | identity u8 (1: cluster u128 | node varint) | region | zone
-//!              | version-min | version-max | addresses | replaces varint (0: none) | clock u64, microseconds
-//!              | start (nothing, or: number varint | nonce u64 | last LSN varint | count (nonce u64)...)
-//! response = 0 cluster u128 | node varint | count (node varint | address)...   accepted; addresses of other nodes
-//!          | 1 reason                                                          rejected
-//!          | 2 reason                                                          no decision yet: try again
-//!          | 3 host u128                                                       the other node is in no cluster
-//!          | 4 reason                                                          the node was removed
-//! ```
-//!
-//! The parts are encoded as in [`codec`]. A node may send its request to any node of the cluster. The receiver decides
+//! Both messages are [records](crate::record). A node may send its request to any node of the cluster. The receiver decides
 //! according to its own copy of the catalog. When the catalog applies the resulting command, it checks the essential
 //! rules again.
 //!
@@ -25,22 +14,21 @@
 use std::{collections::BTreeMap, net::SocketAddr};
 
 use api::{AdvertisedAddresses, Cluster, Locality, NodeDescriptor, NodeState, VersionRange};
-use core_types::{DecodeError, Decoder, Encoder, Error, ErrorKind, NodeId};
+use core_types::{DecodeError, Error, ErrorKind, NodeId};
 use multi_raft::replica::message::Incarnation;
+use serde::{Deserialize, Serialize};
 
-use crate::{NodeIdentity, codec};
+use crate::{NodeIdentity, record};
 
 /// Name of the listener to which other nodes connect.
 pub const NODE_LISTENER: &str = "node";
-/// Format version of join requests. No other version exists so far.
-const FORMAT: u8 = 1;
 /// Maximum difference between the clocks of a joining node and of this node, in microseconds. The measured difference
 /// includes the time that the request takes. Clocks must agree because their timestamps decide which of two writes to a
 /// row is newer.
 const CLOCKS_APART_US: u64 = 5_000_000;
 
 /// Request of a node that wants to join the cluster.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JoinRequest {
     /// Id of the node's disk, which the node has chosen at random.
     pub host_uuid: u128,
@@ -62,7 +50,7 @@ pub struct JoinRequest {
 }
 
 /// Identifies the current start of a node, and the previous ones.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeStart {
     pub incarnation: Incarnation,
     /// Random numbers of the latest starts, newest first.
@@ -70,7 +58,7 @@ pub struct NodeStart {
 }
 
 /// Response to a [`JoinRequest`].
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum JoinResponse {
     /// The node belongs to the cluster.
     Accepted {
@@ -254,71 +242,12 @@ pub fn address_of(node: &NodeDescriptor) -> Option<SocketAddr> {
 }
 
 impl JoinRequest {
-    /// Encodes the message.
     pub fn encode(&self) -> Vec<u8> {
-        let mut out = Encoder::new();
-        out.u8(FORMAT);
-        out.u128(self.host_uuid);
-        out.u8(u8::from(self.identity.is_some()));
-        if let Some((cluster, node)) = self.identity {
-            out.u128(cluster);
-            out.varint(node.0);
-        }
-        out.str(&self.locality.region);
-        out.str(&self.locality.zone);
-        out.varint(u64::from(self.version_range.min));
-        out.varint(u64::from(self.version_range.max));
-        codec::put_addresses(&mut out, &self.addresses);
-        out.varint(self.replaces.map_or(0, |node| node.0));
-        out.u64(self.now_us);
-        if let Some(NodeStart { incarnation, nonces }) = &self.start {
-            out.varint(incarnation.number);
-            out.u64(incarnation.nonce);
-            out.varint(incarnation.log_found);
-            out.list(nonces, |out, nonce| out.u64(*nonce));
-        }
-        out.into_vec()
+        record::encode(self)
     }
 
     pub fn decode(bytes: &[u8]) -> Result<JoinRequest, DecodeError> {
-        let mut reader = Decoder::new(bytes);
-        if reader.u8("join request")? != FORMAT {
-            return Err(DecodeError("join request"));
-        }
-        let host_uuid = reader.u128("host uuid")?;
-        let identity = match reader.u8("identity")? {
-            0 => None,
-            1 => Some((reader.u128("cluster id")?, NodeId(reader.varint("node id")?))),
-            _ => return Err(DecodeError("identity")),
-        };
-        let region = codec::take_string(&mut reader)?;
-        let locality = Locality { region, zone: codec::take_string(&mut reader)? };
-        let min = codec::take_version(&mut reader)?;
-        let versions = VersionRange { min, max: codec::take_version(&mut reader)? };
-        let addresses = codec::take_addresses(&mut reader)?;
-        let replaces = Some(reader.varint("node to replace")?).filter(|id| *id != 0).map(NodeId);
-        let now_us = reader.u64("clock")?;
-        let start = if reader.is_empty() { None } else { Some(NodeStart::decode(&mut reader)?) };
-        reader.end("join request")?;
-        Ok(JoinRequest {
-            host_uuid,
-            identity,
-            locality,
-            version_range: versions,
-            addresses,
-            replaces,
-            now_us,
-            start,
-        })
-    }
-}
-
-impl NodeStart {
-    fn decode(reader: &mut Decoder<'_>) -> Result<NodeStart, DecodeError> {
-        let (number, nonce) = (reader.varint("start")?, reader.u64("start")?);
-        let log_found = reader.varint("start")?;
-        let incarnation = Incarnation { number, nonce, log_found, log_durable: log_found };
-        Ok(NodeStart { incarnation, nonces: reader.list("starts", |reader| reader.u64("start"))? })
+        record::decode(bytes, "join request")
     }
 }
 
@@ -338,65 +267,12 @@ impl JoinResponse {
         }
     }
 
-    /// Encodes the message.
     pub fn encode(&self) -> Vec<u8> {
-        let mut out = Encoder::new();
-        match self {
-            JoinResponse::Accepted { cluster, node, peers } => {
-                out.u8(0);
-                out.u128(*cluster);
-                out.varint(node.0);
-                out.varint(peers.len() as u64);
-                for (peer, address) in peers {
-                    out.varint(peer.0);
-                    out.str(&address.to_string());
-                }
-            }
-            JoinResponse::Rejected(reason) => {
-                out.u8(1);
-                out.str(reason);
-            }
-            JoinResponse::Retry(reason) => {
-                out.u8(2);
-                out.str(reason);
-            }
-            JoinResponse::NotInCluster { host_uuid } => {
-                out.u8(3);
-                out.u128(*host_uuid);
-            }
-            JoinResponse::Removed(reason) => {
-                out.u8(4);
-                out.str(reason);
-            }
-        }
-        out.into_vec()
+        record::encode(self)
     }
 
-    /// Decodes a response.
-    ///
-    /// # Errors
-    /// If `bytes` is not a valid response.
     pub fn decode(bytes: &[u8]) -> Result<JoinResponse, DecodeError> {
-        let mut reader = Decoder::new(bytes);
-        let response = match reader.u8("join response")? {
-            0 => {
-                let (cluster, node) = (reader.u128("cluster id")?, NodeId(reader.varint("node id")?));
-                let mut peers = BTreeMap::new();
-                for _ in 0..reader.count("peers")? {
-                    let peer = NodeId(reader.varint("peer")?);
-                    let address = reader.str("address")?.parse().map_err(|_| DecodeError("address"))?;
-                    peers.insert(peer, address);
-                }
-                JoinResponse::Accepted { cluster, node, peers }
-            }
-            1 => JoinResponse::Rejected(codec::take_string(&mut reader)?),
-            2 => JoinResponse::Retry(codec::take_string(&mut reader)?),
-            3 => JoinResponse::NotInCluster { host_uuid: reader.u128("host uuid")? },
-            4 => JoinResponse::Removed(codec::take_string(&mut reader)?),
-            _ => return Err(DecodeError("join response")),
-        };
-        reader.end("join response")?;
-        Ok(response)
+        record::decode(bytes, "join response")
     }
 }
 

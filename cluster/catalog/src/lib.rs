@@ -3,8 +3,8 @@
 //!
 //! - `state`, `table_alteration`, `indexes`, `roles`, `nodes_and_groups` and `announced_nodes` contain the
 //!   data and the rules for changing it.
-//! - `state_machine` applies commands, `codec`, `access_codec` and `ring_codec` encode them, and
-//!   `durable_state` stores the result. `outdated_plan` finds out whether a schema change was planned for an
+//! - `state_machine` applies each `command`, and `durable_state` stores the result. `record` encodes
+//!   both. `outdated_plan` finds out whether a schema change was planned for an
 //!   outdated schema.
 //! - `placement` and [`reconcile`] decide which commands the cluster needs next. [`join`] decides which nodes may
 //!   join.
@@ -15,11 +15,10 @@
 //! A node runs a [`CatalogStateMachine`], changes it through a [`CommandProposer`], and reads the [`PublishedCatalog`].
 //! This crate does no I/O, and reads no clock.
 
-mod access_codec;
 mod announced_nodes;
 pub mod backup;
 mod cluster_settings;
-mod codec;
+mod command;
 mod durable_state;
 mod identity;
 mod indexes;
@@ -30,10 +29,11 @@ mod outdated_plan;
 mod placement;
 mod published;
 pub mod reconcile;
+mod record;
 pub mod ring_change;
-mod ring_codec;
 mod ring_placement;
 mod roles;
+mod schema_hash;
 mod state;
 mod state_machine;
 mod table_alteration;
@@ -42,7 +42,7 @@ pub mod testing;
 mod token_placement;
 
 pub use cluster_settings::{CLUSTER_SETTINGS, ClusterSetting, check as check_setting, move_percent};
-pub use codec::{CatalogCommand, CommandProposer, decode_result};
+pub use command::{CatalogCommand, CommandProposer, decode_result};
 pub use identity::{FIRST_NODE, NodeIdentity};
 pub use published::PublishedCatalog;
 pub use state_machine::{CatalogObserver, CatalogStateMachine};

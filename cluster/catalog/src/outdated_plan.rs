@@ -20,7 +20,7 @@ use std::{
 use api::{ColumnKind, Keyspace, SchemaChange, Table, TableAlteration, UserType};
 use core_types::{Encoder, Error, ErrorKind, token_of};
 
-use crate::{codec, state::put_definition};
+use crate::schema_hash::{self, put_definition};
 
 type Keyspaces = BTreeMap<String, Arc<Keyspace>>;
 
@@ -47,7 +47,7 @@ pub(crate) fn fingerprint(change: &SchemaChange, keyspaces: &Keyspaces) -> Optio
     match change {
         SchemaChange::AlterKeyspace { name, .. } => {
             let keyspace = keyspaces.get(name)?;
-            codec::put_map(&mut out, &keyspace.replication);
+            schema_hash::put_map(&mut out, &keyspace.replication);
             out.u8(u8::from(keyspace.durable_writes));
         }
         SchemaChange::CreateTable(new_table) => {
@@ -137,7 +137,7 @@ fn put_used_types<'t>(out: &mut Encoder, keyspace: &'t Keyspace, type_names: imp
             break;
         }
     }
-    used.values().for_each(|user_type| codec::put_user_type(out, user_type));
+    used.values().for_each(|user_type| schema_hash::put_user_type(out, user_type));
 }
 
 fn field_types(fields: &[(String, String)]) -> impl Iterator<Item = &str> {

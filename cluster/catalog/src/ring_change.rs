@@ -22,6 +22,7 @@ use api::{
     ChangeStage, Cluster, Keyspace, NodeDescriptor, NodeState, ReplicationFactors, Ring, StateChanges,
 };
 use core_types::{Error, ErrorKind, KeyspaceId, NodeId, TableId, Token};
+use serde::{Deserialize, Serialize};
 
 use crate::{
     cluster_settings::rebalances_tables, durable_state, indexes, last_copies, ring_placement,
@@ -32,7 +33,7 @@ use crate::{
 const MIN_VERSION: u32 = 2;
 
 /// A step in the change of a keyspace's owners.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RingStep {
     /// Begins a change to the owners that follow from the present nodes and settings.
     Begin,
@@ -49,13 +50,18 @@ pub enum RingStep {
 }
 
 /// A range whose new owners have all rows.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+///
+/// The fields have short names in the log, because one command may contain hundreds of ranges.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CopiedRange {
     /// Last token of the range.
+    #[serde(rename = "l")]
     pub last: Token,
     /// Size of the rows in the range, in bytes.
+    #[serde(rename = "b")]
     pub bytes: u64,
     /// Time at which their copying began, in microseconds since 1970; 0 if there was nothing to do.
+    #[serde(rename = "t")]
     pub began_micros: u64,
 }
 
@@ -158,7 +164,7 @@ pub fn blocks_writes(ring: &Ring, is_alive: &dyn Fn(NodeId) -> bool) -> bool {
 }
 
 /// Returns whether the owners of a keyspace follow from the settings that clients want, no former owner has to
-/// remove rows, and no rows were lost. The state store of an older build can hold only such keyspaces.
+/// remove rows, and no rows were lost.
 pub(crate) fn is_settled(keyspace: &Keyspace) -> bool {
     let Ring { replication, change, former_owners, lost_ranges, .. } = &*keyspace.ring;
     change.is_none()

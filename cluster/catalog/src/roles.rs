@@ -151,7 +151,7 @@ fn changed_roles<'a>(old: &'a AccessRules, new: &'a AccessRules) -> impl Iterato
 }
 
 fn check_size(role: &Role) -> Result<(), Error> {
-    if durable_state::encode_role(role).len() > MAX_ROLE_BYTES {
+    if crate::record::encode(role).len() > MAX_ROLE_BYTES {
         return Err(Error::invalid(format!(
             "the role {} would have too many permissions, or its verifiers are too long",
             role.name

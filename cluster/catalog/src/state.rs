@@ -16,8 +16,9 @@ use api::{
     ResourceName, Ring, Schema, SchemaChange, StateChanges, Table, TableAlteration, UserType,
 };
 use core_types::{ColumnId, Encoder, Error, ErrorKind, KeyspaceId, TableId, token_of};
+use serde::{Deserialize, Serialize};
 
-use crate::{codec, durable_state, ring_change::is_settled, ring_placement, table_alteration};
+use crate::{durable_state, ring_change::is_settled, ring_placement, schema_hash, table_alteration};
 
 /// Maximum length of a name, in bytes. All protocols have much lower limits, and a key of the state store may be
 /// longer.
@@ -26,8 +27,8 @@ const MAX_NAME_BYTES: usize = 1024;
 /// Maximum number of fields of a user-defined type. A protocol may store each field under its index, as a u16.
 const MAX_FIELDS: usize = u16::MAX as usize;
 
-/// The catalog's state.
-#[derive(Clone, Debug, Default, PartialEq)]
+/// The catalog's state. Its record contains only the single values: each other object has a record of its own.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct CatalogState {
     /// Number that increases with every change of the schema.
     pub(crate) epoch: u64,
@@ -45,15 +46,21 @@ pub(crate) struct CatalogState {
     /// Cluster version, which every node supports; 0 until the first node has registered.
     pub(crate) version: u32,
     /// Nodes by ascending id. Removed nodes are kept, so that their ids are never reused.
+    #[serde(skip)]
     pub(crate) nodes: Vec<NodeDescriptor>,
     /// Nodes that were announced and have not joined yet, by ascending id.
+    #[serde(skip)]
     pub(crate) announced_nodes: Vec<AnnouncedNode>,
     /// Raft groups by ascending id.
+    #[serde(skip)]
     pub(crate) groups: Vec<GroupDescriptor>,
+    #[serde(skip)]
     pub(crate) keyspaces: BTreeMap<String, Arc<Keyspace>>,
     /// Roles and their permissions.
+    #[serde(skip)]
     pub(crate) access: Arc<AccessRules>,
     /// Cluster settings that differ from their defaults.
+    #[serde(skip)]
     pub(crate) settings: BTreeMap<String, String>,
 }
 
@@ -388,22 +395,19 @@ impl CatalogState {
 
     /// Returns a hash of the schema in the form of a UUID (version 3). Clients reload the schema when this value
     /// changes. Truncating a table does not change the hash, because clients need not reload the schema then.
-    ///
-    /// Types, dropped columns and indexes are included only if there are any. Schemas without them therefore keep the
-    /// hash that they had before these existed.
     fn version(&self) -> u128 {
         let mut out = Encoder::new();
         for keyspace in self.keyspaces.values() {
             out.str(&keyspace.name);
             out.varint(keyspace.id.0);
-            codec::put_map(&mut out, &keyspace.replication);
+            schema_hash::put_map(&mut out, &keyspace.replication);
             out.u8(u8::from(keyspace.durable_writes));
             out.varint(keyspace.tables.len() as u64);
             for table in keyspace.tables.values() {
-                put_definition(&mut out, table);
+                schema_hash::put_definition(&mut out, table);
             }
             for user_type in keyspace.types.values() {
-                codec::put_user_type(&mut out, user_type);
+                schema_hash::put_user_type(&mut out, user_type);
             }
         }
         let mut bytes = out.into_vec();
@@ -419,22 +423,6 @@ pub(crate) fn check_name_length(name: &str) -> Result<(), Error> {
         return Err(Error::invalid(format!("a name may have at most {MAX_NAME_BYTES} bytes")));
     }
     Ok(())
-}
-
-/// Appends the definition of a table as clients see it, for a hash.
-pub(crate) fn put_definition(out: &mut Encoder, table: &Table) {
-    out.str(&table.name);
-    out.u128(table.uuid);
-    codec::put_columns(out, &table.columns);
-    codec::put_map(out, &table.options);
-    if !table.dropped_columns.is_empty() {
-        codec::put_dropped_columns(out, &table.dropped_columns);
-    }
-    for index in &table.indexes {
-        out.str(&index.name);
-        out.str(&index.target);
-        codec::put_map(out, &index.options);
-    }
 }
 
 /// Adds a type to a keyspace, or replaces the type with the same name.

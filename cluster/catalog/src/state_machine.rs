@@ -7,7 +7,7 @@ use bytes::Bytes;
 use core_types::{Error, TableId};
 
 use crate::{
-    codec::{CatalogCommand, encode_result},
+    command::{CatalogCommand, encode_result},
     durable_state, outdated_plan,
     published::PublishedCatalog,
     roles::memory_bytes_of,

@@ -25,6 +25,7 @@
 use bytes::Bytes;
 use core_types::{DecodeError, Decoder, Encoder, GroupId, Hlc};
 use raft::eraftpb::{ConfState, Entry, Message, MessageType, Snapshot, SnapshotMetadata};
+use serde::{Deserialize, Serialize};
 
 use crate::{
     replica::forwarded_proposals::ProposalId,
@@ -33,7 +34,7 @@ use crate::{
 };
 
 /// Identifies one start of a node. Every frame contains the incarnation of its sender.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Incarnation {
     /// Number of the start, counted from 1.
     pub number: u64,

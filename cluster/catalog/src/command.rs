@@ -1,0 +1,222 @@
+//! Defines the commands that change the catalog, and their results.
+//!
+//! A command is a [record](crate::record) in the log. A result is `0 | id varint`, or `1 | error`.
+
+use std::net::IpAddr;
+
+use api::{
+    AccessChange, Completion, NodeDescriptor, NodeState, Placement, Schema, SchemaChange, TableAlteration,
+};
+use bytes::Bytes;
+use core_types::{DecodeError, Decoder, Encoder, Error, GroupId, KeyspaceId, NodeId, RoleId};
+use serde::{Deserialize, Serialize};
+
+use crate::{record, ring_change::RingStep};
+
+/// Command that changes the catalog.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum CatalogCommand {
+    /// Changes the schema. The change is rejected if its plan is outdated, which the fingerprint shows
+    /// ([`crate::outdated_plan`]). The fingerprint is `None` if the plan cannot become outdated.
+    /// `author` is the role of the client that makes the change, or `None` if no client has
+    /// logged in.
+    ChangeSchema { change: SchemaChange, fingerprint: Option<u64>, author: Option<RoleId> },
+    /// Registers a node that has started, with its current addresses. The node is either the first one of the cluster,
+    /// or already has an id from an earlier `JoinNode` command.
+    RegisterNode { cluster: u128, cluster_name: String, node: NodeDescriptor },
+    /// Assigns an id to a joining node. The result is the id, which is always the same for the same host UUID. If the
+    /// node replaces a node that has lost its disk, the replaced node is removed.
+    JoinNode { node: NodeDescriptor, replaces: Option<NodeId> },
+    /// Adds a Raft group. `creator` has to create the group; `None` if the group exists.
+    DefineGroup { id: GroupId, name: String, creator: Option<NodeId> },
+    /// Sets the placement of a group.
+    SetPlacement { group: GroupId, wanted: Placement },
+    /// Raises the cluster's version.
+    RaiseVersion(u32),
+    /// Sets the membership state of a node. [`NodeState::Removed`] also removes an announced node.
+    SetNodeState { id: NodeId, state: NodeState },
+    /// Restores a backup into a catalog without a schema. Contains the records of the backup, sorted by key.
+    RestoreBackup(Vec<(Bytes, Bytes)>),
+    /// Sets a cluster-wide setting. An empty value resets the setting to its default.
+    SetSetting { name: String, value: String },
+    /// Reserves an id for a node that will join with this address: see [`api::AnnouncedNode`]. The result is the id.
+    AnnounceNode { address: (IpAddr, u16), is_learner: bool },
+    /// Sets the address at which the other nodes reach a node. It may also be an announced one.
+    SetNodeAddress { id: NodeId, address: (IpAddr, u16) },
+    /// Takes a step in the change of a keyspace's owners. `version` is that of the ring before the step. The command is
+    /// rejected if the ring has another one.
+    StepRing { keyspace: KeyspaceId, version: u64, step: RingStep },
+}
+
+/// Proposes commands to the catalog's Raft group.
+pub trait CommandProposer: Send + Sync {
+    /// Completes when this node has applied the command. The result is the id that the command has assigned, or 0.
+    fn propose_command(&self, command: &CatalogCommand, completion: Completion<u64>);
+}
+
+impl CatalogCommand {
+    /// Returns the command for a schema change that was planned on the schema `planned_on`. `author` is the role of the
+    /// client, if it has logged in.
+    pub fn change_schema(
+        change: SchemaChange,
+        planned_on: &Schema,
+        author: Option<RoleId>,
+    ) -> CatalogCommand {
+        let fingerprint = crate::outdated_plan::fingerprint(&change, &planned_on.keyspaces);
+        CatalogCommand::ChangeSchema { change, fingerprint, author }
+    }
+
+    /// Returns whether the command permanently takes memory. The other commands are admitted even if the memory budget
+    /// is used up: dropping a table frees memory, and nodes must still be able to start.
+    pub fn uses_memory(&self) -> bool {
+        match self {
+            CatalogCommand::ChangeSchema { change, .. } => change_uses_memory(change),
+            CatalogCommand::RestoreBackup(_) => true,
+            CatalogCommand::RegisterNode { .. }
+            | CatalogCommand::JoinNode { .. }
+            | CatalogCommand::DefineGroup { .. }
+            | CatalogCommand::SetPlacement { .. }
+            | CatalogCommand::RaiseVersion(_)
+            | CatalogCommand::SetNodeState { .. }
+            | CatalogCommand::SetSetting { .. }
+            | CatalogCommand::AnnounceNode { .. }
+            | CatalogCommand::SetNodeAddress { .. }
+            | CatalogCommand::StepRing { .. } => false,
+        }
+    }
+
+    pub fn encode(&self) -> Vec<u8> {
+        record::encode(self)
+    }
+
+    pub fn decode(bytes: &[u8]) -> Result<CatalogCommand, DecodeError> {
+        record::decode(bytes, "command")
+    }
+}
+
+/// Implements [`CatalogCommand::uses_memory`] for schema changes.
+fn change_uses_memory(change: &SchemaChange) -> bool {
+    match change {
+        SchemaChange::CreateKeyspace { .. }
+        | SchemaChange::AlterKeyspace { .. }
+        | SchemaChange::CreateTable(_)
+        | SchemaChange::AlterTable {
+            alteration:
+                TableAlteration::AddColumns(_)
+                | TableAlteration::RenameColumns(_)
+                | TableAlteration::SetOptions(_),
+            ..
+        }
+        | SchemaChange::CreateType { .. }
+        | SchemaChange::AlterType { .. }
+        | SchemaChange::CreateIndex { .. }
+        | SchemaChange::ChangeAccess(
+            AccessChange::CreateRole { .. } | AccessChange::GrantRole { .. } | AccessChange::Grant { .. },
+        ) => true,
+        SchemaChange::DropKeyspace { .. }
+        | SchemaChange::AlterTable { alteration: TableAlteration::DropColumns { .. }, .. }
+        | SchemaChange::DropTable { .. }
+        | SchemaChange::TruncateTable { .. }
+        | SchemaChange::DropType { .. }
+        | SchemaChange::SetIndexReady { .. }
+        | SchemaChange::DropIndex { .. } => false,
+        // An administrator must always be able to lock a user out.
+        SchemaChange::ChangeAccess(
+            AccessChange::AlterRole { .. }
+            | AccessChange::DropRole { .. }
+            | AccessChange::RevokeRole { .. }
+            | AccessChange::Revoke { .. }
+            | AccessChange::RequireLogin { .. },
+        ) => false,
+    }
+}
+
+/// Encodes the result of a command for its proposer. After a success, the result is the id that the command has
+/// assigned, or 0.
+pub(crate) fn encode_result(result: &Result<u64, Error>) -> Vec<u8> {
+    let mut out = Encoder::new();
+    match result {
+        Ok(number) => {
+            out.u8(0);
+            out.varint(*number);
+        }
+        Err(error) => {
+            out.u8(1);
+            error.encode(&mut out);
+        }
+    }
+    out.into_vec()
+}
+
+/// Decodes a result that [`encode_result`] encoded.
+pub fn decode_result(bytes: &[u8]) -> Result<Result<u64, Error>, DecodeError> {
+    let mut reader = Decoder::new(bytes);
+    match reader.u8("result")? {
+        0 => Ok(Ok(reader.varint("result")?)),
+        1 => Ok(Err(Error::decode(&mut reader)?)),
+        _ => Err(DecodeError("result")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use api::{Locality, VersionRange};
+
+    use super::*;
+    use crate::ring_change::CopiedRange;
+
+    fn node() -> NodeDescriptor {
+        let v6 = "::1".parse().expect("an address");
+        NodeDescriptor {
+            id: NodeId(1),
+            host_uuid: 7,
+            locality: Locality::default(),
+            state: NodeState::Decommissioning,
+            version_range: VersionRange { min: 1, max: 300 },
+            tokens: vec![i64::MIN + 1, 0, 5],
+            addresses: [("cql".into(), (v6, 9042))].into(),
+        }
+    }
+
+    #[test]
+    fn commands_round_trip() {
+        let name = || "test".to_owned();
+        let step_ring = |step| CatalogCommand::StepRing { keyspace: KeyspaceId(2), version: 300, step };
+        for command in [
+            CatalogCommand::RegisterNode { cluster: 1 << 90, cluster_name: name(), node: node() },
+            CatalogCommand::JoinNode { node: node(), replaces: None },
+            CatalogCommand::JoinNode { node: node(), replaces: Some(NodeId(2)) },
+            CatalogCommand::DefineGroup { id: GroupId(7), name: name(), creator: None },
+            CatalogCommand::DefineGroup { id: GroupId(7), name: name(), creator: Some(NodeId(3)) },
+            CatalogCommand::SetPlacement {
+                group: GroupId(7),
+                wanted: Placement { voters: vec![NodeId(1)], learners: vec![NodeId(2)] },
+            },
+            CatalogCommand::RaiseVersion(9),
+            CatalogCommand::SetNodeState { id: NodeId(3), state: NodeState::Removed },
+            CatalogCommand::SetSetting { name: name(), value: String::new() },
+            CatalogCommand::AnnounceNode { address: ([10, 0, 0, 4].into(), 7071), is_learner: true },
+            CatalogCommand::SetNodeAddress { id: NodeId(3), address: ([0; 16].into(), 7071) },
+            step_ring(RingStep::Begin),
+            step_ring(RingStep::Advance),
+            step_ring(RingStep::Withdraw),
+            step_ring(RingStep::Copied(vec![
+                CopiedRange::empty(-5),
+                CopiedRange { last: 7, bytes: 300, began_micros: 9 },
+            ])),
+            step_ring(RingStep::AcceptLoss),
+            step_ring(RingStep::Removed(NodeId(300))),
+        ] {
+            let bytes = command.encode();
+            assert_eq!(CatalogCommand::decode(&bytes), Ok(command));
+            assert!((0..bytes.len()).all(|cut| CatalogCommand::decode(&bytes[..cut]).is_err()));
+        }
+    }
+
+    #[test]
+    fn results_round_trip() {
+        for result in [Ok(0), Ok(300), Err(Error::invalid("no"))] {
+            assert_eq!(decode_result(&encode_result(&result)), Ok(result));
+        }
+    }
+}
