@@ -56,8 +56,7 @@ impl Default for RaftSettings {
     }
 }
 
-/// Bugs that tests inject into a node, to prove that the tests find them. Only tests and builds with the feature
-/// `bug-injection` of the crate `node` can enable them.
+/// Bugs that tests inject into a node, to prove that the tests find them. They have no effect in a release build.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum InjectedBug {
     /// The WAL drops records of table writes as soon as the writes are applied, instead of when SSTs contain them.

@@ -17,7 +17,7 @@ use std::sync::{
 
 use api::{BlockingTask, ReadError, ReadTier, StateChanges, StateIterator, StateStore};
 use bytes::Bytes;
-use core_types::{Decoder, Error, GroupId, Lsn};
+use core_types::{Decoder, Error, GroupId, Lsn, is_injected};
 use lsm::{
     TableStore,
     tree::{
@@ -118,7 +118,7 @@ impl LsmStateStore {
 
     /// Enables the bug `IndexLags`, if `injected_bug` is this bug.
     pub fn with_bug(mut self, injected_bug: Option<InjectedBug>) -> LsmStateStore {
-        self.index_lags = injected_bug == Some(InjectedBug::IndexLags);
+        self.index_lags = is_injected!(injected_bug, InjectedBug::IndexLags);
         self
     }
 

@@ -88,7 +88,7 @@ pub(crate) fn assemble<L>(
         // Drop trees with an incomplete snapshot, which this node was receiving when it stopped, and trees whose state
         // was replaced by a newer one.
         state.orphans().into_iter().for_each(|tree| context.tables.schedule_tree_drop(tree));
-        let injected_bug = context.settings.active_bug();
+        let injected_bug = context.settings.injected_bug;
         let state = state.with_bug(injected_bug);
         let replica = ReplicaConfig {
             group: id,

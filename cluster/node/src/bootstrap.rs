@@ -24,7 +24,7 @@
 //! ```
 //! The node does nothing between these calls, and two runs with the same calls and seeds are identical. To simulate a
 //! crash, drop the node and start another one on the data that the disk has kept. Tests set small limits in
-//! `Settings::groups` and inject bugs with `Settings::injected_bug` (feature `bug-injection`).
+//! `Settings::groups` and inject bugs with `Settings::injected_bug`.
 
 use std::{collections::BTreeMap, sync::Arc};
 

@@ -54,7 +54,7 @@ mod cluster_secret;
 mod context;
 mod event_loop;
 mod event_loop_runner;
-#[cfg(any(test, feature = "bug-injection"))]
+#[cfg(any(test, feature = "simulator-access"))]
 mod explain;
 #[cfg(any(test, feature = "fuzzing"))]
 #[doc(hidden)]
@@ -74,7 +74,7 @@ mod replay;
 mod saved_peers;
 mod second_process;
 mod settings;
-#[cfg(any(test, feature = "bug-injection"))]
+#[cfg(any(test, feature = "simulator-access"))]
 mod simulator_access;
 mod snapshot_tasks;
 mod state_machines;
@@ -105,7 +105,7 @@ pub use catalog::{
     ring_change::is_move_planned,
 };
 pub use cluster_secret::{load_secret, save_secret};
-#[cfg(any(test, feature = "bug-injection"))]
+#[cfg(any(test, feature = "simulator-access"))]
 pub use explain::{explain, grants_vote};
 pub use identity::{DISK_FORMAT, create_cluster, join_host_uuid, load_identity, save_identity};
 pub use lsm::tree::{Compression, FOLDER as TREE_FOLDER, TreeSettings};

@@ -21,7 +21,7 @@ use std::{
     time::Duration,
 };
 
-use core_types::{GroupId, Lsn};
+use core_types::{GroupId, Lsn, is_injected};
 use lsm::{
     TableStore,
     tree::{Corruption, GcHorizon, TreeError, TreeId, WorkStatus},
@@ -183,7 +183,7 @@ impl MaintenanceWorker {
         let has_rows = table == data_table && info.index_of.is_none();
         if has_rows && info.has_replicas {
             let died_before_seconds = self.context.tables.purged_before_seconds(table);
-            if self.context.settings.active_bug() == Some(InjectedBug::PurgedByTimestamp) {
+            if is_injected!(self.context.settings.injected_bug, InjectedBug::PurgedByTimestamp) {
                 let before = i64::from(died_before_seconds) * 1_000_000;
                 return Some(GcHorizon::by_timestamp(before, now_seconds));
             }
@@ -203,7 +203,7 @@ impl MaintenanceWorker {
         let applied = self.context.tables.tables_at.load(Ordering::Acquire);
         let pinned = lsm.oldest_unflushed(|tree| TableStore::table_of(tree).is_some());
         let pinned =
-            pinned.filter(|_| self.context.settings.active_bug() != Some(InjectedBug::TrimAtApplied));
+            pinned.filter(|_| !is_injected!(self.context.settings.injected_bug, InjectedBug::TrimAtApplied));
         let up_to = pinned.map_or(Lsn(applied), |first| Lsn((first.0 - 1).min(applied)));
         if up_to > self.trimmed {
             self.trimmed = up_to;

@@ -12,14 +12,7 @@ use std::{
 
 use api::LiveNode;
 use bytes::Bytes;
-use core_types::{Encoder, Error, GroupId, Lsn, NodeId};
-use raft::eraftpb::MessageType;
-use rpc::{PeerEntry, PeerTable};
-use runtime::CLOCK_DIFFERENCE_MAX_US;
-use transport::{IncomingMessage, MessageClass, MessageHandler, Transport};
-use wal::LogWriter;
-
-use crate::{NodeStart, bootstrap::add_advice, context::NodeContext, event_loop::Event};
+use core_types::{Encoder, Error, GroupId, Lsn, NodeId, is_injected};
 use multi_raft::{
     failure_detector::{FailureDetector, HEARTBEAT_TICKS, IncarnationCheck, IncarnationId, PeerStatus},
     replica::{
@@ -30,6 +23,13 @@ use multi_raft::{
     snapshot::SnapshotMessage,
     wal_records,
 };
+use raft::eraftpb::MessageType;
+use rpc::{PeerEntry, PeerTable};
+use runtime::CLOCK_DIFFERENCE_MAX_US;
+use transport::{IncomingMessage, MessageClass, MessageHandler, Transport};
+use wal::LogWriter;
+
+use crate::{NodeStart, bootstrap::add_advice, context::NodeContext, event_loop::Event};
 
 /// Size in bytes at which a frame is sent at once. Smaller frames are sent at the end of each pass of the event loop.
 const FRAME_BYTES: usize = 128 << 10;
@@ -247,7 +247,7 @@ impl RaftTransport {
         let lives = if let NodeFrame::Heartbeat { lives, .. } = &frame { lives } else { &Vec::new() };
         let check = match self.peers.check_incarnation(from, incarnation, lives, self.ticks) {
             IncarnationCheck::Stale
-                if context.settings.active_bug() == Some(InjectedBug::AcceptAnyIncarnation) =>
+                if is_injected!(context.settings.injected_bug, InjectedBug::AcceptAnyIncarnation) =>
             {
                 IncarnationCheck::Current
             }

@@ -43,8 +43,7 @@ pub struct Settings {
     pub row_age_max: Duration,
     /// When replicas are compared, and how rows move to other nodes.
     pub repair: RepairSettings,
-    /// Bug to inject.
-    #[cfg(any(test, feature = "bug-injection"))]
+    /// The bug to inject, in tests.
     pub injected_bug: Option<InjectedBug>,
 }
 
@@ -63,21 +62,12 @@ impl Default for Settings {
             requires_login: false,
             row_age_max: Duration::from_secs(600),
             repair: RepairSettings::default(),
-            #[cfg(any(test, feature = "bug-injection"))]
             injected_bug: None,
         }
     }
 }
 
 impl Settings {
-    /// Returns the injected bug. Always `None` outside of tests.
-    pub(crate) fn active_bug(&self) -> Option<InjectedBug> {
-        #[cfg(any(test, feature = "bug-injection"))]
-        return self.injected_bug;
-        #[cfg(not(any(test, feature = "bug-injection")))]
-        None
-    }
-
     /// Returns the settings of the LSM trees, limited by their shares of the memory budget. Three eighths are for the
     /// block cache, one eighth for active memtables, and one eighth for frozen memtables. The other three eighths are
     /// for state machines and requests.
@@ -104,7 +94,7 @@ impl Settings {
             memtables_max: 2 * tree.all_memtables_bytes,
             in_flight_bytes: self.in_flight_bytes,
             row_age_max: self.row_age_max,
-            injected_bug: self.active_bug(),
+            injected_bug: self.injected_bug,
         }
     }
 

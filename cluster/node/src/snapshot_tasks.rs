@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
-use core_types::GroupId;
+use core_types::{GroupId, is_injected};
 use lsm::{TableStore, tree::TreeError};
-
-use crate::{context::NodeContext, event_loop::Event};
 use multi_raft::{
     replica::snapshot_transfer::{SnapshotTask, StagingTicket},
     settings::InjectedBug,
     snapshot::{self, SnapshotTree},
 };
+
+use crate::{context::NodeContext, event_loop::Event};
 
 /// Starts a snapshot task of `group`.
 pub(crate) fn run(context: &Arc<NodeContext>, group: GroupId, snapshot_task: SnapshotTask) {
@@ -55,7 +55,7 @@ fn stage(
 
 /// If the bug `SnapshotNotAtomic` is injected, returns the current state instead of the snapshot.
 fn with_injected_bug(context: &NodeContext, snapshot_tree: SnapshotTree) -> SnapshotTree {
-    if context.settings.active_bug() == Some(InjectedBug::SnapshotNotAtomic) {
+    if is_injected!(context.settings.injected_bug, InjectedBug::SnapshotNotAtomic) {
         return SnapshotTree { snapshot: Arc::new(context.tables.store.lsm().snapshot()), ..snapshot_tree };
     }
     snapshot_tree

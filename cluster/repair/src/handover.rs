@@ -17,15 +17,14 @@
 use std::{ops::RangeInclusive, sync::Arc};
 
 use api::{Completion, Consistency, NodeState, on_completion};
+use catalog::{NodeIdentity, join::JoinResponse};
 use core_types::{
     Cell, DecodeError, Decoder, Encoder, Error, MAX_TOKEN, MIN_TOKEN, Mutation, NodeId, PartitionChange,
-    Selection, token_of,
+    Selection, is_injected, token_of,
 };
 use lsm::{RawPage, ReadSpec, merge_answers, tree::ReadTier};
 use multi_raft::settings::InjectedBug;
 use runtime::CLOCK_DIFFERENCE_MAX_US;
-
-use catalog::{NodeIdentity, join::JoinResponse};
 use tables::{
     TablesContext, TablesHandle,
     hints::changed_rows,
@@ -203,7 +202,7 @@ fn new_writes(context: &TablesContext, request: &[u8]) -> Result<Vec<Mutation>, 
 /// The changes may be on their way for [`tables::TablesSettings::row_age_max`]. Timestamps in the future
 /// are excluded, because they come from a wrong clock and would win against later writes.
 fn recent_timestamps(context: &TablesContext, info: &TableInfo) -> RangeInclusive<i64> {
-    if context.settings.active_bug() == Some(InjectedBug::OldRowsHandedOver) {
+    if is_injected!(context.settings.injected_bug, InjectedBug::OldRowsHandedOver) {
         return i64::MIN..=i64::MAX;
     }
     let now = context.clock.wall_micros();

@@ -19,7 +19,7 @@ use std::{collections::BTreeMap, ops::RangeInclusive, sync::Arc, time::Duration}
 use api::{Keyspace, NodeState, Ring};
 use bytes::Bytes;
 use catalog::{CatalogCommand, CommandProposer, ring_change::RingStep};
-use core_types::{Error, KeyspaceId, NodeId, Selection, Slice, TableId, Token};
+use core_types::{Error, KeyspaceId, NodeId, Selection, Slice, TableId, Token, is_injected};
 use lsm::{ReadSpec, tree::ReadTier};
 use multi_raft::settings::InjectedBug;
 use tables::{
@@ -119,7 +119,7 @@ impl RangeRemover {
     /// removed.
     async fn begin_removal(&self, keyspace: &Keyspace) -> Result<Vec<TableId>, Error> {
         let context = &self.context;
-        if context.settings.active_bug() == Some(InjectedBug::FormerRowsKept) {
+        if is_injected!(context.settings.injected_bug, InjectedBug::FormerRowsKept) {
             return Ok(Vec::new());
         }
         let (completion, applied) = api::completion();
@@ -204,8 +204,10 @@ mod tests {
     use api::RingRange;
     use core_types::{Cell, ColumnId, ErrorKind, Lsn, MAX_TOKEN, Mutation, PartitionChange, token_of};
     use multi_raft::TICK;
-    use tables::table_info::TableInfo;
-    use tables::testing::{TestHost, TestTables};
+    use tables::{
+        table_info::TableInfo,
+        testing::{TestHost, TestTables},
+    };
 
     use super::*;
 

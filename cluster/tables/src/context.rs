@@ -12,7 +12,9 @@ use std::{
 
 use api::{Completion, IndexEntryBuilder};
 use catalog::PublishedCatalog;
-use core_types::{ColumnId, Error, Hlc, Lsn, MAX_TOKEN, MIN_TOKEN, Mutation, NodeId, TableId, Token};
+use core_types::{
+    ColumnId, Error, Hlc, Lsn, MAX_TOKEN, MIN_TOKEN, Mutation, NodeId, TableId, Token, is_injected,
+};
 use lsm::{
     RawPage, ReadSpec, TableStore,
     tree::{ReadTier, TreeError, TreeId},
@@ -302,7 +304,7 @@ impl TablesContext {
     /// node must have the schema of the node that has planned the request, or a later one.
     pub fn check_ring(&self, table: TableId, version: u64) -> Result<(), Error> {
         let current = self.with_info(table, |info| info.ring.version)?;
-        let accepts_all = self.settings.active_bug() == Some(InjectedBug::OldRingAccepted);
+        let accepts_all = is_injected!(self.settings.injected_bug, InjectedBug::OldRingAccepted);
         let oldest = if accepts_all { 0 } else { current.saturating_sub(1) };
         if (oldest..=current).contains(&version) { Ok(()) } else { Err(rows_moved()) }
     }
@@ -315,7 +317,8 @@ impl TablesContext {
             let kept_micros = info.deletions_kept_seconds.saturating_mul(1_000_000);
             let old_enough = self.clock.wall_micros().saturating_sub(kept_micros);
             let floor = self.purge_floors.lowest(table, info.ring.version);
-            let ignores_batches = self.settings.active_bug() == Some(InjectedBug::UnfinishedBatchIgnored);
+            let ignores_batches =
+                is_injected!(self.settings.injected_bug, InjectedBug::UnfinishedBatchIgnored);
             let oldest_batch = self.unfinished_batches.oldest().filter(|_| !ignores_batches).unwrap_or(floor);
             floor.min(oldest_batch).0.min(old_enough) / 1_000_000
         };
@@ -346,13 +349,14 @@ impl TablesContext {
     /// log, while a [preparation](Preparations) is in progress.
     pub fn check_age(&self, accepted_at: Hlc) -> Result<(), Error> {
         let age_max = self.settings.row_age_max.as_micros() as u64;
-        let is_too_old = match self.settings.active_bug() {
-            Some(InjectedBug::LateRowsStored | InjectedBug::OldCommitRepeated) => false,
-            Some(InjectedBug::AgeLimitedByFloor) => self
-                .all_tables()
-                .iter()
-                .any(|(table, info)| accepted_at < self.purge_floors.lowest(*table, info.ring.version)),
-            _ => self.hybrid_now().0 > accepted_at.0.saturating_add(age_max),
+        let bug = self.settings.injected_bug;
+        let is_too_old = if is_injected!(bug, InjectedBug::AgeLimitedByFloor) {
+            let floor =
+                |(table, info): (TableId, Arc<TableInfo>)| self.purge_floors.lowest(table, info.ring.version);
+            self.all_tables().into_iter().any(|table| accepted_at < floor(table))
+        } else {
+            self.hybrid_now().0 > accepted_at.0.saturating_add(age_max)
+                && !is_injected!(bug, InjectedBug::LateRowsStored | InjectedBug::OldCommitRepeated)
         };
         if !is_too_old {
             return Ok(());

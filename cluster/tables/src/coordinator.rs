@@ -21,7 +21,8 @@ use api::{
     Permit, ReadRequest, Resource, SizeRequest, WriteRequest, on_completion,
 };
 use core_types::{
-    Encoder, Error, ErrorKind, Lsn, Mutation, NodeId, Selection, TableId, TableSize, Token, token_of,
+    Encoder, Error, ErrorKind, Lsn, Mutation, NodeId, Selection, TableId, TableSize, Token, is_injected,
+    token_of,
 };
 use lsm::tree::{ReadTier, TreeError};
 use multi_raft::{memory_reservation::MemoryReservation, settings::InjectedBug};
@@ -291,7 +292,7 @@ impl api::Tables for TablesHandle {
 
     fn add_to_counters(&self, permit: Permit, request: CounterRequest, completion: Completion<()>) {
         match permit.check(Action::Write, Resource::Table(request.table)) {
-            Ok(()) if self.context.settings.active_bug() == Some(InjectedBug::CounterRepeated) => {
+            Ok(()) if is_injected!(self.context.settings.injected_bug, InjectedBug::CounterRepeated) => {
                 self.add_repeatedly(request, completion);
             }
             Ok(()) => self.begin_addition(request, completion),

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, mem, sync::Arc, time::Duration};
 
-use core_types::{Error, ErrorKind, Mutation, NodeId, PagePosition, Selection, TableId};
+use core_types::{Error, ErrorKind, Mutation, NodeId, PagePosition, Selection, TableId, is_injected};
 use lsm::{ReadSpec, tree::ReadTier};
 use multi_raft::settings::InjectedBug;
 
@@ -25,7 +25,7 @@ const PAGE_SCAN_ROWS: u64 = 10_000;
 
 /// Remembers that `owner` may lack these mutations. This node must have applied them.
 pub fn add_hints(context: &Arc<TablesContext>, owner: NodeId, mutations: &[Mutation]) {
-    if context.settings.active_bug() != Some(InjectedBug::HintsForgotten) {
+    if !is_injected!(context.settings.injected_bug, InjectedBug::HintsForgotten) {
         put(context, owner, mutations.iter().map(HintedRows::of));
     }
 }

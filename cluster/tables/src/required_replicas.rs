@@ -11,7 +11,7 @@
 //! So quorums of neighbouring stages overlap, and it does no harm if some nodes are one stage behind.
 
 use api::{ChangeStage, Consistency, ReplicationFactors, RequiredReplicas, RingRange};
-use core_types::{Error, NodeId};
+use core_types::{Error, NodeId, is_injected};
 use multi_raft::settings::InjectedBug;
 use quorum::{Replicas, Requirement, TooManyReplicas, majority};
 
@@ -219,7 +219,9 @@ impl TablesContext {
         region: &'r str,
     ) -> RangeRequest<'r> {
         let counted = match CountedOwners::of(kind, info.ring.stage()) {
-            CountedOwners::Both if self.settings.active_bug() == Some(InjectedBug::NewOwnersNotCounted) => {
+            CountedOwners::Both
+                if is_injected!(self.settings.injected_bug, InjectedBug::NewOwnersNotCounted) =>
+            {
                 CountedOwners::Old
             }
             counted => counted,

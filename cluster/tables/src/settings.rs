@@ -25,9 +25,3 @@ pub struct TablesSettings {
     pub row_age_max: Duration,
     pub injected_bug: Option<InjectedBug>,
 }
-
-impl TablesSettings {
-    pub fn active_bug(&self) -> Option<InjectedBug> {
-        self.injected_bug
-    }
-}

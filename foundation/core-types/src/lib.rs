@@ -5,6 +5,7 @@
 
 #![warn(missing_docs)]
 
+mod bug_injection;
 mod cell;
 mod codec;
 mod error;

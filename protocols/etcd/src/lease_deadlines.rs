@@ -12,7 +12,7 @@ use std::{
 
 use api::RaftRole;
 use bytes::Bytes;
-use core_types::{Decoder, Encoder};
+use core_types::{Decoder, Encoder, is_injected};
 use metrics::{Gauge, gauge};
 use replicated_state::Deadlines;
 use runtime::Clock;
@@ -119,7 +119,7 @@ impl LeaseDeadlines {
     /// Called when this node's Raft role changes. A new leader knows no renewals before now.
     pub(crate) fn on_role_change(&self, raft_role: RaftRole) {
         let mut deadlines = self.lock();
-        if self.injected_bug == Some(InjectedEtcdBug::KeepDeadlines) {
+        if is_injected!(self.injected_bug, InjectedEtcdBug::KeepDeadlines) {
             let kept: Vec<(i64, u64)> = deadlines.all().map(|(id, deadline_ms)| (*id, deadline_ms)).collect();
             deadlines.on_role_change(raft_role, self.now_ms());
             for (id, deadline_ms) in kept {

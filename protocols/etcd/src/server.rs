@@ -66,7 +66,7 @@ pub(crate) fn create(
 ) -> (Box<dyn StateMachine>, EtcdServer) {
     let hub = Arc::new(WatchHub::new(&settings));
     let (calls, proposals) = (Arc::new(CallCounters::new(clock.clone())), Arc::default());
-    let deadlines = Arc::new(LeaseDeadlines::new(clock).with_bug(settings.active_bug()));
+    let deadlines = Arc::new(LeaseDeadlines::new(clock).with_bug(settings.injected_bug));
     let keys = Arc::new(KeyStore::new(hub.clone(), deadlines.clone()));
     let state_machine = EtcdStateMachine { keys: keys.clone() };
     (Box::new(state_machine), EtcdServer { settings, entropy, keys, hub, deadlines, calls, proposals })

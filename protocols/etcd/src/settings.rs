@@ -38,12 +38,11 @@ pub struct Settings {
     /// TLS for clients: off, optional or required. Default off.
     pub tls: protocol_common::TlsPolicy,
     /// The bug to inject, in tests.
-    #[cfg(any(test, feature = "bug-injection"))]
     pub injected_bug: Option<InjectedEtcdBug>,
 }
 
-/// Bugs that the simulator injects on purpose, to test that its checks find them. Only tests and builds with the
-/// feature `bug-injection` have a setting for these bugs.
+/// Bugs that the simulator injects on purpose, to test that its checks find them. They have no effect in a
+/// release build.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum InjectedEtcdBug {
     /// A watcher that reads the history misses the first revision of each page.
@@ -70,7 +69,6 @@ impl Default for Settings {
             },
             host_names: Vec::new(),
             tls: protocol_common::TlsPolicy::Off,
-            #[cfg(any(test, feature = "bug-injection"))]
             injected_bug: None,
         }
     }
@@ -90,13 +88,5 @@ impl Settings {
         section.read("progress_notify_ms", &mut settings.progress_notify_ms, within(100, 86_400_000))?;
         section.read("connections", &mut settings.connections.max_connections, within(1, 1_000_000))?;
         Ok(settings)
-    }
-
-    /// Returns the injected bug. Always `None` outside of tests.
-    pub(crate) fn active_bug(&self) -> Option<InjectedEtcdBug> {
-        #[cfg(any(test, feature = "bug-injection"))]
-        return self.injected_bug;
-        #[cfg(not(any(test, feature = "bug-injection")))]
-        None
     }
 }

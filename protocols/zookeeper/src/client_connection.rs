@@ -27,7 +27,7 @@ use std::{
 
 use api::{CompletionQueue, ReadTier};
 use bytes::Bytes;
-use core_types::Error;
+use core_types::{Error, is_injected};
 use protocol_common::ConnectionContext;
 
 pub(crate) use self::{login::RoleCredentials, service::Service};
@@ -503,7 +503,7 @@ impl ClientConnection {
     ) {
         let mut state = self.service.server.lock();
         let is_behind = client.last_zxid > state.replica.zxid;
-        if is_behind && state.replica.injected_bug != Some(InjectedSessionBug::OldStateOnReturn) {
+        if is_behind && !is_injected!(state.replica.injected_bug, InjectedSessionBug::OldStateOnReturn) {
             // The client has seen a newer state on another server, so this node must not serve it.
             self.context.outbox.close();
             return;

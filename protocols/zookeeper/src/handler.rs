@@ -10,6 +10,7 @@ use std::{
 
 use api::{Action, Completion, Principal, ResourceName};
 use bytes::{Buf, Bytes, BytesMut};
+use core_types::is_injected;
 use protocol_common::{CloseReason, ConnectionContext, ConnectionHandler};
 
 use crate::{
@@ -151,7 +152,7 @@ impl ZkConnectionHandler {
         if let Some(connection) = before.and_then(|id| server.connection_by_id(id)) {
             connection.fence();
         }
-        if server.settings.active_bug() == Some(InjectedSessionBug::OldStateOnReturn) {
+        if is_injected!(server.settings.injected_bug, InjectedSessionBug::OldStateOnReturn) {
             let mut result = Vec::new();
             reply::tail(&mut result, 0, ErrorCode::OK);
             return Completion::new(self.link.clone(), tag).complete(Ok(Bytes::from(result)));

@@ -12,7 +12,7 @@ mod durable_state;
 use std::{collections::BTreeMap, sync::Arc};
 
 use api::{ReadTier, StateStore};
-use core_types::Error;
+use core_types::{Error, is_injected};
 
 use crate::{
     InjectedSessionBug,
@@ -133,7 +133,7 @@ impl ReplicatedState {
             TransactionKind::CloseSession => {
                 self.zxid += 1;
                 self.sessions.remove(&entry.session);
-                if self.injected_bug != Some(InjectedSessionBug::LeaveEphemerals) {
+                if !is_injected!(self.injected_bug, InjectedSessionBug::LeaveEphemerals) {
                     self.tree.remove_ephemerals(entry.session, self.zxid, &mut effects.tree_effects)?;
                 }
                 self.touched_sessions.push(entry.session);

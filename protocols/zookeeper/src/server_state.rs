@@ -20,7 +20,7 @@ use std::{
 };
 
 use api::{EmptyStateStore, RaftRole, StateChanges, StateStore};
-use core_types::Error;
+use core_types::{Error, is_injected};
 use runtime::{Clock, Entropy};
 
 use crate::{
@@ -83,7 +83,7 @@ impl ServerState {
     pub(crate) fn new(settings: Settings, clock: Clock, entropy: Entropy) -> ServerState {
         // The state is empty until the store passes the durable state to [`ServerState::restore`].
         let mut replica = ReplicatedState::new(Arc::new(EmptyStateStore), settings.cache_bytes);
-        replica.injected_bug = settings.active_bug();
+        replica.injected_bug = settings.injected_bug;
         let state = SharedState {
             replica,
             watches: Watches::new(settings.watch_bytes),
@@ -257,8 +257,8 @@ impl ServerState {
     /// snapshot.
     pub(crate) fn restore(&self, state: Arc<dyn StateStore>) -> Result<(), Error> {
         let mut replica = ReplicatedState::restore(state, self.settings.cache_bytes)?;
-        replica.injected_bug = self.settings.active_bug();
-        if replica.injected_bug == Some(InjectedSessionBug::StateWithoutSessions) {
+        replica.injected_bug = self.settings.injected_bug;
+        if is_injected!(replica.injected_bug, InjectedSessionBug::StateWithoutSessions) {
             replica.sessions.clear();
         }
         let now_ms = self.now_ms();

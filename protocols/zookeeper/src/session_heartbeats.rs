@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 use api::{Completion, CompletionQueue, RaftRole};
 use bytes::Bytes;
-use core_types::{Decoder, Encoder, Error};
+use core_types::{Decoder, Encoder, Error, is_injected};
 
 use crate::{
     InjectedSessionBug, client_connection::Service, server_state::ServerState, session_tracker::Heartbeat,
@@ -69,7 +69,7 @@ pub(crate) fn send_heartbeats(service: &Arc<Service>) -> u64 {
 
 /// Records the heartbeats in a notification. Called on the leader.
 pub(crate) fn receive_heartbeats(server: &ServerState, notification: &[u8]) {
-    if server.settings.active_bug() == Some(InjectedSessionBug::ExpireMoved) {
+    if is_injected!(server.settings.injected_bug, InjectedSessionBug::ExpireMoved) {
         return;
     }
     let now_ms = server.now_ms();

@@ -62,12 +62,11 @@ pub struct Settings {
     /// `client.portUnification`, and required TLS corresponds to a `secureClientPort`.
     pub tls: protocol_common::TlsPolicy,
     /// The bug to inject, in tests.
-    #[cfg(any(test, feature = "bug-injection"))]
     pub injected_bug: Option<InjectedSessionBug>,
 }
 
-/// Bugs that the simulator injects on purpose, to test that its checks find them. Only tests and builds with the
-/// feature `bug-injection` have a setting for these bugs.
+/// Bugs that the simulator injects on purpose, to test that its checks find them. They have no effect in a
+/// release build.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum InjectedSessionBug {
     /// The leader ignores heartbeats from other nodes. Sessions that have moved to another node then expire.
@@ -103,7 +102,6 @@ impl Default for Settings {
                 ..protocol_common::ConnectionLimits::default()
             },
             tls: protocol_common::TlsPolicy::Off,
-            #[cfg(any(test, feature = "bug-injection"))]
             injected_bug: None,
         }
     }
@@ -131,14 +129,6 @@ impl Settings {
         section.read("connections", &mut settings.connections.max_connections, within(1, 1_000_000))?;
         settings.super_digest = section.get("super_digest", |digest: &String| digest.contains(':'))?;
         Ok(settings)
-    }
-
-    /// Returns the injected bug. Always `None` outside of tests.
-    pub(crate) fn active_bug(&self) -> Option<InjectedSessionBug> {
-        #[cfg(any(test, feature = "bug-injection"))]
-        return self.injected_bug;
-        #[cfg(not(any(test, feature = "bug-injection")))]
-        None
     }
 
     /// Returns the session timeout for a client that asks for `asked_ms`, within the configured limits.

@@ -396,7 +396,7 @@ impl Log {
 
     fn sync_active(&mut self) -> Result<(), LogError> {
         #[cfg(test)]
-        if self.settings.injected_bug == Some(crate::settings::InjectedBug::BatchUnsynced) {
+        if core_types::is_injected!(self.settings.injected_bug, crate::settings::InjectedBug::BatchUnsynced) {
             self.dirty = false;
             return Ok(());
         }
@@ -509,7 +509,7 @@ impl Log {
         let renamed = self.disk.rename(RESERVE, &segment_name(id));
         renamed.map_err(|error| self.fatal(&error))?;
         #[cfg(test)]
-        if self.settings.injected_bug == Some(crate::settings::InjectedBug::NameUnsynced) {
+        if core_types::is_injected!(self.settings.injected_bug, crate::settings::InjectedBug::NameUnsynced) {
             return Ok(());
         }
         self.disk.sync_folder(FOLDER).map_err(|error| self.fatal(&error))

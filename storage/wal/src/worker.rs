@@ -135,7 +135,7 @@ impl LogWorker {
     /// Syncs the batch that was just written, and answers its `count` appends.
     fn finish(&mut self, count: usize, bytes: usize, first: Lsn) -> Result<(), LogError> {
         #[cfg(test)]
-        if self.log.settings.injected_bug == Some(crate::settings::InjectedBug::EarlyAck) {
+        if core_types::is_injected!(self.log.settings.injected_bug, crate::settings::InjectedBug::EarlyAck) {
             self.answer(count, bytes, first);
             return self.log.sync();
         }

@@ -12,7 +12,7 @@
 //! failed node then become active again.
 
 use api::Completion;
-use core_types::{Error, NodeId};
+use core_types::{Error, NodeId, is_injected};
 use raft::{
     Changer, StateRole,
     eraftpb::{ConfChangeV2, ConfState},
@@ -277,7 +277,7 @@ impl RaftReplica {
         let change = membership::decode(context)?;
         let to_error = |error| Error::corrupt(format!("a change of members cannot be applied: {error}"));
         let mut conf = self.change_core(&change).map_err(to_error)?;
-        if self.injected_bug == Some(InjectedBug::NoJointMajority) && membership::is_joint(&conf) {
+        if is_injected!(self.injected_bug, InjectedBug::NoJointMajority) && membership::is_joint(&conf) {
             conf = self.change_core(&ConfChangeV2::default()).map_err(to_error)?;
         }
         self.core.mut_store().conf_state = conf;

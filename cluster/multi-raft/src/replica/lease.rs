@@ -25,6 +25,7 @@
 
 use std::{collections::BTreeMap, sync::atomic::Ordering, time::Duration};
 
+use core_types::is_injected;
 use raft::{
     CAMPAIGN_TRANSFER, StateRole,
     eraftpb::{ConfState, Message, MessageType},
@@ -59,7 +60,7 @@ impl RaftReplica {
     /// Called after a restart. Assumes that this replica supported an unknown leader until the restart.
     pub(super) fn assume_earlier_support(&mut self) {
         self.leases.ticked_at = self.clock.time_since_boot();
-        if self.injected_bug != Some(InjectedBug::SupportForgotten) {
+        if !is_injected!(self.injected_bug, InjectedBug::SupportForgotten) {
             self.leases.supports = (self.clock.time_since_boot() + self.support(), raft::INVALID_ID);
         }
     }
@@ -70,11 +71,13 @@ impl RaftReplica {
 
     /// Returns the current time, for comparison with the end of a lease.
     fn lease_now(&self) -> Duration {
-        match self.injected_bug {
-            Some(InjectedBug::LeaseOverPause) => self.leases.ticked_at,
-            Some(InjectedBug::ClockWithoutSleep) => TICK * self.leases.ticks,
-            _ => self.clock.time_since_boot(),
+        if is_injected!(self.injected_bug, InjectedBug::LeaseOverPause) {
+            return self.leases.ticked_at;
         }
+        if is_injected!(self.injected_bug, InjectedBug::ClockWithoutSleep) {
+            return TICK * self.leases.ticks;
+        }
+        self.clock.time_since_boot()
     }
 
     pub(super) fn tick_leases(&mut self) {
@@ -87,7 +90,7 @@ impl RaftReplica {
     /// Returns whether this replica supports another leader, and must not vote for `candidate` now.
     fn supports_another(&self, candidate: u64) -> bool {
         let (until, leader) = self.leases.supports;
-        self.injected_bug != Some(InjectedBug::VoteWhileSupporting)
+        !is_injected!(self.injected_bug, InjectedBug::VoteWhileSupporting)
             && leader != candidate
             && self.clock.time_since_boot() < until
     }
@@ -98,7 +101,7 @@ impl RaftReplica {
         if !matches!(message.msg_type, MessageType::MsgRequestVote | MessageType::MsgRequestPreVote) {
             return false;
         }
-        if self.injected_bug == Some(InjectedBug::VoteWhileSupporting)
+        if is_injected!(self.injected_bug, InjectedBug::VoteWhileSupporting)
             && self.core.raft.state == StateRole::Follower
         {
             // The `raft` crate has a similar rule, which counts ticks. That rule must not hide the injected bug.
@@ -209,11 +212,9 @@ impl RaftReplica {
     /// newly committed entries to other replicas.
     pub fn publish_lease(&self) {
         let is_applied = self.core.raft.raft_log.committed == self.applied;
-        let is_sound = !matches!(
+        let is_sound = !is_injected!(
             self.injected_bug,
-            Some(
-                InjectedBug::LeaseOverPause | InjectedBug::ClockWithoutSleep | InjectedBug::ReadBeforeOwnTerm
-            )
+            InjectedBug::LeaseOverPause | InjectedBug::ClockWithoutSleep | InjectedBug::ReadBeforeOwnTerm
         );
         let until = if is_applied && is_sound { self.leads_until() } else { Duration::ZERO };
         let until_us = u64::try_from(until.as_micros()).unwrap_or(u64::MAX);

@@ -3,7 +3,7 @@
 //! The WAL can drop entries when SSTs contain their changes and a truncated state record says so. Entries are removed
 //! from memory when all members have them, or when the entries kept for followers that lag behind exceed a limit.
 
-use core_types::Lsn;
+use core_types::{Lsn, is_injected};
 
 use super::{DurableEffect, OutgoingRecord, RaftReplica};
 use crate::wal_records::{RaftRecord, TruncatedState};
@@ -116,6 +116,6 @@ impl RaftReplica {
     }
 
     pub(super) fn truncates_past_followers(&self) -> bool {
-        self.injected_bug == Some(crate::settings::InjectedBug::TruncatePastFollower)
+        is_injected!(self.injected_bug, crate::settings::InjectedBug::TruncatePastFollower)
     }
 }

@@ -8,7 +8,7 @@
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
-use core_types::{Error, Lsn, NodeId};
+use core_types::{Error, Lsn, NodeId, is_injected};
 use raft::{
     StateRole,
     eraftpb::{HardState, Message, MessageType},
@@ -111,7 +111,7 @@ impl RaftReplica {
         if let Some(last) = self.outgoing.back_mut() {
             last.durable_effect = Some(DurableEffect::Ready(number));
             self.persisting += 1;
-            if self.injected_bug == Some(InjectedBug::LeaderCountsEarly) {
+            if is_injected!(self.injected_bug, InjectedBug::LeaderCountsEarly) {
                 self.core.on_persist_ready(number);
             }
         } else if self.persisting == 0 {
@@ -132,7 +132,7 @@ impl RaftReplica {
         let raft = &self.core.raft;
         let maybe = raft.state != StateRole::Leader || raft.pending_conf_index >= from;
         let must_sync = must_sync || (maybe && self.core.store().changes_members(from, to));
-        if !must_sync || self.injected_bug == Some(InjectedBug::VoteNotPersisted) {
+        if !must_sync || is_injected!(self.injected_bug, InjectedBug::VoteNotPersisted) {
             return;
         }
         if (before.term, before.vote) != (hard_state.term, hard_state.vote) {
@@ -164,7 +164,7 @@ impl RaftReplica {
             }
         }
         for message in dependent {
-            let early = self.injected_bug == Some(InjectedBug::AckBeforeFsync)
+            let early = is_injected!(self.injected_bug, InjectedBug::AckBeforeFsync)
                 && message.msg_type == MessageType::MsgAppendResponse;
             if early {
                 self.queue_message(message);

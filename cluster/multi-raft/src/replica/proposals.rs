@@ -5,7 +5,7 @@
 
 use api::{Completion, StateChanges};
 use bytes::Bytes;
-use core_types::{Error, ErrorKind, NodeId};
+use core_types::{Error, ErrorKind, NodeId, is_injected};
 use raft::{StateRole, eraftpb::Entry};
 
 use super::{
@@ -105,7 +105,7 @@ impl RaftReplica {
     pub(super) fn propose_forwarded(&mut self, id: ProposalId, entry: Bytes) {
         let busy = self.core.raft.state != StateRole::Leader || self.lags() || self.is_state_corrupt();
         if busy
-            || (self.injected_bug != Some(InjectedBug::ApplyTwice)
+            || (!is_injected!(self.injected_bug, InjectedBug::ApplyTwice)
                 && self.proposed.check(&id) != SequenceCheck::Next)
         {
             return;
@@ -141,7 +141,7 @@ impl RaftReplica {
         let id = ProposalId::of_context(&entry.context)?;
         let own = self.forwarded_proposals.is_own(&id);
         let check = match self.dedup_table.check(&id) {
-            SequenceCheck::Duplicate if self.injected_bug == Some(InjectedBug::ApplyTwice) => {
+            SequenceCheck::Duplicate if is_injected!(self.injected_bug, InjectedBug::ApplyTwice) => {
                 SequenceCheck::Next
             }
             check => check,

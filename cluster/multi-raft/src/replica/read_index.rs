@@ -8,7 +8,7 @@
 //! the replica repeats the request with the same number. A leader with a lease ([`super::lease`]) needs no rounds.
 
 use api::Completion;
-use core_types::{Decoder, Encoder, Error};
+use core_types::{Decoder, Encoder, Error, is_injected};
 use raft::StateRole;
 
 use super::{
@@ -159,7 +159,7 @@ impl RaftReplica {
         let raft = &self.core.raft;
         let leads = raft.state == StateRole::Leader;
         let early = leads && !raft.commit_to_current_term();
-        if early && self.injected_bug == Some(InjectedBug::ReadBeforeOwnTerm) {
+        if early && is_injected!(self.injected_bug, InjectedBug::ReadBeforeOwnTerm) {
             let committed = raft.raft_log.committed;
             self.reads.answered(number, committed);
             return self.complete_reads(self.applied);

@@ -11,7 +11,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use core_types::{Error, ErrorKind, Lsn, NodeId};
+use core_types::{Error, ErrorKind, Lsn, NodeId, is_injected};
 use lsm::tree::StagedTree;
 use raft::{
     ProgressState, SnapshotStatus, StateRole,
@@ -268,8 +268,9 @@ impl RaftReplica {
         let metadata = message.get_snapshot().get_metadata();
         let is_newer = metadata.index > raft.raft_log.committed
             && !raft.raft_log.match_term(metadata.index, metadata.term);
-        let is_needed =
-            is_newer || self.is_state_corrupt() || self.injected_bug == Some(InjectedBug::StaleSnapshot);
+        let is_needed = is_newer
+            || self.is_state_corrupt()
+            || is_injected!(self.injected_bug, InjectedBug::StaleSnapshot);
         from != self.node && message.term >= raft.term && is_needed
     }
 
@@ -380,7 +381,7 @@ impl RaftReplica {
             if let Some(first) = self.snapshot_transfer.taken.replace(state) {
                 self.snapshot_transfer.tasks.push(SnapshotTask::DropTree { generation: first.generation() });
             }
-        } else if is_expected && self.injected_bug == Some(InjectedBug::StaleSnapshot) {
+        } else if is_expected && is_injected!(self.injected_bug, InjectedBug::StaleSnapshot) {
             self.switch_state(state)?;
         } else {
             self.snapshot_transfer.tasks.push(SnapshotTask::DropTree { generation });

@@ -8,7 +8,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use api::CompletionFuture;
 use bytes::Bytes;
-use core_types::{DecodeError, Decoder, Error, Hlc, Mutation, NodeId, TableId, Token};
+use core_types::{DecodeError, Decoder, Error, Hlc, Mutation, NodeId, TableId, Token, is_injected};
 use lsm::{MergedAnswer, RawPage, ReadSpec, merge_answers};
 use multi_raft::settings::InjectedBug;
 use tables::background_task::sleep;
@@ -85,7 +85,7 @@ impl Comparison {
         let answers = self.ask(self.to_all(&RequestContent::Begin)).await;
         let purged = self.decode(answers, |reader| reader.u32("time of the purge"));
         self.purged_before_seconds = purged.into_iter().map(|(_, seconds)| seconds).max().unwrap_or(0);
-        if self.repairer.context.settings.active_bug() == Some(InjectedBug::DeletionsNotCompared) {
+        if is_injected!(self.repairer.context.settings.injected_bug, InjectedBug::DeletionsNotCompared) {
             self.purged_before_seconds = self.now_seconds;
         }
     }

@@ -20,7 +20,7 @@ use catalog::{
     CatalogCommand,
     ring_change::{CopiedRange, RingStep},
 };
-use core_types::{KeyspaceId, NodeId, TableId, Token};
+use core_types::{KeyspaceId, NodeId, TableId, Token, is_injected};
 use multi_raft::settings::InjectedBug;
 use quorum::majority;
 use tables::background_task;
@@ -206,7 +206,7 @@ impl Repairer {
     ) -> bool {
         let Some(change) = &range.change else { return false };
         absent.is_empty()
-            || self.context.settings.active_bug() == Some(InjectedBug::CopiedFromOneOwner)
+            || is_injected!(self.context.settings.injected_bug, InjectedBug::CopiedFromOneOwner)
             || has_copied(change, ring, absent, &removed_nodes(&self.context.published.cluster()))
     }
 

@@ -10,7 +10,7 @@ use std::{sync::Arc, time::Duration};
 
 use api::EntryOrigin;
 use bytes::Bytes;
-use core_types::{DecodeError, Decoder, Encoder, Error, ErrorKind, NodeId, TableId, Token};
+use core_types::{DecodeError, Decoder, Encoder, Error, ErrorKind, NodeId, TableId, Token, is_injected};
 use lsm::tree::SortedChunk;
 use multi_raft::settings::InjectedBug;
 use tables::{
@@ -92,7 +92,7 @@ impl Repairer {
         let _preparation = context.preparations.begin_slow();
         file.install(|| {
             context.check_age(read_at)?;
-            let is_checked = context.settings.active_bug() != Some(InjectedBug::LateFileInstalled);
+            let is_checked = !is_injected!(context.settings.injected_bug, InjectedBug::LateFileInstalled);
             if is_checked && context.with_info(table, |info| info.ring.version)? != ring_version {
                 return Err(rows_moved());
             }

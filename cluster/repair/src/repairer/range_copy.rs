@@ -11,7 +11,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use api::{OwnerChange, Ring};
-use core_types::{NodeId, TableId, Token};
+use core_types::{NodeId, TableId, Token, is_injected};
 use lsm::TableStore;
 use multi_raft::settings::InjectedBug;
 
@@ -69,7 +69,7 @@ async fn copy_table(comparison: &mut Comparison, moving: &MovingRange, surveys: 
     let repairer = comparison.repairer.clone();
     let settings = &repairer.context.settings;
     let has_acceptors = surveys.iter().any(|survey| survey.has_acceptors)
-        && settings.active_bug() != Some(InjectedBug::DecreesNotSettled);
+        && !is_injected!(settings.injected_bug, InjectedBug::DecreesNotSettled);
     if has_acceptors {
         // Must end before the rows are compared: see [`super::decree_settlement`].
         comparison.settle_decrees(&moving.change.old).await;

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use api::{Completion, on_completion};
 use bytes::Bytes;
-use core_types::{Encoder, Error, Hlc, NodeId, TableId, Token};
+use core_types::{Encoder, Error, Hlc, NodeId, TableId, Token, is_injected};
 use lsm::{ReadSpec, tree::ReadTier};
 use multi_raft::settings::InjectedBug;
 use rpc::{Responder, Service};
@@ -166,7 +166,7 @@ impl Repairer {
         done: impl FnOnce(Result<(), Error>) + Send + 'static,
     ) {
         let knows_ring = self.schedule().durable_rings.get(&table) == Some(&ring_version)
-            || self.context.settings.active_bug() == Some(InjectedBug::RingForgotten);
+            || is_injected!(self.context.settings.injected_bug, InjectedBug::RingForgotten);
         let (repairer, context) = (Arc::downgrade(self), self.context.clone());
         self.await_accepted(InjectedBug::SessionBeforeSync, move |applied| {
             if applied.is_err() || knows_ring {
@@ -214,7 +214,7 @@ impl Repairer {
     /// Calls `done` when everything that this node has accepted before can be read. With the injected bug `bug`, does
     /// not wait.
     fn await_accepted(&self, bug: InjectedBug, done: impl FnOnce(Result<(), Error>) + Send + 'static) {
-        if self.context.settings.active_bug() == Some(bug) {
+        if is_injected!(self.context.settings.injected_bug, active if active == bug) {
             return done(Ok(()));
         }
         await_accepted_writes(&self.context, &self.log, done);
@@ -294,7 +294,6 @@ mod tests {
 
     use api::Ring;
     use core_types::MAX_TOKEN;
-
     use tables::{table_info::BATCH_LOG, testing::TestTables};
 
     use super::super::message::SessionResult;

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use core_types::{Hlc, NodeId, Token};
+use core_types::{Hlc, NodeId, Token, is_injected};
 use lsm::{MergedAnswer, ReadSpec};
 use multi_raft::settings::InjectedBug;
 use tables::{background_task::sleep, raw_pages::page_spec};
@@ -62,8 +62,8 @@ pub(super) async fn run(repairer: &Arc<Repairer>, range: &TableRange) -> Result<
 /// that was accepted meanwhile.
 async fn purge_floor(comparison: &mut Comparison, begun_at: Hlc) -> Hlc {
     let settings = &comparison.repairer.context.settings;
-    let ignores_absence = settings.active_bug() == Some(InjectedBug::AbsentOwnerIgnored);
-    let has_margin = settings.active_bug() != Some(InjectedBug::FloorWithoutMargin);
+    let ignores_absence = is_injected!(settings.injected_bug, InjectedBug::AbsentOwnerIgnored);
+    let has_margin = !is_injected!(settings.injected_bug, InjectedBug::FloorWithoutMargin);
     let margin = if has_margin { settings.row_age_max.as_micros() as u64 } else { 0 };
     let oldest_message = Hlc(begun_at.0.saturating_sub(margin));
     if !comparison.absent.is_empty() && !ignores_absence {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use api::{Completion, on_completion};
 use bytes::Bytes;
-use core_types::{Error, Mutation, NodeId};
+use core_types::{Error, Mutation, NodeId, is_injected};
 use multi_raft::settings::InjectedBug;
 use rpc::{Responder, Service};
 use transport::IncomingMessage;
@@ -84,7 +84,7 @@ impl TablesHandle {
             Ok(reservation) => reservation,
             Err(cause) => return completion.complete(Err(cause)),
         };
-        if self.context.settings.active_bug() == Some(InjectedBug::RowsAckedEarly) {
+        if is_injected!(self.context.settings.injected_bug, InjectedBug::RowsAckedEarly) {
             completion.complete(Ok(()));
             return append_record(&self.context, &self.log, mutations, record, schema, |_| ());
         }

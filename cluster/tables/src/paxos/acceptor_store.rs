@@ -17,7 +17,9 @@ use std::{
 
 use api::{EntryOrigin, PartitionRows};
 use bytes::Bytes;
-use core_types::{Cell, ColumnId, Decoder, Error, Hlc, Lsn, Mutation, NodeId, PartitionChange, token_of};
+use core_types::{
+    Cell, ColumnId, Decoder, Error, Hlc, Lsn, Mutation, NodeId, PartitionChange, is_injected, token_of,
+};
 use lsm::ReadSpec;
 use multi_raft::{settings::InjectedBug, wal_records};
 use quorum::paxos::{Acceptor, AcceptorAnswer, Ballot, HeldReply, Reply, Request};
@@ -141,7 +143,7 @@ impl AcceptorStore {
         let waiting = mem::take(&mut in_use.waiting);
         match stored {
             Ok(mut stored) => {
-                if context.settings.active_bug() == Some(InjectedBug::PromiseForgotten) {
+                if is_injected!(context.settings.injected_bug, InjectedBug::PromiseForgotten) {
                     stored.acceptor = Acceptor::new();
                 }
                 in_use.stored = Some(stored);

@@ -13,7 +13,7 @@ use std::{
 
 use api::{Completion, Page, ReadRequest, Selection, on_completion};
 use bytes::Bytes;
-use core_types::{Decoder, Error, ErrorKind, Mutation, NodeId, token_of};
+use core_types::{Decoder, Error, ErrorKind, Mutation, NodeId, is_injected, token_of};
 use multi_raft::{memory_reservation::MemoryReservation, settings::InjectedBug};
 use quorum::paxos::{Ballot, BallotedDecree, Effect, Input, Outcome, Proposer, Reply, Request};
 use runtime::{Clock, Entropy, Env};
@@ -487,7 +487,7 @@ impl PaxosDriver {
         };
         let Some(round) = active_round(&mut self.partitions, partition) else { return false };
         let Some((_, promised)) = round.proposer.informing() else { return false };
-        if context.settings.active_bug() == Some(InjectedBug::OldCommitRepeated) {
+        if is_injected!(context.settings.injected_bug, InjectedBug::OldCommitRepeated) {
             return false;
         }
         // Half of the permitted age is left for the messages.

@@ -7,7 +7,7 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use core_types::{Error, Mutation, NodeId};
+use core_types::{Error, Mutation, NodeId, is_injected};
 use multi_raft::settings::InjectedBug;
 use quorum::{ReplicaMask, Replicas, Requirement};
 
@@ -70,7 +70,7 @@ pub(super) fn repair(
 ) {
     // Without the reader, the node is stopping. Dropping `done` reports this.
     let Some(reader) = job.reader.upgrade() else { return };
-    if reader.context.settings.active_bug() == Some(InjectedBug::ReadRepairSkipped) {
+    if is_injected!(reader.context.settings.injected_bug, InjectedBug::ReadRepairSkipped) {
         return done(Ok(()));
     }
     metrics::counter!("holdfast_read_repairs_total").increment(repairs.len() as u64);

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use api::Permission;
 use bytes::Bytes;
+use core_types::is_injected;
 use prost::Message;
 use protocol_common::{
     BoxFuture,
@@ -105,7 +106,7 @@ async fn begin_range(
     caller: &Caller,
     request: &RangeRequest,
 ) -> Result<(), EtcdError> {
-    let reads_locally = service.settings.active_bug() == Some(InjectedEtcdBug::ReadLocally);
+    let reads_locally = is_injected!(service.settings.injected_bug, InjectedEtcdBug::ReadLocally);
     if !request.serializable && !reads_locally {
         service.barrier(caller).await?;
     }

@@ -18,6 +18,7 @@ use std::{
 
 use api::Permission;
 use bytes::Bytes;
+use core_types::is_injected;
 use protocol_common::{
     BoxFuture,
     grpc::{Requests, Responses},
@@ -253,7 +254,7 @@ impl WatchStream {
             if !(from..page.next).contains(&watcher.next_revision) {
                 continue;
             }
-            if self.service.settings.active_bug() == Some(InjectedEtcdBug::SkipRevision) {
+            if is_injected!(self.service.settings.injected_bug, InjectedEtcdBug::SkipRevision) {
                 watcher.next_revision += 1;
             }
             let responses = watcher.encode_events(&self.service, id, page.events.iter(), page.current);

@@ -4,7 +4,7 @@ use std::sync::{Arc, PoisonError};
 
 use api::{Action, Completion, Permit, Principal, Proposal, ResourceName, Store};
 use bytes::Bytes;
-use core_types::{Error, GroupId};
+use core_types::{Error, GroupId, is_injected};
 use metrics::Counter;
 use protocol_common::Authenticator;
 
@@ -124,7 +124,7 @@ impl Service {
 
     /// Completes `completion` once the local state includes every write that was acknowledged before this call.
     pub(crate) fn barrier(&self, principal: &Principal, completion: Completion<()>) {
-        if self.server.settings.active_bug() == Some(InjectedSessionBug::OldStateOnReturn) {
+        if is_injected!(self.server.settings.injected_bug, InjectedSessionBug::OldStateOnReturn) {
             return completion.complete(Ok(()));
         }
         match self.authorize(principal, Action::Read) {

@@ -9,6 +9,8 @@
 
 use std::borrow::Cow;
 
+use core_types::is_injected;
+
 use super::{OperationError, ReadContext};
 use crate::{
     InjectedSessionBug,
@@ -85,7 +87,7 @@ fn set(
     with_lasting: bool,
 ) -> Result<(), OperationError> {
     let mut seen = record.i64()?;
-    if read_context.state.replica.injected_bug == Some(InjectedSessionBug::ForgetMissedEvents) {
+    if is_injected!(read_context.state.replica.injected_bug, InjectedSessionBug::ForgetMissedEvents) {
         seen = i64::MAX;
     }
     let mut next = || request::texts(&mut record);

@@ -180,7 +180,8 @@ impl Inner {
         value: &[u8],
     ) {
         #[cfg(test)]
-        if self.settings.has_bug(super::settings::InjectedBug::RowsNotWritten) {
+        if core_types::is_injected!(self.settings.injected_bug, super::settings::InjectedBug::RowsNotWritten)
+        {
             return;
         }
         let sequences = (sequence, tree.super_version.row_cache_valid_from.load(SeqCst));
@@ -191,7 +192,8 @@ impl Inner {
     /// Returns the sequence numbers of all readers, ascending. Memtables keep the versions that these readers see.
     fn pinned_sequences(&self) -> Vec<u64> {
         #[cfg(test)]
-        if self.settings.has_bug(super::settings::InjectedBug::ReadersIgnored) {
+        if core_types::is_injected!(self.settings.injected_bug, super::settings::InjectedBug::ReadersIgnored)
+        {
             return vec![self.snapshots.visible_sequence()];
         }
         self.snapshots.pinned_sequences()

@@ -282,7 +282,7 @@ impl BackgroundJob {
 
     #[cfg(test)]
     fn maybe_swapped(&self, mut values: Vec<Bytes>) -> Vec<Bytes> {
-        if self.settings.has_bug(super::settings::InjectedBug::MergeSwapped) {
+        if core_types::is_injected!(self.settings.injected_bug, super::settings::InjectedBug::MergeSwapped) {
             values.reverse();
         }
         values
@@ -293,7 +293,11 @@ impl BackgroundJob {
         use super::settings::InjectedBug;
         let expires = self.plan.merge_operator.purge(value, GcHorizon::by_timestamp(i64::MAX, 0))?.is_some();
         let bug = if expires { InjectedBug::ExpiredDropped } else { InjectedBug::TombstoneDroppedEarly };
-        Ok(if self.settings.has_bug(bug) { i64::MAX } else { before })
+        Ok(if core_types::is_injected!(self.settings.injected_bug, active if active == bug) {
+            i64::MAX
+        } else {
+            before
+        })
     }
 
     /// Returns the timestamp before which tombstones in `from <= key < to` may be purged. All data in this range
@@ -325,7 +329,7 @@ impl BackgroundJob {
         });
         #[cfg(test)]
         if matches!(self.plan.replaced_inputs, ReplacedInputs::Files(_))
-            && self.settings.has_bug(super::settings::InjectedBug::RangesLost)
+            && core_types::is_injected!(self.settings.injected_bug, super::settings::InjectedBug::RangesLost)
         {
             return RangeTombstones::default();
         }

@@ -42,7 +42,10 @@ impl Inner {
             (*id, tree.super_version.clone(), tree.removals.clone())
         };
         #[cfg(test)]
-        let removals = if self.settings.has_bug(super::settings::InjectedBug::RemovedKeysFlushed) {
+        let removals = if core_types::is_injected!(
+            self.settings.injected_bug,
+            super::settings::InjectedBug::RemovedKeysFlushed
+        ) {
             Vec::new()
         } else {
             removals

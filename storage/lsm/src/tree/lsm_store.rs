@@ -255,7 +255,8 @@ impl Inner {
     /// see.
     pub(crate) fn snapshot_sequences(&self) -> Vec<u64> {
         #[cfg(test)]
-        if self.settings.has_bug(super::settings::InjectedBug::SnapshotsMerged) {
+        if core_types::is_injected!(self.settings.injected_bug, super::settings::InjectedBug::SnapshotsMerged)
+        {
             return Vec::new();
         }
         self.snapshots.snapshot_sequences()
@@ -268,8 +269,12 @@ impl Inner {
         // The lock is held until the sequence number is pinned, so no memtable is frozen and no job ends in between.
         let found = state.trees.get(&tree)?;
         #[cfg(test)]
-        let sequence =
-            sequence.filter(|_| !self.settings.has_bug(super::settings::InjectedBug::SnapshotReadsNewer));
+        let sequence = sequence.filter(|_| {
+            !core_types::is_injected!(
+                self.settings.injected_bug,
+                super::settings::InjectedBug::SnapshotReadsNewer
+            )
+        });
         // If a sequence number is given, it belongs to a snapshot that the caller holds, so it is already pinned.
         let pin =
             sequence.map_or_else(|| self.snapshots.pin_latest(), |sequence| self.snapshots.pin(sequence));

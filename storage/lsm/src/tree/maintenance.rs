@@ -270,7 +270,10 @@ impl Inner {
     /// of the disk is unknown, and the store is marked as failed.
     fn store(&self, manifest: &Manifest) -> Result<(), TreeError> {
         #[cfg(test)]
-        if self.settings.has_bug(super::settings::InjectedBug::ManifestUnsynced) {
+        if core_types::is_injected!(
+            self.settings.injected_bug,
+            super::settings::InjectedBug::ManifestUnsynced
+        ) {
             let written = self.disk.remove(manifest::NAME).and_then(|()| {
                 let bytes = manifest.encode();
                 self.disk.create(manifest::NAME, bytes.len() as u64)?.write_at(&bytes, 0)
@@ -540,7 +543,7 @@ impl MaintenanceState {
 /// Makes the names of new SSTs durable.
 pub(crate) fn sync_names(inner: &Inner, files: &[SstMeta]) -> Result<(), TreeError> {
     #[cfg(test)]
-    if inner.settings.has_bug(super::settings::InjectedBug::FolderUnsynced) {
+    if core_types::is_injected!(inner.settings.injected_bug, super::settings::InjectedBug::FolderUnsynced) {
         return Ok(());
     }
     if files.is_empty() {
@@ -552,7 +555,7 @@ pub(crate) fn sync_names(inner: &Inner, files: &[SstMeta]) -> Result<(), TreeErr
 #[cfg(test)]
 fn remove_early(inner: &Inner, replaced_inputs: &ReplacedInputs) {
     if let ReplacedInputs::Files(files) = replaced_inputs
-        && inner.settings.has_bug(super::settings::InjectedBug::RemovedEarly)
+        && core_types::is_injected!(inner.settings.injected_bug, super::settings::InjectedBug::RemovedEarly)
     {
         for file in files {
             let _ = inner.disk.remove(&file_name(file.meta.id));

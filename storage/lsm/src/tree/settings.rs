@@ -124,10 +124,4 @@ impl TreeSettings {
             .into_iter()
             .try_for_each(|(holds, rule)| if holds { Ok(()) } else { Err(TreeError::InvalidSettings(rule)) })
     }
-
-    /// Returns true if this bug is injected.
-    #[cfg(test)]
-    pub(crate) fn has_bug(&self, bug: InjectedBug) -> bool {
-        self.injected_bug == Some(bug)
-    }
 }

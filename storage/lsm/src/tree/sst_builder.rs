@@ -166,7 +166,7 @@ impl SstBuilder {
     fn filtered_prefix<'k>(&self, key: &'k [u8]) -> Option<&'k [u8]> {
         let prefix = self.rule.filter_prefix(key)?;
         #[cfg(test)]
-        if self.settings.has_bug(super::settings::InjectedBug::WrongPrefix) {
+        if core_types::is_injected!(self.settings.injected_bug, super::settings::InjectedBug::WrongPrefix) {
             return Some(&key[..key.len().min(prefix.len() + 1)]);
         }
         Some(prefix)
@@ -237,7 +237,7 @@ impl SstBuilder {
 
 #[cfg(test)]
 fn sync_skipped(settings: &TreeSettings) -> bool {
-    settings.has_bug(super::settings::InjectedBug::FileUnsynced)
+    core_types::is_injected!(settings.injected_bug, super::settings::InjectedBug::FileUnsynced)
 }
 
 #[cfg(not(test))]

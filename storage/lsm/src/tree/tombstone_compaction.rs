@@ -48,7 +48,9 @@ pub(crate) fn pick_tombstone_compaction(
             return None;
         }
         #[cfg(test)]
-        if all_dead && settings.has_bug(super::settings::InjectedBug::FileDroppedEarly) {
+        if all_dead
+            && core_types::is_injected!(settings.injected_bug, super::settings::InjectedBug::FileDroppedEarly)
+        {
             return Some(TombstoneCompaction::Drop(file.clone()));
         }
         let droppable = &file.meta.droppable;

@@ -18,7 +18,7 @@ impl LsmStore {
     /// in most of these tests, the WAL may be truncated there.
     pub(crate) fn flushed_lsn(&self) -> Lsn {
         let applied = self.applied_lsn();
-        if self.inner.settings.has_bug(InjectedBug::TruncateAtApplied) {
+        if core_types::is_injected!(self.inner.settings.injected_bug, InjectedBug::TruncateAtApplied) {
             return applied;
         }
         self.oldest_unflushed(|_| true).map_or(applied, |first| applied.min(Lsn(first.0 - 1)))
