@@ -1,7 +1,7 @@
 //! Implements [`api::Tables`]: checks the requests of clients, and coordinates them.
 //!
-//! The calling thread adds a write to the queue of the log, and the log's thread completes the write. If other nodes
-//! store the rows too, [`mod@write`] sends the write to them. If different nodes store the partitions of a logged batch,
+//! [`mod@write`] adds a write to the queue of the log, and sends it to the other owners of the rows, if there are
+//! any. If different nodes store the partitions of a logged batch,
 //! the [`batch_log`] makes sure that all of them get their parts. [`write_service`] receives the writes of other nodes.
 
 mod batch_log;
@@ -11,36 +11,33 @@ mod write_service;
 
 use std::{
     collections::BTreeSet,
-    iter,
     ops::RangeInclusive,
     sync::{Arc, Weak},
 };
 
 use api::{
-    Action, BatchRequest, CasOutcome, CasRequest, Completion, Consistency, CounterRequest, EntryOrigin, Page,
-    Permit, ReadRequest, Resource, SizeRequest, WriteRequest, on_completion,
+    Action, BatchRequest, CasOutcome, CasRequest, Completion, Consistency, CounterRequest, Page, Permit,
+    ReadRequest, Resource, SizeRequest, WriteRequest, on_completion,
 };
 use core_types::{
-    Encoder, Error, ErrorKind, Lsn, Mutation, NodeId, Selection, TableId, TableSize, Token, is_injected,
-    token_of,
+    Error, ErrorKind, Mutation, NodeId, Selection, TableId, TableSize, Token, is_injected, token_of,
 };
 use lsm::tree::{ReadTier, TreeError};
 use multi_raft::{memory_reservation::MemoryReservation, settings::InjectedBug};
-use quorum::{Replicas, Requirement, WriteRound};
+use quorum::WriteRound;
 use rpc::ServiceId;
-use wal::{AppendCallback, LogWriter};
+use wal::LogWriter;
 
 use crate::{
     context::TablesContext,
     counters::{CounterUpdate, CounterWriter, increments_bytes, partition_bytes},
     host::TablesEvent,
     index_build::IndexBuilder,
-    log_record::{append, check_key_lengths, check_keys},
+    log_record::check_key_lengths,
     paxos::{PaxosDriver, PaxosService},
     paxos_event::PaxosEvent,
     read::{ReadService, ReplicaReader},
     schema_agreement::{SchemaService, await_current_schema},
-    table_info::TableInfo,
     write_messages::WriteLevel,
     write_round::ClientWrite,
 };
@@ -104,110 +101,39 @@ impl TablesHandle {
         self.begin_write(mutations, level, false, completion);
     }
 
-    /// Writes mutations. `M` is a vector, or an array if there is only one mutation, which saves an allocation.
-    fn begin_write<M: AsRef<[Mutation]> + AsMut<[Mutation]> + Into<Vec<Mutation>> + Send + 'static>(
+    /// Begins a client's write.
+    fn begin_write(
         &self,
-        mut mutations: M,
+        mut mutations: Vec<Mutation>,
         consistency: Consistency,
         is_atomic: bool,
         completion: Completion<()>,
     ) {
-        let _preparation = self.context.preparations.begin();
-        self.context.date_deletions(mutations.as_mut());
-        let tables = mutations.as_ref().iter().map(|mutation| mutation.table);
-        match self.begin_own_round(tables, consistency) {
-            Ok(Some((round, false))) => self.write_here(mutations, round, completion),
-            Ok(Some((round, true))) => self.write_with_entries(mutations.into(), round, completion),
-            Ok(None) => {
-                let level = WriteLevel { consistency, region: &self.context.settings.region };
-                let origin = WriteOrigin::Client { is_atomic };
-                self.write_to_owners(mutations.into(), level, origin, completion);
-            }
-            Err(cause) => completion.complete(Err(cause)),
+        if let Err(cause) = self.check_unconditional(consistency) {
+            return completion.complete(Err(cause));
         }
+        let _preparation = self.context.preparations.begin();
+        self.context.date_deletions(&mut mutations);
+        let level = WriteLevel { consistency, region: &self.context.settings.region };
+        self.write_to_owners(mutations, level, WriteOrigin::Client { is_atomic }, completion);
     }
 
-    /// Starts the quorum round of an unconditional write if this node is the only owner of all rows of the `tables`.
-    /// Also returns whether any of the tables has indexes. Returns `None` if other nodes store rows too.
-    fn begin_own_round(
-        &self,
-        tables: impl Iterator<Item = TableId>,
-        consistency: Consistency,
-    ) -> Result<Option<(WriteRound, bool)>, Error> {
+    /// Begins a client's addition to counters.
+    fn begin_addition(&self, request: CounterRequest, completion: Completion<()>) {
+        if let Err(cause) = self.check_unconditional(request.consistency) {
+            return completion.complete(Err(cause));
+        }
+        let origin = WriteOrigin::Client { is_atomic: true };
+        self.add_at_owner(request, &self.context.settings.region, origin, completion);
+    }
+
+    /// Checks that this node may begin an unconditional write at this level.
+    fn check_unconditional(&self, consistency: Consistency) -> Result<(), Error> {
         self.context.check_schema()?;
         if consistency.is_serial() {
             return Err(Error::invalid("an unconditional write cannot have a serial consistency level"));
         }
-        let (mut needed, mut has_indexes) = (0, false);
-        for table in tables {
-            let properties = |info: &TableInfo| (info.is_only_here, info.factors.total, info.has_indexes);
-            let (is_only_here, factor, is_indexed) = self.context.with_info(table, properties)?;
-            if !is_only_here {
-                return Ok(None);
-            }
-            needed = needed.max(consistency.required(factor));
-            has_indexes |= is_indexed;
-        }
-        let replicas = Replicas::one(self.local);
-        let round = WriteRound::begin(replicas, Requirement::of_all(&replicas, needed))?;
-        Ok(Some((round, has_indexes)))
-    }
-
-    /// Writes mutations that only this node stores, as one record of the log.
-    fn write_here<M: AsRef<[Mutation]> + Send + 'static>(
-        &self,
-        mutations: M,
-        round: WriteRound,
-        completion: Completion<()>,
-    ) {
-        let (reservation, payload) = match self.prepare_record(mutations.as_ref()) {
-            Ok(prepared) => prepared,
-            Err(cause) => return completion.complete(Err(cause)),
-        };
-        let client = ClientWrite { round, completion, reservation };
-        let pending = PendingWrite { context: self.context.clone(), local: self.local, mutations, client };
-        append(&self.log, &payload, Box::new(pending));
-    }
-
-    /// Works like [`TablesHandle::write_here`], and also writes the index entries that follow from the mutations.
-    fn write_with_entries(
-        &self,
-        mut mutations: Vec<Mutation>,
-        round: WriteRound,
-        completion: Completion<()>,
-    ) {
-        match self.context.index_entries_of(&mutations, EntryOrigin::NewWrite) {
-            Ok(entries) => {
-                mutations.extend(entries);
-                self.write_here(mutations, round, completion);
-            }
-            Err(cause) => completion.complete(Err(cause)),
-        }
-    }
-
-    /// Checks mutations, reserves memory, and encodes the record for the log.
-    fn prepare_record(&self, mutations: &[Mutation]) -> Result<(MemoryReservation, Vec<u8>), Error> {
-        mutations.iter().try_for_each(check_keys)?;
-        let bytes = mutations.iter().map(Mutation::memory_bytes).sum();
-        let reservation = self.context.admit(bytes)?;
-        let mut payload = Encoder::with_capacity(bytes);
-        mutations.iter().for_each(|mutation| mutation.encode(&mut payload));
-        self.check_record(payload.len())?;
-        Ok((reservation, payload.into_vec()))
-    }
-
-    /// Adds to counters, on this node or at an owner.
-    fn begin_addition(&self, request: CounterRequest, completion: Completion<()>) {
-        // Read before the owners are known. If they change in between, the version is too low, which does no harm.
-        let ring_version = self.context.with_info(request.table, |info| info.ring.version).unwrap_or(0);
-        match self.begin_own_round(iter::once(request.table), request.consistency) {
-            Ok(Some((round, _))) => self.add_here(request, round, ring_version, completion),
-            Ok(None) => {
-                let region = &self.context.settings.region;
-                self.add_at_owner(request, region, WriteOrigin::Client { is_atomic: true }, completion);
-            }
-            Err(cause) => completion.complete(Err(cause)),
-        }
+        Ok(())
     }
 
     /// Adds to counters, and adds again if the outcome is uncertain. This is wrong: see
@@ -277,7 +203,7 @@ impl api::Tables for TablesHandle {
 
     fn write(&self, permit: Permit, write: WriteRequest, completion: Completion<()>) {
         match permit.check(Action::Write, Resource::Table(write.mutation.table)) {
-            Ok(()) => self.begin_write([write.mutation], write.consistency, true, completion),
+            Ok(()) => self.begin_write(vec![write.mutation], write.consistency, true, completion),
             Err(cause) => completion.complete(Err(cause)),
         }
     }
@@ -373,20 +299,4 @@ fn check_permits(permits: &[Permit], mutations: &[Mutation]) -> Result<(), Error
         }
     }
     Ok(())
-}
-
-/// A write that only this node stores, which was appended to the log and is not answered yet. The queue of the log owns
-/// this value.
-struct PendingWrite<M> {
-    context: Arc<TablesContext>,
-    local: NodeId,
-    mutations: M,
-    client: ClientWrite,
-}
-
-impl<M: AsRef<[Mutation]> + Send> AppendCallback for PendingWrite<M> {
-    fn on_durable(self: Box<Self>, outcome: Result<Lsn, Error>) {
-        let applied = outcome.and_then(|lsn| self.context.apply(lsn, self.mutations.as_ref()));
-        self.client.finish(&self.context, self.local, applied);
-    }
 }

@@ -34,14 +34,6 @@ pub(crate) struct ClientWrite {
 }
 
 impl ClientWrite {
-    /// Answers the client of a write that only this node stores.
-    pub(crate) fn finish(mut self, context: &TablesContext, local: NodeId, applied: Result<(), Error>) {
-        if let Some(outcome) = self.on_answer(local, &applied) {
-            let cause = applied.as_ref().err();
-            self.end(context, outcome, cause, cause.map(|cause| (local, cause.kind)).as_slice());
-        }
-    }
-
     /// Answers the client of a write that has failed before it was sent to other nodes.
     pub(crate) fn fail(mut self, context: &TablesContext, cause: &Error) {
         let outcome = match cause.kind {
@@ -125,7 +117,7 @@ pub(crate) fn limit_counter_time(
     on_completion(move |answer: Result<(), Error>| complete(&client, answer))
 }
 
-/// A write that this node and other nodes store.
+/// A write that this node coordinates.
 ///
 /// The clients are answered as soon as enough owners have the write. The others get it nevertheless: [`Hints`] remember
 /// each owner that has not confirmed it.
@@ -291,12 +283,12 @@ pub(crate) fn replicate(
     ring_version: u64,
     clients: Vec<ClientWrite>,
 ) {
-    let Some((owners, request)) = replica_request(context, &mutation, ring_version) else {
-        return clients.into_iter().for_each(|client| client.finish(context, local, Ok(())));
-    };
+    let for_others = replica_request(context, &mutation, ring_version);
     let write = ReplicatedWrite::new(context, local, vec![mutation], Vec::new(), clients);
     write.on_applied(Ok(()));
-    write.send(&owners, &request);
+    if let Some((owners, request)) = for_others {
+        write.send(&owners, &request);
+    }
 }
 
 /// Returns the owners of a partition, and the request with which they store a mutation. Returns `None` if only this

@@ -1,4 +1,4 @@
-//! Coordinates clients' writes to rows that other nodes store too.
+//! Coordinates clients' writes, whether one node stores the rows or several.
 //!
 //! If this node is an owner of the rows, it appends the write to its own log and sends it to all other owners at the
 //! same time. The client gets its answer as soon as enough of them have the write on disk. Otherwise, this node
@@ -70,9 +70,18 @@ pub(super) struct OwnerGroup {
 /// confirm a write, also these two sets.
 type OwnersKey = (Vec<NodeId>, Option<(Vec<NodeId>, Vec<NodeId>)>);
 
-/// A prepared write: the number of owners that must confirm it, and a function that begins it. The argument of the
-/// function is the client's completion.
-type PreparedWrite<'a> = (u32, Box<dyn FnOnce(Completion<()>) + 'a>);
+/// A write to partitions with the same owners, which can no longer be rejected before it begins.
+#[expect(clippy::large_enum_variant, reason = "the usual variant should need no allocation")]
+enum PreparedWrite {
+    Own(OwnWrite),
+    /// This node is no owner, so one of `owners` has to coordinate the write.
+    Forwarded {
+        request: Bytes,
+        owners: Vec<NodeId>,
+        required: u32,
+        reservation: MemoryReservation,
+    },
+}
 
 /// A write that this node coordinates.
 pub(super) struct OwnWrite {
@@ -98,6 +107,14 @@ impl TablesHandle {
         completion: Completion<()>,
     ) {
         let _preparation = self.context.preparations.begin();
+        if let [only] = &mutations[..] {
+            // Most writes have one partition, and need no groups and no parts.
+            let plan = self.plan_mutation(only, level, origin);
+            return match plan.and_then(|plan| self.prepare(OwnerGroup::new(plan, mutations), level, origin)) {
+                Ok(write) => write.begin(self, completion),
+                Err(cause) => completion.complete(Err(cause)),
+            };
+        }
         let groups = match self.group_by_owners(mutations, level, origin) {
             Ok(groups) => groups,
             Err(cause) => return completion.complete(Err(cause)),
@@ -117,9 +134,12 @@ impl TablesHandle {
         let prepare = |group| self.prepare(group, level, origin);
         match groups.into_iter().map(prepare).collect::<Result<Vec<_>, _>>() {
             Ok(writes) => {
-                let required = writes.iter().map(|(required, _)| *required);
+                let required = writes.iter().map(PreparedWrite::required);
                 let completions = split_client_completion(completion, required);
-                writes.into_iter().zip(completions).for_each(|((_, begin), completion)| begin(completion));
+                writes
+                    .into_iter()
+                    .zip(completions)
+                    .for_each(|(write, completion)| write.begin(self, completion));
             }
             Err(cause) => completion.complete(Err(cause)),
         }
@@ -134,14 +154,10 @@ impl TablesHandle {
     ) -> Result<Vec<OwnerGroup>, Error> {
         let mut groups: BTreeMap<OwnersKey, OwnerGroup> = BTreeMap::new();
         for mutation in mutations {
-            check_keys(&mutation)?;
-            let plan = self.plan(mutation.table, &mutation.key, level, origin)?;
+            let plan = self.plan_mutation(&mutation, level, origin)?;
             let (table, ring_version) = (mutation.table, plan.info.ring.version);
             match groups.entry(plan.owners_key()) {
-                Entry::Vacant(new) => {
-                    let rings = vec![(table, ring_version)];
-                    new.insert(OwnerGroup { plan, mutations: vec![mutation], rings });
-                }
+                Entry::Vacant(new) => _ = new.insert(OwnerGroup::new(plan, vec![mutation])),
                 Entry::Occupied(known) => {
                     let group = known.into_mut();
                     // The tables may belong to keyspaces with different replication factors.
@@ -154,6 +170,17 @@ impl TablesHandle {
             }
         }
         Ok(groups.into_values().collect())
+    }
+
+    /// Checks the keys of a mutation, and plans its write.
+    fn plan_mutation(
+        &self,
+        mutation: &Mutation,
+        level: WriteLevel<'_>,
+        origin: WriteOrigin,
+    ) -> Result<OwnerPlan, Error> {
+        check_keys(mutation)?;
+        self.plan(mutation.table, &mutation.key, level, origin)
     }
 
     /// Finds out which nodes store a partition, and how many of them must confirm a write.
@@ -187,7 +214,7 @@ impl TablesHandle {
         group: OwnerGroup,
         level: WriteLevel<'_>,
         origin: WriteOrigin,
-    ) -> Result<PreparedWrite<'_>, Error> {
+    ) -> Result<PreparedWrite, Error> {
         let OwnerGroup { plan, mutations, rings } = group;
         let round = WriteRound::begin(plan.replicas, plan.requirement)?;
         let reservation = self.context.admit_mutations(&mutations)?;
@@ -199,23 +226,16 @@ impl TablesHandle {
         // Even a node that does not store the rows must find out whether an index cannot contain them. Otherwise, an
         // owner could reject one part of a batch after another part was written.
         let entries = self.context.index_entries_of(&mutations, EntryOrigin::NewWrite)?;
-        let required = plan.requirement.required();
         if !plan.range.owners.contains(&self.local) {
             let request = write_request(&schema, level, &mutations);
-            let owners = plan.receivers(&round, level);
-            let begin = move |completion| {
-                // This node does not append the write to its log, but its timestamp may come from this node.
-                self.log.write_now();
-                forward(&self.context, request, owners, required, (completion, reservation));
-            };
-            return Ok((required, Box::new(begin)));
+            let (owners, required) = (plan.receivers(&round, level), plan.requirement.required());
+            return Ok(PreparedWrite::Forwarded { request, owners, required, reservation });
         }
         let request = StoreRequest::new(&schema, &mutations);
         let record = with_entries(request.record(), &entries);
         self.check_record(record.len())?;
         let (request, owners) = (request.bytes, plan.range.owners);
-        let write = OwnWrite { mutations, entries, request, record, owners, round, reservation };
-        Ok((required, Box::new(move |completion| write.begin(self, completion))))
+        Ok(PreparedWrite::Own(OwnWrite { mutations, entries, request, record, owners, round, reservation }))
     }
 
     /// Adds to counters at an owner of the partition. The owner changes its own subtotals, and sends them to the other
@@ -237,7 +257,9 @@ impl TablesHandle {
         };
         let (required, ring_version) = (plan.requirement.required(), plan.info.ring.version);
         if plan.has_subtotals(self.local) {
-            let completion = limit_counter_time(&self.context, required, completion);
+            let has_others = plan.range.owners.len() > 1;
+            let completion =
+                if has_others { limit_counter_time(&self.context, required, completion) } else { completion };
             return self.add_here(counters, round, ring_version, completion);
         }
         if matches!(origin, WriteOrigin::Forwarded { .. }) {
@@ -286,6 +308,36 @@ impl OwnerPlan {
     }
 }
 
+impl OwnerGroup {
+    /// Creates a group of mutations of one table, which all have this plan.
+    fn new(plan: OwnerPlan, mutations: Vec<Mutation>) -> OwnerGroup {
+        let rings =
+            mutations.first().map(|first| (first.table, plan.info.ring.version)).into_iter().collect();
+        OwnerGroup { plan, mutations, rings }
+    }
+}
+
+impl PreparedWrite {
+    /// Returns the number of owners that must confirm the write.
+    fn required(&self) -> u32 {
+        match self {
+            PreparedWrite::Own(write) => write.round.required(),
+            PreparedWrite::Forwarded { required, .. } => *required,
+        }
+    }
+
+    fn begin(self, tables: &TablesHandle, completion: Completion<()>) {
+        match self {
+            PreparedWrite::Own(write) => write.begin(tables, completion),
+            PreparedWrite::Forwarded { request, owners, required, reservation } => {
+                // This node does not append the write to its log, but its timestamp may come from this node.
+                tables.log.write_now();
+                forward(&tables.context, request, owners, required, (completion, reservation));
+            }
+        }
+    }
+}
+
 impl OwnWrite {
     /// Sends the write to the other owners. If this node is an owner, appends the write to the log at the same time.
     pub(super) fn begin(self, tables: &TablesHandle, completion: Completion<()>) {
@@ -302,8 +354,11 @@ impl OwnWrite {
             // The timestamp of the write may come from this node.
             tables.log.write_now();
         }
-        write.limit_time();
-        write.send(&self.owners, &self.request);
+        // Without other owners, there is nothing to wait for but the disk. A timer would cost a wake-up of its thread.
+        if self.owners != [tables.local] {
+            write.limit_time();
+            write.send(&self.owners, &self.request);
+        }
     }
 }
 
