@@ -1,4 +1,4 @@
-//! Benchmarks that compare Holdfast with Apache Cassandra, Apache ZooKeeper, etcd and `lsm-tree`.
+//! Benchmarks that compare Holdfast with Apache Cassandra, Apache ZooKeeper and etcd.
 //!
 //! Results are only comparable if the same client measures both servers on the same machine at about the same time. So
 //! one program downloads the other systems (the *peers*), starts all servers, and applies the same closed-loop load to
@@ -17,7 +17,6 @@
 )]
 
 pub mod alternation;
-pub mod api_overhead;
 pub mod cluster;
 mod constant_load;
 pub mod cpu_share;
@@ -34,8 +33,8 @@ pub mod etcd_load;
 pub mod failover;
 pub mod fsync;
 pub mod holdfast;
+mod latencies;
 pub mod load;
-pub mod lsm_suite;
 pub mod many_rows;
 pub mod measured_server;
 pub mod options;
@@ -45,10 +44,10 @@ pub mod process;
 pub mod raft_groups;
 pub mod report;
 pub mod results;
+mod running_transport;
 pub mod sessions;
 pub mod startup;
 pub mod three_servers;
-pub mod transport_suite;
 pub mod znodes;
 pub mod zookeeper_load;
 

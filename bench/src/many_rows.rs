@@ -28,8 +28,8 @@ use crate::{
     BenchResult,
     cql_load::{Cql, VALUE_BYTES},
     holdfast,
+    latencies::Latencies,
     load::{Load, Random},
-    lsm_suite::measure::{Latencies, folder_bytes},
     measured_server::Server,
     paths, process,
     report::verdict,
@@ -351,6 +351,19 @@ pub fn table(result: &Value) -> String {
         text.push_str(&format!("| {what} | {shown} | {target} |\n"));
     }
     text
+}
+
+/// Returns the disk usage of `folder` and its contents, in bytes.
+fn folder_bytes(folder: &std::path::Path) -> BenchResult<u64> {
+    use std::os::unix::fs::MetadataExt as _;
+    let mut bytes = 0;
+    for entry in std::fs::read_dir(folder)? {
+        let path = entry?.path();
+        // The file may have been removed since the folder was listed.
+        let Ok(meta) = std::fs::symlink_metadata(&path) else { continue };
+        bytes += if meta.is_dir() { folder_bytes(&path)? } else { meta.blocks() * 512 };
+    }
+    Ok(bytes)
 }
 
 #[cfg(test)]

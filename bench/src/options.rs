@@ -9,16 +9,10 @@ pub enum Suite {
     Start,
     /// Group commit of the write-ahead log, compared with bare writes and syncs.
     Wal,
-    /// Overhead of the API between protocols and storage.
-    Api,
-    /// Messages between two nodes.
-    Transport,
     /// CQL, compared with Cassandra.
     Cql,
     /// ZooKeeper operations, compared with Apache ZooKeeper.
     ZooKeeper,
-    /// The LSM tree, compared with `lsm-tree`.
-    Lsm,
     /// Many rows over CQL: restarts, memory and reads. Runs only if named.
     Rows,
     /// Many ZooKeeper sessions, and many watches on one znode. Runs only if named.
@@ -47,14 +41,11 @@ pub enum Suite {
 
 impl Suite {
     /// All suites, in the order in which they run.
-    pub const ALL: [Suite; 19] = [
+    pub const ALL: [Suite; 16] = [
         Suite::Start,
         Suite::Wal,
-        Suite::Api,
-        Suite::Transport,
         Suite::Cql,
         Suite::ZooKeeper,
-        Suite::Lsm,
         Suite::Rows,
         Suite::Sessions,
         Suite::Groups,
@@ -74,11 +65,8 @@ impl Suite {
         match self {
             Suite::Start => "start",
             Suite::Wal => "wal",
-            Suite::Api => "api",
-            Suite::Transport => "transport",
             Suite::Cql => "cql",
             Suite::ZooKeeper => "zookeeper",
-            Suite::Lsm => "lsm",
             Suite::Rows => "rows",
             Suite::Sessions => "zookeeper-sessions",
             Suite::Groups => "groups",
@@ -96,14 +84,13 @@ impl Suite {
 
     /// Returns whether the suite runs only if it is named, because it takes long or needs many resources.
     pub fn is_special(self) -> bool {
-        use Suite::{Api, Cql, Lsm, Start, Transport, Wal, ZooKeeper};
-        !matches!(self, Start | Wal | Api | Transport | Cql | ZooKeeper | Lsm)
+        use Suite::{Cql, Start, Wal, ZooKeeper};
+        !matches!(self, Start | Wal | Cql | ZooKeeper)
     }
 
     /// Returns the default number of rounds. For the suite `failover`, this is the number of trials.
     pub fn usual_rounds(self) -> usize {
         match self {
-            Suite::Lsm => 5,
             Suite::Rows | Suite::Sessions | Suite::Groups | Suite::Znodes => 1,
             Suite::CqlOutage | Suite::CqlMoves | Suite::EtcdKeys => 1,
             Suite::Failover => 100,
@@ -113,18 +100,15 @@ impl Suite {
 
     /// Returns whether the option `--seconds` is the measured time of the suite's runs.
     pub fn is_timed(self) -> bool {
-        use Suite::{Api, CqlMoves, CqlOutage, EtcdKeys, Failover, Lsm, Sessions, Transport, Wal, Znodes};
-        !matches!(
-            self,
-            Wal | Api | Transport | Lsm | Sessions | Znodes | CqlOutage | CqlMoves | Failover | EtcdKeys
-        )
+        use Suite::{CqlMoves, CqlOutage, EtcdKeys, Failover, Sessions, Wal, Znodes};
+        !matches!(self, Wal | Sessions | Znodes | CqlOutage | CqlMoves | Failover | EtcdKeys)
     }
 
     /// Returns the servers that the suite compares.
     pub fn servers(self) -> &'static [ServerKind] {
         match self {
             Suite::Start => ServerKind::ALONE,
-            Suite::Wal | Suite::Api | Suite::Transport | Suite::Lsm | Suite::Groups => &[],
+            Suite::Wal | Suite::Groups => &[],
             Suite::Rows | Suite::CqlMoves | Suite::Znodes => &[ServerKind::Holdfast],
             Suite::CqlThree | Suite::CqlOutage => &[ServerKind::HoldfastThree, ServerKind::CassandraThree],
             Suite::Three => &[ServerKind::HoldfastThree, ServerKind::ZooKeeperThree],
@@ -174,12 +158,12 @@ pub struct Options {
 
 /// Printed after an error in the command line.
 pub const USAGE: &str = "\
-usage: cargo xtask bench [start] [wal] [api] [transport] [cql] [zookeeper] [lsm]   (all of these if none is named)
+usage: cargo xtask bench [start] [wal] [cql] [zookeeper]   (all of these if none is named)
        cargo xtask bench rows | cql-features | cql-three | cql-outage | cql-moves | zookeeper-sessions |
                          zookeeper-znodes | groups | zookeeper-three | failover | etcd | etcd-keys
   --servers A,B     measure only these: holdfast, cassandra-batch, cassandra-periodic, zookeeper, etcd, holdfast-three,
                     zookeeper-three, cassandra-three
-  --rounds N        rounds, in each of which all servers are measured (default: 3; lsm 5; failover 100 trials; rows,
+  --rounds N        rounds, in each of which all servers are measured (default: 3; failover 100 trials; rows,
                     cql-outage, zookeeper-sessions, zookeeper-znodes, groups and etcd-keys 1)
   --seconds N       measured time of each run (10), or length of the outage in the suite cql-outage (60)
   --warm-up N       warm-up before each run, in seconds (2)
@@ -287,7 +271,7 @@ mod tests {
     fn without_arguments_all_regular_suites_run() {
         let options = parse("").unwrap();
         assert_eq!(options.suites, Suite::ALL[..7], "all suites that do not have to be named");
-        assert_eq!((options.rounds_of(Suite::Lsm), options.outage_seconds), (5, 60));
+        assert_eq!((options.rounds_of(Suite::Failover), options.outage_seconds), (100, 60));
         assert_eq!(options.servers_of(Suite::ZooKeeper), [ServerKind::Holdfast, ServerKind::ZooKeeper]);
     }
 

@@ -28,7 +28,7 @@ use transport::TcpTransport;
 use crate::{
     BenchResult, paths, process,
     report::verdict,
-    transport_suite::{RunningTransport, certificates},
+    running_transport::{RunningTransport, certificates},
 };
 
 /// Ids of the nodes.

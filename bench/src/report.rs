@@ -6,7 +6,6 @@ use serde_json::{Value, json};
 
 use crate::{
     BenchResult,
-    api_overhead::Cost,
     load::{Load, Targets},
     measured_server::ServerKind,
     options::{Options, Suite},
@@ -14,17 +13,12 @@ use crate::{
     process::{cores, first_line},
     results::{Measurement, Summary, figure},
     startup::Start,
-    transport_suite::TransportCost,
 };
 
 /// Target for the idle memory, in MB (millions of bytes).
 pub const IDLE_MB_BAR: f64 = 40.0;
 /// Target for the time until a server on an empty folder is ready, in milliseconds.
 pub const READY_MS_BAR: f64 = 300.0;
-/// Target for the processor time of a 256-byte echo between two nodes with 64 in flight, in microseconds.
-const ECHO_US_BAR: f64 = 8.0;
-/// Target for the API overhead, in nanoseconds per operation.
-pub const API_NS_TARGET: f64 = 1000.0;
 
 /// Formats the tables of a suite that compares servers: ratios first, then the results of each server, then its
 /// threads.
@@ -162,45 +156,6 @@ pub fn start_table(starts: &[Start]) -> String {
             start.idle_cpu_us_per_second / 1000.0,
             start.idle.threads,
             start.fdatasync_p50_us,
-        );
-    }
-    text
-}
-
-/// Formats the table of the suite `api`.
-pub fn api_table(costs: &[Cost]) -> String {
-    let mut text = String::from(
-        "| request | API overhead ns/op | target ≤ 1,000 | total ns/op | creating and dropping the request ns/op |\n\
-         |---|--:|---|--:|--:|\n",
-    );
-    for cost in costs {
-        let _ = writeln!(
-            text,
-            "| {} | **{:.0}** | {} | {:.0} | {:.0} |",
-            cost.what,
-            cost.waist_ns(),
-            verdict(cost.waist_ns() <= API_NS_TARGET),
-            cost.through_ns,
-            cost.request_ns,
-        );
-    }
-    text
-}
-
-/// Formats the table of the suite `transport`.
-pub fn transport_table(loads: &[TransportCost]) -> String {
-    let mut text = String::from(
-        "| in flight | CPU per echo µs | target ≤ 8 at 64 | echoes/s | p50 µs | p99 µs | concurrent snapshots MB/s |\n\
-         |--:|--:|---|--:|--:|--:|--:|\n",
-    );
-    for load in loads {
-        let TransportCost { in_flight, with_bulk, cpu_us, rate, p50_us, p99_us, bulk_mb } = load;
-        let cpu = if *with_bulk { String::new() } else { format!("**{cpu_us:.1}**") };
-        let bar = if *in_flight == 64 && !with_bulk { verdict(*cpu_us <= ECHO_US_BAR) } else { "" };
-        let bulk = if *with_bulk { format!("{bulk_mb:.0}") } else { String::new() };
-        let _ = writeln!(
-            text,
-            "| {in_flight} | {cpu} | {bar} | {rate:.0} | {p50_us:.0} | {p99_us:.0} | {bulk} |"
         );
     }
     text

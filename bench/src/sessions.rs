@@ -27,7 +27,7 @@ use zookeeper::script::requests;
 
 use crate::{
     BenchResult, holdfast,
-    lsm_suite::measure::Latencies,
+    latencies::Latencies,
     measured_server::{Server, ServerKind},
     paths, process,
     report::verdict,

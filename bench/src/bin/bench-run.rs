@@ -8,7 +8,7 @@ use std::{
 };
 
 use bench::{
-    BenchResult, alternation, api_overhead,
+    BenchResult, alternation,
     cpu_share::Share,
     cql_features::CqlFeatures,
     cql_load::Cql,
@@ -18,14 +18,14 @@ use bench::{
     etcd_load::Etcd,
     failover, holdfast,
     load::Load,
-    lsm_suite, many_rows,
+    many_rows,
     options::{Options, Suite, USAGE},
     paths, raft_groups, report, sessions, startup,
     three_servers::ThreeServers,
-    transport_suite, znodes,
+    znodes,
     zookeeper_load::ZooKeeper,
 };
-use serde_json::{Value, json};
+use serde_json::json;
 
 fn main() -> ExitCode {
     let options = match Options::parse(std::env::args().skip(1)) {
@@ -52,12 +52,8 @@ fn run(options: &Options) -> BenchResult<()> {
 }
 
 fn build(options: &Options) -> BenchResult<()> {
-    let wants = |suite| options.suites.contains(&suite);
-    if wants(Suite::Wal) {
+    if options.suites.contains(&Suite::Wal) {
         holdfast::build_bench("bench-wal")?;
-    }
-    if wants(Suite::Lsm) {
-        holdfast::build_bench(lsm_suite::suite::PROGRAM)?;
     }
     if options.suites.iter().any(|suite| options.servers_of(*suite).iter().any(|kind| kind.is_ours())) {
         holdfast::build()?;
@@ -70,11 +66,8 @@ async fn suites(options: &Options) -> BenchResult<()> {
         match suite {
             Suite::Start => run_start(options).await?,
             Suite::Wal => run_wal(options)?,
-            Suite::Api => run_api(options).await?,
-            Suite::Transport => run_transport(options).await?,
             Suite::Cql => run_load::<Cql>(suite, options).await?,
             Suite::ZooKeeper => run_load::<ZooKeeper>(suite, options).await?,
-            Suite::Lsm => run_lsm(options).await?,
             Suite::Rows => run_rows(options).await?,
             Suite::Sessions => run_sessions(options).await?,
             Suite::Groups => run_groups(options).await?,
@@ -112,29 +105,6 @@ fn run_wal(options: &Options) -> BenchResult<()> {
     let text = String::from_utf8(output.stdout)?;
     let table = format!("```text\n{}\n```\n", text.trim_end());
     report::keep(Suite::Wal, options, &circumstances, json!({ "output": text }), &table)
-}
-
-async fn run_api(options: &Options) -> BenchResult<()> {
-    let circumstances = report::circumstances(Suite::Api, options);
-    // The suite creates its own runtime, which is not possible on a thread of another runtime.
-    let costs = tokio::task::spawn_blocking(api_overhead::run).await??;
-    let raw: Value = costs.iter().map(api_overhead::Cost::json).collect();
-    report::keep(Suite::Api, options, &circumstances, raw, &report::api_table(&costs))
-}
-
-async fn run_transport(options: &Options) -> BenchResult<()> {
-    let circumstances = report::circumstances(Suite::Transport, options);
-    let echoes = tokio::task::spawn_blocking(transport_suite::run).await??;
-    let raw: Value = echoes.iter().map(transport_suite::TransportCost::json).collect();
-    report::keep(Suite::Transport, options, &circumstances, raw, &report::transport_table(&echoes))
-}
-
-async fn run_lsm(options: &Options) -> BenchResult<()> {
-    let circumstances = report::circumstances(Suite::Lsm, options);
-    let (wanted, rounds) = (options.clone(), options.rounds_of(Suite::Lsm));
-    let results = tokio::task::spawn_blocking(move || lsm_suite::suite::run(&wanted, rounds)).await??;
-    let table = lsm_suite::table::tables(&results);
-    report::keep(Suite::Lsm, options, &circumstances, results.json(), &table)
 }
 
 async fn run_rows(options: &Options) -> BenchResult<()> {
