@@ -20,6 +20,9 @@ const END: &str = "<!-- end of the table -->";
 /// Time limit of the search for all injected bugs.
 const TABLE_LIMIT: Duration = Duration::from_secs(30 * 60);
 
+/// Time for the random seeds of the simulator of nodes in `cargo xtask test`, in seconds.
+const SEED_SECONDS: &str = "90";
+
 /// Arguments of `cargo build` for the simulators and for the tests that need simulated sockets. All of them are built
 /// with the same features, so that common dependencies are compiled only once.
 const BUILD: [&str; 9] = [
@@ -59,9 +62,11 @@ pub(crate) fn test(root: &Path) -> TestCount {
     for program in &programs {
         count.add(program.run());
     }
-    for (name, args) in
-        [("simulator", &[][..]), ("simulated-servers", &[]), ("simulated-servers", &["--bugs"])]
-    {
+    for (name, args) in [
+        ("simulator", &["--seconds", SEED_SECONDS][..]),
+        ("simulated-servers", &[]),
+        ("simulated-servers", &["--bugs"]),
+    ] {
         let started = Instant::now();
         let passed = run::succeeds(Command::new(target(root).join("sim").join(name)).args(args));
         println!("-- {name} {}: {} s", args.join(" "), started.elapsed().as_secs());

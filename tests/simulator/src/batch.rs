@@ -53,13 +53,13 @@ pub struct BatchOptions {
 }
 
 /// Runs seeds until too many of them have failed, or until `more` returns false. `more` receives the number of seeds
-/// that were started before.
+/// that were started before, and the results so far.
 ///
 /// # Errors
 /// If a thread cannot be started.
 pub fn run_many(
     batch_options: BatchOptions,
-    more: Arc<dyn Fn(u64) -> bool + Send + Sync>,
+    more: Arc<dyn Fn(u64, &Totals) -> bool + Send + Sync>,
 ) -> io::Result<Totals> {
     let next = Arc::new(AtomicU64::new(0));
     let totals = Arc::new(Mutex::new(Totals::default()));
@@ -69,9 +69,11 @@ pub fn run_many(
         workers.push(task::spawn_thread("sim", move || {
             loop {
                 let nth = next.fetch_add(1, Ordering::Relaxed);
-                if !more(nth) || lock(&totals).failed.len() >= batch_options.failures_max {
+                let so_far = lock(&totals);
+                if !more(nth, &so_far) || so_far.failed.len() >= batch_options.failures_max {
                     break;
                 }
+                drop(so_far);
                 let plan = Scenario::of(batch_options.first + nth, batch_options.nodes);
                 let options = Options { bug: batch_options.bug, ..Options::default() };
                 let report = run(&plan, options);

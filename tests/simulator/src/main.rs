@@ -4,13 +4,16 @@
 use std::{process::ExitCode, sync::Arc, time::Duration};
 
 use runtime::Clock;
-use simulator::{BUGS_WITH_OWN_TEST, BatchOptions, Bug, Options, Scenario, run, run_many, silence_panics};
+use simulator::{
+    BUGS_WITH_OWN_TEST, BatchOptions, Bug, Options, Scenario, Totals, run, run_many, silence_panics,
+};
 
-const USAGE: &str = "usage: simulator [--seeds N | --hours N] [--first N] [--nodes N]
+const USAGE: &str = "usage: simulator [--seeds N [--seconds N] | --hours N] [--first N] [--nodes N]
        simulator --seed N [--explain] [--nodes N]
        simulator --bugs [--directed] [--seeds N]
 
 --seeds N    runs N seeds (default: 2000); fails if a seed fails or a coverage point was never reached
+--seconds N  begins no more seeds after N seconds, unless a coverage point was not reached yet
 --hours N    runs seeds for N hours; fractions are allowed
 --first N    starts with seed N (default: 0)
 --nodes N    sets the number of nodes (default: the seed decides)
@@ -26,6 +29,7 @@ const CELL_MAX: usize = 240;
 struct Args {
     seeds: u64,
     hours: Option<f64>,
+    seconds: u64,
     first: u64,
     nodes: u64,
     seed: Option<u64>,
@@ -53,6 +57,7 @@ fn parse(args: impl Iterator<Item = String>) -> Option<Args> {
     let mut parsed = Args {
         seeds: 2_000,
         hours: None,
+        seconds: u64::MAX,
         first: 0,
         nodes: 0,
         seed: None,
@@ -82,6 +87,7 @@ fn parse(args: impl Iterator<Item = String>) -> Option<Args> {
         let number: u64 = value.parse().ok()?;
         match flag.as_str() {
             "--seeds" => parsed.seeds = number,
+            "--seconds" => parsed.seconds = number,
             "--first" => parsed.first = number,
             "--nodes" if number <= 9 => parsed.nodes = number,
             "--seed" => parsed.seed = Some(number),
@@ -119,16 +125,16 @@ fn run_one(seed: u64, args: &Args) -> bool {
 fn run_batch(args: &Args) -> bool {
     let clock = Clock::real();
     let started = clock.time_since_boot();
-    let more: Arc<dyn Fn(u64) -> bool + Send + Sync> = match args.hours {
-        Some(hours) => {
-            let clock = clock.clone();
-            Arc::new(move |_| clock.time_since_boot() - started < Duration::from_secs_f64(3_600.0 * hours))
+    let (timer, hours, seconds, seeds) = (clock.clone(), args.hours, args.seconds, args.seeds);
+    let more = Arc::new(move |nth, so_far: &Totals| {
+        let elapsed = timer.time_since_boot() - started;
+        match hours {
+            Some(hours) => elapsed < Duration::from_secs_f64(3_600.0 * hours),
+            None => {
+                nth < seeds && (elapsed.as_secs() < seconds || so_far.probes.unreached().next().is_some())
+            }
         }
-        None => {
-            let seeds = args.seeds;
-            Arc::new(move |nth| nth < seeds)
-        }
-    };
+    });
     let totals = match run_many(
         BatchOptions { first: args.first, nodes: args.nodes, failures_max: FAILURES_MAX, bug: None },
         more,
@@ -216,7 +222,7 @@ fn find(bug: Bug, args: &Args) -> std::io::Result<Option<(u64, String)>> {
     let mut first = args.first;
     while first < end {
         let batch_options = BatchOptions { first, nodes: args.nodes, failures_max: 1, bug: Some(bug) };
-        let totals = run_many(batch_options, Arc::new(move |nth| first + nth < end))?;
+        let totals = run_many(batch_options, Arc::new(move |nth, _: &Totals| first + nth < end))?;
         let Some((seed, violation)) = totals.failed.into_iter().next() else { break };
         if run(&Scenario::of(seed, args.nodes), Options::default()).violation.is_none() {
             return Ok(Some((seed, violation)));
