@@ -13,11 +13,10 @@ use serde_json::{Value, json};
 use crate::{
     access_api::{AccessRequest, GrantRequest},
     cli::{GrantArgs, PasswordArgs, QueryArgs, RoleCommand, ShowUserArgs, UserCommand},
-    exit::{ExitError, ExitReason},
+    exit::{ExitError, ExitReason, system},
     http_client::{list, table, text},
     node_client::NodeClient,
     passwords,
-    start::system,
 };
 
 /// Environment variable with the new password of a user.

@@ -14,10 +14,9 @@ use serde_json::Value;
 pub(crate) use self::decommission::decommission;
 use crate::{
     cli::{AcceptLossArgs, ForgetArgs, NodeArgs, SettingsArgs, StatusArgs},
-    exit::{ExitError, ExitReason},
+    exit::{ExitError, ExitReason, system},
     http_client::{list, table, text},
     node_client::NodeClient,
-    start::system,
 };
 
 /// Interval at which `status --wait` asks again.

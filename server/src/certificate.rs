@@ -15,9 +15,7 @@ use runtime::{Clock, Disk, DiskError};
 
 use crate::{
     cli::CertificateArgs,
-    exit::{ExitError, ExitReason},
-    settings::invalid_setting,
-    start::unusable,
+    exit::{ExitError, ExitReason, invalid_setting, unusable},
 };
 
 const FOLDER: &str = "tls";

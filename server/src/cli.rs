@@ -14,7 +14,10 @@ use std::{
 use clap::{Parser, Subcommand};
 use tls::JoinToken;
 
-use crate::{exit::ExitError, protocols::Protocol, settings::invalid_setting};
+use crate::{
+    exit::{ExitError, invalid_setting},
+    protocols::Protocol,
+};
 
 pub(crate) use access_args::{
     CertificateArgs, GrantArgs, PasswordArgs, RoleCommand, ShowUserArgs, UserCommand,

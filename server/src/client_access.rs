@@ -7,7 +7,11 @@ use node::Node;
 use protocol_common::Authenticator;
 use runtime::Env;
 
-use crate::{audit_log::AuditLog, exit::ExitError, operator_token, start::system};
+use crate::{
+    audit_log::AuditLog,
+    exit::{ExitError, system},
+    operator_token,
+};
 
 /// Identifies clients, and records what they do. Clones refer to the same parts.
 #[derive(Clone)]

@@ -11,9 +11,8 @@ use runtime::{DirectoryLock, Disk, DiskKeys, Entropy, MasterKey};
 
 use crate::{
     cli::DataDirectoryArgs,
-    exit::{ExitError, ExitReason},
-    settings::{Settings, invalid_setting},
-    start::{system, unusable},
+    exit::{ExitError, ExitReason, invalid_setting, system, unusable},
+    settings::Settings,
 };
 
 /// Environment variable with the master key. The setting `encryption.key_file` overrides it.

@@ -27,9 +27,8 @@ use tls::JoinToken;
 
 use crate::{
     cli::DemoArgs,
-    exit::{ExitError, ExitReason},
+    exit::{ExitError, ExitReason, system},
     protocols::Protocol,
-    start::system,
 };
 use row_prober::RowProber;
 use screen::{NodeCondition, ObservedNode, Screen};

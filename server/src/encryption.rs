@@ -8,10 +8,9 @@ use runtime::{Entropy, MasterKey};
 use crate::{
     cli::{ChangeKeyArgs, EncryptionCommand, NodeArgs, QueryArgs},
     data_directory,
-    exit::{ExitError, ExitReason},
+    exit::{ExitError, ExitReason, system, unusable},
     http_client::{text, write_private_file},
     node_client::NodeClient,
-    start::{system, unusable},
 };
 
 /// Runs the command.

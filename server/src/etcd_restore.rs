@@ -13,10 +13,9 @@ use serde_json::json;
 use crate::{
     admin_api::RESTORE_PATH,
     cli::{EtcdCommand, NodeArgs, RestoreEtcdArgs},
-    exit::{ExitError, ExitReason},
+    exit::{ExitError, ExitReason, system},
     http_client::list,
     node_client::NodeClient,
-    start::system,
 };
 
 /// Number of times that a step is repeated if the node does not answer, or is overloaded.

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use core_types::{Error, ErrorKind};
+use runtime::DiskError;
 
 /// Reason for a non-zero exit code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,4 +79,23 @@ impl From<Error> for ExitError {
         };
         ExitError::new(exit, error.to_string())
     }
+}
+
+pub(crate) fn system(error: std::io::Error) -> ExitError {
+    ExitError::new(ExitReason::System, error.to_string())
+}
+
+pub(crate) fn unusable(error: DiskError) -> ExitError {
+    match error {
+        DiskError::Locked { .. } => {
+            ExitError::new(ExitReason::InUse, format!("{error}; is another holdfast process running?"))
+        }
+        DiskError::WrongMasterKey { .. } => ExitError::new(ExitReason::Settings, error.to_string()),
+        _ => ExitError::new(ExitReason::Data, error.to_string()),
+    }
+}
+
+/// Returns the error for an invalid setting.
+pub(crate) fn invalid_setting(message: String) -> ExitError {
+    ExitError::new(ExitReason::Settings, format!("settings: {message}"))
 }

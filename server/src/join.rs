@@ -29,9 +29,8 @@ use transport::{Hello, OneShotResponder, PeerAuthorizer, RequestError, TcpTransp
 
 use crate::{
     cli::{PeerAddress, StartArgs},
-    exit::{ExitError, ExitReason},
+    exit::{ExitError, ExitReason, invalid_setting},
     join_token_exchange,
-    settings::invalid_setting,
 };
 
 /// Time limit for the response to the join request of a new node, in milliseconds.

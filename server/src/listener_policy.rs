@@ -8,10 +8,10 @@ use std::{collections::BTreeMap, net::SocketAddr, path::PathBuf};
 
 use crate::{
     cli::StartArgs,
-    exit::{ExitError, ExitReason},
+    exit::{ExitError, ExitReason, invalid_setting},
     listeners,
     protocols::Protocol,
-    settings::{Settings, invalid_setting},
+    settings::Settings,
     tls_settings::TlsSetting,
 };
 

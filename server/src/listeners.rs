@@ -11,9 +11,8 @@ use runtime::{Disk, net::Listener};
 
 use crate::{
     cli::{AdvertisedAddress, AdvertisedHost, ListenAddress, StartArgs},
-    exit::{ExitError, ExitReason},
+    exit::{ExitError, ExitReason, invalid_setting},
     protocols::Protocol,
-    settings::invalid_setting,
 };
 
 /// An open listener of a protocol.

@@ -25,13 +25,12 @@ use crate::{
     admin_api::ADMIN_HEADER,
     certificate,
     cli::{NodeArgs, PeerAddress},
-    exit::{ExitError, ExitReason},
+    exit::{ExitError, ExitReason, system},
     http::{RUN_HEADER, proof_of_run},
     http_credentials::HttpCredentials,
     listeners::{self, RunningNode},
     operator_token, passwords,
     protocols::Protocol,
-    start::system,
 };
 
 /// Time limit for a response. Longer than the time that a node may take to drain, which is 30 s.

@@ -6,10 +6,7 @@ use std::{env::VarError, path::Path};
 
 use credentials::MAX_PASSWORD_BYTES;
 
-use crate::{
-    exit::{ExitError, ExitReason},
-    start::system,
-};
+use crate::exit::{ExitError, ExitReason, system};
 
 /// Returns the password in `file`, or otherwise in the environment variable `variable`. Returns `None` if there is
 /// neither.

@@ -16,7 +16,7 @@ use protocol_common::{
 };
 
 use crate::{
-    exit::{ExitError, ExitReason},
+    exit::{ExitError, invalid_setting},
     listener_policy::ListenerPolicy,
     protocols::{Protocol, client_protocols},
     tls_settings::{self, PeerCertificates, TlsSetting, TlsSettings},
@@ -247,17 +247,15 @@ fn rejected(cause: Error) -> ExitError {
     invalid_setting(cause.to_string())
 }
 
-/// Returns the error for an invalid setting.
-pub(crate) fn invalid_setting(message: String) -> ExitError {
-    ExitError::new(ExitReason::Settings, format!("settings: {message}"))
-}
-
 #[cfg(test)]
 mod tests {
     use clap::Parser;
 
     use super::*;
-    use crate::cli::{Cli, Command};
+    use crate::{
+        cli::{Cli, Command},
+        exit::ExitReason,
+    };
 
     /// Returns the source of the certificates of a node that listens only on loopback addresses.
     fn certificates(settings: &Settings) -> Result<Option<tls_settings::CertificateSource>, ExitError> {

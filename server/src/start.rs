@@ -18,7 +18,7 @@ use core_types::{GroupId, hex_digits};
 use metrics_exporter_prometheus::PrometheusHandle;
 use node::{BootstrapConfig, Node};
 use protocol_common::{DataFolders, ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup};
-use runtime::{Clock, Disk, DiskError, Entropy, Env};
+use runtime::{Clock, Disk, Entropy, Env};
 
 use crate::{
     certificate,
@@ -27,7 +27,7 @@ use crate::{
     cluster_status::ClusterStatus,
     data_directory, descriptors,
     drain::ClientDrain,
-    exit::{ExitError, ExitReason},
+    exit::{ExitError, ExitReason, invalid_setting, system, unusable},
     handover::hand_over,
     http::HttpContext,
     join,
@@ -38,7 +38,7 @@ use crate::{
     peer_network::{self, PeerNetwork},
     process_metrics,
     protocols::{Protocol, client_protocols, groups},
-    settings::{ComponentSettings, Settings, invalid_setting},
+    settings::{ComponentSettings, Settings},
     tls_settings::{LoadedCertificates, TlsSetting},
 };
 
@@ -490,18 +490,4 @@ fn banner(
         );
     }
     text
-}
-
-pub(crate) fn system(error: std::io::Error) -> ExitError {
-    ExitError::new(ExitReason::System, error.to_string())
-}
-
-pub(crate) fn unusable(error: DiskError) -> ExitError {
-    match error {
-        DiskError::Locked { .. } => {
-            ExitError::new(ExitReason::InUse, format!("{error}; is another holdfast process running?"))
-        }
-        DiskError::WrongMasterKey { .. } => ExitError::new(ExitReason::Settings, error.to_string()),
-        _ => ExitError::new(ExitReason::Data, error.to_string()),
-    }
 }

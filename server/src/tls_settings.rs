@@ -9,9 +9,8 @@ use runtime::Clock;
 use serde::Deserialize;
 
 use crate::{
-    exit::{ExitError, ExitReason},
+    exit::{ExitError, ExitReason, invalid_setting},
     listener_policy::ListenerPolicy,
-    settings::invalid_setting,
 };
 
 /// Default interval between checks for changed certificate files, in milliseconds. Users can set `tls.reload_ms` to a

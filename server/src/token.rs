@@ -8,9 +8,8 @@ use tls::{CertificateAuthority, JoinToken};
 use crate::{
     cli::TokenArgs,
     data_directory,
-    exit::{ExitError, ExitReason},
+    exit::{ExitError, ExitReason, system},
     listeners,
-    start::system,
 };
 
 /// Prints the token to standard output, and instructions to standard error.

@@ -6,6 +6,7 @@
 mod documents;
 mod forbidden_words;
 mod fuzz_targets;
+mod import_cycles;
 mod layers;
 mod sources;
 mod stats;
@@ -18,8 +19,9 @@ use sources::Sources;
 /// Name of a rule, and the function that returns its violations in the form `file:line: reason`.
 type Rule = (&'static str, fn(&Sources) -> Vec<String>);
 
-const RULES: [Rule; 14] = [
+const RULES: [Rule; 15] = [
     ("a crate uses only crates in folders further down", layers::dependencies),
+    ("modules import each other only in the listed cycles", import_cycles::cycles),
     ("a public type's name is used once in the workspace", layers::type_names),
     ("one integration-test binary", layers::test_binaries),
     ("only `runtime` uses clock, randomness, files, sockets and threads", forbidden_words::runtime_calls),

@@ -362,7 +362,8 @@ mod tests {
     use crate::{
         backup,
         join::NODE_LISTENER,
-        ring_change::{CopiedRange, RingStep, is_settled},
+        ring_change::{CopiedRange, RingStep},
+        ring_placement::is_settled,
         roles::tests::access_change,
         table_alteration::tests::alteration,
     };

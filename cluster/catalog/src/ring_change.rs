@@ -25,7 +25,9 @@ use core_types::{Error, ErrorKind, KeyspaceId, NodeId, TableId, Token};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    cluster_settings::rebalances_tables, durable_state, indexes, last_copies, ring_placement,
+    cluster_settings::rebalances_tables,
+    durable_state, indexes, last_copies,
+    ring_placement::{self},
     state::CatalogState,
 };
 
@@ -161,16 +163,6 @@ pub fn blocks_writes(ring: &Ring, is_alive: &dyn Fn(NodeId) -> bool) -> bool {
             has_majority(old, *region) == Some(true) && has_majority(new, *region) == Some(false)
         })
     })
-}
-
-/// Returns whether the owners of a keyspace follow from the settings that clients want, no former owner has to
-/// remove rows, and no rows were lost.
-pub(crate) fn is_settled(keyspace: &Keyspace) -> bool {
-    let Ring { replication, change, former_owners, lost_ranges, .. } = &*keyspace.ring;
-    change.is_none()
-        && former_owners.is_empty()
-        && lost_ranges.is_empty()
-        && *replication == keyspace.replication
 }
 
 impl CatalogState {
@@ -353,7 +345,7 @@ mod tests {
     use super::*;
     use crate::{
         placement::tests::node,
-        ring_placement::{place, tests::settings},
+        ring_placement::{is_settled, place, tests::settings},
         token_placement,
     };
 

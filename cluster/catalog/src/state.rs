@@ -18,7 +18,11 @@ use api::{
 use core_types::{ColumnId, Encoder, Error, ErrorKind, KeyspaceId, TableId, token_of};
 use serde::{Deserialize, Serialize};
 
-use crate::{durable_state, ring_change::is_settled, ring_placement, schema_hash, table_alteration};
+use crate::{
+    durable_state,
+    ring_placement::{self, is_settled},
+    schema_hash, table_alteration,
+};
 
 /// Maximum length of a name, in bytes. All protocols have much lower limits, and a key of the state store may be
 /// longer.

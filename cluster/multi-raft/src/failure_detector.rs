@@ -28,7 +28,7 @@ use std::collections::BTreeMap;
 
 use core_types::NodeId;
 
-use crate::replica::message::Incarnation;
+use crate::{replica::message::Incarnation, wal_records::IncarnationId};
 
 /// Number of ticks between two heartbeats: half a second.
 pub const HEARTBEAT_TICKS: u64 = 10;
@@ -43,15 +43,6 @@ pub struct FailureDetector {
     known: BTreeMap<NodeId, PeerState>,
     /// `true` if an incarnation has changed since the last call of [`FailureDetector::take_changed`].
     changed: bool,
-}
-
-/// Identifies one start of a node.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct IncarnationId {
-    /// Number of the start. The first start of a node has the number 1.
-    pub number: u64,
-    /// Random number that was drawn at this start.
-    pub nonce: u64,
 }
 
 #[derive(Debug, Default)]

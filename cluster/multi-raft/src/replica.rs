@@ -65,6 +65,13 @@ use raft::{
 };
 use runtime::Clock;
 
+use crate::{
+    raft_storage::RaftStorage,
+    settings::{InjectedBug, RaftSettings},
+    state_store::LsmStateStore,
+    wal_records::{BOOTSTRAP_INDEX, others, take_members},
+};
+
 pub use self::outgoing_records::{DurableEffect, OutgoingRecord};
 pub use self::recovery::{EntryLocation, RecoveredReplica};
 pub use self::shared_status::ReplicaShared;
@@ -80,12 +87,6 @@ use self::{
     read_index::PendingReads,
     snapshot_transfer::SnapshotTransfer,
     state_repair::StateRepair,
-};
-use crate::{
-    raft_storage::RaftStorage,
-    settings::{InjectedBug, RaftSettings},
-    state_store::LsmStateStore,
-    wal_records::{BOOTSTRAP_INDEX, take_members},
 };
 
 /// Identity and settings of a replica, for [`RaftReplica::new`].
@@ -345,7 +346,7 @@ impl RaftReplica {
 
     /// Returns the other members of the group.
     pub fn other_members(&self) -> impl Iterator<Item = NodeId> {
-        membership::others(&self.core.store().conf_state, self.node.0).into_iter().map(NodeId)
+        others(&self.core.store().conf_state, self.node.0).into_iter().map(NodeId)
     }
 
     /// Returns whether this replica is the only voter.

@@ -11,11 +11,11 @@
 //! The number of a stream or record kind is never reused for another purpose. Records contain ids instead of names, so
 //! the WAL can be replayed without the catalog.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 use core_types::{DecodeError, Decoder, Encoder, GroupId, NodeId, StreamId};
 use raft::eraftpb::{ConfState, Entry, EntryType, HardState};
-
-use crate::failure_detector::IncarnationId;
 
 /// Stream of the upper bound of the node's hybrid logical clock.
 pub const NODE: StreamId = StreamId(1);
@@ -343,6 +343,22 @@ pub(crate) fn flag(reader: &mut Decoder<'_>, what: &'static str) -> Result<bool,
         1 => Ok(true),
         _ => Err(DecodeError(what)),
     }
+}
+
+/// Identifies one start of a node.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct IncarnationId {
+    /// Number of the start. The first start of a node has the number 1.
+    pub number: u64,
+    /// Random number that was drawn at this start.
+    pub nonce: u64,
+}
+
+/// Returns all members except `excluded`.
+pub(crate) fn others(conf: &ConfState, excluded: u64) -> BTreeSet<u64> {
+    let ConfState { voters, learners, voters_outgoing, learners_next, .. } = conf;
+    let all = [voters, learners, voters_outgoing, learners_next].into_iter().flatten().copied();
+    all.filter(|id| *id != excluded).collect()
 }
 
 #[cfg(test)]

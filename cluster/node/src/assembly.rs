@@ -16,9 +16,15 @@ use tables::{RecoveredTables, TablesHandle};
 use wal::{Log, LogWriter};
 
 use crate::{
-    BootstrapConfig, NodeCore, NodeStart, Settings, bootstrap, catalog_handle::CatalogHandle,
-    context::NodeContext, event_loop::EventLoop, identity::load_or_create_identity, incarnations,
-    quorum_loss::QuorumLossRecovery, raft_transport::RaftTransport, replay::ReplayResult,
+    BootstrapConfig, NodeCore, NodeStart, Settings,
+    catalog_handle::CatalogHandle,
+    context::NodeContext,
+    event_loop::EventLoop,
+    identity::{add_advice, load_or_create_identity},
+    incarnations,
+    quorum_loss::QuorumLossRecovery,
+    raft_transport::RaftTransport,
+    replay::ReplayResult,
     state_machines::StateMachinesHandle,
 };
 
@@ -46,7 +52,7 @@ pub(crate) fn assemble<L>(
         Some(_) => recovered.incarnations.0.iter().map(|(node, _)| *node).collect(),
         None => Vec::new(),
     };
-    let log = log.map_err(|cause| bootstrap::add_advice(cause.into(), !other_nodes.is_empty()))?;
+    let log = log.map_err(|cause| add_advice(cause.into(), !other_nodes.is_empty()))?;
     let found_at = log.next_lsn().0 - 1;
     let (log, log_handle) = run_log(log)?;
     let BootstrapConfig { transport, mut initial_members } = bootstrap_config;

@@ -29,7 +29,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use api::{CATALOG_GROUP, CompletionFuture};
-use core_types::{Error, ErrorKind, GroupId};
+use core_types::{Error, GroupId};
 use multi_raft::replica::membership::Members;
 use runtime::Disk;
 use transport::{MessageHandler, Transport};
@@ -72,18 +72,6 @@ impl BootstrapConfig {
             created.filter(|_| is_first_node).map(|group| (group, Members::of([FIRST_NODE])));
         Ok(BootstrapConfig { transport: Some(transport), initial_members: initial_members.collect() })
     }
-}
-
-/// Advice for the operator of a node whose disk has lost data.
-const ADVICE: &str =
-    "start this node with an empty data directory and --join: it then replaces itself, under a new id";
-
-/// Adds advice to the error of a damaged disk, if the cluster has other nodes.
-pub(crate) fn add_advice(error: Error, has_others: bool) -> Error {
-    if !has_others || error.kind != ErrorKind::Corrupt {
-        return error;
-    }
-    Error::corrupt(format!("{}; {ADVICE}", error.message))
 }
 
 /// Implements the operations that are the same for [`Node`] and [`ManualNode`].

@@ -17,8 +17,8 @@ use tables::{RecoveredTables, TablesContext, TablesEvent, TablesHost};
 use transport::Transport;
 
 use crate::{
-    event_loop::Event, event_loop_runner::EventLoopRunner, maintenance::WakeSignal,
-    second_process::ConnectedStarts, settings::Settings,
+    event_loop::Event, event_loop_runner::EventLoopRunner, second_process::ConnectedStarts,
+    settings::Settings, wake_signal::WakeSignal,
 };
 
 /// State that several threads use. All other state belongs to the event loop.

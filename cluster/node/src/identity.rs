@@ -16,7 +16,7 @@
 //! it gets an answer, it repeats the request with the same host UUID, and gets the same id.
 
 use catalog::{FIRST_NODE, NodeIdentity};
-use core_types::{Error, NodeId};
+use core_types::{Error, ErrorKind, NodeId};
 use runtime::{Disk, DiskError, Entropy};
 
 use crate::{cluster_secret, saved_peers};
@@ -202,6 +202,18 @@ pub(crate) fn with_checksum(body: String) -> String {
     // CRC-32C is 32 bits wide; the crate returns every width as a u64.
     let checksum = crc_fast::checksum(crc_fast::CrcAlgorithm::Crc32Iscsi, body.as_bytes()) as u32;
     format!("{body}checksum {checksum:08x}\n")
+}
+
+/// Advice for the operator of a node whose disk has lost data.
+const ADVICE: &str =
+    "start this node with an empty data directory and --join: it then replaces itself, under a new id";
+
+/// Adds advice to the error of a damaged disk, if the cluster has other nodes.
+pub(crate) fn add_advice(error: Error, has_others: bool) -> Error {
+    if !has_others || error.kind != ErrorKind::Corrupt {
+        return error;
+    }
+    Error::corrupt(format!("{}; {ADVICE}", error.message))
 }
 
 #[cfg(test)]

@@ -81,6 +81,7 @@ mod state_machines;
 #[cfg(test)]
 mod tests;
 mod verify;
+mod wake_signal;
 
 use std::{
     sync::{Arc, Mutex, PoisonError},
@@ -133,7 +134,8 @@ use crate::{
     catalog_handle::CatalogHandle,
     context::NodeContext,
     event_loop::{Event, EventLoop},
-    maintenance::{MaintenanceResult, MaintenanceWorker},
+    maintenance::MaintenanceWorker,
+    wake_signal::MaintenanceResult,
 };
 
 /// A running node with its threads. Dropping this value stops the node.

@@ -17,8 +17,7 @@
 
 use std::{
     collections::{BTreeMap, VecDeque},
-    sync::{Arc, Condvar, Mutex, PoisonError, atomic::Ordering},
-    time::Duration,
+    sync::{Arc, atomic::Ordering},
 };
 
 use core_types::{GroupId, Lsn, is_injected};
@@ -31,14 +30,14 @@ use runtime::Clock;
 use tables::table_info::data_table;
 use wal::LogWriter;
 
-use crate::{context::NodeContext, event_loop::Event};
+use crate::{
+    context::NodeContext,
+    event_loop::Event,
+    wake_signal::{MaintenanceResult, WakeReason},
+};
 
 /// Number of bytes to flush or compact in one step, before other work is checked.
 const STEP_BYTES: u64 = 1 << 20;
-/// Time without writes after which the newest sorted runs are merged.
-const QUIET: Duration = Duration::from_secs(1);
-/// Time between two attempts while the disk is full.
-const FULL_DISK_POLL: Duration = Duration::from_millis(200);
 
 /// Performs the maintenance of a node.
 pub(crate) struct MaintenanceWorker {
@@ -56,28 +55,6 @@ pub(crate) struct MaintenanceWorker {
     floor: Lsn,
     /// New value for `floor`.
     wanted_floor: Option<Lsn>,
-}
-
-/// Result of a maintenance step.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum MaintenanceResult {
-    /// There may be more to do.
-    More,
-    /// There is nothing to do until the next write.
-    Done,
-    /// Nothing can be done until the disk has space.
-    DiskFull,
-}
-
-/// Reason why the maintenance thread has stopped waiting.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum WakeReason {
-    /// There may be something to do.
-    Wanted,
-    /// Nothing was written for a while.
-    Quiet,
-    /// The node is stopping.
-    Stopped,
 }
 
 impl MaintenanceWorker {
@@ -250,63 +227,7 @@ impl MaintenanceWorker {
     }
 }
 
-/// Signal that wakes the maintenance thread.
-#[derive(Default)]
-pub(crate) struct WakeSignal {
-    state: Mutex<WakeSignalState>,
-    rung: Condvar,
-}
-
-#[derive(Default)]
-struct WakeSignalState {
-    wanted: bool,
-    stopped: bool,
-}
-
-impl WakeSignal {
-    /// Wakes the thread, because there may be something to do.
-    pub(crate) fn notify(&self) {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        if !std::mem::replace(&mut state.wanted, true) {
-            self.rung.notify_one();
-        }
-    }
-
-    /// Tells the maintenance thread to stop, without waiting for its end.
-    pub(crate) fn stop(&self) {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner).stopped = true;
-        self.rung.notify_one();
-    }
-
-    /// Waits after a step with the given result. If `until_quiet` is `true`, the wait also ends after some time without
-    /// writes.
-    fn wait(&self, maintenance_result: MaintenanceResult, until_quiet: bool) -> WakeReason {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        let idle = |state: &mut WakeSignalState| !state.wanted && !state.stopped;
-        state = match maintenance_result {
-            MaintenanceResult::More => state,
-            MaintenanceResult::Done if until_quiet => {
-                let waited = self.rung.wait_timeout_while(state, QUIET, idle);
-                waited.unwrap_or_else(PoisonError::into_inner).0
-            }
-            MaintenanceResult::Done => {
-                self.rung.wait_while(state, idle).unwrap_or_else(PoisonError::into_inner)
-            }
-            MaintenanceResult::DiskFull => {
-                let waited = self.rung.wait_timeout_while(state, FULL_DISK_POLL, |state| !state.stopped);
-                waited.unwrap_or_else(PoisonError::into_inner).0
-            }
-        };
-        let wanted = std::mem::take(&mut state.wanted) || maintenance_result != MaintenanceResult::Done;
-        match (state.stopped, wanted) {
-            (true, _) => WakeReason::Stopped,
-            (false, true) => WakeReason::Wanted,
-            (false, false) => WakeReason::Quiet,
-        }
-    }
-}
-
-/// Starts the maintenance thread, which runs until [`WakeSignal::stop`] is called.
+/// Starts the maintenance thread, which runs until [`WakeSignal::stop`](crate::wake_signal::WakeSignal::stop) is called.
 pub(crate) fn start(
     mut maintenance_worker: MaintenanceWorker,
 ) -> std::io::Result<std::thread::JoinHandle<()>> {

@@ -10,9 +10,8 @@ use runtime::Env;
 use wal::LogWorker;
 
 use crate::{
-    AdvertisedAddresses, BootstrapConfig, ManualNode, Node, Settings,
-    context::NodeContext,
-    maintenance::{MaintenanceResult, MaintenanceWorker},
+    AdvertisedAddresses, BootstrapConfig, ManualNode, Node, Settings, context::NodeContext,
+    maintenance::MaintenanceWorker, wake_signal::MaintenanceResult,
 };
 
 /// Does the work of a node's threads, one step at a time. Dropping the driver stops the event loop, and unfinished

@@ -14,14 +14,14 @@ use api::LiveNode;
 use bytes::Bytes;
 use core_types::{Encoder, Error, GroupId, Lsn, NodeId, is_injected};
 use multi_raft::{
-    failure_detector::{FailureDetector, HEARTBEAT_TICKS, IncarnationCheck, IncarnationId, PeerStatus},
+    failure_detector::{FailureDetector, HEARTBEAT_TICKS, IncarnationCheck, PeerStatus},
     replica::{
         RaftReplica,
         message::{self, GroupMessage, Incarnation, NodeFrame},
     },
     settings::InjectedBug,
     snapshot::SnapshotMessage,
-    wal_records,
+    wal_records::{self, IncarnationId},
 };
 use raft::eraftpb::MessageType;
 use rpc::{PeerEntry, PeerTable};
@@ -29,7 +29,7 @@ use runtime::CLOCK_DIFFERENCE_MAX_US;
 use transport::{IncomingMessage, MessageClass, MessageHandler, Transport};
 use wal::LogWriter;
 
-use crate::{NodeStart, bootstrap::add_advice, context::NodeContext, event_loop::Event};
+use crate::{NodeStart, context::NodeContext, event_loop::Event, identity::add_advice};
 
 /// Size in bytes at which a frame is sent at once. Smaller frames are sent at the end of each pass of the event loop.
 const FRAME_BYTES: usize = 128 << 10;

@@ -8,13 +8,12 @@ use std::collections::BTreeMap;
 
 use core_types::{Decoder, Error, GroupId, Hlc, Lsn, Mutation, NodeId, StreamId};
 use lsm::{TableStore, tree::WorkStatus};
+use multi_raft::{
+    replica::RecoveredReplica,
+    wal_records::{self, IncarnationId, RaftRecord},
+};
 
 use crate::settings::Settings;
-use multi_raft::{
-    failure_detector::IncarnationId,
-    replica::RecoveredReplica,
-    wal_records::{self, RaftRecord},
-};
 
 /// Result of a replay.
 #[derive(Default)]

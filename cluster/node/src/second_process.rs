@@ -18,7 +18,7 @@ use catalog::join::{self, NodeStart};
 use core_types::{Error, NodeId};
 use multi_raft::failure_detector::PeerStatus;
 
-use crate::{bootstrap::add_advice, context::NodeContext};
+use crate::{context::NodeContext, identity::add_advice};
 
 /// Numbers of the starts of this node and of those to which it is connected.
 #[derive(Debug, Default)]

@@ -21,7 +21,6 @@ use api::{Keyspace, Store};
 use bytes::Bytes;
 use tokio::sync::Semaphore;
 
-pub(crate) use self::access::resource_path;
 use crate::{
     clients::Clients,
     messages::{PendingRows, VirtualTables},

@@ -33,3 +33,6 @@ pub use entry::RestoreStep;
 pub use restore::{MAX_SNAPSHOT_PART_BYTES, SnapshotFile, empty_snapshot, restore};
 pub use server::{GROUP, PROTOCOL};
 pub use settings::{InjectedEtcdBug, Settings};
+
+/// The protocol's name in metrics, log lines, and the addresses of nodes.
+pub(crate) const NAME: &str = "etcd";

@@ -16,6 +16,7 @@ use protocol_common::{
 use runtime::{Clock, Entropy, net::Listener, watch};
 
 use crate::{
+    NAME,
     exported_metrics::{CallCounters, ProposalCounters},
     gateway, http_endpoints,
     key_store::KeyStore,
@@ -27,8 +28,6 @@ use crate::{
     watch_hub::WatchHub,
 };
 
-/// The protocol's name in metrics, log lines, and the addresses of nodes.
-pub(crate) const NAME: &str = "etcd";
 /// Raft group of the keys and leases.
 pub const GROUP: GroupId = GroupId(2);
 

@@ -17,6 +17,7 @@ use protocol_common::{
 use runtime::{Entropy, watch};
 
 use crate::{
+    NAME,
     entry::{Command, Entry, Outcome},
     errors::{self, EtcdError},
     exported_metrics::{CallCounters, ProposalCounters},
@@ -24,7 +25,6 @@ use crate::{
     lease_deadlines::LeaseDeadlines,
     messages::ResponseHeader,
     operations::{Handler, Operation, auth},
-    server::NAME,
     settings::Settings,
     watch_hub::WatchHub,
 };

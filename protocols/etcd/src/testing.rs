@@ -28,12 +28,12 @@ use test_cluster::test_cluster;
 pub(crate) use test_cluster::{LOCAL, OTHER};
 
 use crate::{
-    Settings,
+    NAME, Settings,
     errors::EtcdError,
     messages::SnapshotResponse,
     operations::{UnaryHandler, maintenance::snapshot},
     response_stream::ResponseStream,
-    server::{EtcdServer, NAME},
+    server::EtcdServer,
     service::{Caller, EtcdService},
 };
 

@@ -67,9 +67,6 @@ const CHANGING: [&str; 3] = ["crst", "srst", SETS_MASK];
 /// The word that sets the trace mask. No other word has an argument. The argument is eight bytes, big-endian.
 const SETS_MASK: &str = "stmk";
 
-/// ZooKeeper's default trace mask: requests, packets between servers, sessions and warnings.
-pub(crate) const TRACE_MASK: i64 = 0x132;
-
 /// Result of looking for a four-letter word at the start of the input.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum CommandInput {

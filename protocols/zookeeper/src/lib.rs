@@ -50,3 +50,6 @@ pub use settings::{InjectedSessionBug, Settings};
 #[cfg(any(test, feature = "fuzzing"))]
 #[cfg_attr(not(test), allow(dead_code, reason = "the fuzzers need a part of what the tests work with"))]
 mod testing;
+
+/// The protocol's name in metrics and log lines.
+pub(crate) const NAME: &str = "zookeeper";

@@ -13,7 +13,7 @@ use protocol_common::{
 use runtime::{Clock, Entropy, net::Listener};
 
 use crate::{
-    Settings,
+    NAME, Settings,
     client_connection::Service,
     handler::ZkConnectionHandler,
     ops::OPERATIONS,
@@ -25,8 +25,6 @@ use crate::{
     znode_expiry::run_expiry,
 };
 
-/// The protocol's name in metrics and log lines.
-pub(crate) const NAME: &str = "zookeeper";
 /// Raft group of the znodes and sessions.
 const GROUP: GroupId = GroupId(1);
 

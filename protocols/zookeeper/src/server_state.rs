@@ -27,7 +27,6 @@ use crate::{
     InjectedSessionBug, Settings,
     client_connection::ClientConnection,
     errors::ErrorCode,
-    four_letter_words::TRACE_MASK,
     replicated_state::{Effects, ReplicatedState},
     request_stats::RequestStats,
     session_tracker::SessionTracker,
@@ -282,3 +281,6 @@ impl ServerState {
 pub(crate) fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
+
+/// ZooKeeper's default trace mask: requests, packets between servers, sessions and warnings.
+pub(crate) const TRACE_MASK: i64 = 0x132;

@@ -8,10 +8,9 @@ use serde_json::Value;
 use super::owner_changes::{keyspaces, progress};
 use crate::{
     cli::TargetNodeArgs,
-    exit::{ExitError, ExitReason},
+    exit::{ExitError, ExitReason, system},
     http_client::{list, text},
     node_client::NodeClient,
-    start::system,
 };
 
 /// Interval between checks whether the node has left the cluster.

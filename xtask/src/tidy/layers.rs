@@ -45,6 +45,11 @@ const FOREIGN_BUILDS: [&str; 9] = [
     "prost-build",
 ];
 
+/// Returns whether a crate is part of the product, and no test or tool.
+pub(super) fn is_product(package: Package<'_>) -> bool {
+    LAYERS.contains(&package.layer())
+}
+
 /// Checks that every dependency between crates of the workspace is allowed by [`may_use`].
 pub(super) fn dependencies(sources: &Sources) -> Vec<String> {
     let packages: Vec<Package<'_>> = sources.packages().collect();
@@ -54,7 +59,7 @@ pub(super) fn dependencies(sources: &Sources) -> Vec<String> {
     let mut broken = Vec::new();
     for package in &packages {
         let path = format!("{}/Cargo.toml", package.folder);
-        if !LAYERS.contains(&package.layer()) && !TOOLS.contains(&package.layer()) {
+        if !is_product(*package) && !TOOLS.contains(&package.layer()) {
             broken.push(format!(
                 "{path}: the folder `{}` is not a layer; see xtask/src/tidy/layers.rs",
                 package.layer()
@@ -113,9 +118,7 @@ fn manifest_dependencies(manifest: &SourceFile) -> Vec<(usize, &str, &str)> {
 /// Checks that no two public types of the product have the same name, so that the name alone identifies a type.
 pub(super) fn type_names(sources: &Sources) -> Vec<String> {
     let mut defined: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-    let product = |file: &&SourceFile| {
-        sources.package_of(file).is_some_and(|package| LAYERS.contains(&package.layer()))
-    };
+    let product = |file: &&SourceFile| sources.package_of(file).is_some_and(is_product);
     for file in sources.rust().filter(product) {
         for (line, code) in file.shipped() {
             if let Some(name) = public_type(code) {

@@ -1,6 +1,6 @@
 //! Prints the sizes of files and functions for information. A large file is not an error.
 
-use super::sources::Sources;
+use super::{import_cycles, sources::Sources};
 
 /// Number of files and functions printed.
 const SHOWN: usize = 5;
@@ -23,6 +23,8 @@ pub(super) fn print(sources: &Sources) {
     println!("statistics: {code} lines of Rust in {} files; {recorded} lines of recordings", files.len());
     largest("files", &mut files);
     largest("functions", &mut functions);
+    let cycles = import_cycles::describe_all(sources).into_iter();
+    largest("cycles of imports", &mut cycles.map(|(cycle, lines)| (lines, cycle)).collect::<Vec<_>>());
 }
 
 fn largest(what: &str, sizes: &mut [(usize, String)]) {

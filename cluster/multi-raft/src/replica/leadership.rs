@@ -24,7 +24,7 @@ use super::{
     membership::{self, Members},
     message::GroupMessage,
 };
-use crate::settings::InjectedBug;
+use crate::{settings::InjectedBug, wal_records::others};
 
 /// Range of the random election timeouts, in ticks.
 pub(super) const ELECTION_TICKS: std::ops::Range<usize> = 10..20;
@@ -158,7 +158,7 @@ impl RaftReplica {
             return;
         }
         let (term, index) = (self.core.raft.term, self.applied);
-        for other in membership::others(&self.core.store().conf_state, self.node.0) {
+        for other in others(&self.core.store().conf_state, self.node.0) {
             self.messages.push((NodeId(other), GroupMessage::Quiesce { term, index }));
         }
         self.quiesce();

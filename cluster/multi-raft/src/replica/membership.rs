@@ -58,13 +58,6 @@ pub(crate) fn is_sole_voter(conf: &ConfState, node: NodeId) -> bool {
     conf.voters_outgoing.is_empty() && conf.voters[..] == [node.0]
 }
 
-/// Returns all members except `excluded`.
-pub(crate) fn others(conf: &ConfState, excluded: u64) -> BTreeSet<u64> {
-    let ConfState { voters, learners, voters_outgoing, learners_next, .. } = conf;
-    let all = [voters, learners, voters_outgoing, learners_next].into_iter().flatten().copied();
-    all.filter(|id| *id != excluded).collect()
-}
-
 /// Returns the change that turns the members `now` into `wanted`.
 pub(crate) fn difference(now: &ConfState, wanted: &Members) -> ConfChangeV2 {
     let mut changes = Vec::new();

@@ -13,7 +13,7 @@ use lsm::tree::{Snapshot, TreeId, decode_overwrite};
 use raft::eraftpb::ConfState;
 
 use super::codec::{ChunkRequest, SnapshotChunk, put_record};
-use crate::replica::membership::others;
+use crate::wal_records::others;
 
 /// Maximum number of held snapshots per group: one that is being fetched, and a newer one for followers that need later
 /// entries.

@@ -11,7 +11,6 @@ use crate::{
     cql_error::CqlError,
     messages::{ColumnSpec, ResultBody, ResultMetadata, ResultRows},
     planner::AccessListPlan,
-    system_tables::resource_path,
     types::{
         CqlType, Native,
         composite::{join_map, put_value},
@@ -199,4 +198,20 @@ fn rows<const N: usize>(
     let columns = columns.into_iter().map(|(name, ty)| ColumnSpec { name: name.into(), ty }).collect();
     let metadata = ResultMetadata { keyspace: "system_auth".into(), table: table.into(), columns };
     ResultBody::Rows(ResultRows { metadata: Arc::new(metadata), count, cells, paging_state: None })
+}
+
+/// Returns the path by which Cassandra's tables and tools identify a resource, such as `data/keyspace/table`. Resources
+/// that Cassandra does not have follow the same pattern.
+pub(crate) fn resource_path(resource: &ResourceName) -> String {
+    match resource {
+        ResourceName::Keyspaces => "data".to_owned(),
+        ResourceName::Keyspace(name) => format!("data/{name}"),
+        ResourceName::TablesOf(keyspace) => format!("data/{keyspace}/*"),
+        ResourceName::Table(keyspace, name) => format!("data/{keyspace}/{name}"),
+        ResourceName::Roles => "roles".to_owned(),
+        ResourceName::Role(name) => format!("roles/{name}"),
+        ResourceName::Znodes(path) => format!("znodes{path}"),
+        ResourceName::Keys(interval) => format!("keys/{interval}"),
+        ResourceName::Cluster => "cluster".to_owned(),
+    }
 }

@@ -53,6 +53,7 @@ use core_types::{Error, ErrorKind, TableId};
 use protocol_common::Authenticator;
 use runtime::{Clock, Entropy, task::RuntimeHandle};
 
+pub(crate) use self::access_list::resource_path;
 use self::in_flight::OperationsInFlight;
 pub(crate) use self::{index_builder::build_indexes, index_entries::index_entry_builder};
 use crate::{

@@ -4,10 +4,10 @@
 
 use std::sync::Arc;
 
-use api::{AccessRules, ResourceName, Role};
+use api::{AccessRules, Role};
 
 use super::values::{VirtualRow, boolean, row, text, text_set};
-use crate::table_metadata::TableMetadata;
+use crate::{executor::resource_path, table_metadata::TableMetadata};
 
 /// Returns the rows of the table `name`.
 pub(super) fn rows(metadata: &TableMetadata, name: &str, access: &AccessRules) -> Vec<VirtualRow> {
@@ -51,21 +51,5 @@ pub(super) fn rows(metadata: &TableMetadata, name: &str, access: &AccessRules) -
             .collect(),
         // Holdfast does not restrict the datacenters and addresses of roles.
         _ => Vec::new(),
-    }
-}
-
-/// Returns the path by which Cassandra's tables and tools identify a resource, such as `data/keyspace/table`. Resources
-/// that Cassandra does not have follow the same pattern.
-pub(crate) fn resource_path(resource: &ResourceName) -> String {
-    match resource {
-        ResourceName::Keyspaces => "data".to_owned(),
-        ResourceName::Keyspace(name) => format!("data/{name}"),
-        ResourceName::TablesOf(keyspace) => format!("data/{keyspace}/*"),
-        ResourceName::Table(keyspace, name) => format!("data/{keyspace}/{name}"),
-        ResourceName::Roles => "roles".to_owned(),
-        ResourceName::Role(name) => format!("roles/{name}"),
-        ResourceName::Znodes(path) => format!("znodes{path}"),
-        ResourceName::Keys(interval) => format!("keys/{interval}"),
-        ResourceName::Cluster => "cluster".to_owned(),
     }
 }

@@ -20,8 +20,8 @@ use protocol_common::{
 use runtime::Clock;
 
 use crate::{
+    NAME,
     operations::{OPERATIONS, Operation},
-    server::NAME,
 };
 
 /// Names of the codes of gRPC, by their numbers.

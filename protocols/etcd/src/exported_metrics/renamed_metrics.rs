@@ -5,7 +5,7 @@
 
 use api::Cluster;
 
-use crate::{server::NAME, service::member_id};
+use crate::{NAME, service::member_id};
 
 /// Metrics that the node and etcd measure alike: the name on the node, and the name and the type in etcd.
 const SHARED_METRICS: [(&str, &str, &str); 11] = [

@@ -25,6 +25,7 @@ use protocol_common::{BoxFuture, ClientOrigin, grpc::Code};
 
 use super::{decode, key_interval};
 use crate::{
+    NAME,
     errors::{self, EtcdError},
     messages::{
         self, AuthRoleAddRequest, AuthRoleDeleteRequest, AuthRoleGetRequest, AuthRoleGetResponse,
@@ -33,7 +34,6 @@ use crate::{
         AuthUserGetRequest, AuthUserGetResponse, AuthUserGrantRoleRequest, AuthUserListResponse,
         AuthUserRevokeRoleRequest, AuthenticateRequest, AuthenticateResponse, permission::Type,
     },
-    server::NAME,
     service::{Caller, EtcdService},
 };
 

@@ -23,13 +23,13 @@ use protocol_common::{BoxFuture, grpc::Code};
 
 use super::decode;
 use crate::{
+    NAME,
     errors::{self, EtcdError},
     messages::{
         Member, MemberAddRequest, MemberAddResponse, MemberListRequest, MemberListResponse,
         MemberPromoteRequest, MemberRemoveRequest, MemberRemoveResponse, MemberUpdateRequest,
         MemberUpdateResponse,
     },
-    server::NAME,
     service::{Caller, EtcdService, member_id},
 };
 

@@ -11,11 +11,11 @@ use protocol_common::ClientOrigin;
 
 use super::{ClientConnection, RequestStep};
 use crate::{
+    NAME,
     auth::ConnectionIds,
     errors::ErrorCode,
     revocation,
     sasl::DigestResponse,
-    serve::NAME,
     wire::{jute::put_buffer, reply},
 };
 

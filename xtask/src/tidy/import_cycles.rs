@@ -1,0 +1,126 @@
+//! Finds modules of a crate that import each other in a cycle. None of them can be understood without the others.
+//!
+//! A module counts together with its submodules. Only paths that begin with `crate::` are imports here, and tests are
+//! left out.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::sources::{Package, Sources};
+
+/// The file that lists the cycles that are left. Each line contains the folder of a crate and the modules of a cycle.
+const KNOWN_CYCLES: &str = "xtask/import_cycles.txt";
+
+/// Modules that only tests and fuzzers use.
+const TEST_MODULES: [&str; 2] = ["testing", "fuzzing"];
+
+/// For each module, the modules that it imports.
+type Imports<'s> = BTreeMap<&'s str, BTreeSet<String>>;
+
+/// Checks that the cycles of the product are exactly the listed ones. So the list has to shrink when a cycle does.
+pub(super) fn cycles(sources: &Sources) -> Vec<String> {
+    let text = sources.file(KNOWN_CYCLES).map_or("", |file| &file.text);
+    let known: BTreeSet<&str> =
+        text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).collect();
+    let found = describe_all(sources);
+    let is_found = |line: &str| found.iter().any(|(cycle, _)| cycle == line);
+    let new = found.iter().filter(|(cycle, _)| !known.contains(cycle.as_str()));
+    let new = new.map(|(cycle, lines)| format!("{cycle} import each other ({lines} lines)"));
+    let gone = known.iter().filter(|line| !is_found(line));
+    new.chain(gone.map(|line| format!("{KNOWN_CYCLES}: this is no longer a cycle: {line}"))).collect()
+}
+
+/// Returns each cycle of the product as `FOLDER: MODULE MODULE...`, with the number of its lines of code.
+pub(super) fn describe_all(sources: &Sources) -> Vec<(String, usize)> {
+    let mut all = Vec::new();
+    for package in sources.packages().filter(|package| super::layers::is_product(*package)) {
+        let (imports, lines) = read_modules(sources, package);
+        for cycle in find_cycles(&imports) {
+            let size = cycle.iter().map(|module| lines[module]).sum();
+            all.push((format!("{}: {}", package.folder, cycle.join(" ")), size));
+        }
+    }
+    all
+}
+
+/// Returns what each module of a crate imports, and the number of its lines of code.
+fn read_modules<'s>(sources: &'s Sources, package: Package<'_>) -> (Imports<'s>, BTreeMap<&'s str, usize>) {
+    let (mut imports, mut lines) = (Imports::new(), BTreeMap::new());
+    let folder = format!("{}/src/", package.folder);
+    for file in sources.rust() {
+        let Some(module) = file.path.strip_prefix(&folder).and_then(|path| path.split(['/', '.']).next())
+        else {
+            continue;
+        };
+        if TEST_MODULES.contains(&module) {
+            continue;
+        }
+        let code: Vec<&str> = file.shipped().map(|(_, code)| code).collect();
+        *lines.entry(module).or_default() += code.len();
+        imports.entry(module).or_default().extend(imported_names(&code.join(" ")));
+    }
+    (imports, lines)
+}
+
+/// Returns the first name of each path that begins with `crate::`.
+fn imported_names(code: &str) -> Vec<String> {
+    let first_name = |path: &str| -> String {
+        path.trim_start().chars().take_while(|letter| letter.is_alphanumeric() || *letter == '_').collect()
+    };
+    let mut names = Vec::new();
+    for path in code.split("crate::").skip(1) {
+        names.push(first_name(path));
+        let mut depth = 0;
+        for (at, letter) in path.char_indices() {
+            depth += i32::from(letter == '{') - i32::from(letter == '}');
+            match (depth, letter) {
+                (..=0, _) => break,
+                (1, '{' | ',') => names.push(first_name(&path[at + 1..])),
+                _ => {}
+            }
+        }
+    }
+    names.retain(|name| !name.is_empty());
+    names
+}
+
+/// Returns the sets of several modules in which each one reaches all others. Each set is sorted.
+fn find_cycles<'s>(imports: &Imports<'s>) -> BTreeSet<Vec<&'s str>> {
+    let reached: BTreeMap<&str, _> =
+        imports.keys().map(|module| (*module, reached_from(imports, module))).collect();
+    let cycle_of = |module: &&str| -> Vec<&'s str> {
+        reached[module].iter().copied().filter(|other| reached[other].contains(module)).collect()
+    };
+    imports.keys().map(cycle_of).filter(|cycle| cycle.len() > 1).collect()
+}
+
+/// Returns the modules that `start` imports, directly or through others.
+fn reached_from<'s>(imports: &Imports<'s>, start: &str) -> BTreeSet<&'s str> {
+    let (mut reached, mut next) = (BTreeSet::new(), vec![&imports[start]]);
+    while let Some(names) = next.pop() {
+        for (module, further) in names.iter().filter_map(|name| imports.get_key_value(name.as_str())) {
+            if reached.insert(*module) {
+                next.push(further);
+            }
+        }
+    }
+    reached
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_first_name_of_a_path_counts() {
+        let code = "use crate::{a::{b, c}, D, e::f,}; use std::{x, y}; crate::g::h(i, j);";
+        assert_eq!(imported_names(code), ["a", "D", "e", "g"]);
+    }
+
+    #[test]
+    fn modules_that_only_use_a_cycle_are_not_part_of_it() {
+        let uses = [("a", "b"), ("b", "c d"), ("c", "a Type"), ("d", "d"), ("e", "a f"), ("f", "e")];
+        let imports =
+            uses.map(|(module, names)| (module, names.split(' ').map(str::to_owned).collect())).into();
+        assert_eq!(find_cycles(&imports), [vec!["a", "b", "c"], vec!["e", "f"]].into());
+    }
+}
