@@ -169,6 +169,9 @@ pub enum ResourceName {
     /// Keys of etcd: `keys:KEY`, `keys:PREFIX*` or `keys:[FROM,TO)`. Several grants together can cover an interval
     /// ([`AccessRules::permissions`]).
     Keys(KeyInterval),
+    /// Data of any other protocol, by the protocol's name and an interval of keys that the protocol defines:
+    /// `data:PROTOCOL:` and an interval as for [`ResourceName::Keys`].
+    Data(String, KeyInterval),
     /// The nodes, settings and metrics of the cluster: `cluster`.
     Cluster,
 }
@@ -187,7 +190,16 @@ impl ResourceName {
             }
             ResourceName::Keyspaces | ResourceName::Roles | ResourceName::Cluster => None,
             // An interval may be covered by several others, and be inside none of them.
-            ResourceName::Keys(_) => None,
+            ResourceName::Keys(_) | ResourceName::Data(..) => None,
+        }
+    }
+
+    /// Returns the interval of a resource that consists of keys, with the name of its protocol unless this is etcd.
+    fn keys(&self) -> Option<(Option<&str>, &KeyInterval)> {
+        match self {
+            ResourceName::Keys(interval) => Some((None, interval)),
+            ResourceName::Data(protocol, interval) => Some((Some(protocol), interval)),
+            _ => None,
         }
     }
 
@@ -201,7 +213,9 @@ impl ResourceName {
             ResourceName::Table(..) => [Alter, Drop, Read, Write, Authorize].into_iter().collect(),
             ResourceName::Roles => [Create, Alter, Drop, Authorize, Describe].into_iter().collect(),
             ResourceName::Role(_) => [Alter, Drop, Authorize, Describe].into_iter().collect(),
-            ResourceName::Znodes(_) | ResourceName::Keys(_) => [Read, Write].into_iter().collect(),
+            ResourceName::Znodes(_) | ResourceName::Keys(_) | ResourceName::Data(..) => {
+                [Read, Write].into_iter().collect()
+            }
             ResourceName::Cluster => [Alter, Describe].into_iter().collect(),
         }
     }
@@ -217,6 +231,7 @@ impl ResourceName {
             ResourceName::Role(name) => format!("<role {name}>"),
             ResourceName::Znodes(path) => format!("<znodes {path}>"),
             ResourceName::Keys(interval) => format!("<keys {interval}>"),
+            ResourceName::Data(protocol, interval) => format!("<{protocol} {interval}>"),
             ResourceName::Cluster => "<cluster>".to_owned(),
         }
     }
@@ -233,6 +248,7 @@ impl fmt::Display for ResourceName {
             ResourceName::Role(name) => write!(f, "role:{name}"),
             ResourceName::Znodes(path) => write!(f, "znodes:{path}"),
             ResourceName::Keys(interval) => write!(f, "keys:{interval}"),
+            ResourceName::Data(protocol, interval) => write!(f, "data:{protocol}:{interval}"),
             ResourceName::Cluster => f.write_str("cluster"),
         }
     }
@@ -254,6 +270,11 @@ impl FromStr for ResourceName {
             ("znodes", path) if is_znode_path(path) => ResourceName::Znodes(owned),
             ("keys", interval) => {
                 ResourceName::Keys(KeyInterval::parse(interval).ok_or_else(|| unknown_resource(text))?)
+            }
+            ("data", rest) => {
+                let (protocol, interval) = rest.split_once(':').unwrap_or_default();
+                let interval = KeyInterval::parse(interval).filter(|_| !protocol.is_empty());
+                ResourceName::Data(protocol.to_owned(), interval.ok_or_else(|| unknown_resource(text))?)
             }
             ("table", name) => match name.split_once('.') {
                 Some((keyspace, table)) if !keyspace.is_empty() && !table.is_empty() => {
@@ -425,8 +446,9 @@ impl AccessRules {
         if roles.iter().any(|role| role.is_superuser) {
             return resource.applicable();
         }
-        if let ResourceName::Keys(interval) = resource {
-            let has = |permission: &Permission| interval.is_covered_by(key_grants(&roles, *permission));
+        if let Some((protocol, interval)) = resource.keys() {
+            let has =
+                |permission: &Permission| interval.is_covered_by(key_grants(&roles, protocol, *permission));
             return resource.applicable().iter().filter(has).collect();
         }
         let mut granted = Permissions::default();
@@ -441,14 +463,18 @@ impl AccessRules {
     }
 }
 
-/// Returns the intervals of keys on which one of `roles` has a permission.
-fn key_grants<'a>(roles: &[&'a Arc<Role>], permission: Permission) -> BTreeSet<&'a KeyInterval> {
-    let grants = roles.iter().flat_map(|role| &role.grants);
-    let intervals = grants.filter_map(|(resource, permissions)| match resource {
-        ResourceName::Keys(interval) if permissions.contains(permission) => Some(interval),
-        _ => None,
-    });
-    intervals.collect()
+/// Returns the intervals of a protocol's keys on which one of `roles` has a permission.
+fn key_grants<'a>(
+    roles: &[&'a Arc<Role>],
+    protocol: Option<&str>,
+    permission: Permission,
+) -> BTreeSet<&'a KeyInterval> {
+    let grants = roles
+        .iter()
+        .flat_map(|role| &role.grants)
+        .filter(|(_, permissions)| permissions.contains(permission));
+    let keys = grants.filter_map(|(resource, _)| resource.keys());
+    keys.filter(|(owner, _)| *owner == protocol).map(|(_, interval)| interval).collect()
 }
 
 #[cfg(test)]
@@ -483,6 +509,22 @@ mod tests {
         ];
         let roles = roles.into_iter().map(|role| (role.name.clone(), role)).collect();
         AccessRules { roles, ..AccessRules::default() }
+    }
+
+    #[test]
+    fn a_grant_on_data_is_valid_only_for_its_protocol() {
+        let holder =
+            role(1, &[], &[("data:notes:a*", &[Permission::Read]), ("keys:b*", &[Permission::Read])]);
+        let name = holder.name.clone();
+        let rules = AccessRules { roles: [(name.clone(), holder)].into(), ..AccessRules::default() };
+        for (text, is_allowed) in
+            [("data:notes:ab", true), ("data:notes:b", false), ("data:other:ab", false), ("keys:ab", false)]
+        {
+            let resource: ResourceName = text.parse().unwrap();
+            assert_eq!(resource.to_string(), text);
+            assert_eq!(rules.permissions(&name, &resource).contains(Permission::Read), is_allowed, "{text}");
+        }
+        assert!(["data:notes", "data::a"].iter().all(|text| text.parse::<ResourceName>().is_err()));
     }
 
     #[test]

@@ -13,6 +13,8 @@ use core_types::{Error, ErrorKind};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use crate::protocols::client_protocols;
+
 /// Maximum size of a request's body, in bytes. Verifiers have less than 200 bytes each.
 pub(crate) const BODY_BYTES_MAX: usize = 16 << 10;
 
@@ -105,6 +107,11 @@ fn check_kinds(verifiers: &BTreeMap<String, String>) -> Result<(), Error> {
 impl GrantRequest {
     fn parse(self) -> Result<(String, ResourceName, Permissions), Error> {
         let resource: ResourceName = self.resource.parse()?;
+        if let ResourceName::Data(name, _) = &resource
+            && !client_protocols().iter().any(|spec| spec.name == name && spec.has_data_permissions)
+        {
+            return Err(Error::invalid(format!("no protocol checks permissions on data:{name}")));
+        }
         let mut permissions = Permissions::default();
         for name in &self.permissions {
             let named = match &*name.to_ascii_uppercase() {

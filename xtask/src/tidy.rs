@@ -19,7 +19,7 @@ use sources::Sources;
 /// Name of a rule, and the function that returns its violations in the form `file:line: reason`.
 type Rule = (&'static str, fn(&Sources) -> Vec<String>);
 
-const RULES: [Rule; 15] = [
+const RULES: [Rule; 16] = [
     ("a crate uses only crates in folders further down", layers::dependencies),
     ("modules import each other only in the listed cycles", import_cycles::cycles),
     ("a public type's name is used once in the workspace", layers::type_names),
@@ -30,6 +30,7 @@ const RULES: [Rule; 15] = [
     ("no path of a machine, no host of a package registry", forbidden_words::machines),
     ("a source file begins with a module comment", documents::module_comments),
     ("links between documents lead to files", documents::links),
+    ("source files that documents name exist", documents::named_files),
     ("tests that documents name exist", documents::named_tests),
     ("every protocol has a README that names its operations", documents::protocol_readmes),
     ("every fuzz target has a program", fuzz_targets::programs),

@@ -132,10 +132,11 @@ impl CatalogState {
             }
             ResourceName::Role(name) => self.access.roles.contains_key(name),
             ResourceName::Znodes(path) => return check_name_length(path),
-            ResourceName::Keys(interval) if interval.is_empty() => {
+            ResourceName::Keys(interval) | ResourceName::Data(_, interval) if interval.is_empty() => {
                 return Err(Error::invalid("the interval contains no key"));
             }
             ResourceName::Keys(interval) => return check_name_length(&interval.to_string()),
+            ResourceName::Data(..) => return check_name_length(&resource.to_string()),
         };
         if exists {
             Ok(())

@@ -24,26 +24,20 @@
 //! record is durable, the WAL's thread applies the write to the LSM tree, in the order of the WAL, and answers the
 //! request.
 //!
-//! Raft groups have replicas on several nodes; the crate `multi_raft` implements them. The rows of a table are stored
-//! on as many nodes as the replication factor of its keyspace says. `tables` sends reads and writes to these nodes.
+//! Raft groups have replicas on several nodes; the crate `multi_raft` implements them. The crates [`tables`],
+//! [`repair`] and [`catalog`] contain everything about rows and schemas. This crate gives them its log and its threads.
 //!
 //! The modules:
 //!
 //! - `event_loop` owns all Raft replicas and Paxos rounds. `event_loop_runner` decides which thread runs it.
-//! - `tables`, `state_machines` and `catalog` implement the traits of [`api`]. `paxos` drives conditional writes,
-//!   `counters` adds to counters, and `timestamps` issues their timestamps.
-//! - `repair` compares the replicas of tables, and makes them equal. `purge_floors` follow from it: they say which
-//!   deletions may be purged. `schema_agreement` makes sure that all nodes have a schema before requests depend on it.
-//! - `ring_driver` changes the nodes that store a table, one step at a time. `repair` copies the rows to the new ones,
-//!   and `range_removal` removes them from the others. Such long work runs as a `background_task`.
-//! - `raft_transport` exchanges the messages of Raft groups with other nodes. Requests about rows go through the crate
-//!   [`rpc`], and so do those that `protocol_service` passes to a client protocol.
+//! - `state_machines` and `catalog_handle` implement traits of [`api`].
+//! - `raft_transport` exchanges the messages of Raft groups with other nodes. `protocol_service` passes their other
+//!   requests to a client protocol.
 //! - `assembly` creates the parts of a node from its disk. `identity`, `incarnations`, `replay` and `bootstrap` contain
 //!   the steps of the start.
-//! - `maintenance` flushes memtables, compacts SSTs and truncates the WAL. `context` limits memory, and
-//!   `write_throttle` slows down writers.
-//! - `cluster_controller`, `admin_commands` and `membership_change` change the cluster. `node_removal` decides which
-//!   nodes can leave it. `quorum_loss` recovers from the loss of a majority.
+//! - `maintenance` flushes memtables, compacts SSTs and truncates the WAL.
+//! - `cluster_controller`, `admin_commands` and `membership_change` change the cluster. `peer_authorizer` decides which
+//!   nodes may join it, and `node_removal` which can leave it. `quorum_loss` recovers from the loss of a majority.
 
 mod admin_commands;
 mod assembly;

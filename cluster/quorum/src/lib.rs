@@ -1,6 +1,6 @@
 //! Implements leaderless quorum reads, quorum writes and Paxos rounds as pure state machines.
 //!
-//! A round does no I/O, takes no locks, and reads neither a clock nor random numbers. The crate `node` passes inputs to
+//! A round does no I/O, takes no locks, and reads neither a clock nor random numbers. The crate `tables` passes inputs to
 //! the round (replies, failures, timeouts) and executes the effects that the round returns. A simulator can therefore
 //! replay any history from a seed, and test thousands of histories in seconds.
 //!

@@ -29,6 +29,8 @@ pub struct ProtocolSpec {
     /// `true` if nodes tell their clients which other nodes serve the protocol. The listener then waits for the other
     /// nodes, and clients get time to leave before a node stops.
     pub is_announced: bool,
+    /// `true` if the protocol checks permissions on [`api::ResourceName::Data`]. Otherwise, they cannot be granted.
+    pub has_data_permissions: bool,
     /// Returns a command with which a user can try the listener at this address.
     pub example: fn(SocketAddr) -> String,
     /// Reads the settings of the protocol. The server has read `tls`, and rejects what the protocol leaves unread.

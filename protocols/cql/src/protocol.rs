@@ -21,6 +21,7 @@ pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
     groups: &[],
     sends_urls: false,
     is_announced: true,
+    has_data_permissions: false,
     example: |address| format!("cqlsh {} {}", address.ip(), address.port()),
     configure: |section, _| Ok(Box::new(Settings::read(section)?)),
 };

@@ -46,6 +46,7 @@ pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
     groups: &[(GROUP, NAME)],
     sends_urls: true,
     is_announced: false,
+    has_data_permissions: false,
     example: |address| format!("etcdctl --endpoints={address} put greeting hello"),
     configure: |section, _| Ok(Box::new(Settings::read(section)?)),
 };

@@ -39,6 +39,7 @@ pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
     groups: &[(GROUP, NAME)],
     sends_urls: false,
     is_announced: false,
+    has_data_permissions: false,
     example: |address| format!("zkCli.sh -server {address}"),
     configure: |section, node| Ok(Box::new(Settings::read(section, node)?)),
 };

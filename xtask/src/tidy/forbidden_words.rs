@@ -49,7 +49,7 @@ const EXEMPT: [(&str, &str); 4] = [
 ];
 
 /// Single calls that a crate may make in spite of the rule, each with the reason.
-const ALLOWED: [(&str, &str, &str); 5] = [
+const ALLOWED: [(&str, &str, &str); 6] = [
     ("server", "std::process::", "a binary ends with an exit code"),
     ("server", "std::fs", "reads the settings file and writes listen.json, before and after there is a node"),
     (
@@ -59,6 +59,7 @@ const ALLOWED: [(&str, &str, &str); 5] = [
     ),
     ("tests/simulator", "std::process::", "a binary ends with an exit code"),
     ("tests/simulated-servers", "std::process::", "a binary ends with an exit code"),
+    ("tests/example-protocol", "std::process::", "a binary ends with an exit code"),
 ];
 
 /// Checks that product code uses clock, randomness, files, sockets and threads only through `runtime`.

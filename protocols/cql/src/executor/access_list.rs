@@ -212,6 +212,7 @@ pub(crate) fn resource_path(resource: &ResourceName) -> String {
         ResourceName::Role(name) => format!("roles/{name}"),
         ResourceName::Znodes(path) => format!("znodes{path}"),
         ResourceName::Keys(interval) => format!("keys/{interval}"),
+        ResourceName::Data(protocol, interval) => format!("{protocol}/{interval}"),
         ResourceName::Cluster => "cluster".to_owned(),
     }
 }

@@ -18,6 +18,7 @@ mod durability;
 mod encryption;
 mod etcd;
 mod example_programs;
+mod example_protocol;
 mod filtering;
 mod floods;
 mod four_letter_words;

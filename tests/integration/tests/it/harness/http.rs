@@ -28,7 +28,8 @@ pub(crate) fn post_json(address: SocketAddr, path: &str, json: &str) -> io::Resu
     request_with_body(address, ("POST", path), &headers, json)
 }
 
-fn request_with_body(
+/// Works like [`request`], with a body. `headers` must contain its length.
+pub(crate) fn request_with_body(
     address: SocketAddr,
     (method, path): (&str, &str),
     headers: &[(&str, &str)],

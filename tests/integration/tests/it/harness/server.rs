@@ -32,6 +32,8 @@ pub(crate) struct ServerOptions {
     data: PathBuf,
     disk_bytes: Option<u64>,
     open_files: Option<u32>,
+    /// The server's binary.
+    program: PathBuf,
 }
 
 impl ServerOptions {
@@ -49,6 +51,7 @@ impl ServerOptions {
             data,
             disk_bytes: None,
             open_files: None,
+            program: binary(),
         }
     }
 
@@ -115,6 +118,12 @@ impl ServerOptions {
         self
     }
 
+    /// Runs another binary of the workspace instead of `holdfast`.
+    pub(crate) fn program(mut self, name: &str) -> ServerOptions {
+        self.program.set_file_name(name);
+        self
+    }
+
     /// Returns the folder for all files of the test other than the server's data.
     pub(crate) fn scratch(&self) -> &Path {
         self.test_dir.path()
@@ -122,16 +131,16 @@ impl ServerOptions {
 
     fn command(&self) -> Command {
         let mut command = match (self.disk_bytes, self.open_files) {
-            (None, None) => Command::new(binary()),
+            (None, None) => Command::new(&self.program),
             (Some(bytes), _) => {
                 let mut command = on_small_disk(&self.data, bytes);
-                command.arg(binary());
+                command.arg(&self.program);
                 command
             }
             (None, Some(limit)) => {
                 let mut command = Command::new("sh");
                 command.args(["-c", r#"ulimit -n "$1" && shift && exec "$@""#, "sh", &limit.to_string()]);
-                command.arg(binary());
+                command.arg(&self.program);
                 command
             }
         };
@@ -208,7 +217,7 @@ impl Server {
         self.address("node")
     }
 
-    fn address(&self, name: &str) -> SocketAddr {
+    pub(crate) fn address(&self, name: &str) -> SocketAddr {
         *self
             .listeners
             .get(name)
