@@ -231,14 +231,14 @@ impl Authorizer {
         self.authorize_as(principal, action, target, |_| Some((permission_for(action), state())))
     }
 
-    /// Returns a permit if `principal` may perform `action` on `target`. `missing` returns the permission that a
+    /// Returns a permit if `principal` may perform `action` on `target`. `needed_permission` returns the permission that a
     /// refused client lacks, or `None` if `target` does not exist.
     fn authorize_as(
         &self,
         principal: &Principal,
         action: Action,
         target: Resource,
-        missing: impl FnOnce(&Schema) -> Option<(Permission, ResourceName)>,
+        needed_permission: impl FnOnce(&Schema) -> Option<(Permission, ResourceName)>,
     ) -> Result<Permit, Error> {
         let permit = |role| Permit { action, resource: target, role };
         match (self.rules(), principal) {
@@ -246,7 +246,7 @@ impl Authorizer {
             (Some(rules), Principal::User(login)) if rules.allows(login, action, target) => {
                 Ok(permit(Some(login.role)))
             }
-            (Some(rules), _) => match missing(&(rules.schema)()) {
+            (Some(rules), _) => match needed_permission(&(rules.schema)()) {
                 Some((permission, resource)) => Err(rules.refuse(principal, permission, &resource)),
                 None => Err(Error::not_found("the table or keyspace does not exist any more")),
             },

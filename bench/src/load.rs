@@ -128,7 +128,6 @@ pub struct Sample {
     pub operations: u64,
     /// Number of operations that failed or got no response.
     pub errors: u64,
-    /// The first error.
     pub first_error: Option<String>,
     /// Median latency, in microseconds.
     pub p50_us: f64,

@@ -118,7 +118,6 @@ pub struct Used {
 
 /// A running server. Dropping it kills the process and removes its data.
 pub struct Server {
-    /// Kind of the server.
     pub kind: ServerKind,
     /// Addresses on which the server listens.
     pub addresses: Addresses,

@@ -27,7 +27,6 @@ impl HttpCredentials {
         Some(HttpCredentials::Password(name.to_owned(), decoded[colon + 1..].to_vec()))
     }
 
-    /// Returns the value of the header.
     pub(crate) fn header(&self) -> String {
         match self {
             HttpCredentials::Password(name, password) => {
@@ -37,7 +36,6 @@ impl HttpCredentials {
         }
     }
 
-    /// Logs in with the credentials.
     pub(crate) async fn log_in(
         &self,
         authenticator: &Authenticator,

@@ -121,7 +121,6 @@ impl NodeClient {
         Ok(client)
     }
 
-    /// Returns the address of the node.
     pub(crate) fn address(&self) -> SocketAddr {
         self.address
     }
@@ -295,7 +294,6 @@ impl Response {
         }
     }
 
-    /// Returns the value of a header.
     fn header(&self, name: &str) -> Option<&str> {
         let mut headers = [httparse::EMPTY_HEADER; HEADERS_MAX];
         let mut response = httparse::Response::new(&mut headers);

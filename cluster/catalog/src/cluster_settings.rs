@@ -21,7 +21,6 @@ const MAX_SETTINGS: usize = 1024;
 /// A setting of the whole cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClusterSetting {
-    /// Name of the setting.
     pub name: &'static str,
     /// Value that applies if the setting is not set.
     pub default: u64,
@@ -58,7 +57,6 @@ const MOVE_PERCENT: ClusterSetting = ClusterSetting {
                   pauses, and several ranges at once",
 };
 
-/// All settings of the cluster.
 pub const CLUSTER_SETTINGS: &[ClusterSetting] = &[VOTERS, REBALANCE, MOVE_PERCENT];
 
 impl ClusterSetting {

@@ -354,7 +354,6 @@ impl RaftReplica {
         membership::is_sole_voter(&self.core.store().conf_state, self.node)
     }
 
-    /// Returns the status of the replica.
     pub fn status(&self) -> ReplicaStatus {
         let raft = &self.core.raft;
         let conf = &self.core.store().conf_state;

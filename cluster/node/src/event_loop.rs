@@ -49,14 +49,14 @@ const TICKS_AT_ONCE: u32 = 2;
 
 /// An event for the event loop.
 pub(crate) enum Event {
-    /// A proposal to a state machine. If `is_judgement` is `true`, only the leader may propose the entry, so a follower
+    /// A proposal to a state machine. If `leader_only` is `true`, only the leader may propose the entry, so a follower
     /// does not forward it.
     Propose {
         group: GroupId,
         entry: Bytes,
-        is_judgement: bool,
+        leader_only: bool,
         completion: Completion<Bytes>,
-        room: MemoryReservation,
+        reservation: MemoryReservation,
     },
     /// A request for a barrier, which completes when a local read of the state machine is linearizable.
     Barrier { group: GroupId, completion: Completion<()> },
@@ -113,7 +113,6 @@ impl NodeStatus {
         self.peers.iter().any(|peer| peer.node == node && peer.alive)
     }
 
-    /// Returns whether this node leads the catalog.
     pub(crate) fn leads_catalog(&self) -> bool {
         self.groups.iter().any(|group| group.group == CATALOG_GROUP && group.is_leader)
     }
@@ -277,11 +276,9 @@ impl EventLoop {
     /// Handles an event. Returns the group that may have work now.
     fn react(&mut self, event: Event) -> Option<GroupId> {
         match event {
-            Event::Propose { group, entry, is_judgement, completion, room: reservation } => {
+            Event::Propose { group, entry, leader_only, completion, reservation } => {
                 match self.groups.get_mut(&group) {
-                    Some(replica) if is_judgement => {
-                        replica.propose_as_leader(entry, completion, reservation)
-                    }
+                    Some(replica) if leader_only => replica.propose_as_leader(entry, completion, reservation),
                     Some(replica) => replica.propose(entry, completion, reservation),
                     None => completion.complete(Err(no_state_machine(group))),
                 }

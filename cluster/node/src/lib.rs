@@ -209,7 +209,6 @@ impl Node {
         &self.node_core.store
     }
 
-    /// Returns the identity of this node.
     pub fn identity(&self) -> NodeIdentity {
         self.node_core.identity
     }
@@ -388,7 +387,6 @@ impl ManualNode {
         &self.node_core.store
     }
 
-    /// Returns the identity of this node.
     pub fn identity(&self) -> NodeIdentity {
         self.node_core.identity
     }

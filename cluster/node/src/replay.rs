@@ -15,7 +15,6 @@ use multi_raft::{
 
 use crate::settings::Settings;
 
-/// Result of a replay.
 #[derive(Default)]
 pub(crate) struct ReplayResult {
     /// Maximum size of frozen memtables, in bytes. Above this size, the replay flushes memtables before it continues.

@@ -24,7 +24,6 @@ pub struct Settings {
     /// Maximum size of writes and proposals in flight, in bytes. Above this limit, further requests are rejected as
     /// busy. Default 64 MiB; at least 1 MiB.
     pub in_flight_bytes: usize,
-    /// Settings of the log.
     pub log: wal::LogSettings,
     /// Name of the cluster, as clients see it. Only the first start of the cluster uses this setting. Default
     /// `holdfast`.

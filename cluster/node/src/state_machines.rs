@@ -26,15 +26,11 @@ impl StateMachinesHandle {
         proposal: Proposal,
         completion: Completion<Bytes>,
     ) {
-        let Proposal { entry, frees_memory, leader_only: is_judgement } = proposal;
+        let Proposal { entry, frees_memory, leader_only } = proposal;
         match self.admit(group, entry.len(), frees_memory) {
-            Ok(reservation) => self.context.post(Event::Propose {
-                group,
-                entry,
-                is_judgement,
-                completion,
-                room: reservation,
-            }),
+            Ok(reservation) => {
+                self.context.post(Event::Propose { group, entry, leader_only, completion, reservation })
+            }
             Err(cause) => completion.complete(Err(cause)),
         }
     }

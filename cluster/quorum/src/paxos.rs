@@ -134,14 +134,12 @@ pub enum Request {
     },
     /// Asks the acceptor to accept this decree, unless it has promised a higher ballot.
     Accept {
-        /// The decree and its ballot.
         balloted_decree: BallotedDecree,
         /// Epoch of the electorate.
         epoch: u64,
     },
     /// Announces that this decree was chosen, so that the acceptor applies it.
     Commit {
-        /// The decree and its ballot.
         balloted_decree: BallotedDecree,
         /// If true, the acceptor keeps the mutation, so that it can report the mutation to other proposers. This is not
         /// needed if there is only one acceptor.
@@ -149,10 +147,7 @@ pub enum Request {
     },
     /// Announces a commit whose rows the acceptor already has, so that it does not apply the mutation. Callers replace
     /// the commit by this request if the mutation is too old to be applied ([`Proposer::informing`]).
-    Inform {
-        /// The decree and its ballot.
-        balloted_decree: BallotedDecree,
-    },
+    Inform { balloted_decree: BallotedDecree },
 }
 
 impl Request {

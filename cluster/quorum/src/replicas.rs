@@ -59,7 +59,6 @@ impl ReplicaMask {
         self.0 != before
     }
 
-    /// Returns true if the set contains the replica.
     pub fn contains(self, number: usize) -> bool {
         self.0 & (1 << number) != 0
     }
@@ -87,7 +86,6 @@ impl ReplicaMask {
         ReplicaMask(self.0 | other.0)
     }
 
-    /// Returns the set without one replica.
     #[must_use]
     pub(crate) fn without(self, number: usize) -> ReplicaMask {
         ReplicaMask(self.0 & !(1 << number))
@@ -137,7 +135,6 @@ impl Replicas {
         self.len == 0
     }
 
-    /// Returns the replicas that are alive.
     pub fn alive(&self) -> ReplicaMask {
         self.alive
     }

@@ -13,7 +13,6 @@ use crate::{
     requirement::Requirement,
 };
 
-/// Outcome of a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WriteOutcome {
     /// Enough replicas have the write on disk.
@@ -103,9 +102,9 @@ impl WriteRound {
         let possible = asked.difference(lost).union(self.acknowledged);
         let outcome = if self.requirement.is_met(self.acknowledged) {
             WriteOutcome::Done
-        } else if !self.cannot_become_rejected() && asked.difference(self.rejected).count() == 0 {
+        } else if self.has_only_rejections() && asked.difference(self.rejected).count() == 0 {
             WriteOutcome::Rejected
-        } else if !self.requirement.can_be_met(possible) && self.cannot_become_rejected() {
+        } else if !self.requirement.can_be_met(possible) && !self.has_only_rejections() {
             self.uncertain()
         } else {
             return None;
@@ -113,10 +112,10 @@ impl WriteRound {
         (!std::mem::replace(&mut self.settled, true)).then_some(outcome)
     }
 
-    /// Returns false while all answers so far are rejections. In this case, waiting is useful: if the remaining
+    /// Returns whether all answers so far are rejections. In this case, waiting is useful: if the remaining
     /// replicas reject the write too, it is certain that nothing was written.
-    fn cannot_become_rejected(&self) -> bool {
-        self.acknowledged.union(self.failed).count() > 0
+    fn has_only_rejections(&self) -> bool {
+        self.acknowledged.union(self.failed).count() == 0
     }
 }
 

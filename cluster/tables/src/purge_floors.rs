@@ -30,7 +30,6 @@ use core_types::{Hlc, NodeId, TableId, Token};
 #[derive(Default)]
 pub struct PurgeFloors(RwLock<BTreeMap<TableId, TableFloors>>);
 
-/// Purge floors of one table.
 #[derive(Default)]
 struct TableFloors {
     /// Version of the ring in which the sessions took place. In another version, the ranges have other owners.

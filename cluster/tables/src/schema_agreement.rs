@@ -152,7 +152,7 @@ pub fn answer_after_agreement(
     let agreement = Arc::new(Agreement {
         context: context.clone(),
         deadline: context.clock.time_since_boot() + AGREEMENT_LIMIT,
-        missing: AtomicUsize::new(others.len()),
+        unconfirmed: AtomicUsize::new(others.len()),
         schema,
         completion: Mutex::new(Some(completion)),
     });
@@ -165,7 +165,7 @@ struct Agreement {
     /// Time since the start of the computer at which the client gets its answer in any case.
     deadline: Duration,
     /// Number of nodes that may not have the schema.
-    missing: AtomicUsize,
+    unconfirmed: AtomicUsize,
     schema: Arc<Schema>,
     completion: Mutex<Option<Completion<Arc<Schema>>>>,
 }
@@ -193,7 +193,7 @@ impl Agreement {
     }
 
     fn on_answer(&self) {
-        if self.missing.fetch_sub(1, Ordering::AcqRel) > 1 {
+        if self.unconfirmed.fetch_sub(1, Ordering::AcqRel) > 1 {
             return;
         }
         let completion = self.completion.lock().unwrap_or_else(PoisonError::into_inner).take();

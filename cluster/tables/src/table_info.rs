@@ -24,7 +24,6 @@ pub struct TableInfo {
     pub is_only_here: bool,
     /// Table to which the index belongs. `None` if this is not an index.
     pub index_of: Option<TableId>,
-    /// True if the table has indexes.
     pub has_indexes: bool,
 }
 

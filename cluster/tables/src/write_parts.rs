@@ -13,7 +13,7 @@ struct WriteParts(Mutex<State>);
 
 struct State {
     /// Number of parts that are not answered yet.
-    missing: usize,
+    unanswered: usize,
     /// Number of replicas that must confirm each part.
     required: Vec<u32>,
     /// `true` if a part was written.
@@ -39,7 +39,7 @@ pub(crate) fn split_client_completion(
     }
     let required = required.collect();
     let state =
-        State { missing: parts, required, is_written: false, error: None, completion: Some(completion) };
+        State { unanswered: parts, required, is_written: false, error: None, completion: Some(completion) };
     let all = Arc::new(WriteParts(Mutex::new(state)));
     (0..parts as u64).map(|part| Completion::new(all.clone(), part)).collect()
 }
@@ -53,7 +53,7 @@ pub fn split_completion(completion: Completion<()>, parts: usize) -> Vec<Complet
 impl CompletionQueue<()> for WriteParts {
     fn complete(&self, part: u64, answer: Result<(), Error>) {
         let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        state.missing -= 1;
+        state.unanswered -= 1;
         match answer {
             Ok(()) => state.is_written = true,
             Err(error) if state.error.is_none() || is_uncertain(&error) => {
@@ -62,7 +62,7 @@ impl CompletionQueue<()> for WriteParts {
             }
             Err(_) => {}
         }
-        if state.missing > 0 {
+        if state.unanswered > 0 {
             return;
         }
         let (completion, error, is_written) = (state.completion.take(), state.error.take(), state.is_written);

@@ -13,7 +13,6 @@ pub(crate) struct TransportMetrics {
     pub(crate) inbound_connections: Gauge,
     /// Messages written to sockets.
     pub(crate) sent_messages: Counter,
-    /// Messages received.
     pub(crate) received_messages: Counter,
     /// Bytes written, including the overhead of TLS.
     pub(crate) sent_bytes: Counter,

@@ -29,7 +29,6 @@ pub(crate) const ANSWER_MAX: usize = 1 << 20;
 /// node could send any number of empty messages.
 pub(crate) const PART_COST: usize = 64;
 
-/// Kind of a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FrameKind {
     /// First frame of the connecting side: a [`ConnectRequest`].

@@ -277,7 +277,6 @@ impl FrameReader {
     }
 }
 
-/// Result of a flush.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct FlushResult {
     /// True if the socket did not accept all bytes.

@@ -28,7 +28,6 @@ pub struct Hello {
 }
 
 impl Hello {
-    /// Encodes the hello.
     pub fn encode(&self) -> Vec<u8> {
         let mut out = Encoder::new();
         out.u128(self.cluster);

@@ -23,7 +23,6 @@ pub(crate) struct Keepalive {
 pub(crate) enum KeepaliveAction {
     /// Do nothing.
     Wait,
-    /// Send a ping.
     SendPing,
     /// Close the connection.
     Disconnect,

@@ -23,7 +23,6 @@ pub(crate) enum CqlError {
     Protocol(String),
     /// The keyspace or table to be created exists already (0x2400).
     AlreadyExists {
-        /// Error message.
         message: String,
         /// Name of the keyspace.
         keyspace: String,
@@ -32,7 +31,6 @@ pub(crate) enum CqlError {
     },
     /// A function or an operator failed for the values of the statement (0x1400).
     FunctionFailure {
-        /// Error message.
         message: String,
         /// Name of the function.
         function: String,
@@ -53,7 +51,6 @@ pub(crate) enum CqlError {
 /// Kind of the store operation that failed. The protocol's error code depends on this kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum StoreOperation {
-    /// A read.
     Read,
     /// An unconditional write.
     Write,
@@ -65,7 +62,6 @@ pub(crate) enum StoreOperation {
     Counter,
     /// A conditional write (compare-and-set).
     Cas,
-    /// A schema change.
     SchemaChange,
     /// The deletion of all rows of a table.
     Truncate,

@@ -76,7 +76,6 @@ struct Progress {
     duration_micros: Option<i32>,
 }
 
-/// An event in a trace.
 #[derive(Debug)]
 pub(crate) struct TraceEvent {
     /// Time-based UUID of the event.

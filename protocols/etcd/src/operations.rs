@@ -121,7 +121,6 @@ fn key_interval(key: &[u8], range_end: &[u8]) -> KeyInterval {
 macro_rules! operations {
     ($($path:literal [$($gateway:literal)*] $kind:ident($handler:expr)
         $request:ident -> $response:ident, $note:literal;)*) => {
-        /// All operations.
         pub(crate) static OPERATIONS: &[Operation] = &[$(Operation {
             path: $path,
             gateway: &[$($gateway),*],

@@ -41,7 +41,6 @@ const MAX_BYTES: usize = 64 << 10;
 
 const WORLD: AuthId<'static> = AuthId { scheme: "world", id: "anyone" };
 
-/// An entry of an ACL.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct AclEntry {
     perms: i32,
@@ -148,7 +147,6 @@ impl Acl {
         Ok(Acl(grants.into()))
     }
 
-    /// Returns the entries of the ACL.
     pub(crate) fn entries(&self) -> impl ExactSizeIterator<Item = Ace<'_>> {
         self.0.iter().map(|grant| Ace { perms: grant.perms, scheme: &grant.scheme, id: &grant.id })
     }

@@ -50,7 +50,6 @@ use crate::{
     znode_tree::{OperationError, run_blocking},
 };
 
-/// Phase of a connection.
 #[derive(Clone)]
 pub(crate) enum ConnectionPhase {
     /// The session is being opened or resumed.

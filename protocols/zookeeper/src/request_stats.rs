@@ -28,7 +28,6 @@ pub(crate) struct LastResponse {
     pub(crate) opcode: AtomicI32,
     /// The client's number for the request.
     pub(crate) xid: AtomicI32,
-    /// The zxid in the response.
     pub(crate) zxid: AtomicI64,
     /// Time of the response, in milliseconds of the boot clock.
     pub(crate) at_ms: AtomicU64,

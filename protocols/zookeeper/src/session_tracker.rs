@@ -239,7 +239,6 @@ impl SessionTracker {
         self.deadlines.all().map(|(id, deadline_ms)| (*id, deadline_ms))
     }
 
-    /// Returns the timeout of a session.
     pub(crate) fn timeout_ms(&self, id: i64) -> Option<u32> {
         self.sessions.get(&id).map(|session| session.timeout_ms)
     }

@@ -75,7 +75,6 @@ pub(crate) struct Transaction<'a> {
 /// Kind of a transaction, with its parameters.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum TransactionKind<'a> {
-    /// Creates a session.
     CreateSession {
         /// Session timeout: the session expires after this time without a heartbeat.
         timeout_ms: u32,

@@ -64,7 +64,6 @@ const MAX_DATA_BYTES: usize = 7 << 20;
 /// Describes the transaction that an operation belongs to: its zxid, its time and its client.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TransactionContext<'a> {
-    /// Zxid of the transaction.
     pub(crate) zxid: i64,
     /// Time of the transaction in milliseconds since 1970, by the proposer's clock.
     pub(crate) time_ms: i64,
@@ -88,7 +87,6 @@ impl TransactionContext<'_> {
 pub(crate) struct ZnodeEvent<'a> {
     /// Kind of the change: created, deleted or data changed.
     pub(crate) kind: EventKind,
-    /// Path of the znode.
     pub(crate) path: Cow<'a, str>,
     /// ACL of the znode. Watchers without read permission must not learn of the event.
     pub(crate) acl: Acl,
@@ -119,7 +117,6 @@ impl<'a> TreeEffects<'a> {
 pub(crate) struct NewZnode<'a> {
     /// Path of the znode; for a sequential znode, without the sequence number.
     pub(crate) path: &'a str,
-    /// Data of the znode.
     pub(crate) data: Option<&'a [u8]>,
     /// ACL as the client sent it.
     pub(crate) acl: &'a [Ace<'a>],
@@ -162,7 +159,6 @@ fn fits(path: &str, data: Option<&[u8]>) -> Result<(), ErrorCode> {
     if fits { Ok(()) } else { Err(ErrorCode::BAD_ARGUMENTS) }
 }
 
-/// Size of the tree.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct TreeSize {
     /// Number of znodes, including the root.
@@ -243,7 +239,6 @@ impl ZnodeTree {
         }
     }
 
-    /// Returns the size of the tree.
     pub(crate) fn size(&self) -> TreeSize {
         self.size
     }

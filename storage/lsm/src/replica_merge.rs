@@ -122,7 +122,7 @@ impl ReplicaRead<'_> {
         if let Some(end) = &page.resume_from {
             self.clip(&mut merged, end);
         }
-        let lacks = |answer: &RawPage| self.store(&answer.mutations).missing(&merged);
+        let lacks = |answer: &RawPage| self.store(&answer.mutations).not_stored(&merged);
         let repairs = answers.iter().map(|(node, answer)| (*node, lacks(answer)));
         MergedAnswer { page, repairs: repairs.filter(|(_, repair)| !repair.is_empty()).collect() }
     }

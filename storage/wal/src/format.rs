@@ -59,7 +59,6 @@ pub(crate) const BATCH_HEADER: usize = 64;
 const SEGMENT_MAGIC: [u8; 8] = *b"HOLDLOG\n";
 const BATCH_MAGIC: [u8; 4] = [0xc1, b'B', b'A', b'T'];
 
-/// Header of a segment.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct SegmentHeader {
     pub(crate) log_id: u64,

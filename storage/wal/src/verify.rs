@@ -247,7 +247,7 @@ impl SegmentVerifier<'_> {
         let segments = std::mem::take(&mut self.segments);
         let mut expected = 1;
         for &id in ids {
-            self.missing(expected, id);
+            self.report_missing_segments(expected, id);
             let before = segments.get(&(expected.saturating_sub(1)));
             // `end` is the checksum with which the segment `before` must end. The header of the segment after `before`
             // contains this checksum. If that segment was removed, the control batch contains it.
@@ -274,7 +274,7 @@ impl SegmentVerifier<'_> {
     }
 
     /// Reports the segments from `from` up to, but not including, `to`, unless they were removed on purpose.
-    fn missing(&mut self, from: u64, to: u64) {
+    fn report_missing_segments(&mut self, from: u64, to: u64) {
         let mut lost = (from..to).filter(|&id| self.control.dropped(id).is_none());
         let Some(first) = lost.next() else { return };
         let last = lost.next_back().unwrap_or(first);

@@ -25,7 +25,6 @@ pub struct LogWorker {
     pub(crate) appends: Vec<PendingAppend>,
 }
 
-/// Result of a step.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum StepResult {
     /// Number of appends that became durable.

@@ -67,7 +67,6 @@ pub(crate) enum EtcdOutcome {
     Lease { exists: bool },
 }
 
-/// A version of a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct KeyVersion {
     pub(crate) create_revision: i64,

@@ -33,7 +33,6 @@ const LEASE_US: u64 = LEASE_TTL_S * 1_000_000;
 /// Maximum time for which a watch uses the same server, in milliseconds.
 const WATCH_MS: u64 = 10_000;
 
-/// An etcd client.
 pub(crate) struct EtcdClient {
     host: ClientHost,
     history: EtcdHistory,

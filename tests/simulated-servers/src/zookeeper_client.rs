@@ -87,7 +87,6 @@ impl FencedResource {
     }
 }
 
-/// A ZooKeeper client.
 pub(crate) struct ZooKeeperClient {
     host: ClientHost,
     history: History,

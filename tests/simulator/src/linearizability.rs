@@ -18,7 +18,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::history::{Op, OpAnswer, OpId, OpKind, OpOutcome};
 
-/// A version of a register.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct RegisterVersion {
     /// Index of the log entry that wrote this version.

@@ -26,7 +26,6 @@ pub(crate) const GC_GRACE_SECONDS: u32 = 1;
 
 macro_rules! faults {
     ($($name:ident = $text:literal),+ $(,)?) => {
-        /// A kind of fault.
         #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
         pub enum FaultKind {
             $(#[doc = $text] $name,)+

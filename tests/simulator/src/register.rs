@@ -127,7 +127,6 @@ fn encode_answer(op_answer: OpAnswer) -> Bytes {
     out.into_vec().into()
 }
 
-/// Decodes an answer.
 pub(crate) fn decode_answer(bytes: &[u8]) -> Result<OpAnswer, DecodeError> {
     let mut reader = Decoder::new(bytes);
     let index = reader.u64("index")?;

@@ -66,7 +66,6 @@ impl SafetyChecker {
         self.lock().violation.get_or_insert(violation);
     }
 
-    /// Returns the first violation.
     pub(crate) fn first_violation(&self) -> Option<String> {
         self.lock().violation.clone()
     }

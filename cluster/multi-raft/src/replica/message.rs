@@ -89,7 +89,6 @@ pub enum GroupMessage {
     Propose {
         /// Id of the proposal, by which replicas recognise duplicates.
         id: ProposalId,
-        /// The entry.
         entry: Bytes,
     },
     /// Asks the leader to change the members of the group.

@@ -34,9 +34,7 @@ pub struct RecoveredReplica {
 /// Location of a log entry in the WAL.
 #[derive(Clone, Copy, Debug)]
 pub struct EntryLocation {
-    /// Index of the entry.
     pub index: u64,
-    /// Term of the entry.
     pub term: u64,
     /// LSN of the entry's record.
     pub lsn: Lsn,

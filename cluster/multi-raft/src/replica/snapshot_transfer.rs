@@ -39,7 +39,6 @@ pub enum SnapshotTask {
         to: NodeId,
         /// Tree from which the chunk is read.
         cut: SnapshotTree,
-        /// The request.
         chunk_request: ChunkRequest,
         /// Approximate size of the chunk, in bytes.
         bytes: usize,

@@ -111,7 +111,6 @@ impl StateRepair {
 }
 
 impl RaftReplica {
-    /// Returns whether the state is corrupt.
     pub(super) fn is_state_corrupt(&self) -> bool {
         self.repair.is_needed
     }

@@ -68,7 +68,6 @@ const NOT_FOUND: u8 = 2;
 const NEED_STATE: u8 = 3;
 
 impl ChunkRequest {
-    /// Creates the chunk that answers this request.
     pub fn answer(&self, records: Bytes, last: bool) -> SnapshotChunk {
         let chain = chain(self.chain, self.snapshot, self.number, last, &records);
         SnapshotChunk { snapshot: self.snapshot, number: self.number, chain, last, records }

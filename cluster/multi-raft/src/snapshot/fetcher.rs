@@ -27,7 +27,6 @@ pub enum FetchAction {
     RequestChunk {
         /// Node that holds the snapshot.
         of: NodeId,
-        /// The request.
         chunk_request: ChunkRequest,
     },
     /// Add records to the staged tree of a fetch. The first records of a fetch create this tree, and the last records

@@ -130,7 +130,6 @@ impl HeldSnapshots {
         self.held.iter().find(|held| held.idle_ticks < SILENCE_TICKS).map(|held| held.offer.index)
     }
 
-    /// Releases all snapshots.
     pub(crate) fn release_all(&mut self) {
         self.held.clear();
         self.followers.clear();

@@ -80,7 +80,6 @@ pub enum Effect<R> {
     Send {
         /// The acceptor.
         to: NodeId,
-        /// The request.
         request: Request,
     },
     /// Read the rows that the condition depends on from a majority, and pass them to the proposer.

@@ -17,7 +17,6 @@ pub(super) const ATTEMPTS: u32 = 10;
 /// writing these rows.
 const EXCHANGES_MAX: u32 = 3;
 
-/// Outcome of a session.
 pub(super) struct SessionOutcome {
     /// Owners that did not take part in all of it.
     pub(super) absent: BTreeSet<NodeId>,

@@ -13,7 +13,6 @@ pub struct TableRepairStatus {
     pub table: TableId,
     /// Name of the keyspace that contains the table.
     pub keyspace: String,
-    /// Name of the table.
     pub name: String,
     /// `true` if this node stores rows of the table that other nodes store too. The next two fields are about these
     /// rows.

@@ -31,7 +31,6 @@ const FREE_RESPONSES: usize = 32;
 /// data of one of them while it encodes the other.
 const LARGE_RESPONSES: usize = 2;
 
-/// Memory of one connection.
 #[derive(Debug)]
 pub(super) struct ConnectionMemory {
     budget: Arc<MemoryBudget>,

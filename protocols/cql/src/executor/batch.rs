@@ -98,7 +98,6 @@ impl Executor {
     }
 }
 
-/// One execution of a batch.
 struct BatchExecution {
     plan: Arc<BatchPlan>,
     /// The values for the bind markers: one list for a BATCH statement, or one list for each statement of a BATCH

@@ -85,7 +85,6 @@ impl ColumnTest {
         Ok(ColumnTest { column: condition.column, part, ty: condition.ty.clone(), operator, values })
     }
 
-    /// Returns true if the column is static.
     pub(super) fn is_static(&self, metadata: &TableMetadata) -> bool {
         metadata.is_static(self.column)
     }

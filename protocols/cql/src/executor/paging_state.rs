@@ -35,7 +35,6 @@ pub(super) struct PagingState {
 }
 
 impl PagingState {
-    /// Encodes the paging state.
     pub(super) fn encode(&self) -> Bytes {
         let mut out = Encoder::with_capacity(64);
         out.u8(VERSION);

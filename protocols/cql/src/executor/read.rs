@@ -53,7 +53,6 @@ const MAX_STEP_ROWS: usize = 5000;
 /// Maximum size of the rows that the store returns for one request, in bytes.
 pub(super) const STEP_BYTES: usize = 1 << 20;
 
-/// One execution of a SELECT.
 pub(super) struct SelectExecution {
     pub(super) executor: Arc<Executor>,
     pub(super) plan: Arc<SelectPlan>,

@@ -157,7 +157,6 @@ fn unconditional(change: AccessChange) -> AccessChangePlan {
     AccessChangePlan { change, password: None, if_exists: false }
 }
 
-/// Returns the permission in a set with one permission.
 fn only_permission(permissions: Permissions) -> Result<Permission, CqlError> {
     let mut permissions = permissions.iter();
     match (permissions.next(), permissions.next()) {

@@ -43,7 +43,7 @@ pub(crate) fn plan_change(
             scope.reject_system(name)?;
             let exists = scope.schema.keyspaces.contains_key(name);
             if !exists && !if_exists {
-                return Err(keyspace::missing(name));
+                return Err(keyspace::unknown_keyspace(name));
             }
             let change = SchemaChange::DropKeyspace { name: name.clone() };
             Ok(define(exists.then_some(change), *if_exists))

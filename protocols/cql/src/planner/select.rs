@@ -29,7 +29,6 @@ use crate::{
     types::CqlType,
 };
 
-/// The plan of a SELECT.
 #[derive(Clone, Debug)]
 pub(crate) struct SelectPlan {
     pub(crate) table: Arc<TableMetadata>,

@@ -126,7 +126,6 @@ impl Analyzer {
         matches!(self, Analyzer::Delimiter(_) | Analyzer::Standard(_))
     }
 
-    /// Returns the terms of a value.
     pub(super) fn terms<'v>(self, value: &'v [u8]) -> Box<dyn Iterator<Item = Cow<'v, [u8]>> + 'v> {
         // Stored texts are valid UTF-8.
         let text = || std::str::from_utf8(value).unwrap_or_default();

@@ -280,7 +280,6 @@ pub(crate) struct Assignment {
 /// The part of a column's value that an assignment, a deletion or a condition refers to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum ColumnAccess {
-    /// The whole value.
     Whole,
     /// One element of a collection: `c[term]`.
     Element(Box<Term>),
@@ -492,7 +491,6 @@ pub(crate) struct Literal {
     pub(crate) text: String,
 }
 
-/// The kind of a literal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LiteralKind {
     String,

@@ -4,7 +4,6 @@
 //! ([`TokenKind::Hidden`]), which the parser skips. Hidden tokens matter only for syntax errors: a syntax error quotes
 //! as many tokens of the statement as Cassandra does, and Cassandra counts hidden tokens too.
 
-/// The kind of a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum TokenKind {
     /// An unquoted name or keyword.
@@ -36,7 +35,6 @@ pub(super) struct Token {
 }
 
 impl Token {
-    /// Returns the text of the token.
     pub(super) fn text(self, source: &str) -> &str {
         &source[self.start as usize..self.end as usize]
     }

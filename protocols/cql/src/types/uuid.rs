@@ -121,7 +121,6 @@ impl TimeUuids {
         TimeUuids { lower: (random.lower & !0xffff) | u64::from(suffix), ..random }
     }
 
-    /// Returns the next UUID.
     pub(crate) fn next(&self, clock: &Clock) -> u128 {
         let now = (clock.wall_micros() as i64).saturating_mul(10);
         let mut last = self.last_ticks.lock().unwrap_or_else(|poisoned| poisoned.into_inner());

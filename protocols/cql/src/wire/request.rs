@@ -49,7 +49,6 @@ pub(crate) struct Batch {
     pub(crate) keyspace: Option<String>,
 }
 
-/// One statement of a BATCH.
 #[derive(Clone, Debug)]
 pub(crate) struct BatchedStatement {
     pub(crate) source: StatementSource,

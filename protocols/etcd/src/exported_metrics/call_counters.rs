@@ -60,11 +60,9 @@ pub(crate) struct CallCounters {
     operations: BTreeMap<&'static str, OperationCounters>,
 }
 
-/// Counters of one operation.
 struct OperationCounters {
     /// The node's own metric, which all protocols have.
     requests: Counter,
-    /// The operation as labels.
     labels: String,
     started: AtomicU64,
     /// Number of ended calls by code.

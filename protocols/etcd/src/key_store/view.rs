@@ -141,7 +141,6 @@ impl<'a> View<'a> {
         Ok((read(&state.records)?, now))
     }
 
-    /// Returns the revisions of the view.
     pub(super) fn revisions(&self) -> Result<Revisions, ReadError> {
         match self.revisions.get() {
             Some(revisions) => Ok(revisions),

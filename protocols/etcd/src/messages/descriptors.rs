@@ -17,7 +17,6 @@ pub(crate) struct MessageType {
 }
 
 impl MessageType {
-    /// Returns the name of the message.
     pub(crate) fn name(&self) -> &'static str {
         self.name
     }

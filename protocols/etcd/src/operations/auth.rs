@@ -112,7 +112,6 @@ async fn require_login(service: &EtcdService, caller: &Caller, is_required: bool
     change(service, caller, AccessChange::RequireLogin { protocol: NAME.to_owned(), is_required }).await
 }
 
-/// Creates a user.
 pub(crate) fn user_add(service: Arc<EtcdService>, caller: Caller, request: Bytes) -> Response {
     Box::pin(async move {
         service.check_admin(&caller)?;
@@ -162,7 +161,6 @@ async fn password_verifiers(
     Ok(service.authenticator.hash_password(name, password, service.entropy.bytes()).await?)
 }
 
-/// Deletes a user.
 pub(crate) fn user_delete(service: Arc<EtcdService>, caller: Caller, request: Bytes) -> Response {
     let protects_root = service.requires_login();
     change_roles(service, caller, request, move |access, AuthUserDeleteRequest { name }| {
@@ -203,7 +201,6 @@ pub(crate) fn user_list(service: Arc<EtcdService>, caller: Caller, _: Bytes) -> 
     })
 }
 
-/// Grants a role to a user.
 pub(crate) fn user_grant_role(service: Arc<EtcdService>, caller: Caller, request: Bytes) -> Response {
     change_roles(service, caller, request, |access, AuthUserGrantRoleRequest { user, role }| {
         let known = find_user(access, &user)?;
@@ -221,7 +218,6 @@ pub(crate) fn user_grant_role(service: Arc<EtcdService>, caller: Caller, request
     })
 }
 
-/// Revokes a role from a user.
 pub(crate) fn user_revoke_role(service: Arc<EtcdService>, caller: Caller, request: Bytes) -> Response {
     let protects_root = service.requires_login();
     change_roles(service, caller, request, move |access, AuthUserRevokeRoleRequest { name, role }| {
@@ -261,7 +257,6 @@ pub(crate) fn role_add(service: Arc<EtcdService>, caller: Caller, request: Bytes
     })
 }
 
-/// Deletes a role.
 pub(crate) fn role_delete(service: Arc<EtcdService>, caller: Caller, request: Bytes) -> Response {
     change_roles(service, caller, request, |access, AuthRoleDeleteRequest { role }| {
         if role == ROOT {

@@ -30,7 +30,6 @@ const LEADER_TIMEOUT: Duration = Duration::from_secs(7);
 /// Time between two attempts to get an answer from the leader.
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 
-/// Creates a lease.
 pub(crate) fn lease_grant(
     service: Arc<EtcdService>,
     caller: Caller,

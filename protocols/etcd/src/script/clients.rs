@@ -257,7 +257,6 @@ impl ScriptClients {
     }
 }
 
-/// A watch stream.
 struct WatchStream {
     call: GrpcCall,
     /// Ids of its watchers.

@@ -81,7 +81,7 @@ impl Service {
             // Only the leader decides which sessions and znodes have expired.
             leader_only: from.is_none(),
         };
-        let Some(missing) = self.server.znodes_to_load(entry) else {
+        let Some(uncached) = self.server.znodes_to_load(entry) else {
             return self.propose_now(&principal, proposal, completion);
         };
         let from = from.map(|(connection, tag)| (connection.clone(), tag));
@@ -89,7 +89,7 @@ impl Service {
             connection.mark_waiting(*tag);
         }
         let service = self.clone();
-        missing.load_then(move |found| {
+        uncached.load_then(move |found| {
             let connection = from.as_ref().map(|(connection, _)| connection);
             let is_fenced = connection
                 .map(|connection| connection.is_fenced.lock().unwrap_or_else(PoisonError::into_inner));

@@ -72,7 +72,6 @@ pub(crate) fn connect(frame: &[u8]) -> Result<ConnectRequest<'_>, JuteError> {
     })
 }
 
-/// The header of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct RequestHeader {
     /// The client's number for the request, which the response repeats.
@@ -130,30 +129,25 @@ pub(crate) enum ZnodeChange<'a> {
         data: Option<&'a [u8]>,
         /// The access control list.
         acl: Vec<Ace<'a>>,
-        /// The create mode.
         mode: i32,
         /// Kind of create request that the client sent.
         form: CreateForm,
     },
     /// delete.
     Delete {
-        /// Path of the znode.
         path: &'a str,
         /// The version that the znode must have. -1 means any version.
         version: i32,
     },
     /// setData.
     SetData {
-        /// Path of the znode.
         path: &'a str,
-        /// The new data.
         data: Option<&'a [u8]>,
         /// The version that the znode must have. -1 means any version.
         version: i32,
     },
     /// setACL, which is not allowed in a multi.
     SetAcl {
-        /// Path of the znode.
         path: &'a str,
         /// The new list.
         acl: Vec<Ace<'a>>,
@@ -162,7 +156,6 @@ pub(crate) enum ZnodeChange<'a> {
     },
     /// check, which is allowed only in a multi.
     Check {
-        /// Path of the znode.
         path: &'a str,
         /// The version that the znode must have. -1 means any version.
         version: i32,

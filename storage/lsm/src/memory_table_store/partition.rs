@@ -80,7 +80,7 @@ impl Partition {
     ///
     /// Deletions of rows that differ only in the time of their death count as equal. Such deletions come from a client
     /// that has repeated a request. It does no harm if replicas purge them at different times.
-    pub(crate) fn missing(&self, change: &PartitionChange) -> Vec<PartitionChange> {
+    pub(crate) fn not_stored(&self, change: &PartitionChange) -> Vec<PartitionChange> {
         match change {
             PartitionChange::Row { clustering, cells, elements } => {
                 let (mut cells, mut elements) = (cells.clone(), elements.clone());

@@ -83,11 +83,11 @@ impl MemoryTableStore {
 
     /// Returns the parts of `mutations` that this store does not contain. The mutations must come from a raw read of a
     /// store that contains everything that this store contains.
-    pub(crate) fn missing(&self, mutations: &[Mutation]) -> Vec<Mutation> {
+    pub(crate) fn not_stored(&self, mutations: &[Mutation]) -> Vec<Mutation> {
         let missing = mutations.iter().map(|Mutation { table, key, changes }| {
             let empty = Partition::new(key.clone());
             let stored = self.partitions.get(&(*table, (self.tokens)(key), key.clone())).unwrap_or(&empty);
-            let changes = changes.iter().flat_map(|change| stored.missing(change)).collect();
+            let changes = changes.iter().flat_map(|change| stored.not_stored(change)).collect();
             Mutation { table: *table, key: key.clone(), changes }
         });
         missing.filter(|mutation| !mutation.changes.is_empty()).collect()

@@ -19,7 +19,6 @@ use crate::history::OpId;
 /// takes about `2^(n / 2)` steps.
 const SEARCHED_MAX: usize = 24;
 
-/// The checker.
 #[derive(Default)]
 pub(crate) struct CounterChecker {
     additions: BTreeMap<OpId, Addition>,

@@ -20,7 +20,6 @@ pub(crate) enum Partition {
     Cells(u8),
     /// One register, which clients change by conditional writes.
     Register(u8),
-    /// Counters.
     Counters,
 }
 
@@ -35,7 +34,6 @@ impl Partition {
         Partition::Counters,
     ];
 
-    /// Returns the partition key.
     pub(crate) fn key(self) -> Bytes {
         Bytes::from(self.to_string())
     }

@@ -30,7 +30,7 @@ pub(super) fn bind(create: &CreateTable, scope: &BindScope<'_>) -> Result<Schema
     scope.reject_system(keyspace)?;
     check_clauses(create)?;
     if !scope.schema.keyspaces.contains_key(keyspace) {
-        return Err(keyspace::missing(keyspace));
+        return Err(keyspace::unknown_keyspace(keyspace));
     }
     if scope.schema.table(keyspace, name).is_some() {
         let exists = already_exists(keyspace, &ChangeTarget::Table(name.to_owned()));

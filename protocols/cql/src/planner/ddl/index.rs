@@ -36,7 +36,7 @@ pub(super) fn create(create: &CreateIndex, scope: &BindScope<'_>) -> Result<Sche
     let class = custom_class(create);
     let given = given_options(create, class.is_some())?;
     let Some(found) = scope.schema.keyspaces.get(keyspace) else {
-        return Err(keyspace::missing(keyspace));
+        return Err(keyspace::unknown_keyspace(keyspace));
     };
     let Some(table) = found.tables.get(table_name) else {
         return Err(CqlError::Invalid(format!("Table '{table_name}' doesn't exist")));

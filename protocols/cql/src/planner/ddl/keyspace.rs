@@ -93,7 +93,7 @@ pub(super) fn alter(
         return Err(options::missing_class());
     }
     let Some(keyspace) = scope.schema.keyspaces.get(name) else {
-        return no_change(if_exists, missing(name));
+        return no_change(if_exists, unknown_keyspace(name));
     };
     let durable_writes = properties.durable_writes.transpose()?;
     let mut altered = Keyspace::clone(keyspace);
@@ -112,7 +112,7 @@ pub(super) fn alter(
 }
 
 /// Returns Cassandra's error for a keyspace that does not exist.
-pub(super) fn missing(name: &str) -> CqlError {
+pub(super) fn unknown_keyspace(name: &str) -> CqlError {
     CqlError::Invalid(format!("Keyspace '{name}' doesn't exist"))
 }
 

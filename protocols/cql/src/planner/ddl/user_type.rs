@@ -23,7 +23,7 @@ pub(super) fn create(
     let (keyspace, name) = scope.resolve(name)?;
     scope.reject_system(keyspace)?;
     let Some(found) = scope.schema.keyspaces.get(keyspace) else {
-        return Err(keyspace::missing(keyspace));
+        return Err(keyspace::unknown_keyspace(keyspace));
     };
     if found.types.contains_key(name) {
         let exists = already_exists(keyspace, &ChangeTarget::Type(name.to_owned()));

@@ -17,7 +17,6 @@ use crate::{
     },
 };
 
-/// A function on a collection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum CollectionFunction {
     /// The keys of a map, as a set.

@@ -48,7 +48,6 @@ enum Fit {
 
 /// An argument of a call.
 pub(in crate::planner) enum Argument<'t> {
-    /// A value of this type.
     Typed(CqlType),
     /// The result of arithmetic such as `1 + 2`, with its preferred type. The result can also have another type,
     /// because the literals in it can. The type is `None` if the term is ambiguous or invalid. Planning such a term

@@ -14,7 +14,6 @@ const MAX_VALUES: usize = 1 << 20;
 /// Maximum number of nested levels of a value that error messages show.
 const MAX_SHOWN_LEVELS: usize = 16;
 
-/// A JSON value.
 #[derive(Debug)]
 pub(crate) enum JsonValue<'t> {
     Null,

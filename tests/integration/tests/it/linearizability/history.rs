@@ -31,15 +31,24 @@ pub(crate) enum OpKind {
     Expired,
 }
 
-/// A change of one znode.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum ZnodeChange {
     /// Creates the znode. The name of a sequential znode is `path` followed by a number.
-    Create { path: String, value: u64, ephemeral: bool, sequential: bool },
+    Create {
+        path: String,
+        value: u64,
+        ephemeral: bool,
+        sequential: bool,
+    },
     /// Sets the data if the znode has this version, or in any case if `version` is `None`.
-    Set { path: String, value: u64, version: Option<i32> },
-    /// Deletes the znode.
-    Delete { path: String },
+    Set {
+        path: String,
+        value: u64,
+        version: Option<i32>,
+    },
+    Delete {
+        path: String,
+    },
 }
 
 impl ZnodeChange {

@@ -16,7 +16,6 @@ pub(super) enum RegisterRequest {
     Replace(u64, u64),
     /// Deletes the row if it exists.
     Delete,
-    /// Reads the value.
     Read,
 }
 

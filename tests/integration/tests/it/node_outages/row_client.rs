@@ -117,7 +117,6 @@ pub(super) struct RowClient {
     requests_left: u32,
     /// The last value that this client wrote to a register. Each client uses its own range of values.
     value: u64,
-    /// All plain rows of this client.
     plain_rows: Vec<PlainRow>,
     /// Requests for registers, each with the number of the register.
     pub(super) register_history: Vec<(u64, Operation<Register>)>,
