@@ -230,6 +230,16 @@ fn owners_in_region<'n>(walk: impl Iterator<Item = &'n NodeDescriptor>, copies: 
     owners
 }
 
+/// Returns whether the owners of a keyspace follow from the settings that clients want, no former owner has to
+/// remove rows, and no rows were lost.
+pub(crate) fn is_settled(keyspace: &Keyspace) -> bool {
+    let Ring { replication, change, former_owners, lost_ranges, .. } = &*keyspace.ring;
+    change.is_none()
+        && former_owners.is_empty()
+        && lost_ranges.is_empty()
+        && *replication == keyspace.replication
+}
+
 #[cfg(test)]
 pub(crate) mod tests {
     use api::Locality;
@@ -335,14 +345,4 @@ pub(crate) mod tests {
         assert_eq!(needed(&[by_region, ("r", "2")]), [true, false]);
         assert_eq!(needed(&[by_region, ("r", "1"), ("q", "1")]), [false, true]);
     }
-}
-
-/// Returns whether the owners of a keyspace follow from the settings that clients want, no former owner has to
-/// remove rows, and no rows were lost.
-pub(crate) fn is_settled(keyspace: &Keyspace) -> bool {
-    let Ring { replication, change, former_owners, lost_ranges, .. } = &*keyspace.ring;
-    change.is_none()
-        && former_owners.is_empty()
-        && lost_ranges.is_empty()
-        && *replication == keyspace.replication
 }

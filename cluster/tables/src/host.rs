@@ -15,6 +15,10 @@ pub trait TablesHost: Send + Sync {
 }
 
 /// An event for the event loop.
+#[expect(
+    clippy::large_enum_variant,
+    reason = "most events are those of Paxos, which should need no allocation"
+)]
 pub enum TablesEvent {
     /// Goes to [`PaxosDriver::react`](crate::PaxosDriver::react).
     Paxos(PaxosEvent),

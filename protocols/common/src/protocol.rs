@@ -34,8 +34,10 @@ pub struct ProtocolSpec {
     /// Returns a command with which a user can try the listener at this address.
     pub example: fn(SocketAddr) -> String,
     /// Reads the settings of the protocol. The server has read `tls`, and rejects what the protocol leaves unread.
-    pub configure: fn(&mut SettingsSection, NodeLimits) -> Result<Box<dyn ProtocolSettings>, Error>,
+    pub configure: Configure,
 }
+
+type Configure = fn(&mut SettingsSection, NodeLimits) -> Result<Box<dyn ProtocolSettings>, Error>;
 
 /// Limits of the node, from which defaults of a protocol may follow.
 #[derive(Clone, Copy, Debug)]
