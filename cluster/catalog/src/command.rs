@@ -17,9 +17,8 @@ use crate::{record, ring_change::RingStep};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum CatalogCommand {
     /// Changes the schema. The change is rejected if its plan is outdated, which the fingerprint shows
-    /// ([`crate::outdated_plan`]). The fingerprint is `None` if the plan cannot become outdated.
-    /// `author` is the role of the client that makes the change, or `None` if no client has
-    /// logged in.
+    /// ([`crate::outdated_plan`]). The fingerprint is `None` if the plan cannot become outdated. `author` is the role
+    /// of the client that makes the change, or `None` if no client has logged in.
     ChangeSchema { change: SchemaChange, fingerprint: Option<u64>, author: Option<RoleId> },
     /// Registers a node that has started, with its current addresses. The node is either the first one of the cluster,
     /// or already has an id from an earlier `JoinNode` command.

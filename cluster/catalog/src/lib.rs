@@ -3,9 +3,8 @@
 //!
 //! - `state`, `table_alteration`, `indexes`, `roles`, `nodes_and_groups` and `announced_nodes` contain the
 //!   data and the rules for changing it.
-//! - `state_machine` applies each `command`, and `durable_state` stores the result. `record` encodes
-//!   both. `outdated_plan` finds out whether a schema change was planned for an
-//!   outdated schema.
+//! - `state_machine` applies each `command`, and `durable_state` stores the result. `record` encodes both.
+//!   `outdated_plan` finds out whether a schema change was planned for an outdated schema.
 //! - `placement` and [`reconcile`] decide which commands the cluster needs next. [`join`] decides which nodes may
 //!   join.
 //! - `token_placement` chooses the tokens of a node, and `ring_placement` the nodes that store a keyspace.

@@ -76,18 +76,15 @@ impl CatalogPeerAuthorizer {
         let completion = on_completion(move |status: Result<NodeStatus, Error>| {
             let cluster = own.context.published.cluster();
             match status.and_then(|status| own.decide(&cluster, &request, &status)) {
-                Ok(JoinDecision::Known(node)) => match address_change(&cluster, node, request) {
-                    Some(command) => own.accept_after(&command, Some(node), respond),
+                Ok(JoinDecision::Known(node)) => match address_change(&cluster, node, request.clone()) {
+                    Some(command) => own.accept_after(&command, request, Some(node), respond),
                     None => respond(own.acceptance(node)),
                 },
                 Ok(JoinDecision::Assign { replaces }) => {
-                    let command = CatalogCommand::JoinNode { node: joining_node(request), replaces };
-                    own.accept_after(&command, None, respond);
+                    let command = CatalogCommand::JoinNode { node: joining_node(request.clone()), replaces };
+                    own.accept_after(&command, request, None, respond);
                 }
-                Err(cause) if join::is_removed(&cluster, &request) => {
-                    respond(JoinResponse::Removed(cause.to_string()));
-                }
-                Err(cause) => respond(JoinResponse::rejection(&cause)),
+                Err(cause) => respond(own.rejection(&request, &cause)),
             }
         });
         self.context.post(Event::GetStatus { completion });
@@ -112,15 +109,24 @@ impl CatalogPeerAuthorizer {
     fn accept_after(
         self,
         command: &CatalogCommand,
+        request: JoinRequest,
         known: Option<NodeId>,
         respond: impl FnOnce(JoinResponse) + Send + 'static,
     ) {
         let catalog = self.catalog.clone();
         let applied = on_completion(move |assigned: Result<u64, Error>| match assigned {
             Ok(id) => respond(self.acceptance(known.unwrap_or(NodeId(id)))),
-            Err(cause) => respond(JoinResponse::rejection(&cause)),
+            Err(cause) => respond(self.rejection(&request, &cause)),
         });
         catalog.propose_command(command, applied);
+    }
+
+    /// Returns the response to a request that has failed. A removed node must know this, to hand over its writes.
+    fn rejection(&self, request: &JoinRequest, cause: &Error) -> JoinResponse {
+        match join::is_removed(&self.context.published.cluster(), request) {
+            true => JoinResponse::Removed(cause.to_string()),
+            false => JoinResponse::rejection(cause),
+        }
     }
 
     fn acceptance(&self, node: NodeId) -> JoinResponse {

@@ -26,7 +26,7 @@ pub(crate) struct ReplayResult {
     pub(crate) clock_bound: Hlc,
     /// LSN of the record that contains `clock_bound`.
     pub(crate) clock_bound_at: Lsn,
-    /// Latest known incarnation of each other node, and the LSN of the record that contains them.
+    /// Latest known incarnation of each other node, and the LSN of the record that stores this list.
     pub(crate) incarnations: (Vec<(NodeId, IncarnationId)>, Lsn),
     /// LSN of the last record with mutations.
     pub(crate) tables_lsn: Lsn,

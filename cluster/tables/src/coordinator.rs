@@ -1,8 +1,8 @@
 //! Implements [`api::Tables`]: checks the requests of clients, and coordinates them.
 //!
 //! [`mod@write`] adds a write to the queue of the log, and sends it to the other owners of the rows, if there are
-//! any. If different nodes store the partitions of a logged batch,
-//! the [`batch_log`] makes sure that all of them get their parts. [`write_service`] receives the writes of other nodes.
+//! any. If different nodes store the partitions of a logged batch, the [`batch_log`] makes sure that all of them get
+//! their parts. [`write_service`] receives the writes of other nodes.
 
 mod batch_log;
 mod batch_log_search;
@@ -47,6 +47,7 @@ use write_service::WriteService;
 /// Maximum number of rows that a read scans for one page, including deleted rows. At up to 1 µs per row, a read
 /// occupies its thread for at most 2 ms.
 const SCAN_ROWS_MAX: u64 = 2_000;
+
 /// Implements [`api::Tables`].
 #[derive(Clone)]
 pub struct TablesHandle {

@@ -58,7 +58,7 @@ pub fn rows_moved() -> Error {
 /// and until no writes with older timestamps can arrive. The value is the default of Cassandra's `gc_grace_seconds`.
 const DELETIONS_KEPT_SECONDS: u64 = 864_000;
 
-/// Returns the properties of all tables, of all indexes, whose entries are stored like rows, and of the batch log.
+/// Returns the properties of every table, every index and the batch log. An index stores its entries as rows.
 /// `local` is this node.
 pub(crate) fn tables_of(schema: &Schema, local: NodeId) -> BTreeMap<TableId, Arc<TableInfo>> {
     let mut infos = BTreeMap::from([(BATCH_LOG, Arc::new(batch_log_info(local)))]);

@@ -26,7 +26,7 @@ pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
     configure: |section, _| Ok(Box::new(Settings::read(section)?)),
 };
 
-/// The CQL protocol on one node. The state for clients exists only if there is a listener.
+/// What a node needs to begin serving CQL. Only a node with a listener creates a [`CqlServer`] from it.
 struct CqlProtocol {
     settings: Settings,
     clock: Clock,

@@ -139,7 +139,8 @@ pub(crate) async fn run_session_expiry(service: Arc<Service>) {
         }
         let wait_ms = expire(&service).min(session_heartbeats::send_heartbeats(&service));
         gauges.set(&server);
-        max_pause_ms = wait_ms + u64::from(server.settings.tick_ms);
+        // The work of this loop is no pause.
+        max_pause_ms = (server.now_ms() - now_ms) + wait_ms + u64::from(server.settings.tick_ms);
         runtime::time::sleep(Duration::from_millis(wait_ms)).await;
     }
 }

@@ -35,6 +35,8 @@ use crate::table_range::{TableRange, ranges_of};
 const SESSIONS_MAX: usize = 8;
 /// Time between two checks whether rows have to be copied.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+/// Space in a record of the log for each range that a command reports as copied, in bytes. A range needs at most 34.
+const COPIED_RANGE_BYTES: usize = 64;
 /// Minimum and maximum time after which a session is repeated that has not copied everything. The time doubles with
 /// each attempt.
 const RETRY_LIMITS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
@@ -159,16 +161,19 @@ impl Repairer {
     /// Tells the catalog which ranges are copied. If this fails, the next check repeats it.
     async fn record_copied_ranges(&self, schema: &Schema) {
         let removed = removed_nodes(&self.context.published.cluster());
+        let ranges_per_command =
+            (self.context.settings.max_record_bytes as usize / COPIED_RANGE_BYTES).max(1);
         for keyspace in schema.keyspaces.values() {
             let copied = self.copy_sessions().copied_ranges(keyspace, &removed);
-            if !copied.is_empty() {
+            for ranges in copied.chunks(ranges_per_command) {
                 let (id, version) = (keyspace.id, keyspace.ring.version);
-                let step = RingStep::Copied(copied);
+                let step = RingStep::Copied(ranges.to_vec());
                 let (completion, recorded) = api::completion();
                 let command = CatalogCommand::StepRing { keyspace: id, version, step };
                 self.catalog.propose_command(&command, completion);
                 if let Err(cause) = recorded.await {
                     tracing::info!("the catalog has not recorded which ranges are copied: {cause}");
+                    break;
                 }
             }
         }

@@ -98,6 +98,7 @@ impl TablesHandle {
             owners: id.owners.clone(),
             round,
             reservation,
+            has_time_limit: true,
         };
         Ok((id, parts, write))
     }

@@ -95,6 +95,8 @@ pub(super) struct OwnWrite {
     pub(super) owners: Vec<NodeId>,
     pub(super) round: WriteRound,
     pub(super) reservation: MemoryReservation,
+    /// `false` if this node stores the whole table alone. Its writes then need no timer, and wait as long as the disk does.
+    pub(super) has_time_limit: bool,
 }
 
 impl TablesHandle {
@@ -234,8 +236,17 @@ impl TablesHandle {
         let request = StoreRequest::new(&schema, &mutations);
         let record = with_entries(request.record(), &entries);
         self.check_record(record.len())?;
-        let (request, owners) = (request.bytes, plan.range.owners);
-        Ok(PreparedWrite::Own(OwnWrite { mutations, entries, request, record, owners, round, reservation }))
+        let (request, owners, has_time_limit) = (request.bytes, plan.range.owners, !plan.info.is_only_here);
+        Ok(PreparedWrite::Own(OwnWrite {
+            mutations,
+            entries,
+            request,
+            record,
+            owners,
+            round,
+            reservation,
+            has_time_limit,
+        }))
     }
 
     /// Adds to counters at an owner of the partition. The owner changes its own subtotals, and sends them to the other
@@ -257,9 +268,12 @@ impl TablesHandle {
         };
         let (required, ring_version) = (plan.requirement.required(), plan.info.ring.version);
         if plan.has_subtotals(self.local) {
-            let has_others = plan.range.owners.len() > 1;
-            let completion =
-                if has_others { limit_counter_time(&self.context, required, completion) } else { completion };
+            let has_time_limit = !plan.info.is_only_here;
+            let completion = if has_time_limit {
+                limit_counter_time(&self.context, required, completion)
+            } else {
+                completion
+            };
             return self.add_here(counters, round, ring_version, completion);
         }
         if matches!(origin, WriteOrigin::Forwarded { .. }) {
@@ -354,11 +368,10 @@ impl OwnWrite {
             // The timestamp of the write may come from this node.
             tables.log.write_now();
         }
-        // Without other owners, there is nothing to wait for but the disk. A timer would cost a wake-up of its thread.
-        if self.owners != [tables.local] {
+        if self.has_time_limit {
             write.limit_time();
-            write.send(&self.owners, &self.request);
         }
+        write.send(&self.owners, &self.request);
     }
 }
 

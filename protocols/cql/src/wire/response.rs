@@ -61,7 +61,7 @@ pub(crate) struct ResponseHeader {
     pub(crate) version: Version,
     /// Stream id of the request, which the response repeats.
     pub(crate) stream: i16,
-    /// Compression of bodies that the client has chosen in STARTUP, if any.
+    /// Algorithm that compresses the body, if the client has chosen one in STARTUP.
     pub(crate) compression: Option<Compression>,
     /// Id of the request's trace, if the client has asked for one.
     pub(crate) trace_id: Option<u128>,

@@ -36,7 +36,7 @@ impl Cluster {
         let request = process.node_core.join_request(other_address());
         CatalogPeerAuthorizer::new(&self.node(to).node_core)
             .join(request, |response| done.complete(Ok(response)));
-        self.run_ticks(5);
+        self.run_ticks(DETECTION_TICKS);
         response.result_now().unwrap()
     }
 
@@ -92,5 +92,17 @@ fn a_stopped_node_may_move_to_another_address_unless_it_was_removed() {
 
     cluster.node(1).set_node_state(NodeId(3), NodeState::Removed);
     cluster.run_ticks(5);
+    assert!(matches!(cluster.announce(&moved, 2), JoinResponse::Removed(_)));
+}
+
+#[test]
+fn a_moved_node_learns_of_its_removal_from_a_node_that_did_not_know_it_yet() {
+    let mut cluster = Cluster::registered(1, 3, tiny());
+    cluster.crash(3);
+    cluster.run_ticks(DETECTION_TICKS);
+    let moved = cluster.start_copy(3);
+    cluster.node(1).set_node_state(NodeId(3), NodeState::Removed);
+    while cluster.step(1, true) {}
+    cluster.network.to.lock().unwrap().remove(&NodeId(2));
     assert!(matches!(cluster.announce(&moved, 2), JoinResponse::Removed(_)));
 }
