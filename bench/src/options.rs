@@ -270,7 +270,7 @@ mod tests {
     #[test]
     fn without_arguments_all_regular_suites_run() {
         let options = parse("").unwrap();
-        assert_eq!(options.suites, Suite::ALL[..7], "all suites that do not have to be named");
+        assert_eq!(options.suites, Suite::ALL[..4], "all suites that do not have to be named");
         assert_eq!((options.rounds_of(Suite::Failover), options.outage_seconds), (100, 60));
         assert_eq!(options.servers_of(Suite::ZooKeeper), [ServerKind::Holdfast, ServerKind::ZooKeeper]);
     }

@@ -675,7 +675,6 @@ mod tests {
         for step in [
             Step::Register(1, 3),
             Step::Define(1, None),
-            Step::Announce(9, true),
             Step::Change(SchemaChange::CreateKeyspace { name: a(), replication, durable_writes: true }),
             Step::Change(SchemaChange::CreateTable(new_table("a", "a", 1))),
             Step::Change(SchemaChange::AlterTable { keyspace: a(), name: a(), alteration }),
@@ -699,6 +698,7 @@ mod tests {
             access(AccessChange::Grant { role: a(), resource: ResourceName::Cluster, permissions }),
             Step::Join(2, None),
             Step::Register(2, 3),
+            Step::Announce(9, true),
             Step::Ring(1, RingStep::Begin),
         ] {
             execute(&mut state, step.clone(), &mut changes)
@@ -707,6 +707,6 @@ mod tests {
         let mut tree = Tree::new();
         write(&mut tree, &mut changes);
         let all: Vec<u8> = tree.into_iter().flat_map(|(key, value)| [key, value]).flatten().collect();
-        assert_eq!((all.len(), core_types::token_of(&all)), (0, 0));
+        assert_eq!((all.len(), core_types::token_of(&all)), (5194, -2_063_972_765_074_358_023));
     }
 }

@@ -436,20 +436,19 @@ mod tests {
             let version_range = VersionRange { min: versions.0, max: versions.1 };
             let replaces = (node > 9).then_some(NodeId(node));
             let (addresses, now_us) = (listener_at(7071), node);
-            let before_start = JoinRequest { host_uuid, identity, locality, version_range, addresses, replaces, now_us, start: None };
-            let length = before_start.encode().len();
+            let without_start = JoinRequest { host_uuid, identity, locality, version_range, addresses, replaces, now_us, start: None };
             let incarnation = Incarnation { number: node, nonce: node, log_found: node, log_durable: node };
             let start = Some(NodeStart { incarnation, nonces: peers.iter().map(|peer| peer.0).collect() });
-            for join_request in [JoinRequest { start, ..before_start.clone() }, before_start] {
+            for join_request in [JoinRequest { start, ..without_start.clone() }, without_start] {
                 let bytes = join_request.encode();
                 let is_valid = |cut: usize| JoinRequest::decode(&bytes[..cut]).is_ok();
-                prop_assert!((0..bytes.len()).all(|cut| is_valid(cut) == (cut == length)));
+                prop_assert!((0..bytes.len()).all(|cut| !is_valid(cut)));
                 prop_assert_eq!(JoinRequest::decode(&bytes), Ok(join_request));
             }
 
             let peers = peers.into_iter().map(|(id, ip, port)| (NodeId(id), SocketAddr::from((ip, port))));
             let welcome = JoinResponse::Accepted { cluster, node: NodeId(node), peers: peers.collect() };
-            for response in [welcome, JoinResponse::Rejected(names.0), JoinResponse::Retry(names.1), JoinResponse::NotInCluster { host_uuid }] {
+            for response in [welcome, JoinResponse::Removed(names.0.clone()), JoinResponse::Rejected(names.0), JoinResponse::Retry(names.1), JoinResponse::NotInCluster { host_uuid }] {
                 prop_assert_eq!(JoinResponse::decode(&response.encode()), Ok(response));
             }
         }

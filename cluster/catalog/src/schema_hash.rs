@@ -14,15 +14,17 @@ pub(crate) fn put_definition(out: &mut Encoder, table: &Table) {
     out.u128(table.uuid);
     out.list(&table.columns, put_column);
     put_map(out, &table.options);
-    out.list(&table.dropped_columns, |out, dropped| {
-        put_column(out, &dropped.column);
-        out.i64(dropped.dropped_at_micros);
-    });
-    out.list(&table.indexes, |out, index| {
+    if !table.dropped_columns.is_empty() {
+        out.list(&table.dropped_columns, |out, dropped| {
+            put_column(out, &dropped.column);
+            out.i64(dropped.dropped_at_micros);
+        });
+    }
+    for index in &table.indexes {
         out.str(&index.name);
         out.str(&index.target);
         put_map(out, &index.options);
-    });
+    }
 }
 
 pub(crate) fn put_user_type(out: &mut Encoder, user_type: &UserType) {
