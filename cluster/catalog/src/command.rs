@@ -47,10 +47,13 @@ pub enum CatalogCommand {
     StepRing { keyspace: KeyspaceId, version: u64, step: RingStep },
 }
 
-/// Proposes commands to the catalog's Raft group.
+/// Proposes commands to the catalog's Raft group, and waits for those of other nodes.
 pub trait CommandProposer: Send + Sync {
     /// Completes when this node has applied the command. The result is the id that the command has assigned, or 0.
     fn propose_command(&self, command: &CatalogCommand, completion: Completion<u64>);
+
+    /// Completes when this node has applied all commands that were committed before the call. Fails without a majority.
+    fn await_committed(&self, completion: Completion<()>);
 }
 
 impl CatalogCommand {

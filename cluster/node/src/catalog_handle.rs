@@ -43,6 +43,10 @@ impl CommandProposer for CatalogHandle {
         });
         self.machines.propose_unchecked(CATALOG_GROUP, proposal, applied);
     }
+
+    fn await_committed(&self, completion: Completion<()>) {
+        self.machines.barrier_unchecked(CATALOG_GROUP, completion);
+    }
 }
 
 /// Fails if the cluster may have nodes with an older build, which cannot decode the change.

@@ -35,6 +35,18 @@ impl StateMachinesHandle {
         }
     }
 
+    /// Begins a barrier whose permit was already checked.
+    pub(crate) fn barrier_unchecked(&self, group: GroupId, completion: Completion<()>) {
+        match self.context.group(group) {
+            Err(cause) => completion.complete(Err(cause)),
+            Ok(group) if self.can_read_locally(&group) => completion.complete(Ok(())),
+            Ok(group) if self.is_disk_full() && group.stalled.load(Ordering::Acquire) => {
+                completion.complete(Err(disk_full()));
+            }
+            Ok(_) => self.context.post(Event::Barrier { group, completion }),
+        }
+    }
+
     /// Returns whether a local read is linearizable without a barrier. This is the case on a leader that is the only
     /// voter or has a valid lease.
     fn can_read_locally(&self, group: &ReplicaShared) -> bool {
@@ -79,16 +91,9 @@ impl api::StateMachines for StateMachinesHandle {
     }
 
     fn barrier(&self, permit: Permit, group: GroupId, completion: Completion<()>) {
-        let replica = permit
-            .check(Action::Read, Resource::StateMachine(group))
-            .and_then(|()| self.context.group(group));
-        match replica {
+        match permit.check(Action::Read, Resource::StateMachine(group)) {
+            Ok(()) => self.barrier_unchecked(group, completion),
             Err(cause) => completion.complete(Err(cause)),
-            Ok(group) if self.can_read_locally(&group) => completion.complete(Ok(())),
-            Ok(group) if self.is_disk_full() && group.stalled.load(Ordering::Acquire) => {
-                completion.complete(Err(disk_full()));
-            }
-            Ok(_) => self.context.post(Event::Barrier { group, completion }),
         }
     }
 

@@ -14,6 +14,7 @@
 //!   [`Settings::row_age_max`](crate::TablesSettings::row_age_max).
 //! - An owner may have read some of these rows again, and sent them just before it got the deletion in the session.
 //!   Such rows cannot arrive any more when the floor is used.
+//! - Before a floor is used, the catalog's majority confirms that the range still has the owners of the session.
 //!
 //! Floors are only in memory. If a node restarts, it purges nothing until the next session. The same is true after each
 //! step of a change of the owners, because new owners must take part in a session too.

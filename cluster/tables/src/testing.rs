@@ -38,6 +38,10 @@ impl CommandProposer for TestHost {
     fn propose_command(&self, _command: &CatalogCommand, completion: api::Completion<u64>) {
         completion.complete(Err(Error::unsupported("this test has no catalog")));
     }
+
+    fn await_committed(&self, completion: api::Completion<()>) {
+        completion.complete(Ok(()));
+    }
 }
 
 impl TestTables {

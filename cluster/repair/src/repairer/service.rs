@@ -189,26 +189,33 @@ impl Repairer {
 
     /// Raises the purge floor of the range that ends with the token `last`, as soon as no rows can arrive any more that
     /// were on their way during the session.
-    fn raise_floor_later(
-        self: &Arc<Self>,
-        table: TableId,
-        ring_version: u64,
-        (last, purge_floor): (Token, Hlc),
-    ) {
+    ///
+    /// The catalog's majority must confirm the ring first. A later ring may have an owner that this node does not know
+    /// of, and that has rows which the deletions hide.
+    fn raise_floor_later(self: &Arc<Self>, table: TableId, ring_version: u64, floor: (Token, Hlc)) {
         let repairer = Arc::downgrade(self);
         let on_timer = move || {
-            let Some(repairer) = repairer.upgrade() else { return };
-            let (context, local) = (repairer.context.clone(), repairer.local);
-            repairer.await_accepted(InjectedBug::FloorBeforeSync, move |applied| {
-                if let Ok(info) = applied.and_then(|()| context.table_info(table))
-                    && info.ring.version == ring_version
-                {
-                    context.purge_floors.raise(table, &info.ring, local, last, purge_floor);
-                    context.wake_maintenance();
+            let Some(catalog) = repairer.upgrade().map(|repairer| repairer.catalog.clone()) else { return };
+            catalog.await_committed(on_completion(move |confirmed| {
+                if let (Ok(()), Some(repairer)) = (confirmed, repairer.upgrade()) {
+                    repairer.raise_floor(table, ring_version, floor);
                 }
-            });
+            }));
         };
         self.context.rpc.after(self.context.settings.row_age_max, Box::new(on_timer));
+    }
+
+    /// Raises a purge floor when all accepted writes can be read, if the table's ring still has this version.
+    fn raise_floor(&self, table: TableId, ring_version: u64, (last, purge_floor): (Token, Hlc)) {
+        let (context, local) = (self.context.clone(), self.local);
+        self.await_accepted(InjectedBug::FloorBeforeSync, move |applied| {
+            if let Ok(info) = applied.and_then(|()| context.table_info(table))
+                && info.ring.version == ring_version
+            {
+                context.purge_floors.raise(table, &info.ring, local, last, purge_floor);
+                context.wake_maintenance();
+            }
+        });
     }
 
     /// Calls `done` when everything that this node has accepted before can be read. With the injected bug `bug`, does

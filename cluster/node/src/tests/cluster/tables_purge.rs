@@ -87,6 +87,29 @@ fn deletions_are_purged_as_soon_as_all_owners_have_them() {
     assert_eq!(context.tables.purged_before_seconds(table), 7, "the batch may still write older rows");
 }
 
+/// The catalog may have added an owner of which the present ones do not know, and which has rows already.
+#[test]
+fn purge_floors_rise_only_if_the_majority_of_the_catalog_confirms_the_owners() {
+    let mut cluster = Cluster::founded(5, 3, tiny(), &[api::CATALOG_GROUP, TALLY_GROUP]);
+    cluster.admit(2..=2);
+    let table = cluster.create_table(&[("replication_factor", "2")]);
+    purge_soon(&mut cluster);
+    // Node 3 stores no rows, but the catalog has no majority without it.
+    let members = Members { learners: [NodeId(2)].into(), ..Members::of([NodeId(1), NodeId(3)]) };
+    drop(cluster.node(1).change_members(api::CATALOG_GROUP, members));
+    let floor_later = |cluster: &mut Cluster| {
+        cluster.run_ticks(PURGE_TICKS);
+        let context = cluster.node(1).shared();
+        context.tables.purge_floors.lowest(table, context.tables.table_info(table).unwrap().ring.version)
+    };
+    assert!(floor_later(&mut cluster) > Hlc(0));
+    cluster.crash(3);
+    let without_majority = floor_later(&mut cluster);
+    assert_eq!(floor_later(&mut cluster), without_majority);
+    cluster.start(3);
+    assert!(floor_later(&mut cluster) > without_majority);
+}
+
 /// Rows that a session has not seen may still arrive for some time. Until then, deletions must hide them.
 #[test]
 fn purge_floors_rise_only_when_no_older_rows_can_arrive() {
