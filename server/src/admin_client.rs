@@ -49,15 +49,16 @@ fn report(client: &NodeClient) -> Result<(String, Vec<String>), ExitError> {
     let (nodes, groups) = (client.get_json("/nodes")?, client.get_json("/groups")?);
     let tables = client.get_json("/tables")?;
     let problems = [find_problems(&nodes, &groups), owner_changes::problems(&tables)].concat();
-    let count = |response: &Value, field: &str| response[field].as_array().map_or(0, Vec::len);
+    let group_names: Vec<_> =
+        groups["groups"].as_array().into_iter().flatten().map(|group| text(&group["name"])).collect();
     let present =
         nodes["nodes"].as_array().into_iter().flatten().filter(|node| node["state"] != "gone").count();
     let text = format!(
-        "cluster {}, version {}: {present} nodes, {} groups, as node {} sees it\n{}{}",
+        "cluster {}, version {}: {present} nodes, as node {} sees it\nRaft groups: {}\n{}{}",
         text(&nodes["name"]),
         nodes["version"],
-        count(&groups, "groups"),
         nodes["seen_by"],
+        group_names.join(", "),
         describe_replicas(&tables),
         owner_changes::describe(&tables)
     );

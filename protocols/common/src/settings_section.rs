@@ -75,7 +75,11 @@ impl SettingsSection {
         let Some(word) = self.get::<String>(key, any_value)? else { return Ok(()) };
         let Some((_, chosen)) = choices.iter().find(|(choice, _)| *choice == word) else {
             let words: Vec<&str> = choices.iter().map(|(choice, _)| *choice).collect();
-            return Err(Error::invalid(format!("{}.{key} must be one of: {}", self.name, words.join(", "))));
+            return Err(Error::invalid(format!(
+                "{}.{key} = {word:?} is not one of: {}",
+                self.name,
+                words.join(", ")
+            )));
         };
         *setting = *chosen;
         Ok(())
@@ -126,7 +130,7 @@ mod tests {
             ("s.count = 10", "s.count = 10 is out of its range"),
             ("s.count = -1", "s.count: invalid value"),
             ("s.count = 'many'", "s.count: invalid type"),
-            ("s.speed = 'warp'", "s.speed must be one of: slow, fast"),
+            ("s.speed = 'warp'", "s.speed = \"warp\" is not one of: slow, fast"),
             ("s.cont = 1", "s.cont is unknown; this section has: count, speed"),
         ] {
             assert!(read(text).is_err_and(|error| error.starts_with(expected)), "{:?}", read(text));
