@@ -42,4 +42,9 @@ pub const REGRESSION_SEEDS: &[RegressionSeed] = &[
         nodes: 5,
         story: "a replica that had installed a snapshot immediately needed the next one, again and again, because its leader kept writing",
     },
+    RegressionSeed {
+        seed: 373,
+        nodes: 3,
+        story: "an owner could purge a deletion after a session among the old owners, because it had not learned of a new one",
+    },
 ];
