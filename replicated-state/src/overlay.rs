@@ -102,7 +102,7 @@ pub struct Merge<A: Iterator, B: Iterator> {
 }
 
 impl<A: Iterator, B: Iterator> Merge<A, B> {
-    /// Creates the merged iterator.
+    /// Creates an iterator that merges two sorted iterators.
     pub fn new(first: A, second: B) -> Merge<A, B> {
         Merge { first: first.peekable(), second: second.peekable() }
     }

@@ -116,7 +116,7 @@ fn may_have_data(cluster: &Cluster, schema: &Schema, node_status: &NodeStatus, i
     has_replica || schema.has_rows_on(id)
 }
 
-/// Returns whether a node is alive, which this node always is.
+/// Returns whether a node is alive. The local node always counts as alive.
 pub(crate) fn is_alive(cluster: &Cluster, node_status: &NodeStatus, id: NodeId) -> bool {
     id == cluster.local || node_status.is_alive(id)
 }

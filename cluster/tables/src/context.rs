@@ -101,7 +101,7 @@ pub struct TablesContext {
 }
 
 impl TablesContext {
-    /// Returns whether a node is alive, which this node always is.
+    /// Returns whether a node is alive. The local node always counts as alive.
     pub fn is_alive(&self, node: NodeId) -> bool {
         node == self.published.local || self.peers.is_alive(node)
     }

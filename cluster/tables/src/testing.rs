@@ -25,7 +25,7 @@ pub struct TestTables {
     log_worker: LogWorker,
 }
 
-/// Stands for the event loop and the catalog of [`TestTables`]. It rejects all commands.
+/// Replaces the event loop and the catalog in [`TestTables`]. It rejects all commands.
 pub struct TestHost;
 
 impl TablesHost for TestHost {

@@ -89,7 +89,7 @@ pub trait ProtocolServer: Send + Sync {
     fn serve(self: Arc<Self>, listener: Listener, host: ProtocolHost, shutdown: Shutdown) -> BoxFuture<()>;
 }
 
-/// Services of a running node.
+/// Gives a protocol access to the services of the running node.
 #[derive(Clone)]
 pub struct ProtocolHost {
     /// The replicated store.

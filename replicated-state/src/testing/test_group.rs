@@ -25,9 +25,9 @@ struct Inner {
     held_entries: Option<VecDeque<(Bytes, Completion<Bytes>)>>,
     /// Barriers that are held back. `None` if barriers complete at once.
     held_barriers: Option<Vec<Completion<()>>>,
-    /// Error of all requests.
+    /// If set, every request fails with this error.
     failure: Option<Error>,
-    /// Error of proposals.
+    /// If set, proposals fail with this error.
     rejection: Option<Error>,
     log: Vec<Bytes>,
     barriers: u32,

@@ -44,7 +44,7 @@ fn entry(kind: u8, name: &str, number: u64, text: &[u8]) -> Bytes {
     out.into_vec().into()
 }
 
-/// The state machine. Clones share the state.
+/// Stores the notes as a replicated state machine. Clones share the state.
 #[derive(Clone)]
 pub(crate) struct Notes {
     clock: Clock,
