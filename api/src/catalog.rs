@@ -362,8 +362,8 @@ pub enum SchemaChange {
         table: String,
         /// Id of the index.
         index: TableId,
-        /// Node that has added the entries. `None` stands for all nodes; only older builds have made such changes.
-        node: Option<NodeId>,
+        /// Node that has added the entries.
+        node: NodeId,
     },
     /// Removes a secondary index and its entries. Needs an `Alter` permit on the cluster.
     DropIndex {
@@ -455,10 +455,8 @@ pub struct VersionRange {
 }
 
 impl VersionRange {
-    /// Versions that this build supports. From version 2 on, the nodes that store tables may change. From
-    /// version 3 on, a single protocol can require a login, and a node with the only copy of some rows cannot be
-    /// replaced.
-    pub const BUILD: VersionRange = VersionRange { min: 1, max: 3 };
+    /// Versions that this build supports.
+    pub const BUILD: VersionRange = VersionRange { min: 3, max: 3 };
 
     /// Returns whether a build with this range can join a cluster of this `version`.
     pub fn supports(self, version: u32) -> bool {
@@ -491,7 +489,7 @@ pub struct NodeDescriptor {
 
 impl NodeDescriptor {
     /// Returns the key that adds a host name to a listener in [`NodeDescriptor::addresses`]: `LISTENER=HOST`. Its value
-    /// is the address of the listener. Nodes with older builds keep such entries and do not use them.
+    /// is the address of the listener.
     pub fn host_name_key(listener: &str, host: &str) -> String {
         format!("{listener}={host}")
     }

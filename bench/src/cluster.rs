@@ -25,7 +25,7 @@ const SETTLE_LIMIT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Combines the servers of a cluster into one value: the first server, which then owns the others.
-pub(crate) fn joined(mut servers: Vec<Server>) -> Server {
+pub fn joined(mut servers: Vec<Server>) -> Server {
     let mut first = servers.remove(0);
     first.others = servers;
     first
@@ -53,7 +53,7 @@ impl NodeLaunch {
 }
 
 /// Prepares the launch of three nodes that bootstrap a cluster in empty folders.
-pub(crate) fn plans(binary: PathBuf, more: &[&str]) -> BenchResult<Vec<NodeLaunch>> {
+pub fn plans(binary: PathBuf, more: &[&str]) -> BenchResult<Vec<NodeLaunch>> {
     let output = Command::new(&binary).args(["token", "--new"]).output()?;
     let token = String::from_utf8(output.stdout)?.trim().to_owned();
     let addresses: Vec<String> =

@@ -53,7 +53,7 @@ async fn measure(kind: ServerKind, data: &Path, keys: u64) -> BenchResult<Value>
     let written = process::size(server.pid())?;
     let get = move |worker, nth| {
         let client = client.clone();
-        async move { client.get(worker, Random::new(nth).next() % keys).await }
+        async move { client.get(worker, Random::new(nth).bits() % keys).await }
     };
     load::each(keys, IN_FLIGHT, get).await?;
     let read = process::size(server.pid())?;

@@ -39,13 +39,13 @@ pub(crate) async fn start() -> BenchResult<Server> {
 }
 
 /// Starts the server with all listeners on the existing folder `data`. Each of `settings` has the form `NAME=VALUE`.
-pub(crate) async fn start_on(data: PathBuf, settings: &[String]) -> BenchResult<Server> {
+pub async fn start_on(data: PathBuf, settings: &[String]) -> BenchResult<Server> {
     let settings = settings.iter().flat_map(|setting| ["--set".to_owned(), setting.clone()]);
     start_with(ServerKind::Holdfast, binary(), data, &settings.collect::<Vec<_>>()).await
 }
 
 /// Returns the path of the server's binary. Its build profile is that of this program.
-pub(crate) fn binary() -> PathBuf {
+pub fn binary() -> PathBuf {
     paths::program("holdfast")
 }
 

@@ -7,8 +7,7 @@
 //!
 //! `bench/README.md` explains how to run the benchmarks and how to read their results.
 //!
-//! Three modules compare responses instead of speed: [`diff`] those of Holdfast and ZooKeeper, [`cql_diff`] those of
-//! Holdfast and Cassandra, and [`etcd_diff`] those of Holdfast and etcd.
+//! `tests/comparisons` starts its servers with this crate too.
 
 #![allow(
     clippy::disallowed_methods,
@@ -20,14 +19,11 @@ pub mod alternation;
 pub mod cluster;
 mod constant_load;
 pub mod cpu_share;
-pub mod cql_diff;
 pub mod cql_features;
 pub mod cql_load;
 pub mod cql_moves;
 pub mod cql_outage;
 pub mod cql_three;
-pub mod diff;
-pub mod etcd_diff;
 pub mod etcd_keys;
 pub mod etcd_load;
 pub mod failover;

@@ -200,7 +200,7 @@ async fn work<L: Load>(client: Arc<L>, phase: Arc<AtomicU8>, worker: usize, work
     let mut random = Random::new(worker as u64);
     while phase.load(Ordering::Relaxed) != STOP {
         let started = Instant::now();
-        let answer = client.operate(worker, work, random.next()).await;
+        let answer = client.operate(worker, work, random.bits()).await;
         let failed = answer.is_err();
         // An operation counts if its response arrives during the measured time. The server's processor time is measured
         // for the same time.
@@ -335,14 +335,14 @@ fn threads_used(before: &BTreeMap<String, u64>, mut after: BTreeMap<String, u64>
 }
 
 /// Fast pseudo-random number generator (SplitMix64). A seed always gives the same numbers.
-pub(crate) struct Random(u64);
+pub struct Random(u64);
 
 impl Random {
-    pub(crate) fn new(seed: u64) -> Random {
+    pub fn new(seed: u64) -> Random {
         Random(seed.wrapping_mul(0xA076_1D64_78BD_642F))
     }
 
-    pub(crate) fn next(&mut self) -> u64 {
+    pub fn bits(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
         let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
         let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
@@ -350,16 +350,16 @@ impl Random {
     }
 
     /// Returns a number below `bound`.
-    pub(crate) fn below(&mut self, bound: usize) -> usize {
-        (self.next() >> 16) as usize % bound
+    pub fn below(&mut self, bound: usize) -> usize {
+        (self.bits() >> 16) as usize % bound
     }
 
-    pub(crate) fn choose<T: Copy>(&mut self, of: &[T]) -> T {
+    pub fn choose<T: Copy>(&mut self, of: &[T]) -> T {
         of[self.below(of.len())]
     }
 
     /// Returns true once in `times` calls, on average.
-    pub(crate) fn rarely(&mut self, times: usize) -> bool {
+    pub fn rarely(&mut self, times: usize) -> bool {
         self.below(times) == 0
     }
 }
@@ -370,7 +370,7 @@ pub(crate) struct Values(Vec<u8>);
 impl Values {
     pub(crate) fn new() -> Values {
         let mut random = Random::new(u64::MAX);
-        Values((0..POOL_BYTES / 8).flat_map(|_| random.next().to_le_bytes()).collect())
+        Values((0..POOL_BYTES / 8).flat_map(|_| random.bits().to_le_bytes()).collect())
     }
 
     /// Returns one of about a million values with `length` bytes.
@@ -463,7 +463,7 @@ mod tests {
     #[test]
     fn values_have_their_length_and_differ() {
         let (values, mut random) = (Values::new(), Random::new(1));
-        let (one, two) = (values.value(random.next(), 1024), values.value(random.next(), 1024));
+        let (one, two) = (values.value(random.bits(), 1024), values.value(random.bits(), 1024));
         assert_eq!((one.len(), two.len()), (1024, 1024));
         assert_ne!(one, two);
         assert_eq!(values.value(u64::MAX, 256).len(), 256);

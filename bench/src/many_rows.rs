@@ -220,7 +220,7 @@ async fn read(client: &Arc<Cql>, rows: u64, reading: Duration) -> BenchResult<Va
             let (mut random, mut latencies) = (Random::new(reader as u64), Latencies::default());
             while begun.elapsed() < reading {
                 let asked = Instant::now();
-                client.read((random.next() % rows) as i64).await?;
+                client.read((random.bits() % rows) as i64).await?;
                 latencies.record(asked.elapsed());
             }
             Ok::<_, String>(latencies)

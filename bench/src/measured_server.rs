@@ -127,7 +127,7 @@ pub struct Server {
     /// Data folder, which is removed when the server is dropped.
     data: Option<PathBuf>,
     /// If this is the first server of a cluster, the other servers of the cluster. Otherwise empty.
-    pub(crate) others: Vec<Server>,
+    pub others: Vec<Server>,
 }
 
 /// Maximum time for a server to become ready.

@@ -100,7 +100,7 @@ async fn measure(data: &Path, znodes: u64) -> BenchResult<Value> {
     let readers = clients.clone();
     let read = move |worker, nth: u64| {
         let clients = readers.clone();
-        async move { clients.read(worker, Random::new(nth).next() % znodes).await }
+        async move { clients.read(worker, Random::new(nth).bits() % znodes).await }
     };
     load::each(znodes, IN_FLIGHT, read).await?;
     let size = process::size(server.pid())?;

@@ -8,6 +8,12 @@ use bytes::Bytes;
 /// Approximate memory use of a change without its key and value, in bytes.
 const CHANGE_BYTES: usize = 160;
 
+/// Maximum size of the records that [`Overlay::load`] keeps, in bytes.
+const MAX_LOADED_BYTES: usize = 1 << 20;
+
+/// Memory that a loaded record counts without its key and value, in bytes. The value may keep a block of the store.
+const LOADED_RECORD_BYTES: usize = 4 << 10;
+
 /// Values by key. `None` stands for a deleted key.
 type Changes = BTreeMap<Bytes, Option<Bytes>>;
 
@@ -20,12 +26,16 @@ pub struct Overlay {
     settling: Changes,
     /// Memory use of `running` and `settling`.
     bytes: (usize, usize),
+    /// Current values of the records that were loaded for coming entries. A change of a record removes it.
+    loaded: Changes,
+    loaded_bytes: usize,
 }
 
 impl Overlay {
     /// Creates an overlay without changes.
     pub fn new(store: Arc<dyn StateStore>) -> Overlay {
-        Overlay { store, running: Changes::new(), settling: Changes::new(), bytes: (0, 0) }
+        let (running, settling, loaded) = Default::default();
+        Overlay { store, running, settling, bytes: (0, 0), loaded, loaded_bytes: 0 }
     }
 
     /// Returns the store below the changes.
@@ -36,7 +46,7 @@ impl Overlay {
     /// Returns the records as they are now. Later changes do not affect them.
     pub fn snapshot(&self) -> Overlay {
         let (running, settling) = (self.running.clone(), self.settling.clone());
-        Overlay { store: self.store.snapshot(), running, settling, bytes: self.bytes }
+        Overlay { running, settling, bytes: self.bytes, ..Overlay::new(self.store.snapshot()) }
     }
 
     /// Returns the approximate memory use of the changes, in bytes.
@@ -48,6 +58,9 @@ impl Overlay {
     pub fn set(&mut self, key: impl Into<Bytes>, value: Option<Vec<u8>>) {
         let key = key.into();
         self.bytes.0 += CHANGE_BYTES + key.len() + value.as_ref().map_or(0, Vec::len);
+        if let Some(loaded) = self.loaded.remove(&key) {
+            self.loaded_bytes -= loaded_size(&key, &loaded);
+        }
         self.running.insert(key, value.map(Bytes::from));
     }
 
@@ -63,9 +76,29 @@ impl Overlay {
         self.bytes = (0, self.bytes.0);
     }
 
+    /// Reads a record from the memory of the store, and keeps it for an entry that is about to be proposed. The entry
+    /// then need not read the store again.
+    ///
+    /// # Errors
+    /// [`ReadError::WouldBlock`] if the record is only on the disk.
+    pub fn load(&mut self, key: Vec<u8>) -> Result<(), ReadError> {
+        if self.loaded.contains_key(&key[..]) {
+            return Ok(());
+        }
+        let value = self.get(&key, ReadTier::Memory)?;
+        let size = loaded_size(&key, &value);
+        // Records remain if their entries were rejected, or have only read them.
+        if self.loaded_bytes + size > MAX_LOADED_BYTES {
+            (self.loaded, self.loaded_bytes) = Default::default();
+        }
+        self.loaded_bytes += size;
+        self.loaded.insert(key.into(), value);
+        Ok(())
+    }
+
     /// Returns the value of `key`.
     pub fn get(&self, key: &[u8], tier: ReadTier) -> Result<Option<Bytes>, ReadError> {
-        match self.running.get(key).or_else(|| self.settling.get(key)) {
+        match [&self.loaded, &self.running, &self.settling].into_iter().find_map(|known| known.get(key)) {
             Some(value) => Ok(value.clone()),
             None => self.store.get(key, tier),
         }
@@ -93,6 +126,10 @@ impl Overlay {
                 .filter_map(|record| record.map(|(key, value)| value.map(|value| (key, value))).transpose()),
         ))
     }
+}
+
+fn loaded_size(key: &[u8], value: &Option<Bytes>) -> usize {
+    LOADED_RECORD_BYTES + key.len() + value.as_ref().map_or(0, Bytes::len)
 }
 
 /// Merges two ascending iterators. If both have an item with the same key, only that of the first one is returned.

@@ -73,7 +73,7 @@ fn main() -> ExitCode {
             let mut server = run::cargo(&root());
             server.args(["build", "--quiet", "--package", "server", "--bin", "holdfast"]);
             let mut cargo = run::cargo(&root());
-            cargo.args(["run", "--quiet", "--package", "bench", "--bin", "bench-diff", "--"]);
+            cargo.args(["run", "--quiet", "--package", "comparisons", "--"]);
             cargo.args(&args[1..]);
             let succeeds = run::succeeds(&mut server) && run::succeeds(&mut cargo);
             if succeeds { ExitCode::SUCCESS } else { ExitCode::FAILURE }

@@ -22,6 +22,8 @@ const TABLE_LIMIT: Duration = Duration::from_secs(30 * 60);
 
 /// Time for the random seeds of the simulator of nodes in `cargo xtask test`, in seconds.
 const SEED_SECONDS: &str = "90";
+/// The same for the simulator of servers.
+const SERVER_SEED_SECONDS: &str = "30";
 
 /// Arguments of `cargo build` for the simulators and for the tests that need simulated sockets. All of them are built
 /// with the same features, so that common dependencies are compiled only once.
@@ -64,7 +66,7 @@ pub(crate) fn test(root: &Path) -> TestCount {
     }
     for (name, args) in [
         ("simulator", &["--seconds", SEED_SECONDS][..]),
-        ("simulated-servers", &[]),
+        ("simulated-servers", &["--seconds", SERVER_SEED_SECONDS]),
         ("simulated-servers", &["--bugs"]),
     ] {
         let started = Instant::now();

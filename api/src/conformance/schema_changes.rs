@@ -181,7 +181,7 @@ impl Program {
             keyspace: "s".into(),
             table: "t".into(),
             index: index.id,
-            node: Some(subject.store().catalog.cluster().local),
+            node: subject.store().catalog.cluster().local,
         };
         self.change(subject, set_ready.clone()).expect("the index exists");
         assert_eq!(only_index(subject), Index { is_ready: true, ..index.clone() });

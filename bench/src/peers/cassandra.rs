@@ -22,7 +22,7 @@ use crate::{
 const ARTIFACTS: [Artifact; 1] = [("org.apache.cassandra", "cassandra-all", "5.0.6")];
 
 /// The default: Cassandra acknowledges a write up to 10 s before its fsync.
-pub(crate) const PERIODIC: &str = "commitlog_sync: periodic\ncommitlog_sync_period: 10000ms\n";
+pub const PERIODIC: &str = "commitlog_sync: periodic\ncommitlog_sync_period: 10000ms\n";
 /// Durable: Cassandra acknowledges a write after its fsync.
 pub(crate) const BATCH: &str = "commitlog_sync: batch\n";
 
@@ -36,13 +36,13 @@ pub(crate) async fn start(kind: ServerKind, commitlog: &str) -> BenchResult<Serv
 }
 
 /// Starts a server on the folder `folder`, which is emptied first.
-pub(crate) async fn start_in(folder: &str, kind: ServerKind, commitlog: &str) -> BenchResult<Server> {
+pub async fn start_in(folder: &str, kind: ServerKind, commitlog: &str) -> BenchResult<Server> {
     let address = NodeAddress::new(Ipv4Addr::LOCALHOST)?;
     CassandraNode::prepare(folder, kind, [commitlog, FASTEST_REPLICA_FIRST], address)?.start().await
 }
 
 /// Starts three nodes that acknowledge writes after their fsync.
-pub(crate) async fn start_three() -> BenchResult<Vec<Server>> {
+pub async fn start_three() -> BenchResult<Vec<Server>> {
     start_cluster(&three_nodes(FASTEST_REPLICA_FIRST)?).await
 }
 

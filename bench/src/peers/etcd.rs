@@ -40,7 +40,7 @@ pub(crate) async fn start() -> BenchResult<Server> {
 }
 
 /// Starts a server on the folder `folder`, which is emptied first.
-pub(crate) async fn start_in(folder: &str) -> BenchResult<Server> {
+pub async fn start_in(folder: &str) -> BenchResult<Server> {
     let data = paths::data(folder);
     paths::emptied(&data)?;
     start_on(data).await

@@ -21,12 +21,12 @@ pub(crate) async fn start() -> BenchResult<Server> {
 }
 
 /// Starts a server on the folder `folder`, which is emptied first, with additional Java system properties.
-pub(crate) async fn start_with(folder: &str, properties: &[String]) -> BenchResult<Server> {
+pub async fn start_with(folder: &str, properties: &[String]) -> BenchResult<Server> {
     launch(ServerKind::ZooKeeper, folder, properties, "").await
 }
 
 /// Starts an ensemble of three servers with additional Java system properties.
-pub(crate) async fn start_three(properties: &[String]) -> BenchResult<Vec<Server>> {
+pub async fn start_three(properties: &[String]) -> BenchResult<Vec<Server>> {
     let mut ensemble = String::new();
     for id in 1..=cluster::NODES {
         ensemble += &format!("server.{id}=127.0.0.1:{}:{}\n", free_port()?, free_port()?);

@@ -470,12 +470,12 @@ mod tests {
                 let options = [("kind".to_owned(), "CUSTOM".to_owned())].into();
                 SchemaChange::CreateIndex { keyspace, table, name, target, options }
             }),
-            3 => (name(), name(), 1..12u64, proptest::option::of(1..4u64)).prop_map(
+            3 => (name(), name(), 1..12u64, 1..4u64).prop_map(
                 |(keyspace, table, index, node)| SchemaChange::SetIndexReady {
                     keyspace,
                     table,
                     index: TableId(index),
-                    node: node.map(NodeId),
+                    node: NodeId(node),
                 }
             ),
             1 => (name(), name()).prop_map(|(keyspace, name)| SchemaChange::DropIndex { keyspace, name }),

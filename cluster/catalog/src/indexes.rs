@@ -40,13 +40,14 @@ impl CatalogState {
         Ok(())
     }
 
-    /// Records that `node` has built an index, or all nodes if `node` is `None`. The index is ready when it was built
-    /// on all nodes that store rows of the keyspace.
+    /// Records that `node` has built an index. The index is ready when all nodes that store rows of the keyspace
+    /// have built it.
     pub(crate) fn set_index_ready(
         &mut self,
         keyspace_name: &str,
         table_name: &str,
-        (id, node): (TableId, Option<NodeId>),
+        id: TableId,
+        node: NodeId,
         changes: &mut StateChanges,
     ) -> Result<(), Error> {
         let ring = self.keyspace_mut(keyspace_name)?.ring.clone();
@@ -56,8 +57,8 @@ impl CatalogState {
             Error::not_found(format!("the table {keyspace_name}.{table_name} has no index with the id {id}"))
         })?;
         if !index.is_ready {
-            index.built_on.extend(node);
-            if node.is_none() || is_built(index, &ring) {
+            index.built_on.insert(node);
+            if is_built(index, &ring) {
                 index.set_ready();
             }
         }
@@ -143,9 +144,9 @@ mod tests {
         SchemaChange::CreateIndex { keyspace, table, name, target: "c".into(), options: [].into() }
     }
 
-    fn set_ready(index: u64, node: Option<u64>) -> SchemaChange {
+    fn set_ready(index: u64, node: u64) -> SchemaChange {
         let (keyspace, table) = ("s".into(), "t".into());
-        SchemaChange::SetIndexReady { keyspace, table, index: TableId(index), node: node.map(NodeId) }
+        SchemaChange::SetIndexReady { keyspace, table, index: TableId(index), node: NodeId(node) }
     }
 
     /// Returns name, id and readiness of each index of a table.
@@ -161,7 +162,7 @@ mod tests {
             assert!(apply(&mut state, change).is_empty());
         }
         assert_eq!(indexes(&state, "t"), [("a", 4, false), ("b", 3, false)]);
-        assert!(apply(&mut state, set_ready(3, None)).is_empty());
+        assert!(apply(&mut state, set_ready(3, 1)).is_empty());
         assert_eq!(indexes(&state, "t"), [("a", 4, false), ("b", 3, true)]);
         let truncate = SchemaChange::TruncateTable { keyspace: "s".into(), name: "t".into() };
         assert_eq!(apply(&mut state, truncate), [1, 4, 3]);
@@ -177,7 +178,7 @@ mod tests {
         Arc::make_mut(&mut keyspace.ring).regions = owners.into();
         assert!(apply(&mut state, create("t", "a")).is_empty());
         for (node, is_ready) in [(2, false), (2, false), (9, false), (1, false), (3, true), (1, true)] {
-            assert!(apply(&mut state, set_ready(3, Some(node))).is_empty());
+            assert!(apply(&mut state, set_ready(3, node)).is_empty());
             assert_eq!(indexes(&state, "t"), [("a", 3, is_ready)], "after node {node}");
         }
         assert!(state.keyspaces["s"].tables["t"].indexes[0].built_on.is_empty());
@@ -187,7 +188,7 @@ mod tests {
     fn an_index_follows_the_ring() {
         let mut state = two_tables();
         assert!(apply(&mut state, create("t", "a")).is_empty());
-        assert!(apply(&mut state, set_ready(3, Some(7))).is_empty());
+        assert!(apply(&mut state, set_ready(3, 7)).is_empty());
         let ring = |owners: &[u64]| {
             let regions = owners.iter().map(|node| (NodeId(*node), String::new())).collect();
             Ring { regions, ..Ring::of_one(NodeId(1), String::new()) }
@@ -212,7 +213,7 @@ mod tests {
         let keyspace = state.keyspace_mut("s").expect("the keyspace exists");
         Arc::make_mut(&mut keyspace.ring).regions = owners.into();
         assert!(apply(&mut state, create("t", "a")).is_empty());
-        assert!(apply(&mut state, set_ready(3, Some(1))).is_empty());
+        assert!(apply(&mut state, set_ready(3, 1)).is_empty());
         assert_eq!(indexes(&state, "t"), [("a", 3, false)]);
         register(&mut state, 6);
         assert_eq!(indexes(&state, "t"), [("a", 3, true)], "node 2 was lost for good");

@@ -297,7 +297,7 @@ mod tests {
             addresses: listener_at(7000 + id as u16),
             ..node(id, "a", state)
         });
-        Cluster { id: 5, version: 1, local: NodeId(1), nodes: nodes.collect(), ..Cluster::default() }
+        Cluster { id: 5, version: 3, local: NodeId(1), nodes: nodes.collect(), ..Cluster::default() }
     }
 
     fn request_from(host_uuid: u128, port: u16) -> JoinRequest {
@@ -352,7 +352,7 @@ mod tests {
 
     #[test]
     fn a_rejected_node_gets_the_reason() {
-        let newer = VersionRange { min: 2, max: 3 };
+        let newer = VersionRange { min: 4, max: 5 };
         for (join_request, reason) in [
             (request_from(9, 7001), "node 1 at 127.0.0.1:7001 is alive"),
             (request_from(3, 7009), "node 3 is gone"),
@@ -364,7 +364,7 @@ mod tests {
             (JoinRequest { identity: Some((6, NodeId(2))), ..request_from(2, 7002) }, "belongs to cluster"),
             (JoinRequest { identity: Some((5, NodeId(2))), ..request_from(9, 7002) }, "has lost its disk"),
             (JoinRequest { identity: Some((5, NodeId(8))), ..request_from(9, 7002) }, "never assigned"),
-            (JoinRequest { version_range: newer, ..request_from(9, 7009) }, "the cluster has version 1"),
+            (JoinRequest { version_range: newer, ..request_from(9, 7009) }, "the cluster has version 3"),
             (
                 JoinRequest { addresses: AdvertisedAddresses::new(), ..request_from(9, 0) },
                 "no address for the listener",

@@ -21,8 +21,6 @@ use crate::{
 
 /// Maximum number of nodes, including removed nodes. This is far more than a single catalog can reasonably serve.
 const MAX_NODES: usize = 4096;
-/// Cluster version from which on a node with the only copy of some rows cannot be replaced.
-const LAST_COPIES_VERSION: u32 = 3;
 /// Maximum number of groups.
 const MAX_GROUPS: usize = 4096;
 
@@ -114,7 +112,8 @@ impl CatalogState {
         }
         // A former owner may change its locality: it only has to remove rows.
         let is_shared = |ring: &Ring| ring.regions.contains_key(&known.id) && !ring.has_only(known.id);
-        if self.stored_keyspace(known.id, is_shared).is_some() {
+        if self.keyspaces.values().any(|keyspace| keyspace.has_rows_on(known.id) && is_shared(&keyspace.ring))
+        {
             return Err(Error::invalid(format!(
                 "node {} stores tables together with other nodes, so its region and zone cannot change from {} and {}",
                 known.id, known.locality.region, known.locality.zone
@@ -126,13 +125,6 @@ impl CatalogState {
             durable_state::put_keyspace(keyspace, changes);
         }
         Ok(())
-    }
-
-    /// Returns a keyspace with tables of which `node` stores rows.
-    fn stored_keyspace(&self, node: NodeId, is_wanted: impl Fn(&Ring) -> bool) -> Option<&str> {
-        let mut keyspaces = self.keyspaces.values();
-        let found = keyspaces.find(|keyspace| keyspace.has_rows_on(node) && is_wanted(&keyspace.ring));
-        found.map(|keyspace| keyspace.name.as_str())
     }
 
     /// Assigns an id to a node and returns the id. A node that already has an id keeps it, and an announced node gets
@@ -161,17 +153,15 @@ impl CatalogState {
         }
         let mut tokens = Vec::new();
         if let Some(old) = replaces {
-            if self.version >= LAST_COPIES_VERSION {
-                last_copies::check_removal(
-                    &self.nodes,
-                    self.keyspaces.values().map(|keyspace| &**keyspace),
-                    old,
-                )?;
-            }
+            last_copies::check_removal(
+                &self.nodes,
+                self.keyspaces.values().map(|keyspace| &**keyspace),
+                old,
+            )?;
             let old = self.find_node(old)?.clone();
             // Another node may already have replaced a removed node, and then has its tokens.
             let is_free = old.state != NodeState::Removed && old.locality.region == node.locality.region;
-            if is_free && self.can_move_rows() {
+            if is_free {
                 tokens.clone_from(&old.tokens);
             }
             self.put_node(NodeDescriptor { state: NodeState::Removed, ..old }, changes);
@@ -222,7 +212,7 @@ impl CatalogState {
         // A decommissioned node may still store outdated rows of former ranges, so it must not get these ranges again.
         let returns = known.state == NodeState::Decommissioning
             && !matches!(state, NodeState::Decommissioning | NodeState::Removed);
-        if returns && self.can_move_rows() {
+        if returns {
             return Err(Error::invalid(format!(
                 "node {id} is being decommissioned, which cannot be cancelled; it can join again with an empty directory"
             )));
@@ -262,15 +252,6 @@ impl CatalogState {
 
     /// Checks that the rows of all tables will have as many copies as now if the node `id` leaves.
     fn check_copies_without(&self, id: NodeId) -> Result<(), Error> {
-        if !self.can_move_rows() {
-            return match self.stored_keyspace(id, |_| true) {
-                Some(keyspace) => Err(Error::unsupported(format!(
-                    "node {id} stores tables of the keyspace {keyspace}, which cannot move to other nodes before all \
-                     nodes are upgraded"
-                ))),
-                None => Ok(()),
-            };
-        }
         let needs_it = |keyspace: &&Arc<Keyspace>| {
             !keyspace.tables.is_empty() && ring_placement::needs_node(&self.nodes, &keyspace.replication, id)
         };

@@ -31,9 +31,6 @@ use crate::{
     state::CatalogState,
 };
 
-/// Cluster version from which on the rows of tables can move to other nodes.
-const MIN_VERSION: u32 = 2;
-
 /// A step in the change of a keyspace's owners.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RingStep {
@@ -88,7 +85,7 @@ pub struct Observed<'o> {
 /// step must wait.
 pub fn next_step(cluster: &Cluster, keyspace: &Keyspace, observed: &Observed<'_>) -> Option<RingStep> {
     let (nodes, ring) = (&cluster.nodes, &keyspace.ring);
-    if cluster.version < MIN_VERSION || keyspace.tables.is_empty() {
+    if keyspace.tables.is_empty() {
         return None;
     }
     let Some(stage) = ring.stage() else {
@@ -129,7 +126,7 @@ pub fn is_move_planned(cluster: &Cluster, keyspace: &Keyspace) -> bool {
         let target = ring_placement::place(nodes, &keyspace.replication, ring.version);
         !keyspace.tables.is_empty() && target.ranges != ring.ranges
     };
-    let rebalances = cluster.version >= MIN_VERSION && rebalances_tables(&cluster.settings);
+    let rebalances = rebalances_tables(&cluster.settings);
     ring.change.is_none() && (keyspace.needs_other_owners(nodes) || rebalances && is_unbalanced())
 }
 
@@ -166,11 +163,6 @@ pub fn blocks_writes(ring: &Ring, is_alive: &dyn Fn(NodeId) -> bool) -> bool {
 }
 
 impl CatalogState {
-    /// Returns whether all nodes can move the rows of tables to other nodes.
-    pub(crate) fn can_move_rows(&self) -> bool {
-        self.version >= MIN_VERSION
-    }
-
     /// Takes a step in the change of a keyspace's owners. `version` is the version of the ring for which the step was
     /// planned.
     ///
@@ -184,9 +176,6 @@ impl CatalogState {
         step: RingStep,
         changes: &mut StateChanges,
     ) -> Result<(), Error> {
-        if !self.can_move_rows() {
-            return Err(Error::unsupported("some nodes have an older version and cannot move rows yet"));
-        }
         let keyspace = self.keyspaces.values().find(|keyspace| keyspace.id == id);
         let keyspace = keyspace.ok_or_else(|| Error::not_found(format!("there is no keyspace {id}")))?;
         let is_current = keyspace.ring.version == version;
@@ -374,7 +363,7 @@ mod tests {
 
     /// Returns a state with a keyspace that has a table.
     fn with_table(nodes: Vec<NodeDescriptor>, replication: BTreeMap<String, String>) -> CatalogState {
-        let mut state = CatalogState { version: MIN_VERSION, nodes, ..CatalogState::default() };
+        let mut state = CatalogState { nodes, ..CatalogState::default() };
         let name = || "s".to_owned();
         let create = SchemaChange::CreateKeyspace { name: name(), replication, durable_writes: true };
         change(&mut state, create).unwrap();
@@ -679,19 +668,5 @@ mod tests {
         assert_eq!(next(&altered), Some(RingStep::Begin));
         state.set_node_state(NodeId(1), NodeState::Decommissioning, &mut StateChanges::new()).unwrap();
         assert_eq!(next(&state), Some(RingStep::Begin));
-    }
-
-    #[test]
-    fn rows_stay_where_they_are_until_all_nodes_can_move_them() {
-        let mut state = CatalogState { version: 1, ..with_new_node() };
-        assert_eq!(leaders_step(&state, &BTreeSet::new(), false), None);
-        let unsupported = Err(ErrorKind::Unsupported);
-        assert_eq!(take(&mut state, RingStep::Begin).map_err(|error| error.kind), unsupported);
-        assert_eq!(alter(&mut state, simple("2")).map_err(|error| error.kind), unsupported);
-        let leaving = state.set_node_state(NodeId(1), NodeState::Decommissioning, &mut StateChanges::new());
-        assert_eq!(leaving.map_err(|error| error.kind), unsupported);
-        state.version = MIN_VERSION;
-        alter(&mut state, simple("2")).unwrap();
-        assert_eq!(leaders_step(&state, &BTreeSet::new(), false), Some(RingStep::Begin));
     }
 }

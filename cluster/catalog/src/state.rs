@@ -116,7 +116,7 @@ impl CatalogState {
                 self.create_index(keyspace, table, index, changes)?;
             }
             SchemaChange::SetIndexReady { keyspace, table, index, node } => {
-                self.set_index_ready(keyspace, table, (*index, *node), changes)?;
+                self.set_index_ready(keyspace, table, *index, *node, changes)?;
             }
             SchemaChange::DropIndex { keyspace, name } => {
                 dropped.push(self.drop_index(keyspace, name, changes)?);
@@ -165,7 +165,7 @@ impl CatalogState {
         let current = self.keyspaces.get(name).ok_or_else(|| keyspace_not_found(name))?;
         let mut altered = Keyspace::clone(current);
         if let Some(replication) = replication {
-            altered.ring = self.new_ring(current, replication)?;
+            altered.ring = self.new_ring(current, replication);
             altered.replication.clone_from(replication);
         }
         if let Some(durable_writes) = durable_writes {
@@ -176,31 +176,18 @@ impl CatalogState {
 
     /// Returns the ring of a keyspace just after a client has chosen other replication settings. If rows must move to
     /// other nodes, the ring stays the same, and then follows the settings step by step.
-    ///
-    /// # Errors
-    /// If rows must move, but not all nodes can move them yet.
-    fn new_ring(
-        &self,
-        keyspace: &Keyspace,
-        replication: &BTreeMap<String, String>,
-    ) -> Result<Arc<Ring>, Error> {
-        let (ring, has_tables) = (&keyspace.ring, !keyspace.tables.is_empty());
+    fn new_ring(&self, keyspace: &Keyspace, replication: &BTreeMap<String, String>) -> Arc<Ring> {
+        let ring = &keyspace.ring;
         let placed = ring_placement::place(&self.nodes, replication, ring.version);
-        if has_tables && self.can_move_rows() {
+        if !keyspace.tables.is_empty() {
             let next = ring_placement::joint(ring, placed);
             let moves_rows = ring.change.is_some() || next.change.is_some();
-            return Ok(if moves_rows { ring.clone() } else { Arc::new(next) });
+            return if moves_rows { ring.clone() } else { Arc::new(next) };
         }
         if placed.ranges == ring.ranges {
-            return Ok(Arc::new(Ring { replication: replication.clone(), ..Ring::clone(ring) }));
+            return Arc::new(Ring { replication: replication.clone(), ..Ring::clone(ring) });
         }
-        if has_tables {
-            return Err(Error::unsupported(format!(
-                "the keyspace {} has tables, whose rows cannot move to other nodes before all nodes are upgraded",
-                keyspace.name
-            )));
-        }
-        Ok(Arc::new(placed))
+        Arc::new(placed)
     }
 
     fn place_ring(&self, replication: &BTreeMap<String, String>, version: u64) -> Arc<Ring> {

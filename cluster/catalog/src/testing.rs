@@ -21,7 +21,11 @@ pub fn cluster(states: &[NodeState]) -> Cluster {
         tokens: vec![id as Token],
         addresses: [].into(),
     };
-    Cluster { version: 2, nodes: (1..).zip(states).map(node).collect(), ..Cluster::default() }
+    Cluster {
+        version: VersionRange::BUILD.max,
+        nodes: (1..).zip(states).map(node).collect(),
+        ..Cluster::default()
+    }
 }
 
 /// Returns a schema with the table `t.t`. Its rows should be on two nodes, and their present owners are in `ring`.

@@ -3,8 +3,8 @@
 use std::{sync::Arc, time::Duration};
 
 use api::{
-    AccessChange, Action, CATALOG_GROUP, Cluster, Completion, MembershipChange, PeerHandler, Permit,
-    Proposal, Resource, Schema, SchemaChange, SchemaEvent, on_completion,
+    Action, CATALOG_GROUP, Cluster, Completion, MembershipChange, PeerHandler, Permit, Proposal, Resource,
+    Schema, SchemaChange, SchemaEvent, on_completion,
 };
 use bytes::Bytes;
 use catalog::{CatalogCommand, CommandProposer};
@@ -17,9 +17,6 @@ use crate::{
     context::NodeContext, membership_change, protocol_service::ProtocolService,
     state_machines::StateMachinesHandle,
 };
-
-/// Cluster version from which on a single protocol can require a login.
-const LOGIN_PER_PROTOCOL_VERSION: u32 = 3;
 
 /// Implements [`api::Catalog`].
 #[derive(Clone)]
@@ -49,17 +46,6 @@ impl CommandProposer for CatalogHandle {
     }
 }
 
-/// Fails if the cluster may have nodes with an older build, which cannot decode the change.
-fn check_version(change: &SchemaChange, version: u32) -> Result<(), Error> {
-    let is_known = !matches!(change, SchemaChange::ChangeAccess(AccessChange::RequireLogin { .. }))
-        || version >= LOGIN_PER_PROTOCOL_VERSION;
-    is_known.then_some(()).ok_or_else(|| {
-        Error::unsupported(
-            "logins for a single protocol need a newer build on all nodes; try again after the upgrade",
-        )
-    })
-}
-
 impl api::Catalog for CatalogHandle {
     fn schema(&self) -> Arc<Schema> {
         self.context.published.schema()
@@ -76,8 +62,7 @@ impl api::Catalog for CatalogHandle {
         planned_on: &Schema,
         completion: Completion<Arc<Schema>>,
     ) {
-        let can_decode = || check_version(&change, self.context.published.cluster().version);
-        match permit.check(Action::Alter, Resource::Cluster).and_then(|()| can_decode()) {
+        match permit.check(Action::Alter, Resource::Cluster) {
             Ok(()) => {
                 let context = self.context.tables.clone();
                 let applied = on_completion(move |result: Result<u64, Error>| match result {

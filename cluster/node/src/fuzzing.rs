@@ -183,7 +183,7 @@ fn commands() -> Vec<Vec<u8>> {
             keyspace: keyspace.clone(),
             table: name.clone(),
             index: TableId(300),
-            node: Some(NodeId(2)),
+            node: NodeId(2),
         },
         SchemaChange::DropIndex { keyspace: keyspace.clone(), name: "i".to_owned() },
     ];

@@ -49,11 +49,11 @@ use hyper::{
 };
 
 use crate::{
-    ConnectionLimits, Shutdown, TlsPolicy,
+    ConnectionLimits, Shutdown,
     connection::{Deadline, DisconnectReason, Encryption, after, expiry, login_failure},
     connection_quota::{LoginDeadline, LoginFailure},
     grpc::is_grpc,
-    serve::{ListenerContext, Server, accept_connections},
+    listener_context::ListenerContext,
     tls_accept::AcceptedClient,
 };
 use memory::{ConnectionMemory, RequestMemory};
@@ -107,19 +107,6 @@ struct UpgradedConnection {
     socket: SharedSocket,
     memory: Arc<ConnectionMemory>,
     shutdown: Shutdown,
-}
-
-/// Accepts connections on `listener` and lets `service` answer their requests until `shutdown`. The parameters and the
-/// end are those of [`serve`](crate::serve()).
-pub async fn serve_http(
-    protocol: &'static str,
-    listener: runtime::net::Listener,
-    limits: ConnectionLimits,
-    tls: TlsPolicy,
-    shutdown: Shutdown,
-    service: Arc<dyn HttpService>,
-) {
-    accept_connections(protocol, listener, limits, tls, shutdown, Server::Http(service)).await;
 }
 
 /// Serves one connection until it ends.

@@ -42,6 +42,7 @@ pub mod grpc;
 mod handler;
 mod http_server;
 mod limits;
+mod listener_context;
 mod memory_budget;
 mod outbox;
 mod protocol;
@@ -61,7 +62,7 @@ pub use distinguished_name::{certificate_subject, is_distinguished_name};
 pub use handler::{CloseReason, ConnectionContext, ConnectionHandler};
 pub use http_server::{
     BodyError, BoxFuture, HttpClient, HttpRequest, HttpResponse, HttpService, RequestBody, ResponseBody,
-    accept_websocket, is_websocket_handshake, serve_http,
+    accept_websocket, is_websocket_handshake,
 };
 pub use limits::ConnectionLimits;
 pub use memory_budget::MemoryBudget;
@@ -69,6 +70,6 @@ pub use outbox::{Outbox, Sealer};
 pub use protocol::{
     DataFolders, NodeLimits, ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup, ProtocolSpec,
 };
-pub use serve::serve;
+pub use serve::{serve, serve_http};
 pub use settings_section::{SettingsSection, any_value, within};
 pub use shutdown::{Shutdown, ShutdownTrigger, shutdown};

@@ -11,6 +11,7 @@ use crate::{
     connection_quota::{ConnectionPermit, LoginDeadline, PendingLogin},
     counters::ConnectionMetrics,
     http_server::{HttpService, run_http_connection},
+    listener_context::ListenerContext,
     outbox::DirectWriter,
     tls_accept::{AcceptedClient, accept_tls},
 };
@@ -36,8 +37,21 @@ pub async fn serve(
     accept_connections(protocol, listener, limits, tls, shutdown, Server::Messages(Box::new(make))).await;
 }
 
+/// Accepts connections on `listener` and lets `service` answer their requests until `shutdown`. The parameters and the
+/// end are those of [`serve`].
+pub async fn serve_http(
+    protocol: &'static str,
+    listener: runtime::net::Listener,
+    limits: ConnectionLimits,
+    tls: TlsPolicy,
+    shutdown: Shutdown,
+    service: Arc<dyn HttpService>,
+) {
+    accept_connections(protocol, listener, limits, tls, shutdown, Server::Http(service)).await;
+}
+
 /// Defines how the connections of a listener are served.
-pub(crate) enum Server {
+enum Server {
     /// A protocol with its own messages. The function creates the handler of each connection.
     Messages(Box<dyn Fn(ConnectionContext) -> Box<dyn ConnectionHandler> + Send + Sync>),
     /// A service that answers requests of HTTP.
@@ -45,7 +59,7 @@ pub(crate) enum Server {
 }
 
 /// Accepts connections on `listener` and lets `server` serve them until `shutdown`. See [`serve`].
-pub(crate) async fn accept_connections(
+async fn accept_connections(
     protocol: &'static str,
     listener: runtime::net::Listener,
     limits: ConnectionLimits,
@@ -53,14 +67,16 @@ pub(crate) async fn accept_connections(
     shutdown: Shutdown,
     server: Server,
 ) {
-    let context = Arc::new(ListenerContext {
+    let acceptor = Arc::new(Acceptor {
         protocol,
-        budget: Arc::new(MemoryBudget::new(limits.budget_bytes)),
         connection_permits: Arc::new(Semaphore::new(limits.max_connections as usize)),
         handshake_permits: Semaphore::new(limits.max_tls_handshakes as usize),
         tls,
-        metrics: Arc::new(ConnectionMetrics::new(protocol)),
-        limits,
+        context: ListenerContext {
+            budget: Arc::new(MemoryBudget::new(limits.budget_bytes)),
+            metrics: Arc::new(ConnectionMetrics::new(protocol)),
+            limits,
+        },
         server,
     });
     let mut closing = shutdown.clone();
@@ -70,7 +86,7 @@ pub(crate) async fn accept_connections(
             () = closing.wait() => break,
         };
         match accepted {
-            Ok((stream, peer)) => context.admit(stream, peer, &shutdown).await,
+            Ok((stream, peer)) => acceptor.admit(stream, peer, &shutdown).await,
             Err(error) => {
                 tracing::warn!(protocol, %error, "cannot accept a connection");
                 runtime::time::sleep(ACCEPT_PAUSE).await;
@@ -79,42 +95,40 @@ pub(crate) async fn accept_connections(
     }
     drop(listener);
     // Wait until the last connection has ended. Each connection holds one permit.
-    let _ = context.connection_permits.acquire_many(context.limits.max_connections).await;
+    let _ = acceptor.connection_permits.acquire_many(acceptor.context.limits.max_connections).await;
 }
 
-/// Settings and resources that the connections of one listener share.
-pub(crate) struct ListenerContext {
+/// Admits the connections of one listener, and starts a task for each.
+struct Acceptor {
     protocol: &'static str,
-    pub(crate) limits: ConnectionLimits,
-    pub(crate) budget: Arc<MemoryBudget>,
+    context: ListenerContext,
     connection_permits: Arc<Semaphore>,
     /// Permits for simultaneous TLS handshakes.
     handshake_permits: Semaphore,
     tls: TlsPolicy,
-    pub(crate) metrics: Arc<ConnectionMetrics>,
     server: Server,
 }
 
-impl ListenerContext {
+impl Acceptor {
     async fn admit(
-        self: &Arc<ListenerContext>,
+        self: &Arc<Acceptor>,
         stream: runtime::net::Stream,
         peer: SocketAddr,
         shutdown: &Shutdown,
     ) {
-        match self.limits.quota.admit(self.protocol, &self.connection_permits).await {
+        match self.context.limits.quota.admit(self.protocol, &self.connection_permits).await {
             Some(permit) => {
                 runtime::task::spawn(self.clone().serve_connection(stream, peer, shutdown.clone(), permit));
             }
             None => {
-                self.metrics.refused.increment(1);
+                self.context.metrics.refused.increment(1);
                 tracing::debug!(protocol = self.protocol, %peer, "connection rejected: too many connections");
             }
         }
     }
 
     async fn serve_connection(
-        self: Arc<ListenerContext>,
+        self: Arc<Acceptor>,
         stream: runtime::net::Stream,
         peer: SocketAddr,
         shutdown: Shutdown,
@@ -126,11 +140,11 @@ impl ListenerContext {
             tracing::debug!(protocol = self.protocol, %peer, %error, "connection lost at once");
             return;
         }
-        self.metrics.connections.increment(1.0);
+        self.context.metrics.connections.increment(1.0);
         let reason = match self.run_connection(stream, peer, shutdown).await {
             Ok(reason) | Err(reason) => reason,
         };
-        self.metrics.connections.decrement(1.0);
+        self.context.metrics.connections.decrement(1.0);
         match reason {
             DisconnectReason::Graceful => {
                 tracing::debug!(protocol = self.protocol, %peer, "connection ended")
@@ -139,11 +153,11 @@ impl ListenerContext {
                 tracing::debug!(protocol = self.protocol, %peer, %error, "connection failed")
             }
             DisconnectReason::Tls(why) => {
-                self.metrics.dropped("TLS failed");
+                self.context.metrics.dropped("TLS failed");
                 tracing::info!(protocol = self.protocol, %peer, why, "TLS failed");
             }
             DisconnectReason::ClosedByServer(reason) => {
-                self.metrics.dropped(reason);
+                self.context.metrics.dropped(reason);
                 tracing::info!(protocol = self.protocol, %peer, reason, "connection closed by the server");
             }
         }
@@ -157,13 +171,14 @@ impl ListenerContext {
         peer: SocketAddr,
         mut shutdown: Shutdown,
     ) -> Result<DisconnectReason, DisconnectReason> {
-        let pending_login = PendingLogin::new(&self.limits.quota, self.protocol, self.budget.clone());
-        let mut login = Box::new(LoginDeadline::new(pending_login, self.limits.login_timeout_ms));
+        let pending_login =
+            PendingLogin::new(&self.context.limits.quota, self.protocol, self.context.budget.clone());
+        let mut login = Box::new(LoginDeadline::new(pending_login, self.context.limits.login_timeout_ms));
         let client = self.detect_encryption(&mut stream, &mut login, &mut shutdown).await?;
         let make = match &self.server {
             Server::Messages(make) => make,
             Server::Http(service) => {
-                let run = run_http_connection(self, service, stream, peer, client, login, shutdown);
+                let run = run_http_connection(&self.context, service, stream, peer, client, login, shutdown);
                 // Boxed, because the tasks of other protocols would otherwise reserve memory for the state of HTTP.
                 return Box::pin(run).await;
             }
@@ -173,15 +188,15 @@ impl ListenerContext {
         // Other threads may write only plaintext responses directly to the socket. TLS responses must be encrypted by
         // the connection's task.
         let direct_writer = matches!(client.encryption, Encryption::Plaintext)
-            .then(|| DirectWriter { socket: Arc::downgrade(&writer), metrics: self.metrics.clone() });
-        let (limit, pause) = (self.limits.max_unsent_bytes, self.limits.read_pause_bytes);
-        let outbox = Arc::new(Outbox::new(self.budget.clone(), limit, pause, direct_writer));
+            .then(|| DirectWriter { socket: Arc::downgrade(&writer), metrics: self.context.metrics.clone() });
+        let (limit, pause) = (self.context.limits.max_unsent_bytes, self.context.limits.read_pause_bytes);
+        let outbox = Arc::new(Outbox::new(self.context.budget.clone(), limit, pause, direct_writer));
         let handler = make(ConnectionContext {
             peer,
             is_encrypted: !matches!(client.encryption, Encryption::Plaintext),
             certificate: client.certificate,
             outbox: outbox.clone(),
-            budget: self.budget.clone(),
+            budget: self.context.budget.clone(),
         });
         let mut driver = ConnectionDriver {
             stream,
@@ -189,9 +204,9 @@ impl ListenerContext {
             encryption: client.encryption,
             handler,
             outbox,
-            budget: self.budget.clone(),
-            limits: &self.limits,
-            metrics: self.metrics.clone(),
+            budget: self.context.budget.clone(),
+            limits: &self.context.limits,
+            metrics: self.context.metrics.clone(),
         };
         Ok(driver.run(client.first, login, shutdown).await)
     }
@@ -216,7 +231,7 @@ impl ListenerContext {
             accepts_plaintext,
             matches!(self.server, Server::Http(_)),
             &self.handshake_permits,
-            &self.metrics,
+            &self.context.metrics,
         ));
         runtime::select! {
             client = accepting => client,

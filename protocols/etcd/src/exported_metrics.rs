@@ -3,8 +3,6 @@
 //! Each metric has the meaning, the type and the labels that it has in etcd. If the store does not measure something,
 //! the metric is missing, and the README of this crate says so.
 
-mod call_counters;
-mod proposal_counters;
 mod renamed_metrics;
 #[cfg(test)]
 mod tests;
@@ -13,9 +11,6 @@ use crate::{
     operations::maintenance::{CLUSTER_MINOR_VERSION, VERSION},
     service::{EtcdService, member_id},
 };
-
-pub(crate) use call_counters::CallCounters;
-pub(crate) use proposal_counters::ProposalCounters;
 
 /// Returns the metrics in the text format of Prometheus. `node_metrics` contains those of the node in the same format.
 pub(crate) fn render(service: &EtcdService, node_metrics: &str) -> String {
@@ -34,7 +29,7 @@ pub(crate) fn render(service: &EtcdService, node_metrics: &str) -> String {
 
 /// Returns the name, the type and the value of each metric that has one value.
 fn current_values(service: &EtcdService) -> [(&'static str, &'static str, i64); 12] {
-    let status = service.store.state_machines.raft_status(service.group).unwrap_or_default();
+    let status = service.group.status();
     let (revisions, stats) = (service.keys.revisions(), service.keys.stats());
     let (pending_proposals, failed_proposals) = service.proposals.counts();
     [

@@ -9,6 +9,7 @@
 
 mod commands;
 mod history;
+mod needed_keys;
 mod ranges;
 mod records;
 mod restoration;
@@ -26,8 +27,9 @@ use bytes::Bytes;
 use core_types::Error;
 use prost::Message;
 use protocol_common::{HttpClient, grpc::Code};
+use replicated_state::read_blocking;
 use runtime::watch;
-use tokio::sync::{Semaphore, oneshot};
+use tokio::sync::Semaphore;
 
 pub(crate) use self::{
     history::{EventPage, RevisionEvents},
@@ -36,6 +38,7 @@ pub(crate) use self::{
     transaction::is_read_only,
 };
 use self::{
+    needed_keys::needed_keys,
     ranges::Extent,
     records::KeyRange,
     state::State,
@@ -44,11 +47,9 @@ use self::{
 };
 use crate::{
     entry::{Command, Entry, Outcome, RemoveObsolete},
-    errors::{self, EtcdError},
+    errors::EtcdError,
     lease_deadlines::LeaseDeadlines,
-    messages::{
-        AlarmMember, RangeRequest, RangeResponse, RequestOp, TxnRequest, TxnResponse, request_op::Request,
-    },
+    messages::{AlarmMember, RangeRequest, RangeResponse, TxnRequest, TxnResponse},
     watch_hub::WatchHub,
 };
 
@@ -226,21 +227,16 @@ impl KeyStore {
 
     /// Loads the keys that a command needs into memory. Other clients then need not wait for the disk while the command
     /// is applied.
-    pub(crate) async fn warm(&self, command: &Command) {
-        let mut keys = Vec::new();
-        match command {
-            Command::Put(request) => keys.push((request.key.clone(), Bytes::new())),
-            Command::DeleteRange(request) => keys.push((request.key.clone(), request.range_end.clone())),
-            Command::Txn(request) => add_keys(request, &mut keys),
+    pub(crate) async fn load(&self, command: &Command) {
+        let keys = match command {
             Command::LeaseRevoke(request) => {
                 let attached = self.lease_keys(request.id).await.unwrap_or_default();
-                keys.extend(attached.into_iter().map(|key| (key, Bytes::new())));
+                attached.into_iter().map(|key| (key, Bytes::new())).collect()
             }
-            Command::Compact(_)
-            | Command::LeaseGrant(_)
-            | Command::Alarm(_)
-            | Command::RemoveObsolete(_)
-            | Command::Restore(_) => return,
+            command => needed_keys(command),
+        };
+        if self.lock().load(&keys) {
+            return;
         }
         let loaded = self.read(move |view| {
             // The newest version of each key is needed, not that of the view.
@@ -353,10 +349,10 @@ impl KeyStore {
         query: impl FnOnce(&View<'_>) -> Result<T, QueryError> + Send + 'static,
     ) -> Result<T, EtcdError> {
         let (state, store) = (self.state.clone(), self.lock().records.store().clone());
-        run_blocking(&*store, move |is_cancelled| {
+        let result = read_blocking(&store, move |is_cancelled| {
             query(&View::of_client(&state, ReadTier::Disk).until(is_cancelled))
-        })
-        .await
+        });
+        Ok(result.await??)
     }
 }
 
@@ -368,39 +364,5 @@ fn range_query(
     move |view| {
         let response = ranges::range(view, &request, extent)?;
         Ok((view.revisions()?.current, response))
-    }
-}
-
-/// Calls `query` on a thread of `store` that may wait for the disk. `query` gets a function that returns true once the
-/// returned future was dropped, so that it can end early.
-async fn run_blocking<T: Send + 'static>(
-    store: &dyn StateStore,
-    query: impl FnOnce(&dyn Fn() -> bool) -> Result<T, QueryError> + Send + 'static,
-) -> Result<T, EtcdError> {
-    let (sender, receiver) = oneshot::channel();
-    store.spawn_blocking(Box::new(move |ready| {
-        let result = match ready {
-            Ok(()) => query(&|| sender.is_closed()).map_err(EtcdError::from),
-            Err(error) => Err(error.into()),
-        };
-        // An error means that the request was cancelled.
-        let _ = sender.send(result);
-    }));
-    receiver.await.unwrap_or(Err(errors::STOPPED))
-}
-
-/// Adds all keys to `keys` that a transaction may need, each with the end of its range.
-fn add_keys(request: &TxnRequest, keys: &mut Vec<(Bytes, Bytes)>) {
-    keys.extend(request.compare.iter().map(|compare| (compare.key.clone(), compare.range_end.clone())));
-    for RequestOp { request } in request.success.iter().chain(&request.failure) {
-        match request {
-            Some(Request::RequestRange(range)) => keys.push((range.key.clone(), range.range_end.clone())),
-            Some(Request::RequestPut(put)) => keys.push((put.key.clone(), Bytes::new())),
-            Some(Request::RequestDeleteRange(delete)) => {
-                keys.push((delete.key.clone(), delete.range_end.clone()));
-            }
-            Some(Request::RequestTxn(nested)) => add_keys(nested, keys),
-            None => {}
-        }
     }
 }

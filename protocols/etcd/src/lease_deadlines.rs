@@ -6,7 +6,7 @@
 pub(crate) mod leader_queries;
 
 use std::{
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
@@ -17,7 +17,7 @@ use metrics::{Gauge, gauge};
 use replicated_state::Deadlines;
 use runtime::Clock;
 
-use crate::{InjectedEtcdBug, entry::Command, messages::LeaseRevokeRequest, service::EtcdService};
+use crate::InjectedEtcdBug;
 use leader_queries::{LeaseQuery, QueryQueue, RemainingTime};
 
 /// Longest time between two searches for expired leases, in milliseconds. It is not longer than the shortest lease.
@@ -141,43 +141,28 @@ impl LeaseDeadlines {
     }
 
     /// Returns expired leases, which the caller has to revoke.
-    fn take_expired(&self) -> Vec<i64> {
+    pub(crate) fn take_expired(&self) -> Vec<i64> {
         let (mut deadlines, now_ms) = (self.lock(), self.now_ms());
         deadlines.renew_all_if_suspended(now_ms, MAX_PAUSE_MS);
         deadlines.take_expired(now_ms, MAX_REVOCATIONS)
     }
 
+    /// Returns whether a lease has expired, and this node is still the leader that has decided so.
+    pub(crate) fn is_expired(&self, id: i64) -> bool {
+        self.lock().is_expired(&id, self.now_ms())
+    }
+
+    /// Lets an expired lease be revoked again after a while, if it still exists.
+    pub(crate) fn retry_later(&self, id: i64) {
+        self.lock().retry_at(&id, self.now_ms() + RETRY_MS);
+    }
+
     /// Returns the time until the next search for expired leases.
-    fn time_to_next_search(&self) -> Duration {
+    pub(crate) fn time_to_next_search(&self) -> Duration {
         let next_ms = self.lock().next_check_ms();
         let wait_ms = next_ms.map_or(MAX_WAIT_MS, |next_ms| next_ms.saturating_sub(self.now_ms()));
         Duration::from_millis(wait_ms.clamp(MIN_WAIT_MS, MAX_WAIT_MS))
     }
-}
-
-/// Revokes expired leases while this node is the leader. Never returns.
-pub(crate) async fn run_lease_expiry(service: Arc<EtcdService>) {
-    let deadlines = service.deadlines.clone();
-    loop {
-        for id in deadlines.take_expired() {
-            runtime::task::spawn(revoke_expired(service.clone(), id));
-        }
-        runtime::time::sleep(deadlines.time_to_next_search()).await;
-    }
-}
-
-async fn revoke_expired(service: Arc<EtcdService>, id: i64) {
-    let command = Command::LeaseRevoke(LeaseRevokeRequest { id });
-    // This may take a while. In the meantime, another node may have become the leader and renewed the lease.
-    service.keys.warm(&command).await;
-    let deadlines = &service.deadlines;
-    if deadlines.lock().is_expired(&id, deadlines.now_ms()) {
-        tracing::debug!(id, "revoking an expired lease");
-        if let Err(error) = service.propose_as_leader(command).await {
-            tracing::debug!(id, ?error, "could not revoke an expired lease, will try again");
-        }
-    }
-    deadlines.lock().retry_at(&id, deadlines.now_ms() + RETRY_MS);
 }
 
 #[cfg(test)]
@@ -210,9 +195,9 @@ mod tests {
         deadlines.on_role_change(RaftRole::Leader);
         assert!((0..9).all(|_| search().is_empty()));
         assert_eq!(search(), [1]);
-        assert!(deadlines.lock().is_expired(&1, deadlines.now_ms()));
+        assert!(deadlines.is_expired(1));
         deadlines.on_role_change(RaftRole::Follower);
         deadlines.on_role_change(RaftRole::Leader);
-        assert!(!deadlines.lock().is_expired(&1, deadlines.now_ms()), "another leader may have renewed it");
+        assert!(!deadlines.is_expired(1), "another leader may have renewed it");
     }
 }

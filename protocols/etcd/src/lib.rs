@@ -3,6 +3,8 @@
 //! The keys are a replicated state machine in a Raft group of its own.
 
 mod bbolt;
+mod call_counters;
+mod calls;
 mod entry;
 mod errors;
 mod exported_metrics;
@@ -13,9 +15,11 @@ mod gateway;
 mod http_endpoints;
 mod key_store;
 mod lease_deadlines;
+mod lease_expiry;
 #[allow(unreachable_pub, reason = "public only in `script`")]
 mod messages;
 mod operations;
+mod proposal_counters;
 mod response_stream;
 mod restore;
 #[cfg(any(test, feature = "script"))]
@@ -31,8 +35,11 @@ mod watch_hub;
 
 pub use entry::RestoreStep;
 pub use restore::{MAX_SNAPSHOT_PART_BYTES, SnapshotFile, empty_snapshot, restore};
-pub use server::{GROUP, PROTOCOL};
+pub use server::PROTOCOL;
 pub use settings::{InjectedEtcdBug, Settings};
 
 /// The protocol's name in metrics, log lines, and the addresses of nodes.
 pub(crate) const NAME: &str = "etcd";
+
+/// Raft group of the keys and leases.
+pub const GROUP: core_types::GroupId = core_types::GroupId(2);

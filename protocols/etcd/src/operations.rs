@@ -26,6 +26,7 @@ use protocol_common::{
 };
 
 use crate::{
+    call_counters::CallLabels,
     errors::EtcdError,
     messages::{self, Described, MessageType},
     service::{Caller, EtcdService},
@@ -73,6 +74,15 @@ impl Operation {
             Handler::Streaming(_) => MethodKind::Streaming,
             Handler::Unary(_) => MethodKind::Unary,
         }
+    }
+
+    pub(crate) fn call_labels(&self) -> CallLabels {
+        let call_type = match (self.method_kind(), self.name()) {
+            (MethodKind::Unary, _) => "unary",
+            (MethodKind::Streaming, "Watch/Watch" | "Lease/LeaseKeepAlive") => "bidi_stream",
+            (MethodKind::Streaming, _) => "server_stream",
+        };
+        CallLabels { path: self.path, name: self.name(), call_type }
     }
 
     /// Returns whether the caller must have logged in, if the node demands logins.

@@ -4,32 +4,31 @@ mod compaction;
 
 use std::{sync::Arc, time::Duration};
 
-use api::{Authorizer, StateMachine, Store};
+use api::{Authorizer, KeyInterval, ResourceName, StateMachine, Store};
 use bytes::Bytes;
-use core_types::GroupId;
 use protocol_common::{
     Authenticator, BoxFuture, HttpClient, HttpRequest, HttpResponse, HttpService, ProtocolHost,
     ProtocolServer, ProtocolSettings, ProtocolSetup, ProtocolSpec, ResponseBody, Shutdown,
     grpc::{self, Call, GrpcService, MethodKind, Requests, Responses, Status},
     serve_http,
 };
+use replicated_state::GroupClient;
 use runtime::{Clock, Entropy, net::Listener, watch};
 
 use crate::{
-    NAME,
-    exported_metrics::{CallCounters, ProposalCounters},
+    GROUP, NAME,
+    call_counters::CallCounters,
     gateway, http_endpoints,
     key_store::KeyStore,
-    lease_deadlines::{LeaseDeadlines, run_lease_expiry},
-    operations::Operation,
+    lease_deadlines::LeaseDeadlines,
+    lease_expiry::run_lease_expiry,
+    operations::{OPERATIONS, Operation},
+    proposal_counters::ProposalCounters,
     service::EtcdService,
     settings::Settings,
     state_machine::EtcdStateMachine,
     watch_hub::WatchHub,
 };
-
-/// Raft group of the keys and leases.
-pub const GROUP: GroupId = GroupId(2);
 
 /// Number of bytes by which a message may exceed the maximum size of a request. A slightly larger request then gets
 /// etcd's error instead of one of gRPC.
@@ -65,7 +64,8 @@ pub(crate) fn create(
     entropy: Entropy,
 ) -> (Box<dyn StateMachine>, EtcdServer) {
     let hub = Arc::new(WatchHub::new(&settings));
-    let (calls, proposals) = (Arc::new(CallCounters::new(clock.clone())), Arc::default());
+    let calls = CallCounters::new(clock.clone(), OPERATIONS.iter().map(Operation::call_labels));
+    let (calls, proposals) = (Arc::new(calls), Arc::default());
     let deadlines = Arc::new(LeaseDeadlines::new(clock).with_bug(settings.injected_bug));
     let keys = Arc::new(KeyStore::new(hub.clone(), deadlines.clone()));
     let state_machine = EtcdStateMachine { keys: keys.clone() };
@@ -129,9 +129,9 @@ impl EtcdServer {
             store.authorizer = Arc::new(Authorizer::for_protocol(NAME, move || catalog.schema()));
         }
         Arc::new(EtcdService {
+            group: GroupClient::new(&store, GROUP, || ResourceName::Keys(KeyInterval::all())),
             store,
             is_login_optional,
-            group: GROUP,
             keys,
             hub,
             deadlines,

@@ -7,24 +7,22 @@ use api::{
     completion,
 };
 use bytes::Bytes;
-use core_types::{Error, ErrorKind, GroupId, NodeId};
+use core_types::{Error, ErrorKind, NodeId};
 use http::HeaderMap;
 use prost::Message;
-use protocol_common::{
-    Authenticator, BoxFuture, ClientOrigin, HttpClient, Shutdown,
-    grpc::{Call, Code, Requests, Responses, Status},
-};
+use protocol_common::{Authenticator, ClientOrigin, HttpClient, Shutdown};
+use replicated_state::GroupClient;
 use runtime::{Entropy, watch};
 
 use crate::{
     NAME,
+    call_counters::CallCounters,
     entry::{Command, Entry, Outcome},
     errors::{self, EtcdError},
-    exported_metrics::{CallCounters, ProposalCounters},
     key_store::KeyStore,
     lease_deadlines::LeaseDeadlines,
     messages::ResponseHeader,
-    operations::{Handler, Operation, auth},
+    proposal_counters::ProposalCounters,
     settings::Settings,
     watch_hub::WatchHub,
 };
@@ -36,7 +34,7 @@ pub(crate) struct EtcdService {
     /// `true` if clients decide with AuthEnable and AuthDisable whether they must log in. Otherwise, the settings of the
     /// node require a login for all protocols.
     pub(crate) is_login_optional: bool,
-    pub(crate) group: GroupId,
+    pub(crate) group: GroupClient,
     pub(crate) keys: Arc<KeyStore>,
     pub(crate) hub: Arc<WatchHub>,
     pub(crate) deadlines: Arc<LeaseDeadlines>,
@@ -63,74 +61,6 @@ pub(crate) struct Caller {
 }
 
 impl EtcdService {
-    /// Executes an operation with one request and one response.
-    pub(crate) fn unary(
-        self: &Arc<Self>,
-        operation: &'static Operation,
-        call: Call,
-        request: Bytes,
-    ) -> BoxFuture<Result<Bytes, Status>> {
-        let (service, calls) = (self.clone(), self.calls.clone());
-        Box::pin(calls.measure(operation, call.timeout, async move {
-            let caller = service.begin(operation, &call)?;
-            match operation.handler {
-                Handler::Unary(execute) => Ok(execute(service, caller, request).await?),
-                Handler::Streaming(_) => Err(wrong_method_kind()),
-            }
-        }))
-    }
-
-    /// Executes an operation with several responses. The operation ends at the shutdown, and if the client needs a
-    /// leader and there has been none for too long.
-    pub(crate) fn streaming(
-        self: &Arc<Self>,
-        operation: &'static Operation,
-        call: Call,
-        requests: Requests,
-        responses: Responses,
-    ) -> BoxFuture<Result<(), Status>> {
-        let (service, calls) = (self.clone(), self.calls.clone());
-        Box::pin(calls.measure(operation, call.timeout, async move {
-            let caller = service.begin(operation, &call)?;
-            let Handler::Streaming(execute) = operation.handler else {
-                return Err(wrong_method_kind());
-            };
-            let (mut shutdown, mut has_lost_leader) =
-                (service.shutdown.clone(), service.has_lost_leader.subscribe());
-            let without_leader = async move {
-                let _ = has_lost_leader.wait_for(|has_lost_leader| *has_lost_leader).await;
-            };
-            let needs_leader = caller.needs_leader;
-            runtime::select! {
-                result = execute(service, caller, requests, responses) => result.map_err(Status::from),
-                () = shutdown.wait() => Err(errors::STOPPED.into()),
-                () = without_leader, if needs_leader => Err(errors::NO_LEADER.into()),
-            }
-        }))
-    }
-
-    /// Identifies the client that has sent a call. Fails if the client needs a leader and this node knows none. Also
-    /// fails if the call needs keys, and a snapshot is being restored.
-    fn begin(&self, operation: &Operation, call: &Call) -> Result<Caller, EtcdError> {
-        let needs_leader = call.metadata.get("hasleader").is_some_and(|value| value == "true");
-        if needs_leader && !self.has_leader() {
-            return Err(errors::NO_LEADER);
-        }
-        let identified = match operation.needs_login() {
-            true => self.identify(&call.client, &call.metadata).inspect(|_| call.client.confirm_login()),
-            false => Ok(Principal::Anonymous),
-        };
-        let (principal, login_error) = match identified {
-            Ok(principal) => (principal, None),
-            Err(error) if operation.reports_login_errors() => (Principal::Anonymous, Some(error)),
-            Err(error) => return Err(error),
-        };
-        if operation.uses_keys() && self.keys.is_restoring() {
-            return Err(errors::RESTORING);
-        }
-        Ok(Caller { principal, login_error, client: call.client.clone(), needs_leader })
-    }
-
     /// Returns whether clients must log in now.
     pub(crate) fn requires_login(&self) -> bool {
         self.store.authorizer.requires_login()
@@ -143,20 +73,31 @@ impl EtcdService {
         }
         if let Some(token) = headers.get("token").or_else(|| headers.get("authorization")) {
             let origin = ClientOrigin { protocol: NAME, address: client.peer.ip() };
-            return auth::log_in_with_token(self, origin, token.to_str().unwrap_or_default());
+            return self.log_in_with_token(origin, token.to_str().unwrap_or_default());
         }
         client.certificate_login(NAME, &self.authenticator).ok_or(errors::USER_EMPTY)
+    }
+
+    /// Checks the token that a client has sent with a request. If the token has expired, the error makes clients log in
+    /// again.
+    pub(crate) fn log_in_with_token(
+        &self,
+        origin: ClientOrigin,
+        token: &str,
+    ) -> Result<Principal, EtcdError> {
+        let token = token.strip_prefix("Bearer ").unwrap_or(token);
+        let login = self.authenticator.log_in_with_session_token(origin, token);
+        login.map_err(|_| errors::INVALID_AUTH_TOKEN)
     }
 
     /// Creates the header of a response. Revision 0 stands for a response that has nothing to do with keys.
     pub(crate) fn header(&self, revision: i64) -> ResponseHeader {
         let cluster = self.store.catalog.cluster();
-        let raft_term = self.store.state_machines.raft_status(self.group).map_or(0, |status| status.term);
         ResponseHeader {
             cluster_id: cluster.id as u64,
             member_id: member_id(&cluster, cluster.local),
             revision,
-            raft_term,
+            raft_term: self.group.status().term,
         }
     }
 
@@ -184,23 +125,22 @@ impl EtcdService {
 
     /// Proposes a change for a client. Returns the revision after the change, and the response without its header.
     pub(crate) async fn propose(&self, caller: &Caller, command: Command) -> Result<(i64, Bytes), EtcdError> {
-        let permit = self.authorize(&caller.principal, Action::Write)?;
-        self.execute(permit, command, false).await
+        self.keys.load(&command).await;
+        self.propose_loaded(&caller.principal, command, false).await
     }
 
-    /// Proposes a change that this node has decided as the leader. Fails if it is no longer the leader.
+    /// Proposes a change that this node has decided as the leader. Fails if it is no longer the leader. The caller
+    /// loads the keys of the change before it decides ([`KeyStore::load`]).
     pub(crate) async fn propose_as_leader(&self, command: Command) -> Result<(i64, Bytes), EtcdError> {
-        let permit = self.authorize(&Principal::Node, Action::Write)?;
-        self.execute(permit, command, true).await
+        self.propose_loaded(&Principal::Node, command, true).await
     }
 
-    async fn execute(
+    async fn propose_loaded(
         &self,
-        permit: Permit,
+        principal: &Principal,
         command: Command,
         leader_only: bool,
     ) -> Result<(i64, Bytes), EtcdError> {
-        self.keys.warm(&command).await;
         let frees_memory = !command.adds_data();
         let entry = Bytes::from(Entry { command: Some(command) }.encode_to_vec());
         // The leader's own entries have another limit.
@@ -209,39 +149,23 @@ impl EtcdService {
         }
         let (completion, result) = completion();
         let proposal = Proposal { entry, frees_memory, leader_only };
-        self.store.state_machines.propose(permit, self.group, proposal, completion);
-        let outcome = Outcome::decode(self.proposals.count(result).await?)?;
+        self.group.propose(principal, proposal, completion);
+        let result = self.proposals.count(result).await.map_err(|error| refusal(principal, error))?;
+        let outcome = Outcome::decode(result)?;
         Ok((outcome.revision, outcome.response?))
     }
 
     /// Returns once the local state includes every change that was acknowledged before this call.
     pub(crate) async fn barrier(&self, caller: &Caller) -> Result<(), EtcdError> {
-        let permit = self.authorize(&caller.principal, Action::Read)?;
         let (completion, reached) = completion();
-        self.store.state_machines.barrier(permit, self.group, completion);
-        Ok(reached.await?)
+        self.group.barrier(&caller.principal, completion);
+        reached.await.map_err(|error| refusal(&caller.principal, error))
     }
 
     /// Returns a permit to change the members of the cluster.
     pub(crate) fn authorize_cluster_change(&self, caller: &Caller) -> Result<Permit, EtcdError> {
         let permit = self.store.authorizer.authorize(&caller.principal, Action::Alter, Resource::Cluster);
         permit.map_err(|error| refusal(&caller.principal, error))
-    }
-
-    /// Sends a question to the state machine on the leader, and returns the answer.
-    pub(crate) async fn ask_leader(&self, note: Bytes) -> Result<Bytes, EtcdError> {
-        let permit = self.authorize(&Principal::Node, Action::Write)?;
-        let (completion, answer) = completion();
-        self.store.state_machines.notify_leader(permit, self.group, note, completion);
-        Ok(answer.await?)
-    }
-
-    /// Returns a permit for requests to the Raft group. Every client that has logged in gets it, because
-    /// [`EtcdService::check`] decides on the keys.
-    fn authorize(&self, principal: &Principal, action: Action) -> Result<Permit, EtcdError> {
-        let all_keys = || ResourceName::Keys(KeyInterval::all());
-        let permit = self.store.authorizer.authorize_state(principal, action, self.group, all_keys);
-        permit.map_err(|error| refusal(principal, error))
     }
 
     /// Fails unless the caller has a permission on all of these keys.
@@ -293,14 +217,12 @@ impl EtcdService {
 
     /// Returns whether this node knows the leader of the Raft group.
     pub(crate) fn has_leader(&self) -> bool {
-        let status = self.store.state_machines.raft_status(self.group);
-        status.is_ok_and(|status| status.leader.is_some())
+        self.group.status().leader.is_some()
     }
 
     /// Returns whether this node is the leader of the Raft group.
     pub(crate) fn is_leader(&self) -> bool {
-        let status = self.store.state_machines.raft_status(self.group);
-        status.is_ok_and(|status| status.leader == Some(self.store.catalog.cluster().local))
+        self.group.status().leader == Some(self.store.catalog.cluster().local)
     }
 }
 
@@ -311,12 +233,6 @@ fn refusal(principal: &Principal, error: Error) -> EtcdError {
         ErrorKind::PermissionDenied if *principal == Principal::Anonymous => errors::USER_EMPTY,
         _ => error.into(),
     }
-}
-
-/// Returns the error for a call that an operation's handler cannot execute. gRPC and the JSON gateway make no such
-/// call, because they know the kind of each operation.
-fn wrong_method_kind() -> Status {
-    Status::new(Code::Unimplemented, "the operation was called in the wrong way")
 }
 
 /// Returns the id under which etcd's clients know a node. It is never 0, which stands for no member.
@@ -335,77 +251,9 @@ mod tests {
     use std::sync::Mutex;
 
     use api::{AccessObserver, Login, SchemaChange};
-    use http::HeaderValue;
 
     use super::*;
-    use crate::{
-        operations::OPERATIONS,
-        testing::{block_on, caller, test_service, test_service_with},
-    };
-
-    fn call(metadata: HeaderMap) -> Call {
-        Call { metadata, timeout: None, client: caller().client }
-    }
-
-    #[test]
-    fn every_operation_needs_a_login_except_those_for_logging_in_and_health() {
-        let (service, _test) = test_service_with(Settings::default(), true, Arc::default());
-        let mut open = Vec::new();
-        block_on(async {
-            for operation in OPERATIONS {
-                if !operation.needs_login() {
-                    open.push(operation.name());
-                    continue;
-                }
-                let call = call(HeaderMap::new());
-                let result = match operation.handler {
-                    // The stream tells the client for each watcher that there is no login.
-                    _ if operation.reports_login_errors() => {
-                        let caller = service.begin(operation, &call).unwrap();
-                        assert_eq!(caller.principal, Principal::Anonymous);
-                        Err(caller.login_error.unwrap().into())
-                    }
-                    Handler::Streaming(_) => {
-                        let (responses, _received) = Responses::channel(1);
-                        service.streaming(operation, call, Requests::of(Vec::new()), responses).await
-                    }
-                    _ => service.unary(operation, call, Bytes::new()).await.map(drop),
-                };
-                assert_eq!(result, Err(errors::USER_EMPTY.into()), "{}", operation.path);
-            }
-        });
-        assert_eq!(open, ["Auth/AuthStatus", "Auth/Authenticate", "Health/Check", "Health/Watch"]);
-    }
-
-    #[test]
-    fn streams_end_at_the_shutdown_or_if_they_need_a_leader() {
-        let (service, test) = test_service();
-        let mut needs_leader = HeaderMap::new();
-        needs_leader.insert("hasleader", HeaderValue::from_static("true"));
-        block_on(async {
-            let watch = Operation::find("/grpc.health.v1.Health/Watch").unwrap();
-            let mut streams = Vec::new();
-            for metadata in [needs_leader.clone(), HeaderMap::new()] {
-                let (responses, mut received) = Responses::channel(1);
-                let stream = service.streaming(watch, call(metadata), Requests::of(Vec::new()), responses);
-                let stream = runtime::task::spawn(stream);
-                assert!(received.recv().await.is_some());
-                streams.push((stream, received));
-            }
-            service.has_lost_leader.send_replace(true);
-            let (with_leader, _received) = streams.remove(0);
-            assert_eq!(with_leader.await.unwrap(), Err(errors::NO_LEADER.into()));
-            assert!(!streams[0].0.is_finished());
-            test.shutdown.trigger();
-            let (other, _received) = streams.remove(0);
-            assert_eq!(other.await.unwrap(), Err(errors::STOPPED.into()));
-
-            test.store.set_leader(None);
-            let put = Operation::find("/etcdserverpb.KV/Put").unwrap();
-            let result = service.unary(put, call(needs_leader), Bytes::new()).await;
-            assert_eq!(result, Err(errors::NO_LEADER.into()));
-        });
-    }
+    use crate::testing::{block_on, caller, test_service_with};
 
     /// Records the names of the resources to which clients got no access.
     #[derive(Default)]

@@ -10,10 +10,11 @@
 //! before the next log entry is applied. Only the connection's own task is woken, and only once for all these
 //! responses.
 //!
-//! Locks are taken in this order: `taking`, `is_fenced` and `queue` of [`ClientConnection`], then the server's state,
+//! Locks are taken in this order: `accepting`, `is_fenced` and `queue` of [`ClientConnection`], then the server's state,
 //! then the outbox.
 
 mod blocked_reads;
+mod list;
 mod login;
 mod service;
 
@@ -30,9 +31,9 @@ use bytes::Bytes;
 use core_types::{Error, is_injected};
 use protocol_common::ConnectionContext;
 
-pub(crate) use self::{login::RoleCredentials, service::Service};
+pub(crate) use self::{list::ConnectionList, login::RoleCredentials, service::Service};
 
-use replicated_state::LastRenewal;
+use replicated_state::{LastRenewal, run_blocking};
 
 use self::blocked_reads::{BlockedRead, BlockingWork, ReadBlocked};
 use crate::{
@@ -47,7 +48,7 @@ use crate::{
         reply,
         request::opcode,
     },
-    znode_tree::{OperationError, run_blocking},
+    znode_tree::OperationError,
 };
 
 #[derive(Clone)]
@@ -120,7 +121,7 @@ pub(crate) struct PendingRequest {
     charge: usize,
     answer: Option<Result<Bytes, Error>>,
     /// `true` while the request waits for a background thread that reads from disk.
-    is_away: bool,
+    is_waiting: bool,
 }
 
 impl PendingRequest {
@@ -135,9 +136,9 @@ struct RequestQueue {
     /// have consecutive tags.
     front_tag: u64,
     pending: VecDeque<PendingRequest>,
-    /// Number of requests that wait for a background thread (`is_away`). The connection accepts further requests only
+    /// Number of requests that wait for a background thread (`is_waiting`). The connection accepts further requests only
     /// if this number is 0.
-    away: usize,
+    waiting: usize,
 }
 
 impl RequestQueue {
@@ -170,7 +171,7 @@ pub(crate) struct ClientConnection {
     pub(crate) service: Arc<Service>,
     queue: Mutex<RequestQueue>,
     /// Held while requests are read from the input and proposed.
-    taking: Mutex<()>,
+    accepting: Mutex<()>,
     /// `true` if requests of this connection may no longer be proposed, not even requests that were already accepted.
     /// The lock is held while a request that had to wait for the disk is proposed.
     is_fenced: Mutex<bool>,
@@ -184,7 +185,7 @@ impl ClientConnection {
             phase: ConnectionPhase::Connecting,
             front_tag: 0,
             pending: VecDeque::new(),
-            away: 0,
+            waiting: 0,
         };
         service.server.request_stats.connections.fetch_add(1, Ordering::Relaxed);
         // The certificate is needed only here. Taking it out of the context frees its memory before the connection
@@ -194,7 +195,7 @@ impl ClientConnection {
         let (request_stats, since_ms) = (RequestStats::default(), service.server.wall_ms());
         let queue = Mutex::new(queue);
         let last = LastResponse::default();
-        let (taking, is_fenced) = (Mutex::new(()), Mutex::new(false));
+        let (accepting, is_fenced) = (Mutex::new(()), Mutex::new(false));
         let connection = Arc::new_cyclic(|own| {
             let own = own.clone();
             ClientConnection {
@@ -206,12 +207,12 @@ impl ClientConnection {
                 since_ms,
                 service,
                 queue,
-                taking,
+                accepting,
                 is_fenced,
                 own,
             }
         });
-        connection.service.server.register(&connection);
+        connection.service.connections.insert(&connection);
         connection.log_in_with_certificate();
         connection
     }
@@ -223,7 +224,7 @@ impl ClientConnection {
     /// Locks the acceptance of requests. The caller must hold the lock while it reads and proposes requests. Returns
     /// `None` if the connection accepts no more requests.
     pub(crate) fn accept_lock(&self) -> Option<MutexGuard<'_, ()>> {
-        let guard = self.taking.lock().unwrap_or_else(PoisonError::into_inner);
+        let guard = self.accepting.lock().unwrap_or_else(PoisonError::into_inner);
         (!self.context.outbox.is_closed()).then_some(guard)
     }
 
@@ -231,7 +232,7 @@ impl ClientConnection {
     /// proposed before this call precede all later entries in the log.
     pub(crate) fn fence(&self) {
         self.context.outbox.close();
-        drop(self.taking.lock().unwrap_or_else(PoisonError::into_inner));
+        drop(self.accepting.lock().unwrap_or_else(PoisonError::into_inner));
         *self.is_fenced.lock().unwrap_or_else(PoisonError::into_inner) = true;
     }
 
@@ -253,7 +254,7 @@ impl ClientConnection {
         let counts = Some(opcode::GET_ALL_CHILDREN_NUMBER);
         let last = queue.pending.back();
         queue.pending.len() >= max_requests
-            || queue.away > 0
+            || queue.waiting > 0
             || last.is_some_and(|pending| pending.step.opcode() == counts)
     }
 
@@ -265,7 +266,7 @@ impl ClientConnection {
         }
         let mut queue = self.lock();
         let tag = queue.front_tag + queue.pending.len() as u64;
-        let pending = PendingRequest { xid, step, since_ms, charge, answer: None, is_away: false };
+        let pending = PendingRequest { xid, step, since_ms, charge, answer: None, is_waiting: false };
         queue.pending.push_back(pending);
         if queue.pending.len() == 1 {
             self.answer_ready(queue);
@@ -306,16 +307,16 @@ impl ClientConnection {
     fn mark_waiting(&self, tag: u64) {
         let mut queue = self.lock();
         if let Some(pending) = queue.find(tag) {
-            pending.is_away = true;
-            queue.away += 1;
+            pending.is_waiting = true;
+            queue.waiting += 1;
         }
     }
 
     /// Records that a request no longer waits for a background thread.
     fn unmark_waiting(&self, tag: u64) {
         let mut queue = self.lock();
-        if queue.find(tag).is_some_and(|pending| std::mem::take(&mut pending.is_away)) {
-            queue.away -= 1;
+        if queue.find(tag).is_some_and(|pending| std::mem::take(&mut pending.is_waiting)) {
+            queue.waiting -= 1;
         }
     }
 
@@ -325,15 +326,15 @@ impl ClientConnection {
         while queue.pending.front().is_some_and(PendingRequest::is_ready) {
             let Some(mut pending) = queue.pending.pop_front() else { return };
             if let Some(work) = self.try_read(&queue, &mut pending) {
-                (pending.answer, pending.is_away) = (None, true);
-                queue.away += 1;
+                (pending.answer, pending.is_waiting) = (None, true);
+                queue.waiting += 1;
                 queue.pending.push_front(pending);
                 let tag = queue.front_tag;
                 drop(queue);
                 return self.run(BlockedRead { tag, what: work });
             }
             queue.front_tag += 1;
-            queue.away -= usize::from(pending.is_away);
+            queue.waiting -= usize::from(pending.is_waiting);
             self.context.budget.release(pending.charge);
             let now_ms = *now_ms.get_or_insert_with(|| self.service.server.now_ms());
             let latency_ms = now_ms.saturating_sub(pending.since_ms);
@@ -649,12 +650,12 @@ impl ClientConnection {
         let unanswered = queue.pending.len() as u64;
         self.service.server.request_stats.outstanding.fetch_sub(unanswered, Ordering::Relaxed);
         queue.front_tag += unanswered;
-        queue.away = 0;
+        queue.waiting = 0;
         for pending in queue.pending.drain(..) {
             self.context.budget.release(pending.charge);
         }
         drop(queue);
-        self.service.server.unregister(self.id);
+        self.service.connections.remove(self.id);
         let mut state = self.service.server.lock();
         state.watches.remove_all(self.id);
         if let ConnectionPhase::Live(live) = phase {

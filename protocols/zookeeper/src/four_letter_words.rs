@@ -22,9 +22,8 @@ use core_types::Error;
 use protocol_common::DataFolders;
 
 use crate::{
-    client_connection::{ClientConnection, ConnectionPhase},
+    client_connection::{ClientConnection, ConnectionPhase, Service},
     quota,
-    server_state::ServerState,
     watches::ConnectionId,
     wire::request::opcode,
 };
@@ -34,7 +33,7 @@ use crate::{
 const VERSION: &str = concat!("3.9.5-holdfast-", env!("CARGO_PKG_VERSION"), ", built on an unknown day");
 
 /// Function that appends the response to a word.
-type CommandFn = fn(&ServerState, &mut String) -> fmt::Result;
+type CommandFn = fn(&Service, &mut String) -> fmt::Result;
 
 /// Every word that ZooKeeper 3.9 knows, with the function that answers it.
 const WORDS: [(&str, CommandFn); 18] = [
@@ -81,10 +80,11 @@ pub(crate) enum CommandInput {
 /// Executes the four-letter word at the start of `input`, if there is one. `check` fails unless the client has a
 /// permission on the cluster.
 pub(crate) fn parse_command(
-    server: &ServerState,
+    service: &Service,
     input: &[u8],
     check: impl Fn(Permission) -> Result<(), Error>,
 ) -> CommandInput {
+    let server = &service.server;
     let Some((first, rest)) = input.split_first_chunk::<4>() else { return CommandInput::Nothing };
     let Some((word, answer)) = WORDS.into_iter().find(|(word, _)| word.as_bytes() == first) else {
         return CommandInput::Nothing;
@@ -104,20 +104,21 @@ pub(crate) fn parse_command(
         server.trace_mask.store(i64::from_be_bytes(*mask), Ordering::Relaxed);
     }
     let mut text = String::new();
-    answer(server, &mut text).expect("writing to a string does not fail");
+    answer(service, &mut text).expect("writing to a string does not fail");
     CommandInput::Word(text)
 }
 
 /// Appends the trace mask. In ZooKeeper, the mask selects log lines of the level TRACE. This server has no such lines
 /// and only stores the mask.
-fn trace_mask(server: &ServerState, text: &mut String) -> fmt::Result {
-    write!(text, "{}", server.trace_mask.load(Ordering::Relaxed))
+fn trace_mask(service: &Service, text: &mut String) -> fmt::Result {
+    write!(text, "{}", service.server.trace_mask.load(Ordering::Relaxed))
 }
 
 /// Lists the last transactions whose zxid is a multiple of 128, each with a digest of the tree. The digest is always 0,
 /// as in a ZooKeeper with `zookeeper.digest.enabled=false`. Real digests would cost two checksums of a path and its
 /// data for every write.
-fn digests(server: &ServerState, text: &mut String) -> fmt::Result {
+fn digests(service: &Service, text: &mut String) -> fmt::Result {
+    let server = &service.server;
     const EVERY: i64 = 128;
     const KEPT: i64 = 1024;
     let last = server.lock().replica.zxid / EVERY;
@@ -126,28 +127,29 @@ fn digests(server: &ServerState, text: &mut String) -> fmt::Result {
 }
 
 /// Lists the size of the data on disk, in bytes. The data of other protocols is included.
-fn directories(server: &ServerState, text: &mut String) -> fmt::Result {
-    let (data_bytes, log_bytes) = server.settings.folders.as_ref().map_or((0, 0), DataFolders::bytes);
+fn directories(service: &Service, text: &mut String) -> fmt::Result {
+    let (data_bytes, log_bytes) = service.server.settings.folders.as_ref().map_or((0, 0), DataFolders::bytes);
     writeln!(text, "datadir_size: {data_bytes}\nlogdir_size: {log_bytes}")
 }
 
-fn server(server: &ServerState, text: &mut String) -> fmt::Result {
+fn server(service: &Service, text: &mut String) -> fmt::Result {
     writeln!(text, "Zookeeper version: {VERSION}")?;
-    counts(server, text)
+    counts(service, text)
 }
 
-fn statistics(server: &ServerState, text: &mut String) -> fmt::Result {
+fn statistics(service: &Service, text: &mut String) -> fmt::Result {
     writeln!(text, "Zookeeper version: {VERSION}\nClients:")?;
-    for connection in server.connections() {
+    for connection in service.connections.all() {
         write_connection(&connection, text)?;
         text.push_str(")\n");
     }
     text.push('\n');
-    counts(server, text)
+    counts(service, text)
 }
 
 /// Appends the lines at the end of `srvr` and `stat`.
-fn counts(server: &ServerState, text: &mut String) -> fmt::Result {
+fn counts(service: &Service, text: &mut String) -> fmt::Result {
+    let server = &service.server;
     let (zxid, nodes, mode) = {
         let state = server.lock();
         (state.replica.zxid, state.replica.tree.size().znodes, mode(state.role))
@@ -185,7 +187,8 @@ fn node_count(nodes: u64) -> u64 {
     nodes + 1
 }
 
-fn monitor(server: &ServerState, text: &mut String) -> fmt::Result {
+fn monitor(service: &Service, text: &mut String) -> fmt::Result {
+    let server = &service.server;
     let (ephemerals, size, sessions, watches, mode) = {
         let state = server.lock();
         let tree = &state.replica.tree;
@@ -240,7 +243,8 @@ fn monitor(server: &ServerState, text: &mut String) -> fmt::Result {
     Ok(())
 }
 
-fn configuration(server: &ServerState, text: &mut String) -> fmt::Result {
+fn configuration(service: &Service, text: &mut String) -> fmt::Result {
+    let server = &service.server;
     let settings = &server.settings;
     if let Some(port) = server.port.get() {
         writeln!(text, "clientPort={port}")?;
@@ -254,16 +258,16 @@ fn configuration(server: &ServerState, text: &mut String) -> fmt::Result {
     )
 }
 
-fn environment(_: &ServerState, text: &mut String) -> fmt::Result {
+fn environment(_: &Service, text: &mut String) -> fmt::Result {
     let (os, arch) = (std::env::consts::OS, std::env::consts::ARCH);
     writeln!(text, "Environment:\nzookeeper.version={VERSION}\nos.name={os}\nos.arch={arch}")
 }
 
-fn connections(server: &ServerState, text: &mut String) -> fmt::Result {
-    for connection in server.connections() {
+fn connections(service: &Service, text: &mut String) -> fmt::Result {
+    for connection in service.connections.all() {
         write_connection(&connection, text)?;
         if let ConnectionPhase::Live(live) = connection.phase() {
-            let timeout_ms = server.lock().sessions.timeout_ms(live.session).unwrap_or(0);
+            let timeout_ms = service.server.lock().sessions.timeout_ms(live.session).unwrap_or(0);
             let (last, latency) = (&connection.last, connection.request_stats.latency());
             let operation = last_operation(last.opcode.load(Ordering::Relaxed));
             write!(
@@ -336,8 +340,8 @@ fn write_connection(connection: &ClientConnection, text: &mut String) -> fmt::Re
     )
 }
 
-fn watches(server: &ServerState, text: &mut String) -> fmt::Result {
-    let state = server.lock();
+fn watches(service: &Service, text: &mut String) -> fmt::Result {
+    let state = service.server.lock();
     let (mut connections, mut total) = (BTreeSet::new(), 0);
     let paths = state.watches.paths();
     let path_count = paths.len();
@@ -351,9 +355,9 @@ fn watches(server: &ServerState, text: &mut String) -> fmt::Result {
     writeln!(text, "{connections} connections watching {path_count} paths\nTotal watches:{total}")
 }
 
-fn watches_by_session(server: &ServerState, text: &mut String) -> fmt::Result {
-    let sessions = sessions(server);
-    let state = server.lock();
+fn watches_by_session(service: &Service, text: &mut String) -> fmt::Result {
+    let sessions = sessions(service);
+    let state = service.server.lock();
     let mut by_connection: BTreeMap<ConnectionId, Vec<&str>> = BTreeMap::new();
     for (path, ids) in state.watches.paths() {
         ids.for_each(|id| by_connection.entry(id).or_default().push(path));
@@ -366,9 +370,9 @@ fn watches_by_session(server: &ServerState, text: &mut String) -> fmt::Result {
     Ok(())
 }
 
-fn watches_by_path(server: &ServerState, text: &mut String) -> fmt::Result {
-    let sessions = sessions(server);
-    let state = server.lock();
+fn watches_by_path(service: &Service, text: &mut String) -> fmt::Result {
+    let sessions = sessions(service);
+    let state = service.server.lock();
     for (path, mut ids) in state.watches.paths() {
         writeln!(text, "{path}")?;
         ids.try_for_each(|id| writeln!(text, "\t0x{:x}", sessions.get(&id).copied().unwrap_or(0)))?;
@@ -379,21 +383,21 @@ fn watches_by_path(server: &ServerState, text: &mut String) -> fmt::Result {
 
 /// Returns the session of every connection that has a session. Must be called before the state is locked, because the
 /// locks of connections must be taken first.
-fn sessions(server: &ServerState) -> BTreeMap<ConnectionId, i64> {
+fn sessions(service: &Service) -> BTreeMap<ConnectionId, i64> {
     let session_of = |connection: &Arc<ClientConnection>| match connection.phase() {
         ConnectionPhase::Live(live) => Some((connection.id, live.session)),
         ConnectionPhase::Connecting | ConnectionPhase::Over => None,
     };
-    server.connections().iter().filter_map(session_of).collect()
+    service.connections.all().iter().filter_map(session_of).collect()
 }
 
-fn reset(server: &ServerState, text: &mut String) -> fmt::Result {
-    server.request_stats.reset();
+fn reset(service: &Service, text: &mut String) -> fmt::Result {
+    service.server.request_stats.reset();
     text.write_str("Server stats reset.\n")
 }
 
-fn reset_connections(server: &ServerState, text: &mut String) -> fmt::Result {
-    server.connections().iter().for_each(|connection| connection.request_stats.reset());
+fn reset_connections(service: &Service, text: &mut String) -> fmt::Result {
+    service.connections.all().iter().for_each(|connection| connection.request_stats.reset());
     text.write_str("Connection stats reset.\n")
 }
 
@@ -401,26 +405,27 @@ fn reset_connections(server: &ServerState, text: &mut String) -> fmt::Result {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
+    use std::sync::Arc;
+
     use core_types::ErrorKind;
-    use runtime::{Clock, Entropy};
 
     use super::*;
-    use crate::Settings;
+    use crate::{Settings, testing::TestServer};
 
-    fn server_with(whitelist: &[&str]) -> ServerState {
+    fn server_with(whitelist: &[&str]) -> Arc<Service> {
         let four_letter_words = whitelist.iter().map(|word| (*word).to_owned()).collect();
         let settings = Settings { four_letter_words, ..Settings::default() };
-        let server = ServerState::new(settings, Clock::simulated(0), Entropy::seeded(1));
-        server.on_role_change(RaftRole::Standalone);
-        server
+        let service = TestServer::new(settings).service;
+        service.server.on_role_change(RaftRole::Standalone);
+        service
     }
 
-    fn parse(server: &ServerState, input: &[u8]) -> CommandInput {
-        parse_command(server, input, |_| Ok(()))
+    fn parse(service: &Service, input: &[u8]) -> CommandInput {
+        parse_command(service, input, |_| Ok(()))
     }
 
-    fn answer(server: &ServerState, word: &str) -> String {
-        match parse(server, word.as_bytes()) {
+    fn answer(service: &Service, word: &str) -> String {
+        match parse(service, word.as_bytes()) {
             CommandInput::Word(answer) => answer,
             other => panic!("{word}: {other:?}"),
         }
@@ -428,14 +433,14 @@ mod tests {
 
     #[test]
     fn most_words_need_a_permission() {
-        let server = server_with(&["*"]);
+        let service = server_with(&["*"]);
         for (word, _) in WORDS {
             let answer_with = |granted: &[Permission]| {
                 let check = |permission| match granted.contains(&permission) {
                     true => Ok(()),
                     false => Err(Error::new(ErrorKind::PermissionDenied, "You have not logged in")),
                 };
-                parse_command(&server, format!("{word}01234567").as_bytes(), check)
+                parse_command(&service, format!("{word}01234567").as_bytes(), check)
             };
             let refused = CommandInput::Word(format!("{word} is not executed: You have not logged in.\n"));
             let is_changing = ["crst", "srst", "stmk"].contains(&word);
@@ -465,32 +470,32 @@ mod tests {
     /// ZooKeeper 3.9.5 responds in the same way: with the mask and nothing else.
     #[test]
     fn the_trace_mask_can_be_set() {
-        let server = server_with(&["gtmk", "stmk"]);
-        assert_eq!(answer(&server, "gtmk"), "306");
+        let service = server_with(&["gtmk", "stmk"]);
+        assert_eq!(answer(&service, "gtmk"), "306");
         for mask in [2, -1, i64::MIN, 306] {
             let bytes = [&b"stmk"[..], &mask.to_be_bytes()].concat();
             for missing in 1..=8 {
-                assert_eq!(parse(&server, &bytes[..bytes.len() - missing]), CommandInput::Unfinished);
+                assert_eq!(parse(&service, &bytes[..bytes.len() - missing]), CommandInput::Unfinished);
             }
-            assert_eq!(parse(&server, &bytes), CommandInput::Word(mask.to_string()));
-            assert_eq!(answer(&server, "gtmk"), mask.to_string());
+            assert_eq!(parse(&service, &bytes), CommandInput::Word(mask.to_string()));
+            assert_eq!(answer(&service, "gtmk"), mask.to_string());
         }
     }
 
     /// A ZooKeeper 3.9.5 with `zookeeper.digest.enabled=false` responds in this way after 0x130 transactions.
     #[test]
     fn digests_are_always_zero() {
-        let server = server_with(&["hash"]);
+        let service = server_with(&["hash"]);
         let after = |zxid| {
-            server.lock().replica.zxid = zxid;
-            answer(&server, "hash")
+            service.server.lock().replica.zxid = zxid;
+            answer(&service, "hash")
         };
         assert_eq!((after(127).as_str(), after(128).as_str()), ("", "80: 0\n"));
         assert_eq!(after(0x130), "80: 0\n100: 0\n");
         let many = after(5000 * 128);
         assert_eq!(many.lines().count(), 1024);
         assert!(many.starts_with("7c480: 0\n") && many.ends_with("\n9c400: 0\n"), "{many}");
-        server.restored_zxid.store(4999 * 128 + 5, Ordering::Relaxed);
+        service.server.restored_zxid.store(4999 * 128 + 5, Ordering::Relaxed);
         assert_eq!(after(5000 * 128), "9c400: 0\n", "transactions before the start are not listed");
     }
 
@@ -507,7 +512,7 @@ mod tests {
             folders: Some(folders),
             ..Settings::default()
         };
-        let server = ServerState::new(settings, Clock::simulated(0), Entropy::seeded(1));
-        assert_eq!(answer(&server, "dirs"), "datadir_size: 42\nlogdir_size: 5\n");
+        let service = TestServer::new(settings).service;
+        assert_eq!(answer(&service, "dirs"), "datadir_size: 42\nlogdir_size: 5\n");
     }
 }

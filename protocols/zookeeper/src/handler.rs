@@ -47,7 +47,7 @@ const NULL: [u8; 4] = (-1i32).to_be_bytes();
 
 /// The connection handler of the ZooKeeper protocol.
 pub(crate) struct ZkConnectionHandler {
-    link: Arc<ClientConnection>,
+    connection: Arc<ClientConnection>,
     greeted: bool,
     attached_session: Option<AttachedSession>,
     holds_back: bool,
@@ -59,29 +59,36 @@ pub(crate) struct ZkConnectionHandler {
 
 impl ZkConnectionHandler {
     pub(crate) fn new(context: ConnectionContext, service: Arc<Service>) -> ZkConnectionHandler {
-        let link = ClientConnection::new(context, service);
+        let connection = ClientConnection::new(context, service);
         let (greeted, holds_back, ending) = (false, false, false);
-        ZkConnectionHandler { link, greeted, attached_session: None, holds_back, ending, sasl_nonce: None }
+        ZkConnectionHandler {
+            connection,
+            greeted,
+            attached_session: None,
+            holds_back,
+            ending,
+            sasl_nonce: None,
+        }
     }
 
     fn service(&self) -> &Service {
-        &self.link.service
+        &self.connection.service
     }
 
     /// Adds `count` to the number of received requests.
     fn received(&self, count: u64) {
-        for stats in [&self.service().server.request_stats, &self.link.request_stats] {
+        for stats in [&self.service().server.request_stats, &self.connection.request_stats] {
             stats.received.fetch_add(count, Ordering::Relaxed);
         }
     }
 
     /// Handles the first bytes of a connection.
     fn on_first_bytes(&mut self, input: &mut BytesMut) -> Result<(), CloseReason> {
-        let (identity, authorizer) = (self.link.watcher.identity(), &self.service().store.authorizer);
+        let (identity, authorizer) = (self.connection.watcher.identity(), &self.service().store.authorizer);
         let check = |permission| authorizer.check(identity.principal(), permission, &ResourceName::Cluster);
-        match four_letter_words::parse_command(&self.service().server, input, check) {
+        match four_letter_words::parse_command(self.service(), input, check) {
             CommandInput::Word(answer) => {
-                self.link.context.outbox.push(answer.as_bytes());
+                self.connection.context.outbox.push(answer.as_bytes());
                 return Err(CloseReason::because("a four-letter word was answered"));
             }
             CommandInput::Unfinished => return Ok(()),
@@ -112,10 +119,12 @@ impl ZkConnectionHandler {
             let password = connect.password.try_into().ok();
             let step =
                 RequestStep::ReattachSession { session, password, last_zxid, timeout_ms, knows_read_only };
-            let tag = self.link.push(0, step, now_ms, 0);
+            let tag = self.connection.push(0, step, now_ms, 0);
             match password {
                 Some(password) => self.reattach_session(session, password, last_zxid, timeout_ms, tag),
-                None => self.service().barrier(&Principal::Node, Completion::new(self.link.clone(), tag)),
+                None => {
+                    self.service().barrier(&Principal::Node, Completion::new(self.connection.clone(), tag))
+                }
             }
             return Ok(());
         }
@@ -125,7 +134,7 @@ impl ZkConnectionHandler {
         let password = server.entropy.bytes();
         let transaction_kind = TransactionKind::CreateSession { timeout_ms, password };
         let entry = self.entry(0, transaction_kind);
-        let tag = self.link.push(
+        let tag = self.connection.push(
             0,
             RequestStep::CreateSession { timeout_ms, password, knows_read_only },
             now_ms,
@@ -149,13 +158,13 @@ impl ZkConnectionHandler {
             known.is_some_and(|known| known.password == password) && last_zxid <= state.replica.zxid;
         let before = state.sessions.on(session).filter(|_| is_known);
         drop(state);
-        if let Some(connection) = before.and_then(|id| server.connection_by_id(id)) {
+        if let Some(connection) = before.and_then(|id| self.service().connections.get(id)) {
             connection.fence();
         }
         if is_injected!(server.settings.injected_bug, InjectedSessionBug::OldStateOnReturn) {
             let mut result = Vec::new();
             reply::tail(&mut result, 0, ErrorCode::OK);
-            return Completion::new(self.link.clone(), tag).complete(Ok(Bytes::from(result)));
+            return Completion::new(self.connection.clone(), tag).complete(Ok(Bytes::from(result)));
         }
         self.propose(
             Principal::Node,
@@ -168,7 +177,7 @@ impl ZkConnectionHandler {
     fn entry<'a>(&self, session: i64, transaction_kind: TransactionKind<'a>) -> Transaction<'a> {
         let server = &self.service().server;
         Transaction {
-            connection: server.global_connection_id(self.link.id),
+            connection: server.global_connection_id(self.connection.id),
             ..Transaction::plain(server.wall_ms(), session, transaction_kind)
         }
     }
@@ -179,7 +188,7 @@ impl ZkConnectionHandler {
         attached_session: &AttachedSession,
         input: &mut BytesMut,
     ) -> Result<(), CloseReason> {
-        let connection = self.link.clone();
+        let connection = self.connection.clone();
         let Some(_taking) = connection.accept_lock() else {
             input.clear();
             return Ok(());
@@ -231,7 +240,7 @@ impl ZkConnectionHandler {
         }
         match header.opcode {
             opcode::PING => {
-                self.link.push(header.xid, RequestStep::Ping, now_ms, 0);
+                self.connection.push(header.xid, RequestStep::Ping, now_ms, 0);
             }
             opcode::AUTH => {
                 let credentials = request::credentials(&mut input)?;
@@ -258,7 +267,7 @@ impl ZkConnectionHandler {
     fn is_logged_in(&self) -> bool {
         let service = self.service();
         !service.authenticator.is_required()
-            || service.authorize(self.link.watcher.identity().principal(), Action::Read).is_ok()
+            || service.group.authorize(self.connection.watcher.identity().principal(), Action::Read).is_ok()
     }
 
     /// Adds to the connection the ids that the credentials prove. The new ids apply to later requests and to all later
@@ -268,10 +277,10 @@ impl ZkConnectionHandler {
     /// clients use them for access control lists.
     fn authenticate(&mut self, header: RequestHeader, credentials: Credentials<'_>, now_ms: u64) {
         let super_digest = self.service().server.settings.super_digest.as_deref();
-        let watcher = &self.link.watcher;
+        let watcher = &self.connection.watcher;
         let Some(identity) = watcher.identity().with(credentials.scheme, credentials.auth, super_digest)
         else {
-            self.link.count_failed_login();
+            self.connection.count_failed_login();
             return self.end(header, ErrorCode::AUTH_FAILED, 0, now_ms);
         };
         let is_login = self.service().authenticator.is_required()
@@ -279,7 +288,7 @@ impl ZkConnectionHandler {
             && credentials.scheme == "digest";
         if let Some(credentials) = credentials.auth.filter(|auth| is_login && auth.len() <= MAX_LOGIN_BYTES) {
             let role_credentials = RoleCredentials::Digest { credentials: credentials.to_vec(), identity };
-            return self.link.log_in(header.xid, role_credentials, now_ms);
+            return self.connection.log_in(header.xid, role_credentials, now_ms);
         }
         watcher.identify(identity);
         self.accept(header, Bytes::new(), now_ms);
@@ -302,9 +311,9 @@ impl ZkConnectionHandler {
             return self.accept(header, Bytes::from_static(&NULL), now_ms);
         }
         match nonce.and_then(|nonce| DigestResponse::parse(token, nonce)) {
-            Some(response) => self.link.log_in(header.xid, RoleCredentials::Sasl(response), now_ms),
+            Some(response) => self.connection.log_in(header.xid, RoleCredentials::Sasl(response), now_ms),
             None => {
-                self.link.count_failed_login();
+                self.connection.count_failed_login();
                 // Java's clients expect a token even in an error response.
                 self.end_with(header, ErrorCode::AUTH_FAILED, 0, Bytes::from_static(&NULL), now_ms);
             }
@@ -314,7 +323,7 @@ impl ZkConnectionHandler {
     /// Confirms a request that belongs to a login. The response has no zxid.
     fn accept(&self, header: RequestHeader, record: Bytes, now_ms: u64) {
         let step = RequestStep::Immediate { code: ErrorCode::OK, zxid: Some(0), record, closes: false };
-        self.link.push(header.xid, step, now_ms, 0);
+        self.connection.push(header.xid, step, now_ms, 0);
     }
 
     /// Sends an error as the last response and closes the connection.
@@ -325,7 +334,7 @@ impl ZkConnectionHandler {
     fn end_with(&mut self, header: RequestHeader, code: ErrorCode, zxid: i64, record: Bytes, now_ms: u64) {
         self.ending = true;
         let step = RequestStep::Immediate { code, zxid: Some(zxid), record, closes: true };
-        self.link.push(header.xid, step, now_ms, 0);
+        self.connection.push(header.xid, step, now_ms, 0);
     }
 
     fn execute(
@@ -336,7 +345,7 @@ impl ZkConnectionHandler {
         mut record: JuteReader<'_>,
         now_ms: u64,
     ) {
-        let identity = self.link.watcher.identity();
+        let identity = self.connection.watcher.identity();
         let znode_access =
             ZnodeAccess { authorizer: &self.service().store.authorizer, principal: identity.principal() };
         let decode = match operation.run {
@@ -358,8 +367,9 @@ impl ZkConnectionHandler {
                         identity: identity.clone(),
                         tries: 0,
                     };
-                    let tag = self.link.push(header.xid, step, now_ms, bytes);
-                    self.service().barrier(identity.principal(), Completion::new(self.link.clone(), tag));
+                    let tag = self.connection.push(header.xid, step, now_ms, bytes);
+                    self.service()
+                        .barrier(identity.principal(), Completion::new(self.connection.clone(), tag));
                 }
                 return;
             }
@@ -383,22 +393,22 @@ impl ZkConnectionHandler {
         }
         if closes_session {
             self.ending = true;
-            self.link.mark_closing_session(session);
+            self.connection.mark_closing_session(session);
         }
         let step = RequestStep::Write { opcode: header.opcode, closes_session };
-        let tag = self.link.push(header.xid, step, now_ms, bytes);
+        let tag = self.connection.push(header.xid, step, now_ms, bytes);
         self.propose(identity.principal().clone(), &entry, tag);
     }
 
     /// Proposes an entry for the request `tag`. Clients log in only after they have connected, so the node itself is
     /// the principal of connect requests.
     fn propose(&self, principal: Principal, entry: &Transaction<'_>, tag: u64) {
-        let completion = Completion::new(self.link.clone(), tag);
-        self.link.service.propose(principal, entry, completion, Some((&self.link, tag)));
+        let completion = Completion::new(self.connection.clone(), tag);
+        self.connection.service.propose(principal, entry, completion, Some((&self.connection, tag)));
     }
 
     fn reject(&self, header: RequestHeader, code: ErrorCode, now_ms: u64) {
-        self.link.push(
+        self.connection.push(
             header.xid,
             RequestStep::Immediate { code, zxid: None, record: Bytes::new(), closes: false },
             now_ms,
@@ -409,7 +419,7 @@ impl ZkConnectionHandler {
     /// Reserves memory for a request until its response. If the memory budget is used up, rejects the request and
     /// returns `false`.
     fn reserve_memory(&self, header: RequestHeader, bytes: usize, now_ms: u64) -> bool {
-        let reserved = self.link.context.budget.try_take(bytes);
+        let reserved = self.connection.context.budget.try_take(bytes);
         if !reserved {
             self.reject(header, ErrorCode::THROTTLED, now_ms);
         }
@@ -428,7 +438,7 @@ impl ConnectionHandler for ZkConnectionHandler {
             self.on_first_bytes(input)?;
         }
         if self.attached_session.is_none() {
-            match self.link.phase() {
+            match self.connection.phase() {
                 ConnectionPhase::Live(live) => self.attached_session = Some(live),
                 ConnectionPhase::Connecting | ConnectionPhase::Over => {
                     self.holds_back = self.greeted && !input.is_empty();
@@ -444,21 +454,21 @@ impl ConnectionHandler for ZkConnectionHandler {
 
     fn is_established(&self) -> bool {
         let has_session =
-            self.attached_session.is_some() || matches!(self.link.phase(), ConnectionPhase::Live(_));
+            self.attached_session.is_some() || matches!(self.connection.phase(), ConnectionPhase::Live(_));
         let needs_login = self.service().authenticator.is_required();
-        has_session && (!needs_login || self.link.watcher.identity().login().is_some())
+        has_session && (!needs_login || self.connection.watcher.identity().login().is_some())
     }
 
     fn in_flight(&self) -> usize {
-        self.link.in_flight()
+        self.connection.in_flight()
     }
 
     fn is_full(&self) -> bool {
         if self.attached_session.is_none() && self.greeted {
-            return matches!(self.link.phase(), ConnectionPhase::Connecting);
+            return matches!(self.connection.phase(), ConnectionPhase::Connecting);
         }
-        self.link.is_full(self.service().server.settings.in_flight)
-            || self.link.context.outbox.unsent() > PAUSE_BYTES
+        self.connection.is_full(self.service().server.settings.in_flight)
+            || self.connection.context.outbox.unsent() > PAUSE_BYTES
     }
 
     fn has_unread_requests(&self) -> bool {
@@ -468,6 +478,6 @@ impl ConnectionHandler for ZkConnectionHandler {
 
 impl Drop for ZkConnectionHandler {
     fn drop(&mut self) {
-        self.link.end();
+        self.connection.end();
     }
 }

@@ -23,6 +23,7 @@ mod four_letter_words;
 #[doc(hidden)]
 pub mod fuzzing;
 mod handler;
+mod lost_permissions;
 mod ops;
 mod path;
 mod quota;
@@ -37,6 +38,7 @@ mod server_state;
 mod session_heartbeats;
 mod session_tracker;
 mod settings;
+mod shared_state;
 mod state_machine;
 mod transaction;
 mod watches;

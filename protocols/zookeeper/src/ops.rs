@@ -32,7 +32,7 @@ use crate::{
     access::ZnodeAccess,
     auth::{AuthId, ConnectionIds},
     errors::ErrorCode,
-    server_state::SharedState,
+    shared_state::SharedState,
     transaction::TransactionKind,
     watches::{ConnectionId, WatchKind, WatchMode, Watcher},
     wire::{

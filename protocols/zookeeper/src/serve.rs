@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use api::{Completion, CompletionQueue, Principal, RaftRole, StateMachine, Store};
+use api::{Completion, CompletionQueue, Principal, RaftRole, ResourceName, StateMachine, Store};
 use bytes::Bytes;
 use core_types::{Error, GroupId};
 use metrics::{Gauge, gauge};
@@ -10,11 +10,12 @@ use protocol_common::{
     Authenticator, BoxFuture, ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup, ProtocolSpec,
     Shutdown,
 };
+use replicated_state::GroupClient;
 use runtime::{Clock, Entropy, net::Listener};
 
 use crate::{
     NAME, Settings,
-    client_connection::Service,
+    client_connection::{ConnectionList, Service},
     handler::ZkConnectionHandler,
     ops::OPERATIONS,
     revocation::run_revocation,
@@ -57,13 +58,17 @@ pub(crate) fn create(
     clock: Clock,
     entropy: Entropy,
 ) -> (Box<dyn StateMachine>, ZooKeeperServer) {
-    let server = ZooKeeperServer { server: Arc::new(ServerState::new(settings, clock, entropy)) };
+    let server = ZooKeeperServer {
+        server: Arc::new(ServerState::new(settings, clock, entropy)),
+        connections: Arc::default(),
+    };
     (server.state_machine(), server)
 }
 
 /// The ZooKeeper server of a node.
 pub(crate) struct ZooKeeperServer {
     server: Arc<ServerState>,
+    connections: Arc<ConnectionList>,
 }
 
 impl ProtocolServer for ZooKeeperServer {
@@ -110,7 +115,7 @@ impl ProtocolServer for ZooKeeperServer {
 
 impl ZooKeeperServer {
     fn state_machine(&self) -> Box<dyn StateMachine> {
-        Box::new(ZooKeeperStateMachine { server: self.server.clone() })
+        Box::new(ZooKeeperStateMachine { server: self.server.clone(), connections: self.connections.clone() })
     }
 
     pub(crate) fn service(&self, store: Store, authenticator: Arc<Authenticator>) -> Service {
@@ -118,7 +123,9 @@ impl ZooKeeperServer {
             .iter()
             .map(|operation| protocol_common::request_counter(NAME, operation.name))
             .collect();
-        Service { server: self.server.clone(), store, authenticator, group: GROUP, counters }
+        let group = GroupClient::new(&store, GROUP, || ResourceName::Znodes("/".to_owned()));
+        let (server, connections) = (self.server.clone(), self.connections.clone());
+        Service { server, connections, store, authenticator, group, counters }
     }
 }
 

@@ -11,9 +11,8 @@
 //! other clients receive an event.
 
 use std::{
-    collections::BTreeMap,
     sync::{
-        Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak,
+        Arc, Mutex, MutexGuard, OnceLock, PoisonError,
         atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering},
     },
     time::Duration,
@@ -25,40 +24,25 @@ use runtime::{Clock, Entropy};
 
 use crate::{
     InjectedSessionBug, Settings,
-    client_connection::ClientConnection,
     errors::ErrorCode,
     replicated_state::{Effects, ReplicatedState},
     request_stats::RequestStats,
     session_tracker::SessionTracker,
+    shared_state::SharedState,
     transaction::Transaction,
     watches::{ConnectionId, PendingEvent, Watcher, Watches},
     wire::reply,
     znode_tree::PrefetchList,
 };
 
-/// The state that the lock in [`ServerState`] protects.
-pub(crate) struct SharedState {
-    /// The replicated state, which is the same on all nodes.
-    pub(crate) replica: ReplicatedState,
-    /// Watches set by this node's clients.
-    pub(crate) watches: Watches,
-    /// Tracks which sessions are alive.
-    pub(crate) sessions: SessionTracker,
-    /// This node's Raft role. Only a leader closes expired sessions.
-    pub(crate) role: RaftRole,
-    /// Send time of the latest notification that the leader has acknowledged, in milliseconds of the boot clock. If
-    /// this node is the leader, it was certainly the leader at that time.
-    pub(crate) led_ms: u64,
-}
-
 /// State of the ZooKeeper server, shared by the state machine and all connections.
 pub(crate) struct ServerState {
     state: Mutex<SharedState>,
     /// Held while watch events are delivered. See [`ServerState::event_delivery_lock`].
-    telling: Mutex<()>,
+    event_delivery: Mutex<()>,
     /// `true` if all znodes were in memory after the last batch of entries. New entries then never have to wait for the
     /// disk.
-    is_whole: AtomicBool,
+    is_fully_cached: AtomicBool,
     pub(crate) settings: Settings,
     pub(crate) clock: Clock,
     pub(crate) entropy: Entropy,
@@ -71,11 +55,9 @@ pub(crate) struct ServerState {
     pub(crate) since_ms: u64,
     /// The port of the first listener.
     pub(crate) port: OnceLock<u16>,
-    last_link: AtomicU64,
+    last_connection: AtomicU64,
     /// Added to a connection's id to make it unique in the cluster. See [`ServerState::global_connection_id`].
     first_connection: u64,
-    /// All open connections, for the four-letter words that list them.
-    links: Mutex<BTreeMap<ConnectionId, Weak<ClientConnection>>>,
 }
 
 impl ServerState {
@@ -94,8 +76,8 @@ impl ServerState {
         let first_connection = entropy.u64();
         ServerState {
             state: Mutex::new(state),
-            telling: Mutex::default(),
-            is_whole: AtomicBool::new(true),
+            event_delivery: Mutex::default(),
+            is_fully_cached: AtomicBool::new(true),
             settings,
             since_ms: millis(clock.time_since_boot()),
             clock,
@@ -104,9 +86,8 @@ impl ServerState {
             trace_mask: AtomicI64::new(TRACE_MASK),
             restored_zxid: AtomicI64::new(0),
             port: OnceLock::new(),
-            last_link: AtomicU64::new(0),
+            last_connection: AtomicU64::new(0),
             first_connection,
-            links: Mutex::default(),
         }
     }
 
@@ -117,7 +98,7 @@ impl ServerState {
     /// Locks the delivery of watch events. The state machine holds this lock until all events of an entry are
     /// delivered. The lock must be taken before the state's lock.
     pub(crate) fn event_delivery_lock(&self) -> MutexGuard<'_, ()> {
-        self.telling.lock().unwrap_or_else(PoisonError::into_inner)
+        self.event_delivery.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Locks the state once `watcher` has received the events of all changes that the state shows.
@@ -134,34 +115,12 @@ impl ServerState {
 
     /// Returns an id for a new connection, which is unique on this node.
     pub(crate) fn new_connection_id(&self) -> ConnectionId {
-        self.last_link.fetch_add(1, Ordering::Relaxed) + 1
+        self.last_connection.fetch_add(1, Ordering::Relaxed) + 1
     }
 
     /// Converts a connection's id to an id that is unique in the cluster. Log entries contain this id.
     pub(crate) fn global_connection_id(&self, id: ConnectionId) -> u64 {
         self.first_connection.wrapping_add(id).max(1)
-    }
-
-    /// Adds a new connection to the list of open connections.
-    pub(crate) fn register(&self, connection: &Arc<ClientConnection>) {
-        let mut connections = self.links.lock().unwrap_or_else(PoisonError::into_inner);
-        connections.insert(connection.id, Arc::downgrade(connection));
-    }
-
-    /// Removes a connection that has ended.
-    pub(crate) fn unregister(&self, id: ConnectionId) {
-        self.links.lock().unwrap_or_else(PoisonError::into_inner).remove(&id);
-    }
-
-    /// Returns the connection with this id if it is still open.
-    pub(crate) fn connection_by_id(&self, id: ConnectionId) -> Option<Arc<ClientConnection>> {
-        self.links.lock().unwrap_or_else(PoisonError::into_inner).get(&id)?.upgrade()
-    }
-
-    /// Returns all open connections, oldest first.
-    pub(crate) fn connections(&self) -> Vec<Arc<ClientConnection>> {
-        let connections = self.links.lock().unwrap_or_else(PoisonError::into_inner);
-        connections.values().filter_map(Weak::upgrade).collect()
     }
 
     /// Returns the time of the boot clock, in milliseconds.
@@ -176,7 +135,7 @@ impl ServerState {
 
     /// Returns the znodes that an entry needs and that are not in memory. `None` if there are none.
     pub(crate) fn znodes_to_load(&self, entry: &Transaction<'_>) -> Option<PrefetchList> {
-        if self.is_whole.load(Ordering::Relaxed) {
+        if self.is_fully_cached.load(Ordering::Relaxed) {
             return None;
         }
         self.lock().replica.tree.znodes_to_load(&entry.transaction_kind, entry.session)
@@ -186,7 +145,7 @@ impl ServerState {
     pub(crate) fn finish_batch(&self, changes: &mut StateChanges) {
         let mut state = self.lock();
         state.replica.finish_batch(changes);
-        self.is_whole.store(state.replica.tree.is_fully_cached(), Ordering::Relaxed);
+        self.is_fully_cached.store(state.replica.tree.is_fully_cached(), Ordering::Relaxed);
     }
 
     /// Applies an entry of the log, delivers the watch events and updates the sessions. Returns the response to the
@@ -261,16 +220,12 @@ impl ServerState {
             replica.sessions.clear();
         }
         let now_ms = self.now_ms();
-        // Changes between the old and the new state trigger no watches, so clients would miss events. Therefore all
-        // connections are closed. A client that reconnects sends the last zxid that it has seen, and receives the
-        // missed events.
-        self.connections().iter().for_each(|connection| connection.context.outbox.close());
         let mut state = self.lock();
         state.sessions.clear();
         for (id, session) in &replica.sessions {
             state.sessions.open(*id, session.timeout_ms, now_ms);
         }
-        self.is_whole.store(replica.tree.is_fully_cached(), Ordering::Relaxed);
+        self.is_fully_cached.store(replica.tree.is_fully_cached(), Ordering::Relaxed);
         self.restored_zxid.store(replica.zxid, Ordering::Relaxed);
         state.replica = replica;
         Ok(())

@@ -57,7 +57,7 @@ pub(crate) fn send_heartbeats(service: &Arc<Service>) -> u64 {
             heartbeats: heartbeats.to_vec(),
             sent_ms: now_ms,
         });
-        service.notify_leader(notification.into_vec().into(), Completion::new(sent_heartbeats, 0));
+        service.group.notify_leader(notification.into_vec().into(), Completion::new(sent_heartbeats, 0));
     };
     if heartbeats.is_empty() && role == RaftRole::Leader {
         // An empty notification confirms that this node is still the leader.

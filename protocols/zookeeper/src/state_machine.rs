@@ -7,10 +7,11 @@ use api::{RaftRole, StateChanges, StateStore};
 use bytes::Bytes;
 use core_types::Error;
 
-use crate::{server_state::ServerState, session_heartbeats};
+use crate::{client_connection::ConnectionList, server_state::ServerState, session_heartbeats};
 
 pub(crate) struct ZooKeeperStateMachine {
     pub(crate) server: Arc<ServerState>,
+    pub(crate) connections: Arc<ConnectionList>,
 }
 
 impl api::StateMachine for ZooKeeperStateMachine {
@@ -23,6 +24,10 @@ impl api::StateMachine for ZooKeeperStateMachine {
     }
 
     fn restore(&mut self, state: Arc<dyn StateStore>) -> Result<(), Error> {
+        // Changes between the old and the new state trigger no watches, so clients would miss events. Therefore all
+        // connections are closed. A client that reconnects sends the last zxid that it has seen, and receives the
+        // missed events.
+        self.connections.all().iter().for_each(|connection| connection.context.outbox.close());
         self.server.restore(state)
     }
 

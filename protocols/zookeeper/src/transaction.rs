@@ -6,10 +6,10 @@
 //! version      u8    4
 //! time         i64   milliseconds since 1970
 //! session      i64
-//! connection   u64   since version 4
+//! connection   u64
 //! cxid         u32   the client's number of the request, for people who read the log
-//! ids          count; each: scheme, id; since version 2
-//! flags        u8    1: hard limits of quotas are enforced; since version 3
+//! ids          count; each: scheme, id
+//! flags        u8    1: hard limits of quotas are enforced
 //! kind         u8, then its fields:
 //!              1  create a session          timeout u32, password 16 bytes
 //!              2  close the session
@@ -43,14 +43,8 @@ use crate::{
 
 const VERSION: u8 = 4;
 
-/// Last version of the encoding without a connection, and first version with flags.
-const VERSION_WITHOUT_CONNECTION: u8 = 3;
-
 /// Flag for [`Transaction::enforces_quotas`].
 const ENFORCES_QUOTAS: u8 = 1;
-
-/// First version of the encoding, which has no ids.
-const VERSION_WITHOUT_IDS: u8 = 1;
 
 /// A transaction that a node proposes to the replicated log.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -209,24 +203,21 @@ impl<'a> Transaction<'a> {
         }
     }
 
-    /// Decodes an entry of the log, in any version of the encoding.
+    /// Decodes an entry of the log.
     pub(crate) fn decode(bytes: &'a [u8]) -> Result<Transaction<'a>, DecodeError> {
         let mut input = Decoder::new(bytes);
-        let version = input.u8("version")?;
-        if !(VERSION_WITHOUT_IDS..=VERSION).contains(&version) {
+        if input.u8("version")? != VERSION {
             return Err(DecodeError("transaction version, perhaps from a newer release"));
         }
         let time_ms = input.i64("time")?;
         let session = input.i64("session")?;
-        let connection = if version == VERSION { input.u64("connection")? } else { 0 };
+        let connection = input.u64("connection")?;
         let cxid = input.u32("cxid")? as i32;
         let mut ids = Vec::new();
-        if version != VERSION_WITHOUT_IDS {
-            for _ in 0..input.count("ids")? {
-                ids.push(AuthId { scheme: input.str("scheme")?, id: input.str("id")? });
-            }
+        for _ in 0..input.count("ids")? {
+            ids.push(AuthId { scheme: input.str("scheme")?, id: input.str("id")? });
         }
-        let flags = if version >= VERSION_WITHOUT_CONNECTION { input.u8("flags")? } else { 0 };
+        let flags = input.u8("flags")?;
         if flags & !ENFORCES_QUOTAS != 0 {
             return Err(DecodeError("flags"));
         }
@@ -440,14 +431,13 @@ pub(crate) mod tests {
         }
     }
 
-    /// A log on disk may have entries of any version.
     #[test]
-    fn all_versions_of_the_encoding_are_decoded() {
+    fn the_encoding_does_not_change() {
         let transaction_kind =
             TransactionKind::Change(ZnodeChange::SetData { path: "/a", data: Some(b"v"), version: 2 });
         let ids = vec![AuthId { scheme: "ip", id: "::1" }];
         let (time_ms, session, connection) = (1, 2, 0);
-        let mut entry = Transaction {
+        let entry = Transaction {
             time_ms,
             session,
             connection,
@@ -457,19 +447,12 @@ pub(crate) mod tests {
             transaction_kind,
         };
         let time_and_session = [1, 0, 0, 0, 0, 0, 0, 0, 2, 0, 0, 0, 0, 0, 0, 0];
-        let head = [&time_and_session[..], &[3, 0, 0, 0]].concat();
         let ids = [1, 2, b'i', b'p', 3, b':', b':', b'1'];
         let tail = [3, 4, 2, b'/', b'a', 1, 1, b'v', 2, 0, 0, 0];
         assert_eq!(
             entry.encode(),
             [&[4], &time_and_session[..], &[0; 8], &[3, 0, 0, 0], &ids, &[0], &tail].concat()
         );
-        assert_eq!(Transaction::decode(&[&[2], &head[..], &ids, &tail].concat()), Ok(entry.clone()));
-        entry.enforces_quotas = true;
-        assert_eq!(Transaction::decode(&[&[3], &head[..], &ids, &[1], &tail].concat()), Ok(entry.clone()));
-        entry.enforces_quotas = false;
-        entry.ids.clear();
-        assert_eq!(Transaction::decode(&[&[1], &head[..], &tail].concat()), Ok(entry));
     }
 
     proptest! {

@@ -28,7 +28,7 @@ use core_types::Error;
 
 pub(crate) use self::{
     operation_error::OperationError,
-    prefetch::{PrefetchItem, PrefetchList, prefetch, run_blocking},
+    prefetch::{PrefetchItem, PrefetchList, prefetch},
     subtree_count::SubtreeCount,
     znode::Znode,
     znode_cache::SlotIndex,

@@ -2,17 +2,21 @@
 
 use std::{sync::Arc, time::Duration};
 
-use api::StateMachine;
+use api::{KeyInterval, ResourceName, StateMachine};
+use core_types::GroupId;
 use protocol_common::{
     BoxFuture, ConnectionLimits, ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup, ProtocolSpec,
     Shutdown, serve_http, within,
 };
+use replicated_state::GroupClient;
 use runtime::net::Listener;
 
 use crate::{
-    requests::{GROUP, NAME, NoteService},
+    requests::{NAME, NoteService},
     state::Notes,
 };
+
+const GROUP: GroupId = GroupId(1000);
 
 /// Time between two searches for expired notes.
 const SEARCH_INTERVAL: Duration = Duration::from_millis(100);
@@ -52,7 +56,9 @@ struct NoteServer {
 impl NoteServer {
     fn service(&self, host: ProtocolHost) -> NoteService {
         let (notes, host_names) = (self.notes.clone(), self.setup.host_names.as_slice().into());
-        NoteService { host, notes, ttl_ms: self.ttl_ms, host_names }
+        let all_notes = || ResourceName::Data(NAME.to_owned(), KeyInterval::all());
+        let group = GroupClient::new(&host.store, GROUP, all_notes);
+        NoteService { host, group, notes, ttl_ms: self.ttl_ms, host_names }
     }
 }
 

@@ -2,20 +2,18 @@
 
 use std::sync::Arc;
 
-use api::{
-    Action, KeyInterval, Permission, Permit, Principal, Proposal, ResourceName, completion, on_completion,
-};
+use api::{KeyInterval, Permission, Principal, Proposal, ResourceName, completion, on_completion};
 use bytes::Bytes;
-use core_types::{Error, ErrorKind, GroupId};
+use core_types::{Error, ErrorKind};
 use http::{HeaderMap, Method, StatusCode};
 use protocol_common::{
     BoxFuture, ClientOrigin, HttpClient, HttpRequest, HttpResponse, HttpService, ProtocolHost, ResponseBody,
 };
+use replicated_state::GroupClient;
 
 use crate::state::{Notes, expiry_entry, write_entry};
 
 pub(crate) const NAME: &str = "notes";
-pub(crate) const GROUP: GroupId = GroupId(1000);
 
 /// Maximum length of a name, and of a text, in bytes.
 const MAX_BYTES: usize = 4096;
@@ -24,6 +22,7 @@ const MAX_BYTES: usize = 4096;
 #[derive(Clone)]
 pub(crate) struct NoteService {
     pub(crate) host: ProtocolHost,
+    pub(crate) group: GroupClient,
     pub(crate) notes: Notes,
     pub(crate) ttl_ms: u64,
     pub(crate) host_names: Arc<[String]>,
@@ -66,20 +65,22 @@ impl NoteService {
         if name.is_empty() || name.len() > MAX_BYTES {
             return Err(Error::invalid(format!("a name has 1 to {MAX_BYTES} bytes")));
         }
-        let machines = &self.host.store.state_machines;
+        let note = ResourceName::Data(NAME.to_owned(), KeyInterval::single(name.as_bytes()));
+        let check = |permission| self.host.store.authorizer.check(&principal, permission, &note);
         match head.method {
             Method::GET => {
+                check(Permission::Read)?;
                 let (completion, is_current) = completion();
-                machines.barrier(self.authorize(&principal, Action::Read, name)?, GROUP, completion);
+                self.group.barrier(&principal, completion);
                 is_current.await?;
                 self.notes.get(name).ok_or_else(|| Error::not_found("there is no such note"))
             }
             Method::POST => {
-                let permit = self.authorize(&principal, Action::Write, name)?;
+                check(Permission::Write)?;
                 let text =
                     body.read_all(MAX_BYTES).await.map_err(|error| Error::invalid(error.to_string()))?;
                 let (completion, applied) = completion();
-                machines.propose(permit, GROUP, write_entry(name, self.ttl_ms, &text).into(), completion);
+                self.group.propose(&principal, write_entry(name, self.ttl_ms, &text).into(), completion);
                 applied.await
             }
             _ => Err(Error::invalid("only GET and POST are allowed")),
@@ -99,25 +100,15 @@ impl NoteService {
         Ok(principal)
     }
 
-    /// Checks the permission on a note, and returns the permit for the Raft group.
-    fn authorize(&self, principal: &Principal, action: Action, name: &str) -> Result<Permit, Error> {
-        let note = ResourceName::Data(NAME.to_owned(), KeyInterval::single(name.as_bytes()));
-        let permission = if action == Action::Read { Permission::Read } else { Permission::Write };
-        let authorizer = &self.host.store.authorizer;
-        authorizer.check(principal, permission, &note)?;
-        authorizer.authorize_state(principal, action, GROUP, || note)
-    }
-
     /// Proposes to remove the notes that have expired. Only the leader finds any.
     pub(crate) fn remove_expired(&self) {
         for (name, version) in self.notes.take_expired() {
-            let Ok(permit) = self.authorize(&Principal::Node, Action::Write, &name) else { continue };
             let proposal =
                 Proposal { entry: expiry_entry(&name, version), frees_memory: true, leader_only: true };
             let notes = self.notes.clone();
             // If the note is gone or was written again, there is nothing to retry.
             let ended = on_completion(move |_| notes.retry(&name));
-            self.host.store.state_machines.propose(permit, GROUP, proposal, ended);
+            self.group.propose(&Principal::Node, proposal, ended);
         }
     }
 }

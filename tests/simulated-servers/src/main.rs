@@ -15,11 +15,12 @@ use std::{
 use runtime::{Clock, simulation::OperatorFiles, task};
 use simulated_servers::{ProtocolBug, ServerFault, ServerRunReport, ServerScenario, certificates, run};
 
-const USAGE: &str = "usage: simulated-servers [--seeds N | --hours N] [--first N]
+const USAGE: &str = "usage: simulated-servers [--seeds N [--seconds N] | --hours N] [--first N]
        simulated-servers --seed N
        simulated-servers --bugs [--cores] [--seeds N]
 
 --seeds N    runs N seeds (default: 40); fails if a seed fails or a kind of fault never happened
+--seconds N  stops earlier after N seconds, once every kind of fault has happened
 --hours N    runs seeds for N hours
 --first N    starts with seed N (default: 0)
 --seed N     runs one seed twice, and prints what happened
@@ -35,6 +36,7 @@ const FAILURES_MAX: usize = 5;
 #[derive(Clone, Copy)]
 struct Args {
     seeds: u64,
+    seconds: Option<u64>,
     hours: Option<u64>,
     first: u64,
     seed: Option<u64>,
@@ -59,7 +61,8 @@ fn main() -> ExitCode {
 }
 
 fn parse(mut args: impl Iterator<Item = String>) -> Option<Args> {
-    let mut parsed = Args { seeds: 40, hours: None, first: 0, seed: None, bugs: false, cores: false };
+    let mut parsed =
+        Args { seeds: 40, seconds: None, hours: None, first: 0, seed: None, bugs: false, cores: false };
     while let Some(flag) = args.next() {
         if flag == "--bugs" {
             parsed.bugs = true;
@@ -72,6 +75,7 @@ fn parse(mut args: impl Iterator<Item = String>) -> Option<Args> {
         let number: u64 = args.next()?.parse().ok()?;
         match flag.as_str() {
             "--seeds" => parsed.seeds = number,
+            "--seconds" => parsed.seconds = Some(number),
             "--hours" => parsed.hours = Some(number),
             "--first" => parsed.first = number,
             "--seed" => parsed.seed = Some(number),
@@ -170,14 +174,19 @@ fn run_batch(args: Args) -> io::Result<bool> {
     for _ in 0..task::cores() {
         let (certificates, clock) = (certificates.clone(), clock.clone());
         let (next, totals) = (next.clone(), totals.clone());
-        let continues = move |nth| match args.hours {
-            Some(hours) => clock.time_since_boot() - started < Duration::from_secs(3_600 * hours),
-            None => nth < args.seeds,
+        let continues = move |nth, totals: &Totals| {
+            let has_run_for = |seconds| clock.time_since_boot() - started >= Duration::from_secs(seconds);
+            let has_enough = args.seconds.is_some_and(has_run_for) && totals.missing_faults().is_empty();
+            let is_done = match args.hours {
+                Some(hours) => has_run_for(3_600 * hours),
+                None => nth >= args.seeds || has_enough,
+            };
+            !is_done && totals.failed.len() < FAILURES_MAX
         };
         workers.push(task::spawn_thread("sim-servers", move || {
             loop {
                 let nth = next.fetch_add(1, Ordering::Relaxed);
-                if !continues(nth) || lock(&totals).failed.len() >= FAILURES_MAX {
+                if !continues(nth, &lock(&totals)) {
                     break;
                 }
                 let plan = ServerScenario::of(args.first + nth);
@@ -208,12 +217,17 @@ fn run_batch(args: Args) -> io::Result<bool> {
     for (seed, violation) in &totals.failed {
         println!("VIOLATION in seed {seed}: {violation}");
     }
-    let missing: Vec<_> = ServerFault::ALL.iter().filter(|fault| !totals.seen.contains_key(fault)).collect();
+    let missing = totals.missing_faults();
     missing.iter().for_each(|fault| println!("FAULT NEVER HAPPENED: {fault}"));
     Ok(totals.failed.is_empty() && missing.is_empty())
 }
 
 impl Totals {
+    /// Returns the kinds of faults that have not happened yet.
+    fn missing_faults(&self) -> Vec<&ServerFault> {
+        ServerFault::ALL.iter().filter(|fault| !self.seen.contains_key(fault)).collect()
+    }
+
     fn add(&mut self, plan: &ServerScenario, report: &ServerRunReport, again: Option<&ServerRunReport>) {
         self.seeds += 1;
         self.answered += report.answered;

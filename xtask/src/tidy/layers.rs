@@ -13,6 +13,9 @@ const LAYERS: [&str; 7] =
 /// Folders at the root with tests and tools. No crate of the product uses their crates.
 const TOOLS: [&str; 4] = ["tests", "bench", "fuzz", "xtask"];
 
+/// The only dependency between tools in different folders.
+const COMPARISONS: (&str, &str) = ("tests/comparisons", "bench");
+
 /// The only crate in the folder `protocols` that protocols may use.
 const PROTOCOL_COMMON: &str = "protocols/common";
 
@@ -84,9 +87,9 @@ fn may_use(user: &str, used: &str, for_tests: bool) -> bool {
     };
     let (Some(user_layer), Some(used_layer)) = (layer(user), layer(used)) else {
         // Tools may use every crate of the product, and other tools in the same folder: one simulator takes its limits
-        // from the other simulator.
-        return layer(user).is_none()
-            && (layer(used).is_some() || user.split('/').next() == used.split('/').next());
+        // from the other simulator. The comparisons start the peers as the benchmarks do.
+        let is_related = user.split('/').next() == used.split('/').next() || (user, used) == COMPARISONS;
+        return layer(user).is_none() && (layer(used).is_some() || is_related);
     };
     let is_protocol = user.starts_with("protocols/");
     if user_layer == used_layer {

@@ -146,7 +146,7 @@ impl KeyRing {
                 LoadedKeyRing { key_ring, is_complete, damage: None }
             }
             (Ok(key_ring), Err(error)) | (Err(error), Ok(key_ring)) => {
-                // Older builds wrote only one file, and a change of the master key may have been interrupted.
+                // A crash may have interrupted the creation of the files, or a change of the master key.
                 let is_damage =
                     !matches!(error, DiskError::NotFound { .. } | DiskError::WrongMasterKey { .. });
                 LoadedKeyRing { key_ring, is_complete: false, damage: is_damage.then_some(error) }

@@ -24,7 +24,7 @@ use super::memory::ConnectionMemory;
 use crate::{
     connection::{Deadline, DisconnectReason, Encryption, after, lingering_close},
     counters::ConnectionMetrics,
-    serve::ListenerContext,
+    listener_context::ListenerContext,
 };
 
 /// The first bytes that a client with HTTP/2 sends.

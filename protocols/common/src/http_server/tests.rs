@@ -36,7 +36,11 @@ use tokio::{
 };
 
 use super::*;
-use crate::serve::tests::{TestServer, is_closed, run};
+use crate::{
+    TlsPolicy,
+    serve::tests::{TestServer, is_closed, run},
+    serve_http,
+};
 
 #[derive(Clone, Default)]
 struct TestService {

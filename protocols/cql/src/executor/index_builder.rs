@@ -86,7 +86,7 @@ async fn build(store: &Store, index: &UnbuiltIndex) -> Result<(), Error> {
         keyspace: index.keyspace.clone(),
         table: index.table.clone(),
         index: index.id,
-        node: Some(store.catalog.cluster().local),
+        node: store.catalog.cluster().local,
     };
     loop {
         let (done, changed) = completion();

@@ -15,12 +15,12 @@ use std::{
 
 use api::ReadError;
 use core_types::Error;
+use replicated_state::read_blocking;
 use tokio::sync::SemaphorePermit;
 
 use super::{
     KeyStore, StoreStats,
     records::KeyRange,
-    run_blocking,
     state::State,
     view::{QueryError, View, cost},
 };
@@ -108,10 +108,10 @@ impl<'s> StoreSnapshot<'s> {
         query: impl FnOnce(&View<'_>) -> Result<T, QueryError> + Send + 'static,
     ) -> Result<T, EtcdError> {
         let state = self.state.clone();
-        run_blocking(&**self.state.records.store(), move |is_cancelled| {
+        let result = read_blocking(self.state.records.store(), move |is_cancelled| {
             query(&View::of_entry(&state).until(is_cancelled))
-        })
-        .await
+        });
+        Ok(result.await??)
     }
 }
 

@@ -18,6 +18,9 @@ use crate::messages::{Event, KeyValue, LeaseGrantRequest, PutRequest, event::Eve
 /// Approximate memory use of a lease here and in `LeaseDeadlines`, in bytes.
 const LEASE_BYTES: usize = 256;
 
+/// Maximum number of keys that are loaded for one entry while the state is locked.
+const MAX_LOADED_KEYS: usize = 16;
+
 /// The replicated state; see the [module](self).
 pub(super) struct State {
     pub(super) records: Overlay,
@@ -99,6 +102,15 @@ impl State {
     /// Returns the events of the applied entry. The next change gets a new revision.
     pub(super) fn take_events(&mut self) -> Vec<Event> {
         mem::take(&mut self.events)
+    }
+
+    /// Keeps the current versions of a few single keys for the entry that needs them. Returns false if there are ranges
+    /// or many keys, or if a key is not in memory.
+    pub(super) fn load(&mut self, keys: &[(Bytes, Bytes)]) -> bool {
+        let load = |(key, range_end): &(Bytes, Bytes)| {
+            range_end.is_empty() && self.records.load(records::of_key(records::CURRENT, key)).is_ok()
+        };
+        keys.len() <= MAX_LOADED_KEYS && keys.iter().all(load)
     }
 
     /// Sets a key. Returns the version that was replaced.

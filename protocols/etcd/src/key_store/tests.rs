@@ -22,9 +22,10 @@ use crate::{
     errors::{COMPACTED, NO_SPACE, REQUEST_TOO_LARGE},
     messages::{
         AlarmRequest, AlarmType, CompactionRequest, Compare, DeleteRangeRequest, KeyValue, LeaseGrantRequest,
-        LeaseRevokeRequest, PutRequest,
+        LeaseRevokeRequest, PutRequest, RequestOp,
         alarm_request::AlarmAction,
         compare::{CompareTarget, TargetUnion},
+        request_op::Request,
     },
     testing::{MemoryState, caller},
 };
@@ -52,7 +53,9 @@ impl Replica {
         Replica { keys, state, unwritten: StateChanges::new() }
     }
 
+    /// Loads the keys of a command and applies it, as the node that proposes it does.
     fn apply(&self, command: &Command) -> Outcome {
+        ready(self.keys.load(command));
         let entry = Entry { command: Some(command.clone()) }.encode_to_vec();
         Outcome::decode(self.keys.apply(&entry).unwrap()).unwrap()
     }
@@ -425,7 +428,7 @@ fn a_cancelled_read_ends_early() {
     assert_eq!(found.get(), 1);
 }
 
-/// All clients wait while an entry is applied.
+/// Loading the key and applying the entry share one read.
 #[test]
 fn a_put_reads_one_record_and_never_a_range() {
     let mut replica = Replica::new(Arc::default());

@@ -13,14 +13,13 @@ use std::{
     sync::{Arc, MutexGuard, PoisonError},
 };
 
+use api::completion;
 use core_types::{DecodeError, Decoder, Encoder, Error};
+use replicated_state::GroupClient;
 use tokio::sync::oneshot;
 
 use super::LeaseDeadlines;
-use crate::{
-    errors::{self, EtcdError},
-    service::EtcdService,
-};
+use crate::errors::{self, EtcdError};
 
 /// Maximum number of queries in a notification.
 const MAX_QUERIES: usize = 1000;
@@ -83,26 +82,27 @@ impl LeaseDeadlines {
 
 /// Sends a query to the leader, and returns the answer.
 pub(crate) async fn ask_leader(
-    service: &Arc<EtcdService>,
+    deadlines: &Arc<LeaseDeadlines>,
+    group: &GroupClient,
     query: LeaseQuery,
 ) -> Result<RemainingTime, EtcdError> {
     let (sender, answer) = oneshot::channel();
     let is_sending = {
-        let mut queue = service.deadlines.lock_queries();
+        let mut queue = deadlines.lock_queries();
         queue.waiting.push((query, sender));
         mem::replace(&mut queue.is_sending, true)
     };
     if !is_sending {
-        runtime::task::spawn(send_queries(service.clone()));
+        runtime::task::spawn(send_queries(deadlines.clone(), group.clone()));
     }
     answer.await.unwrap_or(Err(errors::STOPPED))
 }
 
 /// Sends queries until none is left.
-async fn send_queries(service: Arc<EtcdService>) {
+async fn send_queries(deadlines: Arc<LeaseDeadlines>, group: GroupClient) {
     loop {
         let queries: Vec<_> = {
-            let mut queue = service.deadlines.lock_queries();
+            let mut queue = deadlines.lock_queries();
             let count = queue.waiting.len().min(MAX_QUERIES);
             queue.is_sending = count > 0;
             queue.waiting.drain(..count).collect()
@@ -112,7 +112,9 @@ async fn send_queries(service: Arc<EtcdService>) {
         }
         let mut notification = Encoder::new();
         queries.iter().for_each(|(query, _)| query.encode(&mut notification));
-        let answers = service.ask_leader(notification.into_vec().into()).await;
+        let (completion, answers) = completion();
+        group.notify_leader(notification.into_vec().into(), completion);
+        let answers = answers.await.map_err(EtcdError::from);
         let mut answers = answers.as_deref().map(Decoder::new);
         for (_, sender) in queries {
             let answer = match &mut answers {

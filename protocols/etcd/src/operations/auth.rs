@@ -43,18 +43,6 @@ const ROOT: &str = "root";
 /// The future response of an operation.
 type Response = BoxFuture<Result<Bytes, EtcdError>>;
 
-/// Checks the token that a client has sent with a request. If the token has expired, the error makes clients log in
-/// again.
-pub(crate) fn log_in_with_token(
-    service: &EtcdService,
-    origin: ClientOrigin,
-    token: &str,
-) -> Result<Principal, EtcdError> {
-    let token = token.strip_prefix("Bearer ").unwrap_or(token);
-    let login = service.authenticator.log_in_with_session_token(origin, token);
-    login.map_err(|_| errors::INVALID_AUTH_TOKEN)
-}
-
 /// Checks a password, and returns a token for further requests.
 pub(crate) fn authenticate(service: Arc<EtcdService>, caller: Caller, request: Bytes) -> Response {
     Box::pin(async move {

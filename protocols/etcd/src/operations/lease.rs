@@ -132,7 +132,7 @@ pub(crate) fn lease_leases(
 async fn query_lease(service: &Arc<EtcdService>, query: LeaseQuery) -> Result<RemainingTime, EtcdError> {
     let answer = async {
         loop {
-            match ask_leader(service, query).await {
+            match ask_leader(&service.deadlines, &service.group, query).await {
                 // The lease is being revoked. But if this fails because there is a new leader, the lease lives on.
                 Ok(lease) if query.renews && lease.granted_s > 0 && lease.remaining_ms <= 0 => {}
                 Ok(lease) => return lease,

@@ -12,6 +12,7 @@ use protocol_common::BoxFuture;
 
 use super::decode;
 use crate::{
+    GROUP,
     entry::Command,
     errors::{self, EtcdError},
     messages::{
@@ -64,7 +65,7 @@ pub(crate) fn alarm_name(alarm: &AlarmMember) -> &'static str {
 /// Returns the status of this node.
 pub(crate) fn status(service: Arc<EtcdService>, _: Caller, _: Bytes) -> BoxFuture<Result<Bytes, EtcdError>> {
     Box::pin(async move {
-        let status = service.store.state_machines.raft_status(service.group)?;
+        let status = service.group.status();
         let cluster = service.store.catalog.cluster();
         let no_leader = status.leader.is_none().then(|| errors::NO_LEADER.message.into_owned());
         let alarms = service.keys.alarms();
@@ -150,7 +151,7 @@ pub(crate) fn move_leader(
         let target = cluster.members().find(|node| member_id(&cluster, node.id) == target_id);
         let target = target.ok_or(errors::BAD_LEADER_TRANSFEREE)?.id;
         let (completion, moved) = completion();
-        service.store.state_machines.transfer_leadership(permit, service.group, target, completion);
+        service.store.state_machines.transfer_leadership(permit, GROUP, target, completion);
         match moved.await {
             Ok(()) => Ok(Bytes::new()),
             Err(error) if error.kind == ErrorKind::Invalid => Err(errors::BAD_LEADER_TRANSFEREE),

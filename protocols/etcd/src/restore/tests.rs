@@ -68,7 +68,7 @@ fn parts(file: &[u8]) -> Vec<Vec<u8>> {
 
 async fn send_step(service: &EtcdService, restoration: u64, number: u64, part: &[u8]) -> Result<u64, Error> {
     let step = RestoreStep { restoration, number, part: Bytes::copy_from_slice(part) };
-    restore(&service.store, &Principal::Anonymous, service.group, step).await
+    restore(&service.store, &Principal::Anonymous, crate::GROUP, step).await
 }
 
 async fn send_steps(service: &EtcdService, restoration: u64, parts: &[Vec<u8>]) -> Result<(), Error> {

@@ -14,7 +14,7 @@ use crate::{
     NAME,
     auth::ConnectionIds,
     errors::ErrorCode,
-    revocation,
+    lost_permissions::has_lost,
     sasl::DigestResponse,
     wire::{jute::put_buffer, reply},
 };
@@ -123,7 +123,7 @@ impl ClientConnection {
         let access_rules = catalog.schema().access.clone();
         self.watcher.identify(identity.logged_in(principal, &access_rules));
         // A change of the roles at this moment may have missed the new principal.
-        self.close_if(|login| revocation::has_lost(login, &access_rules, &catalog.schema().access));
+        self.close_if(|login| has_lost(login, &access_rules, &catalog.schema().access));
     }
 
     /// Closes the connection if its client has logged in, and `is_revoked` returns true for this login. Returns true if

@@ -2,13 +2,15 @@
 
 use std::sync::{Arc, PoisonError};
 
-use api::{Action, Completion, Permit, Principal, Proposal, ResourceName, Store};
+use api::{Completion, Principal, Proposal, Store};
 use bytes::Bytes;
-use core_types::{Error, GroupId, is_injected};
+use core_types::{Error, is_injected};
 use metrics::Counter;
 use protocol_common::Authenticator;
+use replicated_state::GroupClient;
 
 use super::ClientConnection;
+use super::ConnectionList;
 use crate::{
     InjectedSessionBug,
     auth::SASL,
@@ -20,22 +22,16 @@ use crate::{
 /// The server's state and its access to the store.
 pub(crate) struct Service {
     pub(crate) server: Arc<ServerState>,
+    pub(crate) connections: Arc<ConnectionList>,
     pub(crate) store: Store,
     /// Checks the credentials of clients.
     pub(crate) authenticator: Arc<Authenticator>,
-    pub(crate) group: GroupId,
+    pub(crate) group: GroupClient,
     /// Request counters, one for each row of [`crate::ops::OPERATIONS`].
     pub(crate) counters: Vec<Counter>,
 }
 
 impl Service {
-    /// Returns a permit for requests to the Raft group if `principal` may send any. If clients must log in, it may not
-    /// until it has done so. [`crate::access`] checks the permissions on the znodes.
-    pub(crate) fn authorize(&self, principal: &Principal, action: Action) -> Result<Permit, Error> {
-        let all_znodes = || ResourceName::Znodes("/".to_owned());
-        self.store.authorizer.authorize_state(principal, action, self.group, all_znodes)
-    }
-
     /// Returns true if the cluster has roles, so that clients can log in with SASL.
     pub(crate) fn has_roles(&self) -> bool {
         !self.store.catalog.schema().access.roles.is_empty()
@@ -82,7 +78,7 @@ impl Service {
             leader_only: from.is_none(),
         };
         let Some(uncached) = self.server.znodes_to_load(entry) else {
-            return self.propose_now(&principal, proposal, completion);
+            return self.group.propose(&principal, proposal, completion);
         };
         let from = from.map(|(connection, tag)| (connection.clone(), tag));
         if let Some((connection, tag)) = &from {
@@ -97,7 +93,7 @@ impl Service {
                 Ok(()) if is_fenced.as_deref() == Some(&true) => {
                     completion.complete(Err(Error::busy("the session has moved to another connection")));
                 }
-                Ok(()) => service.propose_now(&principal, proposal, completion),
+                Ok(()) => service.group.propose(&principal, proposal, completion),
                 Err(cause) => completion.complete(Err(cause)),
             }
             drop(is_fenced);
@@ -107,29 +103,11 @@ impl Service {
         });
     }
 
-    fn propose_now(&self, principal: &Principal, proposal: Proposal, completion: Completion<Bytes>) {
-        match self.authorize(principal, Action::Write) {
-            Ok(permit) => self.store.state_machines.propose(permit, self.group, proposal, completion),
-            Err(cause) => completion.complete(Err(cause)),
-        }
-    }
-
-    /// Sends a notification to the state machine on the Raft leader.
-    pub(crate) fn notify_leader(&self, note: Bytes, completion: Completion<Bytes>) {
-        match self.authorize(&Principal::Node, Action::Write) {
-            Ok(permit) => self.store.state_machines.notify_leader(permit, self.group, note, completion),
-            Err(cause) => completion.complete(Err(cause)),
-        }
-    }
-
     /// Completes `completion` once the local state includes every write that was acknowledged before this call.
     pub(crate) fn barrier(&self, principal: &Principal, completion: Completion<()>) {
         if is_injected!(self.server.settings.injected_bug, InjectedSessionBug::OldStateOnReturn) {
             return completion.complete(Ok(()));
         }
-        match self.authorize(principal, Action::Read) {
-            Ok(permit) => self.store.state_machines.barrier(permit, self.group, completion),
-            Err(cause) => completion.complete(Err(cause)),
-        }
+        self.group.barrier(principal, completion);
     }
 }

@@ -9,18 +9,20 @@ use std::{
     fmt::{self, Display, Write},
 };
 
-use crate::{
-    client_connection::{ClientConnection, ConnectionPhase},
-    server_state::ServerState,
-};
+use crate::client_connection::{ClientConnection, ConnectionPhase, Service};
 
-pub(super) fn dump(server: &ServerState, text: &mut String) -> fmt::Result {
+pub(super) fn dump(service: &Service, text: &mut String) -> fmt::Result {
+    let server = &service.server;
     let (wall_ms, now_ms) = (server.wall_ms(), server.now_ms());
     let end_of = |in_ms: u64| wall_ms.saturating_add_unsigned(in_ms);
     // Read the session of each connection before locking the state, because the locks of connections must be taken
     // first.
-    let all_connections: Vec<_> =
-        server.connections().into_iter().map(|connection| (session_of(&connection), connection)).collect();
+    let all_connections: Vec<_> = service
+        .connections
+        .all()
+        .into_iter()
+        .map(|connection| (session_of(&connection), connection))
+        .collect();
     let (mut sessions, mut connections) = (Ends::default(), Ends::default());
     let state = server.lock();
     let ends: BTreeMap<i64, i64> = state

@@ -17,9 +17,6 @@
 //!
 //! A restart reads `e`, `m`, `r`, `s` and the keys of the quota znodes. The time for this depends on the number of
 //! sessions and of znodes that can expire, but not on the number of other znodes.
-//!
-//! Version 1 is no longer supported. In version 1, `m` had no sizes, and a restart had to read all znodes, because
-//! there were no keys `e` and `r`.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -38,10 +35,10 @@ const COUNTERS: u8 = b'm';
 /// First byte of a session's key.
 const SESSION: u8 = b's';
 
-/// Version of the encoding of the counters. Sessions with this version have no field `connection`.
+/// Version of the encoding of the counters.
 const VERSION: u8 = 2;
 
-/// Current version of the encoding of sessions, which has a field `connection`.
+/// Version of the encoding of sessions.
 const SESSION_VERSION: u8 = 3;
 
 impl ReplicatedState {
@@ -93,7 +90,6 @@ impl ReplicatedState {
             return Err(Error::corrupt("an ephemeral znode has no session"));
         }
         let (saved_zxid, touched_sessions) = (zxid, Vec::new());
-        let planted = None;
         Ok(ReplicatedState {
             zxid,
             tree,
@@ -101,7 +97,7 @@ impl ReplicatedState {
             last_session,
             saved_zxid,
             touched_sessions,
-            injected_bug: planted,
+            injected_bug: None,
         })
     }
 }
@@ -118,13 +114,10 @@ impl Session {
 
     pub(super) fn decode(value: &[u8]) -> Result<Session, DecodeError> {
         let mut input = Decoder::new(value);
-        let version = input.u8("version")?;
-        if !matches!(version, VERSION | SESSION_VERSION) {
-            return Err(DecodeError("version"));
-        }
+        check_version(&mut input, SESSION_VERSION)?;
         let timeout_ms = input.u32("timeout")?;
         let password = transaction::password(&mut input)?;
-        let connection = if version == SESSION_VERSION { input.u64("connection")? } else { 0 };
+        let connection = input.u64("connection")?;
         let session = Session { timeout_ms, password, connection };
         input.end("session")?;
         Ok(session)
@@ -137,7 +130,7 @@ pub(super) fn session_key(id: i64) -> Vec<u8> {
 
 fn decode_counters(value: &[u8]) -> Result<(i64, i64, TreeSize), DecodeError> {
     let mut input = Decoder::new(value);
-    version(&mut input)?;
+    check_version(&mut input, VERSION)?;
     let (zxid, last_session) = (input.i64("zxid")?, input.i64("last session")?);
     let size = TreeSize { znodes: input.u64("number of znodes")?, bytes: input.u64("bytes of znodes")? };
     input.end("counters")?;
@@ -150,6 +143,6 @@ fn decode_counters(value: &[u8]) -> Result<(i64, i64, TreeSize), DecodeError> {
     Ok((zxid, last_session, size))
 }
 
-fn version(input: &mut Decoder<'_>) -> Result<(), DecodeError> {
-    if input.u8("version")? == VERSION { Ok(()) } else { Err(DecodeError("version")) }
+fn check_version(input: &mut Decoder<'_>, expected: u8) -> Result<(), DecodeError> {
+    if input.u8("version")? == expected { Ok(()) } else { Err(DecodeError("version")) }
 }

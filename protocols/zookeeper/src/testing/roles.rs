@@ -7,7 +7,7 @@ use api::{AccessRules, Permission, Permissions, ResourceName, Role};
 use core_types::RoleId;
 
 use super::{client::*, *};
-use crate::{fuzzing::lively, ops::OPERATIONS, revocation::has_lost, sasl, wire::request::opcode};
+use crate::{fuzzing::lively, lost_permissions::has_lost, ops::OPERATIONS, sasl, wire::request::opcode};
 
 /// A minimal certificate with the subject `CN=client`.
 const CERTIFICATE: &[u8] = b"\x30\x1e\x30\x1c\x02\x01\x05\x30\x00\x30\x00\x30\x00\x30\x11\x31\x0f\
@@ -174,7 +174,7 @@ fn a_client_that_loses_a_permission_is_disconnected() {
     let change = |grants: &[(&str, &[Permission])]| {
         let before = catalog.schema();
         catalog.set_roles(rules(grants));
-        for connection in server.server_state().connections() {
+        for connection in server.service.connections.all() {
             connection.close_if(|login| has_lost(login, &before.access, &catalog.schema().access));
         }
     };

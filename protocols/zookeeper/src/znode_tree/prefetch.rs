@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use api::{ReadTier, StateStore};
 use core_types::Error;
+use replicated_state::run_blocking;
 
 use super::{
     OperationError, ZnodeTree,
@@ -36,15 +37,6 @@ impl PrefetchList {
         let PrefetchList { store, wants } = self;
         run_blocking(&store, move |store| on_loaded(store.and_then(|store| prefetch(store, &wants))));
     }
-}
-
-/// Runs `job` on a thread that may wait for the disk. The job gets the store, or an error if the store cannot be read.
-pub(crate) fn run_blocking(
-    store: &Arc<dyn StateStore>,
-    job: impl FnOnce(Result<&dyn StateStore, Error>) + Send + 'static,
-) {
-    let own = store.clone();
-    store.spawn_blocking(Box::new(move |ready| job(ready.map(|()| &*own))));
 }
 
 /// Loads the parts of the tree in `wants` into the store's memory, and waits for the disk if necessary.

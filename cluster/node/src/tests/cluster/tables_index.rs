@@ -22,7 +22,7 @@ fn build(cluster: &mut Cluster, id: u64, index: TableId) -> bool {
     store.tables.build_index(permit(&store, Action::Write, Resource::Table(index)), index, done);
     cluster.run_ticks(20);
     built.result_now().unwrap();
-    let (keyspace, table, node) = ("s".to_owned(), "t".to_owned(), Some(NodeId(id)));
+    let (keyspace, table, node) = ("s".to_owned(), "t".to_owned(), NodeId(id));
     cluster.change_schema(SchemaChange::SetIndexReady { keyspace, table, index, node });
     known_index(cluster, 1).unwrap().is_ready
 }

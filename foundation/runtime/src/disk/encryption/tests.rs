@@ -192,7 +192,7 @@ fn a_missing_or_outdated_file_with_keys_is_written_again() {
     let (below, _, disk) = encrypted_directory();
     disk.replace_atomically("IDENTITY", SECRET).unwrap();
     let old = stored(&below, KEY_FILES[0]);
-    // Older builds wrote only the first file.
+    // A crash comes before the second file is written.
     below.remove(KEY_FILES[1]).unwrap();
     let keys = open_keys(&below);
     assert_eq!(keys.damage(), None);

@@ -77,7 +77,7 @@ fn a_user_gets_the_permissions_of_its_roles_until_the_password_changes() {
         assert_eq!(log_in(&service, "Secret").await, Err(errors::AUTH_FAILED));
         let token = log_in(&service, "secret").await.unwrap();
         let origin = ClientOrigin { protocol: NAME, address: caller().client.peer.ip() };
-        let principal = log_in_with_token(&service, origin, &format!("Bearer {token}")).unwrap();
+        let principal = service.log_in_with_token(origin, &format!("Bearer {token}")).unwrap();
         let ann = Caller { principal, ..caller() };
         assert_eq!(service.check(&ann, Permission::Write, KeyInterval::prefix(b"/a/b")), Ok(()));
         let denied = service.check(&ann, Permission::Read, KeyInterval::single(b"/b"));
@@ -95,7 +95,7 @@ fn a_user_gets_the_permissions_of_its_roles_until_the_password_changes() {
             ..AuthUserChangePasswordRequest::default()
         };
         change(&service, user_change_password, &request).await.unwrap();
-        assert_eq!(log_in_with_token(&service, origin, &token), Err(errors::INVALID_AUTH_TOKEN));
+        assert_eq!(service.log_in_with_token(origin, &token), Err(errors::INVALID_AUTH_TOKEN));
         log_in(&service, "new").await.unwrap();
     });
 }

@@ -8,7 +8,7 @@ use prost::Message;
 use super::*;
 use crate::{
     Settings,
-    lease_deadlines::run_lease_expiry,
+    lease_expiry::run_lease_expiry,
     messages::{
         LeaseGrantResponse, LeaseRevokeResponse, PutRequest, PutResponse, RangeRequest, RangeResponse,
     },

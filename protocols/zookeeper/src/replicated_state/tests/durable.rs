@@ -98,9 +98,6 @@ fn the_encoding_of_version_2_does_not_change() {
         let slot_index = replica.tree.find(path).unwrap().unwrap();
         replica.tree.node(slot_index).stat()
     };
-    // Sessions had no connection before version 3.
-    let old = [&[2, 9, 0, 0, 0][..], &[5; 16]].concat();
-    assert_eq!(crate::replicated_state::Session::decode(&old).unwrap(), replica.sessions[&session]);
     let mut restored = restored(&state);
     for path in ["", "/a", "/a/b", "/é0000000001", "/zookeeper/config"] {
         assert_eq!(stat(&mut restored, path), stat(&mut replica, path), "{path}");

@@ -5,8 +5,9 @@
 
 use std::{fs, path::Path};
 
+use bench::BenchResult;
+
 use super::bind_value::{self, BindValue};
-use crate::BenchResult;
 
 /// A text file with one statement per line.
 pub(super) struct Script {

@@ -3,10 +3,10 @@
 //! First blocks and then single commands are removed, as long as the servers still differ. Each attempt uses new
 //! servers, because a difference leaves traces in the data.
 
+use bench::BenchResult;
 use zookeeper::script::{ClientCommands, PlayedBlock, ScriptBlock, print};
 
 use super::{Both, ServerPair};
-use crate::BenchResult;
 
 /// Maximum number of attempts, each of which takes some seconds.
 const ATTEMPTS: usize = 150;
@@ -131,7 +131,7 @@ async fn differs(three: bool, program: &[ScriptBlock]) -> BenchResult<Option<Str
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::diff::program::program;
+    use crate::zookeeper_diff::program::program;
 
     #[test]
     fn a_program_can_be_rebuilt_from_its_commands() {

@@ -21,15 +21,10 @@
 
 use std::{collections::BTreeMap, time::Instant};
 
+use bench::{BenchResult, holdfast, measured_server::Server, paths, peers};
 use etcd::script::{ScriptClients, ScriptGenerator, ScriptStep, find_difference};
 
-use crate::{
-    BenchResult,
-    diff::{DiffOptions, shrink::reduced},
-    holdfast,
-    measured_server::Server,
-    paths, peers,
-};
+use crate::zookeeper_diff::{DiffOptions, shrink::reduced};
 
 /// Number of operations in a program. The number is small, so that a difference is found near its cause.
 const PROGRAM_OPERATIONS: usize = 2_000;
@@ -63,7 +58,7 @@ impl PlayedProgram {
 ///
 /// # Errors
 /// Fails if a server cannot be started.
-pub async fn run(options: DiffOptions) -> BenchResult<usize> {
+pub(crate) async fn run(options: DiffOptions) -> BenchResult<usize> {
     let began = Instant::now();
     let (mut operations, mut differences, mut seed) = (0, 0, options.seed);
     while operations < options.operations && differences < MAX_DIFFERENCES {
@@ -88,7 +83,7 @@ pub async fn run(options: DiffOptions) -> BenchResult<usize> {
 ///
 /// # Errors
 /// Fails if a server cannot be started, or if the answers of both servers differ.
-pub async fn record(first_seed: u64) -> BenchResult<BTreeMap<u64, Vec<String>>> {
+pub(crate) async fn record(first_seed: u64) -> BenchResult<BTreeMap<u64, Vec<String>>> {
     let mut programs = BTreeMap::new();
     for seed in (first_seed..).take(RECORDED_PROGRAMS) {
         let played = play_seed(seed, PROGRAM_OPERATIONS).await?;

@@ -23,7 +23,7 @@ impl ProposalCounters {
     }
 
     /// Returns how many proposals are pending, and how many have failed.
-    pub(super) fn counts(&self) -> (u64, u64) {
+    pub(crate) fn counts(&self) -> (u64, u64) {
         (self.pending.load(Ordering::Relaxed), self.failed.load(Ordering::Relaxed))
     }
 }

@@ -14,15 +14,12 @@ use std::{
 
 use metrics::Counter;
 use protocol_common::{
-    grpc::{Code, MethodKind, Status},
+    grpc::{Code, Status},
     request_counter,
 };
 use runtime::Clock;
 
-use crate::{
-    NAME,
-    operations::{OPERATIONS, Operation},
-};
+use crate::NAME;
 
 /// Names of the codes of gRPC, by their numbers.
 const CODE_NAMES: [&str; 17] = [
@@ -53,6 +50,16 @@ const BUCKET_BOUNDS_US: [u64; 11] =
 /// the call's headers, which is a little before the measured duration begins.
 const DEADLINE_TOLERANCE: Duration = Duration::from_millis(10);
 
+/// The labels under which the calls of an operation are counted.
+pub(crate) struct CallLabels {
+    /// Path of the method in gRPC.
+    pub(crate) path: &'static str,
+    /// Name in the node's own metrics.
+    pub(crate) name: &'static str,
+    /// `unary`, `server_stream` or `bidi_stream`.
+    pub(crate) call_type: &'static str,
+}
+
 /// Counters of all operations.
 pub(crate) struct CallCounters {
     clock: Clock,
@@ -75,19 +82,19 @@ struct OperationCounters {
 
 impl CallCounters {
     /// Creates the counters of a server. `clock` measures the durations.
-    pub(crate) fn new(clock: Clock) -> CallCounters {
-        let counters = |operation: &Operation| (operation.path, OperationCounters::new(operation));
-        CallCounters { clock, operations: OPERATIONS.iter().map(counters).collect() }
+    pub(crate) fn new(clock: Clock, operations: impl Iterator<Item = CallLabels>) -> CallCounters {
+        let counters = |labels: CallLabels| (labels.path, OperationCounters::new(labels));
+        CallCounters { clock, operations: operations.map(counters).collect() }
     }
 
-    /// Runs a call of an operation, and counts it. `timeout` is the time after which the client gives up.
+    /// Runs a call of the operation at `path`, and counts it. `timeout` is the time after which the client gives up.
     pub(crate) async fn measure<T>(
         self: Arc<CallCounters>,
-        operation: &'static Operation,
+        path: &'static str,
         timeout: Option<Duration>,
         call: impl Future<Output = Result<T, Status>>,
     ) -> Result<T, Status> {
-        let counters = &self.operations[operation.path];
+        let counters = &self.operations[path];
         counters.requests.increment(1);
         counters.started.fetch_add(1, Ordering::Relaxed);
         let began = self.clock.time_since_boot();
@@ -98,7 +105,7 @@ impl CallCounters {
     }
 
     /// Returns the counters in the text format of Prometheus.
-    pub(super) fn render(&self) -> String {
+    pub(crate) fn render(&self) -> String {
         let mut started = "# TYPE grpc_server_started_total counter\n".to_owned();
         let mut handled = "# TYPE grpc_server_handled_total counter\n".to_owned();
         let mut durations = "# TYPE grpc_server_handling_seconds histogram\n".to_owned();
@@ -122,12 +129,11 @@ impl CallCounters {
 }
 
 impl OperationCounters {
-    fn new(operation: &Operation) -> OperationCounters {
-        let (service, method) = operation.path.trim_start_matches('/').split_once('/').unwrap_or_default();
-        let kind = call_type(operation);
+    fn new(CallLabels { path, name, call_type }: CallLabels) -> OperationCounters {
+        let (service, method) = path.trim_start_matches('/').split_once('/').unwrap_or_default();
         OperationCounters {
-            requests: request_counter(NAME, operation.name()),
-            labels: format!("grpc_type=\"{kind}\",grpc_service=\"{service}\",grpc_method=\"{method}\""),
+            requests: request_counter(NAME, name),
+            labels: format!("grpc_type=\"{call_type}\",grpc_service=\"{service}\",grpc_method=\"{method}\""),
             started: AtomicU64::default(),
             handled: Default::default(),
             durations: Default::default(),
@@ -163,15 +169,6 @@ impl OperationCounters {
 
 fn seconds(microseconds: u64) -> f64 {
     microseconds as f64 / 1e6
-}
-
-/// Returns which sides of a call may send several messages, in the words of gRPC's metrics.
-fn call_type(operation: &Operation) -> &'static str {
-    match (operation.method_kind(), operation.name()) {
-        (MethodKind::Unary, _) => "unary",
-        (MethodKind::Streaming, "Watch/Watch" | "Lease/LeaseKeepAlive") => "bidi_stream",
-        (MethodKind::Streaming, _) => "server_stream",
-    }
 }
 
 /// A call that has not ended yet. Dropping it ends the call.

@@ -1,16 +1,17 @@
 //! Compares Holdfast's responses with those of Apache ZooKeeper, Apache Cassandra or etcd: `cargo xtask diff`. See
-//! [`bench::diff`], [`bench::cql_diff`] and [`bench::etcd_diff`].
+//! [`zookeeper_diff`], [`cql_diff`] and [`etcd_diff`].
 //!
 //! The program starts the server `holdfast` in its own folder.
 
+mod cql_diff;
+mod etcd_diff;
+mod zookeeper_diff;
+
 use std::process::ExitCode;
 
-use bench::{
-    BenchResult,
-    cql_diff::{self, CqlDiffOptions},
-    diff::{self, DiffOptions},
-    etcd_diff, paths,
-};
+use bench::{BenchResult, paths};
+
+use crate::{cql_diff::CqlDiffOptions, zookeeper_diff::DiffOptions};
 
 const USAGE: &str = "usage: cargo xtask diff zookeeper [--operations N] [--seed N] [--no-shrink] [--three] [--record]
        cargo xtask diff cql [--record FOLDER] [FILES]
@@ -48,7 +49,7 @@ fn main() -> ExitCode {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
         Err(error) => {
-            eprintln!("bench-diff: {error}");
+            eprintln!("diff: {error}");
             ExitCode::FAILURE
         }
     }
@@ -123,7 +124,7 @@ fn parse_cql(mut args: impl Iterator<Item = String>) -> BenchResult<Comparison> 
 async fn act(comparison: Comparison) -> BenchResult<bool> {
     match comparison {
         Comparison::ZooKeeper { options, three, records: false } => {
-            Ok(diff::run(options, three).await?.differences == 0)
+            Ok(zookeeper_diff::run(options, three).await?.differences == 0)
         }
         Comparison::ZooKeeper { options, three, records: true } => {
             record_zookeeper(options.seed, three).await
@@ -139,9 +140,9 @@ async fn act(comparison: Comparison) -> BenchResult<bool> {
 }
 
 async fn record_zookeeper(seed: u64, three: bool) -> BenchResult<bool> {
-    let played_blocks = diff::record(seed, RECORDED_OPERATIONS, three).await?;
+    let played_blocks = zookeeper_diff::record(seed, RECORDED_OPERATIONS, three).await?;
     let text = format!(
-        "# Random programs of eight clients, with the responses of Apache ZooKeeper 3.9.5; see bench::diff.\n\
+        "# Random programs of eight clients, with the responses of Apache ZooKeeper 3.9.5; see tests/comparisons.\n\
          # Written by `cargo xtask diff zookeeper --record --seed {seed}`.\n\n{}",
         zookeeper::script::print(&played_blocks)
     );

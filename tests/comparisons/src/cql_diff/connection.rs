@@ -3,6 +3,7 @@
 
 use std::{io, net::SocketAddr, time::Duration};
 
+use bench::BenchResult;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
@@ -13,7 +14,6 @@ use super::{
     response::{Answer, Outcome, Response, ServerToken},
     script::RequestOptions,
 };
-use crate::BenchResult;
 
 /// Opcodes of requests.
 mod opcode {

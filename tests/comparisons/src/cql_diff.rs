@@ -22,17 +22,18 @@ mod script;
 
 use std::{collections::BTreeMap, fmt, fs, io, net::SocketAddr, path::PathBuf};
 
+use bench::{
+    BenchResult, holdfast,
+    measured_server::{Server, ServerKind},
+    paths,
+    peers::cassandra,
+};
+
 use self::{
     connection::Connection,
     known_differences::known_reason,
     response::{Answer, Outcome, Response},
     script::{RequestOptions, Script, Statement},
-};
-use crate::{
-    BenchResult, holdfast,
-    measured_server::{Server, ServerKind},
-    paths,
-    peers::cassandra,
 };
 
 /// Folder with the stories of the CQL executor.
@@ -40,24 +41,24 @@ const STORIES: &str = "protocols/cql/src/executor/stories";
 
 /// Options of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct CqlDiffOptions {
+pub(crate) struct CqlDiffOptions {
     /// Scripts to compare. If there are none, the stories of the CQL executor are compared.
-    pub scripts: Vec<PathBuf>,
+    pub(crate) scripts: Vec<PathBuf>,
     /// Folder for copies of the scripts with Cassandra's outcomes.
-    pub record: Option<PathBuf>,
+    pub(crate) record: Option<PathBuf>,
 }
 
 /// Result of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct CqlDiffResult {
+pub(crate) struct CqlDiffResult {
     /// Number of compared statements.
-    pub compared: usize,
+    pub(crate) compared: usize,
     /// Number of statements with equal answers.
-    pub equal: usize,
+    pub(crate) equal: usize,
     /// Number of statements with a known difference, by the reason for the difference.
-    pub known: BTreeMap<&'static str, usize>,
+    pub(crate) known: BTreeMap<&'static str, usize>,
     /// Number of statements with a new difference.
-    pub new: usize,
+    pub(crate) new: usize,
 }
 
 impl fmt::Display for CqlDiffResult {
@@ -77,7 +78,7 @@ impl fmt::Display for CqlDiffResult {
 ///
 /// # Errors
 /// Fails if a script is invalid, or if a server cannot be started or does not respond.
-pub async fn run(options: &CqlDiffOptions) -> BenchResult<CqlDiffResult> {
+pub(crate) async fn run(options: &CqlDiffOptions) -> BenchResult<CqlDiffResult> {
     let paths = if options.scripts.is_empty() { stories()? } else { options.scripts.clone() };
     // All scripts are read before the servers start, so that an invalid one is reported at once.
     let scripts = paths.iter().map(|path| Script::read(path)).collect::<BenchResult<Vec<Script>>>()?;

@@ -13,15 +13,14 @@
 //! Paths are built from a few names, so that requests often refer to existing znodes. One request in forty has an
 //! invalid path, mode, access control list, or encoding.
 
+use bench::load::Random;
 use zookeeper::script::{ClientCommands, ScriptBlock};
 
-use crate::load::Random;
-
 /// Number of clients in a program.
-pub const CLIENTS: usize = 8;
+pub(crate) const CLIENTS: usize = 8;
 /// Client that creates the top-level znodes before a program and deletes all znodes after it. This client authenticates
 /// as the superuser, so access control lists do not restrict it.
-pub const ADMIN: &str = "admin";
+pub(crate) const ADMIN: &str = "admin";
 
 const NAMES: [&str; 5] = ["a", "b", "c", "a-b", "n-"];
 /// Names that ZooKeeper gives to sequential znodes created with a name of `NAMES`.
@@ -135,11 +134,11 @@ struct Client {
 }
 
 /// Generates the program for `seed`, with about `operations` requests.
-pub fn program(seed: u64, operations: usize) -> Vec<ScriptBlock> {
+pub(crate) fn program(seed: u64, operations: usize) -> Vec<ScriptBlock> {
     let mut random = Random::new(seed);
-    let top = if random.next().is_multiple_of(2) { "" } else { "/t" };
-    let quotas = random.next().is_multiple_of(6);
-    let together = !quotas && !random.next().is_multiple_of(4);
+    let top = if random.bits().is_multiple_of(2) { "" } else { "/t" };
+    let quotas = random.bits().is_multiple_of(6);
+    let together = !quotas && !random.bits().is_multiple_of(4);
     let top = if quotas { "" } else { top };
     let (blocks, clients) = (Vec::new(), Default::default());
     let mut program_builder =
@@ -157,7 +156,7 @@ pub fn program(seed: u64, operations: usize) -> Vec<ScriptBlock> {
 /// - Requests with invalid bytes, and deleteContainer (20). A ZooKeeper follower forwards writes without decoding them.
 ///   The leader drops an invalid write silently, and all clients of the follower then wait until their sessions expire.
 /// - `/zookeeper/config`, where ZooKeeper lists its servers and Holdfast has no data.
-pub fn for_several(mut program: Vec<ScriptBlock>) -> Vec<ScriptBlock> {
+pub(crate) fn for_several(mut program: Vec<ScriptBlock>) -> Vec<ScriptBlock> {
     for part in program.iter_mut().flatten() {
         let makes_sense = |command: &String| !command.starts_with("garbled ") && command != "20";
         part.commands.retain(|command| makes_sense(command) && !command.contains("/zookeeper/config"));
@@ -166,7 +165,7 @@ pub fn for_several(mut program: Vec<ScriptBlock>) -> Vec<ScriptBlock> {
 }
 
 /// Returns the number of commands in a program.
-pub fn count(program: &[ScriptBlock]) -> usize {
+pub(crate) fn count(program: &[ScriptBlock]) -> usize {
     program.iter().flatten().map(|part| part.commands.len()).sum()
 }
 

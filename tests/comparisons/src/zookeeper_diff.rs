@@ -14,7 +14,7 @@
 //! Two kinds of differences are accepted. Where ZooKeeper's order depends on its hash tables, both responses are sorted
 //! ([`zookeeper::script::ReplyNames::sorts`]). [`is_known_difference`] recognizes the others.
 
-pub mod program;
+pub(crate) mod program;
 pub(crate) mod shrink;
 mod sockets;
 mod sweep;
@@ -24,17 +24,17 @@ use std::{
     time::{Duration, Instant},
 };
 
+use bench::{
+    BenchResult, cluster, holdfast,
+    measured_server::{Server, ServerKind},
+    paths,
+    peers::zookeeper_server,
+};
 use zookeeper::script::{PlayedBlock, ScriptBlock, ScriptRunner, has_hung_up, is_known_difference};
 
 use self::{
     program::{count, for_several, program},
     sockets::Sockets,
-};
-use crate::{
-    BenchResult, cluster, holdfast,
-    measured_server::{Server, ServerKind},
-    paths,
-    peers::zookeeper_server,
 };
 
 /// Number of requests in a program. The number is small, so that a difference is found near its cause.
@@ -49,32 +49,32 @@ const MAX_REPETITIONS: usize = 3;
 
 /// Options of a comparison that runs random programs, also of [`etcd_diff`](crate::etcd_diff).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct DiffOptions {
+pub(crate) struct DiffOptions {
     /// Total number of requests.
-    pub operations: usize,
+    pub(crate) operations: usize,
     /// Seed of the first program. Each following program uses the next seed.
-    pub seed: u64,
+    pub(crate) seed: u64,
     /// True if a program with a difference is reduced, which takes minutes.
-    pub shrinks: bool,
+    pub(crate) shrinks: bool,
 }
 
 /// Result of a run.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct DiffResult {
+pub(crate) struct DiffResult {
     /// Number of compared requests.
-    pub operations: usize,
+    pub(crate) operations: usize,
     /// Number of programs.
-    pub programs: usize,
+    pub(crate) programs: usize,
     /// Number of programs with a difference.
-    pub differences: usize,
+    pub(crate) differences: usize,
     /// Number of blocks with a known difference ([`is_known_difference`]).
-    pub explained: usize,
+    pub(crate) explained: usize,
     /// Number of times that a program was repeated because ZooKeeper closed a connection.
-    pub again: usize,
+    pub(crate) again: usize,
 }
 
 /// Holdfast and ZooKeeper, with their clients.
-pub struct ServerPair {
+pub(crate) struct ServerPair {
     ours: Side,
     theirs: Side,
 }
@@ -149,7 +149,7 @@ impl ServerPair {
     ///
     /// # Errors
     /// Fails if a server does not start or Apache ZooKeeper cannot be downloaded.
-    pub async fn start(three: bool) -> BenchResult<ServerPair> {
+    pub(crate) async fn start(three: bool) -> BenchResult<ServerPair> {
         let settings = [
             format!("zookeeper.super_digest={SUPER}"),
             // Disables the deletion of empty containers, because its time is not predictable.
@@ -225,7 +225,7 @@ const SUPER: &str = "super:lK75jTNcA+U9vtVEw5vB51mj/w4=";
 ///
 /// # Errors
 /// Fails if a server cannot be started or does not respond.
-pub async fn run(options: DiffOptions, three: bool) -> BenchResult<DiffResult> {
+pub(crate) async fn run(options: DiffOptions, three: bool) -> BenchResult<DiffResult> {
     let mut pair = None;
     let mut diff_result = DiffResult::default();
     let (began, mut last_progress) = (Instant::now(), Instant::now());
@@ -275,7 +275,7 @@ pub async fn run(options: DiffOptions, three: bool) -> BenchResult<DiffResult> {
 ///
 /// # Errors
 /// Fails if a server does not respond, or if the responses of both sides differ.
-pub async fn record(mut seed: u64, requests: usize, three: bool) -> BenchResult<Vec<PlayedBlock>> {
+pub(crate) async fn record(mut seed: u64, requests: usize, three: bool) -> BenchResult<Vec<PlayedBlock>> {
     let mut pair = ServerPair::start(three).await?;
     let mut played_blocks: Vec<PlayedBlock> = Vec::new();
     let mut operations = 0;

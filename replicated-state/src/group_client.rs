@@ -1,0 +1,68 @@
+//! Sends the requests of a protocol to one Raft group.
+
+use std::sync::Arc;
+
+use api::{
+    Action, Authorizer, Completion, Permit, Principal, Proposal, RaftStatus, ResourceName, StateMachines,
+    Store,
+};
+use bytes::Bytes;
+use core_types::{Error, GroupId};
+
+/// Proposes entries to a Raft group, waits for its state, and notifies its leader.
+///
+/// Every client that has logged in may send requests. The protocol must check before which parts of the state the
+/// client may access ([`Authorizer::check`]). The completion of any other client gets `PermissionDenied`.
+#[derive(Clone)]
+pub struct GroupClient {
+    state_machines: Arc<dyn StateMachines>,
+    authorizer: Arc<Authorizer>,
+    group: GroupId,
+    whole_state: fn() -> ResourceName,
+}
+
+impl GroupClient {
+    /// Creates a client of `group`. `whole_state` returns the name of all its data, for errors and the audit log.
+    pub fn new(store: &Store, group: GroupId, whole_state: fn() -> ResourceName) -> GroupClient {
+        let (state_machines, authorizer) = (store.state_machines.clone(), store.authorizer.clone());
+        GroupClient { state_machines, authorizer, group, whole_state }
+    }
+
+    /// Returns a permit for requests to the group.
+    ///
+    /// # Errors
+    /// `PermissionDenied` if the client must log in and has not, or if its role may no longer log in.
+    pub fn authorize(&self, principal: &Principal, action: Action) -> Result<Permit, Error> {
+        self.authorizer.authorize_state(principal, action, self.group, self.whole_state)
+    }
+
+    /// Proposes an entry; see [`StateMachines::propose`]. All clients wait while an entry is applied, so the caller
+    /// should first load what the entry needs from the disk ([`run_blocking`](crate::run_blocking)).
+    pub fn propose(&self, principal: &Principal, proposal: Proposal, completion: Completion<Bytes>) {
+        match self.authorize(principal, Action::Write) {
+            Ok(permit) => self.state_machines.propose(permit, self.group, proposal, completion),
+            Err(cause) => completion.complete(Err(cause)),
+        }
+    }
+
+    /// Completes once the local state includes every entry that was acknowledged before this call.
+    pub fn barrier(&self, principal: &Principal, completion: Completion<()>) {
+        match self.authorize(principal, Action::Read) {
+            Ok(permit) => self.state_machines.barrier(permit, self.group, completion),
+            Err(cause) => completion.complete(Err(cause)),
+        }
+    }
+
+    /// Sends a notification of this node to the leader's state machine; see [`StateMachines::notify_leader`].
+    pub fn notify_leader(&self, notification: Bytes, completion: Completion<Bytes>) {
+        match self.authorize(&Principal::Node, Action::Write) {
+            Ok(permit) => self.state_machines.notify_leader(permit, self.group, notification, completion),
+            Err(cause) => completion.complete(Err(cause)),
+        }
+    }
+
+    /// Returns the status of the group. A node without a replica knows no leader and no entries.
+    pub fn status(&self) -> RaftStatus {
+        self.state_machines.raft_status(self.group).unwrap_or_default()
+    }
+}
