@@ -18,7 +18,6 @@ use crate::{
     paths,
 };
 
-/// Number of nodes in the cluster.
 pub const NODES: usize = 3;
 /// Maximum time for the nodes to form a cluster.
 const SETTLE_LIMIT: Duration = Duration::from_secs(60);

@@ -20,7 +20,6 @@ use crate::{
     measured_server::Server,
 };
 
-/// Size of a value, in bytes.
 pub const VALUE_BYTES: usize = 1024;
 
 const DEFINITIONS: [&str; 1] = ["CREATE TABLE IF NOT EXISTS bench.items (id bigint PRIMARY KEY, value blob)"];

@@ -19,7 +19,6 @@ use crate::{
     measured_server::Server,
 };
 
-/// Size of a value, in bytes.
 pub const VALUE_BYTES: usize = 256;
 
 const IN_FLIGHT: usize = 64;

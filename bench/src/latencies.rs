@@ -8,7 +8,6 @@ use serde_json::{Value, json};
 /// Range of recorded latencies, in nanoseconds. Latencies are recorded with three significant digits.
 const BOUNDS_NS: (u64, u64) = (1, 60_000_000_000);
 
-/// Latencies of operations.
 #[derive(Clone)]
 pub(crate) struct Latencies(Histogram<u64>);
 
@@ -20,7 +19,6 @@ impl Default for Latencies {
 }
 
 impl Latencies {
-    /// Records one operation.
     pub(crate) fn record(&mut self, latency: Duration) {
         self.0.saturating_record(latency.as_nanos() as u64);
     }
@@ -30,7 +28,6 @@ impl Latencies {
         self.0.len()
     }
 
-    /// Adds the latencies of `other`.
     pub(crate) fn add(&mut self, other: &Latencies) {
         self.0.add(&other.0).expect("all histograms have the same bounds");
     }

@@ -349,7 +349,6 @@ impl Random {
         mixed ^ (mixed >> 31)
     }
 
-    /// Returns a number below `bound`.
     pub fn below(&mut self, bound: usize) -> usize {
         (self.bits() >> 16) as usize % bound
     }

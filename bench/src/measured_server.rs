@@ -37,7 +37,6 @@ pub enum ServerKind {
 }
 
 impl ServerKind {
-    /// All kinds.
     pub const ALL: [ServerKind; 8] = [
         ServerKind::Holdfast,
         ServerKind::CassandraBatch,
@@ -95,11 +94,9 @@ impl ServerKind {
 /// Addresses on which a server listens.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Addresses {
-    /// Address of the CQL listener.
     pub cql: Option<SocketAddr>,
     /// Address of the ZooKeeper listener.
     pub zookeeper: Option<SocketAddr>,
-    /// Address of the etcd listener.
     pub etcd: Option<SocketAddr>,
     /// Address of the HTTP listener, which serves health checks and metrics.
     pub http: Option<SocketAddr>,
@@ -119,7 +116,6 @@ pub struct Used {
 /// A running server. Dropping it kills the process and removes its data.
 pub struct Server {
     pub kind: ServerKind,
-    /// Addresses on which the server listens.
     pub addresses: Addresses,
     /// Time from the start of the process until the server was ready, in milliseconds.
     pub ready_after_ms: f64,
@@ -172,7 +168,6 @@ impl Server {
         }
     }
 
-    /// Returns the process id.
     pub fn pid(&self) -> u32 {
         self.child.id()
     }
@@ -289,7 +284,6 @@ pub(crate) fn free_port() -> BenchResult<u16> {
     Ok(TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()?.port())
 }
 
-/// Returns the loopback address with `port`.
 pub(crate) fn loopback(port: u16) -> SocketAddr {
     SocketAddr::from((Ipv4Addr::LOCALHOST, port))
 }

@@ -2,7 +2,6 @@
 
 use crate::{BenchResult, measured_server::ServerKind};
 
-/// The benchmark suites.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Suite {
     /// Time until a server is ready, and its memory when idle.
@@ -227,7 +226,6 @@ impl Options {
         Ok(options)
     }
 
-    /// Returns the number of rounds of `suite`.
     pub fn rounds_of(&self, suite: Suite) -> usize {
         self.rounds.unwrap_or(suite.usual_rounds())
     }

@@ -79,7 +79,6 @@ pub struct Size {
     pub resident_bytes: u64,
     /// Peak resident memory, in bytes (`VmHWM`).
     pub peak_bytes: u64,
-    /// Current number of threads.
     pub threads: u64,
 }
 

@@ -31,17 +31,14 @@ use crate::{
     running_transport::{RunningTransport, certificates},
 };
 
-/// Ids of the nodes.
 const NODES: [u64; 3] = [1, 2, 3];
 /// Number of Raft groups, not counting the catalog's group.
 const GROUPS: u64 = 1000;
-/// The group that receives proposals.
 const PROPOSAL_GROUP: GroupId = GroupId(1);
 /// Size of an entry, in bytes.
 const ENTRY: usize = 256;
 /// Numbers of concurrent proposals to measure.
 const LOADS: [usize; 3] = [1, 64, 256];
-/// Duration of the idle measurement.
 const IDLE: Duration = Duration::from_secs(10);
 /// Maximum time for the nodes to connect and for all groups to quiesce.
 const QUIESCE_TIMEOUT: Duration = Duration::from_secs(120);

@@ -56,7 +56,6 @@ impl Measurement {
         )
     }
 
-    /// Returns all measured values as JSON.
     pub fn json(&self) -> Value {
         let sample = &self.sample;
         json!({

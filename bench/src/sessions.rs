@@ -36,7 +36,6 @@ use crate::{
 /// Numbers of sessions, watchers and changes.
 #[derive(Clone, Copy, Debug)]
 pub struct SessionCounts {
-    /// Number of sessions.
     pub sessions: usize,
     /// Number of sessions that watch the znode.
     pub watchers: usize,

@@ -15,7 +15,6 @@ use crate::{
 const STARTS: usize = 9;
 /// Time between readiness and the idle measurement.
 const SETTLE: Duration = Duration::from_secs(3);
-/// Duration of the idle measurement.
 const IDLE: Duration = Duration::from_secs(5);
 
 /// Results of one server.
@@ -67,7 +66,6 @@ async fn measure(kind: ServerKind) -> BenchResult<Start> {
 }
 
 impl Start {
-    /// Returns all measured values as JSON.
     pub fn json(&self) -> Value {
         json!({
             "server": self.server.name(),

@@ -78,12 +78,10 @@ pub(crate) fn role(command: &RoleCommand) -> Result<(), ExitError> {
     NodeClient::new(node_args)?.change_access(&request)
 }
 
-/// Grants permissions to a role.
 pub(crate) fn grant(options: &GrantArgs) -> Result<(), ExitError> {
     NodeClient::new(&options.node_args)?.change_access(&AccessRequest::Grant(grant_request(options)))
 }
 
-/// Revokes permissions of a role.
 pub(crate) fn revoke(options: &GrantArgs) -> Result<(), ExitError> {
     NodeClient::new(&options.node_args)?.change_access(&AccessRequest::Revoke(grant_request(options)))
 }

@@ -76,7 +76,6 @@ fn create_authority(disk: &Disk, now_us: u64) -> Result<String, ExitError> {
     Ok(authority.key)
 }
 
-/// Returns the path of the authority's certificate.
 pub(crate) fn authority_path(data_dir: &Path) -> PathBuf {
     data_dir.join(AUTHORITY)
 }

@@ -23,7 +23,6 @@ impl ClusterStatus {
         ClusterStatus { node, clock, node_status: Mutex::default() }
     }
 
-    /// Returns the interface of the store.
     pub(crate) fn store(&self) -> &Store {
         self.node.store()
     }
@@ -116,7 +115,6 @@ impl ClusterStatus {
         json!({ "seen_by": cluster.local.0, "tables": tables, "keyspaces": keyspaces }).to_string() + "\n"
     }
 
-    /// Returns whether the disk of this node is full.
     pub(crate) fn is_disk_full(&self) -> bool {
         self.node.is_disk_full()
     }

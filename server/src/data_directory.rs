@@ -101,7 +101,6 @@ async fn provided_master_key(file: Option<&Path>) -> Result<Option<MasterKey>, E
     text.map(|text| parse_master_key(&text.to_string_lossy(), KEY_VARIABLE)).transpose()
 }
 
-/// Reads a master key from a file.
 pub(crate) async fn read_master_key(file: &Path) -> Result<MasterKey, ExitError> {
     let name = file.display();
     let read = runtime::operator_files::read(file, KEY_BYTES_MAX).await;

@@ -13,7 +13,6 @@ use crate::{
     node_client::NodeClient,
 };
 
-/// Runs the command.
 pub(crate) fn encryption(command: &EncryptionCommand) -> Result<(), ExitError> {
     match command {
         EncryptionCommand::NewKey { file } => new_key(file.as_deref()),

@@ -95,7 +95,6 @@ pub(crate) fn unusable(error: DiskError) -> ExitError {
     }
 }
 
-/// Returns the error for an invalid setting.
 pub(crate) fn invalid_setting(message: String) -> ExitError {
     ExitError::new(ExitReason::Settings, format!("settings: {message}"))
 }

@@ -4,7 +4,6 @@ use runtime::fuzz_inputs::FuzzTarget;
 
 use crate::http_credentials::HttpCredentials;
 
-/// All fuzz targets of this crate.
 pub const TARGETS: [FuzzTarget; 1] =
     [FuzzTarget { name: "http_authorization", samples: headers, read: header }];
 

@@ -131,7 +131,6 @@ fn body_bytes_max(method: &Method, path: &str) -> usize {
     }
 }
 
-/// Creates a response with this body.
 fn respond(status: StatusCode, content_type: &'static str, body: impl Into<Bytes>) -> HttpResponse {
     let mut response = HttpResponse::new(ResponseBody::full(body));
     *response.status_mut() = status;

@@ -5,7 +5,6 @@ use api::Principal;
 use base64ct::{Base64, Encoding};
 use protocol_common::{Authenticator, ClientOrigin, LoginRefused};
 
-/// Credentials of a request.
 pub(crate) enum HttpCredentials {
     /// Name and password of a user.
     Password(String, Vec<u8>),

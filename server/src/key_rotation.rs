@@ -47,7 +47,6 @@ struct Progress {
     error: Option<String>,
 }
 
-/// Result of one step.
 enum Step {
     /// A file was copied. There may be others.
     Copied,

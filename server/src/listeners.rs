@@ -15,7 +15,6 @@ use crate::{
     protocols::Protocol,
 };
 
-/// An open listener of a protocol.
 pub(crate) struct OpenListener {
     pub(crate) protocol: Protocol,
     pub(crate) listener: Listener,

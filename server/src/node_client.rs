@@ -152,7 +152,6 @@ impl NodeClient {
         self.exchange("GET", path, &[])?.body_for(self)
     }
 
-    /// Returns the JSON response to `GET path`.
     pub(crate) fn get_json(&self, path: &str) -> Result<Value, ExitError> {
         self.parse_json(&self.get(path)?)
     }
@@ -281,7 +280,6 @@ impl NodeClient {
     }
 }
 
-/// The bytes of a response.
 struct Response(Vec<u8>);
 
 impl Response {

@@ -147,7 +147,6 @@ pub(crate) struct PreparedNode {
     pub(crate) parts: NodeParts,
     pub(crate) open: Vec<OpenListener>,
     pub(crate) node_config: NodeConfig,
-    /// Lock of the data directory.
     pub(crate) _lock: runtime::DirectoryLock,
 }
 

@@ -146,7 +146,6 @@ pub(crate) struct LoadedCertificates {
 }
 
 impl LoadedCertificates {
-    /// Loads the certificates.
     pub(crate) async fn read(
         source: CertificateSource,
         clock: Clock,

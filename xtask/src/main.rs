@@ -112,7 +112,6 @@ fn root() -> PathBuf {
     root
 }
 
-/// Returns Cargo's target folder.
 fn target(root: &Path) -> PathBuf {
     std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| root.join("target"), |dir| root.join(dir))
 }

@@ -22,7 +22,7 @@ const TABLE_LIMIT: Duration = Duration::from_secs(30 * 60);
 
 /// Time for the random seeds of the simulator of nodes in `cargo xtask test`, in seconds.
 const SEED_SECONDS: &str = "90";
-/// The same for the simulator of servers.
+/// Time for the random seeds of the simulator of servers in `cargo xtask test`, in seconds.
 const SERVER_SEED_SECONDS: &str = "30";
 
 /// Arguments of `cargo build` for the simulators and for the tests that need simulated sockets. All of them are built

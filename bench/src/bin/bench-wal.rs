@@ -31,7 +31,6 @@ use wal::{Log, LogSettings, LogWriter};
 
 /// Content of each append.
 const RECORD: [u8; 256] = [7; 256];
-/// Duration of a phase.
 const PHASE: Duration = Duration::from_millis(300);
 /// Maximum number of bare writes in a phase, which limits the size of the file.
 const BARE_SYNCS: usize = 4000;

@@ -53,7 +53,6 @@ impl CatalogState {
         Ok(())
     }
 
-    /// Returns the id that is reserved for a joining node.
     pub(crate) fn reserved_id(&self, node: &NodeDescriptor) -> Option<NodeId> {
         let address = node.addresses.get(NODE_LISTENER)?;
         self.announced_nodes.iter().find(|announced| announced.address == *address).map(|found| found.id)

@@ -18,7 +18,6 @@ use crate::{
 /// Maximum number of settings that differ from their defaults. Far fewer settings exist.
 const MAX_SETTINGS: usize = 1024;
 
-/// A setting of the whole cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClusterSetting {
     pub name: &'static str,

@@ -13,7 +13,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::{record, ring_change::RingStep};
 
-/// Command that changes the catalog.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum CatalogCommand {
     /// Changes the schema. The change is rejected if its plan is outdated, which the fingerprint shows
@@ -47,7 +46,7 @@ pub enum CatalogCommand {
     StepRing { keyspace: KeyspaceId, version: u64, step: RingStep },
 }
 
-/// Proposes commands to the catalog's Raft group, and waits for those of other nodes.
+/// Proposes commands to the catalog's Raft group, and waits until committed commands are applied.
 pub trait CommandProposer: Send + Sync {
     /// Completes when this node has applied the command. The result is the id that the command has assigned, or 0.
     fn propose_command(&self, command: &CatalogCommand, completion: Completion<u64>);

@@ -61,12 +61,10 @@ pub(crate) fn put_counters(state: &CatalogState, changes: &mut StateChanges) {
     changes.put(vec![COUNTERS], encode(state));
 }
 
-/// Writes a role.
 pub(crate) fn put_role(role: &Role, changes: &mut StateChanges) {
     changes.put(numbered(ROLE, role.id.0), encode(role));
 }
 
-/// Removes a role.
 pub(crate) fn delete_role(role: RoleId, changes: &mut StateChanges) {
     changes.delete(numbered(ROLE, role.0));
 }
@@ -85,22 +83,18 @@ fn login_requirement(protocol: &str) -> Vec<u8> {
     [&[LOGIN_REQUIREMENT], protocol.as_bytes()].concat()
 }
 
-/// Writes the descriptor of a node.
 pub(crate) fn put_node(node: &NodeDescriptor, changes: &mut StateChanges) {
     changes.put(numbered(NODE, node.id.0), encode(node));
 }
 
-/// Writes an announced node.
 pub(crate) fn put_announced_node(node: &AnnouncedNode, changes: &mut StateChanges) {
     changes.put(numbered(ANNOUNCED_NODE, node.id.0), encode(node));
 }
 
-/// Removes an announced node.
 pub(crate) fn delete_announced_node(node: NodeId, changes: &mut StateChanges) {
     changes.delete(numbered(ANNOUNCED_NODE, node.0));
 }
 
-/// Writes the descriptor of a group.
 pub(crate) fn put_group(group: &GroupDescriptor, changes: &mut StateChanges) {
     changes.put(numbered(GROUP, group.id.0), encode(group));
 }
@@ -158,7 +152,6 @@ pub(crate) fn delete_keyspace(keyspace: KeyspaceId, changes: &mut StateChanges) 
     changes.delete(numbered(KEYSPACE, keyspace.0));
 }
 
-/// Writes a table of a keyspace.
 pub(crate) fn put_table(keyspace: KeyspaceId, table: &Table, changes: &mut StateChanges) {
     changes.put(named(TABLE, keyspace, &table.name), encode(table));
 }
@@ -186,7 +179,6 @@ pub(crate) fn replace_table(
     Ok(())
 }
 
-/// Removes a table.
 pub(crate) fn delete_table(keyspace: KeyspaceId, name: &str, changes: &mut StateChanges) {
     changes.delete(named(TABLE, keyspace, name));
 }
@@ -339,7 +331,6 @@ fn take_name(key: &mut Decoder<'_>, what: &'static str) -> Result<String, Decode
     std::str::from_utf8(name).map(str::to_owned).map_err(|_| DecodeError(what))
 }
 
-/// Reads the number in a key.
 fn take_number(key: &mut Decoder<'_>) -> Result<u64, DecodeError> {
     let bytes = key.take(8, "catalog key")?;
     Ok(u64::from_be_bytes(bytes.try_into().expect("eight bytes were taken")))

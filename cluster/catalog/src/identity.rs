@@ -2,7 +2,6 @@
 
 use core_types::NodeId;
 
-/// Id of the first node of a cluster.
 pub const FIRST_NODE: NodeId = NodeId(1);
 
 /// Identity of a node. A node that loses its disk gets a new identity.

@@ -34,7 +34,6 @@ pub struct JoinRequest {
     pub host_uuid: u128,
     /// Id of the cluster and id of the node, if the node already belongs to a cluster.
     pub identity: Option<(u128, NodeId)>,
-    /// Location of the node.
     pub locality: Locality,
     /// Cluster versions that the node supports.
     pub version_range: VersionRange,
@@ -57,7 +56,6 @@ pub struct NodeStart {
     pub nonces: Vec<u64>,
 }
 
-/// Response to a [`JoinRequest`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum JoinResponse {
     /// The node belongs to the cluster.
@@ -71,7 +69,7 @@ pub enum JoinResponse {
     },
     /// The node may not join, for this reason.
     Rejected(String),
-    /// The node was removed from the cluster. The text says so to its operator.
+    /// The node was removed from the cluster. The text is a message for the node's operator.
     Removed(String),
     /// There is no decision yet, for this reason. The node may try again.
     Retry(String),

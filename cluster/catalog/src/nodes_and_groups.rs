@@ -21,7 +21,6 @@ use crate::{
 
 /// Maximum number of nodes, including removed nodes. This is far more than a single catalog can reasonably serve.
 const MAX_NODES: usize = 4096;
-/// Maximum number of groups.
 const MAX_GROUPS: usize = 4096;
 
 impl CatalogState {

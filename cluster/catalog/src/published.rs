@@ -25,7 +25,6 @@ pub struct PublishedCatalog {
 }
 
 impl PublishedCatalog {
-    /// Creates an empty catalog for the node `local`.
     pub fn new(local: NodeId, cluster_name: &str) -> PublishedCatalog {
         let cluster = Cluster { name: cluster_name.to_owned(), local, ..Cluster::default() };
         PublishedCatalog {
@@ -52,7 +51,6 @@ impl PublishedCatalog {
         self.events.subscribe()
     }
 
-    /// Subscribes to the changes of the cluster.
     pub fn cluster_changes(&self) -> broadcast::Receiver<Arc<Cluster>> {
         self.cluster_changes.subscribe()
     }

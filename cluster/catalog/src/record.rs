@@ -13,7 +13,7 @@ pub(crate) fn encode<T: Serialize>(value: &T) -> Vec<u8> {
     rmp_serde::to_vec_named(value).expect("all types of records can be written to memory")
 }
 
-/// Decodes a record that fills `bytes`. `what` names it in the error.
+/// Decodes a record that fills `bytes`. `what` is the name of the record in error messages.
 pub(crate) fn decode<T: DeserializeOwned>(mut bytes: &[u8], what: &'static str) -> Result<T, DecodeError> {
     let mut deserializer = rmp_serde::Deserializer::new(&mut bytes);
     deserializer.set_max_depth(DEPTH_MAX);

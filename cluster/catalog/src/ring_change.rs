@@ -53,7 +53,6 @@ pub enum RingStep {
 /// The fields have short names in the log, because one command may contain hundreds of ranges.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CopiedRange {
-    /// Last token of the range.
     #[serde(rename = "l")]
     pub last: Token,
     /// Size of the rows in the range, in bytes.
@@ -294,7 +293,6 @@ fn withdrawn(ring: &Ring) -> Ring {
     at_stage(&next, ChangeStage::Leaving)
 }
 
-/// Returns the ring at another stage of its change.
 fn at_stage(ring: &Ring, stage: ChangeStage) -> Ring {
     let mut next = Ring { version: ring.version + 1, ..ring.clone() };
     if let Some(change) = &mut next.change {

@@ -31,7 +31,7 @@ const MAX_NAME_BYTES: usize = 1024;
 /// Maximum number of fields of a user-defined type. A protocol may store each field under its index, as a u16.
 const MAX_FIELDS: usize = u16::MAX as usize;
 
-/// The catalog's state. Its record contains only the single values: each other object has a record of its own.
+/// The catalog's state. Its record omits objects such as nodes, keyspaces and roles, which have their own records.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct CatalogState {
     /// Number that increases with every change of the schema.

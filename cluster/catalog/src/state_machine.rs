@@ -18,12 +18,12 @@ use crate::{
 /// must fit into the state store.
 const MAX_COMMAND_BYTES: usize = StateChanges::MAX_VALUE_BYTES / 2;
 
-/// Keeps the data of a node in step with the catalog. The event loop calls the methods, so they must not wait.
+/// Updates a node's tables when the catalog changes. The event loop calls the methods, so they must not wait.
 pub trait CatalogObserver: Send + Sync {
     /// Makes the new tables of `schema` usable. Dropped tables must stay usable until the schema is published.
     fn before_publishing(&self, schema: &Schema);
 
-    /// Ends the use of everything that `schema` does not contain. `before` is the schema that it has replaced.
+    /// Stops using the tables and indexes that `schema` does not contain. `before` is the previous schema.
     fn after_publishing(&self, schema: &Schema, before: &Schema);
 
     /// Drops the data of a table or index. The schema without it is already published.

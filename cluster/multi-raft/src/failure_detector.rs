@@ -80,7 +80,6 @@ pub enum IncarnationCheck {
 /// The status of another node, as this node sees it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PeerStatus {
-    /// Id of the other node.
     pub node: NodeId,
     /// Number of the node's latest start. The first start has the number 1.
     pub incarnation: u64,

@@ -54,7 +54,6 @@ impl RaftStorage {
         }
     }
 
-    /// Returns the last `count` entries.
     pub(crate) fn last_entries(&self, count: usize) -> impl Iterator<Item = &Entry> + Clone {
         self.entries.range(self.entries.len() - count..)
     }
@@ -110,7 +109,6 @@ impl RaftStorage {
         self.snapshot_index + self.entries.len() as u64
     }
 
-    /// Returns the term of the last entry.
     pub fn last_term(&self) -> u64 {
         self.entries.back().map_or(self.snapshot_term, |entry| entry.term)
     }

@@ -91,9 +91,7 @@ use self::{
 
 /// Identity and settings of a replica, for [`RaftReplica::new`].
 pub struct ReplicaConfig {
-    /// Raft group of the replica.
     pub group: GroupId,
-    /// Id of this node.
     pub node: NodeId,
     /// Number of the node's current start, which is part of the ids of forwarded proposals.
     pub incarnation: u64,
@@ -110,22 +108,17 @@ pub struct ReplicaConfig {
     pub seed: u64,
     /// Clock that measures leases.
     pub clock: Clock,
-    /// Settings of the Raft group.
     pub settings: RaftSettings,
-    /// Bug that a test injects into the replica.
     pub injected_bug: Option<InjectedBug>,
 }
 
 /// Status of a replica, for monitoring.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReplicaStatus {
-    /// Raft group of the replica.
     pub group: GroupId,
-    /// Current term.
     pub term: u64,
     /// The leader, if this replica knows one.
     pub leader: Option<NodeId>,
-    /// `true` if this replica is the leader.
     pub is_leader: bool,
     /// Index of the last entry in this replica's log.
     pub last_index: u64,
@@ -165,7 +158,6 @@ pub struct RaftReplica {
     node: NodeId,
     incarnation: u64,
     recovered_from: u64,
-    /// Initial members of the group.
     initial_members: ConfState,
     pending: VecDeque<PendingProposal>,
     forwarded_proposals: ForwardedProposals,
@@ -344,12 +336,10 @@ impl RaftReplica {
         self.is_sole_voter() && learners.is_empty() && learners_next.is_empty()
     }
 
-    /// Returns the other members of the group.
     pub fn other_members(&self) -> impl Iterator<Item = NodeId> {
         others(&self.core.store().conf_state, self.node.0).into_iter().map(NodeId)
     }
 
-    /// Returns whether this replica is the only voter.
     fn is_sole_voter(&self) -> bool {
         membership::is_sole_voter(&self.core.store().conf_state, self.node)
     }

@@ -73,7 +73,6 @@ impl LsmStateStore {
         all.unwrap_or_else(|error| panic!("{error:?}"))
     }
 
-    /// Returns the generation of the tree.
     pub(crate) fn generation(&self) -> u64 {
         self.generation
     }

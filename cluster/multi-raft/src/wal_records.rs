@@ -25,7 +25,6 @@ pub const TABLES: StreamId = StreamId(2);
 pub const INCARNATIONS: StreamId = StreamId(3);
 const FIRST_GROUP: u64 = 16;
 
-/// Returns the stream of a Raft group.
 pub fn stream_of(group: GroupId) -> StreamId {
     StreamId(FIRST_GROUP + group.0)
 }
@@ -260,7 +259,6 @@ fn take_hard_state(reader: &mut Decoder<'_>) -> Result<HardState, DecodeError> {
     Ok(hard_state)
 }
 
-/// Encodes the members of a group.
 pub(crate) fn put_members(out: &mut Encoder, members: &ConfState) {
     let ConfState { voters, learners, voters_outgoing, learners_next, auto_leave, .. } = members;
     for ids in [voters, learners, voters_outgoing, learners_next] {
@@ -270,7 +268,6 @@ pub(crate) fn put_members(out: &mut Encoder, members: &ConfState) {
     out.u8(u8::from(*auto_leave));
 }
 
-/// Decodes the members of a group.
 pub fn take_members(reader: &mut Decoder<'_>) -> Result<ConfState, DecodeError> {
     let mut ids = || {
         let count = reader.count("members")?;

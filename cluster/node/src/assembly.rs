@@ -135,7 +135,6 @@ pub(crate) fn assemble<L>(
     Ok((node_core, event_loop, log_handle))
 }
 
-/// Creates the authorizer for the clients of this node.
 fn create_authorizer(context: &Arc<NodeContext>) -> Authorizer {
     if !context.settings.requires_login {
         return Authorizer::allow_all();

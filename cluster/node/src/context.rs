@@ -26,7 +26,7 @@ pub(crate) struct NodeContext {
     pub(crate) settings: Settings,
     pub(crate) clock: Clock,
     pub(crate) published: Arc<PublishedCatalog>,
-    /// The LSM trees and the memory budget, which state machines share with tables, and all other state of tables.
+    /// State of the tables. State machines also use its LSM trees and its memory budget.
     pub(crate) tables: Arc<TablesContext>,
     pub(crate) runner: Arc<EventLoopRunner>,
     pub(crate) maintenance: Arc<WakeSignal>,

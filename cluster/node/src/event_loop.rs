@@ -47,7 +47,6 @@ use crate::{
 /// more ticks at once would make the other nodes look as if they had been silent.
 const TICKS_AT_ONCE: u32 = 2;
 
-/// An event for the event loop.
 pub(crate) enum Event {
     /// A proposal to a state machine. If `leader_only` is `true`, only the leader may propose the entry, so a follower
     /// does not forward it.
@@ -108,7 +107,6 @@ pub struct NodeStatus {
 }
 
 impl NodeStatus {
-    /// Returns whether another node is alive.
     pub fn is_alive(&self, node: NodeId) -> bool {
         self.peers.iter().any(|peer| peer.node == node && peer.alive)
     }
@@ -182,7 +180,6 @@ impl EventLoop {
         }
     }
 
-    /// Returns the ids of the groups.
     pub(crate) fn groups(&self) -> Vec<GroupId> {
         self.groups.keys().copied().collect()
     }

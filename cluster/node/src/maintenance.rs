@@ -76,7 +76,6 @@ impl MaintenanceWorker {
         }
     }
 
-    /// Performs one maintenance step.
     pub(crate) fn step(&mut self) -> MaintenanceResult {
         let dropped = self.drop_trees();
         self.raise_floor();

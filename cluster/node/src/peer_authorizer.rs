@@ -121,7 +121,8 @@ impl CatalogPeerAuthorizer {
         catalog.propose_command(command, applied);
     }
 
-    /// Returns the response to a request that has failed. A removed node must know this, to hand over its writes.
+    /// Returns the response to a request that has failed. A removed node is told of its removal, so that it can hand
+    /// over its writes.
     fn rejection(&self, request: &JoinRequest, cause: &Error) -> JoinResponse {
         match join::is_removed(&self.context.published.cluster(), request) {
             true => JoinResponse::Removed(cause.to_string()),

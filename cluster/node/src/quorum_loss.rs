@@ -42,7 +42,6 @@ pub(crate) const FILE: &str = "RECOVERY";
 /// Describes the replica of a Raft group on a stopped node, to help choose the node that continues.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SurvivingReplica {
-    /// Id of the group.
     pub group: GroupId,
     /// Index and term of the last entry in the log. The node whose last entry has the highest term has the most data;
     /// if terms are equal, the highest index decides.

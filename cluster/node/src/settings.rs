@@ -9,7 +9,6 @@ use multi_raft::settings::{InjectedBug, RaftSettings};
 use repair::RepairSettings;
 use tables::TablesSettings;
 
-/// Settings of a node.
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// Memory for data, in bytes: three eighths for the block cache, a quarter for memtables, and the rest for state
@@ -40,9 +39,8 @@ pub struct Settings {
     /// accepted, or at which the rows were read from storage. Older rows are rejected, and the owners get them later.
     /// Deletions are kept for at least twice this time. Must be the same on all nodes. Default ten minutes.
     pub row_age_max: Duration,
-    /// When replicas are compared, and how rows move to other nodes.
+    /// Settings for comparing replicas, and for moving rows to other nodes.
     pub repair: RepairSettings,
-    /// The bug to inject, in tests.
     pub injected_bug: Option<InjectedBug>,
 }
 
@@ -89,7 +87,7 @@ impl Settings {
             file_bytes: tree.file_bytes,
             memory_budget_bytes: self.memory_budget_bytes,
             cache_bytes: tree.cache_bytes,
-            // Half of them are active, and half are frozen.
+            // The limit covers the active memtables, and frozen memtables of the same total size.
             memtables_max: 2 * tree.all_memtables_bytes,
             in_flight_bytes: self.in_flight_bytes,
             row_age_max: self.row_age_max,

@@ -62,7 +62,6 @@ pub struct VerifyStats {
     pub trees: u64,
     /// Number of valid records in the log.
     pub records: u64,
-    /// Number of faults.
     pub faults: u64,
 }
 

@@ -10,7 +10,6 @@ const QUIET: Duration = Duration::from_secs(1);
 /// Time between two attempts while the disk is full.
 const FULL_DISK_POLL: Duration = Duration::from_millis(200);
 
-/// Result of a maintenance step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum MaintenanceResult {
     /// There may be more to do.

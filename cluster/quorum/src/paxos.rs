@@ -116,9 +116,7 @@ impl Decree {
 /// A decree with the ballot under which it was proposed.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct BallotedDecree {
-    /// The ballot of the proposal.
     pub ballot: Ballot,
-    /// The proposed decree.
     pub decree: Decree,
 }
 
@@ -165,7 +163,6 @@ impl Request {
 /// Reply of an acceptor to the request with the same ballot.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Reply {
-    /// The request's ballot.
     pub ballot: Ballot,
     /// The acceptor's answer.
     pub body: ReplyBody,

@@ -63,18 +63,15 @@ impl ReplicaMask {
         self.0 & (1 << number) != 0
     }
 
-    /// Returns the number of replicas in the set.
     pub fn count(self) -> usize {
         self.0.count_ones() as usize
     }
 
-    /// Returns the replicas that are in `self` and not in `other`.
     #[must_use]
     pub fn difference(self, other: ReplicaMask) -> ReplicaMask {
         ReplicaMask(self.0 & !other.0)
     }
 
-    /// Returns the replicas that are in both sets.
     #[must_use]
     pub fn intersection(self, other: ReplicaMask) -> ReplicaMask {
         ReplicaMask(self.0 & other.0)
@@ -125,7 +122,6 @@ impl Replicas {
         Ok(replicas)
     }
 
-    /// Returns the number of replicas.
     pub fn len(&self) -> usize {
         usize::from(self.len)
     }
@@ -150,12 +146,10 @@ impl Replicas {
         numbered.filter(move |(number, _)| mask.contains(*number)).map(|(_, node)| *node)
     }
 
-    /// Returns the set of all replicas.
     pub fn all(&self) -> ReplicaMask {
         ReplicaMask(((1u64 << self.len) - 1) as u32)
     }
 
-    /// Returns the set of the replicas for which `is_member` returns true.
     pub fn matching(&self, is_member: impl Fn(NodeId) -> bool) -> ReplicaMask {
         let mut mask = ReplicaMask::default();
         for (number, node) in self.nodes[..self.len()].iter().enumerate() {

@@ -122,7 +122,6 @@ fn run(
     Ok(())
 }
 
-/// Requires a majority of each group.
 fn majorities(groups: &[ReplicaMask]) -> Requirement {
     let majority = |group: &ReplicaMask| crate::majority(group.count()) as u32;
     Requirement::of_groups(groups.iter().map(|group| (*group, majority(group)))).unwrap()

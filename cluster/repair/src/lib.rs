@@ -1,4 +1,4 @@
-//! Makes the replicas of tables equal without a command, and moves rows to other nodes.
+//! Repairs the replicas of tables automatically, and moves rows to other nodes.
 //!
 //! A write is sent to all owners of its rows, and hints bring the rows later to an owner that has missed them. But
 //! hints are only kept in memory, and only up to a limit. Therefore the owners of each range of tokens also compare

@@ -28,7 +28,6 @@ pub(crate) const PARTS_MAX: usize = 64;
 /// replicas keeps the intermediate result.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct RangeDigest {
-    /// First token of the range.
     pub(crate) first: Token,
     /// Last token of the range. If the range contains more than `bytes_wanted` bytes, it is shortened.
     pub(crate) last: Token,
@@ -82,7 +81,6 @@ impl RangeDigest {
         self.bytes as f64 / self.width() as f64
     }
 
-    /// Returns the request for the next page.
     pub(crate) fn next_page(&self, table: TableId) -> ReadSpec {
         page_spec(table, (self.first, self.last), self.after.clone())
     }
@@ -166,7 +164,6 @@ impl RangeDigest {
         i128::from(self.last) - i128::from(self.first) + 1
     }
 
-    /// Appends the encoded digests to `out`.
     pub(crate) fn encode(&self, out: &mut Encoder) {
         out.i64(self.first);
         out.i64(self.last);

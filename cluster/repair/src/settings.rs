@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// When replicas are compared, and how rows move to other nodes.
+/// Settings for comparing replicas, and for moving rows to other nodes.
 #[derive(Clone, Copy, Debug)]
 pub struct RepairSettings {
     /// Maximum time between two comparisons of the replicas of a table. They are compared sooner if there is a reason.

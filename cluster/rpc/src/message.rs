@@ -32,7 +32,6 @@ pub(crate) struct Message {
     pub(crate) sender: IncarnationKey,
     /// Nonce of the incarnation for which the message is meant.
     pub(crate) receiver: u64,
-    /// Number of the call.
     pub(crate) call: u64,
     /// Time of the sender's hybrid clock.
     pub(crate) time: Hlc,

@@ -59,7 +59,6 @@ impl OutgoingCalls {
         Some(call)
     }
 
-    /// Ends all calls for which `is_over` returns `true`.
     pub(crate) fn end_all(&self, is_over: impl Fn(&PendingCall) -> bool) -> Vec<PendingCall> {
         let mut state = self.lock();
         let ended: Vec<PendingCall> =

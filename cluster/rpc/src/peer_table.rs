@@ -15,7 +15,6 @@ pub type IncarnationKey = (u64, u64);
 /// Current start and liveness of another node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PeerEntry {
-    /// Id of the other node.
     pub node: NodeId,
     /// The node's current incarnation.
     pub incarnation: IncarnationKey,

@@ -27,7 +27,6 @@ pub enum ServiceId {
 }
 
 impl ServiceId {
-    /// Returns the service with this number.
     pub(crate) fn of(code: u8) -> Option<ServiceId> {
         let all = [
             ServiceId::Writes,
@@ -59,7 +58,6 @@ pub struct Responder {
     /// The node that waits for the answer.
     pub(crate) node: NodeId,
     pub(crate) caller: IncarnationKey,
-    /// Number of the call.
     pub(crate) number: u64,
     pub(crate) deadline: Duration,
     pub(crate) is_answered: bool,

@@ -45,7 +45,6 @@ impl UnfinishedBatches {
         }
     }
 
-    /// Returns the time of a node's oldest batch.
     pub fn oldest_of(&self, node: NodeId) -> Option<Hlc> {
         self.lock().nodes.get(&node).copied()
     }

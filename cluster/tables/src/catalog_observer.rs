@@ -1,4 +1,4 @@
-//! Keeps the tables of this node in step with the catalog.
+//! Updates the tables of this node when the catalog changes.
 //!
 //! New tables become usable before the new schema is published, and dropped tables stay usable until afterwards. So if a
 //! request fails because its table id is unknown, the new schema is already published. It contains the new id if the

@@ -41,7 +41,7 @@ use crate::{
 /// Number of log records after which maintenance checks whether it can truncate the log.
 const MAINTENANCE_RECORDS: u64 = 4096;
 
-/// Data and positions in the log that a start has recovered.
+/// The tables and log positions that the node has recovered during its start.
 pub struct RecoveredTables {
     pub store: TableStore,
     /// LSN of the last record with mutations.
@@ -387,12 +387,10 @@ impl TablesContext {
         self.wake_maintenance();
     }
 
-    /// Schedules the tree of a table to be dropped.
     pub(crate) fn schedule_table_drop(&self, table: TableId) {
         self.schedule_tree_drop(TableStore::table_tree(table));
     }
 
-    /// Schedules a tree to be dropped.
     pub fn schedule_tree_drop(&self, tree: TreeId) {
         self.scheduled_drops.lock().unwrap_or_else(PoisonError::into_inner).push(tree);
     }

@@ -97,12 +97,11 @@ impl TablesHandle {
         }
     }
 
-    /// Writes mutations without a permit, each partition by itself.
+    /// Writes mutations without checking a permit, and not as a logged batch.
     pub fn write_unchecked(&self, mutations: Vec<Mutation>, level: Consistency, completion: Completion<()>) {
         self.begin_write(mutations, level, false, completion);
     }
 
-    /// Begins a client's write.
     fn begin_write(
         &self,
         mut mutations: Vec<Mutation>,

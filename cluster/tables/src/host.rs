@@ -5,7 +5,8 @@ use core_types::{Hlc, Lsn};
 
 use crate::paxos_event::PaxosEvent;
 
-/// The event loop and the maintenance of a node. Any thread may call the methods, and they must not wait.
+/// Gives tables access to a node's event loop and maintenance thread. Any thread may call the methods, and they must
+/// not wait.
 pub trait TablesHost: Send + Sync {
     /// Sends an event to the event loop, which may run on the calling thread.
     fn post(&self, event: TablesEvent);
@@ -24,7 +25,7 @@ pub enum TablesEvent {
     Paxos(PaxosEvent),
     /// A new upper bound for the times that this node issues is durable.
     ClockBoundDurable { bound: Hlc, lsn: Lsn },
-    /// This node has another version of the schema, which other nodes should learn at once.
+    /// This node's schema version has changed. Other nodes should learn the new version at once.
     SchemaChanged,
     /// Completes when this node has applied all changes of the catalog that were acknowledged before.
     AwaitCatalog(Completion<()>),

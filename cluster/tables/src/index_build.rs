@@ -29,7 +29,6 @@ use crate::{
 /// Time after which a step is repeated that was not possible yet.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Builds indexes on this node.
 pub(crate) struct IndexBuilder {
     context: Arc<TablesContext>,
     log: LogWriter,
@@ -41,7 +40,6 @@ struct IndexBuild {
     builder: Weak<IndexBuilder>,
     context: Arc<TablesContext>,
     index: TableId,
-    /// Next step of the build.
     step: fn(IndexBuild),
     /// Rows that were read and have no entries yet. The last ones are next.
     rows: Vec<Vec<Mutation>>,

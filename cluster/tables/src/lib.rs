@@ -5,7 +5,7 @@
 //! many mutations. So either all of them survive a crash or none, and readers see them together. The record also
 //! contains the entries of secondary indexes, which each node creates itself.
 //!
-//! Each module uses only those that are named after it:
+//! Each module uses only the modules that follow it in this list:
 //!
 //! - `coordinator` checks the requests of clients, and coordinates writes and logged batches.
 //! - `paxos` executes conditional writes and serial reads. `read` reads rows, if necessary from other nodes. `counters`

@@ -7,7 +7,6 @@ use core_types::{
 use multi_raft::wal_records;
 use wal::{AppendCallback, LogWriter};
 
-/// Encodes mutations as a record of the log.
 pub(crate) fn encode_record(mutations: &[Mutation]) -> Vec<u8> {
     let mut record = Encoder::with_capacity(mutations.iter().map(Mutation::memory_bytes).sum());
     mutations.iter().for_each(|mutation| mutation.encode(&mut record));

@@ -35,7 +35,6 @@ pub enum PaxosEvent {
 
 /// A request of a proposer on another node.
 pub struct RemoteRequest {
-    /// Node of the proposer.
     pub(crate) proposer: NodeId,
     pub(crate) partition: PartitionId,
     pub(crate) request: Request,

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use multi_raft::settings::InjectedBug;
 
-/// Limits of the tables of a node.
 #[derive(Clone, Debug)]
 pub struct TablesSettings {
     /// Region of this node, for levels such as `LOCAL_QUORUM`.
@@ -19,7 +18,7 @@ pub struct TablesSettings {
     pub cache_bytes: usize,
     /// Size of all memtables above which writes are rejected, in bytes.
     pub memtables_max: usize,
-    /// Size of all writes and proposals in flight above which further ones are rejected, in bytes.
+    /// Size of all writes and proposals in flight above which new writes and proposals are rejected, in bytes.
     pub in_flight_bytes: usize,
     /// Maximum age of rows that arrive from another node.
     pub row_age_max: Duration,

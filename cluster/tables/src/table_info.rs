@@ -14,7 +14,6 @@ pub struct TableInfo {
     pub new_factors: Option<ReplicationFactors>,
     /// True if some rows have several owners, or if the owners are changing.
     pub has_replicas: bool,
-    /// Number of seconds for which deletions are kept.
     pub deletions_kept_seconds: u64,
     /// Columns that were removed from the table, ascending. Reads must ignore their cells.
     pub dropped_columns: Arc<[ColumnId]>,

@@ -33,7 +33,6 @@ pub struct Timestamps {
     host: Arc<dyn TablesHost>,
     /// Highest bound that was appended to the log.
     appended_bound: AtomicU64,
-    /// Highest bound that is durable.
     durable_bound: AtomicU64,
     /// LSN of the record that contains `durable_bound`.
     bound_at: AtomicU64,

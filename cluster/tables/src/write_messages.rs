@@ -25,7 +25,6 @@ const ADD: u8 = 3;
 /// Versions of the schema and the rings with which the sender has planned a request, and the age of its rows.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SenderSchema {
-    /// Epoch of the sender's schema.
     pub(crate) epoch: u64,
     /// Time at which the oldest of the rows was accepted from a client or read from storage.
     pub(crate) accepted_at: Hlc,
@@ -117,7 +116,6 @@ impl SenderSchema {
     }
 }
 
-/// Decodes a request.
 pub(crate) fn decode(request: &[u8]) -> Result<(SenderSchema, WriteMessage<'_>), DecodeError> {
     let mut reader = Decoder::new(request);
     let (epoch, accepted_at) = (reader.u64("schema epoch")?, Hlc(reader.u64("age of the rows")?));

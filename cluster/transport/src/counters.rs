@@ -5,7 +5,6 @@ use std::time::Duration;
 use core_types::NodeId;
 use metrics::{Counter, Gauge, counter, gauge, histogram};
 
-/// Metrics of a node's transport.
 pub(crate) struct TransportMetrics {
     /// Number of nodes that messages can be sent to at present.
     pub(crate) peers: Gauge,

@@ -49,7 +49,6 @@ impl WindowReservation {
         window_reservation
     }
 
-    /// Enlarges the reservation by `bytes`.
     pub(crate) fn grow(&mut self, bytes: usize) {
         self.bytes += bytes as i64;
         self.receive_windows.held[self.class as usize].fetch_add(bytes as i64, SeqCst);

@@ -94,7 +94,6 @@ impl FrameKind {
     }
 }
 
-/// Appends a frame to `out`.
 pub(crate) fn put(out: &mut Vec<u8>, kind: FrameKind, bytes: &[u8]) {
     debug_assert!(bytes.len() <= ANSWER_MAX, "callers limit the size of the payload");
     out.extend_from_slice(&(bytes.len() as u32 | u32::from(kind.code()) << 24).to_le_bytes());
@@ -139,7 +138,6 @@ impl ConnectionType {
     pub(crate) const ALL: [ConnectionType; 3] =
         [ConnectionType::Urgent, ConnectionType::Rows, ConnectionType::Bulk];
 
-    /// Returns the connection type that carries messages of `class`.
     pub(crate) fn of(class: MessageClass) -> ConnectionType {
         match class {
             MessageClass::Control | MessageClass::Log => ConnectionType::Urgent,
@@ -191,7 +189,6 @@ impl<'a> ConnectRequest<&'a [u8]> {
     }
 }
 
-/// Response to a [`ConnectRequest`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ConnectResponse<H> {
     pub(crate) format: u8,

@@ -14,7 +14,6 @@ use crate::{
     reassembly::Reassembly,
 };
 
-/// All fuzz targets of this crate.
 pub const TARGETS: [FuzzTarget; 2] = [
     FuzzTarget { name: "transport_frames", samples: streams, read: stream },
     FuzzTarget { name: "transport_hello", samples: hellos, read: hello },

@@ -45,7 +45,6 @@ impl InboundRegistry {
         slots.entry((node, connection_type)).or_insert_with(|| Arc::new(slot())).clone()
     }
 
-    /// Returns true if `node` is connected to this one.
     pub(crate) fn is_connected(&self, node: NodeId) -> bool {
         let slots = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         // A connection holds the lock of its slot until it ends.

@@ -78,7 +78,6 @@ impl Transport for NoPeers {
 
 /// Receives messages and connection events. The transport calls these methods from its tasks, so they must not block.
 pub trait MessageHandler: Send + Sync {
-    /// Handles a message from the node `from`.
     fn on_message(&self, from: NodeId, class: MessageClass, message: IncomingMessage);
 
     /// Called when messages can be sent to `node`. `incarnation` is the number of times that this node has started (see

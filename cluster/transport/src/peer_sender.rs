@@ -36,7 +36,6 @@ pub(crate) struct PeerSender {
     queue: SendQueue,
     /// Writing half of the current connection, if there is one.
     writer: Mutex<Option<FrameWriter<UnbufferedClientConnection>>>,
-    /// Wakes the connection's task.
     wake_task: Notify,
     transport_metrics: Arc<TransportMetrics>,
 }

@@ -2,7 +2,6 @@
 
 use crate::MessageClass;
 
-/// Settings of a transport.
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// Maximum size of a message, in bytes. Default 20 MiB, range 64 KiB to 256 MiB. A message must be able to hold the
@@ -74,7 +73,6 @@ impl Default for Settings {
 }
 
 impl Settings {
-    /// Returns the limits of `class`.
     pub(crate) fn limits_of(&self, class: MessageClass) -> ClassLimits {
         match class {
             MessageClass::Control => self.control,

@@ -228,7 +228,6 @@ fn set_peers_of(node: &Node, nodes: &[&Node]) {
     node.transport.set_peers(&others.map(|other| (other.owner.hello().node, other.address)).collect());
 }
 
-/// Waits until the condition is true.
 async fn until(condition: impl Fn() -> bool) {
     for _ in 0..6000 {
         if condition() {

@@ -21,7 +21,6 @@ const OPTION_BYTES: usize = 256;
 #[derive(Default)]
 pub(crate) struct Clients(Mutex<BTreeMap<SocketAddr, Arc<Client>>>);
 
-/// A connected client.
 pub(crate) struct Client {
     pub(crate) connection: Arc<Connection>,
     /// True if the connection uses TLS.

@@ -114,7 +114,6 @@ impl RequestTag {
 /// The part of a connection's state that is needed to answer requests. All threads share it.
 pub(crate) struct Connection {
     server: Arc<CqlServer>,
-    /// Address of the client.
     peer: SocketAddr,
     outbox: Arc<Outbox>,
     budget: Arc<MemoryBudget>,

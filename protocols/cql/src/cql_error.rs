@@ -68,7 +68,6 @@ pub(crate) enum StoreOperation {
 }
 
 impl CqlError {
-    /// Returns an error for an invalid statement.
     pub(crate) fn invalid(message: impl Into<String>) -> CqlError {
         CqlError::Invalid(message.into())
     }

@@ -9,7 +9,6 @@ use protocol_common::Outbox;
 
 use crate::{messages::EventType, wire::Version};
 
-/// Connections that have subscribed to events.
 #[derive(Default)]
 pub(crate) struct EventSubscribers {
     state: Mutex<State>,

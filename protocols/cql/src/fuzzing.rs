@@ -17,7 +17,6 @@ use crate::{
     },
 };
 
-/// All fuzz targets of this crate.
 pub const TARGETS: [FuzzTarget; 6] = [
     FuzzTarget { name: "cql_segments", samples: segment_samples, read: segments },
     FuzzTarget { name: "cql_decompression", samples: compressed, read: decompression },

@@ -38,7 +38,7 @@ pub(crate) struct Caller {
 }
 
 impl Caller {
-    /// Returns the node itself as the caller, for work that no client has to be allowed to do.
+    /// Returns the node itself as the caller, for internal work that needs no permission of a client.
     pub(crate) fn node() -> Caller {
         Caller { principal: Principal::Node, trace: None }
     }
@@ -110,7 +110,6 @@ pub(crate) struct MarkerMetadata {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ResultRows {
     pub(crate) metadata: Arc<ResultMetadata>,
-    /// Number of rows.
     pub(crate) count: u32,
     /// Cells in the protocol's format, row by row. Each cell consists of its length as a 32-bit integer (-1 for null)
     /// and its bytes.
@@ -127,7 +126,6 @@ pub(crate) struct SchemaChanged {
     pub(crate) target: ChangeTarget,
 }
 
-/// The kind of a schema change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ChangeKind {
     Created,
@@ -190,7 +188,6 @@ pub(crate) enum EventType {
 impl EventType {
     const ALL: [EventType; 3] = [EventType::Schema, EventType::Status, EventType::Topology];
 
-    /// Returns the name of the type in the protocol.
     pub(crate) fn name(self) -> &'static str {
         match self {
             EventType::Schema => "SCHEMA_CHANGE",
@@ -250,7 +247,6 @@ impl From<ResultBody> for StatementResult {
     }
 }
 
-/// The result or the error of a statement.
 pub(crate) type StatementOutcome = Result<StatementResult, CqlError>;
 
 /// Rows of a system table. Each row has one serialized value (or null) for each column of the table, in the same order.

@@ -25,7 +25,6 @@ use crate::{
     wire::response,
 };
 
-/// Id of a prepared statement.
 pub(crate) type StatementId = [u8; 16];
 
 /// Id of the metadata of a statement's result.

@@ -14,7 +14,7 @@ use crate::{
     schema_events,
 };
 
-/// The protocol, as the server sees it.
+/// Describes this protocol to the `server` crate, including its name and default port.
 pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
     name: NAME,
     port: 9042,
@@ -26,7 +26,7 @@ pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
     configure: |section, _| Ok(Box::new(Settings::read(section)?)),
 };
 
-/// What a node needs to begin serving CQL. Only a node with a listener creates a [`CqlServer`] from it.
+/// Holds what a node needs to serve CQL. A node creates a [`CqlServer`] only if it has a CQL listener.
 struct CqlProtocol {
     settings: Settings,
     clock: Clock,

@@ -41,7 +41,6 @@ enum Mode {
     Sparse,
 }
 
-/// The options of a SASI index.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct SasiOptions {
     mode: Mode,

@@ -21,7 +21,6 @@ pub enum Filtering {
     Permissive,
 }
 
-/// Settings of the CQL protocol.
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// Defines how a SELECT that needs `ALLOW FILTERING` is handled without this clause. Default: `Bounded`, so that
@@ -126,7 +125,6 @@ impl Default for FilteringBudget {
     }
 }
 
-/// Settings of the [`Executor`](crate::executor::Executor).
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ExecutorSettings {
     /// Defines how a SELECT that needs `ALLOW FILTERING` is handled without this clause.

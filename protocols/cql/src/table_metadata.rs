@@ -28,7 +28,6 @@ pub(crate) const INDEX_CLASS: &str = "class_name";
 /// Value of [`INDEX_CLASS`] for SASI indexes. Storage-attached indexes have other values.
 pub(crate) const SASI_CLASS: &str = "org.apache.cassandra.index.sasi.SASIIndex";
 
-/// A column of a table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ColumnMetadata {
     /// Id of the column in the store. In a system table, the position of the column, counted from 1.
@@ -55,7 +54,6 @@ impl ColumnMetadata {
     }
 }
 
-/// A secondary index of a table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct IndexMetadata {
     /// Id of the index's entries in the store, which changes when the table is truncated.
@@ -81,7 +79,6 @@ pub(crate) enum IndexKind {
 }
 
 impl IndexMetadata {
-    /// Returns the metadata of an index of the table `metadata`.
     fn of(index: &Index, metadata: &TableMetadata) -> Result<IndexMetadata, CqlError> {
         let indexed = crate::syntax::parse_index_target(&index.target)?;
         let missing = || CqlError::Invalid(format!("the column of the index {} does not exist", index.name));
@@ -103,7 +100,6 @@ impl IndexMetadata {
         })
     }
 
-    /// Returns the data type of the indexed values.
     pub(crate) fn value_type(&self, metadata: &TableMetadata) -> CqlType {
         self.target.value_type(&metadata.columns[self.column].ty)
     }
@@ -196,7 +192,6 @@ pub(crate) struct TableMetadata {
     pub(crate) default_ttl_seconds: u32,
     /// True if queries may filter this table without `ALLOW FILTERING`, as with Cassandra's virtual tables.
     pub(crate) implicit_filtering: bool,
-    /// True if the table has static columns.
     pub(crate) has_static: bool,
     /// True if this is a counter table: see [`is_counter_table`].
     pub(crate) is_counter: bool,
@@ -286,12 +281,10 @@ impl TableMetadata {
         }
     }
 
-    /// Returns the partition key columns.
     pub(crate) fn partition(&self) -> &[ColumnMetadata] {
         &self.columns[..self.partition_len]
     }
 
-    /// Returns the clustering key columns.
     pub(crate) fn clustering(&self) -> &[ColumnMetadata] {
         &self.columns[self.partition_len..self.key_len()]
     }
@@ -301,7 +294,6 @@ impl TableMetadata {
         self.partition_len + self.clustering_len
     }
 
-    /// Returns true if the column with this index is static.
     pub(crate) fn is_static(&self, index: usize) -> bool {
         self.columns[index].kind == ColumnKind::Static
     }

@@ -99,13 +99,11 @@ pub(crate) fn may_be_on(node: NodeId, trace_id: &[u8]) -> bool {
 }
 
 impl Traces {
-    /// Creates the list of traces of the node `local`.
     pub(crate) fn new(clock: Clock, entropy: &Entropy, local: NodeId) -> Traces {
         let time_uuids = Arc::new(TimeUuids::with_suffix(entropy, id_suffix(local)));
         Traces { clock, time_uuids, traces: Mutex::default() }
     }
 
-    /// Begins the trace of a request.
     pub(crate) fn begin(&self, mut request: TraceRequest) -> Trace {
         let mut left = REQUEST_BYTES;
         let values = request.parameters.iter_mut().map(|(_, value)| value);

@@ -26,7 +26,6 @@ const VERSION: u32 = 2;
 /// Stands for the page of the list of free pages if there is no such list.
 const NO_FREE_LIST: u64 = u64::MAX;
 
-/// Size of a page, in bytes.
 const PAGE_BYTES: usize = 4096;
 /// Size of the header of a node, in bytes.
 const HEADER_BYTES: usize = 16;

@@ -60,7 +60,6 @@ pub(crate) struct CallLabels {
     pub(crate) call_type: &'static str,
 }
 
-/// Counters of all operations.
 pub(crate) struct CallCounters {
     clock: Clock,
     /// Counters by the path of the operation.

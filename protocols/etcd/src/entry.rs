@@ -109,7 +109,6 @@ pub(crate) struct SnapshotPart {
     pub(crate) is_last: bool,
 }
 
-/// Result of an entry.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Outcome {
     /// Revision of the store after the entry.

@@ -45,7 +45,6 @@ use crate::{
     testing::{MemoryState, caller, save_snapshot, test_service, test_service_with},
 };
 
-/// All fuzz targets of this crate.
 pub const TARGETS: [FuzzTarget; 9] = [
     FuzzTarget { name: "etcd_connection", samples: connections, read: connection },
     FuzzTarget { name: "etcd_request", samples: numbered_requests, read: request },

@@ -67,7 +67,6 @@ pub(crate) async fn handle_json(
     response
 }
 
-/// The answer to a request.
 struct Answer {
     code: Code,
     /// The whole answer, or its first line.
@@ -82,7 +81,6 @@ impl From<Status> for Answer {
     }
 }
 
-/// Executes a request.
 async fn execute(
     service: &Arc<EtcdService>,
     client: Arc<HttpClient>,
@@ -143,7 +141,6 @@ fn find_operation(head: &Parts) -> Result<&'static Operation, Status> {
     }
 }
 
-/// Splits a body into its JSON objects.
 fn split_objects(body: &[u8]) -> impl Iterator<Item = Result<&[u8], serde_json::Error>> {
     let mut objects = serde_json::Deserializer::from_slice(body).into_iter::<IgnoredAny>();
     let mut start = 0;

@@ -53,7 +53,6 @@ use crate::{
     watch_hub::WatchHub,
 };
 
-/// Revisions of the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Revisions {
     /// Revision of the last change.
@@ -62,10 +61,8 @@ pub(crate) struct Revisions {
     pub(crate) compacted: i64,
 }
 
-/// Size of the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct StoreStats {
-    /// Number of keys.
     pub(crate) keys: u64,
     /// Size of the current versions of all keys, in bytes.
     pub(crate) bytes: u64,

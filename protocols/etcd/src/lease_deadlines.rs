@@ -1,7 +1,8 @@
 //! Decides when leases expire, on the Raft leader.
 //!
-//! [`Deadlines`] has the rules. The other nodes send the renewals of their clients to the leader ([`leader_queries`]). A
-//! leader that was replaced without knowing it cannot revoke any lease, because its entries are never committed.
+//! [`Deadlines`] implements the rules of expiry. The other nodes send the renewals of their clients to the leader
+//! ([`leader_queries`]). A leader that was replaced without knowing it cannot revoke any lease, because its entries are
+//! never committed.
 
 pub(crate) mod leader_queries;
 
@@ -71,7 +72,6 @@ impl LeaseDeadlines {
         }
     }
 
-    /// Injects a bug, in tests.
     pub(crate) fn with_bug(self, injected_bug: Option<InjectedEtcdBug>) -> LeaseDeadlines {
         LeaseDeadlines { injected_bug, ..self }
     }
@@ -152,7 +152,7 @@ impl LeaseDeadlines {
         self.lock().is_expired(&id, self.now_ms())
     }
 
-    /// Lets an expired lease be revoked again after a while, if it still exists.
+    /// Schedules another attempt to revoke an expired lease, if the lease still exists.
     pub(crate) fn retry_later(&self, id: i64) {
         self.lock().retry_at(&id, self.now_ms() + RETRY_MS);
     }

@@ -103,7 +103,6 @@ impl Operation {
     }
 }
 
-/// Decodes a request.
 fn decode<M: Message + Default>(request: Bytes) -> Result<M, EtcdError> {
     let error = |error| EtcdError::new(Code::Internal, format!("the request cannot be decoded: {error}"));
     M::decode(request).map_err(error)

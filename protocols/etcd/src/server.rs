@@ -38,7 +38,7 @@ const LEADER_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Number of checks without a leader after which streams that need one end. Waiting costs less than new streams.
 const LEADER_CHECKS: u32 = 3;
 
-/// The protocol, as the server sees it.
+/// Describes this protocol to the `server` crate, including its name and default port.
 pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
     name: NAME,
     port: 2379,

@@ -3,7 +3,6 @@
 use core_types::Error;
 use protocol_common::{SettingsSection, within};
 
-/// Settings of the etcd server.
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// Maximum size of a request, in bytes: etcd's `--max-request-bytes`. Default 1,572,864 (1.5 MiB, etcd's); 64 KiB
@@ -37,7 +36,6 @@ pub struct Settings {
     pub host_names: Vec<String>,
     /// TLS for clients: off, optional or required. Default off.
     pub tls: protocol_common::TlsPolicy,
-    /// The bug to inject, in tests.
     pub injected_bug: Option<InjectedEtcdBug>,
 }
 

@@ -74,12 +74,10 @@ pub(crate) struct WatcherRegistration {
 }
 
 impl WatcherRegistration {
-    /// Returns the keys that are watched.
     pub(crate) fn keys(&self) -> &KeyInterval {
         &self.watcher.keys
     }
 
-    /// Returns whether `key` is watched.
     pub(crate) fn watches(&self, key: &[u8]) -> bool {
         contains_key(&self.watcher.keys, key)
     }

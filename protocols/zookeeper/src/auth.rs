@@ -110,7 +110,6 @@ impl ConnectionIds {
         identity
     }
 
-    /// Returns an iterator over the ids.
     pub(crate) fn ids(&self) -> impl Iterator<Item = AuthId<'_>> + Clone {
         let superuser = self.is_superuser.then_some(AuthId { scheme: SUPER, id: "" });
         self.ids.iter().map(|(scheme, id)| AuthId { scheme, id }).chain(superuser)
@@ -137,7 +136,6 @@ impl ConnectionIds {
         }
     }
 
-    /// Returns the subject of the client's certificate.
     pub(crate) fn certificate_subject(&self) -> Option<&str> {
         self.ids().find(|id| id.scheme == X509).map(|id| id.id)
     }

@@ -61,10 +61,8 @@ pub(crate) enum ConnectionPhase {
     Over,
 }
 
-/// The session of a connection.
 #[derive(Clone)]
 pub(crate) struct AttachedSession {
-    /// The session's id.
     pub(crate) session: i64,
     /// Time of the client's last request. The session timeout begins at this time.
     pub(crate) heard: LastRenewal,

@@ -22,7 +22,6 @@ use crate::{
     },
 };
 
-/// All fuzz targets of this crate.
 pub const TARGETS: [FuzzTarget; 7] = [
     FuzzTarget { name: "zk_session", samples: streams, read: session },
     FuzzTarget { name: "zk_request", samples: requests, read: one_request },

@@ -82,7 +82,6 @@ impl ZkConnectionHandler {
         }
     }
 
-    /// Handles the first bytes of a connection.
     fn on_first_bytes(&mut self, input: &mut BytesMut) -> Result<(), CloseReason> {
         let (identity, authorizer) = (self.connection.watcher.identity(), &self.service().store.authorizer);
         let check = |permission| authorizer.check(identity.principal(), permission, &ResourceName::Cluster);

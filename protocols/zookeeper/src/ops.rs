@@ -90,7 +90,6 @@ pub(crate) struct ReadContext<'a> {
     pub(crate) events: &'a mut Vec<u8>,
     /// Maximum size of a response, in bytes.
     pub(crate) response_bytes: usize,
-    /// The memory budget of all connections.
     pub(crate) budget: &'a MemoryBudget,
     /// Parts of the tree that are not in memory, and must be loaded from disk before the read request is executed
     /// again.

@@ -30,7 +30,6 @@ const NONCE_COUNT: &str = "00000001";
 /// Maximum length of a client's response, in bytes. RFC 2831 has the same limit.
 const MAX_RESPONSE_BYTES: usize = 4096;
 
-/// Returns a random nonce.
 pub(crate) fn new_nonce(entropy: &Entropy) -> String {
     hex_digits(&entropy.bytes::<16>()).collect()
 }

@@ -33,7 +33,7 @@ const GROUP: GroupId = GroupId(1);
 /// nodes checks repeatedly, until it knows whether it is still the leader.
 const MIN_CHECK_MS: u64 = 10;
 
-/// The protocol, as the server sees it.
+/// Describes this protocol to the `server` crate, including its name and default port.
 pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
     name: NAME,
     port: 2181,
@@ -65,7 +65,6 @@ pub(crate) fn create(
     (server.state_machine(), server)
 }
 
-/// The ZooKeeper server of a node.
 pub(crate) struct ZooKeeperServer {
     server: Arc<ServerState>,
     connections: Arc<ConnectionList>,
@@ -146,7 +145,7 @@ pub(crate) async fn run_session_expiry(service: Arc<Service>) {
         }
         let wait_ms = expire(&service).min(session_heartbeats::send_heartbeats(&service));
         gauges.set(&server);
-        // The work of this loop is no pause.
+        // The time that this iteration has taken must not count as a suspension of the process.
         max_pause_ms = (server.now_ms() - now_ms) + wait_ms + u64::from(server.settings.tick_ms);
         runtime::time::sleep(Duration::from_millis(wait_ms)).await;
     }

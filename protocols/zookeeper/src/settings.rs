@@ -61,7 +61,6 @@ pub struct Settings {
     /// TLS for clients: off, optional or required. Default off. Optional TLS is what ZooKeeper calls
     /// `client.portUnification`, and required TLS corresponds to a `secureClientPort`.
     pub tls: protocol_common::TlsPolicy,
-    /// The bug to inject, in tests.
     pub injected_bug: Option<InjectedSessionBug>,
 }
 

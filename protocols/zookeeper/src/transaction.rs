@@ -66,7 +66,6 @@ pub(crate) struct Transaction<'a> {
     pub(crate) transaction_kind: TransactionKind<'a>,
 }
 
-/// Kind of a transaction, with its parameters.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum TransactionKind<'a> {
     CreateSession {

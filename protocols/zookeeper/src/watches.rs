@@ -54,7 +54,6 @@ pub(crate) enum WatchMode {
     Recursive = 4,
 }
 
-/// A set of [`WatchMode`]s.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct WatchModes(u8);
 
@@ -147,7 +146,6 @@ impl PendingEvent {
 /// Kind and path of each watch of a connection.
 type Watched = BTreeSet<(WatchKind, Arc<str>)>;
 
-/// All watches of this node.
 pub(crate) struct Watches {
     data: WatchTable,
     children: WatchTable,
@@ -201,7 +199,6 @@ impl Watches {
         }
     }
 
-    /// Sets a watch for a connection.
     pub(crate) fn add(
         &mut self,
         kind: WatchKind,
@@ -264,7 +261,6 @@ impl Watches {
         before != after
     }
 
-    /// Removes all watches of a connection.
     pub(crate) fn remove_all(&mut self, connection: ConnectionId) {
         let Some(watched) = self.watchers.remove(&connection) else { return };
         for (kind, path) in watched {

@@ -243,7 +243,6 @@ impl ZnodeTree {
         self.size
     }
 
-    /// Returns the number of ephemeral znodes.
     pub(crate) fn ephemeral_len(&self) -> usize {
         self.expiring_znodes.ephemeral_len()
     }
@@ -552,7 +551,6 @@ impl ZnodeTree {
     }
 }
 
-/// Returns the last name in `path`.
 fn last_name(path: &str) -> &str {
     path.rsplit_once('/').map_or(path, |(_, name)| name)
 }

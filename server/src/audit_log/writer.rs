@@ -56,7 +56,6 @@ struct EventCount {
     others: u64,
 }
 
-/// A line of the log.
 #[derive(Serialize)]
 struct Line<'a> {
     time: String,
@@ -179,7 +178,6 @@ impl AuditWriter {
 }
 
 impl CurrentFile {
-    /// Opens the current file, or creates it.
     fn find_or_create(disk: &Disk) -> Result<CurrentFile, DiskError> {
         let name = file_name(0);
         let file = match disk.open(&name) {

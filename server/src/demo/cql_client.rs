@@ -31,7 +31,6 @@ impl Level {
     }
 }
 
-/// A connection to a node.
 pub(super) struct CqlClient {
     stream: Stream,
 }

@@ -39,7 +39,6 @@ use self::{
 /// Folder with the stories of the CQL executor.
 const STORIES: &str = "protocols/cql/src/executor/stories";
 
-/// Options of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct CqlDiffOptions {
     /// Scripts to compare. If there are none, the stories of the CQL executor are compared.
@@ -48,7 +47,6 @@ pub(crate) struct CqlDiffOptions {
     pub(crate) record: Option<PathBuf>,
 }
 
-/// Result of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct CqlDiffResult {
     /// Number of compared statements.

@@ -28,7 +28,6 @@ use crate::zookeeper_diff::{DiffOptions, shrink::reduced};
 
 /// Number of operations in a program. The number is small, so that a difference is found near its cause.
 const PROGRAM_OPERATIONS: usize = 2_000;
-/// Number of programs in a recording.
 const RECORDED_PROGRAMS: usize = 3;
 /// Number of differences after which a run ends.
 const MAX_DIFFERENCES: usize = 5;

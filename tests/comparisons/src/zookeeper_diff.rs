@@ -58,12 +58,10 @@ pub(crate) struct DiffOptions {
     pub(crate) shrinks: bool,
 }
 
-/// Result of a run.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct DiffResult {
     /// Number of compared requests.
     pub(crate) operations: usize,
-    /// Number of programs.
     pub(crate) programs: usize,
     /// Number of programs with a difference.
     pub(crate) differences: usize,

@@ -96,7 +96,7 @@ impl Notes {
         expired.filter_map(|name| notes.get(&name).map(|(version, _)| (name, *version))).collect()
     }
 
-    /// Lets an expired note be removed later, if it still exists.
+    /// Schedules another attempt to remove an expired note, if the note still exists.
     pub(crate) fn retry(&self, name: &String) {
         self.lock().deadlines.retry_at(name, self.now_ms() + RETRY_MS);
     }

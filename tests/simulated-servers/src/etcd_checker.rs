@@ -37,7 +37,6 @@ pub(crate) struct EtcdOp {
     pub(crate) outcome: EtcdOutcome,
 }
 
-/// The kind of a request.
 #[derive(Clone, Debug)]
 pub(crate) enum EtcdRequest {
     /// Reads all keys.
@@ -52,7 +51,6 @@ pub(crate) enum EtcdRequest {
     Renew { lease: i64 },
 }
 
-/// The outcome of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum EtcdOutcome {
     /// There is no answer. The request may have taken effect or not.
@@ -87,7 +85,6 @@ pub(crate) struct KeyEvent {
 }
 
 impl EtcdOp {
-    /// Returns the revision in the answer.
     fn revision(&self) -> Option<i64> {
         match &self.outcome {
             EtcdOutcome::Changed { revision, .. }
@@ -178,12 +175,10 @@ impl<'a> Checker<'a> {
         self.answered.range(..time_us).next_back().map_or(0, |(_, revision)| *revision)
     }
 
-    /// Returns the version of a key at a revision.
     fn version_at(&self, key: &str, revision: i64) -> Option<&KeyVersion> {
         self.versions.get(key)?.range(..=revision).next_back()?.1.as_ref()
     }
 
-    /// Returns all keys at a revision.
     fn keys_at(&self, revision: i64) -> impl Iterator<Item = (&String, &KeyVersion)> {
         self.versions.keys().filter_map(move |key| Some((key, self.version_at(key, revision)?)))
     }

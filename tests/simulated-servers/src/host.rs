@@ -121,7 +121,6 @@ impl Host {
         (self.0.plan.closed_server != Some(self.0.number)).then(|| SocketAddr::new(self.address(), port))
     }
 
-    /// Returns the host's simulated disk.
     pub(crate) fn disk(&self) -> &SimDisk {
         &self.0.sim
     }
@@ -299,7 +298,6 @@ impl Host {
     }
 }
 
-/// Returns the address of a host.
 pub(crate) fn address(number: u64) -> IpAddr {
     [10, 0, 0, number as u8].into()
 }

@@ -15,7 +15,6 @@ use zookeeper::InjectedSessionBug;
 /// Number of entries that a leader of a run with etcd clients keeps for replicas that lag behind.
 const RETAINED_ENTRIES: usize = 200;
 
-/// A kind of fault.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum ServerFault {
     Kill,
@@ -35,7 +34,6 @@ pub enum ServerFault {
 }
 
 impl ServerFault {
-    /// All kinds of faults.
     pub const ALL: [ServerFault; 14] = [
         ServerFault::Kill,
         ServerFault::PowerCut,
@@ -92,7 +90,6 @@ pub enum ProtocolBug {
 }
 
 impl ProtocolBug {
-    /// All bugs.
     pub const ALL: [ProtocolBug; 8] = [
         ProtocolBug::ZooKeeper(InjectedSessionBug::ExpireMoved),
         ProtocolBug::ZooKeeper(InjectedSessionBug::StateWithoutSessions),
@@ -139,15 +136,12 @@ pub struct ServerScenario {
     pub seed: u64,
     /// Kinds of faults that can happen.
     pub faults: BTreeSet<ServerFault>,
-    /// Number of servers.
     pub(crate) servers: u64,
     /// True if the last server joins the cluster while faults are already happening.
     pub(crate) is_last_late: bool,
     /// A server without listeners for clients, if there is one. It may lead the Raft groups all the same.
     pub(crate) closed_server: Option<u64>,
-    /// Protocol of the clients.
     pub(crate) protocol: ClientProtocol,
-    /// Number of clients.
     pub(crate) clients: u64,
     /// Maximum time between two requests of a client, in milliseconds.
     pub(crate) think_ms: u64,
@@ -166,7 +160,6 @@ pub struct ServerScenario {
 }
 
 impl ServerScenario {
-    /// Derives the scenario of `seed`.
     pub fn of(seed: u64) -> ServerScenario {
         let entropy = Entropy::seeded(seed ^ 0x7365_7276_6572_7321);
         let pick = |choices: &[u64]| choices[entropy.below(choices.len() as u64) as usize];

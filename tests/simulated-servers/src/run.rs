@@ -39,7 +39,6 @@ const CLEANUP_TIME: Duration = Duration::from_millis(SESSION_MS as u64 + 10_000)
 /// Number of clients that watch all keys of etcd during a run.
 const WATCHES: usize = 2;
 
-/// The result of a run.
 #[derive(Clone, Debug)]
 pub struct ServerRunReport {
     /// The first violation that was found.
@@ -59,7 +58,6 @@ pub struct ServerRunReport {
     pub guarded: (u64, u64),
     /// Number of faults of each kind.
     pub seen: BTreeMap<ServerFault, u64>,
-    /// Simulated duration of the run.
     pub simulated: Duration,
     /// Log of the run: the faults and other important events, each with its simulated time.
     pub story: Vec<String>,

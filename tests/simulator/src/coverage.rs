@@ -16,7 +16,6 @@ macro_rules! probes {
         }
 
         impl CoveragePoint {
-            /// All coverage points.
             pub const ALL: &[CoveragePoint] = &[$(CoveragePoint::$name,)+];
 
             /// Describes the situation.

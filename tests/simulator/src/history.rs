@@ -10,7 +10,6 @@ use std::fmt;
 /// unique.
 pub type OpId = u64;
 
-/// The kind of a client's request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum OpKind {
     /// Writes unconditionally.
@@ -57,7 +56,6 @@ pub struct Op {
     pub client: u32,
     /// Number of the register that the operation reads or writes.
     pub key: u8,
-    /// The kind of request.
     pub op_kind: OpKind,
     /// Number of the event in which the operation was requested.
     pub asked: u64,

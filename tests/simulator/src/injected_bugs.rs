@@ -19,7 +19,6 @@ macro_rules! bugs {
         }
 
         impl Bug {
-            /// All bugs.
             pub const ALL: &[Bug] = &[$(Bug::$name,)+];
         }
 

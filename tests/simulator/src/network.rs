@@ -99,7 +99,6 @@ pub(crate) struct NetworkConditions {
 }
 
 impl NetworkConditions {
-    /// Returns the network conditions of a scenario.
     pub(crate) fn new(plan: &Scenario) -> NetworkConditions {
         let percent = |fault, percent| if plan.has(fault) { percent } else { 0 };
         NetworkConditions {

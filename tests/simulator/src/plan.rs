@@ -32,7 +32,6 @@ macro_rules! faults {
         }
 
         impl FaultKind {
-            /// All kinds of faults.
             pub const ALL: &[FaultKind] = &[$(FaultKind::$name,)+];
         }
 
@@ -154,7 +153,6 @@ impl Workload {
 pub struct Scenario {
     /// Seed of the run, from which the scenario was derived.
     pub seed: u64,
-    /// Number of nodes.
     pub nodes: u64,
     /// Kinds of faults that can happen.
     pub faults: BTreeSet<FaultKind>,
@@ -280,7 +278,6 @@ impl Scenario {
         if self.workload.has_rows() { (self.clients / 2).max(2) } else { 0 }
     }
 
-    /// Returns the settings of the nodes.
     pub fn settings(&self) -> Settings {
         let mut settings = Settings::default();
         settings.repair.ring_step_pause = self.moves_rows().then_some(RING_STEP_PAUSE);

@@ -39,14 +39,12 @@ pub(crate) struct RegisterState {
 }
 
 impl RegisterState {
-    /// Reads register `key`.
     pub(crate) fn read(&self, key: u8) -> OpAnswer {
         let versions = self.register_versions.get(&key).map_or(&[][..], Vec::as_slice);
         let value = versions.last().map_or(0, |version| version.value);
         OpAnswer { index: self.index, wrote: false, version: versions.len() as u64, value }
     }
 
-    /// Applies an entry at `index`.
     fn apply(&mut self, index: u64, request: Request) -> OpAnswer {
         self.index = index;
         let version = self.read(request.key).version;

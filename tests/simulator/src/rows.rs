@@ -113,7 +113,6 @@ impl Rows {
         }
     }
 
-    /// Returns the number of clients.
     pub(crate) fn clients(&self) -> usize {
         self.awaited.len()
     }

@@ -53,7 +53,6 @@ pub struct Options {
     pub bug: Option<Bug>,
 }
 
-/// The result of a run.
 #[derive(Clone, Debug)]
 pub struct RunReport {
     /// The scenario that the seed determined.
@@ -111,7 +110,6 @@ pub(crate) enum Event {
     Look,
 }
 
-/// The phase of a run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Phase {
     /// The nodes create the tables. Only faults that last for the whole run happen.

@@ -57,7 +57,6 @@ pub(crate) trait SimulatedNode: Sized {
     fn step_upkeep(&mut self) -> Result<bool, Error>;
     /// Tells the node that one tick has passed.
     fn tick(&mut self) -> Result<(), Error>;
-    /// Proposes an entry.
     fn propose(&mut self, entry: Bytes, completion: Completion<Bytes>);
     /// Returns a readable description of a message between nodes.
     fn describe(message: &[u8]) -> String;

@@ -105,7 +105,7 @@ pub(super) fn scripts(sources: &Sources) -> Vec<String> {
     scripts.filter(|file| !file.executable).map(|file| format!("{}: chmod +x", file.path)).collect()
 }
 
-/// Checks that the source files exist which documents name in backticks. A name may be the end of a path.
+/// Reports file names in backticks in the documents that match no source file. A name may be the end of a path.
 pub(super) fn named_files(sources: &Sources) -> Vec<String> {
     let exists = |name: &str| {
         let is_named =

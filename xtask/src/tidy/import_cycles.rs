@@ -16,7 +16,8 @@ const TEST_MODULES: [&str; 2] = ["testing", "fuzzing"];
 /// For each module, the modules that it imports.
 type Imports<'s> = BTreeMap<&'s str, BTreeSet<String>>;
 
-/// Checks that the cycles of the product are exactly the listed ones. So the list has to shrink when a cycle does.
+/// Checks that the product has exactly the import cycles in [`KNOWN_CYCLES`]. A listed cycle that no longer exists is a
+/// violation too.
 pub(super) fn cycles(sources: &Sources) -> Vec<String> {
     let text = sources.file(KNOWN_CYCLES).map_or("", |file| &file.text);
     let known: BTreeSet<&str> =

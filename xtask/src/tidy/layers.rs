@@ -87,7 +87,7 @@ fn may_use(user: &str, used: &str, for_tests: bool) -> bool {
     };
     let (Some(user_layer), Some(used_layer)) = (layer(user), layer(used)) else {
         // Tools may use every crate of the product, and other tools in the same folder: one simulator takes its limits
-        // from the other simulator. The comparisons start the peers as the benchmarks do.
+        // from the other simulator. The comparisons use `bench` to start Cassandra, ZooKeeper and etcd.
         let is_related = user.split('/').next() == used.split('/').next() || (user, used) == COMPARISONS;
         return layer(user).is_none() && (layer(used).is_some() || is_related);
     };

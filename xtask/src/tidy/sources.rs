@@ -8,7 +8,6 @@ use std::{
 /// Folders that contain no sources of this project.
 const IGNORED: [&str; 4] = [".git", "target", "holdfast-data", ".venv"];
 
-/// A text file.
 #[derive(Debug)]
 pub(crate) struct SourceFile {
     /// Path relative to the root, with `/` as the separator.

@@ -55,7 +55,6 @@ impl LeaderNotifications {
         self.sent.is_empty()
     }
 
-    /// Handles a clock tick.
     pub(super) fn tick(&mut self) {
         self.sent.iter_mut().for_each(|notification| notification.age_ticks += 1);
         while let Some(expired) = self.sent.pop_front_if(|oldest| oldest.age_ticks >= PATIENCE_TICKS) {

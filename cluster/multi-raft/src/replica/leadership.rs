@@ -49,7 +49,6 @@ pub(super) enum AwaitedState {
     Leader(NodeId),
 }
 
-/// The timers of a replica.
 #[derive(Default)]
 pub(super) struct TickState {
     /// State of the random number generator for election timeouts.

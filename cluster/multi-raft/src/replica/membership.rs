@@ -12,7 +12,6 @@ use std::collections::BTreeSet;
 use core_types::{DecodeError, Decoder, Encoder, NodeId};
 use raft::eraftpb::{ConfChangeSingle, ConfChangeTransition, ConfChangeType, ConfChangeV2, ConfState};
 
-/// The members of a Raft group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Members {
     /// Members that vote. There is at least one.
@@ -22,7 +21,6 @@ pub struct Members {
 }
 
 impl Members {
-    /// Creates a group of members that are all voters.
     pub fn of(voters: impl IntoIterator<Item = NodeId>) -> Members {
         Members { voters: voters.into_iter().collect(), learners: BTreeSet::new() }
     }
@@ -48,12 +46,10 @@ impl Members {
     }
 }
 
-/// Returns whether a configuration is a joint one.
 pub(crate) fn is_joint(conf: &ConfState) -> bool {
     !conf.voters_outgoing.is_empty()
 }
 
-/// Returns whether `node` is the only voter.
 pub(crate) fn is_sole_voter(conf: &ConfState, node: NodeId) -> bool {
     conf.voters_outgoing.is_empty() && conf.voters[..] == [node.0]
 }

@@ -47,7 +47,6 @@ pub struct Incarnation {
     pub log_durable: u64,
 }
 
-/// Content of a frame.
 #[derive(Clone, Debug, PartialEq)]
 pub enum NodeFrame {
     /// Messages of Raft groups, in the order in which they were sent.
@@ -210,7 +209,6 @@ impl Incarnation {
     }
 }
 
-/// Decodes a frame.
 pub fn decode(bytes: &[u8]) -> Result<(Incarnation, NodeFrame), DecodeError> {
     let mut reader = Decoder::new(bytes);
     let kind = reader.u8("frame kind")?;
@@ -264,7 +262,6 @@ pub fn put_message(out: &mut Encoder, group: GroupId, message: &GroupMessage) ->
     out.nested(|body| put_body(body, message))
 }
 
-/// Estimates the size of a message, in bytes.
 fn estimated_bytes(message: &GroupMessage) -> usize {
     const NUMBERS: usize = 64;
     match message {

@@ -116,7 +116,6 @@ impl PendingReads {
         notifications
     }
 
-    /// Fails all pending reads with `error`.
     pub(crate) fn fail(&mut self, error: &Error) {
         let PendingReads { waiters: waiting, round, confirmed, .. } = self;
         let asked = round.take().into_iter().flat_map(|round| round.all);
@@ -125,7 +124,6 @@ impl PendingReads {
         all.into_iter().for_each(|waiting| waiting.fail(error));
     }
 
-    /// Handles a clock tick.
     pub(crate) fn tick(&mut self) {
         let Some(round) = &mut self.round else { return };
         round.age_ticks += 1;

@@ -36,7 +36,6 @@ pub struct RecoveredReplica {
 pub struct EntryLocation {
     pub index: u64,
     pub term: u64,
-    /// LSN of the entry's record.
     pub lsn: Lsn,
 }
 

@@ -34,7 +34,6 @@ pub struct ReplicaShared {
 }
 
 impl ReplicaShared {
-    /// Returns the status in the Raft group.
     pub fn raft_status(&self) -> RaftStatus {
         let leader = self.leader.load(Ordering::Relaxed);
         // The applied index is read first, and written last, so it is never higher than the commit index.

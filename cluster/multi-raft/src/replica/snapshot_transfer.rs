@@ -225,7 +225,6 @@ impl RaftReplica {
 
     // Clock ticks.
 
-    /// Handles a clock tick.
     pub(super) fn tick_snapshots(&mut self) {
         let actions = self.snapshot_transfer.snapshot_fetcher.tick();
         self.execute_actions(actions);

@@ -228,7 +228,6 @@ impl RaftReplica {
         }
     }
 
-    /// Handles a clock tick.
     pub(super) fn tick_repair(&mut self) {
         if self.state.is_damaged() {
             self.on_corruption(

@@ -27,7 +27,6 @@ pub struct ChunkRequest {
     pub from: Bytes,
 }
 
-/// A part of a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotChunk {
     /// Id of the held snapshot.
@@ -36,7 +35,6 @@ pub struct SnapshotChunk {
     pub number: u64,
     /// Checksum of this chunk and all earlier chunks.
     pub chain: u64,
-    /// `true` if this is the last chunk.
     pub last: bool,
     /// The encoded records.
     pub records: Bytes,

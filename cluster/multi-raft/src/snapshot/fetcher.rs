@@ -48,7 +48,6 @@ pub enum FetchAction {
     },
 }
 
-/// The phase of a fetch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
     /// A chunk has been requested.
@@ -59,7 +58,6 @@ enum Phase {
     Waiting,
 }
 
-/// The fetch of one snapshot.
 struct Fetch {
     ticket: u64,
     from: NodeId,
@@ -177,7 +175,6 @@ impl SnapshotFetcher {
         }
     }
 
-    /// Handles a clock tick.
     pub(crate) fn tick(&mut self) -> Vec<FetchAction> {
         self.credit = (self.credit + self.bytes_per_tick).min(self.bytes_per_tick * BURST_TICKS);
         let Some(fetch) = &mut self.fetch else { return Vec::new() };

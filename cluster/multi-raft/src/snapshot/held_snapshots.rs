@@ -135,7 +135,6 @@ impl HeldSnapshots {
         self.followers.clear();
     }
 
-    /// Returns the number of held snapshots.
     #[cfg(test)]
     pub(crate) fn len(&self) -> usize {
         self.held.len()

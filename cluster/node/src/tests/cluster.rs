@@ -89,7 +89,6 @@ impl SimulatedNetwork {
     }
 }
 
-/// The transport of one node.
 struct SimulatedTransport {
     node: NodeId,
     network: Arc<SimulatedNetwork>,

@@ -175,7 +175,6 @@ pub(super) fn define_by(store: &Store, settle: &mut dyn FnMut()) -> TableId {
     table(store).unwrap()
 }
 
-/// Returns the id of the table, if it exists.
 pub(super) fn table(store: &Store) -> Option<TableId> {
     store.catalog.schema().table("s", "t").map(|table| table.id)
 }

@@ -18,7 +18,6 @@ const VERSION: u8 = 1;
 const TIME_MAX: u64 = i64::MAX as u64 / 2;
 
 impl Acceptor {
-    /// Encodes the state.
     pub fn encode(&self) -> Vec<u8> {
         let bytes_of = |vote: &Option<BallotedDecree>| vote.as_ref().map_or(0, vote_bytes);
         let mut out = Encoder::with_capacity(20 + bytes_of(&self.accepted) + bytes_of(&self.committed));

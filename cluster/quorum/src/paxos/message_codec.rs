@@ -32,7 +32,6 @@ const REJECTED: u8 = 4;
 const ELECTORATE_CHANGED: u8 = 5;
 
 impl Request {
-    /// Appends the encoded request to `out`.
     pub fn encode(&self, out: &mut Encoder) {
         match self {
             Request::Prepare { ballot, epoch } => {
@@ -83,7 +82,6 @@ impl Request {
 }
 
 impl Reply {
-    /// Appends the encoded reply to `out`.
     pub fn encode(&self, out: &mut Encoder) {
         let kind = match self.body {
             ReplyBody::Promised { .. } => PROMISED,

@@ -18,7 +18,6 @@ pub enum OperationKind {
     Read,
 }
 
-/// Configuration of a proposer.
 #[derive(Clone, Debug)]
 pub struct ProposerConfig {
     /// All replicas of the partition, and which of them are alive. All of them get the commits, even those that are not
@@ -26,7 +25,6 @@ pub struct ProposerConfig {
     pub replicas: Replicas,
     /// Replicas that must agree in each phase. The members of this requirement vote: they are the electorate.
     pub majority: Requirement,
-    /// Epoch of the electorate.
     pub epoch: u64,
     /// Write or read.
     pub kind: OperationKind,
@@ -39,7 +37,6 @@ pub struct ProposerConfig {
     pub seed: u64,
 }
 
-/// Input of a proposer.
 #[derive(Debug)]
 pub enum Input<R> {
     /// An acceptor has replied.

@@ -25,7 +25,6 @@ use crate::{
     table_range::TableRange,
 };
 
-/// Size of a piece, in bytes.
 const PIECE_BYTES: u64 = 4 << 20;
 /// Time between two attempts to send a request.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
@@ -50,7 +49,6 @@ pub(super) struct Comparison {
 
 /// Result of comparing a piece of a range.
 pub(super) struct ComparedPiece {
-    /// Last token of the piece.
     pub(super) last: Token,
     /// Size of the piece on the owner that stores the most, in bytes.
     pub(super) bytes: u64,

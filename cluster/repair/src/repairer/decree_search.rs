@@ -59,7 +59,6 @@ impl DecreeSearch {
         self.after = position;
     }
 
-    /// Appends the encoded search to `out`.
     pub(super) fn encode(&self, out: &mut Encoder) {
         out.i64(self.first);
         out.i64(self.last);

@@ -32,7 +32,6 @@ const FILE_LIMIT: Duration = Duration::from_secs(4);
 pub(super) struct RemainingRows {
     /// Key with which the next chunk begins.
     pub(super) from: Bytes,
-    /// Last token of the range.
     pub(super) last: Token,
 }
 
@@ -128,7 +127,6 @@ impl Repairer {
     }
 }
 
-/// Returns the ids of a table's indexes.
 fn index_ids(context: &TablesContext, table: TableId) -> Vec<TableId> {
     let schema = context.published.schema();
     schema.table_of(table).iter().flat_map(|table| &table.indexes).map(|index| index.id).collect()

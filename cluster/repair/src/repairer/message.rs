@@ -72,7 +72,6 @@ pub(crate) enum RequestContent {
     Chunk(RemainingRows),
 }
 
-/// Result of a repair session.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct SessionResult {
     /// Last token of the range that was compared.

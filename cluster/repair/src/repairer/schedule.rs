@@ -90,7 +90,6 @@ impl Schedule {
         }
     }
 
-    /// Records whether an owner is alive.
     pub(super) fn observe(&mut self, owner: NodeId, is_alive: bool, now: Duration) {
         if is_alive {
             self.down_since.remove(&owner);

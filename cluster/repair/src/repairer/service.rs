@@ -190,8 +190,8 @@ impl Repairer {
     /// Raises the purge floor of the range that ends with the token `last`, as soon as no rows can arrive any more that
     /// were on their way during the session.
     ///
-    /// The catalog's majority must confirm the ring first. A later ring may have an owner that this node does not know
-    /// of, and that has rows which the deletions hide.
+    /// The catalog's majority must confirm the ring first. A later ring may have an owner that this node does not know.
+    /// That owner may still have deleted rows, which would return after a purge.
     fn raise_floor_later(self: &Arc<Self>, table: TableId, ring_version: u64, floor: (Token, Hlc)) {
         let repairer = Arc::downgrade(self);
         let on_timer = move || {

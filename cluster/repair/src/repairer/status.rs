@@ -9,7 +9,6 @@ use super::{Repairer, schedule::RangeState};
 /// State of a table's replicas.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TableRepairStatus {
-    /// Id of the table's data.
     pub table: TableId,
     /// Name of the keyspace that contains the table.
     pub keyspace: String,

@@ -70,7 +70,7 @@ pub(super) struct OwnerGroup {
 /// confirm a write, also these two sets.
 type OwnersKey = (Vec<NodeId>, Option<(Vec<NodeId>, Vec<NodeId>)>);
 
-/// A write to partitions with the same owners, which can no longer be rejected before it begins.
+/// A write to partitions with the same owners. It has passed all checks, and is ready to begin.
 #[expect(clippy::large_enum_variant, reason = "the usual variant should need no allocation")]
 enum PreparedWrite {
     Own(OwnWrite),
@@ -323,7 +323,6 @@ impl OwnerPlan {
 }
 
 impl OwnerGroup {
-    /// Creates a group of mutations of one table, which all have this plan.
     fn new(plan: OwnerPlan, mutations: Vec<Mutation>) -> OwnerGroup {
         let rings =
             mutations.first().map(|first| (first.table, plan.info.ring.version)).into_iter().collect();

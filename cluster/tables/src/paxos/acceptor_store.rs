@@ -49,7 +49,6 @@ pub(super) enum Requester {
 /// An acceptor's answer to a request that a Paxos round on this node has sent.
 pub(super) struct LocalAnswer {
     pub(super) partition: PartitionId,
-    /// Ballot of the request.
     pub(super) ballot: Ballot,
     /// The acceptor's reply, or the reason why it did not handle the request.
     pub(super) reply: Result<Reply, Error>,

@@ -77,7 +77,6 @@ struct WaitingRound {
     reservation: MemoryReservation,
 }
 
-/// A Paxos round in progress.
 struct Round {
     proposer: Proposer<Page>,
     operation: Operation,

@@ -80,7 +80,6 @@ pub(super) struct RequestHeader {
 }
 
 impl RequestHeader {
-    /// Encodes a whole request.
     pub(super) fn encode(self, spec: &ReadSpec) -> Bytes {
         let mut out = Encoder::new();
         out.u8(self.kind as u8);

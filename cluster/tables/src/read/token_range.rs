@@ -46,7 +46,6 @@ struct RangeScan {
     spec: ReadSpec,
     /// First token that was not read yet.
     next: Token,
-    /// Last token to read.
     last: Token,
     ring: Arc<Ring>,
     /// This node, if one answer suffices. It then reads all neighbouring rows that it stores together.
@@ -135,7 +134,6 @@ impl RangeScan {
         self.page.partitions.iter().map(|partition| partition.rows.len()).sum()
     }
 
-    /// Returns the position of the last row.
     fn last_row(&self) -> Option<PagePosition> {
         let partition = self.page.partitions.last()?;
         let clustering = partition.rows.last()?.clustering.clone();

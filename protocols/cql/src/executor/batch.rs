@@ -311,7 +311,6 @@ impl BatchExecution {
 }
 
 impl BatchChanges {
-    /// Adds the mutations of a statement.
     fn add(&mut self, mutations: Vec<Mutation>) {
         for Mutation { table, key, changes } in mutations {
             self.rows.entry((table, key)).or_default().extend(changes);

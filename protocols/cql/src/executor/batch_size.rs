@@ -83,7 +83,6 @@ fn is_small(plan: &BatchPlan, rows: &BTreeMap<(TableId, Bytes), Vec<PartitionCha
     bytes <= WARN_BYTES
 }
 
-/// A table to which a batch writes.
 struct WrittenTable<'a> {
     metadata: &'a TableMetadata,
     /// The types of the columns that consist of several cells.

@@ -210,7 +210,6 @@ fn elements_of_kind(kind: ElementKind, keyspace: &Keyspace) -> Vec<SchemaElement
     elements
 }
 
-/// Finds an element of a keyspace by its kind and name.
 fn find<'a>(kind: ElementKind, keyspace: &'a Keyspace, name: &str) -> Result<SchemaElement<'a>, CqlError> {
     let found = elements_of_kind(kind, keyspace).into_iter().find(|element| element.name() == name);
     found.ok_or_else(|| {

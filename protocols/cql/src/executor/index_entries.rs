@@ -87,7 +87,6 @@ impl IndexEntryBuilder for EntryBuilder {
     }
 }
 
-/// Collects entries of one index.
 struct IndexEntries<'m> {
     metadata: &'m TableMetadata,
     index: &'m IndexMetadata,

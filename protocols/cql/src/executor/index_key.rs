@@ -81,7 +81,6 @@ pub(super) fn row_at(location: &[u8]) -> Option<(Bytes, Bytes)> {
     Some((key.into(), Bytes::copy_from_slice(clustering)))
 }
 
-/// Returns the key of the entry for a value and a location.
 pub(super) fn entry_key(value: &[u8], location: &[u8]) -> Bytes {
     let len = u16::try_from(value.len()).expect("an encoded value has at most 1,024 bytes");
     [value, location, &len.to_be_bytes()].concat().into()

@@ -75,7 +75,6 @@ enum Search {
     },
 }
 
-/// An entry of the index.
 #[derive(Clone)]
 struct Entry {
     row: Row,
@@ -277,7 +276,6 @@ impl<'a> IndexReader<'a> {
         value.and_then(index_key::decoded_text).is_none_or(|term| terms.passes_entry(&term))
     }
 
-    /// Reads a page of entries.
     async fn read_entries(
         &self,
         slice: &Slice,
@@ -293,7 +291,6 @@ impl<'a> IndexReader<'a> {
         self.select_execution.send(ReadRequest { table: self.index.id, columns: None, ..read }).await
     }
 
-    /// Returns the entries on a page.
     fn split(&self, page: Page) -> Result<Vec<Entry>, CqlError> {
         let rows = page.partitions.into_iter().flat_map(|partition| partition.rows);
         rows.map(|row| Ok(Entry { location: self.location(&row.clustering)?, row })).collect()

@@ -76,7 +76,6 @@ use crate::{
 /// and the cluster usually elects a new leader sooner.
 const CATALOG_LIMIT: Duration = Duration::from_secs(5);
 
-/// Executes statements.
 pub(crate) struct Executor {
     store: Store,
     authenticator: Arc<Authenticator>,
@@ -108,7 +107,6 @@ pub(crate) struct PreparedStatement {
 }
 
 impl PreparedStatement {
-    /// Returns the metadata of the statement's bind markers.
     pub(crate) fn markers(&self) -> &MarkerMetadata {
         &self.initial.markers
     }
@@ -124,7 +122,6 @@ impl PreparedStatement {
         matches!(self.initial.plan, StatementPlan::Select(_))
     }
 
-    /// Returns true if the statement writes rows.
     fn is_write(&self) -> bool {
         matches!(self.initial.plan, StatementPlan::Modify(_) | StatementPlan::Batch(_))
     }

@@ -34,7 +34,6 @@ pub(super) struct PartitionEdit {
     rows: EditedRows,
     /// Changes of each row in `rows`.
     row: RowEdit,
-    /// Changes of the static row.
     static_row: RowEdit,
     ttl_seconds: u32,
     expires_at_seconds: u32,
@@ -47,7 +46,6 @@ enum EditedRows {
     DeletePartition,
 }
 
-/// The changes of one row.
 #[derive(Default)]
 struct RowEdit {
     /// New values of columns. `None` deletes the column.
@@ -59,7 +57,6 @@ struct RowEdit {
     lists: Vec<(ColumnId, ListEdit)>,
 }
 
-/// The change of a list.
 enum ListEdit {
     Append(Vec<Bytes>),
     Prepend(Vec<Bytes>),

@@ -76,7 +76,6 @@ pub(super) struct SelectExecution {
     retry_context: RetryContext,
 }
 
-/// The source of the rows of a SELECT.
 enum RowSource<'a> {
     Table,
     Index(IndexReader<'a>),

@@ -25,7 +25,6 @@ pub(crate) struct AccessChangePlan {
     pub(crate) if_exists: bool,
 }
 
-/// The plan of a LIST statement.
 #[derive(Clone, Debug)]
 pub(crate) enum AccessListPlan {
     /// `LIST ROLES`, with the role after `OF`. `is_recursive` is false for `NORECURSIVE`.

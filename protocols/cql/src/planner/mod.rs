@@ -59,7 +59,6 @@ pub(crate) struct BindScope<'a> {
     pub(crate) keyspace: Option<&'a str>,
 }
 
-/// The execution plan of a statement.
 #[derive(Clone, Debug)]
 pub(crate) enum StatementPlan {
     Use(String),
@@ -75,7 +74,6 @@ pub(crate) enum StatementPlan {
     ListAccess(AccessListPlan),
 }
 
-/// The plan of a schema change or of a TRUNCATE.
 #[derive(Clone, Debug)]
 pub(crate) struct SchemaChangePlan {
     /// The schema change. `None` if nothing must be changed, because of `IF EXISTS` or `IF NOT EXISTS`.

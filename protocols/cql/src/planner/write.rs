@@ -71,7 +71,6 @@ impl WritePlan {
             && self.column_writes().iter().any(|write| matches!(write.operation, CellOperation::Add { .. }))
     }
 
-    /// Returns true if the statement changes static columns.
     pub(crate) fn writes_static_columns(&self) -> bool {
         self.column_writes().iter().any(|write| self.table.is_static(write.column))
     }

@@ -7,7 +7,6 @@ mod access;
 
 pub(crate) use self::access::{AccessStatement, Granted, Password, ResourceExpr, RoleOption};
 
-/// A parsed statement.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Statement {
     CreateKeyspace {
@@ -95,7 +94,6 @@ pub(crate) struct CreateTable {
     pub(crate) compact_storage: bool,
 }
 
-/// The change in an ALTER TABLE.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum TableAlteration {
     /// `ADD [IF NOT EXISTS] column type [STATIC], ...`.
@@ -108,7 +106,6 @@ pub(crate) enum TableAlteration {
     With(Vec<(String, Property)>),
 }
 
-/// The change in an ALTER TYPE.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum TypeAlteration {
     /// `ADD [IF NOT EXISTS] field type`.
@@ -483,7 +480,6 @@ pub(crate) enum Term {
     },
 }
 
-/// A literal (constant).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Literal {
     pub(crate) kind: LiteralKind,
@@ -568,7 +564,6 @@ impl IndexTarget {
 }
 
 impl Operator {
-    /// Returns the text of the operator in CQL.
     pub(crate) fn text(self) -> &'static str {
         match self {
             Operator::Eq => "=",

@@ -9,7 +9,6 @@ use api::{AccessRules, Role};
 use super::values::{VirtualRow, boolean, row, text, text_set};
 use crate::{executor::resource_path, table_metadata::TableMetadata};
 
-/// Returns the rows of the table `name`.
 pub(super) fn rows(metadata: &TableMetadata, name: &str, access: &AccessRules) -> Vec<VirtualRow> {
     let roles = access.roles.values();
     match name {

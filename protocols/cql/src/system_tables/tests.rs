@@ -191,7 +191,6 @@ fn roles_are_described_as_in_cassandra_but_without_hashes() {
     assert_eq!(row("identity_to_role")["identity"], values::text("CN=ann"));
 }
 
-/// Begins the trace of a query.
 fn begin_trace(system: &SystemTables, query: &str) -> Trace {
     system.traces.begin(TraceRequest {
         client: "127.0.0.9".parse().unwrap(),

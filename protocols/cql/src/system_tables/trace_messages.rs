@@ -23,7 +23,6 @@ const ANSWER_BYTES_MAX: usize = 1 << 20;
 /// A request for rows of a table in `system_traces`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct RowsRequest {
-    /// Name of the table.
     pub(crate) table: String,
     /// Ids of the wanted traces. `None` stands for all traces.
     pub(crate) ids: Option<Vec<Bytes>>,

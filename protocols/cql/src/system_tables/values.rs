@@ -65,7 +65,6 @@ pub(super) fn timestamp(micros: i64) -> Option<Bytes> {
     Some(Bytes::copy_from_slice(&(micros / 1000).to_be_bytes()))
 }
 
-/// Serializes a `list<text>`.
 pub(super) fn text_list<'a>(values: impl Iterator<Item = &'a String>) -> Option<Bytes> {
     Some(join_collection(&values.collect::<Vec<_>>()).into())
 }
@@ -76,7 +75,6 @@ pub(super) fn text_set(mut values: Vec<String>) -> Option<Bytes> {
     text_list(values.iter())
 }
 
-/// Serializes a `map<text, text>`.
 pub(super) fn text_map(values: &BTreeMap<String, String>) -> Option<Bytes> {
     Some(join_map(&values.iter().collect::<Vec<_>>()).into())
 }

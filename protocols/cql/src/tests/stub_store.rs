@@ -84,7 +84,6 @@ impl StubStore {
         self.is_corrupt.store(true, Ordering::Relaxed);
     }
 
-    /// Replaces all roles.
     pub(crate) fn set_roles(&self, roles: impl IntoIterator<Item = Role>) {
         let roles = roles.into_iter().map(|role| (role.name.clone(), Arc::new(role))).collect();
         let mut schema = self.schema.lock().unwrap_or_else(PoisonError::into_inner);

@@ -19,7 +19,6 @@ pub(crate) struct BigDecimal {
     scale: i32,
 }
 
-/// Rounding mode of a division.
 #[derive(Clone, Copy)]
 enum Rounding {
     /// Rounds towards zero.

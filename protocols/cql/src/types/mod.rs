@@ -99,11 +99,8 @@ pub(crate) struct UserType {
 }
 
 impl CqlType {
-    /// The type `int`.
     pub(crate) const INT: CqlType = CqlType::Native(Native::Int);
-    /// The type `bigint`.
     pub(crate) const BIGINT: CqlType = CqlType::Native(Native::Bigint);
-    /// The type `boolean`.
     pub(crate) const BOOLEAN: CqlType = CqlType::Native(Native::Boolean);
 
     /// Returns the protocol's id for the type (section 4.2.5.2 of the specification of version 4). In a message, some

@@ -3,7 +3,6 @@
 //! A `timestamp` is the number of milliseconds since 1970 (i64). A `date` is the number of days since 1970, plus 2^31
 //! (u32). A `time` is the number of nanoseconds since midnight (i64). A literal without a time zone is in UTC.
 
-/// Number of microseconds in a second.
 pub(crate) const MICROS_PER_SECOND: i64 = 1_000_000;
 
 pub(super) const NANOS_PER_DAY: i64 = 86_400_000_000_000;

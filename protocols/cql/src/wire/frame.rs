@@ -33,7 +33,6 @@ impl Frame {
     }
 }
 
-/// Result of reading a frame.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum FrameRead {
     /// The frame has not arrived completely yet.

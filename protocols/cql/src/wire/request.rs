@@ -14,14 +14,12 @@ use crate::{
     syntax::BatchKind,
 };
 
-/// A QUERY request.
 #[derive(Clone, Debug)]
 pub(crate) struct Query {
     pub(crate) text: Text,
     pub(crate) parameters: Parameters,
 }
 
-/// A PREPARE request.
 #[derive(Clone, Debug)]
 pub(crate) struct Prepare {
     pub(crate) text: Text,
@@ -29,7 +27,6 @@ pub(crate) struct Prepare {
     pub(crate) keyspace: Option<String>,
 }
 
-/// An EXECUTE request.
 #[derive(Clone, Debug)]
 pub(crate) struct Execute {
     pub(crate) id: Bytes,
@@ -38,7 +35,6 @@ pub(crate) struct Execute {
     pub(crate) parameters: Parameters,
 }
 
-/// A BATCH request.
 #[derive(Clone, Debug)]
 pub(crate) struct Batch {
     pub(crate) kind: BatchKind,
@@ -123,14 +119,12 @@ pub(crate) fn startup(frame: Frame) -> Result<BTreeMap<String, String>, BadReque
     string_map(&mut body(frame)?)
 }
 
-/// Decodes a QUERY.
 pub(crate) fn query(frame: Frame) -> Result<Query, BadRequest> {
     let version = frame.version;
     let mut body = body(frame)?;
     Ok(Query { text: body.long_string()?, parameters: parameters(&mut body, version)? })
 }
 
-/// Decodes a PREPARE.
 pub(crate) fn prepare(frame: Frame) -> Result<Prepare, BadRequest> {
     let version = frame.version;
     let mut body = body(frame)?;
@@ -139,7 +133,6 @@ pub(crate) fn prepare(frame: Frame) -> Result<Prepare, BadRequest> {
     Ok(Prepare { text, keyspace: if has_keyspace { Some(body.string()?) } else { None } })
 }
 
-/// Decodes an EXECUTE.
 pub(crate) fn execute(frame: Frame) -> Result<Execute, BadRequest> {
     let version = frame.version;
     let mut body = body(frame)?;
@@ -148,7 +141,6 @@ pub(crate) fn execute(frame: Frame) -> Result<Execute, BadRequest> {
     Ok(Execute { id, metadata_id, parameters: parameters(&mut body, version)? })
 }
 
-/// Decodes a BATCH.
 pub(crate) fn batch(frame: Frame) -> Result<Batch, BadRequest> {
     let version = frame.version;
     let mut body = body(frame)?;

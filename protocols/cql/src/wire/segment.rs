@@ -14,7 +14,6 @@ use super::{compression::MIN_BODY_BYTES, frame::HEADER};
 
 /// Number of bits of a length in the header.
 const LENGTH_BITS: u32 = 17;
-/// Maximum length of a payload, in bytes.
 pub(crate) const MAX_PAYLOAD_BYTES: usize = (1 << LENGTH_BITS) - 1;
 /// Length of the header's checksum, in bytes.
 const CRC24_BYTES: usize = 3;
@@ -242,7 +241,6 @@ fn first_frame_bytes(frames: &[u8]) -> usize {
     frames.len().min(HEADER + u32::from_be_bytes(*length) as usize)
 }
 
-/// Appends the decompressed `payload` to `out`.
 fn decompress(payload: &[u8], uncompressed_bytes: usize, out: &mut BytesMut) -> Result<(), CorruptSegment> {
     let start = out.len();
     out.resize(start + uncompressed_bytes, 0);

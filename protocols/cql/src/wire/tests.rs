@@ -178,7 +178,6 @@ fn unsupported_versions_and_other_protocols_are_recognized() {
     assert_eq!(front(&framed(4, 0, 0, 5, &[])[..8]), FrameRead::Unfinished);
 }
 
-/// Returns the encoded ERROR response with this code.
 fn encoded_error(version: Version, error_code: ErrorCode) -> Vec<u8> {
     let mut out = Vec::new();
     let head = ResponseHeader::uncompressed(version, 2);

@@ -27,7 +27,6 @@ const MAX_WAITING_NODES: usize = 1 << 20;
 const META: &str = "description of the database";
 const NODE: &str = "page of the database";
 
-/// A database file.
 pub(crate) struct DatabaseReader<F> {
     file: F,
     meta: Meta,
@@ -35,7 +34,6 @@ pub(crate) struct DatabaseReader<F> {
 
 /// A meta page, which describes the file. The first two pages are meta pages.
 struct Meta {
-    /// Size of a page, in bytes.
     page_bytes: u64,
     /// Page of the root, which contains the buckets.
     root_page: u64,
@@ -122,7 +120,6 @@ impl<F: Read + Seek> DatabaseReader<F> {
         EntryReader { database: self, leaf, returned: 0, next_pages, unread_pages }
     }
 
-    /// Reads the node that begins on `page`.
     pub(super) fn read_node(&mut self, page: u64) -> Result<StoredNode, Error> {
         let Meta { page_bytes, pages, .. } = self.meta;
         if page >= pages {
@@ -251,7 +248,6 @@ pub(crate) fn read_at(file: &mut (impl Read + Seek), offset: u64, length: usize)
     Ok(bytes)
 }
 
-/// Returns the error for a damaged file.
 pub(crate) fn damaged(why: &str) -> Error {
     Error::corrupt(format!("the file is damaged: {why}"))
 }

@@ -49,7 +49,6 @@ pub(super) struct Counters {
     /// All history before this revision is removed from the state store.
     #[prost(int64, tag = "3")]
     pub(super) removed: i64,
-    /// Number of keys.
     #[prost(uint64, tag = "4")]
     pub(super) keys: u64,
     /// Size of the current versions of all keys, in bytes.
@@ -169,7 +168,6 @@ pub(super) fn all_from(first: &[u8]) -> Bounds {
     (first.to_vec(), vec![EARLIER + 1])
 }
 
-/// Returns whether a record belongs to the history.
 pub(super) fn is_history(record: &[u8]) -> bool {
     matches!(record.first(), Some(&(CHANGE | EARLIER)))
 }

@@ -104,8 +104,8 @@ impl State {
         mem::take(&mut self.events)
     }
 
-    /// Keeps the current versions of a few single keys for the entry that needs them. Returns false if there are ranges
-    /// or many keys, or if a key is not in memory.
+    /// Loads the current versions of the keys that an entry will read. Returns false for a range, for more than
+    /// [`MAX_LOADED_KEYS`] keys, or if a key is not in memory.
     pub(super) fn load(&mut self, keys: &[(Bytes, Bytes)]) -> bool {
         let load = |(key, range_end): &(Bytes, Bytes)| {
             range_end.is_empty() && self.records.load(records::of_key(records::CURRENT, key)).is_ok()
@@ -138,7 +138,6 @@ impl State {
         Ok(())
     }
 
-    /// Deletes the keys of a range. Returns the deleted versions.
     pub(super) fn delete_range(&mut self, keys: KeyRange<'_>) -> Result<Vec<KeyValue>, QueryError> {
         let mut found = Vec::new();
         View::of_entry(self).visit(keys, None, |version| {

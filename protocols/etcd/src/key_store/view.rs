@@ -35,7 +35,6 @@ const RECORD_BYTES: usize = 1 << 10;
 /// Key and value of a record, or the error that ends a scan.
 type Record = Result<(Bytes, Bytes), ReadError>;
 
-/// Error of a read.
 #[derive(Debug)]
 pub(super) enum QueryError {
     /// The state store has failed, or the data is not in memory.

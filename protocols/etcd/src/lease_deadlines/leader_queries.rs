@@ -24,7 +24,6 @@ use crate::errors::{self, EtcdError};
 /// Maximum number of queries in a notification.
 const MAX_QUERIES: usize = 1000;
 
-/// A query about a lease.
 #[derive(Clone, Copy)]
 pub(crate) struct LeaseQuery {
     pub(crate) lease: i64,

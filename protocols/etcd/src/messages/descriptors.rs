@@ -2,11 +2,9 @@
 
 /// A message that has a descriptor.
 pub(crate) trait Described: prost::Message + Default {
-    /// Descriptor of the message.
     const TYPE: &'static MessageType;
 }
 
-/// Descriptor of a message.
 #[derive(Debug)]
 pub(crate) struct MessageType {
     pub(super) name: &'static str,
@@ -27,7 +25,6 @@ impl MessageType {
     }
 }
 
-/// Descriptor of a field.
 #[derive(Debug)]
 pub(crate) struct FieldType {
     /// Name in the .proto file.
@@ -54,7 +51,6 @@ pub(crate) enum Kind {
     List(&'static Kind),
 }
 
-/// Returns the descriptor of `M`.
 pub(super) fn type_of<M: Described>() -> &'static MessageType {
     M::TYPE
 }

@@ -53,7 +53,6 @@ pub(crate) fn alarm(
     })
 }
 
-/// Returns the name of an alarm's type.
 pub(crate) fn alarm_name(alarm: &AlarmMember) -> &'static str {
     match alarm.alarm() {
         AlarmType::Nospace => "NOSPACE",

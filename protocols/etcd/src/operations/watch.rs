@@ -184,7 +184,6 @@ impl WatchStream {
         self.watchers.remove(&id).is_some()
     }
 
-    /// Sends all events in the queue.
     async fn send_new_events(&mut self) -> Result<(), EtcdError> {
         let responses = self.take_new_events();
         self.send(responses).await

@@ -48,7 +48,6 @@ struct Client {
     watch_stream: Option<WatchStream>,
 }
 
-/// A response with a header.
 trait WithHeader: Message + Default {
     fn header(&mut self) -> &mut Option<ResponseHeader>;
 }

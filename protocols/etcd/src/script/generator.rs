@@ -20,7 +20,6 @@ use crate::{
     },
 };
 
-/// Number of clients.
 pub(super) const CLIENTS: usize = 4;
 /// The clients choose lease ids from 1 to this number. Servers choose much larger ones.
 pub(super) const LEASES: usize = 3;
@@ -125,7 +124,6 @@ impl ScriptGenerator {
         }
     }
 
-    /// Returns a number below `bound`.
     fn below(&self, bound: usize) -> usize {
         self.entropy.below(bound as u64) as usize
     }

@@ -5,12 +5,9 @@ use std::net::{IpAddr, Ipv4Addr};
 use api::{Cluster, Locality, NodeDescriptor, NodeState, VersionRange};
 use core_types::NodeId;
 
-/// Id of this node.
 pub(crate) const LOCAL: NodeId = replicated_state::testing::TestGroup::LOCAL;
-/// Id of the other node.
 pub(crate) const OTHER: NodeId = NodeId(2);
 
-/// Returns the description of the cluster.
 pub(super) fn test_cluster() -> Cluster {
     let address = |id: NodeId| IpAddr::V4(Ipv4Addr::new(10, 0, 0, id.0 as u8));
     let ports = [("node", 2380), ("etcd", 2379)];

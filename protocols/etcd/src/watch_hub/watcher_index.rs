@@ -14,7 +14,6 @@ use api::KeyInterval;
 
 use super::Watcher;
 
-/// All watchers of this node.
 #[derive(Default)]
 pub(super) struct WatcherIndex(BTreeMap<Vec<u8>, Vec<Arc<Watcher>>>);
 
@@ -32,12 +31,10 @@ impl WatcherIndex {
         }
     }
 
-    /// Returns all watchers.
     pub(super) fn all(&self) -> impl Iterator<Item = &Arc<Watcher>> {
         self.0.values().flatten()
     }
 
-    /// Calls `visit` for each watcher of `key`.
     pub(super) fn for_each(&self, key: &[u8], mut visit: impl FnMut(&Watcher)) {
         let last_until = |prefix: &[u8]| self.0.range::<[u8], _>((Unbounded, Included(prefix))).next_back();
         // All longer prefixes of `key` have been visited, or have no watchers.
@@ -58,7 +55,6 @@ impl WatcherIndex {
     }
 }
 
-/// Returns whether an interval contains a key.
 pub(super) fn contains_key(keys: &KeyInterval, key: &[u8]) -> bool {
     *keys.start <= *key && keys.end.as_ref().is_none_or(|end| *key < **end)
 }

@@ -117,7 +117,6 @@ impl ClientConnection {
         self.service.server.request_stats.auth_failed.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Sets the ids and the principal of the connection.
     fn set_principal(&self, identity: ConnectionIds, principal: Principal) {
         let catalog = &self.service.store.catalog;
         let access_rules = catalog.schema().access.clone();

@@ -13,7 +13,6 @@ use crate::wire::{
 pub struct SessionCredentials {
     /// The session's id. 0 asks for a new session.
     pub session: i64,
-    /// The session's password.
     pub password: [u8; 16],
     /// The highest zxid that the client has seen.
     pub last_zxid: i64,
@@ -25,7 +24,6 @@ const CONNECTED: i32 = 3;
 /// A ZooKeeper client for scripts.
 #[derive(Debug, Default)]
 pub struct ScriptClient {
-    /// The client's session.
     pub session_credentials: SessionCredentials,
     xid: i32,
     /// The xids and opcodes of the requests in flight.
@@ -54,10 +52,8 @@ pub enum MessageKind {
     Reply(i32),
 }
 
-/// A decoded message.
 #[derive(Clone, Debug)]
 pub struct ReceivedMessage {
-    /// Type of the message.
     pub kind: MessageKind,
     /// The zxid in the header. 0 in a connect response, which has none.
     pub zxid: i64,

@@ -30,7 +30,6 @@ fn words(command: &str) -> Vec<&str> {
     command.split_whitespace().collect()
 }
 
-/// The options of a command.
 struct Options<'a>(&'a [&'a str]);
 
 impl<'a> Options<'a> {

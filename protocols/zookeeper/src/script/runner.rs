@@ -30,7 +30,6 @@ use super::{
 };
 use crate::wire::{Frame, LENGTH_BYTES, frame, request::opcode};
 
-/// Commands of one client in a block.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClientCommands {
     /// The client's name.
@@ -246,7 +245,6 @@ impl<W: ScriptTransport> ScriptRunner<W> {
         Ok(self.format_messages(received, block.len() > 1))
     }
 
-    /// Sends the commands of a client.
     fn send_commands(&mut self, client_commands: &ClientCommands) -> io::Result<()> {
         let name = client_commands.who.as_str();
         let words: Vec<&str> =
@@ -294,7 +292,6 @@ impl<W: ScriptTransport> ScriptRunner<W> {
         }
     }
 
-    /// Formats the received messages as lines.
     fn format_messages(&mut self, received: Vec<(&str, Vec<Vec<u8>>)>, together: bool) -> Vec<String> {
         let clients = &self.clients;
         let all_messages: Vec<_> =

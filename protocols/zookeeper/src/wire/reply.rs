@@ -8,7 +8,6 @@ use super::{
 };
 use crate::errors::ErrorCode;
 
-/// The xid of watch events.
 pub(crate) const EVENT_XID: i32 = -1;
 
 /// Appends a frame with the content that `encode` appends.
@@ -77,13 +76,11 @@ pub(crate) struct Stat {
     pub(crate) ephemeral_owner: i64,
     /// Size of the data, in bytes.
     pub(crate) data_length: i32,
-    /// Number of children.
     pub(crate) num_children: i32,
     /// The zxid of the last creation or deletion of a child.
     pub(crate) pzxid: i64,
 }
 
-/// Appends a Stat.
 pub(crate) fn stat(out: &mut Vec<u8>, stat: &Stat) {
     put_i64(out, stat.czxid);
     put_i64(out, stat.mzxid);

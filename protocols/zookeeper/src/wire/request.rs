@@ -59,7 +59,6 @@ pub(crate) struct ConnectRequest<'a> {
     pub(crate) knows_read_only: bool,
 }
 
-/// Decodes a connect request.
 pub(crate) fn connect(frame: &[u8]) -> Result<ConnectRequest<'_>, JuteError> {
     let mut input = JuteReader::new(frame);
     let _protocol_version = input.i32()?;
@@ -76,7 +75,6 @@ pub(crate) fn connect(frame: &[u8]) -> Result<ConnectRequest<'_>, JuteError> {
 pub(crate) struct RequestHeader {
     /// The client's number for the request, which the response repeats.
     pub(crate) xid: i32,
-    /// Opcode of the requested operation.
     pub(crate) opcode: i32,
 }
 
@@ -88,7 +86,6 @@ pub(crate) fn header(input: &mut JuteReader<'_>) -> Result<RequestHeader, JuteEr
 /// Record of a request that reads one znode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct PathRequest<'a> {
-    /// Path of the znode.
     pub(crate) path: &'a str,
     /// True if the client wants a one-shot watch.
     pub(crate) watch: bool,
@@ -242,7 +239,6 @@ pub(crate) fn set_acl<'a>(input: &mut JuteReader<'a>) -> Result<ZnodeChange<'a>,
     Ok(ZnodeChange::SetAcl { path: input.text()?, acl: acl(input)?, version: input.i32()? })
 }
 
-/// Credentials of a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Credentials<'a> {
     /// The authentication scheme.

@@ -92,7 +92,6 @@ impl Znode {
         }
     }
 
-    /// Reads a znode from its value.
     pub(super) fn decode(value: &[u8]) -> Result<Znode, DecodeError> {
         let mut input = Decoder::new(value);
         if input.u8("version of a znode")? != VERSION {

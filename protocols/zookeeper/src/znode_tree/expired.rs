@@ -5,7 +5,6 @@ use super::{OperationError, ZnodeTree, expiring_znodes::NEVER};
 /// Result of a search for expired znodes.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct ExpiredZnodes {
-    /// Znodes that have expired.
     pub(crate) paths: Vec<String>,
     /// Znodes that must be read from the disk before the server knows whether they have expired.
     pub(crate) not_in_memory: Vec<String>,

@@ -123,7 +123,6 @@ impl ExpiringZnodes {
         }
     }
 
-    /// Returns the number of ephemeral znodes.
     pub(super) fn ephemeral_len(&self) -> usize {
         self.ephemerals.values().map(BTreeSet::len).sum()
     }

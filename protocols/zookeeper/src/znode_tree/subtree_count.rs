@@ -14,7 +14,6 @@ use super::{OperationError, SlotIndex, Znode, ZnodeTree, encoding};
 /// Number of znodes in a subtree, and the size of their data.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct SubtreeTotals {
-    /// Number of znodes.
     pub(crate) znodes: u64,
     /// Size of the data of these znodes, in bytes.
     pub(crate) bytes: u64,

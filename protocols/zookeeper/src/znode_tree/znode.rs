@@ -14,7 +14,6 @@ pub(crate) struct Znode {
     /// Data of the znode. Null data and empty data are different.
     pub(crate) data: Option<Box<[u8]>>,
     pub(super) acl: Acl,
-    /// Number of children.
     pub(super) children: u32,
     pub(super) czxid: i64,
     pub(super) mzxid: i64,

@@ -24,7 +24,6 @@ use crate::acl::AclTable;
 /// Index of a znode's slot in the cache. The index is valid while the state is locked.
 pub(crate) type SlotIndex = u32;
 
-/// Names of a znode's children.
 pub(super) type ChildNames = BTreeSet<Box<str>>;
 
 /// Approximate memory use of a slot without its path and data, in bytes: the slot, its map entry, and allocations.
@@ -213,7 +212,6 @@ impl ZnodeCache {
         node
     }
 
-    /// Updates the memory use of a slot.
     pub(super) fn update_memory_bytes(&mut self, slot_index: SlotIndex) {
         let slot = self.slots[slot_index as usize].as_mut().expect(LIVE);
         let bytes = slot.memory_bytes();

@@ -115,7 +115,6 @@ pub(super) struct Answer {
 }
 
 impl Response {
-    /// Decodes the body of a frame.
     pub(super) fn decode(flags: u8, opcode: u8, body: &[u8]) -> Response {
         decode(flags, opcode, body).unwrap_or_else(|| Response {
             warnings: Vec::new(),

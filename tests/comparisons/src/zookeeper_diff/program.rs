@@ -113,7 +113,6 @@ const LIMITS: [&str; 6] = [
     "byteHardLimit=0",
 ];
 
-/// Builds a program.
 struct ProgramBuilder {
     random: Random,
     /// Prefix of all paths in the shared tree.
@@ -516,7 +515,6 @@ impl ProgramBuilder {
     }
 }
 
-/// Returns the name of a client.
 fn name(client: usize) -> String {
     format!("c{client}")
 }

@@ -40,7 +40,6 @@ fn make(node: &Server, keyspace: &str) {
     });
 }
 
-/// Returns whether a node knows a keyspace.
 fn knows(node: &Server, keyspace: &str) -> bool {
     RawCqlConnection::open(node.cql())
         .query(&format!("USE {keyspace}"))

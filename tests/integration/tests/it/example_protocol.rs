@@ -1,4 +1,4 @@
-//! Tests that a protocol which the server does not know works like its own ones: see `tests/example-protocol`.
+//! Tests that a protocol from another crate works like the built-in protocols: see `tests/example-protocol`.
 
 use crate::harness::{
     Server, ServerOptions,

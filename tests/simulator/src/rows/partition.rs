@@ -24,7 +24,6 @@ pub(crate) enum Partition {
 }
 
 impl Partition {
-    /// All partitions.
     pub(crate) const ALL: [Partition; 6] = [
         Partition::Cells(0),
         Partition::Cells(1),
@@ -49,7 +48,6 @@ impl fmt::Display for Partition {
     }
 }
 
-/// Returns the clustering key of a row.
 pub(crate) fn clustering_of(row: u8) -> Bytes {
     Bytes::copy_from_slice(&[row + 1])
 }
@@ -62,7 +60,6 @@ pub(crate) fn slice_of(first: u8, last: u8) -> Slice {
 /// Identifies a cell in a partition of the kind [`Partition::Cells`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) struct CellId {
-    /// Number of the partition.
     pub(crate) partition: u8,
     pub(crate) row: u8,
     pub(crate) column: ColumnId,

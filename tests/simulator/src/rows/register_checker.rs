@@ -161,7 +161,6 @@ impl RegisterChecker {
     }
 }
 
-/// Returns the content of a register from its row.
 fn content_of(found: &[PartitionRows]) -> Result<RegisterContent, Error> {
     let mut cells = found.iter().flat_map(|partition| &partition.rows).flat_map(|row| &row.cells);
     let mut number = |expected| match cells.next() {

@@ -19,7 +19,6 @@ impl Cluster {
         changed.result_now().unwrap()
     }
 
-    /// Applies a command to the catalog.
     fn change_catalog(&mut self, command: &CatalogCommand) {
         let (done, applied) = completion();
         self.node(1).node_core.catalog.propose_command(command, done);

@@ -87,7 +87,7 @@ fn deletions_are_purged_as_soon_as_all_owners_have_them() {
     assert_eq!(context.tables.purged_before_seconds(table), 7, "the batch may still write older rows");
 }
 
-/// The catalog may have added an owner of which the present ones do not know, and which has rows already.
+/// The catalog may have added an owner that already has rows, and that the current owners do not know yet.
 #[test]
 fn purge_floors_rise_only_if_the_majority_of_the_catalog_confirms_the_owners() {
     let mut cluster = Cluster::founded(5, 3, tiny(), &[api::CATALOG_GROUP, TALLY_GROUP]);

@@ -38,7 +38,6 @@ pub(super) enum Times {
 }
 
 impl Times {
-    /// Returns the highest time.
     pub(super) fn max(self) -> Option<i64> {
         match self {
             Times::One(time) => time,

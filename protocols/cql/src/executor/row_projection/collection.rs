@@ -37,12 +37,10 @@ impl<'t> Entries<'t> {
         Entries { key_type, value_type, is_map: matches!(ty.unfrozen(), CqlType::Map(..)), entries }
     }
 
-    /// Returns the position of the entry with this key.
     pub(in crate::executor) fn position(&self, key: &[u8]) -> Option<usize> {
         self.entries.iter().position(|(other, _)| compare(self.key_type, other, key) == Ordering::Equal)
     }
 
-    /// Returns the value of the entry at this position.
     pub(in crate::executor) fn value(&self, position: usize) -> Option<&Bytes> {
         self.entries.get(position).map(|(_, value)| value)
     }
@@ -68,12 +66,10 @@ impl<'t> Entries<'t> {
         join_collection(&entries.iter().map(|(_, value)| value).collect::<Vec<_>>())
     }
 
-    /// Returns true if an entry has this value.
     pub(in crate::executor) fn has_value(&self, value: &[u8]) -> bool {
         self.entries.iter().any(|(_, other)| compare(self.value_type, other, value) == Ordering::Equal)
     }
 
-    /// Returns true if there is an entry with this key and value.
     pub(super) fn has_entry(&self, key: &[u8], value: &[u8]) -> bool {
         let stored = self.position(key).and_then(|position| self.value(position));
         stored.is_some_and(|stored| compare(self.value_type, stored, value) == Ordering::Equal)

@@ -46,7 +46,6 @@ pub(super) fn create(
     Ok(define(Some(change), if_not_exists))
 }
 
-/// Returns the data type of a field.
 fn field_type(expr: &TypeExpr, keyspace: &str, scope: &BindScope<'_>) -> Result<CqlType, CqlError> {
     match CqlType::from_expr(expr)? {
         CqlType::Native(Native::Counter) => Err(CqlError::invalid("A user type cannot contain counters")),

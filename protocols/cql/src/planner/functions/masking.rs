@@ -18,7 +18,6 @@ use crate::{
     },
 };
 
-/// A data masking function.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum MaskingFunction {
     Null,

@@ -89,7 +89,6 @@ pub(super) fn resolve(
     })
 }
 
-/// Returns the types that an operand can have.
 fn operand_types(operand: &Argument<'_>) -> Result<Vec<Native>, CqlError> {
     let mut types = Vec::new();
     for ty in NUMERIC.into_iter().chain(OTHER_OPERANDS) {

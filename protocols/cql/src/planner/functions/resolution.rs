@@ -46,7 +46,6 @@ enum Fit {
     Exact,
 }
 
-/// An argument of a call.
 pub(in crate::planner) enum Argument<'t> {
     Typed(CqlType),
     /// The result of arithmetic such as `1 + 2`, with its preferred type. The result can also have another type,
@@ -241,7 +240,6 @@ pub(in crate::planner) fn check_arity(name: &str, required: usize, given: usize)
     )))
 }
 
-/// Returns the error for an argument of the wrong type.
 pub(in crate::planner) fn wrong_argument(name: &str, position: usize, shown: &str, ty: &CqlType) -> CqlError {
     CqlError::Invalid(format!(
         "Type error: {shown} cannot be passed as argument {position} of function system.{name} of type {ty}"

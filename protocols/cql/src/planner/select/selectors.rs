@@ -75,7 +75,6 @@ pub(crate) struct AggregateCall {
     pub(crate) argument: Option<SelectedColumn>,
 }
 
-/// The plan of a SELECT clause.
 pub(super) struct SelectClause {
     pub(super) selected: Vec<SelectedColumn>,
     /// Names and types of the result columns.
@@ -512,7 +511,6 @@ fn select_token(args: &[Selector], metadata: &TableMetadata) -> Result<SelectedC
     Err(CqlError::Invalid(wrong_token_order(metadata)))
 }
 
-/// Returns a selector without the parentheses around it.
 fn without_parentheses(mut selector: &Selector) -> &Selector {
     while let Selector::Tuple(items) = selector
         && let [inner] = items.as_slice()

@@ -9,7 +9,6 @@ use crate::{
     syntax::{Batch, BatchKind},
 };
 
-/// The plan of a batch of writes.
 #[derive(Clone, Debug)]
 pub(crate) struct BatchPlan {
     pub(crate) kind: BatchKind,
@@ -75,7 +74,6 @@ impl BatchPlan {
     }
 }
 
-/// Plans a BATCH statement.
 pub(in crate::planner) fn batch(
     batch: &Batch,
     scope: &BindScope<'_>,

@@ -14,7 +14,6 @@ use crate::{
     types::CqlType,
 };
 
-/// The condition of a conditional write.
 #[derive(Clone, Debug)]
 pub(crate) enum WriteCondition {
     None,

@@ -254,7 +254,6 @@ impl Parser<'_> {
         self.name_at(at).is_some() || self.is_keyword_at(at, "set")
     }
 
-    /// Parses a data type.
     pub(super) fn type_expr(&mut self) -> Result<TypeExpr, CqlError> {
         self.nested_up_to(MAX_TYPE_NESTING, Self::type_here)
     }

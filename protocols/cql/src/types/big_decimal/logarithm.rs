@@ -53,7 +53,6 @@ impl BigDecimal {
         self.ln(self.result_digits()?)
     }
 
-    /// Returns the logarithm to the base 10.
     pub(in crate::types) fn logarithm_10(&self) -> Result<BigDecimal, String> {
         if self.unscaled.sign() != Sign::Plus {
             return Err("Log10 of number zero or less".to_owned());

@@ -179,7 +179,6 @@ pub(crate) fn first_of(name: &[u8]) -> RangeRequest {
     }
 }
 
-/// Returns the revision in the header of a response.
 pub(crate) fn revision_of(header: Option<&ResponseHeader>) -> i64 {
     header.map_or(0, |header| header.revision)
 }

@@ -15,7 +15,6 @@ use crate::harness::{
     raw_cql::{self, RawCqlConnection},
 };
 
-/// Time limit for an answer.
 const ANSWER_LIMIT: Duration = Duration::from_secs(3);
 /// Pause between the statements of a client. The pause limits the load, because every definition goes to all nodes and
 /// is checked at the end.
@@ -35,7 +34,6 @@ pub(crate) struct DefinitionAnswers {
     pub(crate) unknown: usize,
 }
 
-/// The outcome of a statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Outcome {
     Done,

@@ -34,7 +34,6 @@ impl Process {
         self.child.id()
     }
 
-    /// Sends a signal to the process.
     pub(crate) fn signal(&self, signal: &str) {
         super::signal(self.pid(), signal);
     }

@@ -90,7 +90,6 @@ impl Program {
         Program::start(server, name, args).finish()
     }
 
-    /// Sends a signal to the program.
     pub(crate) fn signal(&self, signal: &str) {
         self.process.signal(signal);
     }

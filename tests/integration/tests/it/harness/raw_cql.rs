@@ -43,7 +43,6 @@ pub(crate) const SERIAL: u16 = 8;
 /// Time limit for each response of a running server.
 const LIMIT: Duration = Duration::from_secs(10);
 
-/// A response frame.
 #[derive(Debug)]
 pub(crate) struct Frame {
     pub(crate) stream: i16,
@@ -180,7 +179,6 @@ impl RawCqlConnection {
     }
 }
 
-/// Encodes a request frame.
 pub(crate) fn frame(stream: i16, opcode: u8, body: &[u8]) -> Vec<u8> {
     let mut bytes = vec![4, 0];
     bytes.extend(stream.to_be_bytes());

@@ -22,7 +22,6 @@ const LISTENERS: [&str; 4] = ["cql", "zookeeper", "etcd", "http"];
 /// The listener for other nodes. A server that runs in memory does not have this listener.
 const NODE: &str = "node";
 
-/// Options for the start of a server.
 #[derive(Debug)]
 pub(crate) struct ServerOptions {
     test_dir: TestDir,
@@ -319,7 +318,6 @@ impl Server {
         self.server_options.listen.values_mut().for_each(|address| "127.0.0.1:0".clone_into(address));
     }
 
-    /// Returns the resident memory in bytes.
     pub(crate) fn resident_bytes(&self) -> u64 {
         let status = fs::read_to_string(format!("/proc/{}/status", self.pid())).unwrap();
         let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).unwrap();

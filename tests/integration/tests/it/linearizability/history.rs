@@ -13,7 +13,6 @@ pub(crate) struct Op {
     pub(crate) answer: OpOutcome,
 }
 
-/// The kind of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum OpKind {
     /// A create, setData or delete, or a multi of several changes to different znodes.
@@ -77,7 +76,6 @@ impl ZnodeChange {
     }
 }
 
-/// The outcome of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum OpOutcome {
     /// The request succeeded. A write took effect at this zxid. A read shows the state after this zxid.

@@ -19,7 +19,6 @@ pub(super) enum RegisterRequest {
     Read,
 }
 
-/// The answer to a request for a register.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RegisterAnswer {
     /// Says whether the condition was met. If so, the row was changed.

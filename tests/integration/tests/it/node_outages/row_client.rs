@@ -49,7 +49,6 @@ pub(super) struct TestedRows {
 }
 
 impl TestedRows {
-    /// Creates the tables.
     pub(super) fn create(cluster: &Cluster) -> TestedRows {
         for text in [
             create_keyspace("outages").as_str(),
@@ -76,7 +75,6 @@ impl TestedRows {
     }
 }
 
-/// The answer to a request.
 enum Answer {
     Result(Frame),
     /// The request had no effect, and never will.

@@ -60,7 +60,6 @@ impl Kind {
         }
     }
 
-    /// Returns the CQL text of the element with this key.
     pub(super) fn element_text(self, key: i64, value: i32) -> String {
         match (self, key) {
             (Kind::Text | Kind::Map, _) | (Kind::UserType, 1) => format!("'{}'", "x".repeat(value as usize)),
