@@ -213,9 +213,8 @@ impl ResourceName {
             ResourceName::Table(..) => [Alter, Drop, Read, Write, Authorize].into_iter().collect(),
             ResourceName::Roles => [Create, Alter, Drop, Authorize, Describe].into_iter().collect(),
             ResourceName::Role(_) => [Alter, Drop, Authorize, Describe].into_iter().collect(),
-            ResourceName::Znodes(_) | ResourceName::Keys(_) | ResourceName::Data(..) => {
-                [Read, Write].into_iter().collect()
-            }
+            ResourceName::Znodes(_) | ResourceName::Keys(_) => [Read, Write].into_iter().collect(),
+            ResourceName::Data(..) => [Create, Alter, Drop, Read, Write].into_iter().collect(),
             ResourceName::Cluster => [Alter, Describe].into_iter().collect(),
         }
     }

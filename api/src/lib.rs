@@ -1,10 +1,11 @@
 //! The interface of the store: all requests that a client protocol can make.
 //!
-//! Protocols and the cluster's implementation depend on this crate, and not on each other. The store offers two kinds
+//! Protocols and the cluster's implementation depend on this crate, and not on each other. The store offers three kinds
 //! of data:
 //!
 //! - [`Tables`]: wide rows of timestamped cells, replicated by quorum, with Paxos for conditional writes.
 //! - [`StateMachines`]: small deterministic state machines, each with one total order of entries, replicated by Raft.
+//! - [`Logs`]: topics, whose partitions are sequences of record batches.
 //!
 //! The [`Catalog`] describes the schema, the roles and the cluster.
 //!
@@ -22,6 +23,8 @@ mod completion;
 pub mod conformance;
 mod index_entries;
 mod key_interval;
+mod logs;
+mod record_batch;
 mod ring;
 mod state_machines;
 mod tables;
@@ -39,6 +42,10 @@ pub use core_types::ReadTier;
 pub use core_types::{Page, PagePosition, PartitionRows, Row, Selection, Slice, TableSize};
 pub use index_entries::{EntryOrigin, IndexEntryBuilder};
 pub use key_interval::KeyInterval;
+pub use logs::{
+    AppendOutcome, BatchSelection, FoundBatches, Logs, Retention, Topic, TopicChange, TopicPartition, Topics,
+};
+pub use record_batch::RecordBatchHeader;
 pub use ring::{ChangeStage, LostRange, OwnerChange, Ring, RingChange, RingRange};
 pub use state_machines::{
     BlockingTask, EmptyStateStore, Proposal, RaftRole, RaftStatus, ReadError, StateChanges, StateIterator,
@@ -64,6 +71,8 @@ pub struct Store {
     pub tables: Arc<dyn Tables>,
     /// Replicated state machines.
     pub state_machines: Arc<dyn StateMachines>,
+    /// Topics and their partitions.
+    pub logs: Arc<dyn Logs>,
 }
 
 impl Store {

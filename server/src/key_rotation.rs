@@ -24,7 +24,7 @@ const PAUSE: u32 = 3;
 /// Time after which the task searches again for files that it could not copy before.
 const RETRY_DELAY: Duration = Duration::from_secs(5);
 /// Folders whose files are encrypted. `""` is the data directory itself.
-const FOLDERS: [&str; 3] = ["", node::LOG_FOLDER, node::TREE_FOLDER];
+const FOLDERS: [&str; 4] = ["", node::LOG_FOLDER, node::TREE_FOLDER, node::BATCH_FOLDER];
 
 /// Encrypts the files of one node.
 pub(crate) struct KeyRotation {

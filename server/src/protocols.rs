@@ -7,7 +7,8 @@ use core_types::GroupId;
 use protocol_common::ProtocolSpec;
 
 /// The client protocols of `holdfast`, in the order in which `holdfast start` lists them.
-pub static CLIENT_PROTOCOLS: &[&ProtocolSpec] = &[&cql::PROTOCOL, &zookeeper::PROTOCOL, &etcd::PROTOCOL];
+pub static CLIENT_PROTOCOLS: &[&ProtocolSpec] =
+    &[&cql::PROTOCOL, &zookeeper::PROTOCOL, &etcd::PROTOCOL, &kafka::PROTOCOL];
 
 /// The client protocols of this process. They are global, because parsers of the command line take no context.
 static INSTALLED: OnceLock<Vec<&'static ProtocolSpec>> = OnceLock::new();
@@ -105,7 +106,7 @@ mod tests {
 
     #[test]
     fn groups_keep_their_ids() {
-        for (id, name) in (0..).zip(["catalog", "zookeeper", "etcd"]) {
+        for (id, name) in (0..).zip(["catalog", "zookeeper", "etcd", "kafka"]) {
             assert_eq!(groups()[&GroupId(id)], name);
         }
     }

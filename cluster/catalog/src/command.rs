@@ -6,6 +6,7 @@ use std::net::IpAddr;
 
 use api::{
     AccessChange, Completion, NodeDescriptor, NodeState, Placement, Schema, SchemaChange, TableAlteration,
+    TopicChange,
 };
 use bytes::Bytes;
 use core_types::{DecodeError, Decoder, Encoder, Error, GroupId, KeyspaceId, NodeId, RoleId};
@@ -44,6 +45,8 @@ pub enum CatalogCommand {
     /// Takes a step in the change of a keyspace's owners. `version` is that of the ring before the step. The command is
     /// rejected if the ring has another one.
     StepRing { keyspace: KeyspaceId, version: u64, step: RingStep },
+    /// Creates, changes or deletes a topic.
+    ChangeTopics(TopicChange),
 }
 
 /// Proposes commands to the catalog's Raft group, and waits until committed commands are applied.
@@ -72,6 +75,9 @@ impl CatalogCommand {
     pub fn uses_memory(&self) -> bool {
         match self {
             CatalogCommand::ChangeSchema { change, .. } => change_uses_memory(change),
+            CatalogCommand::ChangeTopics(change) => {
+                matches!(change, TopicChange::Create { .. } | TopicChange::AddPartitions { .. })
+            }
             CatalogCommand::RestoreBackup(_) => true,
             CatalogCommand::RegisterNode { .. }
             | CatalogCommand::JoinNode { .. }

@@ -9,6 +9,7 @@
 //! l  protocol                   nothing; clients of this protocol must log in
 //! m                             counters, and the id, name and version of the cluster
 //! n  node id u64                descriptor of the node
+//! p  topic id u128              topic
 //! r  role id u64                role
 //! s  keyspace id u64            keyspace, without its tables and types
 //! t  keyspace id u64  name      table
@@ -21,7 +22,8 @@
 use std::{collections::BTreeMap, mem, sync::Arc};
 
 use api::{
-    AnnouncedNode, GroupDescriptor, Keyspace, NodeDescriptor, Ring, Role, StateChanges, Table, UserType,
+    AnnouncedNode, GroupDescriptor, Keyspace, NodeDescriptor, Ring, Role, StateChanges, Table, Topic,
+    UserType,
 };
 use bytes::Bytes;
 use core_types::{DecodeError, Decoder, Error, KeyspaceId, MAX_TOKEN, NodeId, RoleId};
@@ -38,6 +40,7 @@ const GROUP: u8 = b'g';
 const LOGIN_REQUIREMENT: u8 = b'l';
 const COUNTERS: u8 = b'm';
 const NODE: u8 = b'n';
+const TOPIC: u8 = b'p';
 const ROLE: u8 = b'r';
 const KEYSPACE: u8 = b's';
 const TABLE: u8 = b't';
@@ -97,6 +100,18 @@ pub(crate) fn delete_announced_node(node: NodeId, changes: &mut StateChanges) {
 
 pub(crate) fn put_group(group: &GroupDescriptor, changes: &mut StateChanges) {
     changes.put(numbered(GROUP, group.id.0), encode(group));
+}
+
+fn topic_key(topic: &Topic) -> Vec<u8> {
+    [&[TOPIC][..], &topic.id.to_be_bytes()].concat()
+}
+
+pub(crate) fn put_topic(topic: &Topic, changes: &mut StateChanges) {
+    changes.put(topic_key(topic), encode(topic));
+}
+
+pub(crate) fn delete_topic(topic: &Topic, changes: &mut StateChanges) {
+    changes.delete(topic_key(topic));
 }
 
 fn setting_key(name: &str) -> Vec<u8> {
@@ -266,9 +281,18 @@ fn take(
     match key.u8("catalog key")? {
         COUNTERS => {
             let counters = decode(value, "counters of the catalog")?;
-            let CatalogState { nodes, announced_nodes, groups, keyspaces, access, settings, .. } =
+            let CatalogState { nodes, announced_nodes, groups, keyspaces, topics, access, settings, .. } =
                 mem::take(state);
-            *state = CatalogState { nodes, announced_nodes, groups, keyspaces, access, settings, ..counters };
+            *state = CatalogState {
+                nodes,
+                announced_nodes,
+                groups,
+                keyspaces,
+                topics,
+                access,
+                settings,
+                ..counters
+            };
         }
         ANNOUNCED_NODE => state.announced_nodes.push(decode(value, "announced node")?),
         SETTING => _ = state.settings.insert(take_name(&mut key, "setting")?, decode(value, "setting")?),
@@ -278,6 +302,7 @@ fn take(
         }
         GROUP => state.groups.push(decode(value, "group")?),
         NODE => state.nodes.push(decode(value, "node")?),
+        TOPIC => Arc::make_mut(&mut state.topics).insert(decode(value, "topic")?),
         ROLE => {
             let role: Role = decode(value, "role")?;
             let roles = &mut Arc::make_mut(&mut state.access).roles;

@@ -1,7 +1,7 @@
 //! The catalog: a replicated state machine that contains the nodes, keyspaces, tables and settings of the cluster. The
 //! catalog has a Raft group of its own.
 //!
-//! - `state`, `table_alteration`, `indexes`, `roles`, `nodes_and_groups` and `announced_nodes` contain the
+//! - `state`, `table_alteration`, `indexes`, `roles`, [`topics`], `nodes_and_groups` and `announced_nodes` contain the
 //!   data and the rules for changing it.
 //! - `state_machine` applies each `command`, and `durable_state` stores the result. `record` encodes both.
 //!   `outdated_plan` finds out whether a schema change was planned for an outdated schema.
@@ -39,6 +39,7 @@ mod table_alteration;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 mod token_placement;
+pub mod topics;
 
 pub use cluster_settings::{CLUSTER_SETTINGS, ClusterSetting, check as check_setting, move_percent};
 pub use command::{CatalogCommand, CommandProposer, decode_result};

@@ -16,7 +16,7 @@ use core_types::{Error, GroupId, NodeId, TableId};
 use crate::{
     durable_state, last_copies, ring_placement,
     state::{CatalogState, check_name_length},
-    token_placement,
+    token_placement, topics,
 };
 
 /// Maximum number of nodes, including removed nodes. This is far more than a single catalog can reasonably serve.
@@ -157,6 +157,7 @@ impl CatalogState {
                 self.keyspaces.values().map(|keyspace| &**keyspace),
                 old,
             )?;
+            topics::check_removal(&self.topics, old)?;
             let old = self.find_node(old)?.clone();
             // Another node may already have replaced a removed node, and then has its tokens.
             let is_free = old.state != NodeState::Removed && old.locality.region == node.locality.region;
@@ -225,6 +226,7 @@ impl CatalogState {
                 )));
             }
             self.check_copies_without(id)?;
+            topics::check_removal(&self.topics, id)?;
         }
         let (updated, before) = (NodeDescriptor { state, ..known.clone() }, self.nodes.clone());
         self.put_node(updated, changes);

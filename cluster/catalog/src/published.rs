@@ -6,7 +6,7 @@ use std::{
     sync::{Arc, PoisonError, RwLock},
 };
 
-use api::{Cluster, LiveNode, Schema, SchemaEvent};
+use api::{Cluster, LiveNode, Schema, SchemaEvent, Topics};
 use core_types::NodeId;
 use tokio::sync::broadcast;
 
@@ -14,12 +14,13 @@ use tokio::sync::broadcast;
 /// ones.
 const EVENTS_KEPT: usize = 256;
 
-/// Schema and cluster as last applied on this node.
+/// Schema, cluster and topics as last applied on this node.
 pub struct PublishedCatalog {
     /// This node.
     pub local: NodeId,
     schema: RwLock<Arc<Schema>>,
     cluster: RwLock<Arc<Cluster>>,
+    topics: RwLock<Arc<Topics>>,
     events: broadcast::Sender<SchemaEvent>,
     cluster_changes: broadcast::Sender<Arc<Cluster>>,
 }
@@ -31,6 +32,7 @@ impl PublishedCatalog {
             local,
             schema: RwLock::new(Arc::new(Schema::default())),
             cluster: RwLock::new(Arc::new(cluster)),
+            topics: RwLock::default(),
             events: broadcast::channel(EVENTS_KEPT).0,
             cluster_changes: broadcast::channel(EVENTS_KEPT).0,
         }
@@ -44,6 +46,14 @@ impl PublishedCatalog {
     /// Returns the nodes, groups and settings.
     pub fn cluster(&self) -> Arc<Cluster> {
         self.cluster.read().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub fn topics(&self) -> Arc<Topics> {
+        self.topics.read().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(crate) fn publish_topics(&self, topics: Arc<Topics>) {
+        *self.topics.write().unwrap_or_else(PoisonError::into_inner) = topics;
     }
 
     /// Subscribes to the changes of the schema.

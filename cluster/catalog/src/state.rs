@@ -13,7 +13,7 @@ use std::{
 
 use api::{
     AccessRules, AnnouncedNode, Column, GroupDescriptor, Index, Keyspace, NewTable, NodeDescriptor,
-    ResourceName, Ring, Schema, SchemaChange, StateChanges, Table, TableAlteration, UserType,
+    ResourceName, Ring, Schema, SchemaChange, StateChanges, Table, TableAlteration, Topics, UserType,
 };
 use core_types::{ColumnId, Encoder, Error, ErrorKind, KeyspaceId, TableId, token_of};
 use serde::{Deserialize, Serialize};
@@ -44,6 +44,9 @@ pub(crate) struct CatalogState {
     pub(crate) last_node: u64,
     /// Highest role id assigned so far. A login with a dropped role is therefore never valid again.
     pub(crate) last_role: u64,
+    /// Number of partitions of topics that were created so far. Their ids are never reused.
+    #[serde(default)]
+    pub(crate) created_partitions: u64,
     /// Id of the cluster; 0 until its first node has registered.
     pub(crate) cluster: u128,
     pub(crate) cluster_name: String,
@@ -60,6 +63,8 @@ pub(crate) struct CatalogState {
     pub(crate) groups: Vec<GroupDescriptor>,
     #[serde(skip)]
     pub(crate) keyspaces: BTreeMap<String, Arc<Keyspace>>,
+    #[serde(skip)]
+    pub(crate) topics: Arc<Topics>,
     /// Roles and their permissions.
     #[serde(skip)]
     pub(crate) access: Arc<AccessRules>,

@@ -18,6 +18,9 @@ use crate::{
 /// must fit into the state store.
 const MAX_COMMAND_BYTES: usize = StateChanges::MAX_VALUE_BYTES / 2;
 
+/// Memory of a partition, including its replica if this node has it, in bytes.
+const PARTITION_BYTES: usize = 6 << 10;
+
 /// Updates a node's tables when the catalog changes. The event loop calls the methods, so they must not wait.
 pub trait CatalogObserver: Send + Sync {
     /// Makes the new tables of `schema` usable. Dropped tables must stay usable until the schema is published.
@@ -87,6 +90,11 @@ impl CatalogStateMachine {
             CatalogCommand::StepRing { keyspace, version, step } => {
                 state.step_ring(keyspace, version, step, changes)?
             }
+            CatalogCommand::ChangeTopics(change) => {
+                state.change_topics(change, changes)?;
+                self.published.publish_topics(state.topics.clone());
+                return Ok(0);
+            }
             CatalogCommand::RestoreBackup(records) => {
                 *state = durable_state::restore_backup(state, &records, changes)?;
             }
@@ -105,6 +113,7 @@ impl CatalogStateMachine {
         let schema = Arc::new(schema);
         self.observer.before_publishing(&schema);
         published.publish_schema(schema.clone());
+        published.publish_topics(self.state.topics.clone());
         published.publish_cluster(self.state.cluster(published.local));
         self.observer.after_publishing(&schema, &before);
         schema
@@ -158,6 +167,9 @@ impl StateMachine for CatalogStateMachine {
             256 + keyspace.tables.len() * 2048 + (keyspace.types.len() + indexes) * 512
         };
         let roles = self.state.access.roles.values();
-        keyspaces.map(bytes_of).sum::<usize>() + roles.map(|role| memory_bytes_of(role)).sum::<usize>()
+        let topics_bytes = self.state.topics.partitions() * PARTITION_BYTES;
+        keyspaces.map(bytes_of).sum::<usize>()
+            + topics_bytes
+            + roles.map(|role| memory_bytes_of(role)).sum::<usize>()
     }
 }

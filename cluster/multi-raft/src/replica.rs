@@ -22,6 +22,7 @@
 //! - `leader_notifications`: sends notifications to the leader's state machine, without log entries.
 //! - `log_truncation`: removes entries that are no longer needed from the WAL and from memory.
 //! - `creation`: creates the group. `recovery`: rebuilds a replica from the WAL at startup.
+//! - `checkpoint`: runs a replica whose state is not in an LSM tree.
 //! - `shared_status`: publishes the status of the replica for other threads.
 //! - [`snapshot_transfer`]: sends and installs snapshots.
 //! - `state_repair`: replaces a corrupt state by a snapshot from another replica.
@@ -34,6 +35,7 @@
 //! votes.
 
 pub mod apply;
+mod checkpoint;
 mod creation;
 pub(crate) mod forwarded_proposals;
 mod leader_notifications;
@@ -72,6 +74,7 @@ use crate::{
     wal_records::{BOOTSTRAP_INDEX, others, take_members},
 };
 
+pub use self::checkpoint::Checkpoint;
 pub use self::outgoing_records::{DurableEffect, OutgoingRecord};
 pub use self::recovery::{EntryLocation, RecoveredReplica};
 pub use self::shared_status::ReplicaShared;
@@ -194,7 +197,8 @@ pub struct RaftReplica {
     /// Applied batches whose changes may not be completely in SSTs yet.
     batches: VecDeque<AppliedBatch>,
     applied: u64,
-    state: LsmStateStore,
+    /// The tree with the state. `None` if the replica's owner stores the state with a [`Checkpoint`].
+    state: Option<LsmStateStore>,
     /// Error after which the node must stop, for example because the state cannot be read or written.
     pub failed: Option<Error>,
     /// Index and term of the last entry up to which all changes are in SSTs.
@@ -218,9 +222,18 @@ impl RaftReplica {
     /// its first record is [`RaftRecord::Bootstrap`](crate::wal_records::RaftRecord::Bootstrap).
     pub fn new(
         replica: ReplicaConfig,
-        mut machine: Box<dyn StateMachine>,
+        machine: Box<dyn StateMachine>,
         recovered_replica: RecoveredReplica,
         state: LsmStateStore,
+    ) -> Result<RaftReplica, Error> {
+        RaftReplica::with_tree(replica, machine, recovered_replica, Some(state))
+    }
+
+    fn with_tree(
+        replica: ReplicaConfig,
+        mut machine: Box<dyn StateMachine>,
+        recovered_replica: RecoveredReplica,
+        state: Option<LsmStateStore>,
     ) -> Result<RaftReplica, Error> {
         let ReplicaConfig { group: id, node, incarnation: start, settings, .. } = replica;
         let RecoveredReplica {
@@ -237,9 +250,19 @@ impl RaftReplica {
             outgoing.push_back(creation::begin_log(&mut storage, &initial_members));
         }
         let truncated = (storage.snapshot_index, storage.snapshot_term);
-        let loaded = load_state(&state, &mut *machine);
-        let repair =
-            StateRepair::at_start(loaded.as_ref().err(), &state, &replica, (truncated.0, is_sole_voter));
+        let (loaded, repair) = match &state {
+            Some(state) => {
+                let loaded = load_state(state, &mut *machine);
+                let repair = StateRepair::at_start(
+                    loaded.as_ref().err(),
+                    state,
+                    &replica,
+                    (truncated.0, is_sole_voter),
+                );
+                (loaded, repair)
+            }
+            None => (Ok((truncated.0, None, DedupTable::default())), StateRepair::default()),
+        };
         let (applied, members, dedup_table) = if repair.is_needed() {
             (truncated.0, Some(ConfState::default()), DedupTable::default())
         } else {
@@ -266,9 +289,9 @@ impl RaftReplica {
         storage.hard_state.commit = storage.hard_state.commit.max(applied).min(storage.last());
         let core = RawNode::new(&config(node, applied, &settings), storage, &raft_logger())
             .map_err(|error| Error::corrupt(format!("Raft group {id} cannot start: {error}")))?;
-        let next_generation = state.next_generation();
+        let next_generation = state.as_ref().map_or(0, LsmStateStore::next_generation);
         let shared = Arc::new(ReplicaShared::default());
-        shared.generation.store(state.generation(), Ordering::Release);
+        shared.generation.store(state.as_ref().map_or(0, LsmStateStore::generation), Ordering::Release);
         shared.memory_bytes.store(machine.memory_bytes(), Ordering::Relaxed);
         let mut group = RaftReplica {
             core,
@@ -328,6 +351,11 @@ impl RaftReplica {
             group.assume_earlier_support();
         }
         Ok(group)
+    }
+
+    /// Returns the tree with the state, for truncated states, snapshots and repairs.
+    fn tree(&self) -> &LsmStateStore {
+        self.state.as_ref().expect("a replica without a tree gets neither ticks, messages nor flushes")
     }
 
     /// Returns whether this replica is the only member of the group.

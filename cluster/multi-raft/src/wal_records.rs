@@ -6,6 +6,7 @@
 //! | 1 node | upper bound of the hybrid logical clock: `hlc u64` |
 //! | 2 tables | mutations of tables: one or more [`core_types::Mutation`]s |
 //! | 3 incarnations | latest incarnation of each other node: `(node varint, number varint, nonce u64)...` |
+//! | 4 partitions | Raft groups of all partitions of topics: see `wal_stream.rs` of the crate `logs` |
 //! | 16 + group | Raft group: see [`RaftRecord`] |
 //!
 //! The number of a stream or record kind is never reused for another purpose. Records contain ids instead of names, so
@@ -23,6 +24,8 @@ pub const NODE: StreamId = StreamId(1);
 pub const TABLES: StreamId = StreamId(2);
 /// Stream of the latest known incarnations of other nodes. Only its last record is valid.
 pub const INCARNATIONS: StreamId = StreamId(3);
+/// Stream of the Raft groups of all partitions.
+pub const PARTITIONS: StreamId = StreamId(4);
 const FIRST_GROUP: u64 = 16;
 
 pub fn stream_of(group: GroupId) -> StreamId {
@@ -246,13 +249,13 @@ pub(crate) fn entry_type(code: u8) -> Result<EntryType, DecodeError> {
     }
 }
 
-fn put_hard_state(out: &mut Encoder, hard_state: &HardState) {
+pub(crate) fn put_hard_state(out: &mut Encoder, hard_state: &HardState) {
     out.varint(hard_state.term);
     out.varint(hard_state.vote);
     out.varint(hard_state.commit);
 }
 
-fn take_hard_state(reader: &mut Decoder<'_>) -> Result<HardState, DecodeError> {
+pub(crate) fn take_hard_state(reader: &mut Decoder<'_>) -> Result<HardState, DecodeError> {
     let mut hard_state = HardState { term: reader.varint("term")?, ..HardState::default() };
     hard_state.vote = reader.varint("vote")?;
     hard_state.commit = reader.varint("commit")?;

@@ -85,6 +85,7 @@ impl Node {
                     let (cluster, schema) = (catalog.cluster(), catalog.schema());
                     let keyspaces = schema.keyspaces.values().map(|keyspace| &**keyspace);
                     last_copies::check_removal(&cluster.nodes, keyspaces, id)?;
+                    catalog::topics::check_removal(&self.store().logs.topics(), id)?;
                 }
                 let decide = |status: &NodeStatus| forget(&catalog.cluster(), &catalog.schema(), status, id);
                 match decide(&status)? {

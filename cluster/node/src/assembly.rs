@@ -5,6 +5,7 @@ use std::sync::Arc;
 use api::{Authorizer, CATALOG_GROUP, StateMachine, Store};
 use catalog::{CatalogStateMachine, CommandProposer, PublishedCatalog};
 use core_types::{Error, GroupId, NodeId};
+use logs::{LogsContext, LogsHandle, Partitions};
 use lsm::TableStore;
 use multi_raft::{
     replica::{RaftReplica, ReplicaConfig, membership::Members, message::Incarnation},
@@ -22,6 +23,7 @@ use crate::{
     event_loop::EventLoop,
     identity::{add_advice, load_or_create_identity},
     incarnations,
+    logs_host::NodeLogsHost,
     quorum_loss::QuorumLossRecovery,
     raft_transport::RaftTransport,
     replay::ReplayResult,
@@ -53,6 +55,7 @@ pub(crate) fn assemble<L>(
         None => Vec::new(),
     };
     let log = log.map_err(|cause| add_advice(cause.into(), !other_nodes.is_empty()))?;
+    recovered.logs.read_files(&env.disk)?;
     let found_at = log.next_lsn().0 - 1;
     let (log, log_handle) = run_log(log)?;
     let BootstrapConfig { transport, mut initial_members } = bootstrap_config;
@@ -76,7 +79,15 @@ pub(crate) fn assemble<L>(
         let peers = context.tables.peers.clone();
         RaftTransport::new(transport, node_start.clone(), identity.node, known, peers)
     });
-    let mut event_loop = EventLoop::new(context.clone(), log.clone(), paxos, raft_transport);
+    let logs = LogsContext::new(
+        env,
+        context.settings.logs_settings(),
+        context.published.clone(),
+        context.read_pool.clone(),
+        Box::new(NodeLogsHost(context.clone())),
+    );
+    let partitions = Partitions::new(logs.clone(), log.clone(), start, std::mem::take(&mut recovered.logs));
+    let mut event_loop = EventLoop::new(context.clone(), log.clone(), paxos, partitions, raft_transport);
     let catalog: (GroupId, Box<dyn StateMachine>) = (
         CATALOG_GROUP,
         Box::new(CatalogStateMachine::new(
@@ -130,6 +141,7 @@ pub(crate) fn assemble<L>(
         catalog: catalog.clone(),
         tables: tables.clone(),
         state_machines: machines,
+        logs: Arc::new(LogsHandle::new(logs, catalog.clone())),
     };
     let node_core = NodeCore { store, context, catalog, tables, repairer, log, identity, start: node_start };
     Ok((node_core, event_loop, log_handle))

@@ -4,7 +4,7 @@ use std::{
     collections::BTreeMap,
     sync::{
         Arc, PoisonError, RwLock,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicBool, AtomicUsize, Ordering},
     },
 };
 
@@ -41,6 +41,8 @@ pub(crate) struct NodeContext {
     pub(crate) is_disk_full: AtomicBool,
     /// True as soon as the catalog has rejected the registration of this node.
     pub(crate) was_rejected: AtomicBool,
+    /// Memory of the batches that no file contains yet.
+    partitions_bytes: AtomicUsize,
     groups: RwLock<BTreeMap<GroupId, Arc<ReplicaShared>>>,
 }
 
@@ -86,6 +88,7 @@ impl NodeContext {
             serves_clients: AtomicBool::new(false),
             is_disk_full: AtomicBool::new(false),
             was_rejected: AtomicBool::new(false),
+            partitions_bytes: AtomicUsize::new(0),
             groups: RwLock::default(),
         }
     }
@@ -113,8 +116,15 @@ impl NodeContext {
     /// Adds up the memory of all state machines. Must be called after entries were applied.
     pub(crate) fn update_state_machine_memory(&self) {
         let groups = self.groups.read().unwrap_or_else(PoisonError::into_inner);
-        let bytes = groups.values().map(|group| group.memory_bytes.load(Ordering::Relaxed)).sum();
-        self.tables.set_state_machine_bytes(bytes);
+        let bytes: usize = groups.values().map(|group| group.memory_bytes.load(Ordering::Relaxed)).sum();
+        self.tables.set_state_machine_bytes(bytes + self.partitions_bytes.load(Ordering::Relaxed));
+    }
+
+    /// Counts the memory of the partitions of topics as that of state machines.
+    pub(crate) fn set_partitions_bytes(&self, bytes: usize) {
+        if self.partitions_bytes.swap(bytes, Ordering::Relaxed) != bytes {
+            self.update_state_machine_memory();
+        }
     }
 }
 

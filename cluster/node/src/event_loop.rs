@@ -19,6 +19,7 @@ use std::{
 use api::{CATALOG_GROUP, Completion};
 use bytes::Bytes;
 use core_types::{Error, GroupId, Lsn, NodeId, StreamId};
+use logs::{LogsEvent, Partitions};
 use multi_raft::{
     TICK,
     failure_detector::PeerStatus,
@@ -76,6 +77,8 @@ pub(crate) enum Event {
     ChunkStaged { group: GroupId, staging_ticket: StagingTicket, outcome: Result<(), Error> },
     /// An event of the tables, such as a conditional write.
     Tables(TablesEvent),
+    /// An event of the partitions of topics.
+    Logs(LogsEvent),
     /// A frame has arrived from another node. The frame occupies a part of the flow-control window until `received` is
     /// dropped.
     Frame { from: NodeId, incarnation: Incarnation, frame: NodeFrame, received: IncomingMessage },
@@ -122,6 +125,7 @@ pub(crate) struct EventLoop {
     log: LogWriter,
     groups: BTreeMap<GroupId, RaftReplica>,
     paxos: PaxosDriver,
+    partitions: Partitions,
     inbox: Vec<Event>,
     /// `None` if this node is the only one of its cluster. Its groups then need no clock ticks.
     raft_transport: Option<RaftTransport>,
@@ -133,6 +137,7 @@ impl EventLoop {
         context: Arc<NodeContext>,
         log: LogWriter,
         paxos: PaxosDriver,
+        partitions: Partitions,
         raft_transport: Option<RaftTransport>,
     ) -> EventLoop {
         let inbox = Vec::new();
@@ -141,6 +146,7 @@ impl EventLoop {
             log,
             groups: BTreeMap::new(),
             paxos,
+            partitions,
             inbox,
             raft_transport,
             ticked_at: Duration::ZERO,
@@ -208,6 +214,8 @@ impl EventLoop {
             self.context.update_state_machine_memory();
         }
         self.paxos.advance(&self.context.tables, &self.log);
+        self.partitions.advance();
+        self.context.set_partitions_bytes(self.partitions.memory_bytes());
         self.send();
         any
     }
@@ -216,6 +224,7 @@ impl EventLoop {
     pub(crate) fn needs_own_thread(&self) -> bool {
         self.raft_transport.is_some()
             || self.paxos.has_timers()
+            || self.partitions.needs_timer()
             || self.context.rpc.has_timers()
             || self.groups.values().any(RaftReplica::is_stalled)
     }
@@ -331,6 +340,7 @@ impl EventLoop {
                 if let Some(raft_transport) = &mut self.raft_transport {
                     raft_transport.rewrite_records_before(floor);
                 }
+                self.partitions.rewrite_records_before(floor);
                 self.groups.values_mut().for_each(|group| group.rewrite_records_before(floor));
                 let all: Vec<GroupId> = self.groups.keys().copied().collect();
                 all.into_iter().for_each(|group| self.pump(group));
@@ -381,6 +391,10 @@ impl EventLoop {
                 None
             }
             Event::Tables(event) => self.react_for_tables(event),
+            Event::Logs(event) => {
+                self.partitions.react(event);
+                None
+            }
         }
     }
 

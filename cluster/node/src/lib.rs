@@ -25,7 +25,8 @@
 //! request.
 //!
 //! Raft groups have replicas on several nodes; the crate `multi_raft` implements them. The crates [`tables`],
-//! [`repair`] and [`catalog`] contain everything about rows and schemas. This crate gives them its log and its threads.
+//! [`repair`] and [`catalog`] contain everything about rows and schemas, and [`logs`] the partitions of topics.
+//! This crate gives them its log and its threads.
 //!
 //! The modules:
 //!
@@ -55,6 +56,7 @@ mod explain;
 pub mod fuzzing;
 mod identity;
 mod incarnations;
+mod logs_host;
 mod mailbox;
 mod maintenance;
 mod manual_driver;
@@ -103,6 +105,7 @@ pub use cluster_secret::{load_secret, save_secret};
 #[cfg(any(test, feature = "simulator-access"))]
 pub use explain::{explain, grants_vote};
 pub use identity::{DISK_FORMAT, create_cluster, join_host_uuid, load_identity, save_identity};
+pub use logs::FOLDER as BATCH_FOLDER;
 pub use lsm::tree::{Compression, FOLDER as TREE_FOLDER, TreeSettings};
 pub use manual_driver::ManualDriver;
 pub use multi_raft::{
@@ -193,6 +196,9 @@ impl Node {
             node.node_core.context.post(Event::Barrier { group, completion });
             ready.block()?;
         }
+        let (completion, ready) = api::completion();
+        node.node_core.context.post(Event::Logs(logs::LogsEvent::await_partitions(completion)));
+        ready.block()?;
         // Registering fails as busy if the Raft groups have filled the log's queue with their own records. The queue
         // soon has space again.
         while let Err(cause) = node.node_core.register(node.own.clone()).block() {

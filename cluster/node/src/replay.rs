@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use core_types::{Decoder, Error, GroupId, Hlc, Lsn, Mutation, NodeId, StreamId};
+use logs::RecoveredLogs;
 use lsm::{TableStore, tree::WorkStatus};
 use multi_raft::{
     replica::RecoveredReplica,
@@ -30,6 +31,7 @@ pub(crate) struct ReplayResult {
     pub(crate) incarnations: (Vec<(NodeId, IncarnationId)>, Lsn),
     /// LSN of the last record with mutations.
     pub(crate) tables_lsn: Lsn,
+    pub(crate) logs: RecoveredLogs,
 }
 
 impl ReplayResult {
@@ -67,6 +69,7 @@ impl ReplayResult {
                 }
                 Ok(())
             }
+            wal_records::PARTITIONS => self.logs.visit(lsn, payload),
             wal_records::INCARNATIONS => {
                 self.incarnations = (wal_records::decode_incarnations(payload)?, lsn);
                 Ok(())

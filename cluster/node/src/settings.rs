@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use api::{Locality, VersionRange};
 use core_types::NodeId;
+use logs::LogsSettings;
 use lsm::tree::TreeSettings;
 use multi_raft::settings::{InjectedBug, RaftSettings};
 use repair::RepairSettings;
@@ -95,6 +96,13 @@ impl Settings {
         }
     }
 
+    /// Returns the limits of partitions. The batches in memory take up to an eighth of the memory budget.
+    pub(crate) fn logs_settings(&self) -> LogsSettings {
+        let file_bytes =
+            (self.memory_budget_bytes / 16).min(self.log_retained_bytes as usize / 4).min(BATCH_FILE_BYTES);
+        LogsSettings { file_bytes, max_record_bytes: self.log.max_record_bytes as usize, raft: self.groups }
+    }
+
     /// Returns the settings for one node of a cluster, with slightly lower limits on most nodes. The replicas of a
     /// group write the same data. With the same limits, all replicas would flush at the same time, and every client
     /// would have to wait.
@@ -112,6 +120,8 @@ impl Settings {
 
 /// Maximum fraction by which a node's limits for memtables and for the length of the log are reduced.
 const STAGGER: f64 = 0.4;
+/// Size of the batches in memory from which on they are written to a file, in bytes, if the memory budget allows it.
+const BATCH_FILE_BYTES: usize = 64 << 20;
 /// Minimum size of a memtable, in bytes.
 const MEMTABLE_BYTES_MIN: usize = 256;
 

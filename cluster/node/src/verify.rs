@@ -107,7 +107,21 @@ pub fn verify(disk: &Disk, report: &mut dyn FnMut(Finding)) -> Result<VerifyStat
     verify_stats.bytes += trees.bytes;
     verify_stats.trees = trees.trees.len() as u64;
     verify_stats.faults += trees.faults;
+    let (files, bytes) = logs::verify(disk, &mut |fault| {
+        verify_stats.faults += u64::from(!fault.may_be_unfinished);
+        report(of_batch_file(fault));
+    })?;
+    verify_stats.files += files;
+    verify_stats.bytes += bytes;
     Ok(verify_stats)
+}
+
+fn of_batch_file(fault: logs::BatchFileFault) -> Finding {
+    let logs::BatchFileFault { file, offset, partition, why, may_be_unfinished } = fault;
+    if may_be_unfinished {
+        return Finding::Unchecked(format!("{why}. A crash can leave such a file; the next start finds out"));
+    }
+    Finding::Fault { file, offset, owner: partition.map(|group| format!("partition {group}")), why }
 }
 
 /// Checks the identity of the data directory. A node does not start without a valid identity, but the other files are
@@ -220,6 +234,7 @@ fn stream_name(stream: StreamId) -> String {
     match stream {
         wal_records::NODE => "the node's clock".to_owned(),
         wal_records::TABLES => "changes of tables".to_owned(),
+        wal_records::PARTITIONS => "partitions of topics".to_owned(),
         wal_records::INCARNATIONS => "incarnations of other nodes".to_owned(),
         _ => match wal_records::group_of(stream) {
             Some(group) => format!("group {group}"),

@@ -95,6 +95,8 @@ struct State {
     wake_condition: WakeCondition,
     /// True if a wake-up is deferred until the end of a batch of work.
     is_wakeup_deferred: bool,
+    /// True if the connection's task must look at its handler again, although there may be no response.
+    has_handler_changed: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -127,6 +129,7 @@ impl Outbox {
             sleeper: None,
             wake_condition: WakeCondition::Pushes,
             is_wakeup_deferred: false,
+            has_handler_changed: false,
         };
         budget.join();
         Outbox { budget, limit, pause, direct_writer, state: Mutex::new(state) }
@@ -190,6 +193,15 @@ impl Outbox {
             deferred_wakeups::defer_wakeup(self.clone());
         }
         result
+    }
+
+    /// Tells the connection's task that a request has ended without a response. The handler may no longer be full.
+    pub fn skip_response(&self) {
+        let mut state = self.lock();
+        state.has_handler_changed = true;
+        let sleeper = state.sleeper.take();
+        drop(state);
+        sleeper.into_iter().for_each(Waker::wake);
     }
 
     /// Sets the sealer, which adds headers and checksums to all responses that are pushed from now on.
@@ -272,7 +284,9 @@ impl Outbox {
         let takes_bytes = wake_condition != WakeCondition::CloseOnly;
         let mut state = self.lock();
         let ready = match state.close_state {
-            CloseState::Open => takes_bytes && !state.waiting.is_empty(),
+            CloseState::Open => {
+                mem::take(&mut state.has_handler_changed) || (takes_bytes && !state.waiting.is_empty())
+            }
             CloseState::AfterSending => takes_bytes,
             CloseState::Overflow | CloseState::Gone => true,
         };

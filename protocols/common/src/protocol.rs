@@ -24,7 +24,7 @@ pub struct ProtocolSpec {
     pub port: u16,
     /// Id and name of the Raft group of each state machine. No other protocol may have these ids, and they never change.
     pub groups: &'static [(GroupId, &'static str)],
-    /// `true` if the protocol runs over HTTP. `--advertise` may then give it a host name.
+    /// `true` if the protocol tells its clients addresses as text. `--advertise` may then give it a host name.
     pub sends_urls: bool,
     /// `true` if nodes tell their clients which other nodes serve the protocol. The listener then waits for the other
     /// nodes, and clients get time to leave before a node stops.

@@ -18,7 +18,7 @@ use protocol_common::{
     Authenticator, HttpClient, ProtocolHost, ProtocolServer, ShutdownTrigger,
     grpc::Requests,
     shutdown,
-    testing::{NoTables, RoleCatalog},
+    testing::{NoLogs, NoTables, RoleCatalog},
 };
 use replicated_state::testing::TestGroup;
 use runtime::{Clock, Entropy};
@@ -91,6 +91,7 @@ pub(crate) fn test_service_with(
         catalog,
         tables: Arc::new(NoTables),
         state_machines: test_store.clone(),
+        logs: Arc::new(NoLogs),
     };
     let authenticator = Authenticator::new(&store, clock.clone(), &Entropy::seeded(2));
     let (trigger, shutdown) = shutdown();

@@ -26,7 +26,7 @@ use api::{Authorizer, Catalog, Store};
 use bytes::Bytes;
 use protocol_common::{
     Authenticator,
-    testing::{NoTables, RoleCatalog},
+    testing::{NoLogs, NoTables, RoleCatalog},
 };
 use replicated_state::testing::TestGroup;
 use runtime::{Clock, Entropy};
@@ -40,7 +40,7 @@ use crate::{Settings, client_connection::Service, server_state::ServerState};
 /// Returns a store with one state machine and no tables.
 fn store_of(group: &Arc<TestGroup>, authorizer: Authorizer, catalog: Arc<dyn Catalog>) -> Store {
     let (authorizer, tables) = (Arc::new(authorizer), Arc::new(NoTables));
-    Store { authorizer, catalog, tables, state_machines: group.clone() }
+    Store { authorizer, catalog, tables, state_machines: group.clone(), logs: Arc::new(NoLogs) }
 }
 
 /// A ZooKeeper server with a simulated clock, no sockets and a [`TestGroup`] as its store.

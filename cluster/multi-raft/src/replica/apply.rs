@@ -43,7 +43,7 @@ impl RaftReplica {
             }
         }
         self.machine.finish_batch(&mut changes);
-        self.write_changes(first, last, &mut changes);
+        self.write_changes(first, (last, term), &mut changes);
         self.core.advance_apply_to(last);
         self.shared.memory_bytes.store(self.machine.memory_bytes(), Ordering::Relaxed);
         let raft = &self.core.raft;
@@ -59,7 +59,8 @@ impl RaftReplica {
 
     /// Writes the changes of the entries from `first` to `last` to the tree. The proposals may already have been
     /// answered, which is safe because the WAL contains the entries durably.
-    fn write_changes(&mut self, first: u64, last: u64, changes: &mut StateChanges) {
+    fn write_changes(&mut self, first: u64, (last, term): (u64, u64), changes: &mut StateChanges) {
+        let Some(state) = &self.state else { return self.advance_checkpoint(last, term) };
         let location = |index| {
             let nth = self.entry_locations.partition_point(|location| location.index < index);
             let location = self.entry_locations.get(nth).filter(|location| location.index == index);
@@ -67,7 +68,7 @@ impl RaftReplica {
         };
         let batch = AppliedBatch { lsn: location(first).lsn, last: location(last) };
         self.dedup_table.take_changed(&mut self.replica_values);
-        if let Err(error) = self.state.write(batch.lsn, last, changes, &mut self.replica_values) {
+        if let Err(error) = state.write(batch.lsn, last, changes, &mut self.replica_values) {
             self.failed = Some(error);
         }
         self.batches.push_back(batch);

@@ -13,7 +13,7 @@ impl RaftReplica {
     /// the changes of further entries, writes a truncated state record. Ignores the tree of another generation than the
     /// current one, because the current tree may have the changes of the same entries only in memory.
     pub fn on_flushed(&mut self, generation: u64, flushed: Lsn) {
-        if generation != self.state.generation() {
+        if generation != self.tree().generation() {
             return;
         }
         let mut moved = false;
@@ -56,7 +56,7 @@ impl RaftReplica {
             term,
             members: self.initial_members.clone(),
             hard_state: self.core.store().hard_state.clone(),
-            generation: self.state.generation(),
+            generation: self.tree().generation(),
             is_sole_voter: self.is_sole_voter(),
         }
     }

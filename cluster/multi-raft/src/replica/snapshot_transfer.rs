@@ -164,8 +164,8 @@ impl RaftReplica {
     fn hold_snapshot(&mut self) -> Result<Option<SnapshotOffer>, Error> {
         let applied = self.applied;
         let Ok(term) = self.core.raft.raft_log.term(applied) else { return Ok(None) };
-        let snapshot = self.state.snapshot_tree();
-        if self.state.applied()? != applied {
+        let snapshot = self.tree().snapshot_tree();
+        if self.tree().applied()? != applied {
             return Ok(None);
         }
         let members = self.core.store().conf_state.clone();
@@ -337,13 +337,14 @@ impl RaftReplica {
     }
 
     fn stage(&mut self, ticket: u64, entries: Vec<(Bytes, Bytes)>, last: bool) {
+        let tree = self.tree().clone();
         let transfer = &mut self.snapshot_transfer;
         let staging = match &mut transfer.staged_generation {
             Some(staging) if staging.ticket == ticket => staging,
             other => {
                 let generation = transfer.next_generation;
                 transfer.next_generation += 1;
-                let staged_tree = Some(Box::new(self.state.stage_generation(generation)));
+                let staged_tree = Some(Box::new(tree.stage_generation(generation)));
                 other.insert(StagedGeneration { ticket, generation, staged_tree })
             }
         };
@@ -356,7 +357,7 @@ impl RaftReplica {
     /// `MsgSnapshot` of the leader, to the `raft` crate.
     fn complete(&mut self, generation: u64, message: Message) -> Result<(), Error> {
         let SnapshotMetadata { index, term, .. } = *message.get_snapshot().get_metadata();
-        let state = self.state.of_generation(generation);
+        let state = self.tree().of_generation(generation);
         let is_expected = state.applied()? == index && state.replica_value(&MEMBERS_KEY)?.is_some();
         if is_expected && self.is_state_corrupt() && self.log_continues_after(index, term) {
             self.schedule_repaired_state(state, index, term);
@@ -395,7 +396,7 @@ impl RaftReplica {
             .taken
             .take()
             .expect("the `raft` crate gets a `MsgSnapshot` only when its state is here");
-        let replaced = self.state.generation();
+        let replaced = self.tree().generation();
         let (index, term) = (metadata.index, metadata.term);
         let store = self.core.mut_store();
         store.conf_state = metadata.get_conf_state().clone();
@@ -424,10 +425,12 @@ impl RaftReplica {
 
     /// Replaces the current state by `state`, and restores the state machine from it.
     pub(super) fn switch_state(&mut self, state: LsmStateStore) -> Result<(), Error> {
-        std::mem::replace(&mut self.state, state).retire();
-        self.shared.generation.store(self.state.generation(), Ordering::Release);
-        self.dedup_table = DedupTable::load(self.state.replica_values(&forwarded_proposals::DEDUP_KEYS)?)?;
-        self.machine.restore(Arc::new(self.state.clone()))?;
+        self.tree().retire();
+        self.state = Some(state);
+        self.shared.generation.store(self.tree().generation(), Ordering::Release);
+        self.dedup_table = DedupTable::load(self.tree().replica_values(&forwarded_proposals::DEDUP_KEYS)?)?;
+        let state = Arc::new(self.tree().clone());
+        self.machine.restore(state)?;
         self.shared.memory_bytes.store(self.machine.memory_bytes(), Ordering::Relaxed);
         Ok(())
     }
@@ -458,8 +461,8 @@ impl RaftReplica {
     /// Returns the generation of the state, the index of the last entry in it, and all keys and values.
     #[cfg(any(test, feature = "testing"))]
     pub fn state_contents(&self) -> (u64, u64, Vec<(Bytes, Bytes)>) {
-        let applied = self.state.applied().unwrap_or_else(|error| panic!("{error}"));
-        (self.state.generation(), applied, self.state.all_records())
+        let applied = self.tree().applied().unwrap_or_else(|error| panic!("{error}"));
+        (self.tree().generation(), applied, self.tree().all_records())
     }
 }
 

@@ -150,7 +150,7 @@ impl RaftReplica {
     /// Called when corrupt data was found in the tree of `generation`. Begins the repair, unless this replica is the
     /// only voter. The only voter continues to serve the intact part of its state.
     pub fn on_corruption(&mut self, generation: u64, error: Error) {
-        if generation == self.state.generation() && !self.is_sole_voter() {
+        if generation == self.tree().generation() && !self.is_sole_voter() {
             self.on_state_error(error);
         }
     }
@@ -187,7 +187,7 @@ impl RaftReplica {
     fn continue_with_state(&mut self, state: LsmStateStore, index: u64, term: u64) -> Result<(), Error> {
         let members = state.replica_value(&MEMBERS_KEY)?.unwrap_or_default();
         let members = take_members(&mut Decoder::new(&members))?;
-        self.repair = StateRepair { replaced: Some(self.state.generation()), ..StateRepair::default() };
+        self.repair = StateRepair { replaced: Some(self.tree().generation()), ..StateRepair::default() };
         self.replica_values.clear();
         self.applied = index;
         self.switch_state(state)?;
@@ -229,9 +229,9 @@ impl RaftReplica {
     }
 
     pub(super) fn tick_repair(&mut self) {
-        if self.state.is_damaged() {
+        if self.tree().is_damaged() {
             self.on_corruption(
-                self.state.generation(),
+                self.tree().generation(),
                 Error::corrupt("a read of the state found corrupt data"),
             );
         }

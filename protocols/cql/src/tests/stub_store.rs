@@ -100,7 +100,13 @@ impl StubStore {
             let catalog = self.clone();
             Authorizer::with_roles(move || catalog.schema())
         };
-        Store { authorizer: Arc::new(authorizer), catalog, tables, state_machines: machines }
+        Store {
+            authorizer: Arc::new(authorizer),
+            catalog,
+            tables,
+            state_machines: machines,
+            logs: Arc::new(protocol_common::testing::NoLogs),
+        }
     }
 
     /// Notifies subscribers of a schema change, without changing the schema.

@@ -1,0 +1,85 @@
+//! Reads the headers of record batches, the units in which partitions store their records.
+//!
+//! The format is that of Kafka, version 2. Numbers are big-endian.
+//!
+//! ```text
+//!  0 base offset i64      8 length of the rest i32   12 leader epoch i32    16 version u8
+//! 17 CRC32C u32 of all bytes after it                21 attributes u16      23 last offset delta i32
+//! 27 base timestamp i64  35 highest timestamp i64    43 producer id i64     51 producer epoch i16
+//! 53 base sequence i32   57 number of records i32    61 records
+//! ```
+
+use bytes::{Buf, Bytes};
+
+/// The header of a record batch.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct RecordBatchHeader {
+    /// Offset of the first record. The partition assigns it.
+    pub base_offset: i64,
+    /// Length of the whole batch, in bytes.
+    pub length: usize,
+    /// Version of the format. The later fields are valid only in version 2.
+    pub version: u8,
+    /// CRC32C of the bytes from [`RecordBatchHeader::CHECKED_FROM`] on.
+    pub checksum: u32,
+    /// Compression in the lowest three bits, and flags.
+    pub attributes: u16,
+    /// Offset of the last record, relative to `base_offset`.
+    pub last_offset_delta: i32,
+    /// Time to which the timestamps of the records are relative, in milliseconds since 1970.
+    pub base_timestamp: i64,
+    /// Highest timestamp of a record, in milliseconds since 1970.
+    pub max_timestamp: i64,
+    /// Id of an idempotent producer, or -1.
+    pub producer_id: i64,
+    /// Number that the producer raises when its sequence numbers begin again.
+    pub producer_epoch: i16,
+    /// Sequence number of the first record.
+    pub base_sequence: i32,
+    /// Number of records.
+    pub records: i32,
+}
+
+impl RecordBatchHeader {
+    /// Length of a header, in bytes.
+    pub const BYTES: usize = 61;
+    /// Position of the first byte that the checksum covers.
+    pub const CHECKED_FROM: usize = 21;
+    /// Leader epoch of all batches. It is constant, because the leader of a partition never changes.
+    pub const LEADER_EPOCH: i32 = 0;
+
+    /// Reads the header at the start of `bytes`. Returns `None` unless they contain a whole batch.
+    pub fn parse(bytes: &[u8]) -> Option<RecordBatchHeader> {
+        let mut fields = bytes.get(..RecordBatchHeader::BYTES)?;
+        let base_offset = fields.get_i64();
+        let length = usize::try_from(fields.get_i32()).ok()? + 12;
+        fields.advance(4);
+        (RecordBatchHeader::BYTES..=bytes.len()).contains(&length).then(|| RecordBatchHeader {
+            base_offset,
+            length,
+            version: fields.get_u8(),
+            checksum: fields.get_u32(),
+            attributes: fields.get_u16(),
+            last_offset_delta: fields.get_i32(),
+            base_timestamp: fields.get_i64(),
+            max_timestamp: fields.get_i64(),
+            producer_id: fields.get_i64(),
+            producer_epoch: fields.get_i16(),
+            base_sequence: fields.get_i32(),
+            records: fields.get_i32(),
+        })
+    }
+
+    /// Returns the offset after that of the last record.
+    pub fn end_offset(&self) -> i64 {
+        self.base_offset + i64::from(self.last_offset_delta) + 1
+    }
+
+    /// Returns the whole batches at the start of `bytes`, each with its header.
+    pub fn split(mut bytes: Bytes) -> impl Iterator<Item = (RecordBatchHeader, Bytes)> {
+        std::iter::from_fn(move || {
+            let header = RecordBatchHeader::parse(&bytes)?;
+            Some((header, bytes.split_to(header.length)))
+        })
+    }
+}

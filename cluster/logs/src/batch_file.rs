@@ -1,0 +1,163 @@
+//! Defines batch files, which contain the batches and the states of many partitions. They never change.
+//!
+//! ```text
+//! file      = run... | directory | length of the directory u32 | CRC32C of the directory u32 | "HFBATCH1"
+//! directory = number of the file | count | partition...
+//! partition = group | Raft checkpoint | first offset i64 | next offset i64 | producers | count | run entry...
+//! run entry = first offset i64 | end offset i64 | highest timestamp i64 | time of the append | position | length |
+//!             CRC32C u32
+//! ```
+//! Integers are varints unless stated otherwise. The newest file that names a partition has its state.
+
+use std::ops::Range;
+
+use core_types::{DecodeError, Decoder, Encoder, Error, GroupId};
+use crc_fast::CrcAlgorithm;
+use multi_raft::replica::Checkpoint;
+use runtime::{Disk, DiskError};
+
+use crate::{
+    producers::Producers,
+    run::{Place, Run},
+};
+
+/// Folder of the batch files in the data directory.
+pub const FOLDER: &str = "batches";
+pub(crate) const CHECKSUM: CrcAlgorithm = CrcAlgorithm::Crc32Iscsi;
+const MAGIC: &[u8; 8] = b"HFBATCH1";
+const FOOTER_BYTES: u64 = 16;
+
+/// What a file contains of one partition.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct StoredPartition {
+    pub(crate) group: GroupId,
+    pub(crate) checkpoint: Checkpoint,
+    pub(crate) offsets: Range<i64>,
+    pub(crate) producers: Producers,
+    /// Ordered by offset.
+    pub(crate) runs: Vec<Run>,
+}
+
+/// Returns the path of a file, relative to the data directory.
+pub(crate) fn path(number: u64) -> String {
+    format!("{FOLDER}/{number:010}.batches")
+}
+
+/// Returns the numbers of all files on the disk, ascending.
+pub(crate) fn list(disk: &Disk) -> Result<Vec<u64>, DiskError> {
+    let names = match disk.list(FOLDER) {
+        Err(DiskError::NotFound { .. }) => Vec::new(),
+        names => names?,
+    };
+    Ok(names.iter().filter_map(|name| name.strip_suffix(".batches")?.parse().ok()).collect())
+}
+
+fn checksum_of(bytes: &[u8]) -> u32 {
+    crc_fast::checksum(CHECKSUM, bytes) as u32
+}
+
+/// Returns the bytes that follow the runs of a file. All runs must be in this file.
+pub(crate) fn encode_directory(number: u64, partitions: &[StoredPartition]) -> Vec<u8> {
+    let mut out = Encoder::new();
+    out.varint(number);
+    out.list(partitions, |out, partition| {
+        out.varint(partition.group.0);
+        partition.checkpoint.encode(out);
+        out.i64(partition.offsets.start);
+        out.i64(partition.offsets.end);
+        partition.producers.encode(out);
+        out.list(&partition.runs, encode_run);
+    });
+    let mut directory = out.into_vec();
+    let footer = [(directory.len() as u32).to_le_bytes(), checksum_of(&directory).to_le_bytes()];
+    directory.extend(footer.iter().flatten().chain(MAGIC));
+    directory
+}
+
+fn encode_run(out: &mut Encoder, run: &Run) {
+    let Place::File { position, checksum, .. } = run.place else { unreachable!("the run was written") };
+    [run.first_offset, run.end_offset, run.max_timestamp].into_iter().for_each(|number| out.i64(number));
+    [run.appended_ms, position, run.bytes as u64].into_iter().for_each(|number| out.varint(number));
+    out.u32(checksum);
+}
+
+/// Reads the directory of a file.
+///
+/// # Errors
+/// `Corrupt` if the file is missing, or if its directory is damaged.
+pub(crate) fn read_directory(disk: &Disk, number: u64) -> Result<Vec<StoredPartition>, Error> {
+    let damaged = |why: &str| Error::corrupt(format!("the file {} {why}", path(number)));
+    let file = match disk.open(&path(number)) {
+        Err(DiskError::NotFound { .. }) => return Err(damaged("is missing")),
+        file => file?,
+    };
+    let footer_at = file.len()?.checked_sub(FOOTER_BYTES).ok_or_else(|| damaged("is too short"))?;
+    let mut footer = [0; FOOTER_BYTES as usize];
+    file.read_at(&mut footer, footer_at)?;
+    let mut footer = Decoder::new(&footer);
+    let (length, checksum) = (footer.u32("length")?, footer.u32("checksum")?);
+    let runs_bytes = footer_at.checked_sub(length.into()).filter(|_| footer.rest() == MAGIC);
+    let runs_bytes = runs_bytes.ok_or_else(|| damaged("does not end with a directory"))?;
+    let mut directory = vec![0; length as usize];
+    file.read_at(&mut directory, runs_bytes)?;
+    if checksum_of(&directory) != checksum {
+        return Err(damaged("has a damaged directory"));
+    }
+    decode_directory(&directory, number, runs_bytes)
+        .map_err(|error| damaged(&format!("is not valid: {error}")))
+}
+
+fn decode_directory(bytes: &[u8], number: u64, runs_bytes: u64) -> Result<Vec<StoredPartition>, DecodeError> {
+    let mut reader = Decoder::new(bytes);
+    if reader.varint("number of the file")? != number {
+        return Err(DecodeError("number of the file"));
+    }
+    reader.list("partitions", |reader| {
+        Ok(StoredPartition {
+            group: GroupId(reader.varint("group")?),
+            checkpoint: Checkpoint::decode(reader)?,
+            offsets: reader.i64("first offset")?..reader.i64("next offset")?,
+            producers: Producers::decode(reader)?,
+            runs: reader.list("runs", |reader| decode_run(reader, number, runs_bytes))?,
+        })
+    })
+}
+
+fn decode_run(reader: &mut Decoder<'_>, number: u64, runs_bytes: u64) -> Result<Run, DecodeError> {
+    let (first_offset, end_offset) = (reader.i64("first offset")?, reader.i64("end offset")?);
+    let (max_timestamp, appended_ms) = (reader.i64("timestamp")?, reader.varint("time")?);
+    let (position, bytes) = (reader.varint("position")?, reader.varint("length")?);
+    if position.saturating_add(bytes) > runs_bytes {
+        return Err(DecodeError("place of a run"));
+    }
+    let place = Place::File { number, position, checksum: reader.u32("checksum")? };
+    Ok(Run { first_offset, end_offset, max_timestamp, appended_ms, bytes: bytes as usize, place })
+}
+
+/// Returns the bytes of a run, without checking them.
+pub(crate) fn read_unchecked(disk: &Disk, run: &Run) -> Result<bytes::Bytes, DiskError> {
+    match &run.place {
+        Place::Memory(batch) => Ok(batch.clone()),
+        Place::File { number, position, .. } => {
+            let mut bytes = vec![0; run.bytes];
+            disk.open(&path(*number))?.read_at(&mut bytes, *position)?;
+            Ok(bytes.into())
+        }
+    }
+}
+
+/// Returns the bytes of a run.
+///
+/// # Errors
+/// [`DiskError::Corrupt`] if the checksum is wrong.
+pub(crate) fn read_run(disk: &Disk, run: &Run) -> Result<bytes::Bytes, DiskError> {
+    let bytes = read_unchecked(disk, run)?;
+    match run.place {
+        Place::File { number, position, checksum } if checksum_of(&bytes) != checksum => {
+            let (first, last) = (run.first_offset, run.end_offset - 1);
+            let why = format!("wrong checksum of the offsets {first} to {last}, at byte {position}");
+            Err(DiskError::Corrupt { path: path(number), why })
+        }
+        _ => Ok(bytes),
+    }
+}

@@ -1,0 +1,77 @@
+//! Encodes the Raft entries of a partition, and their results.
+//!
+//! ```text
+//! entry  = 1 | time u64 in milliseconds since 1970 | batch       appends a batch
+//!        | 2 | offset i64                                        removes the records before an offset
+//! result = offset i64; -1 if a batch is out of sequence, -2 if its epoch is old
+//! ```
+
+use api::{AppendOutcome, RecordBatchHeader};
+use bytes::Bytes;
+use core_types::{DecodeError, Decoder, Encoder};
+
+const APPEND: u8 = 1;
+const TRIM: u8 = 2;
+const OUT_OF_SEQUENCE: i64 = -1;
+const OLD_EPOCH: i64 = -2;
+
+pub(crate) enum Entry<'a> {
+    Append { time_ms: u64, header: RecordBatchHeader, batch: &'a [u8] },
+    Trim { offset: i64 },
+}
+
+impl Entry<'_> {
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Entry<'_>, DecodeError> {
+        let mut reader = Decoder::new(bytes);
+        match reader.u8("entry of a partition")? {
+            APPEND => {
+                let (time_ms, batch) = (reader.u64("time")?, reader.rest());
+                Ok(Entry::Append { time_ms, header: header_of(batch)?, batch })
+            }
+            TRIM => Ok(Entry::Trim { offset: reader.i64("offset")? }),
+            _ => Err(DecodeError("entry of a partition")),
+        }
+    }
+}
+
+/// Returns the header of `batch`, which must be exactly one batch with at least one offset.
+pub(crate) fn header_of(batch: &[u8]) -> Result<RecordBatchHeader, DecodeError> {
+    let is_valid = |header: &RecordBatchHeader| header.length == batch.len() && header.last_offset_delta >= 0;
+    RecordBatchHeader::parse(batch).filter(is_valid).ok_or(DecodeError("record batch"))
+}
+
+pub(crate) fn encode_append(time_ms: u64, batch: &[u8]) -> Bytes {
+    let mut out = Encoder::with_capacity(9 + batch.len());
+    out.u8(APPEND);
+    out.u64(time_ms);
+    out.raw(batch);
+    out.into_vec().into()
+}
+
+pub(crate) fn encode_trim(offset: i64) -> Bytes {
+    [&[TRIM][..], &offset.to_le_bytes()].concat().into()
+}
+
+pub(crate) fn encode_offset(offset: i64) -> Bytes {
+    Bytes::copy_from_slice(&offset.to_le_bytes())
+}
+
+pub(crate) fn decode_offset(result: &[u8]) -> Result<i64, DecodeError> {
+    Decoder::new(result).i64("result of an entry")
+}
+
+pub(crate) fn encode_outcome(outcome: AppendOutcome) -> Bytes {
+    encode_offset(match outcome {
+        AppendOutcome::Stored(offset) => offset,
+        AppendOutcome::OutOfSequence => OUT_OF_SEQUENCE,
+        AppendOutcome::OldEpoch => OLD_EPOCH,
+    })
+}
+
+pub(crate) fn decode_outcome(result: &[u8]) -> Result<AppendOutcome, DecodeError> {
+    Ok(match decode_offset(result)? {
+        OUT_OF_SEQUENCE => AppendOutcome::OutOfSequence,
+        OLD_EPOCH => AppendOutcome::OldEpoch,
+        offset => AppendOutcome::Stored(offset),
+    })
+}

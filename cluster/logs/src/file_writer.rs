@@ -1,0 +1,95 @@
+//! Writes a [batch file](crate::batch_file).
+
+use crc_fast::Digest;
+use runtime::{Disk, DiskError, File};
+
+use crate::{
+    batch_file::{self, CHECKSUM, FOLDER, StoredPartition},
+    run::{MAX_RUN_BYTES, Place, Run},
+};
+
+/// Number of bytes that the disk gets at once. Longer writes would delay the syncs of the WAL.
+const PIECE_BYTES: usize = 512 << 10;
+
+/// Writes the file `number` durably, and changes the runs of `partitions` to those in the file. Runs of other files are
+/// copied. After an error, the file does not exist.
+pub(crate) fn write(disk: &Disk, number: u64, partitions: &mut [StoredPartition]) -> Result<(), DiskError> {
+    disk.make_folder(FOLDER)?;
+    let path = batch_file::path(number);
+    let runs = partitions.iter().flat_map(|partition| &partition.runs);
+    let file = disk.create(&path, runs.map(|run| run.bytes as u64).sum())?;
+    let writer = FileWriter { disk, file, number, written_bytes: 0, buffer: Vec::new() };
+    writer.write_all(partitions).inspect_err(|_| {
+        // A file that remains is removed at the next start.
+        let _ = disk.remove(&path);
+    })
+}
+
+struct FileWriter<'a> {
+    disk: &'a Disk,
+    file: File,
+    number: u64,
+    written_bytes: u64,
+    buffer: Vec<u8>,
+}
+
+impl FileWriter<'_> {
+    fn write_all(mut self, partitions: &mut [StoredPartition]) -> Result<(), DiskError> {
+        for partition in partitions.iter_mut() {
+            let mut stored = Vec::new();
+            let mut rest = &partition.runs[..];
+            while !rest.is_empty() {
+                let (joined, later) = rest.split_at(count_joined(rest));
+                stored.push(self.write_run(joined)?);
+                rest = later;
+            }
+            partition.runs = stored;
+        }
+        self.buffer.extend(batch_file::encode_directory(self.number, partitions));
+        self.write_buffer()?;
+        self.file.sync_data()?;
+        self.disk.sync_folder(FOLDER)
+    }
+
+    /// Writes consecutive runs as one, and returns it.
+    fn write_run(&mut self, parts: &[Run]) -> Result<Run, DiskError> {
+        let position = self.written_bytes + self.buffer.len() as u64;
+        let (mut run, mut digest) = (Run { bytes: 0, ..parts[0].clone() }, Digest::new(CHECKSUM));
+        for part in parts {
+            let bytes = batch_file::read_unchecked(self.disk, part)?;
+            digest.update(&bytes);
+            self.buffer.extend_from_slice(&bytes);
+            run.bytes += part.bytes;
+            run.end_offset = part.end_offset;
+            run.max_timestamp = run.max_timestamp.max(part.max_timestamp);
+            run.appended_ms = run.appended_ms.max(part.appended_ms);
+            if self.buffer.len() >= PIECE_BYTES {
+                self.write_buffer()?;
+            }
+        }
+        // A copied run keeps its checksum, so that damaged bytes stay recognizable and do not stop the copying.
+        let checksum = match run.place {
+            Place::File { checksum, .. } => checksum,
+            Place::Memory(_) => digest.finalize() as u32,
+        };
+        Ok(Run { place: Place::File { number: self.number, position, checksum }, ..run })
+    }
+
+    fn write_buffer(&mut self) -> Result<(), DiskError> {
+        self.file.write_at(&self.buffer, self.written_bytes)?;
+        self.file.write_back(self.written_bytes, self.buffer.len() as u64)?;
+        self.written_bytes += self.buffer.len() as u64;
+        self.buffer.clear();
+        Ok(())
+    }
+}
+
+/// Returns how many of the first runs become one run of the file. Only runs in memory are joined.
+fn count_joined(runs: &[Run]) -> usize {
+    let mut bytes = 0;
+    let fits = |run: &&Run| {
+        bytes += run.bytes;
+        run.file().is_none() && bytes <= MAX_RUN_BYTES
+    };
+    runs.iter().take_while(fits).count().max(1)
+}

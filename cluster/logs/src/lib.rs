@@ -1,0 +1,36 @@
+//! Stores the partitions of topics, and implements [`api::Logs`].
+//!
+//! ```text
+//! append -> Raft group of the partition -> WAL, one sync for all partitions -> applied: offsets, bytes in memory
+//!                                                                                  | when memory is full
+//! read   <- memory, or one read for each run of a file  <-  batch file, with the batches of all partitions
+//! ```
+//!
+//! - [`LogsHandle`] takes the requests of protocols, on any thread.
+//! - [`Partitions`] owns the Raft replicas, and decides when files are written and deleted. The event loop runs it.
+//! - `partition_log` is the replicated state of one partition, and `producers` recognizes repeated batches.
+//! - `batch_file` defines the files, and `file_writer` writes them.
+//! - `wal_stream` defines the records in the WAL, and [`RecoveredLogs`] reads everything at the start.
+//!
+//! `docs/adr/0031-partitions-in-batch-files.md` has the reasons.
+
+mod batch_file;
+mod context;
+mod entry;
+mod file_writer;
+mod handle;
+mod partition_log;
+mod partitions;
+mod producers;
+mod reader;
+mod recovery;
+mod run;
+mod verify;
+mod wal_stream;
+
+pub use batch_file::FOLDER;
+pub use context::{LogsContext, LogsEvent, LogsHost, LogsSettings};
+pub use handle::LogsHandle;
+pub use partitions::Partitions;
+pub use recovery::RecoveredLogs;
+pub use verify::{BatchFileFault, verify};

@@ -1,0 +1,164 @@
+//! Recognizes the repeated and the missing batches of idempotent producers.
+//!
+//! A producer numbers its records for each partition. It has at most five batches in flight, and sends them again if
+//! their answers are lost. The rules are those of Kafka.
+
+use std::collections::BTreeMap;
+
+use api::{AppendOutcome, RecordBatchHeader};
+use core_types::{DecodeError, Decoder, Encoder};
+
+/// Number of batches that are remembered for each producer.
+const REMEMBERED_BATCHES: usize = 5;
+/// Time after which an idle producer is forgotten, in milliseconds: one day.
+const PRODUCER_EXPIRY_MS: u64 = 86_400_000;
+/// Maximum number of producers of a partition. A further one replaces the producer that was idle longest.
+const MAX_PRODUCERS: usize = 5000;
+
+/// The last batches of the producers of one partition.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Producers(BTreeMap<i64, Producer>);
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct Producer {
+    epoch: i16,
+    appended_ms: u64,
+    /// Oldest first.
+    batches: Vec<StoredBatch>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct StoredBatch {
+    first_sequence: i32,
+    next_sequence: i32,
+    offset: i64,
+}
+
+/// Returns the sequence number after those of a batch. After the highest positive number comes 0.
+fn next_sequence(header: &RecordBatchHeader) -> i32 {
+    header.base_sequence.wrapping_add(header.last_offset_delta).wrapping_add(1) & i32::MAX
+}
+
+impl Producers {
+    /// Returns the outcome for a batch that must not be appended.
+    pub(crate) fn check(&self, header: &RecordBatchHeader) -> Option<AppendOutcome> {
+        // An unknown producer may begin with any number, because it may have been forgotten.
+        let producer = self.0.get(&header.producer_id)?;
+        if header.producer_epoch < producer.epoch {
+            return Some(AppendOutcome::OldEpoch);
+        }
+        let batches = if header.producer_epoch == producer.epoch { &producer.batches[..] } else { &[] };
+        let sequences = (header.base_sequence, next_sequence(header));
+        if let Some(first_copy) =
+            batches.iter().find(|batch| (batch.first_sequence, batch.next_sequence) == sequences)
+        {
+            return Some(AppendOutcome::Stored(first_copy.offset));
+        }
+        let expected = batches.last().map_or(0, |last| last.next_sequence);
+        (header.base_sequence != expected).then_some(AppendOutcome::OutOfSequence)
+    }
+
+    /// Remembers a batch that was appended at `offset`.
+    pub(crate) fn record(&mut self, header: &RecordBatchHeader, offset: i64, time_ms: u64) {
+        if header.producer_id < 0 {
+            return;
+        }
+        if !self.0.contains_key(&header.producer_id) {
+            self.forget_idle(time_ms);
+        }
+        let producer = self.0.entry(header.producer_id).or_default();
+        if producer.epoch != header.producer_epoch {
+            producer.batches.clear();
+        }
+        if producer.batches.len() == REMEMBERED_BATCHES {
+            producer.batches.remove(0);
+        }
+        let (first_sequence, next_sequence) = (header.base_sequence, next_sequence(header));
+        producer.batches.push(StoredBatch { first_sequence, next_sequence, offset });
+        (producer.epoch, producer.appended_ms) = (header.producer_epoch, time_ms);
+    }
+
+    fn forget_idle(&mut self, now_ms: u64) {
+        self.0.retain(|_, producer| now_ms.saturating_sub(producer.appended_ms) < PRODUCER_EXPIRY_MS);
+        if self.0.len() >= MAX_PRODUCERS
+            && let Some((&idlest, _)) = self.0.iter().min_by_key(|(_, producer)| producer.appended_ms)
+        {
+            self.0.remove(&idlest);
+        }
+    }
+
+    pub(crate) fn encode(&self, out: &mut Encoder) {
+        out.varint(self.0.len() as u64);
+        for (id, producer) in &self.0 {
+            out.i64(*id);
+            out.u32(producer.epoch as u32);
+            out.varint(producer.appended_ms);
+            out.list(&producer.batches, |out, batch| {
+                out.u32(batch.first_sequence as u32);
+                out.u32(batch.next_sequence as u32);
+                out.i64(batch.offset);
+            });
+        }
+    }
+
+    pub(crate) fn decode(reader: &mut Decoder<'_>) -> Result<Producers, DecodeError> {
+        let producers = reader.list("producers", |reader| {
+            let (id, epoch) = (reader.i64("producer id")?, reader.u32("producer epoch")? as i16);
+            let appended_ms = reader.varint("time")?;
+            let batches = reader.list("batches", |reader| {
+                let (first_sequence, next_sequence) =
+                    (reader.u32("sequence")? as i32, reader.u32("sequence")? as i32);
+                Ok(StoredBatch { first_sequence, next_sequence, offset: reader.i64("offset")? })
+            })?;
+            Ok((id, Producer { epoch, appended_ms, batches }))
+        })?;
+        Ok(Producers(producers.into_iter().collect()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the header of a batch with two records.
+    fn header(producer_id: i64, producer_epoch: i16, base_sequence: i32) -> RecordBatchHeader {
+        RecordBatchHeader {
+            producer_id,
+            producer_epoch,
+            base_sequence,
+            last_offset_delta: 1,
+            ..Default::default()
+        }
+    }
+
+    #[test]
+    fn the_last_five_batches_are_recognized() {
+        let mut producers = Producers::default();
+        for sequence in (0..12).step_by(2) {
+            assert_eq!(producers.check(&header(1, 3, sequence)), None);
+            producers.record(&header(1, 3, sequence), 100 + i64::from(sequence), 0);
+        }
+        let mut out = Encoder::new();
+        producers.encode(&mut out);
+        assert_eq!(Producers::decode(&mut Decoder::new(&out.into_vec())).as_ref(), Ok(&producers));
+        let check = |epoch, sequence| producers.check(&header(1, epoch, sequence));
+        assert_eq!(check(3, 2), Some(AppendOutcome::Stored(102)));
+        for (epoch, sequence) in [(3, 0), (3, 11), (3, 13), (4, 12), (4, 2)] {
+            assert_eq!(check(epoch, sequence), Some(AppendOutcome::OutOfSequence), "{epoch} {sequence}");
+        }
+        assert_eq!((check(2, 12), check(4, 0)), (Some(AppendOutcome::OldEpoch), None));
+    }
+
+    #[test]
+    fn sequences_wrap_around_and_idle_producers_are_forgotten() {
+        let mut producers = Producers::default();
+        producers.record(&header(1, 0, i32::MAX), 0, 0);
+        assert_eq!(producers.check(&header(1, 0, 1)), None);
+        producers.record(&header(2, 0, 0), 2, PRODUCER_EXPIRY_MS);
+        assert_eq!(producers.check(&header(1, 0, 77)), None);
+        for id in 0..MAX_PRODUCERS as i64 {
+            producers.record(&header(10 + id, 0, 0), 4, PRODUCER_EXPIRY_MS + 1);
+        }
+        assert!(producers.0.len() == MAX_PRODUCERS && !producers.0.contains_key(&2));
+    }
+}

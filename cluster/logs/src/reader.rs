@@ -1,0 +1,66 @@
+//! Reads batches of a partition, from memory and from files.
+
+use std::ops::Range;
+
+use api::{BatchSelection, FoundBatches, RecordBatchHeader};
+use bytes::Bytes;
+use runtime::{Disk, DiskError};
+
+use crate::{batch_file, partition_log::SharedLog, run::Run};
+
+/// The runs that a read needs, as the partition knew them at one moment.
+pub(crate) struct ReadPlan {
+    selection: BatchSelection,
+    offsets: Range<i64>,
+    runs: Vec<Run>,
+}
+
+impl ReadPlan {
+    pub(crate) fn new(log: &SharedLog, selection: BatchSelection) -> ReadPlan {
+        let log = log.lock();
+        ReadPlan { selection, offsets: log.offsets.clone(), runs: log.select(selection) }
+    }
+
+    pub(crate) fn needs_disk(&self) -> bool {
+        self.runs.iter().any(|run| run.file().is_some())
+    }
+
+    /// Reads the runs. Fails with [`DiskError::NotFound`] if a file was deleted since the plan was made.
+    pub(crate) fn execute(self, disk: &Disk) -> Result<FoundBatches, DiskError> {
+        let mut found = FoundBatches { offsets: self.offsets, ..FoundBatches::default() };
+        for (index, run) in self.runs.iter().enumerate() {
+            let bytes = batch_file::read_run(disk, run)?;
+            let (piece, end_offset) = match self.selection {
+                _ if index > 0 => (bytes, run.end_offset),
+                BatchSelection::From { offset, max_bytes } => {
+                    cut(bytes, |header| header.end_offset() > offset, max_bytes)
+                }
+                BatchSelection::AtTime { timestamp, offset } => {
+                    cut(bytes, |header| header.end_offset() > offset && header.max_timestamp >= timestamp, 0)
+                }
+                BatchSelection::Latest => cut(bytes, |header| header.max_timestamp == run.max_timestamp, 0),
+            };
+            found.pieces.push(piece);
+            found.has_more = end_offset < found.offsets.end;
+        }
+        Ok(found)
+    }
+}
+
+/// Returns the first batch of a run for which `is_first` is true, and the later ones that fit into `max_bytes`. If there
+/// is no such batch, returns the last one. Also returns the offset after the result.
+fn cut(run: Bytes, is_first: impl Fn(&RecordBatchHeader) -> bool, max_bytes: usize) -> (Bytes, i64) {
+    let (mut taken, mut end_offset, mut has_begun) = (0..0, 0, false);
+    while let Some(header) = RecordBatchHeader::parse(&run[taken.end..]) {
+        if !has_begun {
+            (taken.start, has_begun) = (taken.end, is_first(&header));
+        } else if taken.len() + header.length > max_bytes {
+            break;
+        }
+        taken.end += header.length;
+        end_offset = header.end_offset();
+    }
+    // A small part must not keep the whole run in memory.
+    let is_small = taken.len() < run.len() / 2;
+    (if is_small { Bytes::copy_from_slice(&run[taken]) } else { run.slice(taken) }, end_offset)
+}

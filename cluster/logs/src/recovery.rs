@@ -1,0 +1,86 @@
+//! Reads what the WAL and the batch files contain of the partitions, when a node starts.
+
+use std::collections::BTreeMap;
+
+use core_types::{Error, GroupId, Lsn};
+use multi_raft::wal_records::RaftRecord;
+use runtime::Disk;
+
+use crate::{
+    batch_file::{self, StoredPartition},
+    wal_stream::{self, Manifest, StreamRecord},
+};
+
+/// Everything that a disk contains of partitions. Some of them may be deleted, which only the catalog knows.
+#[derive(Default)]
+pub struct RecoveredLogs {
+    pub(crate) manifest: Manifest,
+    /// LSNs of the first and the last record of the stream.
+    pub(crate) lsns: Option<(Lsn, Lsn)>,
+    pub(crate) partitions: BTreeMap<GroupId, RecoveredPartition>,
+    /// Size of the runs in each file, in bytes.
+    pub(crate) files: BTreeMap<u64, u64>,
+    /// Highest number that a file has had, as far as the disk shows.
+    pub(crate) last_file: u64,
+}
+
+#[derive(Default)]
+pub(crate) struct RecoveredPartition {
+    /// The newest state with the runs of all files, and the number of the file with this state.
+    pub(crate) stored: Option<(StoredPartition, u64)>,
+    /// The records that the files may not cover.
+    pub(crate) records: Vec<(Lsn, RaftRecord)>,
+}
+
+impl RecoveredLogs {
+    /// Processes the next record of the stream of partitions.
+    pub fn visit(&mut self, lsn: Lsn, payload: &[u8]) -> Result<(), Error> {
+        self.lsns = Some((self.lsns.map_or(lsn, |(first, _)| first), lsn));
+        match wal_stream::decode(payload)? {
+            StreamRecord::Raft(group, record) => {
+                self.partitions.entry(group).or_default().records.push((lsn, record))
+            }
+            StreamRecord::Manifest(manifest) => {
+                for partition in self.partitions.values_mut() {
+                    partition.records.retain(|(lsn, _)| *lsn > manifest.covered);
+                }
+                self.manifest = manifest;
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads the directories of the batch files, after the last record. Removes the files that the manifest does not
+    /// name: they are obsolete, or the WAL still has their content.
+    ///
+    /// # Errors
+    /// `Corrupt` if a file is missing, or if its directory is damaged.
+    pub fn read_files(&mut self, disk: &Disk) -> Result<(), Error> {
+        for &number in &self.manifest.files {
+            let mut file_bytes = 0;
+            for mut newer in batch_file::read_directory(disk, number)? {
+                file_bytes += newer.runs.iter().map(|run| run.bytes as u64).sum::<u64>();
+                let stored = &mut self.partitions.entry(newer.group).or_default().stored;
+                let mut runs = stored.take().map_or_else(Vec::new, |(older, _)| older.runs);
+                runs.append(&mut newer.runs);
+                *stored = Some((StoredPartition { runs, ..newer }, number));
+            }
+            self.files.insert(number, file_bytes);
+        }
+        for number in batch_file::list(disk)? {
+            self.last_file = number;
+            if self.files.contains_key(&number) {
+                continue;
+            }
+            // A file is begun only after the WAL has got a record, and the WAL always keeps the last manifest.
+            if self.lsns.is_none() {
+                let path = batch_file::path(number);
+                return Err(Error::corrupt(format!(
+                    "the log has no records of partitions, but {path} exists"
+                )));
+            }
+            disk.remove(&batch_file::path(number))?;
+        }
+        Ok(())
+    }
+}

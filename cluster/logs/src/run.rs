@@ -1,0 +1,49 @@
+//! Describes runs: consecutive batches of one partition, which are read together.
+
+use bytes::Bytes;
+
+/// Size in bytes up to which batches share a run in a file. A larger batch has a run of its own.
+pub(crate) const MAX_RUN_BYTES: usize = 1 << 20;
+
+/// Consecutive batches of one partition. In memory, each batch is a run of its own.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Run {
+    pub(crate) first_offset: i64,
+    /// Offset after that of the last record.
+    pub(crate) end_offset: i64,
+    /// Highest timestamp of a record.
+    pub(crate) max_timestamp: i64,
+    /// Time at which the last batch was appended, in milliseconds since 1970.
+    pub(crate) appended_ms: u64,
+    pub(crate) bytes: usize,
+    pub(crate) place: Place,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Place {
+    Memory(Bytes),
+    /// `checksum` is the CRC32C of the run.
+    File {
+        number: u64,
+        position: u64,
+        checksum: u32,
+    },
+}
+
+impl Run {
+    /// Returns the number of the file that contains the run.
+    pub(crate) fn file(&self) -> Option<u64> {
+        match self.place {
+            Place::Memory(_) => None,
+            Place::File { number, .. } => Some(number),
+        }
+    }
+
+    /// Returns the memory that writing the run to a file frees, in bytes.
+    pub(crate) fn unflushed_bytes(&self) -> usize {
+        match self.place {
+            Place::Memory(_) => self.bytes + 2 * size_of::<Run>(),
+            Place::File { .. } => 0,
+        }
+    }
+}

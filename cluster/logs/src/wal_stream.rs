@@ -1,0 +1,50 @@
+//! Encodes the records in the WAL's stream of partitions.
+//!
+//! ```text
+//! record = group | record of its Raft replica
+//!        | 0 | LSN | count | number of a file...         a manifest
+//! ```
+//! Integers are varints.
+
+use core_types::{DecodeError, Decoder, Encoder, GroupId, Lsn};
+use multi_raft::wal_records::RaftRecord;
+
+/// Names the batch files that count. Only the last manifest is valid.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Manifest {
+    /// The files replace all records of the stream up to this LSN.
+    pub(crate) covered: Lsn,
+    /// Ascending.
+    pub(crate) files: Vec<u64>,
+}
+
+pub(crate) enum StreamRecord {
+    Raft(GroupId, RaftRecord),
+    Manifest(Manifest),
+}
+
+pub(crate) fn encode_raft(group: GroupId, record: &[u8]) -> Vec<u8> {
+    let mut out = Encoder::with_capacity(10 + record.len());
+    out.varint(group.0);
+    out.raw(record);
+    out.into_vec()
+}
+
+pub(crate) fn encode_manifest(manifest: &Manifest) -> Vec<u8> {
+    let mut out = Encoder::new();
+    out.varint(0);
+    out.varint(manifest.covered.0);
+    out.list(&manifest.files, |out, number| out.varint(*number));
+    out.into_vec()
+}
+
+pub(crate) fn decode(payload: &[u8]) -> Result<StreamRecord, DecodeError> {
+    let mut reader = Decoder::new(payload);
+    Ok(match reader.varint("partition")? {
+        0 => StreamRecord::Manifest(Manifest {
+            covered: Lsn(reader.varint("LSN of a manifest")?),
+            files: reader.list("batch files", |reader| reader.varint("batch file"))?,
+        }),
+        group => StreamRecord::Raft(GroupId(group), RaftRecord::decode(reader.rest())?),
+    })
+}

@@ -1,0 +1,33 @@
+//! Connects the partitions of topics with the node.
+
+use std::sync::Arc;
+
+use api::{CATALOG_GROUP, Completion};
+use core_types::{Error, Lsn};
+use logs::{LogsEvent, LogsHost};
+
+use crate::{context::NodeContext, event_loop::Event};
+
+pub(crate) struct NodeLogsHost(pub(crate) Arc<NodeContext>);
+
+impl LogsHost for NodeLogsHost {
+    fn post(&self, event: LogsEvent) {
+        self.0.post(Event::Logs(event));
+    }
+
+    fn await_catalog(&self, completion: Completion<()>) {
+        self.0.post(Event::Barrier { group: CATALOG_GROUP, completion });
+    }
+
+    fn on_log_grown(&self, lsn: Lsn) {
+        self.0.tables.on_log_grown(lsn);
+    }
+
+    fn wake_maintenance(&self) {
+        self.0.maintenance.notify();
+    }
+
+    fn fail(&self, cause: Error) {
+        self.0.tables.fail(cause);
+    }
+}

@@ -1,0 +1,123 @@
+//! Defines Kafka's error codes, and maps the errors of the store to them.
+
+use core_types::{Error, ErrorKind};
+
+use crate::wire::{Encode, Writer};
+
+/// An error code. The names are those of Kafka.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum ErrorCode {
+    UnknownServerError = -1,
+    #[default]
+    None = 0,
+    OffsetOutOfRange = 1,
+    CorruptMessage = 2,
+    UnknownTopicOrPartition = 3,
+    LeaderNotAvailable = 5,
+    NotLeaderOrFollower = 6,
+    RequestTimedOut = 7,
+    MessageTooLarge = 10,
+    OffsetMetadataTooLarge = 12,
+    CoordinatorNotAvailable = 15,
+    NotCoordinator = 16,
+    InvalidTopic = 17,
+    InvalidRequiredAcks = 21,
+    IllegalGeneration = 22,
+    InconsistentGroupProtocol = 23,
+    InvalidGroupId = 24,
+    UnknownMemberId = 25,
+    InvalidSessionTimeout = 26,
+    RebalanceInProgress = 27,
+    InvalidCommitOffsetSize = 28,
+    TopicAuthorizationFailed = 29,
+    GroupAuthorizationFailed = 30,
+    ClusterAuthorizationFailed = 31,
+    UnsupportedSaslMechanism = 33,
+    IllegalSaslState = 34,
+    UnsupportedVersion = 35,
+    TopicAlreadyExists = 36,
+    InvalidPartitions = 37,
+    InvalidReplicationFactor = 38,
+    InvalidReplicaAssignment = 39,
+    InvalidConfig = 40,
+    InvalidRequest = 42,
+    OutOfOrderSequenceNumber = 45,
+    InvalidProducerEpoch = 47,
+    InvalidTxnState = 48,
+    KafkaStorageError = 56,
+    SaslAuthenticationFailed = 58,
+    NonEmptyGroup = 68,
+    GroupIdNotFound = 69,
+    FetchSessionIdNotFound = 70,
+    UnknownLeaderEpoch = 75,
+    UnsupportedCompressionType = 76,
+    MemberIdRequired = 79,
+    GroupMaxSizeReached = 81,
+    FencedInstanceId = 82,
+    GroupSubscribedToTopic = 86,
+    InvalidRecord = 87,
+    UnknownTopicId = 100,
+    MismatchedEndpointType = 114,
+}
+
+impl ErrorCode {
+    /// Returns the code of a result.
+    pub(crate) fn of<T>(result: Result<T, ErrorCode>) -> ErrorCode {
+        result.err().unwrap_or_default()
+    }
+}
+
+impl Encode for ErrorCode {
+    fn encode(&self, writer: &mut Writer<'_>) {
+        (*self as i16).encode(writer);
+    }
+}
+
+/// An error code with its text, for the responses that have one. The default is no error.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct KafkaError {
+    pub(crate) code: ErrorCode,
+    pub(crate) message: Option<String>,
+}
+
+impl KafkaError {
+    pub(crate) fn new(code: ErrorCode, message: impl Into<String>) -> KafkaError {
+        KafkaError { code, message: Some(message.into()) }
+    }
+
+    /// Maps the error of a request to a partition. Producers repeat a request after all errors but `MessageTooLarge`.
+    pub(crate) fn of_partition(error: Error) -> KafkaError {
+        let code = match error.kind {
+            ErrorKind::Moved => ErrorCode::NotLeaderOrFollower,
+            ErrorKind::PermissionDenied => ErrorCode::TopicAuthorizationFailed,
+            ErrorKind::Invalid => ErrorCode::MessageTooLarge,
+            ErrorKind::Uncertain { .. } => ErrorCode::RequestTimedOut,
+            _ => ErrorCode::KafkaStorageError,
+        };
+        KafkaError::new(code, error.message)
+    }
+
+    /// Maps the error of a change of the topics.
+    pub(crate) fn of_topic_change(error: Error) -> KafkaError {
+        let code = match error.kind {
+            ErrorKind::AlreadyExists => ErrorCode::TopicAlreadyExists,
+            ErrorKind::NotFound => ErrorCode::UnknownTopicOrPartition,
+            ErrorKind::Invalid | ErrorKind::Conflict => ErrorCode::InvalidRequest,
+            ErrorKind::Busy | ErrorKind::Moved | ErrorKind::Uncertain { .. } => ErrorCode::RequestTimedOut,
+            _ => ErrorCode::UnknownServerError,
+        };
+        KafkaError::new(code, error.message)
+    }
+}
+
+impl From<ErrorCode> for KafkaError {
+    fn from(code: ErrorCode) -> KafkaError {
+        KafkaError { code, message: None }
+    }
+}
+
+impl From<KafkaError> for ErrorCode {
+    fn from(error: KafkaError) -> ErrorCode {
+        error.code
+    }
+}

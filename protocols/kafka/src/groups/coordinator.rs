@@ -1,0 +1,309 @@
+//! Keeps the consumer groups in memory while this node leads their Raft group, and stores their changes.
+//!
+//! A decision and its proposal are made under one lock, so the log has the changes in the order of the decisions.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use api::{CompletionFuture, Principal, Proposal, Topics, completion};
+use bytes::Bytes;
+use core_types::NodeId;
+use replicated_state::GroupClient;
+use runtime::{Clock, deferred_wakeups};
+use tokio::sync::Notify;
+
+use super::{
+    group::{Group, Now},
+    store::{Change, CommittedOffset, GroupStore, PartitionKey, StoredGroup},
+};
+use crate::errors::ErrorCode;
+
+const TICK: Duration = Duration::from_millis(100);
+/// If two ticks are further apart, the process was suspended, and heartbeats may still wait in the sockets.
+const MAX_PAUSE_MS: u64 = 3000;
+/// Maximum memory of all members, in bytes.
+const MAX_MEMBERS_BYTES: usize = 64 << 20;
+/// Time for which a group without members and offsets is kept, in milliseconds.
+const UNUSED_GROUP_MS: u64 = 600_000;
+
+pub(crate) struct GroupCoordinator {
+    raft_group: GroupClient,
+    local: NodeId,
+    store: GroupStore,
+    clock: Clock,
+    active: Mutex<ActiveGroups>,
+    /// Notified when a group becomes active.
+    activated: Notify,
+}
+
+/// The groups that have members, or are getting some.
+#[derive(Default)]
+struct ActiveGroups {
+    /// Term in which this node has loaded the groups; 0 if it has not.
+    term: u64,
+    groups: BTreeMap<String, Group>,
+    memory_bytes: usize,
+}
+
+/// Gives access to the groups, after this node has been confirmed as the leader of a term.
+pub(crate) struct Leadership<'a> {
+    coordinator: &'a Arc<GroupCoordinator>,
+    term: u64,
+}
+
+impl GroupCoordinator {
+    pub(crate) fn new(
+        raft_group: GroupClient,
+        local: NodeId,
+        store: GroupStore,
+        clock: Clock,
+    ) -> GroupCoordinator {
+        GroupCoordinator {
+            raft_group,
+            local,
+            store,
+            clock,
+            active: Mutex::default(),
+            activated: Notify::new(),
+        }
+    }
+
+    /// Returns the node that coordinates the groups, as far as this node knows.
+    pub(crate) fn leader(&self) -> Option<NodeId> {
+        self.raft_group.status().leader
+    }
+
+    fn leading_term(&self) -> Option<u64> {
+        let status = self.raft_group.status();
+        (status.leader == Some(self.local)).then_some(status.term)
+    }
+
+    fn lock(&self) -> MutexGuard<'_, ActiveGroups> {
+        self.active.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn now(&self) -> Now {
+        self.clock.time_since_boot().as_millis() as u64
+    }
+
+    /// Fails if there is no memory for a member of this size.
+    pub(crate) fn admit(&self, bytes: usize) -> Result<(), ErrorCode> {
+        let mut active = self.lock();
+        if active.memory_bytes + bytes > MAX_MEMBERS_BYTES {
+            return Err(ErrorCode::CoordinatorNotAvailable);
+        }
+        // The next tick counts the memory exactly.
+        active.memory_bytes += bytes;
+        self.activated.notify_one();
+        Ok(())
+    }
+
+    /// Fails unless this node is the coordinator. The stored groups then contain all acknowledged changes.
+    pub(crate) async fn confirm_leadership(self: &Arc<Self>) -> Result<Leadership<'_>, ErrorCode> {
+        let term = self.leading_term().ok_or(ErrorCode::NotCoordinator)?;
+        let (completion, reached) = completion();
+        self.raft_group.barrier(&Principal::Node, completion);
+        if reached.await.is_err() || self.leading_term() != Some(term) {
+            return Err(ErrorCode::NotCoordinator);
+        }
+        let mut active = self.lock();
+        if active.term < term {
+            let (stored, now) = (self.store.lock(), self.now());
+            let with_members = stored.groups.iter().filter(|(_, group)| !group.generation.members.is_empty());
+            let groups =
+                with_members.map(|(id, group)| (id.clone(), Group::new(group.generation.clone(), now)));
+            *active = ActiveGroups { term, groups: groups.collect(), memory_bytes: 0 };
+            self.activated.notify_one();
+        }
+        Ok(Leadership { coordinator: self, term })
+    }
+
+    /// Calls `act` with the groups of a term. Proposals take effect afterwards, because they may be applied on this thread.
+    fn with_active<T>(
+        &self,
+        term: u64,
+        act: impl FnOnce(&mut ActiveGroups) -> Result<T, ErrorCode>,
+    ) -> Result<T, ErrorCode> {
+        deferred_wakeups::coalesce_wakeups(|| {
+            let mut active = self.lock();
+            if active.term == term { act(&mut active) } else { Err(ErrorCode::NotCoordinator) }
+        })
+    }
+
+    fn propose(&self, group_id: &str, change: &Change) -> CompletionFuture<Bytes> {
+        let proposal = Proposal {
+            entry: change.entry(group_id),
+            frees_memory: change.frees_memory(),
+            leader_only: true,
+        };
+        let (completion, applied) = completion();
+        self.raft_group.propose(&Principal::Node, proposal, completion);
+        applied
+    }
+
+    /// Proposes the generation of a group, if it has changed.
+    fn store_generation(self: &Arc<Self>, term: u64, id: &str, group: &mut Group) {
+        let Some(generation) = group.take_generation(self.clock.wall_micros() / 1000) else { return };
+        let applied = self.propose(id, &Change::SetGeneration(generation));
+        let (coordinator, id) = (self.clone(), id.to_owned());
+        runtime::task::spawn(async move {
+            let is_stored = applied.await.is_ok();
+            let mut active = coordinator.lock();
+            if active.term == term
+                && let Some(group) = active.groups.get_mut(&id)
+            {
+                group.on_stored(is_stored, coordinator.now());
+            }
+        });
+    }
+
+    /// Ends the sessions and rebalances whose time is over. Never returns.
+    pub(crate) async fn run_timers(self: &Arc<Self>) {
+        loop {
+            self.activated.notified().await;
+            let mut ticked_at = self.now();
+            loop {
+                runtime::time::sleep(TICK).await;
+                let now = self.now();
+                if !self.tick(now, now - ticked_at > MAX_PAUSE_MS) {
+                    break;
+                }
+                ticked_at = now;
+            }
+        }
+    }
+
+    /// Returns whether any group is active.
+    fn tick(self: &Arc<Self>, now: Now, was_suspended: bool) -> bool {
+        let ticked = self.with_active(self.leading_term().unwrap_or(u64::MAX), |active| {
+            for (id, group) in &mut active.groups {
+                if was_suspended {
+                    group.renew_sessions(now);
+                }
+                group.tick(now);
+                self.store_generation(active.term, id, group);
+            }
+            active.groups.retain(|_, group| !group.is_idle());
+            active.memory_bytes =
+                active.groups.iter().map(|(id, group)| id.len() + group.memory_bytes()).sum();
+            Ok(!active.groups.is_empty())
+        });
+        ticked.unwrap_or_else(|_| {
+            self.resign();
+            false
+        })
+    }
+
+    /// Forgets all groups. The members that wait are told to find their coordinator again.
+    pub(crate) fn resign(&self) {
+        *self.lock() = ActiveGroups::default();
+    }
+
+    /// Deletes the offsets that are older than `retention_ms`, if their group is unused as long or their topic is gone.
+    pub(crate) async fn remove_expired(self: &Arc<Self>, topics: &Topics, retention_ms: u64) {
+        let now_ms = self.clock.wall_micros() / 1000;
+        let expiry = |(id, group): (&String, &StoredGroup)| {
+            Some((id.clone(), expiry(group, topics, now_ms, retention_ms)?))
+        };
+        let has_work = |group: (&String, &StoredGroup)| {
+            !group.1.generation.members.is_empty() || expiry(group).is_some()
+        };
+        // A new leader loads the groups here at the latest, so that the sessions of their members can end.
+        if !self.store.lock().groups.iter().any(has_work) {
+            return;
+        }
+        let Ok(leadership) = self.confirm_leadership().await else { return };
+        let changes: Vec<_> = self.store.lock().groups.iter().filter_map(expiry).collect();
+        for (id, change) in changes {
+            let had_members =
+                self.store.lock().groups.get(&id).is_some_and(|group| !group.generation.members.is_empty());
+            let decide = |group: &mut Group, _| {
+                if had_members || group.is_empty() { Ok(change) } else { Err(ErrorCode::NonEmptyGroup) }
+            };
+            if let Err(code) = leadership.change(&id, decide).await {
+                tracing::debug!(id, ?code, "could not remove the expired offsets of a consumer group");
+            }
+        }
+    }
+}
+
+/// Returns the change that removes what has expired of a group.
+fn expiry(group: &StoredGroup, topics: &Topics, now_ms: u64, retention_ms: u64) -> Option<Change> {
+    let before_ms = now_ms.saturating_sub(retention_ms);
+    let is_empty_since =
+        |time_ms| group.generation.members.is_empty() && group.generation.completed_ms < time_ms;
+    if group.offsets.is_empty() {
+        return is_empty_since(now_ms.saturating_sub(UNUSED_GROUP_MS.min(retention_ms)))
+            .then_some(Change::DeleteIfUnused);
+    }
+    let old = group.offsets.iter().filter(|(_, offset)| offset.committed_ms < before_ms).map(|(key, _)| *key);
+    let partitions: Vec<_> =
+        old.filter(|(topic, _)| is_empty_since(before_ms) || topics.with_id(*topic).is_none()).collect();
+    (!partitions.is_empty()).then_some(Change::DeleteOffsets { partitions, before_ms })
+}
+
+impl Leadership<'_> {
+    /// Calls `act` with a group, which is empty if it does not exist.
+    pub(crate) fn with_group<T>(
+        &self,
+        id: &str,
+        act: impl FnOnce(&mut Group, Now) -> Result<T, ErrorCode>,
+    ) -> Result<T, ErrorCode> {
+        let coordinator = self.coordinator;
+        coordinator.with_active(self.term, |active| {
+            let now = coordinator.now();
+            let mut group = active.groups.remove(id).unwrap_or_else(|| {
+                let stored = coordinator.store.lock().groups.get(id).map(|group| group.generation.clone());
+                Group::new(stored.unwrap_or_default(), now)
+            });
+            let result = act(&mut group, now);
+            coordinator.store_generation(self.term, id, &mut group);
+            if !group.is_idle() {
+                active.groups.insert(id.to_owned(), group);
+                coordinator.activated.notify_one();
+            }
+            result
+        })
+    }
+
+    /// Makes the change that `decide` returns for a group. Returns when it is durable.
+    pub(crate) async fn change(
+        &self,
+        id: &str,
+        decide: impl FnOnce(&mut Group, Now) -> Result<Change, ErrorCode>,
+    ) -> Result<(), ErrorCode> {
+        let applied =
+            self.with_group(id, |group, now| Ok(self.coordinator.propose(id, &decide(group, now)?)))?;
+        match applied.await {
+            Ok(result) if result.is_empty() => Ok(()),
+            Ok(_) => Err(ErrorCode::IllegalGeneration),
+            Err(_) => Err(ErrorCode::CoordinatorNotAvailable),
+        }
+    }
+
+    pub(crate) fn check_exists(&self, id: &str) -> Result<(), ErrorCode> {
+        let is_active = self.coordinator.lock().groups.contains_key(id);
+        (is_active || self.coordinator.store.lock().groups.contains_key(id))
+            .then_some(())
+            .ok_or(ErrorCode::GroupIdNotFound)
+    }
+
+    pub(crate) fn offsets(&self, id: &str) -> BTreeMap<PartitionKey, CommittedOffset> {
+        self.coordinator.store.lock().groups.get(id).map(|group| group.offsets.clone()).unwrap_or_default()
+    }
+
+    /// Returns the id, the protocol type and the state of each group.
+    pub(crate) fn list(&self) -> Vec<(String, String, &'static str)> {
+        let (active, stored) = (self.coordinator.lock(), self.coordinator.store.lock());
+        let idle = stored.groups.iter().filter(|(id, _)| !active.groups.contains_key(*id));
+        let idle = idle.map(|(id, group)| (id.clone(), group.generation.protocol_type.clone(), "Empty"));
+        let active = active
+            .groups
+            .iter()
+            .map(|(id, group)| (id.clone(), group.protocol_type().to_owned(), group.state()));
+        idle.chain(active).collect()
+    }
+}

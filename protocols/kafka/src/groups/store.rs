@@ -1,0 +1,276 @@
+//! The replicated state of consumer groups, all of which is also kept in memory.
+//!
+//! ```text
+//! key                                               value
+//! g | group                                         Generation
+//! o | topic id u128 | partition i32 | group         CommittedOffset
+//! ```
+//! Numbers in keys are big-endian. Values and entries are MessagePack with named fields. An entry is a group and a
+//! [`Change`]. Its result is empty, unless the entry was outdated.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+};
+
+use api::{ReadTier, StateChanges, StateMachine, StateStore};
+use bytes::{Buf, Bytes};
+use core_types::{DecodeError, Error};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+
+const GENERATION: u8 = b'g';
+const OFFSET: u8 = b'o';
+/// Length of the key of an offset without its group.
+const OFFSET_KEY_BYTES: usize = 21;
+/// Memory of a group, a member or an offset, without the texts and bytes in it.
+const ITEM_BYTES: usize = 256;
+
+/// Id of a topic, and number of a partition.
+pub(crate) type PartitionKey = (u128, i32);
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct CommittedOffset {
+    pub(crate) offset: i64,
+    pub(crate) leader_epoch: i32,
+    pub(crate) metadata: String,
+    /// Time of the commit, in milliseconds since 1970.
+    pub(crate) committed_ms: u64,
+}
+
+/// The members of a group and their assignments, after a rebalance.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Generation {
+    pub(crate) number: i32,
+    /// Kind of the members, such as `consumer`.
+    pub(crate) protocol_type: String,
+    /// The method of assignment that the members have agreed on.
+    pub(crate) protocol: String,
+    /// Id of the member that assigns the partitions.
+    pub(crate) leader: String,
+    pub(crate) members: BTreeMap<String, MemberRecord>,
+    /// Time of the rebalance, in milliseconds since 1970.
+    pub(crate) completed_ms: u64,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct MemberRecord {
+    /// Name of a static member, which it keeps when it restarts.
+    pub(crate) instance_id: Option<String>,
+    pub(crate) client_id: String,
+    pub(crate) host: String,
+    pub(crate) session_timeout_ms: u64,
+    pub(crate) rebalance_timeout_ms: u64,
+    /// The methods of assignment that the member knows, the preferred one first, each with the member's subscription.
+    pub(crate) protocols: Vec<(String, Bytes)>,
+    pub(crate) assignment: Bytes,
+}
+
+impl MemberRecord {
+    /// Returns the subscription for a method of assignment.
+    pub(crate) fn metadata(&self, protocol: &str) -> Option<&Bytes> {
+        self.protocols.iter().find(|(name, _)| name == protocol).map(|(_, metadata)| metadata)
+    }
+
+    pub(crate) fn memory_bytes(&self) -> usize {
+        let protocols: usize =
+            self.protocols.iter().map(|(name, metadata)| 64 + name.len() + metadata.len()).sum();
+        let names = self.client_id.len() + self.instance_id.as_ref().map_or(0, String::len);
+        2 * ITEM_BYTES + names + protocols + self.assignment.len()
+    }
+}
+
+/// A change of one group.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum Change {
+    /// Stores offsets, unless a later generation than this one is stored.
+    Commit {
+        generation: i32,
+        offsets: Vec<(PartitionKey, CommittedOffset)>,
+    },
+    SetGeneration(Generation),
+    /// Deletes the offsets of these partitions that were committed before a time.
+    DeleteOffsets {
+        partitions: Vec<PartitionKey>,
+        before_ms: u64,
+    },
+    /// Deletes the group if it has neither members nor offsets.
+    DeleteIfUnused,
+    Delete,
+}
+
+impl Change {
+    /// Returns the entry that makes this change to a group.
+    pub(super) fn entry(&self, group_id: &str) -> Bytes {
+        encode(&(group_id, self)).into()
+    }
+
+    /// Returns whether the change may go ahead while memory is short. Members must always be able to leave.
+    pub(super) fn frees_memory(&self) -> bool {
+        match self {
+            Change::Commit { .. } => false,
+            Change::SetGeneration(generation) => generation.members.is_empty(),
+            Change::DeleteOffsets { .. } | Change::DeleteIfUnused | Change::Delete => true,
+        }
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct StoredGroup {
+    pub(super) generation: Generation,
+    pub(super) offsets: BTreeMap<PartitionKey, CommittedOffset>,
+}
+
+impl StoredGroup {
+    fn memory_bytes(&self, id: &str) -> usize {
+        let Generation { protocol_type, members, .. } = &self.generation;
+        let offsets: usize = self.offsets.values().map(|offset| ITEM_BYTES / 2 + offset.metadata.len()).sum();
+        ITEM_BYTES
+            + id.len()
+            + protocol_type.len()
+            + offsets
+            + members.values().map(MemberRecord::memory_bytes).sum::<usize>()
+    }
+
+    /// Applies a change. Returns false if the group no longer exists.
+    fn apply(&mut self, id: &str, change: Change, changes: &mut StateChanges) -> bool {
+        match change {
+            Change::Commit { offsets, .. } => {
+                for (key, offset) in offsets {
+                    changes.put(offset_key(id, key), encode(&offset));
+                    self.offsets.insert(key, offset);
+                }
+            }
+            Change::SetGeneration(generation) => {
+                changes.put(generation_key(id), encode(&generation));
+                self.generation = generation;
+            }
+            Change::DeleteOffsets { partitions, before_ms } => {
+                for key in partitions {
+                    if self.offsets.get(&key).is_some_and(|offset| offset.committed_ms < before_ms) {
+                        self.offsets.remove(&key);
+                        changes.delete(offset_key(id, key));
+                    }
+                }
+            }
+            Change::DeleteIfUnused if !(self.offsets.is_empty() && self.generation.members.is_empty()) => {}
+            Change::DeleteIfUnused | Change::Delete => {
+                self.offsets.keys().for_each(|key| changes.delete(offset_key(id, *key)));
+                changes.delete(generation_key(id));
+                return false;
+            }
+        }
+        *self != StoredGroup::default()
+    }
+}
+
+#[derive(Default)]
+pub(super) struct StoredGroups {
+    pub(super) groups: BTreeMap<String, StoredGroup>,
+    memory_bytes: usize,
+}
+
+/// The state machine of all consumer groups. Clones share the state.
+#[derive(Clone, Default)]
+pub(crate) struct GroupStore(Arc<Mutex<StoredGroups>>);
+
+impl GroupStore {
+    pub(super) fn lock(&self) -> MutexGuard<'_, StoredGroups> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl StateMachine for GroupStore {
+    fn apply(&mut self, _index: u64, entry: &[u8], changes: &mut StateChanges) -> Result<Bytes, Error> {
+        let (id, change): (String, Change) = decode(entry)?;
+        let state = &mut *self.lock();
+        let stored_generation = state.groups.get(&id).map_or(0, |group| group.generation.number);
+        if matches!(change, Change::Commit { generation, .. } if generation < stored_generation) {
+            return Ok(Bytes::from_static(b"outdated"));
+        }
+        let removed = state.groups.remove(&id).inspect(|group| state.memory_bytes -= group.memory_bytes(&id));
+        let mut group = removed.unwrap_or_default();
+        if group.apply(&id, change, changes) {
+            state.memory_bytes += group.memory_bytes(&id);
+            state.groups.insert(id, group);
+        }
+        Ok(Bytes::new())
+    }
+
+    fn restore(&mut self, stored: Arc<dyn StateStore>) -> Result<(), Error> {
+        let mut groups: BTreeMap<String, StoredGroup> = BTreeMap::new();
+        let id = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+        for record in stored.scan(&[], None, ReadTier::Disk)? {
+            let (key, value) = record?;
+            match &key[..] {
+                [GENERATION, group @ ..] => groups.entry(id(group)).or_default().generation = decode(&value)?,
+                [OFFSET, rest @ ..] if key.len() >= OFFSET_KEY_BYTES => {
+                    let mut rest = rest;
+                    let partition = (rest.get_u128(), rest.get_i32());
+                    groups.entry(id(rest)).or_default().offsets.insert(partition, decode(&value)?);
+                }
+                _ => return Err(DecodeError("key of a consumer group").into()),
+            }
+        }
+        let memory_bytes = groups.iter().map(|(id, group)| group.memory_bytes(id)).sum();
+        *self.lock() = StoredGroups { groups, memory_bytes };
+        Ok(())
+    }
+
+    fn memory_bytes(&self) -> usize {
+        self.lock().memory_bytes
+    }
+}
+
+fn generation_key(id: &str) -> Vec<u8> {
+    [&[GENERATION], id.as_bytes()].concat()
+}
+
+fn offset_key(id: &str, (topic, partition): PartitionKey) -> Vec<u8> {
+    [&[OFFSET][..], &topic.to_be_bytes(), &partition.to_be_bytes(), id.as_bytes()].concat()
+}
+
+fn encode(value: &impl Serialize) -> Vec<u8> {
+    rmp_serde::to_vec_named(value).expect("all records can be written to memory")
+}
+
+fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
+    rmp_serde::from_slice(bytes).map_err(|_| DecodeError("record of a consumer group"))
+}
+
+#[cfg(test)]
+mod tests {
+    use replicated_state::testing::{MemoryState, TestGroup};
+
+    use super::*;
+
+    fn commit(generation: i32, partition: i32, committed_ms: u64) -> Change {
+        let offset = CommittedOffset { offset: 5, leader_epoch: 0, metadata: "m".to_owned(), committed_ms };
+        Change::Commit { generation, offsets: vec![((u128::MAX, partition), offset)] }
+    }
+
+    #[test]
+    fn a_restart_finds_the_same_groups_without_outdated_or_deleted_offsets() {
+        let (store, disk) = (GroupStore::default(), MemoryState::default());
+        let raft_group = TestGroup::new(Box::new(store.clone()), disk.same());
+        let members = [("m".to_owned(), MemberRecord::default())].into();
+        for (id, change) in [
+            ("a", Change::SetGeneration(Generation { number: 2, members, ..Generation::default() })),
+            ("a", commit(2, 0, 10)),
+            ("a", commit(3, 1, 20)),
+            ("a", commit(1, 2, 30)),
+            ("a", Change::DeleteOffsets { partitions: vec![(u128::MAX, 0), (u128::MAX, 1)], before_ms: 20 }),
+            ("a", Change::DeleteIfUnused),
+            ("b", commit(0, 0, 10)),
+            ("b", Change::Delete),
+            ("c", Change::DeleteOffsets { partitions: Vec::new(), before_ms: 0 }),
+        ] {
+            raft_group.replay(change.entry(id));
+        }
+        let restarted = GroupStore::default();
+        TestGroup::new(Box::new(restarted.clone()), disk);
+        assert_eq!(store.memory_bytes(), restarted.memory_bytes());
+        let groups = &restarted.lock().groups;
+        assert_eq!(store.lock().groups, *groups);
+        assert!(groups.keys().eq(["a"]) && groups["a"].offsets.keys().eq([&(u128::MAX, 1)]));
+    }
+}

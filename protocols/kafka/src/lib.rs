@@ -1,0 +1,29 @@
+//! Implements the client protocol of Apache Kafka, on [`api::Logs`].
+//!
+//! - `connection` splits the bytes of a client into requests, and answers them in order.
+//! - `ops` lists the APIs with their versions, and executes them. `messages` defines their fields.
+//! - `batch_check` and `records` look into record batches.
+//! - `groups` coordinates consumer groups, and stores their offsets in a Raft group.
+
+#[macro_use]
+mod wire;
+
+mod batch_check;
+mod client;
+mod compression;
+mod connection;
+mod errors;
+mod groups;
+mod messages;
+mod ops;
+mod records;
+mod retention;
+mod server;
+mod service;
+mod settings;
+mod topic_settings;
+
+pub use server::PROTOCOL;
+
+/// The protocol's name in metrics, log lines, resources, and the addresses of nodes.
+const NAME: &str = "kafka";

@@ -1,0 +1,105 @@
+//! Messages for the offsets that consumer groups commit.
+
+use crate::errors::ErrorCode;
+
+requests! {
+    OffsetCommitRequest {
+        group_id: String,
+        generation_id_or_member_epoch: i32 = -1,
+        member_id: String,
+        group_instance_id: Option<String> [7..],
+        retention_time_ms: i64 [..=4] = -1,
+        topics: Vec<OffsetCommitRequestTopic>,
+    }
+    OffsetCommitRequestTopic {
+        name: String [..=9],
+        topic_id: u128 [10..],
+        partitions: Vec<OffsetCommitRequestPartition>,
+    }
+    OffsetCommitRequestPartition {
+        partition_index: i32,
+        committed_offset: i64,
+        committed_leader_epoch: i32 [6..] = -1,
+        committed_metadata: Option<String>,
+    }
+    OffsetFetchRequest {
+        group_id: String [..=7],
+        topics: Option<Vec<OffsetFetchRequestTopics>> [..=7],
+        groups: Vec<OffsetFetchRequestGroup> [8..],
+        require_stable: bool [7..],
+    }
+    OffsetFetchRequestGroup {
+        group_id: String,
+        member_id: Option<String> [9..],
+        member_epoch: i32 [9..] = -1,
+        topics: Option<Vec<OffsetFetchRequestTopics>>,
+    }
+    OffsetFetchRequestTopics {
+        name: String [..=9],
+        topic_id: u128 [10..],
+        partition_indexes: Vec<i32>,
+    }
+    OffsetDeleteRequest {
+        group_id: String,
+        topics: Vec<OffsetDeleteRequestTopic>,
+    }
+    OffsetDeleteRequestTopic {
+        name: String,
+        partitions: Vec<OffsetDeleteRequestPartition>,
+    }
+    OffsetDeleteRequestPartition {
+        partition_index: i32,
+    }
+}
+
+responses! {
+    OffsetCommitResponse {
+        throttle_time_ms: i32 [3..],
+        topics: Vec<OffsetCommitResponseTopic>,
+    }
+    OffsetCommitResponseTopic {
+        name: String [..=9],
+        topic_id: u128 [10..],
+        partitions: Vec<OffsetCommitResponsePartition>,
+    }
+    OffsetCommitResponsePartition {
+        partition_index: i32,
+        error_code: ErrorCode,
+    }
+    OffsetFetchResponse {
+        throttle_time_ms: i32 [3..],
+        topics: Vec<OffsetFetchResponseTopics> [..=7],
+        error_code: ErrorCode [2..=7],
+        groups: Vec<OffsetFetchResponseGroup> [8..],
+    }
+    OffsetFetchResponseGroup {
+        group_id: String,
+        topics: Vec<OffsetFetchResponseTopics>,
+        error_code: ErrorCode,
+    }
+    OffsetFetchResponseTopics {
+        name: String [..=9],
+        topic_id: u128 [10..],
+        partitions: Vec<OffsetFetchResponsePartitions>,
+    }
+    OffsetFetchResponsePartitions {
+        partition_index: i32,
+        committed_offset: i64,
+        committed_leader_epoch: i32 [5..] = -1,
+        metadata: Option<String>,
+        error_code: ErrorCode,
+    }
+    OffsetDeleteResponse {
+        error_code: ErrorCode,
+        throttle_time_ms: i32,
+        topics: Vec<OffsetDeleteResponseTopic>,
+    }
+    OffsetDeleteResponseTopic {
+        name: String,
+        partitions: Vec<OffsetDeleteResponsePartition>,
+    }
+    OffsetDeleteResponsePartition {
+        partition_index: i32,
+        error_code: ErrorCode,
+    }
+}

@@ -1,0 +1,197 @@
+//! Messages that write and read records.
+
+use bytes::Bytes;
+
+use crate::{errors::ErrorCode, wire::Pieces};
+
+requests! {
+    ProduceRequest {
+        transactional_id: Option<String>,
+        acks: i16,
+        timeout_ms: i32,
+        topic_data: Vec<TopicProduceData>,
+    }
+    TopicProduceData {
+        name: String [..=12],
+        topic_id: u128 [13..],
+        partition_data: Vec<PartitionProduceData>,
+    }
+    PartitionProduceData {
+        index: i32,
+        records: Option<Bytes>,
+    }
+    FetchRequest {
+        replica_id: i32 [..=14] = -1,
+        max_wait_ms: i32,
+        min_bytes: i32,
+        max_bytes: i32 = i32::MAX,
+        isolation_level: i8,
+        session_id: i32 [7..],
+        session_epoch: i32 [7..] = -1,
+        topics: Vec<FetchTopic>,
+        forgotten_topics_data: Vec<ForgottenTopic> [7..],
+        rack_id: String [11..],
+    }
+    FetchTopic {
+        topic: String [..=12],
+        topic_id: u128 [13..],
+        partitions: Vec<FetchPartition>,
+    }
+    FetchPartition {
+        partition: i32,
+        current_leader_epoch: i32 [9..] = -1,
+        fetch_offset: i64,
+        last_fetched_epoch: i32 [12..] = -1,
+        log_start_offset: i64 [5..] = -1,
+        partition_max_bytes: i32,
+    }
+    ForgottenTopic {
+        topic: String [..=12],
+        topic_id: u128 [13..],
+        partitions: Vec<i32>,
+    }
+    ListOffsetsRequest {
+        replica_id: i32,
+        isolation_level: i8 [2..],
+        topics: Vec<ListOffsetsTopic>,
+        timeout_ms: i32 [10..],
+    }
+    ListOffsetsTopic {
+        name: String,
+        partitions: Vec<ListOffsetsPartition>,
+    }
+    ListOffsetsPartition {
+        partition_index: i32,
+        current_leader_epoch: i32 [4..] = -1,
+        timestamp: i64,
+    }
+    OffsetForLeaderEpochRequest {
+        replica_id: i32 [3..] = -2,
+        topics: Vec<OffsetForLeaderTopic>,
+    }
+    OffsetForLeaderTopic {
+        topic: String,
+        partitions: Vec<OffsetForLeaderPartition>,
+    }
+    OffsetForLeaderPartition {
+        partition: i32,
+        current_leader_epoch: i32 = -1,
+        leader_epoch: i32,
+    }
+    DeleteRecordsRequest {
+        topics: Vec<DeleteRecordsTopic>,
+        timeout_ms: i32,
+    }
+    DeleteRecordsTopic {
+        name: String,
+        partitions: Vec<DeleteRecordsPartition>,
+    }
+    DeleteRecordsPartition {
+        partition_index: i32,
+        offset: i64,
+    }
+    InitProducerIdRequest {
+        transactional_id: Option<String>,
+        transaction_timeout_ms: i32,
+        producer_id: i64 [3..] = -1,
+        producer_epoch: i16 [3..] = -1,
+    }
+}
+
+responses! {
+    ProduceResponse {
+        responses: Vec<TopicProduceResponse>,
+        throttle_time_ms: i32,
+    }
+    TopicProduceResponse {
+        name: String [..=12],
+        topic_id: u128 [13..],
+        partition_responses: Vec<PartitionProduceResponse>,
+    }
+    PartitionProduceResponse {
+        index: i32,
+        error_code: ErrorCode,
+        base_offset: i64,
+        log_append_time_ms: i64 = -1,
+        log_start_offset: i64 [5..] = -1,
+        record_errors: Vec<BatchIndexAndErrorMessage> [8..],
+        error_message: Option<String> [8..],
+    }
+    BatchIndexAndErrorMessage {
+        batch_index: i32,
+        batch_index_error_message: Option<String>,
+    }
+    FetchResponse {
+        throttle_time_ms: i32,
+        error_code: ErrorCode [7..],
+        session_id: i32 [7..],
+        responses: Vec<FetchableTopicResponse>,
+    }
+    FetchableTopicResponse {
+        topic: String [..=12],
+        topic_id: u128 [13..],
+        partitions: Vec<PartitionData>,
+    }
+    PartitionData {
+        partition_index: i32,
+        error_code: ErrorCode,
+        high_watermark: i64,
+        last_stable_offset: i64 = -1,
+        log_start_offset: i64 [5..] = -1,
+        aborted_transactions: Option<Vec<AbortedTransaction>>,
+        preferred_read_replica: i32 [11..] = -1,
+        records: Pieces,
+    }
+    AbortedTransaction {
+        producer_id: i64,
+        first_offset: i64,
+    }
+    ListOffsetsResponse {
+        throttle_time_ms: i32 [2..],
+        topics: Vec<ListOffsetsTopicResponse>,
+    }
+    ListOffsetsTopicResponse {
+        name: String,
+        partitions: Vec<ListOffsetsPartitionResponse>,
+    }
+    ListOffsetsPartitionResponse {
+        partition_index: i32,
+        error_code: ErrorCode,
+        timestamp: i64 = -1,
+        offset: i64 = -1,
+        leader_epoch: i32 [4..] = -1,
+    }
+    OffsetForLeaderEpochResponse {
+        throttle_time_ms: i32,
+        topics: Vec<OffsetForLeaderTopicResult>,
+    }
+    OffsetForLeaderTopicResult {
+        topic: String,
+        partitions: Vec<EpochEndOffset>,
+    }
+    EpochEndOffset {
+        error_code: ErrorCode,
+        partition: i32,
+        leader_epoch: i32 = -1,
+        end_offset: i64 = -1,
+    }
+    DeleteRecordsResponse {
+        throttle_time_ms: i32,
+        topics: Vec<DeleteRecordsTopicResult>,
+    }
+    DeleteRecordsTopicResult {
+        name: String,
+        partitions: Vec<DeleteRecordsPartitionResult>,
+    }
+    DeleteRecordsPartitionResult {
+        partition_index: i32,
+        low_watermark: i64,
+        error_code: ErrorCode,
+    }
+    InitProducerIdResponse {
+        throttle_time_ms: i32,
+        error_code: ErrorCode,
+        producer_id: i64 = -1,
+        producer_epoch: i16,
+    }
+}

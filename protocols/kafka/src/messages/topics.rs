@@ -1,0 +1,163 @@
+//! Messages that create, change and delete topics.
+
+use crate::errors::ErrorCode;
+
+requests! {
+    CreateTopicsRequest {
+        topics: Vec<CreatableTopic>,
+        timeout_ms: i32 = 60000,
+        validate_only: bool,
+    }
+    CreatableTopic {
+        name: String,
+        num_partitions: i32,
+        replication_factor: i16,
+        assignments: Vec<CreatableReplicaAssignment>,
+        configs: Vec<CreatableTopicConfig>,
+    }
+    CreatableReplicaAssignment {
+        partition_index: i32,
+        broker_ids: Vec<i32>,
+    }
+    CreatableTopicConfig {
+        name: String,
+        value: Option<String>,
+    }
+    DeleteTopicsRequest {
+        topics: Vec<DeleteTopicState> [6..],
+        topic_names: Vec<String> [..=5],
+        timeout_ms: i32,
+    }
+    DeleteTopicState {
+        name: Option<String>,
+        topic_id: u128,
+    }
+    CreatePartitionsRequest {
+        topics: Vec<CreatePartitionsTopic>,
+        timeout_ms: i32,
+        validate_only: bool,
+    }
+    CreatePartitionsTopic {
+        name: String,
+        count: i32,
+        assignments: Option<Vec<CreatePartitionsAssignment>>,
+    }
+    CreatePartitionsAssignment {
+        broker_ids: Vec<i32>,
+    }
+    DescribeConfigsRequest {
+        resources: Vec<DescribeConfigsResource>,
+        include_synonyms: bool,
+        include_documentation: bool [3..],
+    }
+    DescribeConfigsResource {
+        resource_type: i8,
+        resource_name: String,
+        configuration_keys: Option<Vec<String>>,
+    }
+    AlterConfigsRequest {
+        resources: Vec<AlterConfigsResource>,
+        validate_only: bool,
+    }
+    AlterConfigsResource {
+        resource_type: i8,
+        resource_name: String,
+        configs: Vec<AlterableConfig>,
+    }
+    AlterableConfig {
+        name: String,
+        value: Option<String>,
+    }
+    IncrementalAlterConfigsRequest {
+        resources: Vec<IncrementalAlterConfigsResource>,
+        validate_only: bool,
+    }
+    IncrementalAlterConfigsResource {
+        resource_type: i8,
+        resource_name: String,
+        configs: Vec<IncrementalAlterableConfig>,
+    }
+    IncrementalAlterableConfig {
+        name: String,
+        config_operation: i8,
+        value: Option<String>,
+    }
+}
+
+responses! {
+    CreateTopicsResponse {
+        throttle_time_ms: i32,
+        topics: Vec<CreatableTopicResult>,
+    }
+    CreatableTopicResult {
+        name: String,
+        topic_id: u128 [7..],
+        error_code: ErrorCode,
+        error_message: Option<String>,
+        num_partitions: i32 [5..] = -1,
+        replication_factor: i16 [5..] = -1,
+        configs: Option<Vec<CreatableTopicConfigs>> [5..],
+    }
+    CreatableTopicConfigs {
+        name: String,
+        value: Option<String>,
+        read_only: bool,
+        config_source: i8 = -1,
+        is_sensitive: bool,
+    }
+    DeleteTopicsResponse {
+        throttle_time_ms: i32,
+        responses: Vec<DeletableTopicResult>,
+    }
+    DeletableTopicResult {
+        name: Option<String>,
+        topic_id: u128 [6..],
+        error_code: ErrorCode,
+        error_message: Option<String> [5..],
+    }
+    CreatePartitionsResponse {
+        throttle_time_ms: i32,
+        results: Vec<CreatePartitionsTopicResult>,
+    }
+    CreatePartitionsTopicResult {
+        name: String,
+        error_code: ErrorCode,
+        error_message: Option<String>,
+    }
+    DescribeConfigsResponse {
+        throttle_time_ms: i32,
+        results: Vec<DescribeConfigsResult>,
+    }
+    DescribeConfigsResult {
+        error_code: ErrorCode,
+        error_message: Option<String>,
+        resource_type: i8,
+        resource_name: String,
+        configs: Vec<DescribeConfigsResourceResult>,
+    }
+    DescribeConfigsResourceResult {
+        name: String,
+        value: Option<String>,
+        read_only: bool,
+        config_source: i8 = -1,
+        is_sensitive: bool,
+        synonyms: Vec<DescribeConfigsSynonym>,
+        config_type: i8 [3..],
+        documentation: Option<String> [3..],
+    }
+    DescribeConfigsSynonym {
+        name: String,
+        value: Option<String>,
+        source: i8,
+    }
+    AlterConfigsResponse {
+        throttle_time_ms: i32,
+        responses: Vec<AlterConfigsResourceResponse>,
+    }
+    AlterConfigsResourceResponse {
+        error_code: ErrorCode,
+        error_message: Option<String>,
+        resource_type: i8,
+        resource_name: String,
+    }
+}

@@ -1,0 +1,196 @@
+//! Lists the APIs with their versions, and begins the execution of a request.
+//!
+//! Each API has the versions that Kafka 4.3 has. What is not in [`APIS`] is not announced, and ends the connection.
+
+mod admin;
+mod call;
+mod fetch;
+mod group_admin;
+mod list_offsets;
+mod login;
+mod membership;
+mod metadata;
+mod offsets;
+mod produce;
+
+use std::{ops::RangeInclusive, sync::Arc};
+
+use bytes::{BufMut, Bytes};
+use core_types::DecodeError;
+use metrics::Counter;
+use protocol_common::{BoxFuture, request_counter};
+
+pub(crate) use self::call::Response;
+use self::call::{Call, respond};
+use crate::{
+    NAME,
+    client::{Client, SaslStep},
+    errors::ErrorCode,
+    messages::{ApiVersion, ApiVersionsRequest, ApiVersionsResponse},
+    wire::Reader,
+};
+
+const PRODUCE: i16 = 0;
+const API_VERSIONS: i16 = 18;
+/// The APIs that a client may use before its login.
+const BEFORE_LOGIN: [i16; 3] = [API_VERSIONS, 17, 36];
+const NEVER: i16 = i16::MAX;
+
+struct Api {
+    key: i16,
+    name: &'static str,
+    versions: RangeInclusive<i16>,
+    /// First flexible version.
+    flexible_from: i16,
+    /// Decodes the body of a request, and begins its execution.
+    begin: fn(Call, &mut Reader) -> Result<BoxFuture<Response>, DecodeError>,
+}
+
+/// Defines [`APIS`]. A row has the key, the name, the versions, the first flexible version, and the function.
+macro_rules! apis {
+    ($($key:expr, $name:literal, $versions:expr, $flexible_from:expr, $execute:path;)*) => {
+        static APIS: &[Api] = &[$(Api {
+            key: $key,
+            name: $name,
+            versions: $versions,
+            flexible_from: $flexible_from,
+            begin: |call, reader| Ok(Box::pin($execute(call, reader.read()?))),
+        }),*];
+    };
+}
+
+apis! {
+    PRODUCE, "Produce", 3..=13, 9, produce::produce;
+    1, "Fetch", 4..=18, 12, fetch::fetch;
+    2, "ListOffsets", 1..=11, 6, list_offsets::list_offsets;
+    3, "Metadata", 0..=13, 9, metadata::metadata;
+    8, "OffsetCommit", 2..=10, 8, offsets::offset_commit;
+    9, "OffsetFetch", 1..=10, 6, offsets::offset_fetch;
+    10, "FindCoordinator", 0..=6, 3, membership::find_coordinator;
+    11, "JoinGroup", 0..=9, 6, membership::join_group;
+    12, "Heartbeat", 0..=4, 4, membership::heartbeat;
+    13, "LeaveGroup", 0..=5, 4, membership::leave_group;
+    14, "SyncGroup", 0..=5, 4, membership::sync_group;
+    15, "DescribeGroups", 0..=6, 5, group_admin::describe_groups;
+    16, "ListGroups", 0..=5, 3, group_admin::list_groups;
+    17, "SaslHandshake", 0..=1, NEVER, login::sasl_handshake;
+    API_VERSIONS, "ApiVersions", 0..=4, 3, api_versions;
+    19, "CreateTopics", 2..=7, 5, admin::create_topics;
+    20, "DeleteTopics", 1..=6, 4, admin::delete_topics;
+    21, "DeleteRecords", 0..=2, 2, admin::delete_records;
+    22, "InitProducerId", 0..=5, 2, produce::init_producer_id;
+    23, "OffsetForLeaderEpoch", 2..=4, 4, list_offsets::offset_for_leader_epoch;
+    32, "DescribeConfigs", 1..=4, 4, admin::describe_configs;
+    33, "AlterConfigs", 0..=2, 2, admin::alter_configs;
+    36, "SaslAuthenticate", 0..=2, 2, login::sasl_authenticate;
+    37, "CreatePartitions", 0..=3, 2, admin::create_partitions;
+    42, "DeleteGroups", 0..=2, 2, group_admin::delete_groups;
+    44, "IncrementalAlterConfigs", 0..=1, 1, admin::incremental_alter_configs;
+    47, "OffsetDelete", 0..=0, NEVER, offsets::offset_delete;
+    60, "DescribeCluster", 0..=2, 0, metadata::describe_cluster;
+}
+
+/// Counts the requests of each API, in the order of [`APIS`].
+pub(crate) struct Counters(Vec<Counter>);
+
+impl Counters {
+    pub(crate) fn new() -> Counters {
+        Counters(APIS.iter().map(|api| request_counter(NAME, api.name)).collect())
+    }
+}
+
+/// A request that has begun. Only a Produce request does anything before its response is polled.
+pub(crate) struct Execution {
+    pub(crate) response: BoxFuture<Response>,
+    /// `true` if the next request may begin before this one is answered.
+    pub(crate) lets_next_begin: bool,
+    pub(crate) version: i16,
+    pub(crate) is_flexible: bool,
+    /// `None` if the response has no header.
+    correlation_id: Option<i32>,
+    has_flexible_header: bool,
+}
+
+impl Execution {
+    /// Creates an execution whose response has version 0.
+    fn plain(correlation_id: Option<i32>, response: BoxFuture<Response>) -> Execution {
+        Execution {
+            response,
+            lets_next_begin: false,
+            version: 0,
+            is_flexible: false,
+            correlation_id,
+            has_flexible_header: false,
+        }
+    }
+
+    pub(crate) fn write_header(&self, out: &mut Vec<u8>) {
+        self.correlation_id.into_iter().for_each(|id| out.put_i32(id));
+        if self.has_flexible_header {
+            out.push(0);
+        }
+    }
+}
+
+/// Begins to execute a request. If it is not valid, the connection ends after the responses to the earlier ones.
+pub(crate) fn begin(client: &Arc<Client>, request: Bytes, counters: &Counters) -> Execution {
+    if *client.sasl_step() == SaslStep::BareCredentials {
+        return Execution::plain(None, Box::pin(login::bare_credentials(client.clone(), request)));
+    }
+    decode(client, Reader::new(request), counters).unwrap_or_else(|error| {
+        tracing::info!(address = %client.address, %error, "closing the connection of a client of Kafka");
+        let client = client.clone();
+        let dismissal = async move {
+            client.dismiss();
+            None
+        };
+        Execution::plain(None, Box::pin(dismissal))
+    })
+}
+
+fn decode(client: &Arc<Client>, mut reader: Reader, counters: &Counters) -> Result<Execution, DecodeError> {
+    let (key, version, correlation_id): (i16, i16, i32) = (reader.read()?, reader.read()?, reader.read()?);
+    let (api, counter) =
+        APIS.iter().zip(&counters.0).find(|(api, _)| api.key == key).ok_or(DecodeError("API"))?;
+    if !api.versions.contains(&version) {
+        let versions = (key == API_VERSIONS).then(|| list_apis(ErrorCode::UnsupportedVersion));
+        let response = versions.ok_or(DecodeError("version of the API"))?;
+        return Ok(Execution::plain(Some(correlation_id), Box::pin(async { response })));
+    }
+    if !BEFORE_LOGIN.contains(&key) && !client.is_admitted() {
+        return Err(DecodeError("request without a login"));
+    }
+    counter.increment(1);
+    // The client id has the old format in all versions.
+    let call = Call { client: client.clone(), version, client_id: reader.read()? };
+    let is_flexible = version >= api.flexible_from;
+    (reader.version, reader.is_flexible) = (version, is_flexible);
+    reader.skip_tagged_fields()?;
+    Ok(Execution {
+        response: (api.begin)(call, &mut reader)?,
+        lets_next_begin: key == PRODUCE,
+        version,
+        is_flexible,
+        correlation_id: Some(correlation_id),
+        // A client must be able to read this header before it knows the versions.
+        has_flexible_header: is_flexible && key != API_VERSIONS,
+    })
+}
+
+async fn api_versions(_: Call, _: ApiVersionsRequest) -> Response {
+    list_apis(ErrorCode::None)
+}
+
+fn list_apis(error_code: ErrorCode) -> Response {
+    let describe = |api: &Api| ApiVersion {
+        api_key: api.key,
+        // Like Kafka, the server announces versions of Produce that it rejects. Otherwise librdkafka does not compress.
+        min_version: if api.key == PRODUCE { 0 } else { *api.versions.start() },
+        max_version: *api.versions.end(),
+    };
+    respond(ApiVersionsResponse {
+        error_code,
+        api_keys: APIS.iter().map(describe).collect(),
+        ..Default::default()
+    })
+}

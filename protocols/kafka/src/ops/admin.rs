@@ -1,0 +1,11 @@
+//! Executes the operations that create, configure and delete topics.
+
+mod configs;
+mod creation;
+mod deletion;
+
+pub(super) use self::{
+    configs::{alter_configs, describe_configs, incremental_alter_configs},
+    creation::{create_partitions, create_topics},
+    deletion::{delete_records, delete_topics},
+};

@@ -1,0 +1,198 @@
+//! Executes DescribeConfigs, AlterConfigs and IncrementalAlterConfigs. Only the settings of topics can be changed.
+
+use std::collections::BTreeMap;
+
+use api::{Permission, TopicChange};
+
+use crate::{
+    client::Target,
+    errors::{ErrorCode, KafkaError},
+    messages::{
+        AlterConfigsRequest, AlterConfigsResourceResponse, AlterConfigsResponse, DescribeConfigsRequest,
+        DescribeConfigsResource, DescribeConfigsResourceResult, DescribeConfigsResponse,
+        DescribeConfigsResult, DescribeConfigsSynonym, IncrementalAlterConfigsRequest,
+        IncrementalAlterableConfig,
+    },
+    ops::call::{Call, Response, distinct, respond},
+    service::broker_id,
+    settings::Settings,
+    topic_settings::{self, CLEANUP_POLICY, TOPIC_SETTINGS, TopicSetting},
+};
+
+/// Types of resources.
+const TOPIC: i8 = 2;
+const BROKER: i8 = 4;
+/// Sources of values.
+const FROM_TOPIC: i8 = 1;
+const FROM_NODE: i8 = 4;
+const FROM_DEFAULT: i8 = 5;
+/// Operations of IncrementalAlterConfigs.
+const SET: i8 = 0;
+const DELETE: i8 = 1;
+const APPEND: i8 = 2;
+
+/// New values of settings. `None` restores the default.
+type Changes = BTreeMap<String, Option<String>>;
+
+pub(crate) async fn describe_configs(call: Call, request: DescribeConfigsRequest) -> Response {
+    let mut results = Vec::new();
+    for resource in
+        distinct(request.resources, |resource| (resource.resource_type, resource.resource_name.clone()))
+    {
+        let (mut configs, error) = match describe(&call, &resource).await {
+            Ok(configs) => (configs, KafkaError::default()),
+            Err(error) => (Vec::new(), error),
+        };
+        let keys = resource.configuration_keys.unwrap_or_default();
+        configs.retain(|config| keys.is_empty() || keys.contains(&config.name));
+        for config in configs.iter_mut().filter(|_| request.include_synonyms) {
+            let (name, value) = (config.name.clone(), config.value.clone());
+            config.synonyms.push(DescribeConfigsSynonym { name, value, source: config.config_source });
+        }
+        let (resource_type, resource_name) = (resource.resource_type, resource.resource_name);
+        results.push(DescribeConfigsResult {
+            error_code: error.code,
+            error_message: error.message,
+            resource_type,
+            resource_name,
+            configs,
+        });
+    }
+    respond(DescribeConfigsResponse { results, ..Default::default() })
+}
+
+async fn describe(
+    call: &Call,
+    resource: &DescribeConfigsResource,
+) -> Result<Vec<DescribeConfigsResourceResult>, KafkaError> {
+    let (service, name) = (&call.service, &resource.resource_name);
+    match resource.resource_type {
+        TOPIC => {
+            call.check_visible(Target::Topic(name))?;
+            Ok(describe_settings(&service.current_topic(name).await?.settings, &service.settings).collect())
+        }
+        // The empty name stands for the values that clients have set for all brokers.
+        BROKER if name.is_empty() => call.check_cluster(Permission::Describe).map(|()| Vec::new()),
+        BROKER if *name == broker_id(service.local()).to_string() => {
+            call.check_cluster(Permission::Describe).map(|()| describe_node(&service.settings))
+        }
+        _ => Err(KafkaError::new(ErrorCode::InvalidRequest, "only topics and this broker have configs")),
+    }
+}
+
+/// Describes all settings of a topic. `given` contains those that the user has set.
+pub(super) fn describe_settings(
+    given: &BTreeMap<String, String>,
+    settings: &Settings,
+) -> impl Iterator<Item = DescribeConfigsResourceResult> {
+    TOPIC_SETTINGS.iter().map(|setting| DescribeConfigsResourceResult {
+        name: setting.name.to_owned(),
+        value: Some(given.get(setting.name).cloned().unwrap_or_else(|| setting.default_value(settings))),
+        config_source: if given.contains_key(setting.name) { FROM_TOPIC } else { FROM_DEFAULT },
+        config_type: setting.type_number(),
+        ..Default::default()
+    })
+}
+
+/// Describes the settings of this node, under the names that they have in Kafka.
+fn describe_node(settings: &Settings) -> Vec<DescribeConfigsResourceResult> {
+    let values = [
+        ("auto.create.topics.enable", settings.auto_create_topics.to_string()),
+        ("default.replication.factor", 1.to_string()),
+        ("group.initial.rebalance.delay.ms", settings.initial_rebalance_delay_ms.to_string()),
+        ("group.min.session.timeout.ms", settings.min_session_timeout_ms.to_string()),
+        ("log.retention.check.interval.ms", settings.retention_check_ms.to_string()),
+        ("log.retention.ms", settings.retention_ms.to_string()),
+        ("num.partitions", settings.partitions.to_string()),
+        ("offsets.retention.minutes", (settings.offsets_retention_ms / 60_000).to_string()),
+        ("socket.request.max.bytes", settings.max_request_bytes.to_string()),
+    ];
+    let describe = |(name, value): (&str, String)| DescribeConfigsResourceResult {
+        name: name.to_owned(),
+        value: Some(value),
+        read_only: true,
+        config_source: FROM_NODE,
+        ..Default::default()
+    };
+    values.map(describe).into()
+}
+
+/// Replaces all settings of topics.
+pub(crate) async fn alter_configs(call: Call, request: AlterConfigsRequest) -> Response {
+    let mut responses = Vec::new();
+    for resource in request.resources {
+        let given = topic_settings::check_all(
+            resource.configs.iter().map(|config| (&*config.name, config.value.as_deref())),
+        );
+        let changes = given.map(|mut given| {
+            TOPIC_SETTINGS
+                .iter()
+                .map(|setting| (setting.name.to_owned(), given.remove(setting.name)))
+                .collect()
+        });
+        responses.push(
+            alter(&call, (resource.resource_type, resource.resource_name), changes, request.validate_only)
+                .await,
+        );
+    }
+    respond(AlterConfigsResponse { responses, ..Default::default() })
+}
+
+/// Changes some settings of topics. The response has the fields of that of AlterConfigs.
+pub(crate) async fn incremental_alter_configs(
+    call: Call,
+    request: IncrementalAlterConfigsRequest,
+) -> Response {
+    let mut responses = Vec::new();
+    for resource in request.resources {
+        let changes =
+            resource.configs.iter().map(|config| Ok((config.name.clone(), new_value(config)?))).collect();
+        responses.push(
+            alter(&call, (resource.resource_type, resource.resource_name), changes, request.validate_only)
+                .await,
+        );
+    }
+    respond(AlterConfigsResponse { responses, ..Default::default() })
+}
+
+fn new_value(config: &IncrementalAlterableConfig) -> Result<Option<String>, KafkaError> {
+    let setting = TopicSetting::named(&config.name)?;
+    match config.config_operation {
+        SET => setting.check(config.value.as_deref()).map(Some),
+        DELETE => Ok(None),
+        // This is the only list, and it can have only one element.
+        APPEND if setting.name == CLEANUP_POLICY => setting.check(config.value.as_deref()).map(Some),
+        _ => Err(KafkaError::new(
+            ErrorCode::InvalidConfig,
+            format!("{} can only be set or deleted", setting.name),
+        )),
+    }
+}
+
+async fn alter(
+    call: &Call,
+    (resource_type, resource_name): (i8, String),
+    changes: Result<Changes, KafkaError>,
+    validate_only: bool,
+) -> AlterConfigsResourceResponse {
+    let altered = async {
+        if resource_type != TOPIC {
+            let why =
+                "only the configs of topics can be changed; a node has the section `kafka` in its settings";
+            return Err(KafkaError::new(ErrorCode::InvalidRequest, why));
+        }
+        call.check(Permission::Alter, Target::Topic(&resource_name))?;
+        let change = TopicChange::Configure {
+            id: call.service.current_topic(&resource_name).await?.id,
+            settings: changes?,
+        };
+        if validate_only { Ok(()) } else { call.service.change_topics(change).await }
+    };
+    let error = altered.await.err().unwrap_or_default();
+    AlterConfigsResourceResponse {
+        error_code: error.code,
+        error_message: error.message,
+        resource_type,
+        resource_name,
+    }
+}

@@ -1,0 +1,148 @@
+//! Executes Fetch: returns stored batches, and waits for new ones if there are too few.
+//!
+//! The server begins no fetch sessions, so every request names all its partitions.
+
+use std::{
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use api::{Action, BatchSelection, FoundBatches, Permission, Topic, completion};
+use tokio::sync::Notify;
+
+use super::{
+    call::{Call, Response, respond},
+    list_offsets::check_epoch,
+};
+use crate::{
+    errors::{ErrorCode, KafkaError},
+    messages::{FetchPartition, FetchRequest, FetchResponse, FetchableTopicResponse, PartitionData},
+    wire::Pieces,
+};
+
+/// Maximum size of the batches in a response, unless the first batch is larger.
+const MAX_BYTES: usize = 8 << 20;
+/// The same limit while less than [`SCARCE_BYTES`] of memory are free for all connections.
+const MAX_BYTES_IF_SCARCE: usize = 256 << 10;
+const SCARCE_BYTES: usize = 128 << 20;
+/// The value of `isolation_level` for `read_committed`.
+const READ_COMMITTED: i8 = 1;
+
+/// One pass over the partitions of a request.
+struct Pass<'a> {
+    call: &'a Call,
+    max_bytes: usize,
+    bytes: usize,
+    /// `true` if waiting is useless: a partition has an error, or more batches than fit.
+    is_final: bool,
+    /// Notified when one of the partitions gets a batch.
+    waiter: Weak<Notify>,
+}
+
+pub(super) async fn fetch(call: Call, request: FetchRequest) -> Response {
+    if request.session_id != 0 && request.session_epoch > 0 {
+        return respond(FetchResponse {
+            error_code: ErrorCode::FetchSessionIdNotFound,
+            ..Default::default()
+        });
+    }
+    let (clock, mut shutdown) = (&call.service.clock, call.service.shutdown.clone());
+    let deadline =
+        clock.time_since_boot() + Duration::from_millis(request.max_wait_ms.try_into().unwrap_or(0));
+    let appended = Arc::new(Notify::new());
+    loop {
+        let limit = if call.budget.has_room(SCARCE_BYTES) { MAX_BYTES } else { MAX_BYTES_IF_SCARCE };
+        let max_bytes = usize::try_from(request.max_bytes).unwrap_or(0).min(limit);
+        let mut pass =
+            Pass { call: &call, max_bytes, bytes: 0, is_final: false, waiter: Arc::downgrade(&appended) };
+        let responses = pass.read_all(&request).await;
+        let wait = clock.time_until(deadline);
+        if pass.is_final
+            || pass.bytes as i64 >= request.min_bytes.into()
+            || wait.is_zero()
+            || shutdown.is_given()
+        {
+            return respond(FetchResponse { responses, ..Default::default() });
+        }
+        drop(responses);
+        runtime::select! {
+            () = appended.notified() => {}
+            () = runtime::time::sleep(wait) => {}
+            () = shutdown.wait() => {}
+        }
+    }
+}
+
+impl Pass<'_> {
+    async fn read_all(&mut self, request: &FetchRequest) -> Vec<FetchableTopicResponse> {
+        let mut responses = Vec::new();
+        for wanted in &request.topics {
+            let topic = self.call.topic(&wanted.topic, wanted.topic_id, Some(Permission::Read));
+            let mut partitions = Vec::new();
+            for partition in &wanted.partitions {
+                let mut data = match self.read(&topic, partition).await {
+                    Ok(found) => self.take(found, partition),
+                    Err(error) => {
+                        PartitionData { error_code: error.code, high_watermark: -1, ..Default::default() }
+                    }
+                };
+                self.is_final |= data.error_code != ErrorCode::None;
+                data.aborted_transactions = (request.isolation_level == READ_COMMITTED).then(Vec::new);
+                partitions.push(PartitionData { partition_index: partition.partition, ..data });
+            }
+            responses.push(FetchableTopicResponse {
+                topic: wanted.topic.clone(),
+                topic_id: wanted.topic_id,
+                partitions,
+            });
+        }
+        responses
+    }
+
+    /// Returns the number of bytes that a partition may add to the response.
+    fn room(&self, wanted: &FetchPartition) -> usize {
+        usize::try_from(wanted.partition_max_bytes)
+            .unwrap_or(0)
+            .min(self.max_bytes.saturating_sub(self.bytes))
+    }
+
+    async fn read(
+        &self,
+        topic: &Result<Arc<Topic>, KafkaError>,
+        wanted: &FetchPartition,
+    ) -> Result<FoundBatches, KafkaError> {
+        let logs = &self.call.service.store.logs;
+        let (permit, group) = self.call.partition(topic, wanted.partition, Action::Read)?;
+        check_epoch(wanted.current_leader_epoch)?;
+        if self.is_final && self.bytes > 0 && self.max_bytes.saturating_sub(self.bytes) < self.max_bytes / 8 {
+            // The response is nearly full, so reading further files would mostly be in vain.
+            let offsets = logs.offsets(permit, group).map_err(KafkaError::of_partition)?;
+            return Ok(FoundBatches { offsets, ..Default::default() });
+        }
+        // The waiter must be known before the read, or it could miss a batch.
+        logs.notify_on_append(group, self.waiter.clone());
+        let (completion, found) = completion();
+        let selection = BatchSelection::From { offset: wanted.fetch_offset, max_bytes: self.room(wanted) };
+        logs.read(permit, group, selection, completion);
+        found.await.map_err(KafkaError::of_partition)
+    }
+
+    fn take(&mut self, found: FoundBatches, wanted: &FetchPartition) -> PartitionData {
+        let (offsets, mut records) = (found.offsets, Pieces(found.pieces));
+        self.is_final |= found.has_more;
+        // Only the first batch of a response may exceed the limits.
+        if self.bytes > 0 && records.bytes() > self.room(wanted) {
+            (records, self.is_final) = (Pieces::default(), true);
+        }
+        self.bytes += records.bytes();
+        let is_in_range = (offsets.start..=offsets.end).contains(&wanted.fetch_offset);
+        PartitionData {
+            error_code: if is_in_range { ErrorCode::None } else { ErrorCode::OffsetOutOfRange },
+            high_watermark: offsets.end,
+            last_stable_offset: offsets.end,
+            log_start_offset: offsets.start,
+            records,
+            ..Default::default()
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! Executes ListGroups, DescribeGroups and DeleteGroups.
+
+use api::Permission;
+
+use super::call::{Call, Response, distinct, respond};
+use crate::{
+    client::Target,
+    errors::ErrorCode,
+    groups::Change,
+    messages::{
+        DeletableGroupResult, DeleteGroupsRequest, DeleteGroupsResponse, DescribeGroupsRequest,
+        DescribeGroupsResponse, DescribedGroup, ListGroupsRequest, ListGroupsResponse, ListedGroup,
+    },
+};
+
+const GROUP_TYPE: &str = "classic";
+
+/// Lists the groups that this node coordinates. Clients ask all brokers.
+pub(super) async fn list_groups(call: Call, request: ListGroupsRequest) -> Response {
+    let mut groups = match call.service.coordinator.confirm_leadership().await {
+        Ok(leadership) => leadership.list(),
+        // An empty list would be wrong while no node coordinates the groups.
+        Err(_) if call.service.coordinator.leader().is_some_and(|leader| leader != call.service.local()) => {
+            Vec::new()
+        }
+        Err(_) => {
+            return respond(ListGroupsResponse {
+                error_code: ErrorCode::CoordinatorNotAvailable,
+                ..Default::default()
+            });
+        }
+    };
+    let passes = |filter: &[String], value| {
+        filter.is_empty() || filter.iter().any(|name| name.eq_ignore_ascii_case(value))
+    };
+    let has_type = passes(&request.types_filter, GROUP_TYPE);
+    groups.retain(|(id, _, state)| {
+        has_type && passes(&request.states_filter, state) && call.may_see(Target::Group(id))
+    });
+    let groups = groups.into_iter().map(|(group_id, protocol_type, state)| ListedGroup {
+        group_id,
+        protocol_type,
+        group_state: state.to_owned(),
+        group_type: GROUP_TYPE.to_owned(),
+    });
+    respond(ListGroupsResponse { groups: groups.collect(), ..Default::default() })
+}
+
+pub(super) async fn describe_groups(call: Call, request: DescribeGroupsRequest) -> Response {
+    let mut groups = Vec::new();
+    for group_id in distinct(request.groups, String::clone) {
+        let described = match describe(&call, &group_id).await {
+            Ok(described) => described,
+            Err(ErrorCode::GroupIdNotFound) if call.version < 6 => {
+                DescribedGroup { group_state: "Dead".to_owned(), ..Default::default() }
+            }
+            Err(error_code) => {
+                DescribedGroup { error_code, group_state: "Dead".to_owned(), ..Default::default() }
+            }
+        };
+        groups.push(DescribedGroup { group_id, ..described });
+    }
+    respond(DescribeGroupsResponse { groups, ..Default::default() })
+}
+
+async fn describe(call: &Call, group_id: &str) -> Result<DescribedGroup, ErrorCode> {
+    call.check_visible(Target::Group(group_id))?;
+    let leadership = call.service.coordinator.confirm_leadership().await?;
+    leadership.check_exists(group_id)?;
+    leadership.with_group(group_id, |group, _| Ok(group.describe()))
+}
+
+pub(super) async fn delete_groups(call: Call, request: DeleteGroupsRequest) -> Response {
+    let mut results = Vec::new();
+    for group_id in request.groups_names {
+        results.push(DeletableGroupResult {
+            error_code: ErrorCode::of(delete(&call, &group_id).await),
+            group_id,
+        });
+    }
+    respond(DeleteGroupsResponse { results, ..Default::default() })
+}
+
+async fn delete(call: &Call, group_id: &str) -> Result<(), ErrorCode> {
+    call.check(Permission::Drop, Target::Group(group_id))?;
+    let leadership = call.service.coordinator.confirm_leadership().await?;
+    leadership.check_exists(group_id)?;
+    leadership
+        .change(
+            group_id,
+            |group, _| if group.is_empty() { Ok(Change::Delete) } else { Err(ErrorCode::NonEmptyGroup) },
+        )
+        .await
+}

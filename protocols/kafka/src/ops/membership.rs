@@ -1,0 +1,167 @@
+//! Executes the operations of the members of consumer groups.
+
+use api::Permission;
+
+use super::call::{Call, Response, respond};
+use crate::{
+    client::Target,
+    errors::{ErrorCode, KafkaError},
+    groups::{Group, Join, MemberName, MemberRecord, Now},
+    messages::{
+        Coordinator, FindCoordinatorRequest, FindCoordinatorResponse, HeartbeatRequest, HeartbeatResponse,
+        JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, LeaveGroupResponse, MemberIdentity,
+        MemberResponse, SyncGroupRequest, SyncGroupResponse,
+    },
+    service::{Broker, broker_id},
+};
+
+/// The value of `key_type` for consumer groups.
+const GROUP: i8 = 0;
+const MAX_SESSION_TIMEOUT_MS: i32 = 1_800_000;
+/// Maximum length of the client id within a member id, in bytes.
+const CLIENT_ID_BYTES: usize = 128;
+
+pub(super) async fn find_coordinator(call: Call, request: FindCoordinatorRequest) -> Response {
+    let leader = call.service.coordinator.leader();
+    let broker = call.service.brokers().into_iter().find(|broker| Some(broker.node) == leader);
+    let find = |key: String| match check_coordinator(&call, request.key_type, &key, broker.as_ref()) {
+        Ok(Broker { node, host, port, .. }) => Coordinator {
+            key,
+            node_id: broker_id(*node),
+            host: host.clone(),
+            port: *port,
+            ..Default::default()
+        },
+        Err(KafkaError { code, message }) => Coordinator {
+            key,
+            node_id: -1,
+            port: -1,
+            error_code: code,
+            error_message: message,
+            ..Default::default()
+        },
+    };
+    if call.version >= 4 {
+        let coordinators = request.coordinator_keys.into_iter().map(find).collect();
+        return respond(FindCoordinatorResponse { coordinators, ..Default::default() });
+    }
+    let Coordinator { node_id, host, port, error_code, error_message, .. } = find(request.key);
+    respond(FindCoordinatorResponse { node_id, host, port, error_code, error_message, ..Default::default() })
+}
+
+fn check_coordinator<'b>(
+    call: &Call,
+    key_type: i8,
+    key: &str,
+    broker: Option<&'b Broker>,
+) -> Result<&'b Broker, KafkaError> {
+    if key_type != GROUP {
+        return Err(KafkaError::new(
+            ErrorCode::InvalidRequest,
+            "transactions and share groups are not supported yet",
+        ));
+    }
+    call.check_visible(Target::Group(key))?;
+    let why = "the Raft group `kafka` has no leader, or its leader has no listener `kafka`";
+    broker.ok_or_else(|| KafkaError::new(ErrorCode::CoordinatorNotAvailable, why))
+}
+
+/// Calls `act` with a group of which the client may be a member.
+async fn as_member<T>(
+    call: &Call,
+    group_id: &str,
+    act: impl FnOnce(&mut Group, Now) -> Result<T, ErrorCode>,
+) -> Result<T, ErrorCode> {
+    call.check(Permission::Read, Target::Group(group_id))?;
+    if group_id.is_empty() {
+        return Err(ErrorCode::InvalidGroupId);
+    }
+    call.service.coordinator.confirm_leadership().await?.with_group(group_id, act)
+}
+
+pub(super) async fn join_group(call: Call, request: JoinGroupRequest) -> Response {
+    let member_id = request.member_id.clone();
+    let mut response = join(&call, request).await.unwrap_or_else(|error_code| JoinGroupResponse {
+        error_code,
+        member_id,
+        ..Default::default()
+    });
+    if call.version < 7 {
+        response.protocol_name.get_or_insert_default();
+    }
+    respond(response)
+}
+
+async fn join(call: &Call, request: JoinGroupRequest) -> Result<JoinGroupResponse, ErrorCode> {
+    let (service, session_timeout_ms) = (&call.service, request.session_timeout_ms);
+    if !(service.settings.min_session_timeout_ms..=MAX_SESSION_TIMEOUT_MS).contains(&session_timeout_ms) {
+        return Err(ErrorCode::InvalidSessionTimeout);
+    }
+    let client_id = &call.client_id[..call.client_id.floor_char_boundary(CLIENT_ID_BYTES)];
+    let join = Join {
+        member_id: request.member_id,
+        new_id: format!("{client_id}-{:032x}", service.entropy.uuid()),
+        protocol_type: request.protocol_type,
+        member: MemberRecord {
+            instance_id: request.group_instance_id,
+            client_id: call.client_id.clone(),
+            host: format!("/{}", call.address),
+            session_timeout_ms: session_timeout_ms as u64,
+            rebalance_timeout_ms: request
+                .rebalance_timeout_ms
+                .try_into()
+                .unwrap_or(session_timeout_ms as u64),
+            protocols: request
+                .protocols
+                .into_iter()
+                .map(|protocol| (protocol.name, protocol.metadata))
+                .collect(),
+            assignment: Default::default(),
+        },
+        asks_for_id: call.version >= 4,
+        can_skip_assignment: call.version >= 9,
+        initial_delay_ms: service.settings.initial_rebalance_delay_ms,
+    };
+    service.coordinator.admit(join.member.memory_bytes() + request.group_id.len())?;
+    let answer = as_member(call, &request.group_id, |group, now| group.join(join, now)).await?;
+    answer.await.unwrap_or(Err(ErrorCode::NotCoordinator))
+}
+
+pub(super) async fn sync_group(call: Call, request: SyncGroupRequest) -> Response {
+    let group_id = request.group_id.clone();
+    let synced = match as_member(&call, &group_id, |group, now| group.sync(request, now)).await {
+        Ok(answer) => answer.await.unwrap_or(Err(ErrorCode::NotCoordinator)),
+        Err(code) => Err(code),
+    };
+    respond(synced.unwrap_or_else(|error_code| SyncGroupResponse { error_code, ..Default::default() }))
+}
+
+pub(super) async fn heartbeat(call: Call, request: HeartbeatRequest) -> Response {
+    let name = MemberName { id: &request.member_id, instance_id: request.group_instance_id.as_deref() };
+    let result =
+        as_member(&call, &request.group_id, |group, now| group.heartbeat(name, request.generation_id, now))
+            .await;
+    respond(HeartbeatResponse { error_code: ErrorCode::of(result), ..Default::default() })
+}
+
+pub(super) async fn leave_group(call: Call, mut request: LeaveGroupRequest) -> Response {
+    let is_single = call.version < 3;
+    if is_single {
+        request.members.push(MemberIdentity { member_id: request.member_id, ..Default::default() });
+    }
+    let left = as_member(&call, &request.group_id, |group, now| {
+        let leave = |MemberIdentity { member_id, group_instance_id, .. }| {
+            let left =
+                group.leave(MemberName { id: &member_id, instance_id: group_instance_id.as_deref() }, now);
+            MemberResponse { error_code: ErrorCode::of(left), member_id, group_instance_id }
+        };
+        Ok(request.members.into_iter().map(leave).collect::<Vec<_>>())
+    });
+    respond(match left.await {
+        Ok(members) if is_single => {
+            LeaveGroupResponse { error_code: members[0].error_code, ..Default::default() }
+        }
+        Ok(members) => LeaveGroupResponse { members, ..Default::default() },
+        Err(error_code) => LeaveGroupResponse { error_code, ..Default::default() },
+    })
+}

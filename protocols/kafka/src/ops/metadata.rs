@@ -1,0 +1,131 @@
+//! Executes Metadata and DescribeCluster, which tell clients the brokers and the leaders of partitions.
+
+use std::sync::Arc;
+
+use api::{Permission, RecordBatchHeader, Topic, TopicPartition};
+
+use super::call::{Call, Response, distinct, respond};
+use crate::{
+    client::Target,
+    errors::{ErrorCode, KafkaError},
+    messages::{
+        DescribeClusterBroker, DescribeClusterRequest, DescribeClusterResponse, MetadataRequest,
+        MetadataRequestTopic, MetadataResponse, MetadataResponseBroker, MetadataResponsePartition,
+        MetadataResponseTopic,
+    },
+    service::{Broker, broker_id, check_topic_name},
+};
+
+/// The value of `endpoint_type` that asks for brokers, not for controllers.
+const BROKERS: i8 = 1;
+
+pub(super) async fn metadata(call: Call, request: MetadataRequest) -> Response {
+    let brokers = call.service.brokers();
+    let mut topics = Vec::new();
+    // Version 0 has no null, and asks for all topics with an empty list.
+    match request.topics.filter(|named| call.version > 0 || !named.is_empty()) {
+        None => {
+            let all = call.service.store.logs.topics();
+            let visible = all.iter().filter(|topic| call.may_see(Target::Topic(&topic.name)));
+            topics.extend(visible.map(|topic| describe(topic, &brokers)));
+        }
+        Some(named) => {
+            let named = named.into_iter().map(by_name_or_id).collect();
+            for named in distinct(named, |named| (named.name.clone(), named.topic_id)) {
+                topics.push(match find_or_create(&call, &named, request.allow_auto_topic_creation).await {
+                    Ok(topic) => describe(&topic, &brokers),
+                    Err(KafkaError { code, .. }) => MetadataResponseTopic {
+                        error_code: code,
+                        name: named.name.or_else(|| (call.version < 12).then(String::new)),
+                        topic_id: named.topic_id,
+                        ..Default::default()
+                    },
+                });
+            }
+        }
+    }
+    let brokers = brokers.into_iter().map(|Broker { node, host, port, rack, .. }| MetadataResponseBroker {
+        node_id: broker_id(node),
+        host,
+        port,
+        rack: Some(rack),
+    });
+    respond(MetadataResponse {
+        brokers: brokers.collect(),
+        cluster_id: Some(call.service.cluster_id()),
+        // Every node can change topics.
+        controller_id: broker_id(call.service.local()),
+        topics,
+        ..Default::default()
+    })
+}
+
+/// Removes the name of a topic that has an id.
+fn by_name_or_id(named: MetadataRequestTopic) -> MetadataRequestTopic {
+    MetadataRequestTopic { name: named.name.filter(|_| named.topic_id == 0), ..named }
+}
+
+async fn find_or_create(
+    call: &Call,
+    named: &MetadataRequestTopic,
+    may_create: bool,
+) -> Result<Arc<Topic>, KafkaError> {
+    let (service, name) = (&call.service, named.name.as_deref().unwrap_or_default());
+    let found = call.topic(name, named.topic_id, None);
+    if !found.as_ref().is_err_and(|error| error.code == ErrorCode::UnknownTopicOrPartition) {
+        return found;
+    }
+    check_topic_name(name)?;
+    if !(may_create && service.settings.auto_create_topics) {
+        return found;
+    }
+    call.check(Permission::Create, Target::Topic(name))?;
+    if let Ok(nodes) = service.place(service.settings.partitions as usize)
+        && let Err(error) = service.create_topic(name, [].into(), nodes).await
+    {
+        // Another client may have been faster.
+        tracing::debug!(name, ?error, "could not create a topic at its first use");
+    }
+    call.topic(name, 0, None).map_err(|_| ErrorCode::LeaderNotAvailable.into())
+}
+
+fn describe(topic: &Topic, brokers: &[Broker]) -> MetadataResponseTopic {
+    let describe_partition = |(partition_index, partition): (i32, &TopicPartition)| {
+        let (id, is_live) =
+            (broker_id(partition.node), brokers.iter().any(|broker| broker.node == partition.node));
+        MetadataResponsePartition {
+            error_code: if is_live { ErrorCode::None } else { ErrorCode::LeaderNotAvailable },
+            partition_index,
+            leader_id: if is_live { id } else { -1 },
+            leader_epoch: RecordBatchHeader::LEADER_EPOCH,
+            replica_nodes: vec![id],
+            isr_nodes: vec![id],
+            offline_replicas: if is_live { Vec::new() } else { vec![id] },
+        }
+    };
+    let partitions = (0..).zip(&topic.partitions).map(describe_partition).collect();
+    MetadataResponseTopic {
+        name: Some(topic.name.clone()),
+        topic_id: topic.id,
+        partitions,
+        ..Default::default()
+    }
+}
+
+pub(super) async fn describe_cluster(call: Call, request: DescribeClusterRequest) -> Response {
+    if request.endpoint_type != BROKERS {
+        let error_message = Some("this cluster has only brokers, and no controllers".to_owned());
+        let error_code = ErrorCode::MismatchedEndpointType;
+        return respond(DescribeClusterResponse { error_code, error_message, ..Default::default() });
+    }
+    let brokers = call.service.brokers().into_iter().map(|Broker { node, host, port, rack, .. }| {
+        DescribeClusterBroker { broker_id: broker_id(node), host, port, rack: Some(rack), is_fenced: false }
+    });
+    let (cluster_id, controller_id) = (call.service.cluster_id(), broker_id(call.service.local()));
+    respond(DescribeClusterResponse {
+        cluster_id,
+        controller_id,
+        brokers: brokers.collect(),
+        ..Default::default()
+    })
+}

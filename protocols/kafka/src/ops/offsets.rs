@@ -1,0 +1,198 @@
+//! Executes OffsetCommit, OffsetFetch and OffsetDelete.
+//!
+//! Offsets are stored by the ids of their topics. So a topic that is created again has none.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use api::{Permission, Topic};
+
+use super::call::{Call, Response, distinct, respond};
+use crate::{
+    client::Target,
+    errors::{ErrorCode, KafkaError},
+    groups::{Change, CommittedOffset, MemberName, PartitionKey},
+    messages::*,
+};
+
+/// Maximum size of the text that a consumer stores with an offset, in bytes.
+const MAX_METADATA_BYTES: usize = 4096;
+/// Maximum size of these texts in one request.
+const MAX_COMMIT_BYTES: usize = 4 << 20;
+
+fn partition_key(topic: &Result<Arc<Topic>, KafkaError>, index: i32) -> Result<PartitionKey, ErrorCode> {
+    let topic = topic.as_ref().map_err(|error| error.code)?;
+    let exists = usize::try_from(index).is_ok_and(|index| index < topic.partitions.len());
+    exists.then_some((topic.id, index)).ok_or(ErrorCode::UnknownTopicOrPartition)
+}
+
+pub(super) async fn offset_commit(call: Call, mut request: OffsetCommitRequest) -> Response {
+    let (mut topics, mut offsets, committed_ms) = (Vec::new(), Vec::new(), call.service.wall_ms());
+    let allowed = call.check(Permission::Read, Target::Group(&request.group_id));
+    for wanted in std::mem::take(&mut request.topics) {
+        let topic =
+            allowed.clone().and_then(|()| call.topic(&wanted.name, wanted.topic_id, Some(Permission::Read)));
+        let accept = |partition: OffsetCommitRequestPartition| {
+            let (partition_index, metadata) =
+                (partition.partition_index, partition.committed_metadata.unwrap_or_default());
+            let fits = if metadata.len() <= MAX_METADATA_BYTES {
+                Ok(())
+            } else {
+                Err(ErrorCode::OffsetMetadataTooLarge)
+            };
+            let accepted = fits.and(partition_key(&topic, partition_index)).map(|key| {
+                let (offset, leader_epoch) = (partition.committed_offset, partition.committed_leader_epoch);
+                offsets.push((key, CommittedOffset { offset, leader_epoch, metadata, committed_ms }));
+            });
+            OffsetCommitResponsePartition { partition_index, error_code: ErrorCode::of(accepted) }
+        };
+        let partitions = wanted.partitions.into_iter().map(accept).collect();
+        topics.push(OffsetCommitResponseTopic { name: wanted.name, topic_id: wanted.topic_id, partitions });
+    }
+    if !offsets.is_empty() {
+        let error_code = ErrorCode::of(commit(&call, &request, offsets).await);
+        let partitions = topics.iter_mut().flat_map(|topic| &mut topic.partitions);
+        partitions
+            .filter(|partition| partition.error_code == ErrorCode::None)
+            .for_each(|partition| partition.error_code = error_code);
+    }
+    respond(OffsetCommitResponse { topics, ..Default::default() })
+}
+
+async fn commit(
+    call: &Call,
+    request: &OffsetCommitRequest,
+    offsets: Vec<(PartitionKey, CommittedOffset)>,
+) -> Result<(), ErrorCode> {
+    if offsets.iter().map(|(_, offset)| offset.metadata.len() + 64).sum::<usize>() > MAX_COMMIT_BYTES {
+        return Err(ErrorCode::InvalidCommitOffsetSize);
+    }
+    let name = MemberName { id: &request.member_id, instance_id: request.group_instance_id.as_deref() };
+    let leadership = call.service.coordinator.confirm_leadership().await?;
+    let committed = leadership.change(&request.group_id, |group, now| {
+        Ok(Change::Commit {
+            generation: group.check_commit(name, request.generation_id_or_member_epoch, now)?,
+            offsets,
+        })
+    });
+    committed.await
+}
+
+pub(super) async fn offset_fetch(call: Call, request: OffsetFetchRequest) -> Response {
+    if call.version >= 8 {
+        let mut groups = Vec::new();
+        for group in distinct(request.groups, |group| group.group_id.clone()) {
+            let (topics, error_code) = match fetch(&call, &group.group_id, group.topics).await {
+                Ok(topics) => (topics, ErrorCode::None),
+                Err(code) => (Vec::new(), code),
+            };
+            groups.push(OffsetFetchResponseGroup { group_id: group.group_id, topics, error_code });
+        }
+        return respond(OffsetFetchResponse { groups, ..Default::default() });
+    }
+    let wanted = request.topics;
+    let (topics, error_code) = match fetch(&call, &request.group_id, wanted.clone()).await {
+        Ok(topics) => (topics, ErrorCode::None),
+        // Version 1 has no field for the error of the group.
+        Err(code) => {
+            (wanted.into_iter().flatten().map(|topic| describe_all(topic, |_| Err(code))).collect(), code)
+        }
+    };
+    respond(OffsetFetchResponse { topics, error_code, ..Default::default() })
+}
+
+/// Returns the offsets of the `wanted` partitions, or all offsets of the group.
+async fn fetch(
+    call: &Call,
+    group_id: &str,
+    wanted: Option<Vec<OffsetFetchRequestTopics>>,
+) -> Result<Vec<OffsetFetchResponseTopics>, ErrorCode> {
+    call.check_visible(Target::Group(group_id))?;
+    let mut offsets = call.service.coordinator.confirm_leadership().await?.offsets(group_id);
+    let wanted = wanted.unwrap_or_else(|| visible_partitions(call, &offsets));
+    let wanted = distinct(wanted, |topic| (topic.name.clone(), topic.topic_id));
+    let describe_topic = |mut wanted: OffsetFetchRequestTopics| {
+        wanted.partition_indexes = distinct(wanted.partition_indexes, i32::clone);
+        let topic = call.topic(&wanted.name, wanted.topic_id, None);
+        describe_all(wanted, |index| match partition_key(&topic, index) {
+            Err(ErrorCode::UnknownTopicOrPartition) => Ok(None),
+            key => Ok(offsets.remove(&key?)),
+        })
+    };
+    Ok(wanted.into_iter().map(describe_topic).collect())
+}
+
+/// Returns the partitions of `offsets` whose topics exist, and may be seen by the client.
+fn visible_partitions(
+    call: &Call,
+    offsets: &BTreeMap<PartitionKey, CommittedOffset>,
+) -> Vec<OffsetFetchRequestTopics> {
+    let (keys, topics): (Vec<_>, _) = (offsets.keys().collect(), call.service.store.logs.topics());
+    let of_topic = |keys: &[&PartitionKey]| {
+        let topic = topics.with_id(keys[0].0).filter(|topic| call.may_see(Target::Topic(&topic.name)))?;
+        let partition_indexes = keys.iter().map(|(_, index)| *index).collect();
+        Some(OffsetFetchRequestTopics { name: topic.name.clone(), topic_id: topic.id, partition_indexes })
+    };
+    keys.chunk_by(|one, next| one.0 == next.0).filter_map(of_topic).collect()
+}
+
+fn describe_all(
+    topic: OffsetFetchRequestTopics,
+    mut offset_of: impl FnMut(i32) -> Result<Option<CommittedOffset>, ErrorCode>,
+) -> OffsetFetchResponseTopics {
+    let describe = |partition_index| {
+        let none = OffsetFetchResponsePartitions {
+            partition_index,
+            committed_offset: -1,
+            metadata: Some(String::new()),
+            ..Default::default()
+        };
+        match offset_of(partition_index) {
+            Ok(Some(found)) => OffsetFetchResponsePartitions {
+                committed_offset: found.offset,
+                committed_leader_epoch: found.leader_epoch,
+                metadata: Some(found.metadata),
+                ..none
+            },
+            result => OffsetFetchResponsePartitions { error_code: ErrorCode::of(result), ..none },
+        }
+    };
+    let partitions = topic.partition_indexes.into_iter().map(describe).collect();
+    OffsetFetchResponseTopics { name: topic.name, topic_id: topic.topic_id, partitions }
+}
+
+pub(super) async fn offset_delete(call: Call, request: OffsetDeleteRequest) -> Response {
+    respond(match delete(&call, request).await {
+        Ok(topics) => OffsetDeleteResponse { topics, ..Default::default() },
+        Err(error_code) => OffsetDeleteResponse { error_code, ..Default::default() },
+    })
+}
+
+async fn delete(
+    call: &Call,
+    request: OffsetDeleteRequest,
+) -> Result<Vec<OffsetDeleteResponseTopic>, ErrorCode> {
+    call.check(Permission::Drop, Target::Group(&request.group_id))?;
+    let leadership = call.service.coordinator.confirm_leadership().await?;
+    leadership.check_exists(&request.group_id)?;
+    let mut topics = Vec::new();
+    let deleted = leadership.change(&request.group_id, |group, _| {
+        let (subscribed, mut partitions) =
+            (group.subscribed_topics().ok_or(ErrorCode::NonEmptyGroup)?, Vec::new());
+        for wanted in request.topics {
+            let topic = match call.topic(&wanted.name, 0, Some(Permission::Read)) {
+                Ok(_) if subscribed.contains(&wanted.name) => Err(ErrorCode::GroupSubscribedToTopic.into()),
+                topic => topic,
+            };
+            let accept = |OffsetDeleteRequestPartition { partition_index }| {
+                let accepted = partition_key(&topic, partition_index).map(|key| partitions.push(key));
+                OffsetDeleteResponsePartition { partition_index, error_code: ErrorCode::of(accepted) }
+            };
+            topics.push(OffsetDeleteResponseTopic {
+                partitions: wanted.partitions.into_iter().map(accept).collect(),
+                name: wanted.name,
+            });
+        }
+        Ok(Change::DeleteOffsets { partitions, before_ms: u64::MAX })
+    });
+    deleted.await.map(|()| topics)
+}

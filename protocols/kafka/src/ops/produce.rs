@@ -1,0 +1,121 @@
+//! Executes Produce and InitProducerId. With every value of `acks`, a batch is durable before it counts.
+
+use std::sync::Arc;
+
+use api::{Action, AppendOutcome, CompletionFuture, Permission, Topic, completion};
+use runtime::deferred_wakeups;
+
+use super::call::{Call, Response, respond};
+use crate::{
+    batch_check::{self, BatchRules},
+    errors::{ErrorCode, KafkaError},
+    messages::{
+        InitProducerIdRequest, InitProducerIdResponse, PartitionProduceData, PartitionProduceResponse,
+        ProduceRequest, ProduceResponse, TopicProduceResponse,
+    },
+    topic_settings,
+};
+
+/// First version of Produce that allows Zstandard.
+const ZSTD_VERSION: i16 = 7;
+
+/// A batch that waits for the disk.
+struct Append {
+    outcome: CompletionFuture<AppendOutcome>,
+    append_time: Option<i64>,
+    start_offset: i64,
+}
+
+/// Appends the batches at once, so that they are in the order of the requests. Returns the future response.
+pub(super) fn produce(call: Call, request: ProduceRequest) -> impl Future<Output = Response> {
+    let acks = request.acks;
+    let mut topics = Vec::new();
+    // The event loop gets all batches of the request together.
+    deferred_wakeups::coalesce_wakeups(|| {
+        for data in request.topic_data {
+            let topic = match acks {
+                -1..=1 => call.topic(&data.name, data.topic_id, Some(Permission::Write)),
+                _ => Err(ErrorCode::InvalidRequiredAcks.into()),
+            };
+            let appends: Vec<_> =
+                data.partition_data.iter().map(|data| (data.index, append(&call, &topic, data))).collect();
+            topics.push((
+                TopicProduceResponse { name: data.name, topic_id: data.topic_id, ..Default::default() },
+                appends,
+            ));
+        }
+    });
+    async move {
+        let (mut response, mut has_failed) = (ProduceResponse::default(), false);
+        for (mut topic, appends) in topics {
+            for (index, append) in appends {
+                let partition = finish(append).await.unwrap_or_else(|error| PartitionProduceResponse {
+                    error_code: error.code,
+                    error_message: error.message,
+                    base_offset: -1,
+                    ..Default::default()
+                });
+                has_failed |= partition.error_code != ErrorCode::None;
+                topic.partition_responses.push(PartitionProduceResponse { index, ..partition });
+            }
+            response.responses.push(topic);
+        }
+        if acks != 0 {
+            return respond(response);
+        }
+        // A producer that reads no responses learns of an error only from the end of its connection.
+        if has_failed {
+            call.dismiss();
+        }
+        None
+    }
+}
+
+fn append(
+    call: &Call,
+    topic: &Result<Arc<Topic>, KafkaError>,
+    data: &PartitionProduceData,
+) -> Result<Append, KafkaError> {
+    let logs = &call.service.store.logs;
+    let (permit, group) = call.partition(topic, data.index, Action::Read)?;
+    let start_offset = logs.offsets(permit, group).map_err(KafkaError::of_partition)?.start;
+    let (permit, _) = call.partition(topic, data.index, Action::Write)?;
+    let topic = topic.as_ref().map_err(Clone::clone)?;
+    let append_time = topic_settings::uses_append_time(topic).then(|| call.service.wall_ms() as i64);
+    let (max_bytes, allows_zstd) = (topic_settings::max_batch_bytes(topic), call.version >= ZSTD_VERSION);
+    let rules = BatchRules { max_bytes, allows_zstd, append_time };
+    let batch = batch_check::check(data.records.as_deref().unwrap_or_default(), rules)?;
+    let (completion, outcome) = completion();
+    logs.append(permit, group, &batch, completion);
+    Ok(Append { outcome, append_time, start_offset })
+}
+
+async fn finish(append: Result<Append, KafkaError>) -> Result<PartitionProduceResponse, KafkaError> {
+    let Append { outcome, append_time, start_offset } = append?;
+    match outcome.await.map_err(KafkaError::of_partition)? {
+        AppendOutcome::Stored(base_offset) => Ok(PartitionProduceResponse {
+            base_offset,
+            log_append_time_ms: append_time.unwrap_or(-1),
+            log_start_offset: start_offset,
+            ..Default::default()
+        }),
+        AppendOutcome::OutOfSequence => Err(ErrorCode::OutOfOrderSequenceNumber.into()),
+        AppendOutcome::OldEpoch => Err(ErrorCode::InvalidProducerEpoch.into()),
+    }
+}
+
+/// Gives a producer a random id of 63 bits. Two of the 5,000 producers that a partition remembers have the same id with
+/// a probability of 10^-12.
+pub(super) async fn init_producer_id(call: Call, request: InitProducerIdRequest) -> Response {
+    respond(match request.transactional_id {
+        Some(_) => InitProducerIdResponse {
+            error_code: ErrorCode::InvalidRequest,
+            producer_epoch: -1,
+            ..Default::default()
+        },
+        None => InitProducerIdResponse {
+            producer_id: (call.service.entropy.u64() >> 1) as i64,
+            ..Default::default()
+        },
+    })
+}

@@ -1,0 +1,102 @@
+//! Describes the protocol to the server, accepts connections, and does the work that no client has requested.
+
+use std::sync::{Arc, OnceLock};
+
+use api::StateMachine;
+use core_types::GroupId;
+use protocol_common::{
+    BoxFuture, ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup, ProtocolSpec, Shutdown,
+};
+use replicated_state::GroupClient;
+use runtime::{Clock, Entropy, net::Listener};
+
+use crate::{
+    NAME,
+    client::all_data,
+    connection::KafkaConnectionHandler,
+    groups::{GroupCoordinator, GroupStore},
+    ops::Counters,
+    retention::run_retention,
+    service::Service,
+    settings::Settings,
+};
+
+/// Raft group of the consumer groups.
+const GROUP: GroupId = GroupId(3);
+
+/// The protocol, as the server sees it.
+pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
+    name: NAME,
+    port: 9092,
+    groups: &[(GROUP, NAME)],
+    sends_urls: true,
+    is_announced: false,
+    has_data_permissions: true,
+    example: |address| format!("echo hello | kcat -b {address} -P -t greetings"),
+    configure: |section, _| Ok(Box::new(Settings::read(section)?)),
+};
+
+impl ProtocolSettings for Settings {
+    fn create(mut self: Box<Self>, setup: ProtocolSetup) -> Arc<dyn ProtocolServer> {
+        (self.tls, self.connections.quota) = (setup.tls, setup.quota);
+        let (groups, coordinator) = Default::default();
+        Arc::new(KafkaServer {
+            settings: *self,
+            clock: setup.clock,
+            entropy: setup.entropy,
+            groups,
+            coordinator,
+        })
+    }
+}
+
+struct KafkaServer {
+    settings: Settings,
+    clock: Clock,
+    entropy: Entropy,
+    groups: GroupStore,
+    /// Created when the node runs.
+    coordinator: OnceLock<Arc<GroupCoordinator>>,
+}
+
+impl KafkaServer {
+    fn service(
+        &self,
+        ProtocolHost { store, authenticator, .. }: ProtocolHost,
+        shutdown: Shutdown,
+    ) -> Service {
+        let coordinator = self.coordinator.get_or_init(|| {
+            let (raft_group, local) =
+                (GroupClient::new(&store, GROUP, all_data), store.catalog.cluster().local);
+            Arc::new(GroupCoordinator::new(raft_group, local, self.groups.clone(), self.clock.clone()))
+        });
+        let (settings, clock, entropy) = (self.settings.clone(), self.clock.clone(), self.entropy.clone());
+        Service { store, authenticator, coordinator: coordinator.clone(), settings, clock, entropy, shutdown }
+    }
+}
+
+impl ProtocolServer for KafkaServer {
+    fn state_machines(&self) -> Vec<Box<dyn StateMachine>> {
+        vec![Box::new(self.groups.clone())]
+    }
+
+    /// Removes old records and offsets, and ends the sessions of silent members.
+    fn run_background(self: Arc<Self>, host: ProtocolHost, mut shutdown: Shutdown) -> BoxFuture<()> {
+        let service = self.service(host, shutdown.clone());
+        Box::pin(async move {
+            runtime::select! {
+                () = shutdown.wait() => service.coordinator.resign(),
+                () = service.coordinator.run_timers() => {}
+                () = run_retention(&service) => {}
+            }
+        })
+    }
+
+    fn serve(self: Arc<Self>, listener: Listener, host: ProtocolHost, shutdown: Shutdown) -> BoxFuture<()> {
+        let (limits, tls) = (self.settings.connections.clone(), self.settings.tls.clone());
+        let (service, counters) = (Arc::new(self.service(host, shutdown.clone())), Arc::new(Counters::new()));
+        Box::pin(protocol_common::serve(NAME, listener, limits, tls, shutdown, move |context| {
+            Box::new(KafkaConnectionHandler::new(&context, service.clone(), counters.clone()))
+        }))
+    }
+}

@@ -1,0 +1,68 @@
+//! The settings of the protocol. `docs/settings.md` lists their ranges.
+
+use core_types::Error;
+use protocol_common::{ConnectionLimits, SettingsSection, TlsPolicy, any_value, within};
+
+/// Maximum number of partitions of one topic.
+pub(crate) const MAX_PARTITIONS: i32 = 10_000;
+
+#[derive(Clone)]
+pub(crate) struct Settings {
+    /// `true` if a client that asks for an unknown topic may create it by this.
+    pub(crate) auto_create_topics: bool,
+    /// Number of partitions of a topic whose creator names none.
+    pub(crate) partitions: i32,
+    /// Default of the topic setting `retention.ms`. -1 keeps records for ever.
+    pub(crate) retention_ms: i64,
+    /// Time between two searches for records and offsets that are too old.
+    pub(crate) retention_check_ms: u64,
+    /// Time for which the offsets of a consumer group without members are kept.
+    pub(crate) offsets_retention_ms: u64,
+    /// Time for which an empty consumer group waits for further members before it assigns partitions.
+    pub(crate) initial_rebalance_delay_ms: u64,
+    /// Shortest session timeout that a member may choose.
+    pub(crate) min_session_timeout_ms: i32,
+    pub(crate) max_request_bytes: usize,
+    pub(crate) connections: ConnectionLimits,
+    pub(crate) tls: TlsPolicy,
+}
+
+const WEEK_MS: u64 = 7 * 86_400_000;
+
+impl Default for Settings {
+    fn default() -> Settings {
+        Settings {
+            auto_create_topics: true,
+            partitions: 1,
+            retention_ms: WEEK_MS as i64,
+            retention_check_ms: 60_000,
+            offsets_retention_ms: WEEK_MS,
+            initial_rebalance_delay_ms: 0,
+            min_session_timeout_ms: 6_000,
+            max_request_bytes: 32 << 20,
+            connections: ConnectionLimits { budget_bytes: 256 << 20, ..ConnectionLimits::default() },
+            tls: TlsPolicy::Off,
+        }
+    }
+}
+
+impl Settings {
+    /// Reads the section of the settings file. A value that is missing has its default.
+    pub(crate) fn read(section: &mut SettingsSection) -> Result<Settings, Error> {
+        let mut settings = Settings::default();
+        section.read("auto_create_topics", &mut settings.auto_create_topics, any_value)?;
+        section.read("partitions", &mut settings.partitions, within(1, MAX_PARTITIONS))?;
+        section.read("retention_ms", &mut settings.retention_ms, within(-1, i64::MAX))?;
+        section.read("retention_check_ms", &mut settings.retention_check_ms, within(100, 86_400_000))?;
+        section.read("offsets_retention_ms", &mut settings.offsets_retention_ms, within(100, u64::MAX))?;
+        section.read(
+            "initial_rebalance_delay_ms",
+            &mut settings.initial_rebalance_delay_ms,
+            within(0, 60_000),
+        )?;
+        section.read("min_session_timeout_ms", &mut settings.min_session_timeout_ms, within(100, 60_000))?;
+        section.read("max_request_bytes", &mut settings.max_request_bytes, within(64 << 10, 100 << 20))?;
+        section.read("connections", &mut settings.connections.max_connections, within(1, 1_000_000))?;
+        Ok(settings)
+    }
+}

@@ -1,0 +1,293 @@
+//! Reads and writes the fields of messages, and defines the macros that declare messages.
+//!
+//! Numbers are big-endian. In *flexible* versions, lengths are varints that are one higher than the length, and each
+//! structure ends with tagged fields. In older versions, strings have a length of two bytes, and all else one of four.
+
+use bytes::{Buf, BufMut, Bytes};
+use core_types::DecodeError;
+
+/// Maximum number of array elements in one request. An element takes far more memory than bytes on the wire.
+const MAX_ELEMENTS: usize = 200_000;
+const MAX_STRING_BYTES: usize = i16::MAX as usize;
+
+/// Reads a request.
+pub(crate) struct Reader {
+    bytes: Bytes,
+    pub(crate) version: i16,
+    pub(crate) is_flexible: bool,
+    elements: usize,
+}
+
+impl Reader {
+    /// Creates a reader for version 0.
+    pub(crate) fn new(bytes: Bytes) -> Reader {
+        Reader { bytes, version: 0, is_flexible: false, elements: 0 }
+    }
+
+    pub(crate) fn read<T: Decode>(&mut self) -> Result<T, DecodeError> {
+        T::decode(self)
+    }
+
+    fn varint(&mut self) -> Result<u32, DecodeError> {
+        let mut value = 0;
+        for shift in (0..32).step_by(7) {
+            let byte = self.read::<i8>()? as u8;
+            value |= u32::from(byte & 0x7f) << shift;
+            if byte < 0x80 {
+                return Ok(value);
+            }
+        }
+        Err(DecodeError("varint"))
+    }
+
+    /// Reads a length or count, which has the type `T` in older versions. Returns `None` for null.
+    fn length<T: Decode + Into<i64>>(&mut self) -> Result<Option<usize>, DecodeError> {
+        let length = if self.is_flexible { i64::from(self.varint()?) - 1 } else { self.read::<T>()?.into() };
+        match usize::try_from(length) {
+            Ok(length) if length > self.bytes.len() => {
+                Err(DecodeError("length beyond the end of the request"))
+            }
+            length => Ok(length.ok()),
+        }
+    }
+
+    pub(crate) fn skip_tagged_fields(&mut self) -> Result<(), DecodeError> {
+        for _ in 0..if self.is_flexible { self.varint()? } else { 0 } {
+            let (_tag, length) = (self.varint()?, self.varint()? as usize);
+            if length > self.bytes.len() {
+                return Err(DecodeError("tagged field"));
+            }
+            self.bytes.advance(length);
+        }
+        Ok(())
+    }
+}
+
+/// Writes a response.
+pub(crate) struct Writer<'a> {
+    pub(crate) out: &'a mut Vec<u8>,
+    pub(crate) version: i16,
+    pub(crate) is_flexible: bool,
+}
+
+impl Writer<'_> {
+    /// Writes a length or count, which has `width` bytes in older versions. -1 stands for null.
+    fn length(&mut self, length: i64, width: usize) {
+        if !self.is_flexible {
+            return self.out.put_int(length, width);
+        }
+        let mut rest = length + 1;
+        while rest >= 0x80 {
+            self.out.push(rest as u8 | 0x80);
+            rest >>= 7;
+        }
+        self.out.push(rest as u8);
+    }
+
+    pub(crate) fn no_tagged_fields(&mut self) {
+        if self.is_flexible {
+            self.out.push(0);
+        }
+    }
+}
+
+pub(crate) trait Decode: Sized {
+    fn decode(reader: &mut Reader) -> Result<Self, DecodeError>;
+}
+
+pub(crate) trait Encode: Send {
+    fn encode(&self, writer: &mut Writer<'_>);
+}
+
+macro_rules! numbers {
+    ($($number:ty)*) => {$(
+        impl Decode for $number {
+            fn decode(reader: &mut Reader) -> Result<$number, DecodeError> {
+                let mut bytes = [0; size_of::<$number>()];
+                reader.bytes.try_copy_to_slice(&mut bytes).map_err(|_| DecodeError("end of the request"))?;
+                Ok(<$number>::from_be_bytes(bytes))
+            }
+        }
+
+        impl Encode for $number {
+            fn encode(&self, writer: &mut Writer<'_>) {
+                writer.out.extend_from_slice(&self.to_be_bytes());
+            }
+        }
+    )*};
+}
+
+numbers!(i8 i16 i32 i64 u128);
+
+impl Decode for bool {
+    fn decode(reader: &mut Reader) -> Result<bool, DecodeError> {
+        Ok(reader.read::<i8>()? != 0)
+    }
+}
+
+impl Encode for bool {
+    fn encode(&self, writer: &mut Writer<'_>) {
+        writer.out.push(u8::from(*self));
+    }
+}
+
+impl Decode for Option<String> {
+    fn decode(reader: &mut Reader) -> Result<Option<String>, DecodeError> {
+        let Some(length) = reader.length::<i16>()? else { return Ok(None) };
+        let text = std::str::from_utf8(&reader.bytes[..length]).ok().filter(|_| length <= MAX_STRING_BYTES);
+        let text = text.ok_or(DecodeError("string"))?.to_owned();
+        reader.bytes.advance(length);
+        Ok(Some(text))
+    }
+}
+
+impl Decode for Option<Bytes> {
+    fn decode(reader: &mut Reader) -> Result<Option<Bytes>, DecodeError> {
+        Ok(reader.length::<i32>()?.map(|length| reader.bytes.split_to(length)))
+    }
+}
+
+impl<T: Decode> Decode for Option<Vec<T>> {
+    fn decode(reader: &mut Reader) -> Result<Option<Vec<T>>, DecodeError> {
+        let Some(count) = reader.length::<i32>()? else { return Ok(None) };
+        reader.elements += count;
+        if reader.elements > MAX_ELEMENTS {
+            return Err(DecodeError("number of elements"));
+        }
+        (0..count).map(|_| reader.read()).collect::<Result<_, _>>().map(Some)
+    }
+}
+
+// Some clients send null for a field that must not be null. It counts as empty.
+impl Decode for String {
+    fn decode(reader: &mut Reader) -> Result<String, DecodeError> {
+        reader.read().map(Option::<String>::unwrap_or_default)
+    }
+}
+
+impl Decode for Bytes {
+    /// Copies the bytes, because a member of a group would otherwise keep the buffer of its connection.
+    fn decode(reader: &mut Reader) -> Result<Bytes, DecodeError> {
+        Ok(reader.read::<Option<Bytes>>()?.as_deref().map(Bytes::copy_from_slice).unwrap_or_default())
+    }
+}
+
+impl<T: Decode> Decode for Vec<T> {
+    fn decode(reader: &mut Reader) -> Result<Vec<T>, DecodeError> {
+        reader.read().map(Option::<Vec<T>>::unwrap_or_default)
+    }
+}
+
+impl Encode for String {
+    /// Cuts a string that is too long. Only the text of an error can be.
+    fn encode(&self, writer: &mut Writer<'_>) {
+        let text = &self[..self.floor_char_boundary(MAX_STRING_BYTES)];
+        writer.length(text.len() as i64, 2);
+        writer.out.extend_from_slice(text.as_bytes());
+    }
+}
+
+impl Encode for Option<String> {
+    fn encode(&self, writer: &mut Writer<'_>) {
+        match self {
+            Some(text) => text.encode(writer),
+            None => writer.length(-1, 2),
+        }
+    }
+}
+
+impl Encode for Bytes {
+    fn encode(&self, writer: &mut Writer<'_>) {
+        writer.length(self.len() as i64, 4);
+        writer.out.extend_from_slice(self);
+    }
+}
+
+/// A field of bytes whose parts are in separate buffers.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Pieces(pub(crate) Vec<Bytes>);
+
+impl Pieces {
+    pub(crate) fn bytes(&self) -> usize {
+        self.0.iter().map(Bytes::len).sum()
+    }
+}
+
+impl Encode for Pieces {
+    fn encode(&self, writer: &mut Writer<'_>) {
+        let bytes = self.bytes();
+        writer.length(bytes as i64, 4);
+        // The extra space is for the fields that follow, which would otherwise double the buffer.
+        writer.out.reserve(bytes + 256);
+        self.0.iter().for_each(|piece| writer.out.extend_from_slice(piece));
+    }
+}
+
+impl<T: Encode> Encode for Vec<T> {
+    fn encode(&self, writer: &mut Writer<'_>) {
+        writer.length(self.len() as i64, 4);
+        self.iter().for_each(|element| element.encode(writer));
+    }
+}
+
+impl<T: Encode> Encode for Option<Vec<T>> {
+    fn encode(&self, writer: &mut Writer<'_>) {
+        match self {
+            Some(elements) => elements.encode(writer),
+            None => writer.length(-1, 4),
+        }
+    }
+}
+
+/// Declares a structure and its default.
+macro_rules! structure {
+    ($name:ident { $($field:ident: $type:ty $(= $default:expr)?,)* }) => {
+        #[derive(Clone, Debug)]
+        #[allow(dead_code, reason = "some fields of requests do not matter to this server")]
+        pub(crate) struct $name {
+            $(pub(crate) $field: $type,)*
+        }
+
+        impl Default for $name {
+            fn default() -> $name {
+                $name { $($field: structure!(@default $($default)?),)* }
+            }
+        }
+    };
+    (@default) => { Default::default() };
+    (@default $default:expr) => { $default };
+}
+
+/// Declares structures that clients send. A field is `NAME: TYPE [VERSIONS] = DEFAULT`; the last two are optional.
+macro_rules! requests {
+    ($($name:ident { $($field:ident: $type:ty $([$versions:expr])? $(= $default:expr)?,)* })*) => {$(
+        structure!($name { $($field: $type $(= $default)?,)* });
+
+        impl $crate::wire::Decode for $name {
+            fn decode(reader: &mut $crate::wire::Reader) -> Result<$name, core_types::DecodeError> {
+                let mut message = $name::default();
+                $(if true $(&& ($versions).contains(&reader.version))? {
+                    message.$field = reader.read()?;
+                })*
+                reader.skip_tagged_fields()?;
+                Ok(message)
+            }
+        }
+    )*};
+}
+
+/// Declares structures that the server sends, in the notation of `requests`.
+macro_rules! responses {
+    ($($name:ident { $($field:ident: $type:ty $([$versions:expr])? $(= $default:expr)?,)* })*) => {$(
+        structure!($name { $($field: $type $(= $default)?,)* });
+
+        impl $crate::wire::Encode for $name {
+            fn encode(&self, writer: &mut $crate::wire::Writer<'_>) {
+                $(if true $(&& ($versions).contains(&writer.version))? {
+                    $crate::wire::Encode::encode(&self.$field, writer);
+                })*
+                writer.no_tagged_fields();
+            }
+        }
+    )*};
+}
