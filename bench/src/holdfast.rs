@@ -58,7 +58,7 @@ pub(crate) async fn start_with(
 ) -> BenchResult<Server> {
     let mut command = Command::new(binary);
     command.arg("start").arg("--data-dir").arg(&data);
-    for protocol in ["cql", "zookeeper", "etcd", "http", "node"] {
+    for protocol in ["cql", "zookeeper", "etcd", "kafka", "http", "node"] {
         command.arg("--listen").arg(format!("{protocol}=127.0.0.1:0"));
     }
     command.args(arguments);
@@ -87,6 +87,7 @@ fn parse_listen(bytes: &[u8]) -> Option<Addresses> {
         cql: address("cql"),
         zookeeper: address("zookeeper"),
         etcd: address("etcd"),
+        kafka: address("kafka"),
         http: address("http"),
     })
 }

@@ -1,4 +1,4 @@
-//! Benchmarks that compare Holdfast with Apache Cassandra, Apache ZooKeeper and etcd.
+//! Benchmarks that compare Holdfast with Apache Cassandra, Apache ZooKeeper, etcd and Apache Kafka.
 //!
 //! Results are only comparable if the same client measures both servers on the same machine at about the same time. So
 //! one program downloads the other systems (the *peers*), starts all servers, and applies the same closed-loop load to
@@ -29,6 +29,7 @@ pub mod etcd_load;
 pub mod failover;
 pub mod fsync;
 pub mod holdfast;
+pub mod kafka_produce;
 mod latencies;
 pub mod load;
 pub mod many_rows;

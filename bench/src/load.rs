@@ -147,15 +147,11 @@ pub struct Sample {
     pub fsyncs: Option<u64>,
 }
 
-/// Names of a JVM's compiler threads, as the kernel truncates them.
-const JVM_COMPILERS: [&str; 2] = ["C1 CompilerThre", "C2 CompilerThre"];
-
 impl Sample {
     /// Returns the processor time of the server without a JVM's compiler threads, in microseconds. A JVM that has run
     /// for days hardly compiles any more, but in a run of seconds it does. Leaving out these threads favours the peers.
     pub fn steady_server_cpu_us(&self) -> u64 {
-        let compiled = JVM_COMPILERS.iter().filter_map(|name| self.server_threads_us.get(*name));
-        self.server_cpu.total_us().saturating_sub(compiled.sum())
+        self.server_cpu.total_us().saturating_sub(process::compilers_us(&self.server_threads_us))
     }
 }
 

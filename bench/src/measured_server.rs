@@ -34,10 +34,14 @@ pub enum ServerKind {
     CassandraThree,
     /// A single etcd member, which acknowledges writes after the fsync.
     Etcd,
+    /// A single Kafka broker with its default settings, which acknowledges batches without an fsync.
+    Kafka,
+    /// A single Kafka broker that acknowledges batches after the fsync.
+    KafkaSync,
 }
 
 impl ServerKind {
-    pub const ALL: [ServerKind; 8] = [
+    pub const ALL: [ServerKind; 10] = [
         ServerKind::Holdfast,
         ServerKind::CassandraBatch,
         ServerKind::CassandraPeriodic,
@@ -46,6 +50,8 @@ impl ServerKind {
         ServerKind::ZooKeeperThree,
         ServerKind::CassandraThree,
         ServerKind::Etcd,
+        ServerKind::Kafka,
+        ServerKind::KafkaSync,
     ];
     /// Kinds that the suite `start` compares.
     pub const ALONE: &[ServerKind] = ServerKind::ALL.split_at(4).0;
@@ -61,6 +67,8 @@ impl ServerKind {
             ServerKind::ZooKeeperThree => "zookeeper-three",
             ServerKind::CassandraThree => "cassandra-three",
             ServerKind::Etcd => "etcd",
+            ServerKind::Kafka => "kafka",
+            ServerKind::KafkaSync => "kafka-sync",
         }
     }
 
@@ -87,6 +95,7 @@ impl ServerKind {
             }
             ServerKind::CassandraThree => peers::cassandra::start_three().await.map(cluster::joined),
             ServerKind::Etcd => peers::etcd::start().await,
+            ServerKind::Kafka | ServerKind::KafkaSync => peers::kafka::start(self).await,
         }
     }
 }
@@ -98,6 +107,7 @@ pub struct Addresses {
     /// Address of the ZooKeeper listener.
     pub zookeeper: Option<SocketAddr>,
     pub etcd: Option<SocketAddr>,
+    pub kafka: Option<SocketAddr>,
     /// Address of the HTTP listener, which serves health checks and metrics.
     pub http: Option<SocketAddr>,
 }

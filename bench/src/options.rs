@@ -36,11 +36,13 @@ pub enum Suite {
     Etcd,
     /// A million keys of etcd: memory and restarts, compared with etcd. Runs only if named.
     EtcdKeys,
+    /// Records from Kafka's producer, compared with Kafka. Runs only if named.
+    Kafka,
 }
 
 impl Suite {
     /// All suites, in the order in which they run.
-    pub const ALL: [Suite; 16] = [
+    pub const ALL: [Suite; 17] = [
         Suite::Start,
         Suite::Wal,
         Suite::Cql,
@@ -57,6 +59,7 @@ impl Suite {
         Suite::Failover,
         Suite::Etcd,
         Suite::EtcdKeys,
+        Suite::Kafka,
     ];
 
     /// Returns the name used on the command line and in file names.
@@ -78,6 +81,7 @@ impl Suite {
             Suite::Failover => "failover",
             Suite::Etcd => "etcd",
             Suite::EtcdKeys => "etcd-keys",
+            Suite::Kafka => "kafka",
         }
     }
 
@@ -91,7 +95,7 @@ impl Suite {
     pub fn usual_rounds(self) -> usize {
         match self {
             Suite::Rows | Suite::Sessions | Suite::Groups | Suite::Znodes => 1,
-            Suite::CqlOutage | Suite::CqlMoves | Suite::EtcdKeys => 1,
+            Suite::CqlOutage | Suite::CqlMoves | Suite::EtcdKeys | Suite::Kafka => 1,
             Suite::Failover => 100,
             _ => 3,
         }
@@ -99,8 +103,8 @@ impl Suite {
 
     /// Returns whether the option `--seconds` is the measured time of the suite's runs.
     pub fn is_timed(self) -> bool {
-        use Suite::{CqlMoves, CqlOutage, EtcdKeys, Failover, Sessions, Wal, Znodes};
-        !matches!(self, Wal | Sessions | Znodes | CqlOutage | CqlMoves | Failover | EtcdKeys)
+        use Suite::{CqlMoves, CqlOutage, EtcdKeys, Failover, Kafka, Sessions, Wal, Znodes};
+        !matches!(self, Wal | Sessions | Znodes | CqlOutage | CqlMoves | Failover | EtcdKeys | Kafka)
     }
 
     /// Returns the servers that the suite compares.
@@ -117,6 +121,7 @@ impl Suite {
             }
             Suite::ZooKeeper | Suite::Sessions => &[ServerKind::Holdfast, ServerKind::ZooKeeper],
             Suite::Etcd | Suite::EtcdKeys => &[ServerKind::Holdfast, ServerKind::Etcd],
+            Suite::Kafka => &[ServerKind::Holdfast, ServerKind::Kafka, ServerKind::KafkaSync],
         }
     }
 }
@@ -159,11 +164,11 @@ pub struct Options {
 pub const USAGE: &str = "\
 usage: cargo xtask bench [start] [wal] [cql] [zookeeper]   (all of these if none is named)
        cargo xtask bench rows | cql-features | cql-three | cql-outage | cql-moves | zookeeper-sessions |
-                         zookeeper-znodes | groups | zookeeper-three | failover | etcd | etcd-keys
+                         zookeeper-znodes | groups | zookeeper-three | failover | etcd | etcd-keys | kafka
   --servers A,B     measure only these: holdfast, cassandra-batch, cassandra-periodic, zookeeper, etcd, holdfast-three,
-                    zookeeper-three, cassandra-three
+                    zookeeper-three, cassandra-three, kafka, kafka-sync
   --rounds N        rounds, in each of which all servers are measured (default: 3; failover 100 trials; rows,
-                    cql-outage, zookeeper-sessions, zookeeper-znodes, groups and etcd-keys 1)
+                    cql-outage, zookeeper-sessions, zookeeper-znodes, groups, etcd-keys and kafka 1)
   --seconds N       measured time of each run (10), or length of the outage in the suite cql-outage (60)
   --warm-up N       warm-up before each run, in seconds (2)
   --first-warm-up N seconds of each load on each server before the first round (10); repeated for a JVM until it no

@@ -72,6 +72,12 @@ fn parse_cpu(stat: &str) -> Option<Cpu> {
     Some(Cpu { user_us: user * tick_us, system_us: system * tick_us })
 }
 
+/// Returns the time of a JVM's compiler threads in a result of [`threads_us`].
+pub(crate) fn compilers_us(threads_us: &BTreeMap<String, u64>) -> u64 {
+    // The kernel truncates the names.
+    ["C1 CompilerThre", "C2 CompilerThre"].iter().filter_map(|name| threads_us.get(*name)).sum()
+}
+
 /// Memory and number of threads of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Size {

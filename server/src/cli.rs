@@ -25,7 +25,7 @@ pub(crate) use access_args::{
 pub(crate) use encryption_args::{ChangeKeyArgs, DataDirectoryArgs, EncryptionCommand};
 pub(crate) use etcd_args::{EtcdCommand, RestoreEtcdArgs};
 
-/// A distributed store for clients of Cassandra, ZooKeeper and etcd.
+/// A distributed store for clients of Cassandra, ZooKeeper, etcd and Kafka.
 #[derive(Debug, Parser)]
 #[command(name = "holdfast", version, arg_required_else_help = true)]
 pub(crate) struct Cli {
@@ -320,13 +320,13 @@ pub(crate) struct StartArgs {
     pub(crate) in_memory: bool,
     /// Address on which a protocol listens. This option can be given several times.
     ///
-    /// The protocols are `cql`, `zookeeper`, `etcd`, `http`, and `node` for communication between nodes. Port 0 selects
-    /// a free port. `PROTOCOL=off` disables a protocol.
+    /// The protocols are `cql`, `zookeeper`, `etcd`, `kafka`, `http`, and `node` for communication between nodes.
+    /// Port 0 selects a free port. `PROTOCOL=off` disables a protocol.
     #[arg(long, value_name = "PROTOCOL=IP:PORT")]
     pub(crate) listen: Vec<ListenAddress>,
     /// Address at which clients or other nodes reach a protocol, if it differs from the listen address.
     ///
-    /// `etcd` and `http` may have a host name, and the other protocols need an IP address. Without TLS,
+    /// `etcd`, `kafka` and `http` may have a host name, and the other protocols need an IP address. Without TLS,
     /// clients of HTTP can use only these names, `localhost` and IP addresses.
     #[arg(long, value_name = "PROTOCOL=HOST:PORT")]
     pub(crate) advertise: Vec<AdvertisedAddress>,
@@ -556,7 +556,7 @@ mod tests {
             }
         );
         assert_eq!("http=off".parse(), Ok(ListenAddress { protocol: Protocol::Http, address: None }));
-        for wrong in ["cql", "kafka=off", "cql=9042", "cql=example.org:9042"] {
+        for wrong in ["cql", "gopher=off", "cql=9042", "cql=example.org:9042"] {
             assert!(wrong.parse::<ListenAddress>().is_err(), "{wrong}");
         }
     }

@@ -126,6 +126,7 @@ impl Server {
             ("cql", "off"),
             ("zookeeper", "off"),
             ("etcd", "off"),
+            ("kafka", "off"),
             ("http", "127.0.0.1:0"),
             ("node", "127.0.0.1:0"),
         ];

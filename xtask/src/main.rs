@@ -27,7 +27,7 @@ const USAGE: &str = "usage: cargo xtask test [fmt|clippy|tidy|unit|sim|it [FILTE
        cargo xtask diff zookeeper [--three] [--operations N] [--seed N] [--record]
        cargo xtask diff cql [--record FOLDER] [FILES]
        cargo xtask diff etcd [--operations N] [--seed N] [--record]
-       cargo xtask suite cqlengine|python-driver|cqlsh|python-etcd3|etcd-client|etcd-auth|vitess
+       cargo xtask suite cqlengine|python-driver|cqlsh|python-etcd3|etcd-client|etcd-auth|vitess|kafka-python
                          [--source FOLDER] [--record]
        cargo xtask application kubernetes|patroni [--nodes 3 | --etcd HOST:PORT]
        cargo xtask application zipkin [--nodes 3 | --cql HOST:PORT]
@@ -42,7 +42,7 @@ java|node|go
 bench   measures release builds of Holdfast next to its peers; see bench/README.md
 diff    sends the same requests to Holdfast and to its peer and compares the answers: random requests to Apache
         ZooKeeper or etcd (--record keeps the answers for the tests), or CQL scripts to Apache Cassandra
-suite   runs the public tests of a client of Cassandra or etcd, those of etcd for logins, or those of Vitess for locks,
+suite   runs the public tests of a client of Cassandra, etcd or Kafka, those of etcd for logins, or those of Vitess for locks,
         from their Git repository or from a checkout in FOLDER; --record writes the list of the tests that do not pass
 application
         runs Kubernetes' API server or Patroni with Holdfast instead of etcd, or Zipkin with Holdfast instead of

@@ -1,4 +1,4 @@
-//! `cargo xtask suite`: runs the public tests of etcd, and of programs that use Cassandra or etcd, against Holdfast.
+//! `cargo xtask suite`: runs the public tests of etcd, and of programs that use Cassandra, etcd or Kafka.
 //!
 //! The tests come from their own repository and are not changed. The tests that do not pass must be exactly
 //! those in the list of the suite. The list also gives the reasons.
@@ -123,7 +123,19 @@ const VITESS: Suite = Suite {
     nodes: 1,
 };
 
-const SUITES: [Suite; 9] = [
+/// The integration tests of kafka-python. They run with the client from the repository.
+const KAFKA_PYTHON: Suite = Suite {
+    name: "kafka-python",
+    list: "kafka_python_not_passing.tsv",
+    repository: "https://github.com/dpkp/kafka-python",
+    revision: "a3b3836ff3a4b34ebaa42fd93500bfcb16c1e9b7",
+    folders: &["kafka", "test"],
+    tests: Tests::Pytest(Pytest { plugin: "kafka_suite_plugin", tests: "test/integration" }),
+    protocol: ClientProtocol { name: "kafka", port: 0, settings: &["kafka.partitions=4"] },
+    nodes: 1,
+};
+
+const SUITES: [Suite; 10] = [
     Suite {
         name: "cqlengine",
         list: "cqlengine_not_passing.tsv",
@@ -160,6 +172,7 @@ const SUITES: [Suite; 9] = [
     Suite { nodes: 3, list: "etcd_client_three_nodes_not_passing.tsv", ..ETCD_CLIENT },
     ETCD_AUTH,
     VITESS,
+    KAFKA_PYTHON,
 ];
 
 /// Runs the suites that `args` names, with the options in `args`.

@@ -16,7 +16,7 @@ use bench::{
     cql_three::CqlThree,
     etcd_keys,
     etcd_load::Etcd,
-    failover, holdfast,
+    failover, holdfast, kafka_produce,
     load::Load,
     many_rows,
     options::{Options, Suite, USAGE},
@@ -80,6 +80,7 @@ async fn suites(options: &Options) -> BenchResult<()> {
             Suite::Failover => run_failover(options).await?,
             Suite::Etcd => run_load::<Etcd>(suite, options).await?,
             Suite::EtcdKeys => run_etcd_keys(options).await?,
+            Suite::Kafka => run_kafka(options).await?,
         }
     }
     Ok(())
@@ -158,6 +159,12 @@ async fn run_etcd_keys(options: &Options) -> BenchResult<()> {
     let keys = if options.quick { etcd_keys::QUICK } else { etcd_keys::FULL };
     let result = etcd_keys::run(&options.servers_of(Suite::EtcdKeys), keys).await?;
     report::keep(Suite::EtcdKeys, options, &circumstances, result.clone(), &etcd_keys::table(&result))
+}
+
+async fn run_kafka(options: &Options) -> BenchResult<()> {
+    let circumstances = report::circumstances(Suite::Kafka, options);
+    let result = kafka_produce::run(&options.servers_of(Suite::Kafka), options.quick).await?;
+    report::keep(Suite::Kafka, options, &circumstances, result.clone(), &kafka_produce::table(&result))
 }
 
 async fn run_load<L: Load>(suite: Suite, options: &Options) -> BenchResult<()> {

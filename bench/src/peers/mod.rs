@@ -1,10 +1,11 @@
 //! Downloads and starts the peers: the servers that Holdfast is compared with.
 //!
-//! Maven downloads Cassandra and ZooKeeper from Maven Central into `target/peers/`, and Go builds etcd there from its
-//! module. The peers run with their default settings as far as possible.
+//! Maven downloads Cassandra, ZooKeeper and Kafka from Maven Central into `target/peers/`, and Go builds etcd there from
+//! its module. The peers run with their default settings as far as possible.
 
 pub mod cassandra;
 pub mod etcd;
+pub(crate) mod kafka;
 pub mod zookeeper_server;
 
 use std::{

@@ -33,4 +33,4 @@ pub use context::{LogsContext, LogsEvent, LogsHost, LogsSettings};
 pub use handle::LogsHandle;
 pub use partitions::Partitions;
 pub use recovery::RecoveredLogs;
-pub use verify::{BatchFileFault, verify};
+pub use verify::{BatchFileFault, BatchFileVerifier};

@@ -37,6 +37,9 @@ use crate::{
 /// Size of the batches that may wait for a sync of the WAL. More would delay the writes of other protocols.
 const MAX_IN_FLIGHT_BYTES: usize = 4 << 20;
 
+/// Size of the batches that may wait to be proposed. Connections limit them too, but may end while they wait.
+const MAX_WAITING_BYTES: usize = 256 << 20;
+
 /// The partitions of a node.
 pub struct Partitions {
     context: Arc<LogsContext>,
@@ -58,6 +61,7 @@ pub struct Partitions {
     waiters: Vec<Completion<()>>,
     /// Appends that wait for the WAL or for memory, oldest first.
     appends: VecDeque<PendingEntry>,
+    waiting_bytes: usize,
     in_flight_bytes: Arc<AtomicUsize>,
     /// Sum of [`Partition::unflushed_bytes`].
     unflushed_bytes: usize,
@@ -101,6 +105,7 @@ impl Partitions {
             recovering: BTreeSet::new(),
             waiters: Vec::new(),
             appends: VecDeque::new(),
+            waiting_bytes: 0,
             in_flight_bytes: Arc::default(),
             unflushed_bytes: 0,
             files,
@@ -110,7 +115,13 @@ impl Partitions {
     /// Handles an event. The caller must call [`Partitions::advance`] after the last one.
     pub fn react(&mut self, LogsEvent(event): LogsEvent) {
         match event {
-            Event::Append(append) => self.appends.push_back(append),
+            Event::Append(append) if self.waiting_bytes >= MAX_WAITING_BYTES => {
+                append.completion.complete(Err(Error::busy("too many batches wait for the disk")));
+            }
+            Event::Append(append) => {
+                self.waiting_bytes += append.entry.len();
+                self.appends.push_back(append);
+            }
             Event::Trim(trim) => self.propose(trim),
             Event::Durable { group, durable_effect } => {
                 if let (Some(partition), DurableEffect::Ready(number)) =
@@ -162,12 +173,14 @@ impl Partitions {
         let has_memory = self.unflushed_bytes < 2 * self.context.settings.file_bytes;
         if !self.wal.stats().has_reserve || (!has_memory && self.files.has_failed()) {
             let is_full = || Error::busy("the disk of this node is full: free some space, or delete a topic");
+            self.waiting_bytes = 0;
             return self.appends.drain(..).for_each(|append| append.completion.complete(Err(is_full())));
         }
         while has_memory
             && self.in_flight_bytes.load(Ordering::Relaxed) < MAX_IN_FLIGHT_BYTES
             && let Some(append) = self.appends.pop_front()
         {
+            self.waiting_bytes -= append.entry.len();
             self.propose(append);
         }
     }

@@ -69,17 +69,9 @@ impl RecoveredLogs {
         }
         for number in batch_file::list(disk)? {
             self.last_file = number;
-            if self.files.contains_key(&number) {
-                continue;
+            if !self.files.contains_key(&number) {
+                disk.remove(&batch_file::path(number))?;
             }
-            // A file is begun only after the WAL has got a record, and the WAL always keeps the last manifest.
-            if self.lsns.is_none() {
-                let path = batch_file::path(number);
-                return Err(Error::corrupt(format!(
-                    "the log has no records of partitions, but {path} exists"
-                )));
-            }
-            disk.remove(&batch_file::path(number))?;
         }
         Ok(())
     }

@@ -15,7 +15,7 @@
 //! let mut node = ManualNode::start_in_cluster(&env, settings, machines, addresses, bootstrap_config)
 //! node.message_handler()     the transports of the other nodes pass their messages to this handler
 //! node.step_event_loop()     handles events and messages, and sends messages  \
-//! node.step_log()            writes and syncs one record batch                 > true: there may be more
+//! node.step_log()            writes and syncs one WAL batch                    > true: there may be more
 //! node.step_maintenance()    flushes, compacts and truncates the WAL          /
 //! node.tick()                advances the time of this node by 50 ms
 //! node.status()              terms, leaders, members and indexes; which other nodes are alive

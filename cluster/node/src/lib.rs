@@ -416,7 +416,7 @@ impl ManualNode {
         self.event_loop.process_events()
     }
 
-    /// Writes and syncs one record batch of the log. Returns `false` if no record was waiting.
+    /// Writes and syncs one WAL batch. Returns `false` if no record was waiting.
     pub fn step_log(&mut self) -> Result<bool, Error> {
         Ok(self.log.step()? > 0)
     }

@@ -68,7 +68,7 @@ impl Default for Settings {
 impl Settings {
     /// Returns the settings of the LSM trees, limited by their shares of the memory budget. Three eighths are for the
     /// block cache, one eighth for active memtables, and one eighth for frozen memtables. The other three eighths are
-    /// for state machines and requests.
+    /// for state machines, batches of topics, and requests.
     pub(crate) fn tree_settings(&self) -> TreeSettings {
         let eighth = self.memory_budget_bytes / 8;
         TreeSettings {

@@ -13,6 +13,7 @@
 //! - `counters` checks that counters are exact.
 //! - `truncate` covers tables that are truncated while requests are in progress.
 //! - `cold_streams` checks that an idle state machine does not make the WAL grow.
+//! - `partitions` covers the partitions of topics.
 //! - `stories` covers single situations that no other module covers.
 //!
 //! Tests of several nodes:
@@ -30,6 +31,7 @@ mod faults;
 mod incarnations;
 mod injected_bugs;
 mod kills;
+mod partitions;
 mod power_cut;
 mod rejections;
 mod stories;

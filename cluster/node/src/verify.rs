@@ -97,7 +97,13 @@ pub fn verify(disk: &Disk, report: &mut dyn FnMut(Finding)) -> Result<VerifyStat
         &mut verify_stats,
         report,
     )?;
-    let log = wal::verify(disk, &mut |finding| report(of_log(finding)))?;
+    let mut batch_files = logs::BatchFileVerifier::default();
+    let mut visit = |stream, payload: &[u8]| {
+        if stream == wal_records::PARTITIONS {
+            batch_files.visit(payload);
+        }
+    };
+    let log = wal::verify(disk, &mut visit, &mut |finding| report(of_log(finding)))?;
     verify_stats.files += log.segments;
     verify_stats.bytes += log.bytes;
     verify_stats.records = log.records.values().sum();
@@ -107,20 +113,17 @@ pub fn verify(disk: &Disk, report: &mut dyn FnMut(Finding)) -> Result<VerifyStat
     verify_stats.bytes += trees.bytes;
     verify_stats.trees = trees.trees.len() as u64;
     verify_stats.faults += trees.faults;
-    let (files, bytes) = logs::verify(disk, &mut |fault| {
-        verify_stats.faults += u64::from(!fault.may_be_unfinished);
+    let (files, bytes) = batch_files.verify(disk, &mut |fault| {
+        verify_stats.faults += 1;
         report(of_batch_file(fault));
-    })?;
+    });
     verify_stats.files += files;
     verify_stats.bytes += bytes;
     Ok(verify_stats)
 }
 
 fn of_batch_file(fault: logs::BatchFileFault) -> Finding {
-    let logs::BatchFileFault { file, offset, partition, why, may_be_unfinished } = fault;
-    if may_be_unfinished {
-        return Finding::Unchecked(format!("{why}. A crash can leave such a file; the next start finds out"));
-    }
+    let logs::BatchFileFault { file, offset, partition, why } = fault;
     Finding::Fault { file, offset, owner: partition.map(|group| format!("partition {group}")), why }
 }
 
@@ -278,7 +281,8 @@ mod tests {
             (2, "changes of tables"),
             (17, "group 1"),
             (3, "incarnations of other nodes"),
-            (4, "stream 4"),
+            (4, "partitions of topics"),
+            (5, "stream 5"),
         ] {
             assert_eq!(stream_name(StreamId(stream)), name);
         }

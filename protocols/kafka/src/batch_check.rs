@@ -30,6 +30,12 @@ fn checksum(batch: &[u8]) -> u32 {
     crc_fast::checksum(crc_fast::CrcAlgorithm::Crc32Iscsi, &batch[RecordBatchHeader::CHECKED_FROM..]) as u32
 }
 
+/// Corrects the checksum of a batch, which must have a whole header.
+pub(crate) fn set_checksum(batch: &mut [u8]) {
+    let checksum = checksum(batch);
+    batch[VERSION_AT + 1..][..4].copy_from_slice(&checksum.to_be_bytes());
+}
+
 /// Returns the batch as it is to be stored.
 pub(crate) fn check(batch: &[u8], rules: BatchRules) -> Result<Cow<'_, [u8]>, KafkaError> {
     let invalid = |why: &str| KafkaError::new(ErrorCode::InvalidRecord, why);
@@ -70,8 +76,7 @@ pub(crate) fn check(batch: &[u8], rules: BatchRules) -> Result<Cow<'_, [u8]>, Ka
     let mut changed = batch.to_vec();
     changed[RecordBatchHeader::CHECKED_FROM..][..2].copy_from_slice(&attributes.to_be_bytes());
     changed[MAX_TIMESTAMP_AT..][..8].copy_from_slice(&max_timestamp.to_be_bytes());
-    let checksum = checksum(&changed);
-    changed[VERSION_AT + 1..][..4].copy_from_slice(&checksum.to_be_bytes());
+    set_checksum(&mut changed);
     Ok(Cow::Owned(changed))
 }
 

@@ -99,6 +99,7 @@ impl ConnectionHandler for KafkaConnectionHandler {
                 break;
             }
             input.advance(4);
+            self.connection.check_login();
             client.budget.take(length);
             self.connection.requests.fetch_add(1, Ordering::SeqCst);
             self.connection.request_bytes.fetch_add(length, Ordering::SeqCst);
@@ -156,10 +157,14 @@ impl Connection {
         }
     }
 
-    fn answer(&self, execution: &Execution, response: Response, request_bytes: usize) {
+    fn check_login(&self) {
         if !self.is_established.load(Ordering::Relaxed) && self.client.is_admitted() {
             self.is_established.store(true, Ordering::Relaxed);
         }
+    }
+
+    fn answer(&self, execution: &Execution, response: Response, request_bytes: usize) {
+        self.check_login();
         self.client.budget.release(request_bytes);
         self.outbox.write(|out| {
             if let Some(response) = &response {

@@ -13,6 +13,9 @@ mod client;
 mod compression;
 mod connection;
 mod errors;
+#[cfg(any(test, feature = "fuzzing"))]
+#[doc(hidden)]
+pub mod fuzzing;
 mod groups;
 mod messages;
 mod ops;

@@ -85,7 +85,7 @@ impl ProtocolServer for KafkaServer {
         let service = self.service(host, shutdown.clone());
         Box::pin(async move {
             runtime::select! {
-                () = shutdown.wait() => service.coordinator.resign(),
+                () = shutdown.wait() => service.coordinator.stop(),
                 () = service.coordinator.run_timers() => {}
                 () = run_retention(&service) => {}
             }

@@ -109,7 +109,7 @@ fn disk_with(segment: &[u8]) -> Disk {
 fn opens(segment: &[u8]) -> bool {
     let disk = disk_with(segment);
     let (mut faults, mut found) = (0, Vec::new());
-    verify(&disk, &mut |_| faults += 1).expect("the folder exists");
+    verify(&disk, &mut |_, _| {}, &mut |_| faults += 1).expect("the folder exists");
     let mut open = |disk: &Disk| {
         found.clear();
         let opened = Log::open(disk.clone(), settings(), &Entropy::seeded(1), &mut |lsn, stream, bytes| {

@@ -59,16 +59,22 @@ pub struct LogVerifyStats {
     pub faults: u64,
 }
 
-/// Reads the log of `disk`, and passes each finding to `report` at once. A disk without a log has no faults.
+/// Reads the log of `disk`, and passes each finding to `report` at once. A disk without a log has no faults. `visit`
+/// gets all valid records in order, including obsolete ones.
 ///
 /// # Errors
 /// [`LogError::Disk`] if the folder cannot be listed.
-pub fn verify(disk: &Disk, report: &mut dyn FnMut(LogFinding)) -> Result<LogVerifyStats, LogError> {
+pub fn verify(
+    disk: &Disk,
+    visit: &mut dyn FnMut(StreamId, &[u8]),
+    report: &mut dyn FnMut(LogFinding),
+) -> Result<LogVerifyStats, LogError> {
     let ids = match segment_ids(disk) {
         Err(LogError::Disk(DiskError::NotFound { .. })) => return Ok(LogVerifyStats::default()),
         ids => ids?,
     };
     let mut segment_verifier = SegmentVerifier {
+        visit,
         report,
         verified: LogVerifyStats::default(),
         log_id: None,
@@ -86,6 +92,7 @@ pub fn verify(disk: &Disk, report: &mut dyn FnMut(LogFinding)) -> Result<LogVeri
 
 /// State of the verification.
 struct SegmentVerifier<'a> {
+    visit: &'a mut dyn FnMut(StreamId, &[u8]),
     report: &'a mut dyn FnMut(LogFinding),
     verified: LogVerifyStats,
     /// Log id of the first segment with a valid header.
@@ -220,8 +227,9 @@ impl SegmentVerifier<'_> {
                 let mut reader = Decoder::new(batch.body);
                 let mut missing = batch.header.records;
                 while missing > 0
-                    && let Ok((stream, _)) = format::take_record(&mut reader)
+                    && let Ok((stream, payload)) = format::take_record(&mut reader)
                 {
+                    (self.visit)(stream, payload);
                     *self.verified.records.entry(stream).or_default() += 1;
                     missing -= 1;
                 }

@@ -53,6 +53,7 @@ def start(options):
         f"--listen=node=127.0.0.1:{peer}",
         "--listen=http=127.0.0.1:0",
         "--listen=cql=off",
+        "--listen=kafka=off",
         "--listen=zookeeper=off",
     ]
     if options.cert_file:

@@ -29,6 +29,9 @@ const MAX_MEMBERS_BYTES: usize = 64 << 20;
 /// Time for which a group without members and offsets is kept, in milliseconds.
 const UNUSED_GROUP_MS: u64 = 600_000;
 
+/// The term of a node that stops. It is higher than all others, so no groups are loaded any more.
+const STOPPED: u64 = u64::MAX;
+
 pub(crate) struct GroupCoordinator {
     raft_group: GroupClient,
     local: NodeId,
@@ -106,10 +109,12 @@ impl GroupCoordinator {
         let term = self.leading_term().ok_or(ErrorCode::NotCoordinator)?;
         let (completion, reached) = completion();
         self.raft_group.barrier(&Principal::Node, completion);
-        if reached.await.is_err() || self.leading_term() != Some(term) {
+        reached.await.map_err(|_| ErrorCode::NotCoordinator)?;
+        let mut active = self.lock();
+        // This check needs the lock. Otherwise the groups of a term could be loaded again after a tick has dropped them.
+        if self.leading_term() != Some(term) {
             return Err(ErrorCode::NotCoordinator);
         }
-        let mut active = self.lock();
         if active.term < term {
             let (stored, now) = (self.store.lock(), self.now());
             let with_members = stored.groups.iter().filter(|(_, group)| !group.generation.members.is_empty());
@@ -121,16 +126,9 @@ impl GroupCoordinator {
         Ok(Leadership { coordinator: self, term })
     }
 
-    /// Calls `act` with the groups of a term. Proposals take effect afterwards, because they may be applied on this thread.
-    fn with_active<T>(
-        &self,
-        term: u64,
-        act: impl FnOnce(&mut ActiveGroups) -> Result<T, ErrorCode>,
-    ) -> Result<T, ErrorCode> {
-        deferred_wakeups::coalesce_wakeups(|| {
-            let mut active = self.lock();
-            if active.term == term { act(&mut active) } else { Err(ErrorCode::NotCoordinator) }
-        })
+    /// Calls `act` with the groups. Its proposals take effect afterwards, because they may be applied on this thread.
+    fn with_active<T>(&self, act: impl FnOnce(&mut ActiveGroups) -> T) -> T {
+        deferred_wakeups::coalesce_wakeups(|| act(&mut self.lock()))
     }
 
     fn propose(&self, group_id: &str, change: &Change) -> CompletionFuture<Bytes> {
@@ -178,7 +176,11 @@ impl GroupCoordinator {
 
     /// Returns whether any group is active.
     fn tick(self: &Arc<Self>, now: Now, was_suspended: bool) -> bool {
-        let ticked = self.with_active(self.leading_term().unwrap_or(u64::MAX), |active| {
+        self.with_active(|active| {
+            if active.term != STOPPED && self.leading_term() != Some(active.term) {
+                // The members that wait are told to find their coordinator again.
+                *active = ActiveGroups::default();
+            }
             for (id, group) in &mut active.groups {
                 if was_suspended {
                     group.renew_sessions(now);
@@ -189,17 +191,13 @@ impl GroupCoordinator {
             active.groups.retain(|_, group| !group.is_idle());
             active.memory_bytes =
                 active.groups.iter().map(|(id, group)| id.len() + group.memory_bytes()).sum();
-            Ok(!active.groups.is_empty())
-        });
-        ticked.unwrap_or_else(|_| {
-            self.resign();
-            false
+            !active.groups.is_empty()
         })
     }
 
-    /// Forgets all groups. The members that wait are told to find their coordinator again.
-    pub(crate) fn resign(&self) {
-        *self.lock() = ActiveGroups::default();
+    /// Forgets all groups for good, because the node stops.
+    pub(crate) fn stop(&self) {
+        *self.lock() = ActiveGroups { term: STOPPED, ..ActiveGroups::default() };
     }
 
     /// Deletes the offsets that are older than `retention_ms`, if their group is unused as long or their topic is gone.
@@ -253,7 +251,10 @@ impl Leadership<'_> {
         act: impl FnOnce(&mut Group, Now) -> Result<T, ErrorCode>,
     ) -> Result<T, ErrorCode> {
         let coordinator = self.coordinator;
-        coordinator.with_active(self.term, |active| {
+        coordinator.with_active(|active| {
+            if active.term != self.term {
+                return Err(ErrorCode::NotCoordinator);
+            }
             let now = coordinator.now();
             let mut group = active.groups.remove(id).unwrap_or_else(|| {
                 let stored = coordinator.store.lock().groups.get(id).map(|group| group.generation.clone());

@@ -18,7 +18,7 @@ use crate::{
 
 fn run(disk: &Disk) -> (LogVerifyStats, Vec<LogFinding>) {
     let mut findings = Vec::new();
-    let verified = verify(disk, &mut |finding| findings.push(finding)).unwrap();
+    let verified = verify(disk, &mut |_, _| {}, &mut |finding| findings.push(finding)).unwrap();
     let faults = findings.iter().filter(|finding| matches!(finding, LogFinding::Fault { .. })).count();
     assert_eq!(verified.faults, faults as u64);
     (verified, findings)

@@ -19,7 +19,7 @@ static DEFAULT_PORTS: Mutex<()> = Mutex::new(());
 /// Starts a server at the default ports. The returned guard keeps other tests from using these ports.
 pub(crate) fn at_default_ports(name: &str) -> (MutexGuard<'static, ()>, Server) {
     let turn = DEFAULT_PORTS.lock().unwrap_or_else(PoisonError::into_inner);
-    for port in [9042, 2181, 2379, 7070] {
+    for port in [9042, 2181, 2379, 9092, 7070] {
         if let Err(error) = TcpListener::bind(("127.0.0.1", port)) {
             panic!("this test needs the default ports, and port {port} is not free: {error}");
         }
@@ -88,4 +88,13 @@ fn a_lock_holder_that_was_paused_past_its_session_cannot_write() {
     let mut carol = worker("carol", "0");
     carol.expect("carol holds the lock", soon);
     carol.expect("carol wrote with token", soon);
+}
+
+#[test]
+fn the_kafka_program_continues_after_its_earlier_event() {
+    need_python!();
+    let (_turn, server) = at_default_ports("events");
+    for offset in 0..2 {
+        assert_eq!(Program::run(&server, "events.py", &[]), [format!("{offset} alice signed up")]);
+    }
 }

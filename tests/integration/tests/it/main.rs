@@ -24,6 +24,7 @@ mod floods;
 mod four_letter_words;
 mod harness;
 mod join;
+mod kafka;
 mod kazoo;
 mod kazoo_test_suite;
 mod linearizability;

@@ -18,7 +18,7 @@ const START_LIMIT: Duration = Duration::from_secs(30);
 /// Time limit for a clean stop.
 const STOP_LIMIT: Duration = Duration::from_secs(30);
 
-const LISTENERS: [&str; 4] = ["cql", "zookeeper", "etcd", "http"];
+const LISTENERS: [&str; 5] = ["cql", "zookeeper", "etcd", "kafka", "http"];
 /// The listener for other nodes. A server that runs in memory does not have this listener.
 const NODE: &str = "node";
 

@@ -1,0 +1,68 @@
+// Uses Kafka's own clients with their default settings: the admin client, the idempotent producer with each codec, and
+// a consumer group. The argument is the address of the server.
+
+import java.time.Duration;
+import java.util.*;
+import org.apache.kafka.clients.admin.*;
+import org.apache.kafka.clients.consumer.*;
+import org.apache.kafka.clients.producer.*;
+import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.serialization.*;
+
+public class KafkaClients {
+    static final List<String> CODECS = List.of("none", "gzip", "snappy", "lz4", "zstd");
+    static final TopicPartition PARTITION = new TopicPartition("java", 1);
+
+    static void expect(Object got, Object wanted) {
+        if (!got.equals(wanted)) {
+            throw new AssertionError("got " + got + ", wanted " + wanted);
+        }
+    }
+
+    static void produce(String server, String codec, int first) throws Exception {
+        Map<String, Object> settings = Map.of("bootstrap.servers", server, "compression.type", codec);
+        try (var producer = new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer())) {
+            var sent = new ArrayList<java.util.concurrent.Future<RecordMetadata>>();
+            for (int number = first; number < first + 100; number++) {
+                sent.add(producer.send(new ProducerRecord<>("java", 1, 1000L + number, "key", "value " + number)));
+            }
+            expect(sent.get(99).get().offset(), first + 99L);
+        }
+    }
+
+    static void consume(String server, int first, int count) {
+        Map<String, Object> settings =
+            Map.of("bootstrap.servers", server, "group.id", "g", "auto.offset.reset", "earliest", "max.poll.records", 1);
+        try (var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer())) {
+            consumer.subscribe(List.of("java"));
+            for (int number = first; number < first + count;) {
+                for (var record : consumer.poll(Duration.ofSeconds(1))) {
+                    expect(record.value(), "value " + number++);
+                }
+            }
+            for (long offset = 50; offset < 500; offset += 100) {
+                expect(consumer.offsetsForTimes(Map.of(PARTITION, 1000 + offset)).get(PARTITION).offset(), offset);
+            }
+        }
+    }
+
+    public static void main(String[] arguments) throws Exception {
+        String server = arguments[0];
+        try (var admin = Admin.create(Map.of("bootstrap.servers", server))) {
+            admin.createTopics(List.of(new NewTopic("java", 2, (short) 1))).all().get();
+            expect(admin.describeTopics(List.of("java")).allTopicNames().get().get("java").partitions().size(), 2);
+            for (String codec : CODECS) {
+                produce(server, codec, 100 * CODECS.indexOf(codec));
+            }
+            consume(server, 0, 230);
+            consume(server, 230, 270);
+            expect(admin.listConsumerGroupOffsets("g").partitionsToOffsetAndMetadata().get().get(PARTITION).offset(), 500L);
+            expect(admin.describeConsumerGroups(List.of("g")).all().get().get("g").groupState().toString(), "Empty");
+            expect(admin.listGroups().all().get().size(), 1);
+            admin.deleteConsumerGroups(List.of("g")).all().get();
+            admin.deleteTopics(List.of("java")).all().get();
+            expect(admin.listTopics().names().get(), Set.of());
+        }
+        System.out.println("done");
+    }
+}

@@ -1,0 +1,71 @@
+"""Helpers of the programs that test Kafka with librdkafka (the package confluent-kafka)."""
+
+import os
+import time
+
+from checks import expect
+from common import say  # noqa: F401 (importing the module sets the time limit)
+from confluent_kafka import Consumer, KafkaException, Producer
+from confluent_kafka.admin import AdminClient, NewTopic
+
+BROKER = os.environ["HOLDFAST_KAFKA"]
+
+
+def settings(**options):
+    """Returns the settings of a client. Underscores in the names stand for dots."""
+    named = {name.replace("_", "."): value for name, value in options.items()}
+    return {"bootstrap.servers": BROKER, "reconnect.backoff.max.ms": 200, "log_level": 0, **named}
+
+
+def admin(**options):
+    return AdminClient(settings(**options))
+
+
+def consumer(group, kind=Consumer, **options):
+    defaults = {"auto_offset_reset": "earliest", "enable_auto_commit": False, "heartbeat_interval_ms": 200, "check_crcs": True}
+    return kind(settings(group_id=group, **{**defaults, **options}))
+
+
+def result(futures):
+    """Returns the result of an operation on one thing."""
+    (future,) = futures.values()
+    return future.result(30)
+
+
+def fails(call, name):
+    """Checks that `call` fails with the error code of this name. Returns the text of the error."""
+    try:
+        answer = call()
+    except KafkaException as error:
+        expect(error.args[0].name(), name, error.args[0].str())
+        return error.args[0].str()
+    raise AssertionError(f"no error {name}, but {answer!r}")
+
+
+def create(client, name, partitions=1, factor=-1, **config):
+    config = {name.replace("_", "."): str(value) for name, value in config.items()}
+    result(client.create_topics([NewTopic(name, partitions, factor, config=config)]))
+
+
+def produce(topic, records, **options):
+    """Sends records, each a dictionary of arguments. Returns the delivered messages, or raises the first error."""
+    producer, reports = Producer(settings(**options)), []
+    for record in records:
+        producer.produce(topic, on_delivery=lambda error, message: reports.append((error, message)), **record)
+    expect(producer.flush(60), 0, "records without an answer")
+    for error, _ in reports:
+        if error:
+            raise KafkaException(error)
+    return [message for _, message in reports]
+
+
+def receive(client, count):
+    """Returns the next `count` messages."""
+    messages, deadline = [], time.time() + 60
+    while len(messages) < count:
+        assert time.time() < deadline, f"only {len(messages)} of {count} messages"
+        for message in client.consume(min(count - len(messages), 1000), 0.1):
+            if message.error():
+                raise KafkaException(message.error())
+            messages.append(message)
+    return messages

@@ -1,0 +1,122 @@
+"""Tests consumer groups with librdkafka. The server must allow sessions of one second, and keep offsets for 8 s."""
+
+import multiprocessing
+import time
+
+from checks import expect, say, soon
+from confluent_kafka import Consumer, ConsumerGroupState, ConsumerGroupTopicPartitions, TopicPartition
+from kafka_checks import admin, consumer, create, fails, produce, receive, result
+
+
+class Member(Consumer):
+    """A consumer that counts its assignments."""
+
+    assignments = 0
+
+
+def member(group, **options):
+    client = consumer(group, Member, session_timeout_ms=3000, **options)
+
+    def count(*_):
+        client.assignments += 1
+
+    client.subscribe(["work"], on_assign=count)
+    return client
+
+
+def partitions(client):
+    return sorted(partition.partition for partition in client.assignment())
+
+
+def share(members, sizes):
+    """Waits until the members have these numbers of partitions, and each partition has one member."""
+    def is_shared():
+        for client in members:
+            client.poll(0.02)
+        owned = [partitions(client) for client in members]
+        return sorted(map(len, owned)) == sizes and sorted(sum(owned, [])) == list(range(6))
+
+    soon(f"the members have {sizes} partitions", is_shared, 40)
+
+
+def describe(group):
+    return result(client.describe_consumer_groups([group]))
+
+
+def committed(group):
+    offsets = result(client.list_consumer_group_offsets([ConsumerGroupTopicPartitions(group)]))
+    return sum(partition.offset for partition in offsets.topic_partitions)
+
+
+def rebalances():
+    for strategy in ["range", "cooperative-sticky"]:
+        members = []
+        for sizes in [[6], [3, 3], [2, 2, 2]]:
+            members.append(member(strategy, partition_assignment_strategy=strategy))
+            share(members, sizes)
+        described = describe(strategy)
+        expect((described.state, described.partition_assignor, len(described.members)), (ConsumerGroupState.STABLE, strategy, 3))
+        fails(lambda: result(client.delete_consumer_groups([strategy])), "NON_EMPTY_GROUP")
+        members.pop(0).close()
+        share(members, [3, 3])
+        for one in members:
+            one.close()
+
+
+def consume_for_ever():
+    client = member("crash")
+    while True:
+        client.poll(1)
+
+
+def dead_member():
+    process = multiprocessing.get_context("spawn").Process(target=consume_for_ever, daemon=True)
+    process.start()
+    survivor = member("crash")
+    soon("both have joined", lambda: [survivor.poll(0.05), len(partitions(survivor)) == 3][1], 40)
+    process.kill()
+    share([survivor], [6])
+    survivor.close()
+
+
+def static_members():
+    first, second = (member("static", group_instance_id=name) for name in "ab")
+    share([first, second], [3, 3])
+    owned, assignments = partitions(first), second.assignments
+    first.close()
+    first = member("static", group_instance_id="a")
+    share([first, second], [3, 3])
+    expect((partitions(first), second.assignments), (owned, assignments), "a restart causes no rebalance")
+    first.close()
+    second.close()
+
+
+def offsets():
+    produce("work", [{"value": b"%d" % n, "partition": n % 6} for n in range(60)])
+    seen = []
+    for count in [25, 35]:
+        reader = member("offsets")
+        seen += [int(message.value()) for message in receive(reader, count)]
+        reader.commit(asynchronous=False)
+        reader.close()
+    expect(sorted(seen), list(range(60)), "the second consumer continues after the first")
+    expect((committed("offsets"), describe("offsets").state), (60, ConsumerGroupState.EMPTY))
+    reset = ConsumerGroupTopicPartitions("offsets", [TopicPartition("work", 0, 3)])
+    result(client.alter_consumer_group_offsets([reset]))
+    expect(committed("offsets"), 53)
+    assert "offsets" in [group.group_id for group in client.list_consumer_groups().result(20).valid]
+    result(client.delete_consumer_groups(["offsets"]))
+    expect(committed("offsets"), 0)
+    fails(lambda: result(client.delete_consumer_groups(["offsets"])), "GROUP_ID_NOT_FOUND")
+    began = time.time()
+    result(client.alter_consumer_group_offsets([reset]))
+    soon("the offsets of an unused group expire", lambda: committed("offsets") == 0, 30)
+    assert time.time() - began > 7.5
+
+
+if __name__ == "__main__":
+    client = admin()
+    create(client, "work", 6)
+    for check in [rebalances, dead_member, static_members, offsets]:
+        check()
+    say("done")

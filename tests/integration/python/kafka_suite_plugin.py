@@ -1,0 +1,10 @@
+"""A pytest plugin that runs the integration tests of kafka-python with Holdfast instead of Kafka.
+
+`cargo xtask suite` uses it, and starts the server. The tests themselves are unchanged."""
+
+import os
+
+pytest_plugins = ["suite_report", "suite_time_limit"]
+
+os.environ["KAFKA_URI"] = "kafka://" + os.environ["HOLDFAST_KAFKA"]
+os.environ["KAFKA_VERSION"] = "4.3.0"
