@@ -131,7 +131,11 @@ const KAFKA_PYTHON: Suite = Suite {
     revision: "a3b3836ff3a4b34ebaa42fd93500bfcb16c1e9b7",
     folders: &["kafka", "test"],
     tests: Tests::Pytest(Pytest { plugin: "kafka_suite_plugin", tests: "test/integration" }),
-    protocol: ClientProtocol { name: "kafka", port: 0, settings: &["kafka.partitions=4"] },
+    protocol: ClientProtocol {
+        name: "kafka",
+        port: 0,
+        settings: &["kafka.partitions=4", "kafka.min_session_timeout_ms=1000"],
+    },
     nodes: 1,
 };
 

@@ -1,12 +1,14 @@
-//! Decompresses the records of a batch. Only a search by time needs this.
+//! Compresses and decompresses the records of a batch, for searches by time and for topics that demand a codec.
 
-use std::io::{self, Read};
+use std::io::{self, Read, Write};
 
 pub(crate) const NONE: u16 = 0;
 const GZIP: u16 = 1;
 const SNAPPY: u16 = 2;
 const LZ4: u16 = 3;
 pub(crate) const ZSTD: u16 = 4;
+/// Values of the topic setting `compression.type`. The position is the codec; the last one keeps that of each batch.
+pub(crate) const NAMES: [&str; 6] = ["uncompressed", "gzip", "snappy", "lz4", "zstd", "producer"];
 
 /// Maximum size of the decompressed records of a batch, in bytes.
 const MAX_BYTES: usize = 64 << 20;
@@ -16,6 +18,26 @@ const XERIAL_MAGIC: &[u8] = b"\x82SNAPPY\0";
 /// Returns the codec in the attributes of a batch.
 pub(crate) fn codec(attributes: u16) -> u16 {
     attributes & 7
+}
+
+/// Compresses records at the fastest level, because the thread also serves other connections.
+pub(crate) fn compress(codec: u16, records: &[u8]) -> io::Result<Vec<u8>> {
+    match codec {
+        NONE => Ok(records.to_vec()),
+        GZIP => {
+            let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+            encoder.write_all(records)?;
+            encoder.finish()
+        }
+        SNAPPY => Ok(snap::raw::Encoder::new().compress_vec(records)?),
+        LZ4 => {
+            let mut encoder = lz4_flex::frame::FrameEncoder::new(Vec::new());
+            encoder.write_all(records)?;
+            Ok(encoder.finish()?)
+        }
+        ZSTD => zstd::bulk::compress(records, 1),
+        _ => Err(io::Error::other("unknown codec")),
+    }
 }
 
 pub(crate) fn decompress(codec: u16, bytes: &[u8]) -> io::Result<Vec<u8>> {

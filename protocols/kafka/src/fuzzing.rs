@@ -1,7 +1,5 @@
 //! Defines fuzz targets for the requests and the record batches of clients. [`TARGETS`] lists them.
 
-use std::io::Write;
-
 use api::RecordBatchHeader;
 use bytes::{BufMut, Bytes};
 use runtime::fuzz_inputs::FuzzTarget;
@@ -53,16 +51,9 @@ fn request(bytes: &[u8]) -> bool {
 fn batches() -> Vec<Vec<u8>> {
     let records =
         [&[16, 0, 0, 0, 2, b'k', 2, b'v', 0][..], &[20, 0, 4, 2, 1, 0, 2, 2, b'h', 2, b'v']].concat();
-    let compress = || -> std::io::Result<_> {
-        let mut gzip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
-        let mut lz4 = lz4_flex::frame::FrameEncoder::new(Vec::new());
-        gzip.write_all(&records)?;
-        lz4.write_all(&records)?;
-        let snappy = snap::raw::Encoder::new().compress_vec(&records)?;
-        Ok([records.clone(), gzip.finish()?, snappy, lz4.finish()?, zstd::encode_all(&records[..], 1)?])
-    };
-    let with_header = |(codec, body): (u16, Vec<u8>)| {
-        let mut batch = vec![0; 8];
+    let with_header = |codec| {
+        let body = compression::compress(codec, &records).expect("the codec exists");
+        let mut batch = vec![codec as u8 + 2; 8];
         batch.put_i32((RecordBatchHeader::BYTES - 12 + body.len()) as i32);
         batch.put_slice(&[0, 0, 0, 0, 2, 0, 0, 0, 0]);
         batch.put_u16(codec);
@@ -72,7 +63,7 @@ fn batches() -> Vec<Vec<u8>> {
         batch.put_i32(2);
         [batch, body].concat()
     };
-    (0..).zip(compress().expect("memory can be written")).map(with_header).collect()
+    (0..=compression::ZSTD).map(with_header).collect()
 }
 
 /// Checks a batch with a valid checksum. What would be stored must pass unchanged, and must be searchable by time.
@@ -81,7 +72,9 @@ fn batch(bytes: &[u8]) -> bool {
     if batch.len() >= RecordBatchHeader::BYTES {
         batch_check::set_checksum(&mut batch);
     }
-    let rules = BatchRules { max_bytes: 1 << 20, allows_zstd: true, append_time: None };
+    // The first byte, which the server does not read, chooses the codec of the topic.
+    let codec = batch.first().map(|&byte| u16::from(byte)).filter(|codec| *codec <= compression::ZSTD);
+    let rules = BatchRules { max_bytes: 1 << 20, allows_zstd: true, codec, append_time: None };
     let Ok(stored) = batch_check::check(&batch, rules) else { return false };
     assert_eq!(batch_check::check(&stored, rules).ok(), Some(stored.clone()));
     let header = RecordBatchHeader::parse(&stored).expect("a checked batch has a header");

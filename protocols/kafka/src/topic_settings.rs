@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use api::{Retention, Topic};
 
 use crate::{
+    compression,
     errors::{ErrorCode, KafkaError},
     settings::Settings,
 };
@@ -31,6 +32,7 @@ enum Values {
 const RETENTION_MS: &str = "retention.ms";
 const RETENTION_BYTES: &str = "retention.bytes";
 const MAX_MESSAGE_BYTES: &str = "max.message.bytes";
+const COMPRESSION_TYPE: &str = "compression.type";
 const TIMESTAMP_TYPE: &str = "message.timestamp.type";
 pub(crate) const CLEANUP_POLICY: &str = "cleanup.policy";
 const UNLIMITED: &str = "9223372036854775807";
@@ -46,11 +48,7 @@ pub(crate) const TOPIC_SETTINGS: [TopicSetting; 23] = [
     setting(MAX_MESSAGE_BYTES, "1048588", Values::Int(0, 15 << 20)),
     setting(TIMESTAMP_TYPE, "CreateTime", Values::Word(&["CreateTime", "LogAppendTime"])),
     setting(CLEANUP_POLICY, "delete", Values::OnlyDefault("compaction is not supported yet")),
-    setting(
-        "compression.type",
-        "producer",
-        Values::OnlyDefault("batches are stored as the producer sends them"),
-    ),
+    setting(COMPRESSION_TYPE, "producer", Values::Word(&compression::NAMES)),
     setting("min.insync.replicas", "1", Values::OnlyDefault("each partition has one replica")),
     setting("message.timestamp.after.max.ms", UNLIMITED, Values::OnlyDefault("timestamps are not checked")),
     setting("message.timestamp.before.max.ms", UNLIMITED, Values::OnlyDefault("timestamps are not checked")),
@@ -150,4 +148,10 @@ pub(crate) fn max_batch_bytes(topic: &Topic) -> usize {
 /// Returns whether the time of the append replaces the timestamps of producers.
 pub(crate) fn uses_append_time(topic: &Topic) -> bool {
     topic.settings.get(TIMESTAMP_TYPE).is_some_and(|value| value == "LogAppendTime")
+}
+
+/// Returns the codec in which a topic stores its batches. `None` if it keeps those of the producers.
+pub(crate) fn codec(topic: &Topic) -> Option<u16> {
+    let name = topic.settings.get(COMPRESSION_TYPE)?;
+    (0..=compression::ZSTD).find(|codec| compression::NAMES[usize::from(*codec)] == name)
 }

@@ -7,6 +7,7 @@ import org.apache.kafka.clients.admin.*;
 import org.apache.kafka.clients.consumer.*;
 import org.apache.kafka.clients.producer.*;
 import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.serialization.*;
 
 public class KafkaClients {
@@ -52,6 +53,11 @@ public class KafkaClients {
             admin.createTopics(List.of(new NewTopic("java", 2, (short) 1))).all().get();
             expect(admin.describeTopics(List.of("java")).allTopicNames().get().get("java").partitions().size(), 2);
             for (String codec : CODECS) {
+                // The topic stores each batch with another codec, so both sides read what the other has compressed.
+                String stored = CODECS.get((CODECS.indexOf(codec) + 1) % CODECS.size()).replace("none", "uncompressed");
+                var change = new AlterConfigOp(new ConfigEntry("compression.type", stored), AlterConfigOp.OpType.SET);
+                var topic = new ConfigResource(ConfigResource.Type.TOPIC, "java");
+                admin.incrementalAlterConfigs(Map.of(topic, List.of(change))).all().get();
                 produce(server, codec, 100 * CODECS.indexOf(codec));
             }
             consume(server, 0, 230);

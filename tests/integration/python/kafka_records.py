@@ -42,6 +42,16 @@ def codecs_and_times():
         expect([offset_of(codec, spec) for spec in specs], [0, 1, 700, -1, 700, 2000], codec)
 
 
+def codecs_of_topics():
+    records = [{"value": b"%d" % n * 500} for n in range(100)]
+    for stored, sent in zip(["gzip", "snappy", "lz4", "zstd", "uncompressed"], ["none", "zstd", "gzip", "snappy", "lz4"]):
+        create(client, "as-" + stored, compression_type=stored)
+        produce("as-" + stored, records, compression_type=sent, enable_idempotence=True)
+        expect([{"value": message.value()} for message in read("as-" + stored, 0, 100)], records, stored)
+    configure("as-uncompressed", "max.message.bytes", "1000")
+    fails(lambda: produce("as-uncompressed", [{"value": bytes(2000)}], compression_type="gzip"), "MSG_SIZE_TOO_LARGE")
+
+
 def acknowledgements():
     create(client, "acks")
     for acks in [0, 1, -1]:
@@ -98,7 +108,7 @@ def retention():
     soon("all records are removed", lambda: offset_of("old", OffsetSpec.earliest()) == 200)
 
 
-for check in [codecs_and_times, acknowledgements, long_poll, topics, retention]:
+for check in [codecs_and_times, codecs_of_topics, acknowledgements, long_poll, topics, retention]:
     check()
 say("done")
 os._exit(0)

@@ -8,3 +8,5 @@ pytest_plugins = ["suite_report", "suite_time_limit"]
 
 os.environ["KAFKA_URI"] = "kafka://" + os.environ["HOLDFAST_KAFKA"]
 os.environ["KAFKA_VERSION"] = "4.3.0"
+# The fixtures demand a folder with Kafka, also if they start no broker.
+os.environ["KAFKA_ROOT"] = os.getcwd()

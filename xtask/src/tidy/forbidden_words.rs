@@ -41,9 +41,10 @@ const RUNTIME_ONLY: [&str; 30] = [
 ];
 
 /// Folders of crates to which the rule for `runtime` does not apply, each with the reason.
-const EXEMPT: [(&str, &str); 4] = [
+const EXEMPT: [(&str, &str); 5] = [
     ("foundation/runtime", "implements these calls for everyone else"),
     ("bench", "a client program that measures with the machine's clock, and starts peers"),
+    ("tests/comparisons", "a client program that sends the same requests to Holdfast and to peers"),
     ("tests/integration", "starts servers and clients, and kills them"),
     ("xtask", "automation"),
 ];

@@ -83,7 +83,7 @@ fn append(
     let topic = topic.as_ref().map_err(Clone::clone)?;
     let append_time = topic_settings::uses_append_time(topic).then(|| call.service.wall_ms() as i64);
     let (max_bytes, allows_zstd) = (topic_settings::max_batch_bytes(topic), call.version >= ZSTD_VERSION);
-    let rules = BatchRules { max_bytes, allows_zstd, append_time };
+    let rules = BatchRules { max_bytes, allows_zstd, codec: topic_settings::codec(topic), append_time };
     let batch = batch_check::check(data.records.as_deref().unwrap_or_default(), rules)?;
     let (completion, outcome) = completion();
     logs.append(permit, group, &batch, completion);
