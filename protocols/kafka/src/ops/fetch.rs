@@ -28,7 +28,7 @@ const SCARCE_BYTES: usize = 128 << 20;
 /// The value of `isolation_level` for `read_committed`.
 const READ_COMMITTED: i8 = 1;
 
-/// One pass over the partitions of a request.
+/// One pass over the partitions of a request. While it exists, `max_bytes` count in the memory of all connections.
 struct Pass<'a> {
     call: &'a Call,
     max_bytes: usize,
@@ -51,10 +51,7 @@ pub(super) async fn fetch(call: Call, request: FetchRequest) -> Response {
         clock.time_since_boot() + Duration::from_millis(request.max_wait_ms.try_into().unwrap_or(0));
     let appended = Arc::new(Notify::new());
     loop {
-        let limit = if call.budget.has_room(SCARCE_BYTES) { MAX_BYTES } else { MAX_BYTES_IF_SCARCE };
-        let max_bytes = usize::try_from(request.max_bytes).unwrap_or(0).min(limit);
-        let mut pass =
-            Pass { call: &call, max_bytes, bytes: 0, is_final: false, waiter: Arc::downgrade(&appended) };
+        let mut pass = Pass::new(&call, request.max_bytes, Arc::downgrade(&appended));
         let responses = pass.read_all(&request).await;
         let wait = clock.time_until(deadline);
         if pass.is_final
@@ -64,7 +61,7 @@ pub(super) async fn fetch(call: Call, request: FetchRequest) -> Response {
         {
             return respond(FetchResponse { responses, ..Default::default() });
         }
-        drop(responses);
+        drop((responses, pass));
         runtime::select! {
             () = appended.notified() => {}
             () = runtime::time::sleep(wait) => {}
@@ -73,7 +70,20 @@ pub(super) async fn fetch(call: Call, request: FetchRequest) -> Response {
     }
 }
 
-impl Pass<'_> {
+impl Drop for Pass<'_> {
+    fn drop(&mut self) {
+        self.call.budget.release(self.max_bytes);
+    }
+}
+
+impl<'a> Pass<'a> {
+    fn new(call: &'a Call, wanted_bytes: i32, waiter: Weak<Notify>) -> Pass<'a> {
+        let limit = if call.budget.has_room(SCARCE_BYTES) { MAX_BYTES } else { MAX_BYTES_IF_SCARCE };
+        let max_bytes = usize::try_from(wanted_bytes).unwrap_or(0).min(limit);
+        call.budget.take(max_bytes);
+        Pass { call, max_bytes, bytes: 0, is_final: false, waiter }
+    }
+
     async fn read_all(&mut self, request: &FetchRequest) -> Vec<FetchableTopicResponse> {
         let mut responses = Vec::new();
         for wanted in &request.topics {

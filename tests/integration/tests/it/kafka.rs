@@ -59,6 +59,16 @@ fn every_version_matches_the_definitions_of_kafka_and_bad_requests_do_no_harm() 
 }
 
 #[test]
+fn clients_that_do_not_read_take_limited_memory() {
+    need_python!();
+    let server = options("kafka-slow-readers", &[]).start();
+    let mut program = Program::start(&server, "kafka_slow_readers.py", &[]);
+    program.expect("served", LIMIT);
+    assert!(server.resident_bytes() < 500 << 20, "{} bytes", server.resident_bytes());
+    program.close_input();
+}
+
+#[test]
 fn the_java_clients_work() {
     let Some(jars) = java::jars() else { return };
     let mut command = java::java(&jars);
