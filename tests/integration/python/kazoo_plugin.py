@@ -186,7 +186,7 @@ class Cluster(common.ZookeeperCluster):
         """Returns whether a server knows that all servers are voters of every group."""
         with urllib.request.urlopen(f"http://{server.http}/groups", timeout=5) as answer:
             groups = json.load(answer)["groups"]
-        return len(groups) == 3 and all(len(group["voters"] or []) == NODES and not group["leaving"]
+        return len(groups) == 4 and all(len(group["voters"] or []) == NODES and not group["leaving"]
                                         for group in groups)
 
     def perform_ssl_certs_generation(self):

@@ -26,7 +26,7 @@ fn a_server_starts_on_an_empty_directory_and_prints_its_addresses() {
     assert_eq!(open, ["cql", "etcd", "http", "kafka", "node", "zookeeper"]);
     let ports: std::collections::BTreeSet<u16> =
         server.listeners().values().map(|address| address.port()).collect();
-    assert_eq!(ports.len(), 5);
+    assert_eq!(ports.len(), open.len());
     let output = server.said();
     for (listener, address) in server.listeners() {
         let row = output.lines().find(|line| line.starts_with(listener.as_str()));
