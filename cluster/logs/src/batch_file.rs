@@ -27,7 +27,7 @@ pub(crate) const CHECKSUM: CrcAlgorithm = CrcAlgorithm::Crc32Iscsi;
 const MAGIC: &[u8; 8] = b"HFBATCH1";
 const FOOTER_BYTES: u64 = 16;
 
-/// What a file contains of one partition.
+/// The state and the runs of one partition in one batch file.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct StoredPartition {
     pub(crate) group: GroupId,

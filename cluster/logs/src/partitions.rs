@@ -44,7 +44,7 @@ const MAX_WAITING_BYTES: usize = 256 << 20;
 pub struct Partitions {
     context: Arc<LogsContext>,
     wal: LogWriter,
-    /// Number of the node's current start.
+    /// The node's incarnation, which rises with each start of its process.
     incarnation: u64,
     /// `Some` until the catalog has said which of the partitions on the disk still exist.
     opening: Option<Opening>,

@@ -9,7 +9,7 @@
 use core_types::{DecodeError, Decoder, Encoder, GroupId, Lsn};
 use multi_raft::wal_records::RaftRecord;
 
-/// Names the batch files that count. Only the last manifest is valid.
+/// Lists the valid batch files. Each manifest replaces the earlier ones.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Manifest {
     /// The files replace all records of the stream up to this LSN.

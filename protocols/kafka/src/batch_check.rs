@@ -18,7 +18,7 @@ const LENGTH_AT: usize = 8;
 const VERSION_AT: usize = 16;
 const MAX_TIMESTAMP_AT: usize = 35;
 
-/// What a topic and a request demand of a batch.
+/// The limits and conversions that apply to a batch, from its topic and its request.
 #[derive(Clone, Copy)]
 pub(crate) struct BatchRules {
     pub(crate) max_bytes: usize,

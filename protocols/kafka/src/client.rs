@@ -32,7 +32,7 @@ pub(crate) struct Client {
     is_dismissed: AtomicBool,
 }
 
-/// What the server expects next of a login with SASL.
+/// The step of a SASL login that the server expects next.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum SaslStep {
     Handshake,

@@ -39,7 +39,7 @@ const MAX_BYTES_BEFORE_LOGIN: usize = 16 << 10;
 const MAX_UNSENT_BYTES: usize = 1 << 20;
 const UNSENT_CHECK: Duration = Duration::from_millis(5);
 
-/// What the handler and the task of a connection share.
+/// State that the handler and the task of a connection share.
 struct Connection {
     client: Arc<Client>,
     outbox: Arc<Outbox>,

@@ -13,7 +13,7 @@ const LAYERS: [&str; 7] =
 /// Folders at the root with tests and tools. No crate of the product uses their crates.
 const TOOLS: [&str; 4] = ["tests", "bench", "fuzz", "xtask"];
 
-/// The only dependency between tools in different folders.
+/// Allows `tests/comparisons` to use `bench`. No other tool may use a tool in another folder.
 const COMPARISONS: (&str, &str) = ("tests/comparisons", "bench");
 
 /// The only crate in the folder `protocols` that protocols may use.

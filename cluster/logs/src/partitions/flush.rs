@@ -3,7 +3,7 @@
 //! ```text
 //! 1. take the state and the new batches of each changed partition
 //! 2. write and sync the file, on another thread
-//! 3. append a manifest to the WAL, which names all files that count
+//! 3. append a manifest to the WAL, which lists the valid batch files
 //! 4. when the manifest is durable: trim the WAL, and delete the files that it does not name
 //! ```
 //! After a crash before step 4, the WAL still has everything. Files that nobody needs take only the last two steps, so a
@@ -114,7 +114,7 @@ impl Partitions {
         self.files.floor = floor;
     }
 
-    /// Takes the next step, if one is possible and useful.
+    /// Begins to write or delete batch files if that is due, and appends a pending manifest to the WAL.
     pub(super) fn advance_files(&mut self) {
         // The runs of a partition that recovers may still include removed ones, whose files are gone.
         if matches!(self.files.step, Step::Idle) && self.recovering.is_empty() {

@@ -12,7 +12,7 @@ use crate::wal_records::{
     take_hard_state, take_members,
 };
 
-/// What a replica needs to continue after the last entry that a stored state contains.
+/// The Raft state at the last applied entry. A replica continues from it after a restart.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Checkpoint {
     index: u64,

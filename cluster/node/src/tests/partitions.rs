@@ -154,7 +154,7 @@ enum Promise {
     Offsets(u128, GroupId, i64, i64),
 }
 
-/// What the clients of a program have requested, and what they were told.
+/// Records the requests of a test and their acknowledgements.
 #[derive(Default)]
 struct History {
     /// Each promise has the number of disk operations before it.

@@ -191,7 +191,7 @@ impl Repairer {
     /// were on their way during the session.
     ///
     /// The catalog's majority must confirm the ring first. A later ring may have an owner that this node does not know.
-    /// That owner may still have deleted rows, which would return after a purge.
+    /// Such an owner may still have deleted rows, which would return after a purge.
     fn raise_floor_later(self: &Arc<Self>, table: TableId, ring_version: u64, floor: (Token, Hlc)) {
         let repairer = Arc::downgrade(self);
         let on_timer = move || {

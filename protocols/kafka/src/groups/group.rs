@@ -200,7 +200,7 @@ impl Group {
         Ok(response)
     }
 
-    /// Fails unless a client may join. Returns the id of the member that it is, or replaces.
+    /// Checks a request to join. Returns the id of the existing member that rejoins or is replaced, if there is one.
     fn check_join(&self, join: &Join) -> Result<Option<String>, ErrorCode> {
         let name = MemberName { id: &join.member_id, instance_id: join.member.instance_id.as_deref() };
         let previous_id = match name.id {

@@ -16,7 +16,7 @@ use crate::{
 
 /// Maximum size of the text that a consumer stores with an offset, in bytes.
 const MAX_METADATA_BYTES: usize = 4096;
-/// Maximum size of these texts in one request.
+/// Maximum size of all offsets and their metadata in one OffsetCommit request, in bytes.
 const MAX_COMMIT_BYTES: usize = 4 << 20;
 
 fn partition_key(topic: &Result<Arc<Topic>, KafkaError>, index: i32) -> Result<PartitionKey, ErrorCode> {
