@@ -488,6 +488,11 @@ pub struct NodeDescriptor {
 }
 
 impl NodeDescriptor {
+    /// Returns whether the node may get replicas of the partitions of topics.
+    pub fn takes_partitions(&self) -> bool {
+        self.state == NodeState::Active && self.addresses.contains_key(crate::LOGS_LISTENER)
+    }
+
     /// Returns the key that adds a host name to a listener in [`NodeDescriptor::addresses`]: `LISTENER=HOST`. Its value
     /// is the address of the listener.
     pub fn host_name_key(listener: &str, host: &str) -> String {
@@ -600,12 +605,24 @@ pub struct Cluster {
     pub settings: BTreeMap<String, String>,
     /// The other nodes that are alive. This is not part of the catalog: each node finds it out for itself.
     pub live_nodes: BTreeMap<NodeId, LiveNode>,
+    /// Nodes that keep replicas of the partitions of topics, ascending.
+    pub partition_nodes: Vec<NodeId>,
 }
 
 impl Cluster {
     /// Returns the descriptor of this node.
     pub fn local_node(&self) -> Option<&NodeDescriptor> {
         self.nodes.iter().find(|node| node.id == self.local)
+    }
+
+    /// Returns whether a node is this one, or this node has heard from it recently.
+    pub fn is_live(&self, node: NodeId) -> bool {
+        node == self.local || self.live_nodes.contains_key(&node)
+    }
+
+    /// Returns whether a node stores rows of tables or partitions of topics.
+    pub fn stores_data_on(&self, schema: &Schema, node: NodeId) -> bool {
+        schema.has_rows_on(node) || self.partition_nodes.contains(&node)
     }
 
     /// Returns all nodes that have not left the cluster.

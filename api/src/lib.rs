@@ -43,7 +43,8 @@ pub use core_types::{Page, PagePosition, PartitionRows, Row, Selection, Slice, T
 pub use index_entries::{EntryOrigin, IndexEntryBuilder};
 pub use key_interval::KeyInterval;
 pub use logs::{
-    AppendOutcome, BatchSelection, FoundBatches, Logs, Retention, Topic, TopicChange, TopicPartition, Topics,
+    AppendOutcome, BatchSelection, FoundBatches, LOGS_LISTENER, Logs, NewBatch, NewPartitions,
+    PartitionBounds, PartitionLeader, PartitionMoves, Retention, Topic, TopicChange, TopicPartition, Topics,
 };
 pub use record_batch::RecordBatchHeader;
 pub use ring::{ChangeStage, LostRange, OwnerChange, Ring, RingChange, RingRange};

@@ -11,7 +11,10 @@ use core_types::{Error, GroupId, NodeId};
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 
-use crate::{Completion, Permit};
+use crate::{Completion, Permit, Placement};
+
+/// Name of the listener that a node needs to get partitions.
+pub const LOGS_LISTENER: &str = "kafka";
 
 /// A named list of partitions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,17 +25,101 @@ pub struct Topic {
     pub id: u128,
     /// Settings that the user has given. Only the protocol knows their meaning.
     pub settings: BTreeMap<String, String>,
+    /// Number of replicas that each partition should have. `None` means three, or all nodes of a smaller cluster.
+    pub replication_factor: Option<usize>,
+    /// `true` if the user has chosen nodes. Partitions then move only away from nodes that leave.
+    pub is_assigned: bool,
     /// Partitions, by their numbers.
     pub partitions: Vec<TopicPartition>,
 }
 
 /// A partition of a topic.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TopicPartition {
     /// Raft group of the partition. The id is never used again.
     pub group: GroupId,
-    /// Node with the only replica.
+    /// Nodes with the replicas, after the last finished move. The first node is the preferred leader.
+    pub replicas: Vec<NodeId>,
+    /// Progress of the moves to other nodes.
+    #[serde(default, skip_serializing_if = "PartitionMoves::is_unused")]
+    pub moves: PartitionMoves,
+}
+
+/// Records the moves of a partition. A move changes the nodes of its replicas, or their order.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PartitionMoves {
+    /// Number of the last move that has begun, counted from 1.
+    pub number: u32,
+    /// Replicas after the move in progress. Empty if there is none.
+    pub target: Vec<NodeId>,
+    /// Replicas before the first move. They are the members with which the log of the Raft group begins.
+    pub first_replicas: Vec<NodeId>,
+    /// Nodes that got their replica by a move, each with the number of this move.
+    pub added: Vec<(NodeId, u32)>,
+    /// Index of the Raft entry at which the last move was finished. A new replica must not begin with an older state.
+    pub finished_at: u64,
+    /// Number of the last move that was forced because most voters were lost. It left a single replica.
+    pub forced: u32,
+}
+
+impl PartitionMoves {
+    fn is_unused(&self) -> bool {
+        self.number == 0
+    }
+}
+
+impl TopicPartition {
+    /// The Raft groups of partitions have ids above this one. The lower ids belong to state machines.
+    pub const GROUPS: GroupId = GroupId(1 << 32);
+
+    /// Returns the Raft members for a list of replicas. The number of voters is odd, so the last replica may be a learner.
+    pub fn placement_of(replicas: &[NodeId]) -> Placement {
+        let (voters, learners) =
+            replicas.split_at(replicas.len() - usize::from(replicas.len().is_multiple_of(2)));
+        let mut voters = voters.to_vec();
+        voters.sort_unstable();
+        Placement { voters, learners: learners.to_vec() }
+    }
+
+    /// Returns the replicas with which the partition was created.
+    pub fn first_replicas(&self) -> &[NodeId] {
+        if self.moves.is_unused() { &self.replicas } else { &self.moves.first_replicas }
+    }
+
+    /// Returns whether a move is in progress.
+    pub fn is_moving(&self) -> bool {
+        !self.moves.target.is_empty()
+    }
+
+    /// Returns the replicas after the move in progress, or the present ones.
+    pub fn wanted(&self) -> &[NodeId] {
+        if self.is_moving() { &self.moves.target } else { &self.replicas }
+    }
+
+    /// Returns all nodes that keep a replica: the present ones, and then those that unfinished moves have added.
+    pub fn nodes(&self) -> impl Iterator<Item = NodeId> {
+        let added =
+            self.moves.added.iter().map(|(node, _)| node).filter(|node| !self.replicas.contains(node));
+        self.replicas.iter().chain(added).copied()
+    }
+
+    /// Returns the number of the move that gave `node` its replica. Returns 0 for the partition's first nodes, and `None`
+    /// if the node has no replica.
+    pub fn added_by(&self, node: NodeId) -> Option<u32> {
+        let added = self.moves.added.iter().find(|(added, _)| *added == node);
+        added.map(|(_, number)| *number).or(self.replicas.contains(&node).then_some(0))
+    }
+}
+
+/// The leader of a partition, as it has announced itself.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PartitionLeader {
+    /// Node of the leader.
     pub node: NodeId,
+    /// Leader epoch, which rises with each election. The first leader has 0 or more.
+    pub epoch: i32,
+    /// Live nodes whose replicas are at most about a second behind, including the leader. Ascending.
+    pub in_sync: Vec<NodeId>,
 }
 
 /// All topics of a cluster.
@@ -41,6 +128,8 @@ pub struct Topics {
     by_name: BTreeMap<String, Arc<Topic>>,
     by_id: BTreeMap<u128, Arc<Topic>>,
     partitions: usize,
+    /// Number of replicas on each node that has any.
+    replicas: BTreeMap<NodeId, usize>,
 }
 
 impl Topics {
@@ -64,10 +153,18 @@ impl Topics {
         self.partitions
     }
 
+    /// Returns the nodes that keep replicas, ascending.
+    pub fn nodes(&self) -> impl Iterator<Item = NodeId> {
+        self.replicas.keys().copied()
+    }
+
     /// Adds a topic, or replaces the one with the same id.
     pub fn insert(&mut self, topic: Topic) {
         self.remove(topic.id);
         self.partitions += topic.partitions.len();
+        for node in topic.partitions.iter().flat_map(TopicPartition::nodes) {
+            *self.replicas.entry(node).or_default() += 1;
+        }
         let topic = Arc::new(topic);
         self.by_name.insert(topic.name.clone(), topic.clone());
         self.by_id.insert(topic.id, topic);
@@ -78,8 +175,21 @@ impl Topics {
         if let Some(topic) = self.by_id.remove(&id) {
             self.by_name.remove(&topic.name);
             self.partitions -= topic.partitions.len();
+            for node in topic.partitions.iter().flat_map(TopicPartition::nodes) {
+                self.replicas.entry(node).and_modify(|count| *count -= 1);
+            }
+            self.replicas.retain(|_, count| *count > 0);
         }
     }
+}
+
+/// The nodes of new partitions.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NewPartitions {
+    /// For each partition, see [`TopicPartition::replicas`].
+    pub replicas: Vec<Vec<NodeId>>,
+    /// See [`Topic::is_assigned`].
+    pub is_assigned: bool,
 }
 
 /// A change of the topics. It fails with `NotFound` if no topic has its id.
@@ -93,8 +203,10 @@ pub enum TopicChange {
         id: u128,
         /// See [`Topic::settings`].
         settings: BTreeMap<String, String>,
-        /// Node of each partition.
-        nodes: Vec<NodeId>,
+        /// See [`Topic::replication_factor`].
+        replication_factor: Option<usize>,
+        /// The partitions.
+        partitions: NewPartitions,
     },
     /// Adds partitions. Fails with `Conflict` unless the topic has `first` partitions.
     AddPartitions {
@@ -102,8 +214,8 @@ pub enum TopicChange {
         id: u128,
         /// Number of the first new partition.
         first: usize,
-        /// Node of each new partition.
-        nodes: Vec<NodeId>,
+        /// The new partitions.
+        partitions: NewPartitions,
     },
     /// Changes settings.
     Configure {
@@ -117,6 +229,16 @@ pub enum TopicChange {
         /// Id of the topic.
         id: u128,
     },
+}
+
+/// A batch that [`Logs::append`] stores.
+#[derive(Clone, Copy, Debug)]
+pub struct NewBatch<'a> {
+    /// Exactly one batch, whose length and checksum the caller has checked.
+    pub bytes: &'a [u8],
+    /// `true` if the partition must already know the producer, because its first batch may have been rejected. Otherwise
+    /// an unknown producer may begin with any sequence number.
+    pub follows_first: bool,
 }
 
 /// Result of appending a batch.
@@ -176,26 +298,58 @@ pub enum Retention {
     },
 }
 
+/// The bounds of a partition, according to its leader.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PartitionBounds {
+    /// Offset of the first record, and that of the next one.
+    pub offsets: Range<i64>,
+    /// See [`PartitionLeader::epoch`].
+    pub leader_epoch: i32,
+}
+
 /// Gives access to topics and their partitions.
 ///
 /// The permit for a partition is that for its Raft group ([`Authorizer::authorize_state`](crate::Authorizer)). Requests
-/// for a partition fail with `Moved` if this node does not lead it, or has not read it from the disk yet.
+/// for a partition fail with `Moved` if this node does not lead it. A node may not have noticed yet that it
+/// has lost the leadership. It then returns only committed batches, but not the latest: see [`Logs::barrier`].
 pub trait Logs: Send + Sync {
     /// Returns the topics, as last applied on this node.
     fn topics(&self) -> Arc<Topics>;
 
-    /// Changes the topics. Completes when the change is durable, and the new partitions of this node are usable. Needs
-    /// an `Alter` permit on the cluster.
+    /// Returns the last leader that a partition has announced to this node. Its node may be down.
+    fn leader(&self, partition: GroupId) -> Option<PartitionLeader>;
+
+    /// Chooses the nodes of `count` new partitions. `existing` are the other partitions of their topic. Fails with
+    /// `Invalid` if the cluster has too few nodes for the replication factor.
+    fn place(
+        &self,
+        existing: &[TopicPartition],
+        count: usize,
+        replication_factor: Option<usize>,
+    ) -> Result<NewPartitions, Error>;
+
+    /// Changes the topics. Completes when the change is durable and this node has applied it. New partitions elect their
+    /// leaders afterwards. Needs an `Alter` permit on the cluster.
     fn change_topics(&self, permit: Permit, change: TopicChange, completion: Completion<()>);
 
-    /// Appends one batch, whose length and checksum the caller has checked. Needs a `Write` permit.
+    /// Appends one batch. Completes when a majority of the voters has synced it. Needs a `Write` permit.
     ///
     /// Batches are appended in the order of the calls. They wait if the disk is too slow, so the caller must limit its
-    /// calls in flight. Fails with `Busy` if the disk is full; the batch is not stored then.
-    fn append(&self, permit: Permit, partition: GroupId, batch: &[u8], completion: Completion<AppendOutcome>);
+    /// calls in flight. Fails with `Busy` if the disk is full; the batch is not stored then. The outcome is uncertain if
+    /// the leader changes meanwhile.
+    fn append(
+        &self,
+        permit: Permit,
+        partition: GroupId,
+        batch: NewBatch<'_>,
+        completion: Completion<AppendOutcome>,
+    );
 
-    /// Returns the offset of the first record, and that of the next one. Needs a `Read` permit.
-    fn offsets(&self, permit: Permit, partition: GroupId) -> Result<Range<i64>, Error>;
+    /// Completes when this node has all batches that were acknowledged before the call. Needs a `Read` permit.
+    fn barrier(&self, permit: Permit, partition: GroupId, completion: Completion<()>);
+
+    /// Returns the bounds of a partition. Needs a `Read` permit.
+    fn bounds(&self, permit: Permit, partition: GroupId) -> Result<PartitionBounds, Error>;
 
     /// Reads durable batches. Needs a `Read` permit. Fails with `Corrupt` if they are damaged.
     fn read(
@@ -206,7 +360,7 @@ pub trait Logs: Send + Sync {
         completion: Completion<FoundBatches>,
     );
 
-    /// Notifies `waiter` once, when the partition gets its next batch or is deleted.
+    /// Notifies `waiter` once, when the partition gets its next batch, or this node stops leading it.
     fn notify_on_append(&self, partition: GroupId, waiter: Weak<Notify>);
 
     /// Removes old records durably. The answer is the offset of the first record that remains. Needs a `Write` permit.

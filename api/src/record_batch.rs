@@ -45,8 +45,8 @@ impl RecordBatchHeader {
     pub const BYTES: usize = 61;
     /// Position of the first byte that the checksum covers.
     pub const CHECKED_FROM: usize = 21;
-    /// Leader epoch of all batches. It is constant, because the leader of a partition never changes.
-    pub const LEADER_EPOCH: i32 = 0;
+    /// Position of the leader epoch, which is a big-endian `i32`.
+    pub const LEADER_EPOCH: std::ops::Range<usize> = 12..16;
 
     /// Reads the header at the start of `bytes`. Returns `None` unless they contain a whole batch.
     pub fn parse(bytes: &[u8]) -> Option<RecordBatchHeader> {

@@ -5,6 +5,7 @@
 
 mod decommission;
 mod owner_changes;
+mod topics;
 
 use std::time::Duration;
 
@@ -47,8 +48,10 @@ pub(crate) fn status(options: &StatusArgs) -> Result<(), ExitError> {
 /// Describes the state of the cluster. Returns the description, and all problems.
 fn report(client: &NodeClient) -> Result<(String, Vec<String>), ExitError> {
     let (nodes, groups) = (client.get_json("/nodes")?, client.get_json("/groups")?);
-    let tables = client.get_json("/tables")?;
-    let problems = [find_problems(&nodes, &groups), owner_changes::problems(&tables)].concat();
+    let (tables, topics) = (client.get_json("/tables")?, client.get_json("/topics")?);
+    let problems =
+        [find_problems(&nodes, &groups), owner_changes::problems(&tables), topics::problems(&topics)]
+            .concat();
     let group_names: Vec<_> =
         groups["groups"].as_array().into_iter().flatten().map(|group| text(&group["name"])).collect();
     let present =

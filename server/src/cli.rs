@@ -265,7 +265,7 @@ pub(crate) struct TargetNodeArgs {
 pub(crate) struct ForgetArgs {
     #[command(flatten)]
     pub(crate) target_node_args: TargetNodeArgs,
-    /// Remove the node even if it has the only complete copy of some rows. These rows are lost.
+    /// Remove the node even if it has the only complete copy of some rows, or of records of a topic. These are lost.
     #[arg(long)]
     pub(crate) discard_rows: bool,
 }

@@ -223,9 +223,10 @@ impl HttpContext {
             "/ready" if status.is_disk_full() => {
                 text(StatusCode::SERVICE_UNAVAILABLE, "the disk is full, so writes are rejected\n")
             }
-            "/ready" if uri.query() == Some("copies") && !status.has_all_copies() => {
-                text(StatusCode::SERVICE_UNAVAILABLE, "rows are still being moved to other nodes\n")
-            }
+            "/ready" if uri.query() == Some("copies") && !status.has_all_copies() => text(
+                StatusCode::SERVICE_UNAVAILABLE,
+                "rows or partitions are still being moved to other nodes\n",
+            ),
             // This listener accepts connections only after all acknowledged data has become readable, so the node is
             // ready.
             "/ready" => text(StatusCode::OK, "ready\n"),
@@ -233,13 +234,14 @@ impl HttpContext {
             "/nodes" => json(status.nodes()),
             "/groups" => json(status.groups()),
             "/tables" => json(status.tables()),
+            "/topics" => json(status.topics()),
             "/settings" => json(status.settings()),
             "/encryption" => json(key_rotation::describe(self.key_rotation.as_deref())),
             ACCESS_PATH => json(access_api::list(status.store(), principal)),
             CATALOG_PATH => respond(StatusCode::OK, "application/octet-stream", status.backup()),
             _ => {
-                let paths = "valid paths are /health, /ready, /metrics, /nodes, /groups, /tables, /settings, \
-                             /encryption, /access and /catalog\n";
+                let paths = "valid paths are /health, /ready, /metrics, /nodes, /groups, /tables, /topics, \
+                             /settings, /encryption, /access and /catalog\n";
                 text(StatusCode::NOT_FOUND, paths)
             }
         })

@@ -47,6 +47,8 @@ pub enum CatalogCommand {
     StepRing { keyspace: KeyspaceId, version: u64, step: RingStep },
     /// Creates, changes or deletes a topic.
     ChangeTopics(TopicChange),
+    /// Begins or finishes moves of partitions. Outdated steps are ignored.
+    MovePartitions(Vec<crate::partition_moves::MoveStep>),
 }
 
 /// Proposes commands to the catalog's Raft group, and waits until committed commands are applied.
@@ -88,6 +90,7 @@ impl CatalogCommand {
             | CatalogCommand::SetSetting { .. }
             | CatalogCommand::AnnounceNode { .. }
             | CatalogCommand::SetNodeAddress { .. }
+            | CatalogCommand::MovePartitions(_)
             | CatalogCommand::StepRing { .. } => false,
         }
     }

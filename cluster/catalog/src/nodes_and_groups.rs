@@ -14,9 +14,9 @@ use api::{
 use core_types::{Error, GroupId, NodeId, TableId};
 
 use crate::{
-    durable_state, last_copies, ring_placement,
+    durable_state, last_copies, partition_moves, ring_placement,
     state::{CatalogState, check_name_length},
-    token_placement, topics,
+    token_placement,
 };
 
 /// Maximum number of nodes, including removed nodes. This is far more than a single catalog can reasonably serve.
@@ -73,6 +73,7 @@ impl CatalogState {
             let before = self.nodes.clone();
             removed.into_iter().for_each(|other| self.put_node(other, changes));
             self.record_lost_ranges(&before, changes)?;
+            self.force_moves(changes);
             self.withdraw_announcements(changes);
             for keyspace in self.keyspaces.clone().into_values() {
                 let (version, replication) = (keyspace.ring.version + 1, keyspace.replication.clone());
@@ -127,7 +128,7 @@ impl CatalogState {
     }
 
     /// Assigns an id to a node and returns the id. A node that already has an id keeps it, and an announced node gets
-    /// its reserved id. The node `replaces` is removed, unless rows would be lost with it. A new node of the same region
+    /// its reserved id. The node `replaces` is removed, unless data would be lost with it. A new node of the same region
     /// takes over its tokens, so that only the rows of the removed node have to be copied.
     pub(crate) fn join(
         &mut self,
@@ -157,7 +158,7 @@ impl CatalogState {
                 self.keyspaces.values().map(|keyspace| &**keyspace),
                 old,
             )?;
-            topics::check_removal(&self.topics, old)?;
+            partition_moves::check_removal(&self.nodes, &self.topics, old)?;
             let old = self.find_node(old)?.clone();
             // Another node may already have replaced a removed node, and then has its tokens.
             let is_free = old.state != NodeState::Removed && old.locality.region == node.locality.region;
@@ -226,10 +227,11 @@ impl CatalogState {
                 )));
             }
             self.check_copies_without(id)?;
-            topics::check_removal(&self.topics, id)?;
+            self.check_replicas_without(id)?;
         }
         let (updated, before) = (NodeDescriptor { state, ..known.clone() }, self.nodes.clone());
         self.put_node(updated, changes);
+        self.force_moves(changes);
         self.record_lost_ranges(&before, changes)
     }
 
@@ -373,6 +375,7 @@ impl CatalogState {
             groups: self.groups.clone(),
             settings: self.settings.clone(),
             live_nodes: BTreeMap::new(),
+            partition_nodes: self.topics.nodes().collect(),
         }
     }
 

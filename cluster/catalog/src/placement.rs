@@ -36,16 +36,16 @@ use core_types::NodeId;
 const CATALOG_VOTERS: usize = 5;
 
 /// Returns the placement of the catalog. A joining node gets a replica even before it is active, because it learns from
-/// the catalog that it was accepted. A node that leaves keeps its replica as long as it stores rows (`has_rows`),
-/// because it learns from the catalog which nodes need these rows.
+/// the catalog that it was accepted. A node that leaves keeps its replica as long as it stores rows or partitions
+/// (`has_data`), because it learns from the catalog which nodes need them.
 pub(crate) fn place_catalog(
     nodes: &[NodeDescriptor],
     current: &Placement,
-    has_rows: impl Fn(NodeId) -> bool,
+    has_data: impl Fn(NodeId) -> bool,
 ) -> Placement {
     let has_replica = |node: &NodeDescriptor| match node.state {
         NodeState::Joining | NodeState::Active => true,
-        NodeState::Decommissioning => has_rows(node.id),
+        NodeState::Decommissioning => has_data(node.id),
         NodeState::Removed => false,
     };
     place_on_all_nodes(nodes, current, CATALOG_VOTERS, &BTreeMap::new(), has_replica)

@@ -20,6 +20,10 @@ use core_types::{GroupId, NodeId};
 
 use crate::{CatalogCommand, cluster_settings, placement};
 
+/// Maximum number of entries that a replica may still lack when it becomes a voter. The new voter will receive these
+/// entries soon.
+pub const CAUGHT_UP_ENTRIES: u64 = 100;
+
 /// Returns the next command for the catalog, if one is needed.
 pub fn next_command(cluster: &Cluster, schema: &Schema) -> Option<CatalogCommand> {
     let common = cluster.remaining_nodes().map(|node| node.version_range.max).min()?;
@@ -48,7 +52,7 @@ fn wanted(
     load: &BTreeMap<NodeId, usize>,
 ) -> Placement {
     if group == CATALOG_GROUP {
-        placement::place_catalog(&cluster.nodes, current, |node| schema.has_rows_on(node))
+        placement::place_catalog(&cluster.nodes, current, |node| cluster.stores_data_on(schema, node))
     } else {
         placement::place_group(&cluster.nodes, current, cluster_settings::voters(&cluster.settings), load)
     }

@@ -92,7 +92,12 @@ impl CatalogStateMachine {
             }
             CatalogCommand::ChangeTopics(change) => {
                 state.change_topics(change, changes)?;
-                self.published.publish_topics(state.topics.clone());
+                self.publish_topics_and_cluster();
+                return Ok(0);
+            }
+            CatalogCommand::MovePartitions(steps) => {
+                state.move_partitions(steps, changes);
+                self.publish_topics_and_cluster();
                 return Ok(0);
             }
             CatalogCommand::RestoreBackup(records) => {
@@ -113,10 +118,14 @@ impl CatalogStateMachine {
         let schema = Arc::new(schema);
         self.observer.before_publishing(&schema);
         published.publish_schema(schema.clone());
-        published.publish_topics(self.state.topics.clone());
-        published.publish_cluster(self.state.cluster(published.local));
+        self.publish_topics_and_cluster();
         self.observer.after_publishing(&schema, &before);
         schema
+    }
+
+    fn publish_topics_and_cluster(&self) {
+        self.published.publish_topics(self.state.topics.clone());
+        self.published.publish_cluster(self.state.cluster(self.published.local));
     }
 }
 

@@ -1,23 +1,21 @@
-//! Defines batch files, which contain the batches and the states of many partitions. They never change.
+//! Defines batch files, which contain the batches and the states of many partitions. Their content never changes.
 //!
 //! ```text
 //! file      = run... | directory | length of the directory u32 | CRC32C of the directory u32 | "HFBATCH1"
 //! directory = number of the file | count | partition...
-//! partition = group | Raft checkpoint | first offset i64 | next offset i64 | producers | count | run entry...
+//! partition = replica id | covered LSN | Raft checkpoint | state | end of the batches i64 | count | run entry...
 //! run entry = first offset i64 | end offset i64 | highest timestamp i64 | time of the append | position | length |
 //!             CRC32C u32
 //! ```
 //! Integers are varints unless stated otherwise. The newest file that names a partition has its state.
 
-use std::ops::Range;
-
-use core_types::{DecodeError, Decoder, Encoder, Error, GroupId};
+use core_types::{DecodeError, Decoder, Encoder, Error, Lsn};
 use crc_fast::CrcAlgorithm;
 use multi_raft::replica::Checkpoint;
 use runtime::{Disk, DiskError};
 
 use crate::{
-    producers::Producers,
+    partition_state::{PartitionState, ReplicaId},
     run::{Place, Run},
 };
 
@@ -30,10 +28,13 @@ const FOOTER_BYTES: u64 = 16;
 /// The state and the runs of one partition in one batch file.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct StoredPartition {
-    pub(crate) group: GroupId,
+    pub(crate) id: ReplicaId,
+    /// The state replaces the replica's records in the WAL up to this LSN.
+    pub(crate) covered: Lsn,
     pub(crate) checkpoint: Checkpoint,
-    pub(crate) offsets: Range<i64>,
-    pub(crate) producers: Producers,
+    pub(crate) state: PartitionState,
+    /// Offset after the last batch in this file and the older ones.
+    pub(crate) stored_end: i64,
     /// Ordered by offset.
     pub(crate) runs: Vec<Run>,
 }
@@ -61,11 +62,11 @@ pub(crate) fn encode_directory(number: u64, partitions: &[StoredPartition]) -> V
     let mut out = Encoder::new();
     out.varint(number);
     out.list(partitions, |out, partition| {
-        out.varint(partition.group.0);
+        partition.id.encode(out);
+        out.varint(partition.covered.0);
         partition.checkpoint.encode(out);
-        out.i64(partition.offsets.start);
-        out.i64(partition.offsets.end);
-        partition.producers.encode(out);
+        partition.state.encode(out);
+        out.i64(partition.stored_end);
         out.list(&partition.runs, encode_run);
     });
     let mut directory = out.into_vec();
@@ -114,10 +115,11 @@ fn decode_directory(bytes: &[u8], number: u64, runs_bytes: u64) -> Result<Vec<St
     }
     reader.list("partitions", |reader| {
         Ok(StoredPartition {
-            group: GroupId(reader.varint("group")?),
+            id: ReplicaId::decode(reader)?,
+            covered: Lsn(reader.varint("covered LSN")?),
             checkpoint: Checkpoint::decode(reader)?,
-            offsets: reader.i64("first offset")?..reader.i64("next offset")?,
-            producers: Producers::decode(reader)?,
+            state: PartitionState::decode(reader)?,
+            stored_end: reader.i64("end of the batches")?,
             runs: reader.list("runs", |reader| decode_run(reader, number, runs_bytes))?,
         })
     })
@@ -159,5 +161,17 @@ pub(crate) fn read_run(disk: &Disk, run: &Run) -> Result<bytes::Bytes, DiskError
             Err(DiskError::Corrupt { path: path(number), why })
         }
         _ => Ok(bytes),
+    }
+}
+
+/// Overwrites a damaged run with `bytes` from another replica. Returns `false` if they are not the run's bytes.
+pub(crate) fn restore_run(disk: &Disk, run: &Run, bytes: &[u8]) -> Result<bool, DiskError> {
+    match run.place {
+        Place::File { number, position, checksum } if checksum_of(bytes) == checksum => {
+            let file = disk.open(&path(number))?;
+            file.write_at(bytes, position)?;
+            file.sync_data().map(|()| true)
+        }
+        _ => Ok(false),
     }
 }

@@ -2,17 +2,21 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, PoisonError, RwLock},
+    sync::{Arc, PoisonError, RwLock, RwLockWriteGuard},
 };
 
-use api::Completion;
+use api::{Completion, PartitionLeader};
 use bytes::Bytes;
-use catalog::PublishedCatalog;
-use core_types::{Error, ErrorKind, GroupId, Lsn};
-use multi_raft::{read_pool::ReadPool, replica::DurableEffect, settings::RaftSettings};
+use catalog::{CommandProposer, PublishedCatalog};
+use core_types::{Error, ErrorKind, GroupId, Lsn, NodeId};
+use multi_raft::{
+    read_pool::ReadPool,
+    replica::{DurableEffect, ReplicaShared, message::GroupMessage},
+    settings::{InjectedBug, RaftSettings},
+};
 use runtime::{DiskError, Env};
 
-use crate::{batch_file::StoredPartition, partition_log::SharedLog};
+use crate::{batch_file::StoredPartition, partition_log::SharedLog, partition_state::ReplicaId, run::Run};
 
 /// Limits of the partitions of a node.
 #[derive(Clone, Copy, Debug)]
@@ -22,15 +26,13 @@ pub struct LogsSettings {
     /// Maximum size of a record of the WAL.
     pub max_record_bytes: usize,
     pub raft: RaftSettings,
+    pub injected_bug: Option<InjectedBug>,
 }
 
 /// Gives the partitions what they need from their node. No method may wait.
 pub trait LogsHost: Send + Sync {
     /// Passes an event to [`Partitions::react`](crate::Partitions::react), on the event loop.
     fn post(&self, event: LogsEvent);
-
-    /// Completes when this node has applied all commands of the catalog that were committed before the call.
-    fn await_catalog(&self, completion: Completion<()>);
 
     /// Called when the WAL has accepted the record `lsn`.
     fn on_log_grown(&self, lsn: Lsn);
@@ -46,9 +48,15 @@ pub trait LogsHost: Send + Sync {
 pub struct LogsEvent(pub(crate) Event);
 
 impl LogsEvent {
-    /// Returns an event that completes when all partitions that the catalog places on this node are usable.
+    /// Returns an event that completes when all partitions without replicas on other nodes are usable.
     pub fn await_partitions(completion: Completion<()>) -> LogsEvent {
         LogsEvent(Event::AwaitPartitions(completion))
+    }
+
+    /// Returns an event that asks other nodes to lead the partitions of this one. The answer is `true` if transfers are
+    /// still in progress, and `Busy` if only partitions without a suitable successor remain.
+    pub fn move_leaders(completion: Completion<bool>) -> LogsEvent {
+        LogsEvent(Event::MoveLeaders(completion))
     }
 }
 
@@ -56,24 +64,41 @@ pub(crate) enum Event {
     Append(PendingEntry),
     /// An entry that removes records. It need not wait for appends, or for space on the disk.
     Trim(PendingEntry),
-    /// Records of a partition are durable.
+    Barrier(GroupId, Completion<()>),
+    /// The records of the stream up to `lsn` are durable. The last ones are from the replica `id`.
     Durable {
-        group: GroupId,
+        lsn: Lsn,
+        id: ReplicaId,
         durable_effect: DurableEffect,
     },
+    /// Another thread has prepared a message for a node.
+    Send(NodeId, GroupId, GroupMessage),
+    /// A run in a file has a wrong checksum.
+    Damaged(GroupId, Run),
+    MoveLeaders(Completion<bool>),
     /// The catalog on this node is current, or its leader could not be reached.
     CatalogAwaited(Result<(), Error>),
     AwaitPartitions(Completion<()>),
     FreeSpace,
     /// A batch file with this content is durable, or could not be written.
     FileWritten(Vec<StoredPartition>, Result<(), DiskError>),
-    ManifestDurable,
+    ManifestDurable(Lsn),
 }
 
 pub(crate) struct PendingEntry {
     pub(crate) group: GroupId,
+    /// Epoch of the leader that has made the entry. No other leader may propose it.
+    pub(crate) epoch: i32,
     pub(crate) entry: Bytes,
     pub(crate) completion: Completion<Bytes>,
+}
+
+/// A partition that this node leads, and that has applied all entries of earlier leaders.
+#[derive(Clone)]
+pub(crate) struct LedPartition {
+    pub(crate) log: SharedLog,
+    pub(crate) epoch: i32,
+    pub(crate) replica: Arc<ReplicaShared>,
 }
 
 /// State that several threads use.
@@ -83,15 +108,17 @@ pub struct LogsContext {
     pub(crate) published: Arc<PublishedCatalog>,
     pub(crate) read_pool: Arc<ReadPool>,
     pub(crate) host: Box<dyn LogsHost>,
-    /// The partitions of this node that have applied all their acknowledged entries.
-    readable: RwLock<BTreeMap<GroupId, SharedLog>>,
+    pub(crate) catalog: Arc<dyn CommandProposer>,
+    led: RwLock<BTreeMap<GroupId, LedPartition>>,
+    /// The leaders on all nodes.
+    leaders: RwLock<BTreeMap<GroupId, PartitionLeader>>,
 }
 
 impl LogsContext {
     pub fn new(
         env: &Env,
         settings: LogsSettings,
-        published: Arc<PublishedCatalog>,
+        (published, catalog): (Arc<PublishedCatalog>, Arc<dyn CommandProposer>),
         read_pool: Arc<ReadPool>,
         host: Box<dyn LogsHost>,
     ) -> Arc<LogsContext> {
@@ -101,7 +128,9 @@ impl LogsContext {
             published,
             read_pool,
             host,
-            readable: RwLock::default(),
+            catalog,
+            led: RwLock::default(),
+            leaders: RwLock::default(),
         })
     }
 
@@ -109,18 +138,29 @@ impl LogsContext {
         self.host.post(LogsEvent(event));
     }
 
-    pub(crate) fn readable(&self, group: GroupId) -> Result<SharedLog, Error> {
-        let readable = self.readable.read().unwrap_or_else(PoisonError::into_inner);
-        readable.get(&group).cloned().ok_or_else(not_leader)
+    pub(crate) fn led(&self, group: GroupId) -> Result<LedPartition, Error> {
+        self.led.read().unwrap_or_else(PoisonError::into_inner).get(&group).cloned().ok_or_else(not_leader)
     }
 
-    /// Makes a partition readable. `None` ends this.
-    pub(crate) fn set_readable(&self, group: GroupId, log: Option<SharedLog>) {
-        let mut readable = self.readable.write().unwrap_or_else(PoisonError::into_inner);
-        match log {
-            Some(log) => readable.insert(group, log),
-            None => readable.remove(&group),
-        };
+    pub(crate) fn led_mut(&self) -> RwLockWriteGuard<'_, BTreeMap<GroupId, LedPartition>> {
+        self.led.write().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn leader(&self, group: GroupId) -> Option<PartitionLeader> {
+        self.leaders.read().unwrap_or_else(PoisonError::into_inner).get(&group).cloned()
+    }
+
+    pub(crate) fn leaders_mut(&self) -> RwLockWriteGuard<'_, BTreeMap<GroupId, PartitionLeader>> {
+        self.leaders.write().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns the bytes of a run. If they are damaged, also asks for the run's repair.
+    pub(crate) fn read_run(&self, group: GroupId, run: &Run) -> Result<Bytes, DiskError> {
+        crate::batch_file::read_run(&self.env.disk, run).inspect_err(|error| {
+            if matches!(error, DiskError::Corrupt { .. }) {
+                self.post(Event::Damaged(group, run.clone()));
+            }
+        })
     }
 }
 

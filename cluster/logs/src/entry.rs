@@ -3,31 +3,38 @@
 //! ```text
 //! entry  = 1 | time u64 in milliseconds since 1970 | batch       appends a batch
 //!        | 2 | offset i64                                        removes the records before an offset
+//!        | 3 | time u64 | batch                                  like 1, but only if the producer is known
+//!        | 4 | number u32                                        says that the members follow this move from now on
 //! result = offset i64; -1 if a batch is out of sequence, -2 if its epoch is old
 //! ```
 
-use api::{AppendOutcome, RecordBatchHeader};
+use api::{AppendOutcome, NewBatch, RecordBatchHeader};
 use bytes::Bytes;
 use core_types::{DecodeError, Decoder, Encoder};
 
 const APPEND: u8 = 1;
 const TRIM: u8 = 2;
+const APPEND_IF_KNOWN: u8 = 3;
+const BEGIN_MOVE: u8 = 4;
 const OUT_OF_SEQUENCE: i64 = -1;
 const OLD_EPOCH: i64 = -2;
 
 pub(crate) enum Entry<'a> {
-    Append { time_ms: u64, header: RecordBatchHeader, batch: &'a [u8] },
+    Append { time_ms: u64, header: RecordBatchHeader, batch: NewBatch<'a> },
     Trim { offset: i64 },
+    BeginMove { number: u32 },
 }
 
 impl Entry<'_> {
     pub(crate) fn decode(bytes: &[u8]) -> Result<Entry<'_>, DecodeError> {
         let mut reader = Decoder::new(bytes);
         match reader.u8("entry of a partition")? {
-            APPEND => {
-                let (time_ms, batch) = (reader.u64("time")?, reader.rest());
-                Ok(Entry::Append { time_ms, header: header_of(batch)?, batch })
+            kind @ (APPEND | APPEND_IF_KNOWN) => {
+                let (time_ms, bytes) = (reader.u64("time")?, reader.rest());
+                let batch = NewBatch { bytes, follows_first: kind == APPEND_IF_KNOWN };
+                Ok(Entry::Append { time_ms, header: header_of(bytes)?, batch })
             }
+            BEGIN_MOVE => Ok(Entry::BeginMove { number: reader.u32("move")? }),
             TRIM => Ok(Entry::Trim { offset: reader.i64("offset")? }),
             _ => Err(DecodeError("entry of a partition")),
         }
@@ -40,12 +47,23 @@ pub(crate) fn header_of(batch: &[u8]) -> Result<RecordBatchHeader, DecodeError> 
     RecordBatchHeader::parse(batch).filter(is_valid).ok_or(DecodeError("record batch"))
 }
 
-pub(crate) fn encode_append(time_ms: u64, batch: &[u8]) -> Bytes {
-    let mut out = Encoder::with_capacity(9 + batch.len());
-    out.u8(APPEND);
+pub(crate) fn is_append(entry: &[u8]) -> bool {
+    matches!(entry.first(), Some(&(APPEND | APPEND_IF_KNOWN)))
+}
+
+/// Encodes an append. The batch gets the leader's epoch, which its checksum does not cover.
+pub(crate) fn encode_append(time_ms: u64, leader_epoch: i32, batch: NewBatch<'_>) -> Bytes {
+    let mut out = Encoder::with_capacity(9 + batch.bytes.len());
+    out.u8(if batch.follows_first { APPEND_IF_KNOWN } else { APPEND });
     out.u64(time_ms);
-    out.raw(batch);
+    out.raw(&batch.bytes[..RecordBatchHeader::LEADER_EPOCH.start]);
+    out.raw(&leader_epoch.to_be_bytes());
+    out.raw(&batch.bytes[RecordBatchHeader::LEADER_EPOCH.end..]);
     out.into_vec().into()
+}
+
+pub(crate) fn encode_begin_move(number: u32) -> Bytes {
+    [&[BEGIN_MOVE][..], &number.to_le_bytes()].concat().into()
 }
 
 pub(crate) fn encode_trim(offset: i64) -> Bytes {

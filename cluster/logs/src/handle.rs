@@ -1,24 +1,21 @@
 //! Implements [`api::Logs`]: reads on the calling thread if possible, and passes changes to the event loop.
 
-use std::{
-    ops::Range,
-    sync::{Arc, Weak},
-};
+use std::sync::{Arc, Weak, atomic::Ordering};
 
 use api::{
-    Action, AppendOutcome, BatchSelection, Completion, FoundBatches, Logs, Permit, Resource, Retention,
-    TopicChange, Topics, on_completion,
+    Action, AppendOutcome, BatchSelection, Completion, FoundBatches, Logs, NewBatch, NewPartitions,
+    PartitionBounds, PartitionLeader, Permit, Resource, Retention, TopicChange, TopicPartition, Topics,
+    on_completion,
 };
 use bytes::Bytes;
-use catalog::{CatalogCommand, CommandProposer};
+use catalog::{CatalogCommand, partition_placement};
 use core_types::{DecodeError, Error, GroupId};
-use runtime::{Disk, DiskError};
+use runtime::DiskError;
 use tokio::sync::Notify;
 
 use crate::{
-    context::{Event, LogsContext, PendingEntry},
+    context::{Event, LedPartition, LogsContext, PendingEntry},
     entry,
-    partition_log::SharedLog,
     reader::ReadPlan,
 };
 
@@ -28,30 +25,28 @@ const RECORD_HEADER_BYTES: usize = 128;
 /// Takes the requests of protocols for topics and partitions.
 pub struct LogsHandle {
     context: Arc<LogsContext>,
-    catalog: Arc<dyn CommandProposer>,
 }
 
 impl LogsHandle {
-    pub fn new(context: Arc<LogsContext>, catalog: Arc<dyn CommandProposer>) -> LogsHandle {
-        LogsHandle { context, catalog }
+    pub fn new(context: Arc<LogsContext>) -> LogsHandle {
+        LogsHandle { context }
     }
 
-    fn open(&self, permit: Permit, action: Action, partition: GroupId) -> Result<SharedLog, Error> {
+    fn open(&self, permit: Permit, action: Action, partition: GroupId) -> Result<LedPartition, Error> {
         permit.check(action, Resource::StateMachine(partition))?;
-        self.context.readable(partition)
+        self.context.led(partition)
     }
 
-    fn check_append(&self, permit: Permit, partition: GroupId, batch: &[u8]) -> Result<(), Error> {
-        self.open(permit, Action::Write, partition)?;
+    /// Returns the leader epoch, if the batch may be appended.
+    fn check_append(&self, permit: Permit, partition: GroupId, batch: &[u8]) -> Result<i32, Error> {
+        let epoch = self.open(permit, Action::Write, partition)?.epoch;
         let limit = self.context.settings.max_record_bytes.saturating_sub(RECORD_HEADER_BYTES);
         if batch.len() > limit {
             return Err(Error::invalid(format!("a batch may have at most {limit} bytes")));
         }
-        entry::header_of(batch).map(drop).map_err(|_| Error::invalid("the bytes are not exactly one batch"))
-    }
-
-    fn now_ms(&self) -> u64 {
-        self.context.env.clock.wall_micros() / 1000
+        entry::header_of(batch)
+            .map(|_| epoch)
+            .map_err(|_| Error::invalid("the bytes are not exactly one batch"))
     }
 }
 
@@ -65,18 +60,23 @@ fn decoding<T: Send>(
     })
 }
 
-/// Reads batches, and waits for the disk.
-fn read_blocking(disk: &Disk, log: &SharedLog, selection: BatchSelection) -> Result<FoundBatches, DiskError> {
-    match ReadPlan::new(log, selection).execute(disk) {
-        // A run has just moved to another file.
-        Err(DiskError::NotFound { .. }) => ReadPlan::new(log, selection).execute(disk),
-        found => found,
-    }
-}
-
 impl Logs for LogsHandle {
     fn topics(&self) -> Arc<Topics> {
         self.context.published.topics()
+    }
+
+    fn leader(&self, partition: GroupId) -> Option<PartitionLeader> {
+        self.context.leader(partition)
+    }
+
+    fn place(
+        &self,
+        existing: &[TopicPartition],
+        count: usize,
+        replication_factor: Option<usize>,
+    ) -> Result<NewPartitions, Error> {
+        let catalog = (&*self.context.published.cluster(), &*self.topics());
+        partition_placement::place(catalog, existing, count, replication_factor)
     }
 
     fn change_topics(&self, permit: Permit, change: TopicChange, completion: Completion<()>) {
@@ -88,20 +88,37 @@ impl Logs for LogsHandle {
             Ok(_) => context.post(Event::AwaitPartitions(completion)),
             Err(cause) => completion.complete(Err(cause)),
         });
-        self.catalog.propose_command(&CatalogCommand::ChangeTopics(change), applied);
+        self.context.catalog.propose_command(&CatalogCommand::ChangeTopics(change), applied);
     }
 
-    fn append(&self, permit: Permit, group: GroupId, batch: &[u8], completion: Completion<AppendOutcome>) {
-        if let Err(cause) = self.check_append(permit, group, batch) {
-            return completion.complete(Err(cause));
+    fn append(
+        &self,
+        permit: Permit,
+        group: GroupId,
+        batch: NewBatch<'_>,
+        completion: Completion<AppendOutcome>,
+    ) {
+        let epoch = match self.check_append(permit, group, batch.bytes) {
+            Ok(epoch) => epoch,
+            Err(cause) => return completion.complete(Err(cause)),
+        };
+        let entry = entry::encode_append(self.context.env.clock.wall_millis(), epoch, batch);
+        let completion = decoding(completion, entry::decode_outcome);
+        self.context.post(Event::Append(PendingEntry { group, epoch, entry, completion }));
+    }
+
+    fn barrier(&self, permit: Permit, partition: GroupId, completion: Completion<()>) {
+        match self.open(permit, Action::Read, partition) {
+            Ok(led) if !led.replica.is_sole_leader.load(Ordering::Acquire) => {
+                self.context.post(Event::Barrier(partition, completion));
+            }
+            opened => completion.complete(opened.map(drop)),
         }
-        let (entry, completion) =
-            (entry::encode_append(self.now_ms(), batch), decoding(completion, entry::decode_outcome));
-        self.context.post(Event::Append(PendingEntry { group, entry, completion }));
     }
 
-    fn offsets(&self, permit: Permit, partition: GroupId) -> Result<Range<i64>, Error> {
-        Ok(self.open(permit, Action::Read, partition)?.lock().offsets.clone())
+    fn bounds(&self, permit: Permit, partition: GroupId) -> Result<PartitionBounds, Error> {
+        let LedPartition { log, epoch, .. } = self.open(permit, Action::Read, partition)?;
+        Ok(PartitionBounds { offsets: log.lock().state.offsets.clone(), leader_epoch: epoch })
     }
 
     fn read(
@@ -112,30 +129,39 @@ impl Logs for LogsHandle {
         completion: Completion<FoundBatches>,
     ) {
         let log = match self.open(permit, Action::Read, partition) {
-            Ok(log) => log,
+            Ok(led) => led.log,
             Err(cause) => return completion.complete(Err(cause)),
         };
         let plan = ReadPlan::new(&log, selection);
         if !plan.needs_disk() {
-            return completion.complete(plan.execute(&self.context.env.disk).map_err(Error::from));
+            return completion.complete(plan.execute(&self.context, partition).map_err(Error::from));
         }
-        let disk = self.context.env.disk.clone();
+        let context = self.context.clone();
         self.context.read_pool.submit(Box::new(move |ready| {
-            completion.complete(ready.and_then(|()| Ok(read_blocking(&disk, &log, selection)?)));
+            let read = || ReadPlan::new(&log, selection).execute(&context, partition);
+            completion.complete(ready.and_then(|()| match read() {
+                // A run has just moved to another file.
+                Err(DiskError::NotFound { .. }) => Ok(read()?),
+                found => Ok(found?),
+            }));
         }));
     }
 
     fn notify_on_append(&self, partition: GroupId, waiter: Weak<Notify>) {
-        if let Ok(log) = self.context.readable(partition) {
-            log.lock().add_waiter(waiter);
+        if let Ok(led) = self.context.led(partition) {
+            led.log.lock().add_waiter(waiter);
         }
     }
 
     fn trim(&self, permit: Permit, group: GroupId, retention: Retention, completion: Completion<i64>) {
-        let (start, offset) = match self.open(permit, Action::Write, group) {
-            Ok(log) => {
+        let (start, offset, epoch) = match self.open(permit, Action::Write, group) {
+            Ok(LedPartition { log, epoch, .. }) => {
                 let log = log.lock();
-                (log.offsets.start, log.first_retained(retention, self.now_ms()))
+                (
+                    log.state.offsets.start,
+                    log.first_retained(retention, self.context.env.clock.wall_millis()),
+                    epoch,
+                )
             }
             Err(cause) => return completion.complete(Err(cause)),
         };
@@ -143,7 +169,7 @@ impl Logs for LogsHandle {
             return completion.complete(Ok(start));
         }
         let (entry, completion) = (entry::encode_trim(offset), decoding(completion, entry::decode_offset));
-        self.context.post(Event::Trim(PendingEntry { group, entry, completion }));
+        self.context.post(Event::Trim(PendingEntry { group, epoch, entry, completion }));
     }
 
     fn free_space(&self) {

@@ -8,18 +8,22 @@
 //!
 //! - [`LogsHandle`] takes the requests of protocols, on any thread.
 //! - [`Partitions`] owns the Raft replicas, and decides when files are written and deleted. The event loop runs it.
-//! - `partition_log` is the replicated state of one partition, and `producers` recognizes repeated batches.
+//! - `partition_log` is one replica's copy of a partition, with the `partition_state` that all replicas share.
+//!   `producers` recognizes repeated batches.
+//! - `message` defines what nodes tell each other apart from Raft: leaders, and batches for followers that are behind.
 //! - `batch_file` defines the files, and `file_writer` writes them.
 //! - `wal_stream` defines the records in the WAL, and [`RecoveredLogs`] reads everything at the start.
 //!
-//! `docs/adr/0031-partitions-in-batch-files.md` has the reasons.
+//! ADRs 31 and 32 in `docs/adr` have the reasons.
 
 mod batch_file;
 mod context;
 mod entry;
 mod file_writer;
 mod handle;
+mod message;
 mod partition_log;
+mod partition_state;
 mod partitions;
 mod producers;
 mod reader;

@@ -1,13 +1,15 @@
-//! The replicated state of one partition: its offsets, its producers, and the places of its batches.
+//! One replica's copy of a partition: the replicated state, and the places of its batches.
+//!
+//! A follower that catches up has batches beyond its state. They are committed, so they are the same on all replicas.
 
 use std::{
     collections::VecDeque,
-    ops::Range,
     sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
 };
 
 use api::{
-    AppendOutcome, BatchSelection, RecordBatchHeader, Retention, StateChanges, StateMachine, StateStore,
+    AppendOutcome, BatchSelection, NewBatch, RecordBatchHeader, Retention, StateChanges, StateMachine,
+    StateStore,
 };
 use bytes::Bytes;
 use core_types::Error;
@@ -15,18 +17,18 @@ use tokio::sync::Notify;
 
 use crate::{
     entry::{Entry, encode_offset, encode_outcome},
-    producers::Producers,
+    partition_state::PartitionState,
     run::{Place, Run},
 };
 
-/// The state of one partition.
+/// One replica's copy of a partition.
 #[derive(Default)]
 pub(crate) struct PartitionLog {
-    /// Offset of the first record, and of the next one.
-    pub(crate) offsets: Range<i64>,
-    pub(crate) producers: Producers,
+    pub(crate) state: PartitionState,
     /// Ordered by offset, without gaps. The runs in memory are the last ones.
     runs: VecDeque<Run>,
+    /// Offset after the last batch that this replica has got. It is at least the next offset of `state`.
+    stored_end: i64,
     /// Size of all runs.
     bytes: u64,
     unflushed_bytes: usize,
@@ -34,13 +36,24 @@ pub(crate) struct PartitionLog {
 }
 
 impl PartitionLog {
-    /// Creates the state that files contain. `runs` must be ordered by offset.
-    pub(crate) fn new(offsets: Range<i64>, producers: Producers, runs: Vec<Run>) -> PartitionLog {
-        let bytes = runs.iter().map(|run| run.bytes as u64).sum();
-        let mut log =
-            PartitionLog { offsets, producers, runs: runs.into(), bytes, ..PartitionLog::default() };
+    /// Creates the copy that files contain. Runs before a gap are ignored: they were removed, with some of their files.
+    pub(crate) fn new(state: PartitionState, stored_end: i64, mut runs: Vec<Run>) -> PartitionLog {
+        let mut log = PartitionLog { state, stored_end, ..PartitionLog::default() };
+        runs.sort_by_key(|run| run.first_offset);
+        while let Some(run) = runs.pop().filter(|run| run.end_offset == log.stored_start()) {
+            log.bytes += run.bytes as u64;
+            log.runs.push_front(run);
+        }
         log.trim(0);
         log
+    }
+
+    fn stored_start(&self) -> i64 {
+        self.runs.front().map_or(self.stored_end, |run| run.first_offset)
+    }
+
+    pub(crate) fn stored_end(&self) -> i64 {
+        self.stored_end
     }
 
     pub(crate) fn runs(&self) -> impl DoubleEndedIterator<Item = &Run> {
@@ -52,48 +65,88 @@ impl PartitionLog {
         self.unflushed_bytes
     }
 
-    /// Returns whether the runs contain all offsets.
+    /// Returns whether the runs contain all offsets of the state, and no later ones.
     pub(crate) fn is_complete(&self) -> bool {
-        let first =
-            self.runs.front().map_or(self.offsets.start, |run| run.first_offset.min(self.offsets.start));
-        let next = |end, run: &Run| (run.first_offset == end).then_some(run.end_offset);
-        self.runs.iter().try_fold(first, next) == Some(self.offsets.end)
+        self.stored_start() <= self.state.offsets.start && self.stored_end == self.state.offsets.end
     }
 
-    fn append(&mut self, time_ms: u64, header: &RecordBatchHeader, batch: &[u8]) -> AppendOutcome {
-        if let Some(outcome) = self.producers.check(header) {
+    fn append(&mut self, time_ms: u64, header: &RecordBatchHeader, batch: NewBatch<'_>) -> AppendOutcome {
+        if let Some(outcome) = self.state.producers.check(header, batch.follows_first) {
             return outcome;
         }
-        let first_offset = self.offsets.end;
-        self.offsets.end = RecordBatchHeader { base_offset: first_offset, ..*header }.end_offset();
-        self.producers.record(header, first_offset, time_ms);
-        // The checksum of a batch covers neither its offset nor its leader epoch.
-        let mut stored = batch.to_vec();
-        stored[..8].copy_from_slice(&first_offset.to_be_bytes());
-        stored[12..16].copy_from_slice(&RecordBatchHeader::LEADER_EPOCH.to_be_bytes());
-        let run = Run {
-            first_offset,
-            end_offset: self.offsets.end,
-            max_timestamp: header.max_timestamp,
-            appended_ms: time_ms,
-            bytes: batch.len(),
-            place: Place::Memory(stored.into()),
-        };
-        self.bytes += run.bytes as u64;
-        self.unflushed_bytes += run.unflushed_bytes();
-        self.runs.push_back(run);
+        let first_offset = self.state.offsets.end;
+        let end_offset = RecordBatchHeader { base_offset: first_offset, ..*header }.end_offset();
+        self.state.offsets.end = end_offset;
+        self.state.producers.record(header, first_offset, time_ms);
+        if first_offset == self.stored_end {
+            // The checksum of a batch does not cover its offset.
+            let mut stored = batch.bytes.to_vec();
+            stored[..8].copy_from_slice(&first_offset.to_be_bytes());
+            let (max_timestamp, bytes, place) =
+                (header.max_timestamp, stored.len(), Place::Memory(stored.into()));
+            self.push(Run { first_offset, end_offset, max_timestamp, appended_ms: time_ms, bytes, place });
+        }
         self.notify_waiters();
         AppendOutcome::Stored(first_offset)
     }
 
+    fn push(&mut self, run: Run) {
+        self.bytes += run.bytes as u64;
+        self.unflushed_bytes += run.unflushed_bytes();
+        self.stored_end = run.end_offset;
+        self.runs.push_back(run);
+    }
+
     /// Removes the records before `offset`. Returns the offset of the first record that remains.
     fn trim(&mut self, offset: i64) -> i64 {
-        self.offsets.start = offset.clamp(self.offsets.start, self.offsets.end);
-        while let Some(run) = self.runs.pop_front_if(|run| run.end_offset <= self.offsets.start) {
+        let offsets = &mut self.state.offsets;
+        offsets.start = offset.clamp(offsets.start, offsets.end);
+        self.drop_runs_before(self.state.offsets.start);
+        self.state.offsets.start
+    }
+
+    fn drop_runs_before(&mut self, offset: i64) {
+        while let Some(run) = self.runs.pop_front_if(|run| run.end_offset <= offset) {
             self.bytes -= run.bytes as u64;
             self.unflushed_bytes -= run.unflushed_bytes();
         }
-        self.offsets.start
+    }
+
+    /// Returns the runs for a replica that needs the batches from `offset` on: the first one, and further ones within
+    /// `max_bytes`. Also returns the offset from which on this replica can provide batches.
+    pub(crate) fn runs_from(&self, offset: i64, max_bytes: usize) -> (i64, Vec<Run>) {
+        let later = self.runs.range(self.runs.partition_point(|run| run.end_offset <= offset)..);
+        // A later run is read only if all of it fits, because the next request would have to read it again.
+        let mut bytes = 0;
+        let fits = |run: &&Run| {
+            bytes += run.bytes;
+            bytes == run.bytes || bytes <= max_bytes
+        };
+        (offset.max(self.stored_start()), later.take_while(fits).cloned().collect())
+    }
+
+    /// Adds consecutive runs from another replica, which begin at `first_offset`. If that is after the last own batch,
+    /// all earlier records have been removed from the partition.
+    pub(crate) fn add_fetched(&mut self, first_offset: i64, runs: Vec<Run>) {
+        if first_offset > self.stored_end {
+            self.drop_runs_before(first_offset);
+            self.stored_end = first_offset;
+        }
+        runs.into_iter().for_each(|run| self.push(run));
+    }
+
+    /// Continues with the state of another replica, whose batches this replica has fetched.
+    pub(crate) fn replace_state(&mut self, state: PartitionState) {
+        self.state = state;
+        self.trim(0);
+    }
+
+    /// Makes the stored batches the content of the partition, because all other replicas are lost. Returns whether the
+    /// state has lacked some of them.
+    pub(crate) fn adopt_stored(&mut self) -> bool {
+        let before = self.state.offsets.clone();
+        self.state.offsets = before.start.max(self.stored_start())..self.stored_end;
+        before.end < self.stored_end
     }
 
     /// Returns the offset of the first record that `retention` keeps.
@@ -108,7 +161,7 @@ impl PartitionLog {
             age_ms.is_some_and(|age_ms| now_ms.saturating_sub(run.appended_ms) > age_ms)
                 || max_bytes.is_some_and(|max_bytes| newer_bytes >= max_bytes)
         });
-        obsolete.last().map_or(self.offsets.start, |run| run.end_offset)
+        obsolete.last().map_or(self.state.offsets.start, |run| run.end_offset)
     }
 
     /// Replaces the runs that have the offsets of `stored`, which was written to a file.
@@ -134,16 +187,8 @@ impl PartitionLog {
     pub(crate) fn select(&self, selection: BatchSelection) -> Vec<Run> {
         let from = |offset| self.runs.range(self.runs.partition_point(|run| run.end_offset <= offset)..);
         let found = match selection {
-            BatchSelection::From { offset, .. } if !self.offsets.contains(&offset) => None,
-            BatchSelection::From { offset, max_bytes } => {
-                // A later run is read only if all of it fits, because the next request would have to read it again.
-                let mut bytes = 0;
-                let fits = |run: &&Run| {
-                    bytes += run.bytes;
-                    bytes == run.bytes || bytes <= max_bytes
-                };
-                return from(offset).take_while(fits).cloned().collect();
-            }
+            BatchSelection::From { offset, .. } if !self.state.offsets.contains(&offset) => None,
+            BatchSelection::From { offset, max_bytes } => return self.runs_from(offset, max_bytes).1,
             BatchSelection::AtTime { timestamp, offset } => {
                 from(offset).find(|run| run.max_timestamp >= timestamp)
             }
@@ -181,6 +226,11 @@ impl StateMachine for SharedLog {
         Ok(match Entry::decode(entry)? {
             Entry::Append { time_ms, header, batch } => {
                 encode_outcome(self.lock().append(time_ms, &header, batch))
+            }
+            Entry::BeginMove { number } => {
+                let state = &mut self.lock().state;
+                state.move_number = state.move_number.max(number);
+                Bytes::new()
             }
             Entry::Trim { offset } => encode_offset(self.lock().trim(offset)),
         })

@@ -2,12 +2,21 @@
 //!
 //! - `lifecycle` creates and removes replicas, as the catalog says.
 //! - `flush` moves batches from memory to files, and `obsolete_files` chooses the files that are deleted or copied.
+//! - `peers` handles the messages of other nodes, and the clock.
+//! - `leaders` tells all nodes who leads, and spreads the leaders.
+//! - `catch_up` fetches batches for followers that are behind, and `run_repair` for damaged files.
+//! - `moves` brings the replicas to the nodes that the catalog has chosen.
 //!
 //! This file admits appends, and writes the records of the replicas to the WAL.
 
+mod catch_up;
 mod flush;
+mod leaders;
 mod lifecycle;
+mod moves;
 mod obsolete_files;
+mod peers;
+mod run_repair;
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -17,25 +26,36 @@ use std::{
     },
 };
 
-use api::{Completion, Topics};
-use core_types::{Error, GroupId, Lsn, StreamId};
+use api::{Completion, TopicPartition, Topics};
+use core_types::{Error, GroupId, Lsn, NodeId, StreamId};
 use multi_raft::{
     memory_reservation::MemoryReservation,
-    replica::{DurableEffect, RaftReplica},
+    replica::{DurableEffect, RaftReplica, message::GroupMessage},
     wal_records::PARTITIONS,
 };
 use wal::LogWriter;
 
-use self::{flush::Files, lifecycle::Opening};
+use self::{
+    catch_up::CatchUps,
+    flush::Files,
+    leaders::{Leaders, Leadership},
+    lifecycle::{Install, Opening},
+    moves::Moves,
+    run_repair::RunRepair,
+};
 use crate::{
     context::{Event, LogsContext, LogsEvent, PendingEntry, not_leader},
     partition_log::SharedLog,
+    partition_state::ReplicaId,
     recovery::RecoveredLogs,
     wal_stream,
 };
 
-/// Size of the batches that may wait for a sync of the WAL. More would delay the writes of other protocols.
-const MAX_IN_FLIGHT_BYTES: usize = 4 << 20;
+/// Size of the batches of this node's producers that may wait for a sync of the WAL. More would delay other protocols.
+const MAX_UNSYNCED_BYTES: usize = 4 << 20;
+
+/// Size of the batches of this node's producers that may wait for a majority.
+const MAX_UNCOMMITTED_BYTES: usize = 16 << 20;
 
 /// Size of the batches that may wait to be proposed. Connections limit them too, but may end while they wait.
 const MAX_WAITING_BYTES: usize = 256 << 20;
@@ -55,26 +75,52 @@ pub struct Partitions {
     touched: BTreeSet<GroupId>,
     /// Partitions with a record that the WAL has rejected.
     stalled: BTreeSet<GroupId>,
-    /// Partitions that still apply the entries from before the start.
+    /// Partitions whose replicas may need ticks.
+    awake: BTreeSet<GroupId>,
+    /// Partitions without other replicas that are not usable yet.
     recovering: BTreeSet<GroupId>,
     /// Requests that wait until no partition recovers.
     waiters: Vec<Completion<()>>,
     /// Appends that wait for the WAL or for memory, oldest first.
     appends: VecDeque<PendingEntry>,
     waiting_bytes: usize,
-    in_flight_bytes: Arc<AtomicUsize>,
+    unsynced_bytes: Arc<AtomicUsize>,
+    uncommitted_bytes: Arc<AtomicUsize>,
+    /// Reservations for the batches that the WAL gets in this pass.
+    reservations: Vec<Box<dyn Send>>,
+    /// Reservations from earlier passes. Each is released when its LSN is durable.
+    unsynced: VecDeque<(Lsn, Vec<Box<dyn Send>>)>,
+    durable_lsn: Lsn,
     /// Sum of [`Partition::unflushed_bytes`].
     unflushed_bytes: usize,
     files: Files,
+    /// Number of ticks since the start.
+    ticks: u64,
+    /// The other nodes that were alive at the last tick.
+    live_nodes: BTreeSet<NodeId>,
+    messages: Vec<(NodeId, GroupId, GroupMessage)>,
+    leaders: Leaders,
+    catch_ups: CatchUps,
+    run_repair: Option<RunRepair>,
+    moves: Moves,
 }
 
 struct Partition {
+    id: ReplicaId,
+    /// Id of the topic, and the partition's number in it.
+    topic: (u128, usize),
     replica: RaftReplica,
     log: SharedLog,
     /// Memory of the batches that no file contains, when it was last counted.
     unflushed_bytes: usize,
     /// Number of the file with the newest state.
     state_file: Option<u64>,
+    /// `Some` while this node serves clients as the leader.
+    leadership: Option<Leadership>,
+    /// `true` if the catalog wants the leader on this node.
+    is_preferred: bool,
+    /// `Some` while the replica waits until its new state is durable. It does nothing until then.
+    install: Option<Box<Install>>,
 }
 
 impl Partition {
@@ -82,6 +128,12 @@ impl Partition {
     fn count_unflushed(&mut self, total: &mut usize) {
         let bytes = self.log.lock().unflushed_bytes();
         *total = *total + bytes - std::mem::replace(&mut self.unflushed_bytes, bytes);
+    }
+
+    /// Returns the catalog's record. `topics` must be those for which the replicas were last updated.
+    fn record<'t>(&self, topics: &'t Topics) -> &'t TopicPartition {
+        let topic = topics.with_id(self.topic.0).expect("a replica is removed together with its topic");
+        &topic.partitions[self.topic.1]
     }
 }
 
@@ -97,18 +149,30 @@ impl Partitions {
             context,
             wal,
             incarnation,
-            opening: recovered.lsns.map(|_| Opening::new(recovered.partitions)),
+            opening: Some(Opening::new(recovered)),
             topics: Arc::default(),
             replicas: BTreeMap::new(),
             touched: BTreeSet::new(),
             stalled: BTreeSet::new(),
+            awake: BTreeSet::new(),
             recovering: BTreeSet::new(),
             waiters: Vec::new(),
             appends: VecDeque::new(),
             waiting_bytes: 0,
-            in_flight_bytes: Arc::default(),
+            unsynced_bytes: Arc::default(),
+            uncommitted_bytes: Arc::default(),
+            reservations: Vec::new(),
+            unsynced: VecDeque::new(),
+            durable_lsn: files.last_lsn(),
             unflushed_bytes: 0,
             files,
+            ticks: 0,
+            live_nodes: BTreeSet::new(),
+            messages: Vec::new(),
+            leaders: Leaders::default(),
+            catch_ups: CatchUps::default(),
+            run_repair: None,
+            moves: Moves::default(),
         }
     }
 
@@ -123,41 +187,73 @@ impl Partitions {
                 self.appends.push_back(append);
             }
             Event::Trim(trim) => self.propose(trim),
-            Event::Durable { group, durable_effect } => {
-                if let (Some(partition), DurableEffect::Ready(number)) =
-                    (self.replicas.get_mut(&group), durable_effect)
-                {
+            Event::Barrier(group, completion) => match self.touch(group) {
+                Some(partition) if partition.replica.is_single() => completion.complete(Ok(())),
+                Some(partition) => partition.replica.barrier(completion),
+                None => completion.complete(Err(not_leader())),
+            },
+            Event::Durable { lsn, id, durable_effect } => {
+                self.durable_lsn = lsn;
+                let partition = self.touch(id.group).filter(|partition| partition.id == id);
+                if let (Some(partition), DurableEffect::Ready(number)) = (partition, durable_effect) {
                     partition.replica.on_ready_durable(number);
-                    self.touched.insert(group);
                 }
             }
+            Event::Send(to, group, message) => self.messages.push((to, group, message)),
+            Event::Damaged(group, run) => self.begin_run_repair(group, run),
+            Event::MoveLeaders(completion) => completion.complete(self.move_leaders()),
             Event::CatalogAwaited(result) => self.on_catalog_awaited(result),
             Event::AwaitPartitions(completion) => self.waiters.push(completion),
             Event::FreeSpace => self.files.request_cleaning(),
             Event::FileWritten(partitions, result) => self.on_file_written(partitions, result),
-            Event::ManifestDurable => self.on_manifest_durable(),
+            Event::ManifestDurable(lsn) => {
+                self.durable_lsn = lsn;
+                self.on_manifest_durable();
+            }
         }
     }
 
-    /// Does all work that is possible now.
+    /// Does all work that is possible now. Afterwards, the caller must send the messages: [`Partitions::take_messages`].
     pub fn advance(&mut self) {
         if !self.follow_catalog() {
-            return;
+            return self.reservations.clear();
         }
+        while self.unsynced.pop_front_if(|(lsn, _)| *lsn <= self.durable_lsn).is_some() {}
         self.touched.append(&mut self.stalled);
         // Applied entries make room for further appends.
         self.pump_touched();
         self.admit_appends();
         self.pump_touched();
+        self.advance_catch_ups();
         self.advance_files();
+        let reservations = std::mem::take(&mut self.reservations);
+        if !reservations.is_empty() && self.has_unsynced_records() {
+            self.unsynced.push_back((self.files.last_lsn(), reservations));
+        }
         if self.recovering.is_empty() {
             self.waiters.drain(..).for_each(|waiter| waiter.complete(Ok(())));
         }
     }
 
+    /// Returns the messages for other nodes.
+    pub fn take_messages(&mut self) -> impl Iterator<Item = (NodeId, GroupId, GroupMessage)> {
+        self.messages.drain(..)
+    }
+
+    /// Returns the LSN of the partitions' last durable record. Their messages may rely on it.
+    pub fn durable_lsn(&self) -> Lsn {
+        self.durable_lsn
+    }
+
+    pub fn has_unsynced_records(&self) -> bool {
+        self.durable_lsn < self.files.last_lsn()
+    }
+
     /// Returns whether [`Partitions::advance`] must be called again soon, even without an event.
     pub fn needs_timer(&self) -> bool {
-        self.opening.is_some() || !self.stalled.is_empty() || self.files.needs_timer()
+        self.opening.as_ref().is_some_and(Opening::is_needed)
+            || !self.stalled.is_empty()
+            || self.files.needs_timer()
     }
 
     /// Returns the memory of the batches that no file contains yet, in bytes.
@@ -165,19 +261,47 @@ impl Partitions {
         self.unflushed_bytes
     }
 
+    /// Returns the offsets and the batches of this node's replica, which need not be the leader.
+    ///
+    /// # Errors
+    /// `NotFound` without a replica, and `Corrupt` if a file is damaged.
+    #[cfg(feature = "testing")]
+    pub fn stored_batches(&self, group: GroupId) -> Result<api::FoundBatches, Error> {
+        let log = &self.replicas.get(&group).ok_or_else(|| Error::not_found("this node has no replica"))?.log;
+        let offset = log.lock().state.offsets.start;
+        let selection = api::BatchSelection::From { offset, max_bytes: usize::MAX };
+        Ok(crate::reader::ReadPlan::new(log, selection).execute(&self.context, group)?)
+    }
+
+    fn local(&self) -> NodeId {
+        self.context.published.local
+    }
+
+    /// Returns whether the memory has room for further batches.
+    fn has_memory(&self) -> bool {
+        self.unflushed_bytes < 2 * self.context.settings.file_bytes
+    }
+
+    /// Returns a partition whose replica may get input, and lets it work in the next pass.
+    fn touch(&mut self, group: GroupId) -> Option<&mut Partition> {
+        let partition = self.replicas.get_mut(&group).filter(|partition| partition.install.is_none())?;
+        self.touched.insert(group);
+        Some(partition)
+    }
+
     /// Proposes the appends for which the WAL and the memory have room. Rejects all if the disk is full.
     fn admit_appends(&mut self) {
         if self.appends.is_empty() {
             return;
         }
-        let has_memory = self.unflushed_bytes < 2 * self.context.settings.file_bytes;
-        if !self.wal.stats().has_reserve || (!has_memory && self.files.has_failed()) {
+        if !self.wal.stats().has_reserve || (!self.has_memory() && self.files.has_failed()) {
             let is_full = || Error::busy("the disk of this node is full: free some space, or delete a topic");
             self.waiting_bytes = 0;
             return self.appends.drain(..).for_each(|append| append.completion.complete(Err(is_full())));
         }
-        while has_memory
-            && self.in_flight_bytes.load(Ordering::Relaxed) < MAX_IN_FLIGHT_BYTES
+        while self.has_memory()
+            && self.unsynced_bytes.load(Ordering::Relaxed) < MAX_UNSYNCED_BYTES
+            && self.uncommitted_bytes.load(Ordering::Relaxed) < MAX_UNCOMMITTED_BYTES
             && let Some(append) = self.appends.pop_front()
         {
             self.waiting_bytes -= append.entry.len();
@@ -185,13 +309,15 @@ impl Partitions {
         }
     }
 
-    fn propose(&mut self, PendingEntry { group, entry, completion }: PendingEntry) {
-        let Some(partition) = self.replicas.get_mut(&group) else {
+    fn propose(&mut self, PendingEntry { group, epoch, entry, completion }: PendingEntry) {
+        let [unsynced, uncommitted] = [&self.unsynced_bytes, &self.uncommitted_bytes]
+            .map(|counter| MemoryReservation::new(counter.clone(), entry.len()));
+        let Some(partition) = self.touch(group).filter(|partition| partition.leading_epoch() == Some(epoch))
+        else {
             return completion.complete(Err(not_leader()));
         };
-        let reservation = MemoryReservation::new(self.in_flight_bytes.clone(), entry.len());
-        partition.replica.propose_as_leader(entry, completion, reservation);
-        self.touched.insert(group);
+        partition.replica.propose_as_leader(entry, completion, uncommitted);
+        self.reservations.push(Box::new(unsynced));
     }
 
     fn pump_touched(&mut self) {
@@ -200,57 +326,71 @@ impl Partitions {
         }
     }
 
-    /// Lets a replica work: it applies its committed entries, and appends its records to the WAL.
+    /// Lets a replica work: it applies its committed entries, appends its records to the WAL, and queues its messages.
     fn pump(&mut self, group: GroupId) {
-        let Some(partition) = self.replicas.get_mut(&group) else { return };
-        self.files.mark_changed(group);
+        let Some(partition) = self.replicas.get_mut(&group).filter(|partition| partition.install.is_none())
+        else {
+            return;
+        };
+        let (id, replica) = (partition.id, &mut partition.replica);
+        let applied = replica.applied_index();
         loop {
-            let outgoing =
-                partition.replica.next_records(MAX_IN_FLIGHT_BYTES.min(self.wal.max_append_bytes() / 2));
+            let outgoing = replica.next_records(MAX_UNSYNCED_BYTES.min(self.wal.max_append_bytes() / 2));
             let mut durable_effect = DurableEffect::Nothing;
             let records: Vec<Vec<u8>> = outgoing
                 .inspect(|outgoing| {
                     durable_effect = outgoing.durable_effect.unwrap_or(DurableEffect::Nothing)
                 })
-                .map(|outgoing| wal_stream::encode_raft(group, &outgoing.record))
+                .map(|outgoing| wal_stream::encode_raft(id, &outgoing.record))
                 .collect();
             if records.is_empty() {
                 break;
             }
-            match append(&self.wal, &self.context, &records, Event::Durable { group, durable_effect }) {
-                Ok(first) => {
-                    partition.replica.on_records_accepted(first, records.len());
-                    self.files.on_appended(first, records.len());
-                }
-                Err(_) => {
-                    self.stalled.insert(group);
-                    break;
-                }
-            }
+            let durable = move |lsn| Event::Durable { lsn, id, durable_effect };
+            let Ok(first) = append(&self.wal, &self.context, &records, durable) else {
+                self.stalled.insert(group);
+                break;
+            };
+            replica.on_records_accepted(first, records.len());
+            self.files.on_appended(first, records.len());
+            self.files.mark_changed(group);
         }
-        partition.count_unflushed(&mut self.unflushed_bytes);
-        if let Some(cause) = &partition.replica.failed {
+        if replica.applied_index() != applied {
+            self.files.mark_changed(group);
+        }
+        if !replica.is_single() || !replica.is_leader() {
+            self.awake.insert(group);
+            // The awake partitions share the memory for entries that followers may still need.
+            replica.limit_retained_bytes(self.context.settings.file_bytes / self.awake.len());
+        }
+        if let Some(source) = replica.take_state_source() {
+            self.catch_ups.request(group, source);
+        }
+        if let Some(cause) = &replica.failed {
             self.context.host.fail(cause.clone());
         }
-        if partition.replica.is_ready() && self.recovering.remove(&group) {
-            self.make_readable(group);
+        self.messages.extend(partition.take_messages());
+        partition.count_unflushed(&mut self.unflushed_bytes);
+        if partition.leading_epoch() != partition.leadership.as_ref().map(|leadership| leadership.epoch) {
+            self.on_leadership_change(group);
         }
     }
 }
 
-/// Appends records to the stream of partitions, and posts `durable` when they are. Returns the LSN of the first one.
+/// Appends records to the stream of partitions, and returns the LSN of the first one. When they are durable, posts the
+/// event that `durable` makes of the last LSN.
 fn append(
     wal: &LogWriter,
     context: &Arc<LogsContext>,
     records: &[Vec<u8>],
-    durable: Event,
+    durable: impl FnOnce(Lsn) -> Event + Send + 'static,
 ) -> Result<Lsn, Error> {
     let records: Vec<(StreamId, &[u8])> = records.iter().map(|record| (PARTITIONS, &record[..])).collect();
-    let receiver = context.clone();
+    let (receiver, count) = (context.clone(), records.len() as u64);
     // The callback gets an error only if the WAL has failed, which stops the node.
     let callback = move |outcome: Result<Lsn, Error>| {
-        if outcome.is_ok() {
-            receiver.post(durable);
+        if let Ok(first) = outcome {
+            receiver.post(durable(Lsn(first.0 + count - 1)));
         }
     };
     let first = wal.append_many(&records, Box::new(callback))?;

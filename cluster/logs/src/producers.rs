@@ -40,10 +40,12 @@ fn next_sequence(header: &RecordBatchHeader) -> i32 {
 }
 
 impl Producers {
-    /// Returns the outcome for a batch that must not be appended.
-    pub(crate) fn check(&self, header: &RecordBatchHeader) -> Option<AppendOutcome> {
+    /// Returns the outcome for a batch that must not be appended. See [`api::NewBatch::follows_first`].
+    pub(crate) fn check(&self, header: &RecordBatchHeader, follows_first: bool) -> Option<AppendOutcome> {
         // An unknown producer may begin with any number, because it may have been forgotten.
-        let producer = self.0.get(&header.producer_id)?;
+        let Some(producer) = self.0.get(&header.producer_id) else {
+            return follows_first.then_some(AppendOutcome::OutOfSequence);
+        };
         if header.producer_epoch < producer.epoch {
             return Some(AppendOutcome::OldEpoch);
         }
@@ -135,13 +137,13 @@ mod tests {
     fn the_last_five_batches_are_recognized() {
         let mut producers = Producers::default();
         for sequence in (0..12).step_by(2) {
-            assert_eq!(producers.check(&header(1, 3, sequence)), None);
+            assert_eq!(producers.check(&header(1, 3, sequence), false), None);
             producers.record(&header(1, 3, sequence), 100 + i64::from(sequence), 0);
         }
         let mut out = Encoder::new();
         producers.encode(&mut out);
         assert_eq!(Producers::decode(&mut Decoder::new(&out.into_vec())).as_ref(), Ok(&producers));
-        let check = |epoch, sequence| producers.check(&header(1, epoch, sequence));
+        let check = |epoch, sequence| producers.check(&header(1, epoch, sequence), false);
         assert_eq!(check(3, 2), Some(AppendOutcome::Stored(102)));
         for (epoch, sequence) in [(3, 0), (3, 11), (3, 13), (4, 12), (4, 2)] {
             assert_eq!(check(epoch, sequence), Some(AppendOutcome::OutOfSequence), "{epoch} {sequence}");
@@ -153,9 +155,10 @@ mod tests {
     fn sequences_wrap_around_and_idle_producers_are_forgotten() {
         let mut producers = Producers::default();
         producers.record(&header(1, 0, i32::MAX), 0, 0);
-        assert_eq!(producers.check(&header(1, 0, 1)), None);
+        assert_eq!(producers.check(&header(1, 0, 1), false), None);
         producers.record(&header(2, 0, 0), 2, PRODUCER_EXPIRY_MS);
-        assert_eq!(producers.check(&header(1, 0, 77)), None);
+        assert_eq!(producers.check(&header(1, 0, 77), false), None);
+        assert_eq!(producers.check(&header(1, 0, 77), true), Some(AppendOutcome::OutOfSequence));
         for id in 0..MAX_PRODUCERS as i64 {
             producers.record(&header(10 + id, 0, 0), 4, PRODUCER_EXPIRY_MS + 1);
         }

@@ -4,9 +4,10 @@ use std::ops::Range;
 
 use api::{BatchSelection, FoundBatches, RecordBatchHeader};
 use bytes::Bytes;
-use runtime::{Disk, DiskError};
+use core_types::GroupId;
+use runtime::DiskError;
 
-use crate::{batch_file, partition_log::SharedLog, run::Run};
+use crate::{context::LogsContext, partition_log::SharedLog, run::Run};
 
 /// The runs that a read needs, as the partition knew them at one moment.
 pub(crate) struct ReadPlan {
@@ -18,7 +19,7 @@ pub(crate) struct ReadPlan {
 impl ReadPlan {
     pub(crate) fn new(log: &SharedLog, selection: BatchSelection) -> ReadPlan {
         let log = log.lock();
-        ReadPlan { selection, offsets: log.offsets.clone(), runs: log.select(selection) }
+        ReadPlan { selection, offsets: log.state.offsets.clone(), runs: log.select(selection) }
     }
 
     pub(crate) fn needs_disk(&self) -> bool {
@@ -26,10 +27,10 @@ impl ReadPlan {
     }
 
     /// Reads the runs. Fails with [`DiskError::NotFound`] if a file was deleted since the plan was made.
-    pub(crate) fn execute(self, disk: &Disk) -> Result<FoundBatches, DiskError> {
+    pub(crate) fn execute(self, context: &LogsContext, group: GroupId) -> Result<FoundBatches, DiskError> {
         let mut found = FoundBatches { offsets: self.offsets, ..FoundBatches::default() };
         for (index, run) in self.runs.iter().enumerate() {
-            let bytes = batch_file::read_run(disk, run)?;
+            let bytes = context.read_run(group, run)?;
             let (piece, end_offset) = match self.selection {
                 _ if index > 0 => (bytes, run.end_offset),
                 BatchSelection::From { offset, max_bytes } => {
@@ -49,7 +50,11 @@ impl ReadPlan {
 
 /// Returns the first batch of a run for which `is_first` is true, and the later ones that fit into `max_bytes`. If there
 /// is no such batch, returns the last one. Also returns the offset after the result.
-fn cut(run: Bytes, is_first: impl Fn(&RecordBatchHeader) -> bool, max_bytes: usize) -> (Bytes, i64) {
+pub(crate) fn cut(
+    run: Bytes,
+    is_first: impl Fn(&RecordBatchHeader) -> bool,
+    max_bytes: usize,
+) -> (Bytes, i64) {
     let (mut taken, mut end_offset, mut has_begun) = (0..0, 0, false);
     while let Some(header) = RecordBatchHeader::parse(&run[taken.end..]) {
         if !has_begun {

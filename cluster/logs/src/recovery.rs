@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use core_types::{Error, GroupId, Lsn};
+use core_types::{Error, Lsn};
 use multi_raft::wal_records::RaftRecord;
 use runtime::Disk;
 
 use crate::{
     batch_file::{self, StoredPartition},
+    partition_state::ReplicaId,
     wal_stream::{self, Manifest, StreamRecord},
 };
 
@@ -17,7 +18,7 @@ pub struct RecoveredLogs {
     pub(crate) manifest: Manifest,
     /// LSNs of the first and the last record of the stream.
     pub(crate) lsns: Option<(Lsn, Lsn)>,
-    pub(crate) partitions: BTreeMap<GroupId, RecoveredPartition>,
+    pub(crate) partitions: BTreeMap<ReplicaId, RecoveredPartition>,
     /// Size of the runs in each file, in bytes.
     pub(crate) files: BTreeMap<u64, u64>,
     /// Highest number that a file has had, as far as the disk shows.
@@ -28,7 +29,7 @@ pub struct RecoveredLogs {
 pub(crate) struct RecoveredPartition {
     /// The newest state with the runs of all files, and the number of the file with this state.
     pub(crate) stored: Option<(StoredPartition, u64)>,
-    /// The records that the files may not cover.
+    /// The records that the files do not cover.
     pub(crate) records: Vec<(Lsn, RaftRecord)>,
 }
 
@@ -37,8 +38,8 @@ impl RecoveredLogs {
     pub fn visit(&mut self, lsn: Lsn, payload: &[u8]) -> Result<(), Error> {
         self.lsns = Some((self.lsns.map_or(lsn, |(first, _)| first), lsn));
         match wal_stream::decode(payload)? {
-            StreamRecord::Raft(group, record) => {
-                self.partitions.entry(group).or_default().records.push((lsn, record))
+            StreamRecord::Raft(id, record) => {
+                self.partitions.entry(id).or_default().records.push((lsn, record))
             }
             StreamRecord::Manifest(manifest) => {
                 for partition in self.partitions.values_mut() {
@@ -60,12 +61,15 @@ impl RecoveredLogs {
             let mut file_bytes = 0;
             for mut newer in batch_file::read_directory(disk, number)? {
                 file_bytes += newer.runs.iter().map(|run| run.bytes as u64).sum::<u64>();
-                let stored = &mut self.partitions.entry(newer.group).or_default().stored;
+                let stored = &mut self.partitions.entry(newer.id).or_default().stored;
                 let mut runs = stored.take().map_or_else(Vec::new, |(older, _)| older.runs);
                 runs.append(&mut newer.runs);
                 *stored = Some((StoredPartition { runs, ..newer }, number));
             }
             self.files.insert(number, file_bytes);
+        }
+        for RecoveredPartition { stored, records } in self.partitions.values_mut() {
+            records.retain(|(lsn, _)| stored.as_ref().is_none_or(|(newest, _)| *lsn > newest.covered));
         }
         for number in batch_file::list(disk)? {
             self.last_file = number;

@@ -49,7 +49,7 @@ impl BatchFileVerifier {
                 Vec::new()
             });
             for (group, run) in
-                partitions.iter().flat_map(|stored| stored.runs.iter().map(|run| (stored.group, run)))
+                partitions.iter().flat_map(|stored| stored.runs.iter().map(|run| (stored.id.group, run)))
             {
                 bytes += run.bytes as u64;
                 if let (Err(error), Place::File { position, .. }) =

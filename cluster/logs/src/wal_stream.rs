@@ -1,13 +1,15 @@
 //! Encodes the records in the WAL's stream of partitions.
 //!
 //! ```text
-//! record = group | record of its Raft replica
+//! record = replica id | record of the Raft replica
 //!        | 0 | LSN | count | number of a file...         a manifest
 //! ```
 //! Integers are varints.
 
-use core_types::{DecodeError, Decoder, Encoder, GroupId, Lsn};
+use core_types::{DecodeError, Decoder, Encoder, Lsn};
 use multi_raft::wal_records::RaftRecord;
+
+use crate::partition_state::ReplicaId;
 
 /// Lists the valid batch files. Each manifest replaces the earlier ones.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -19,13 +21,13 @@ pub(crate) struct Manifest {
 }
 
 pub(crate) enum StreamRecord {
-    Raft(GroupId, RaftRecord),
+    Raft(ReplicaId, RaftRecord),
     Manifest(Manifest),
 }
 
-pub(crate) fn encode_raft(group: GroupId, record: &[u8]) -> Vec<u8> {
-    let mut out = Encoder::with_capacity(10 + record.len());
-    out.varint(group.0);
+pub(crate) fn encode_raft(id: ReplicaId, record: &[u8]) -> Vec<u8> {
+    let mut out = Encoder::with_capacity(16 + record.len());
+    id.encode(&mut out);
     out.raw(record);
     out.into_vec()
 }
@@ -39,12 +41,13 @@ pub(crate) fn encode_manifest(manifest: &Manifest) -> Vec<u8> {
 }
 
 pub(crate) fn decode(payload: &[u8]) -> Result<StreamRecord, DecodeError> {
-    let mut reader = Decoder::new(payload);
-    Ok(match reader.varint("partition")? {
-        0 => StreamRecord::Manifest(Manifest {
-            covered: Lsn(reader.varint("LSN of a manifest")?),
-            files: reader.list("batch files", |reader| reader.varint("batch file"))?,
-        }),
-        group => StreamRecord::Raft(GroupId(group), RaftRecord::decode(reader.rest())?),
-    })
+    let Some(manifest) = payload.strip_prefix(&[0]) else {
+        let mut reader = Decoder::new(payload);
+        return Ok(StreamRecord::Raft(ReplicaId::decode(&mut reader)?, RaftRecord::decode(reader.rest())?));
+    };
+    let mut reader = Decoder::new(manifest);
+    Ok(StreamRecord::Manifest(Manifest {
+        covered: Lsn(reader.varint("LSN of a manifest")?),
+        files: reader.list("batch files", |reader| reader.varint("batch file"))?,
+    }))
 }

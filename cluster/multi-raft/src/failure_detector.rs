@@ -207,6 +207,11 @@ impl FailureDetector {
         down
     }
 
+    /// Returns whether a node has sent a frame recently, and its disk responds.
+    pub fn is_alive(&self, node: NodeId) -> bool {
+        self.known.get(&node).is_some_and(|peer| peer.met && !peer.down)
+    }
+
     /// Returns whether a node counts as down because its disk hangs.
     pub fn is_stalled(&self, node: NodeId) -> bool {
         self.known.get(&node).is_some_and(|peer| peer.down && peer.stalled_since.is_some())
@@ -221,7 +226,7 @@ impl FailureDetector {
                 incarnation: peer.last.number,
                 nonce: peer.last.nonce,
                 durable_incarnation: peer.remembered,
-                alive: peer.met && !peer.down,
+                alive: self.is_alive(*node),
                 log_durable: peer.durable,
                 clock_ahead_us: peer.clock_ahead_us,
                 wall_clock_ahead_us: peer.wall_clock_ahead_us,

@@ -31,6 +31,8 @@ pub struct RaftStorage {
     pub(crate) offer: Option<Snapshot>,
     /// `true` if the `raft` crate has asked for a snapshot when no suitable snapshot was available.
     pub(crate) wants_offer: Cell<bool>,
+    /// `true` if followers fetch the present state themselves. A snapshot then only says where the log begins.
+    pub(crate) offers_no_state: bool,
 }
 
 impl RaftStorage {
@@ -179,6 +181,13 @@ impl Storage for RaftStorage {
     /// Called by the `raft` crate when a follower needs entries that were removed. If this method returns an error, the
     /// `raft` crate calls it again later.
     fn snapshot(&self, request_index: u64, _to: u64) -> raft::Result<Snapshot> {
+        if self.offers_no_state {
+            let mut snapshot = Snapshot::default();
+            let metadata = snapshot.mut_metadata();
+            (metadata.index, metadata.term) = (self.snapshot_index, self.snapshot_term);
+            metadata.set_conf_state(self.conf_state.clone());
+            return Ok(snapshot);
+        }
         let fits = |offer: &&Snapshot| {
             let index = offer.get_metadata().index;
             index >= request_index && index >= self.snapshot_index

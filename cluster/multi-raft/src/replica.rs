@@ -199,6 +199,8 @@ pub struct RaftReplica {
     applied: u64,
     /// The tree with the state. `None` if the replica's owner stores the state with a [`Checkpoint`].
     state: Option<LsmStateStore>,
+    /// The leader that has offered its state to this replica without a tree.
+    state_source: Option<NodeId>,
     /// Error after which the node must stop, for example because the state cannot be read or written.
     pub failed: Option<Error>,
     /// Index and term of the last entry up to which all changes are in SSTs.
@@ -324,6 +326,7 @@ impl RaftReplica {
             batches,
             applied,
             state,
+            state_source: None,
             failed: None,
             truncated_state: truncated,
             written_truncated_state: truncated.0,
@@ -355,7 +358,7 @@ impl RaftReplica {
 
     /// Returns the tree with the state, for truncated states, snapshots and repairs.
     fn tree(&self) -> &LsmStateStore {
-        self.state.as_ref().expect("a replica without a tree gets neither ticks, messages nor flushes")
+        self.state.as_ref().expect("a replica without a tree gets neither flushes nor chunks of snapshots")
     }
 
     /// Returns whether this replica is the only member of the group.
@@ -366,6 +369,11 @@ impl RaftReplica {
 
     pub fn other_members(&self) -> impl Iterator<Item = NodeId> {
         others(&self.core.store().conf_state, self.node.0).into_iter().map(NodeId)
+    }
+
+    /// Returns whether a node has a vote, in the old or the new members.
+    pub fn is_voter(&self, node: NodeId) -> bool {
+        self.core.raft.prs().conf().voters().contains(node.0)
     }
 
     fn is_sole_voter(&self) -> bool {
@@ -425,6 +433,7 @@ impl RaftReplica {
         match message {
             // The message is ignored, as if it were lost.
             GroupMessage::Raft(_) if self.is_restarting_raft() => {}
+            GroupMessage::Raft(message) if self.ignores_while_empty(&message) => {}
             GroupMessage::Raft(message) => self.step_raft(from, *message),
             GroupMessage::Propose { id, entry } => {
                 self.unquiesce();
@@ -447,6 +456,7 @@ impl RaftReplica {
                 self.leader_notifications.answered(number, answer);
             }
             GroupMessage::Snapshot(message) => self.on_snapshot_message(from, message),
+            GroupMessage::ForOwner { .. } => {}
         }
     }
 
@@ -495,8 +505,21 @@ impl RaftReplica {
     }
 
     /// Returns whether this replica is the leader, as far as it knows.
-    pub(crate) fn is_leader(&self) -> bool {
+    pub fn is_leader(&self) -> bool {
         self.core.raft.state == StateRole::Leader
+    }
+
+    /// Returns the term if this replica is the leader, and has applied all entries of earlier terms.
+    pub fn leading_term(&self) -> Option<u64> {
+        let raft = &self.core.raft;
+        // Only the only voter knows that all earlier entries are committed before an entry of its own term is.
+        let index = self.applied + u64::from(self.is_single());
+        let is_own = |index| raft.raft_log.match_term(index, raft.term);
+        (self.is_leader() && (is_own(self.applied) || is_own(index))).then_some(raft.term)
+    }
+
+    pub fn applied_index(&self) -> u64 {
+        self.applied
     }
 
     /// Reports the Raft role of this replica to the state machine, if the role has changed.

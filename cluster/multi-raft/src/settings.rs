@@ -137,4 +137,14 @@ pub enum InjectedBug {
     LateFileInstalled,
     /// A removed node hands over all its rows, also those whose deletions may have been purged.
     OldRowsHandedOver,
+    /// The WAL drops the unapplied entries of a partition although no batch file contains them.
+    UnappliedBatchesDropped,
+    /// A replica of a partition acknowledges a fetched state before a batch file contains it.
+    FetchedStateNotDurable,
+    /// A replica of a partition fetches the batches, but not the sequence numbers of their producers.
+    ProducersNotFetched,
+    /// The former nodes of a partition delete their replicas before the new ones are members.
+    MoveFinishedEarly,
+    /// The leader of a partition counts the acknowledgements of a replica that its node is about to delete.
+    FormerReplicaCounted,
 }

@@ -7,11 +7,16 @@
 use std::time::Duration;
 
 use api::{Action, Keyspace, Permit, Resource};
-use catalog::{CatalogCommand, CommandProposer, check_setting, last_copies, ring_change::RingStep};
+use catalog::{
+    CatalogCommand, CommandProposer, check_setting, last_copies, partition_moves, ring_change::RingStep,
+};
 use core_types::{Error, NodeId};
+use logs::LogsEvent;
+use multi_raft::TICK;
 
 use crate::{
     Node, NodeStatus, ReplicaStatus,
+    event_loop::Event,
     node_removal::{confirmed_status, decommission, forget, is_alive},
 };
 
@@ -85,7 +90,7 @@ impl Node {
                     let (cluster, schema) = (catalog.cluster(), catalog.schema());
                     let keyspaces = schema.keyspaces.values().map(|keyspace| &**keyspace);
                     last_copies::check_removal(&cluster.nodes, keyspaces, id)?;
-                    catalog::topics::check_removal(&self.store().logs.topics(), id)?;
+                    partition_moves::check_removal(&cluster.nodes, &self.store().logs.topics(), id)?;
                 }
                 let decide = |status: &NodeStatus| forget(&catalog.cluster(), &catalog.schema(), status, id);
                 match decide(&status)? {
@@ -105,12 +110,31 @@ impl Node {
         runtime::time::timeout(LIMIT, applied).await.unwrap_or_else(late).map(drop)
     }
 
-    /// Transfers the leadership of every group that has other voters. Afterwards, this node can stop without causing
+    /// Transfers the leadership of every group and partition that has other voters. Afterwards, this node can stop without causing
     /// elections.
     ///
     /// # Errors
     /// `Busy` if this node still leads such a group after several attempts.
     pub async fn move_leaders(&self) -> Result<(), Error> {
+        let partitions = self.move_partition_leaders().await;
+        self.move_group_leaders().await.and(partitions)
+    }
+
+    async fn move_partition_leaders(&self) -> Result<(), Error> {
+        for _ in 0..(TRANSFER_LIMIT * TRANSFERS_MAX).div_duration_f64(TICK) as u32 {
+            let (completion, is_transferring) = api::completion();
+            self.shared().post(Event::Logs(LogsEvent::move_leaders(completion)));
+            if !is_transferring.await? {
+                return Ok(());
+            }
+            runtime::time::sleep(TICK).await;
+        }
+        Err(Error::busy(
+            "this node still leads some partitions, because no other voter has taken over; try again later",
+        ))
+    }
+
+    async fn move_group_leaders(&self) -> Result<(), Error> {
         for _ in 0..TRANSFERS_MAX {
             let status = self.status().await?;
             let led =

@@ -79,16 +79,18 @@ pub(crate) fn assemble<L>(
         let peers = context.tables.peers.clone();
         RaftTransport::new(transport, node_start.clone(), identity.node, known, peers)
     });
+    let state_machines = Arc::new(StateMachinesHandle::new(context.clone()));
+    let catalog = Arc::new(CatalogHandle::new(context.clone(), state_machines.clone()));
     let logs = LogsContext::new(
         env,
         context.settings.logs_settings(),
-        context.published.clone(),
+        (context.published.clone(), catalog.clone()),
         context.read_pool.clone(),
         Box::new(NodeLogsHost(context.clone())),
     );
     let partitions = Partitions::new(logs.clone(), log.clone(), start, std::mem::take(&mut recovered.logs));
     let mut event_loop = EventLoop::new(context.clone(), log.clone(), paxos, partitions, raft_transport);
-    let catalog: (GroupId, Box<dyn StateMachine>) = (
+    let catalog_machine: (GroupId, Box<dyn StateMachine>) = (
         CATALOG_GROUP,
         Box::new(CatalogStateMachine::new(
             context.published.clone(),
@@ -96,7 +98,7 @@ pub(crate) fn assemble<L>(
             context.settings.version_range,
         )),
     );
-    for (id, machine) in std::iter::once(catalog).chain(machines) {
+    for (id, machine) in std::iter::once(catalog_machine).chain(machines) {
         let replayed = recovered.take_group(id)?;
         let state = {
             let lsm = context.tables.store.lsm().clone();
@@ -133,15 +135,13 @@ pub(crate) fn assemble<L>(
         )));
     }
 
-    let machines = Arc::new(StateMachinesHandle::new(context.clone()));
-    let catalog = Arc::new(CatalogHandle::new(context.clone(), machines.clone()));
     let repairer = start_table_work(&context, &log, &tables, catalog.clone());
     let store = Store {
         authorizer: Arc::new(create_authorizer(&context)),
         catalog: catalog.clone(),
         tables: tables.clone(),
-        state_machines: machines,
-        logs: Arc::new(LogsHandle::new(logs, catalog.clone())),
+        state_machines,
+        logs: Arc::new(LogsHandle::new(logs)),
     };
     let node_core = NodeCore { store, context, catalog, tables, repairer, log, identity, start: node_start };
     Ok((node_core, event_loop, log_handle))

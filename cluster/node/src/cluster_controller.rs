@@ -24,7 +24,7 @@ use api::{CATALOG_GROUP, Cluster, GroupDescriptor, NodeDescriptor, NodeState, Sc
 use catalog::{
     CatalogCommand, CommandProposer,
     join::{self, JoinRequest},
-    reconcile::{self, MembershipStep, ObservedGroup},
+    reconcile::{self, CAUGHT_UP_ENTRIES, MembershipStep, ObservedGroup},
 };
 use core_types::{Error, ErrorKind, GroupId, NodeId};
 use multi_raft::wal_records::BOOTSTRAP_INDEX;
@@ -35,9 +35,6 @@ use crate::{
     node_removal::next_removal, peer_authorizer::CatalogPeerAuthorizer,
 };
 
-/// Maximum number of entries that a replica may still lack when it becomes a voter. The new voter will receive these
-/// entries soon.
-const CAUGHT_UP_ENTRIES: u64 = 100;
 /// Maximum time to wait for a step before the state is checked again. If the step takes effect later, a later check
 /// will notice.
 const STEP_LIMIT: Duration = Duration::from_secs(2);
@@ -158,7 +155,7 @@ impl Node {
     pub async fn wait_for_other_nodes(&self) {
         let are_all_live = || {
             let cluster = self.store().catalog.cluster();
-            cluster.members().all(|node| is_live(&cluster, node.id))
+            cluster.members().all(|node| cluster.is_live(node.id))
         };
         let all_live = async {
             while !are_all_live() {
@@ -185,18 +182,13 @@ impl Node {
     }
 }
 
-/// Returns whether this node has heard from `node` recently.
-fn is_live(cluster: &Cluster, node: NodeId) -> bool {
-    node == cluster.local || cluster.live_nodes.contains_key(&node)
-}
-
 /// Returns whether a majority of the catalog's voters is alive, as far as this node knows.
 fn has_live_majority(cluster: &Cluster) -> bool {
     let catalog = cluster.groups.iter().find(|group| group.id == CATALOG_GROUP);
     // The catalog of a new cluster does not contain its own group yet, and the first node is the only voter.
     catalog.is_none_or(|catalog| {
         let voters = &catalog.placement.voters;
-        voters.iter().filter(|voter| is_live(cluster, **voter)).count() * 2 > voters.len()
+        voters.iter().filter(|voter| cluster.is_live(**voter)).count() * 2 > voters.len()
     })
 }
 

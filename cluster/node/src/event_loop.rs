@@ -16,7 +16,7 @@ use std::{
     time::Duration,
 };
 
-use api::{CATALOG_GROUP, Completion};
+use api::{CATALOG_GROUP, Completion, TopicPartition};
 use bytes::Bytes;
 use core_types::{Error, GroupId, Lsn, NodeId, StreamId};
 use logs::{LogsEvent, Partitions};
@@ -40,7 +40,7 @@ use wal::{AppendCallback, AppendRejected, LogWriter};
 
 use crate::{
     context::{NodeContext, no_state_machine},
-    raft_transport::RaftTransport,
+    raft_transport::{self, RaftTransport},
     snapshot_tasks,
 };
 
@@ -190,6 +190,11 @@ impl EventLoop {
         self.groups.keys().copied().collect()
     }
 
+    #[cfg(any(test, feature = "simulator-access"))]
+    pub(crate) fn partitions(&self) -> &Partitions {
+        &self.partitions
+    }
+
     #[cfg(test)]
     pub(crate) fn group(&self, id: GroupId) -> &RaftReplica {
         &self.groups[&id]
@@ -214,10 +219,23 @@ impl EventLoop {
             self.context.update_state_machine_memory();
         }
         self.paxos.advance(&self.context.tables, &self.log);
-        self.partitions.advance();
-        self.context.set_partitions_bytes(self.partitions.memory_bytes());
+        self.advance_partitions();
         self.send();
         any
+    }
+
+    /// Lets the partitions work, and queues their messages.
+    fn advance_partitions(&mut self) {
+        self.partitions.advance();
+        self.context.set_partitions_bytes(self.partitions.memory_bytes());
+        let Some(raft_transport) = &mut self.raft_transport else {
+            return self.partitions.take_messages().for_each(drop);
+        };
+        raft_transport
+            .on_partitions_advanced(self.partitions.durable_lsn(), self.partitions.has_unsynced_records());
+        for (to, group, message) in self.partitions.take_messages() {
+            raft_transport.queue(to, group, &message);
+        }
     }
 
     /// Returns whether the event loop needs its own thread, because some work must wait for time to pass.
@@ -260,6 +278,8 @@ impl EventLoop {
             }
         }
         awake.into_iter().for_each(|group| self.pump(group));
+        self.partitions.tick(self.groups.get(&CATALOG_GROUP).is_some_and(RaftReplica::is_leader));
+        self.advance_partitions();
         self.send();
     }
 
@@ -347,8 +367,12 @@ impl EventLoop {
                 None
             }
             Event::Frame { from, incarnation, frame, received } => {
+                let has_batches = raft_transport::has_batches(&frame);
                 self.frame(from, incarnation, frame);
-                drop(received);
+                if has_batches {
+                    // The sender must wait if this node's disk is slower than the network.
+                    self.partitions.hold_until_synced(Box::new(received));
+                }
                 None
             }
             Event::SendHeartbeats => {
@@ -358,10 +382,12 @@ impl EventLoop {
             Event::Connected { node } => {
                 self.raft_transport.as_mut()?.send_heartbeat(&self.context, node);
                 self.groups.values_mut().for_each(|group| group.on_connected(node));
+                self.partitions.on_connected(node);
                 None
             }
             Event::Disconnected { node } => {
                 self.groups.values_mut().for_each(|group| group.on_unreachable(node));
+                self.partitions.on_disconnected(node);
                 None
             }
             Event::IncarnationsDurable { lsn } => {
@@ -421,9 +447,14 @@ impl EventLoop {
         let Some(accepted) = raft_transport.accept(&self.context, from, incarnation, frame) else { return };
         if accepted.peer_restarted {
             self.groups.values_mut().for_each(|group| group.on_node_lost(from));
+            self.partitions.on_node_lost(from);
         }
         let mut touched = BTreeSet::new();
         for (id, message) in accepted.messages {
+            if id > TopicPartition::GROUPS {
+                self.partitions.step(from, id, message);
+                continue;
+            }
             // This node has no replica of the group. The sender will soon learn the current members from its own
             // replica.
             let Some(group) = self.groups.get_mut(&id) else { continue };

@@ -51,6 +51,10 @@ fn describe(message: &GroupMessage) -> String {
         }
         GroupMessage::NotificationAck { .. } => "the leader has received the notification".to_owned(),
         GroupMessage::Snapshot(_) => "request for a chunk of a snapshot, or its answer".to_owned(),
+        GroupMessage::ForOwner { is_bulk: true, content } => {
+            format!("fetched batches, {} bytes", content.len())
+        }
+        GroupMessage::ForOwner { .. } => "announcement of the leader, or request for batches".to_owned(),
         GroupMessage::Quiesce { term, index } => {
             format!("every member has entry {index}, term {term}: the group can quiesce")
         }

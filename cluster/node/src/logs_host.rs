@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use api::{CATALOG_GROUP, Completion};
 use core_types::{Error, Lsn};
 use logs::{LogsEvent, LogsHost};
 
@@ -13,10 +12,6 @@ pub(crate) struct NodeLogsHost(pub(crate) Arc<NodeContext>);
 impl LogsHost for NodeLogsHost {
     fn post(&self, event: LogsEvent) {
         self.0.post(Event::Logs(event));
-    }
-
-    fn await_catalog(&self, completion: Completion<()>) {
-        self.0.post(Event::Barrier { group: CATALOG_GROUP, completion });
     }
 
     fn on_log_grown(&self, lsn: Lsn) {

@@ -20,12 +20,7 @@ pub(crate) fn execute(
     let own = context.clone();
     let decide = move |status: Result<NodeStatus, Error>| {
         let (cluster, schema) = (own.published.cluster(), own.published.schema());
-        let keeps_partitions = match change {
-            MembershipChange::Remove(node) => ::catalog::topics::check_removal(&own.published.topics(), node),
-            _ => Ok(()),
-        };
-        let command =
-            keeps_partitions.and(status).and_then(|status| next_command(&cluster, &schema, &status, change));
+        let command = status.and_then(|status| next_command(&cluster, &schema, &status, change));
         let applied = on_completion(move |result: Result<u64, Error>| {
             completion.complete(result.map(|_| own.published.cluster()));
         });

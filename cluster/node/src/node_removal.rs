@@ -3,7 +3,7 @@
 //! A node that is alive is first decommissioned: its replicas and rows move to other nodes, one step at a time
 //! ([`crate::cluster_controller`], [`catalog::ring_change`]). When it has none any more, the leader of the
 //! catalog removes it. A node that is dead or was only announced is removed at once, but only an operator can do this
-//! to a dead node that stores tables.
+//! to a dead node that stores tables or topics.
 //!
 //! A removed node can never return with its data. So a live node is removed only if no keyspace needs its rows, and if
 //! the leaders of all Raft groups agree that it has no replica ([`confirmed_status`]).
@@ -49,7 +49,7 @@ pub(crate) fn forget(
 /// data is still being moved.
 ///
 /// Clients of etcd know nothing of tables, and may remove a node that will soon return, perhaps with the only copy of
-/// some rows. So a dead node that stores tables is only decommissioned. It is removed after it has returned, or when an
+/// some rows. So a dead node that stores tables or topics is only decommissioned. It is removed after it has returned, or when an
 /// operator forgets it.
 pub(crate) fn remove(
     cluster: &Cluster,
@@ -57,7 +57,7 @@ pub(crate) fn remove(
     node_status: &NodeStatus,
     id: NodeId,
 ) -> Result<Option<CatalogCommand>, Error> {
-    if is_alive(cluster, node_status, id) || schema.has_rows_on(id) {
+    if is_alive(cluster, node_status, id) || cluster.stores_data_on(schema, id) {
         decommission(cluster, id)
     } else {
         forget(cluster, schema, node_status, id)
@@ -98,7 +98,7 @@ fn node_without_data(cluster: &Cluster, schema: &Schema, node_status: &NodeStatu
     found.filter(|_| node_status.leads_catalog()).map(|node| node.id)
 }
 
-/// Returns whether a node stores tables, and whether a Raft group has a replica on the node or should have one. If this
+/// Returns whether a node stores tables or topics, and whether a Raft group has a replica on the node or should have one. If this
 /// node does not know the members of a group, the answer is `true`.
 fn may_have_data(cluster: &Cluster, schema: &Schema, node_status: &NodeStatus, id: NodeId) -> bool {
     let has_replica = cluster.groups.iter().any(|group| {
@@ -113,7 +113,7 @@ fn may_have_data(cluster: &Cluster, schema: &Schema, node_status: &NodeStatus, i
                     || replica.outgoing_voters.contains(&id)
             })
     });
-    has_replica || schema.has_rows_on(id)
+    has_replica || cluster.stores_data_on(schema, id)
 }
 
 /// Returns whether a node is alive. The local node always counts as alive.

@@ -10,7 +10,7 @@ use std::{
     sync::{Arc, atomic::Ordering},
 };
 
-use api::LiveNode;
+use api::{LiveNode, TopicPartition};
 use bytes::Bytes;
 use core_types::{Encoder, Error, GroupId, Lsn, NodeId, is_injected};
 use multi_raft::{
@@ -54,6 +54,8 @@ pub(crate) struct RaftTransport {
     ticks: u64,
     /// Number of appends that are not durable yet.
     unsynced: usize,
+    /// LSN of the last durable record of the partitions of topics, and whether they have later records.
+    partitions_progress: (Lsn, bool),
     /// Tick at which an append last became durable, or at which the log got an append after it had been idle.
     synced_at: u64,
     /// `true` if the log does not contain the latest known incarnations of other nodes.
@@ -100,6 +102,7 @@ impl RaftTransport {
             wrong_clocks: BTreeSet::new(),
             ticks: 0,
             unsynced: 0,
+            partitions_progress: (Lsn(0), false),
             synced_at: 0,
             starts_changed: false,
             starts_under_way: None,
@@ -136,7 +139,7 @@ impl RaftTransport {
 
     /// Adds a message to the frame for its receiver.
     pub(crate) fn queue(&mut self, to: NodeId, group: GroupId, message: &GroupMessage) {
-        let key = (to, class_of(message));
+        let key = (to, class_of(group, message));
         let incarnation = self.incarnation;
         let frame = self
             .frames
@@ -245,6 +248,7 @@ impl RaftTransport {
         frame: NodeFrame,
     ) -> Option<AcceptedFrame> {
         let lives = if let NodeFrame::Heartbeat { lives, .. } = &frame { lives } else { &Vec::new() };
+        let was_alive = self.peers.is_alive(from);
         let check = match self.peers.check_incarnation(from, incarnation, lives, self.ticks) {
             IncarnationCheck::Stale
                 if is_injected!(context.settings.injected_bug, InjectedBug::AcceptAnyIncarnation) =>
@@ -310,7 +314,7 @@ impl RaftTransport {
             }
         };
         // After a frame, its sender may count as alive again. Only `tick` decides that a node is down.
-        if has_news || !(self.peer_table.is_alive(from) || self.wrong_clocks.contains(&from)) {
+        if has_news || self.peers.is_alive(from) != was_alive {
             self.publish(context);
         }
         Some(AcceptedFrame { peer_restarted: check == IncarnationCheck::Restarted, messages })
@@ -331,6 +335,19 @@ impl RaftTransport {
         self.unsynced = self.unsynced.saturating_sub(1);
         self.synced_at = self.ticks;
         self.incarnation.log_durable = self.incarnation.log_durable.max(lsn.0);
+    }
+
+    /// Reports the progress of the partitions of topics, whose unsynced records count as one append.
+    pub(crate) fn on_partitions_advanced(&mut self, durable: Lsn, has_unsynced: bool) {
+        let (was_durable, had_unsynced) =
+            std::mem::replace(&mut self.partitions_progress, (durable, has_unsynced));
+        let has_synced = had_unsynced && durable > was_durable;
+        if has_synced {
+            self.on_durable(durable);
+        }
+        if has_unsynced && (has_synced || !had_unsynced) {
+            self.on_append();
+        }
     }
 
     fn write_starts(&mut self, context: &Arc<NodeContext>, log: &LogWriter) {
@@ -375,27 +392,37 @@ fn is_of_leader(message: &GroupMessage) -> bool {
         GroupMessage::Propose { .. }
         | GroupMessage::ChangeMembers { .. }
         | GroupMessage::Notification { .. }
-        | GroupMessage::Snapshot(_) => false,
+        | GroupMessage::Snapshot(_)
+        | GroupMessage::ForOwner { .. } => false,
     }
 }
 
 /// Returns the message class of a message. Votes and heartbeats have a class of their own, so that they do not wait
 /// behind log entries.
-fn class_of(message: &GroupMessage) -> MessageClass {
+fn class_of(group: GroupId, message: &GroupMessage) -> MessageClass {
     match message {
         GroupMessage::Raft(message) => match message.msg_type {
+            MessageType::MsgAppend if group > TopicPartition::GROUPS => MessageClass::Batches,
             MessageType::MsgAppend | MessageType::MsgAppendResponse | MessageType::MsgSnapshot => {
                 MessageClass::Log
             }
             _ => MessageClass::Control,
         },
         GroupMessage::Propose { .. } | GroupMessage::Notification { .. } => MessageClass::Log,
-        GroupMessage::Snapshot(SnapshotMessage::Chunk(_)) => MessageClass::Bulk,
-        GroupMessage::Snapshot(_) => MessageClass::Log,
+        GroupMessage::Snapshot(SnapshotMessage::Chunk(_)) | GroupMessage::ForOwner { is_bulk: true, .. } => {
+            MessageClass::Bulk
+        }
+        GroupMessage::Snapshot(_) | GroupMessage::ForOwner { .. } => MessageClass::Log,
         GroupMessage::ChangeMembers { .. }
         | GroupMessage::Quiesce { .. }
         | GroupMessage::NotificationAck { .. } => MessageClass::Control,
     }
+}
+
+/// Returns whether a frame has the class [`MessageClass::Batches`].
+pub(crate) fn has_batches(frame: &NodeFrame) -> bool {
+    let NodeFrame::GroupMessages(messages) = frame else { return false };
+    messages.first().is_some_and(|(group, message)| class_of(*group, message) == MessageClass::Batches)
 }
 
 /// Receives messages from the transport. Passes messages about rows to the crate [`rpc`], and all others to the event

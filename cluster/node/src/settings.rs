@@ -100,7 +100,12 @@ impl Settings {
     pub(crate) fn logs_settings(&self) -> LogsSettings {
         let file_bytes =
             (self.memory_budget_bytes / 16).min(self.log_retained_bytes as usize / 4).min(BATCH_FILE_BYTES);
-        LogsSettings { file_bytes, max_record_bytes: self.log.max_record_bytes as usize, raft: self.groups }
+        LogsSettings {
+            file_bytes,
+            max_record_bytes: self.log.max_record_bytes as usize,
+            raft: self.groups,
+            injected_bug: self.injected_bug,
+        }
     }
 
     /// Returns the settings for one node of a cluster, with slightly lower limits on most nodes. The replicas of a

@@ -1,10 +1,13 @@
 //! Methods that only tests and the simulator need: they change the nodes in the catalog without the protocol for
 //! joining, and read what a single node stores.
 
-use api::{NodeDescriptor, NodeState, Page};
+use api::{FoundBatches, LOGS_LISTENER, NodeDescriptor, NodeState, Page, Topic, TopicPartition};
 use bytes::Bytes;
-use catalog::{CatalogCommand, CommandProposer};
-use core_types::{Error, Mutation, NodeId, TableId};
+use catalog::{
+    CatalogCommand, CommandProposer,
+    partition_moves::{MoveAction, MoveStep},
+};
+use core_types::{Error, GroupId, Mutation, NodeId, TableId};
 use lsm::{
     ReadSpec, TableStore,
     tree::{GcHorizon, ReadTier},
@@ -14,11 +17,17 @@ use tables::{batch_log_record::BatchRecord, table_info::BATCH_LOG};
 use crate::{AdvertisedAddresses, ManualNode};
 
 impl ManualNode {
+    /// Returns the addresses of a node that takes partitions of topics.
+    pub fn broker_addresses() -> AdvertisedAddresses {
+        [(LOGS_LISTENER.to_owned(), ([0; 4].into(), 0))].into()
+    }
+
     /// Adds a node to the catalog, as if it had joined the cluster and started. Its host UUID must be the same number
     /// as its id. The catalog assigns ids in ascending order, so the nodes must be added in this order, beginning with
     /// this one. The new node takes the place of the node `replaces`, which is removed. Repeating a call does no harm.
     pub fn admit(&self, id: NodeId, replaces: Option<NodeId>) {
-        let own = self.node_core.describe(AdvertisedAddresses::new());
+        let addresses = self.store().catalog.cluster().nodes.first().map(|first| first.addresses.clone());
+        let own = self.node_core.describe(addresses.unwrap_or_default());
         let node = NodeDescriptor { id, host_uuid: id.0.into(), ..own };
         let register = CatalogCommand::RegisterNode {
             cluster: self.node_core.identity.cluster,
@@ -34,6 +43,19 @@ impl ManualNode {
     /// Repeating a call does no harm.
     pub fn set_node_state(&self, id: NodeId, state: NodeState) {
         self.propose_command(&CatalogCommand::SetNodeState { id, state });
+    }
+
+    /// Begins to move a partition to the nodes `target`.
+    pub fn move_partition(&self, topic: &Topic, partition: usize, target: Vec<NodeId>) {
+        let TopicPartition { group, moves, .. } = &topic.partitions[partition];
+        let action = MoveAction::Begin(target);
+        let step = MoveStep { topic: topic.id, partition, group: *group, number: moves.number, action };
+        self.propose_command(&CatalogCommand::MovePartitions(vec![step]));
+    }
+
+    /// Returns the offsets and the batches of a partition as this node stores them.
+    pub fn stored_batches(&self, partition: GroupId) -> Result<FoundBatches, Error> {
+        self.event_loop.partitions().stored_batches(partition)
     }
 
     /// Proposes a command to the catalog. The caller sees the result in the catalog.

@@ -52,7 +52,13 @@ fn stream(bytes: &[u8]) -> bool {
 /// was valid.
 fn messages(stream: &[u8], chunk_size: usize) -> (Vec<(MessageClass, Vec<u8>)>, bool) {
     let mut settings = Settings { message_bytes: LONGEST, ..Settings::default() };
-    for limits in [&mut settings.control, &mut settings.log, &mut settings.rows, &mut settings.bulk] {
+    for limits in [
+        &mut settings.control,
+        &mut settings.log,
+        &mut settings.rows,
+        &mut settings.batches,
+        &mut settings.bulk,
+    ] {
         limits.window_bytes = WINDOW;
     }
     let mut reassembly = Reassembly::new(Arc::default(), &settings);
@@ -98,7 +104,8 @@ fn hellos() -> Vec<Vec<u8>> {
     let hello = Hello { cluster: 1, node, host_uuid: 9, incarnation: 3, version_min, version_max };
     let hello = hello.encode();
     let connect_request = ConnectRequest { format: 1, connection_type: ConnectionType::Bulk, hello: &hello };
-    let connect_response = ConnectResponse { format: 1, credits: [1, -1, 0, 1 << 40], hello: &hello };
+    let connect_response =
+        ConnectResponse { format: 1, credits: [1, -1, 0, 1 << 40, 1 << 20], hello: &hello };
     let mut frames = Vec::new();
     put(&mut frames, FrameKind::Hello, &connect_request.encode());
     vec![connect_request.encode(), connect_response.encode(), frames]

@@ -7,8 +7,8 @@ use core_types::NodeId;
 
 use crate::flow_control::WindowReservation;
 
-/// Class of a message. Messages of one class stay in order; there is no order between classes. Messages about rows and
-/// bulk messages never delay the other classes.
+/// Class of a message. Messages of one class stay in order; there is no order between classes. Rows, batches and bulk
+/// messages never delay the other classes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum MessageClass {
     /// Votes, heartbeats of nodes, and read indexes. These messages are small, and a late one can cause an election.
@@ -17,14 +17,21 @@ pub enum MessageClass {
     Log,
     /// Reads and writes of rows, with their answers.
     Rows,
+    /// Append requests of the partitions of topics.
+    Batches,
     /// Snapshots.
     Bulk,
 }
 
 impl MessageClass {
     /// All classes, the most urgent first.
-    pub const ALL: [MessageClass; 4] =
-        [MessageClass::Control, MessageClass::Log, MessageClass::Rows, MessageClass::Bulk];
+    pub const ALL: [MessageClass; 5] = [
+        MessageClass::Control,
+        MessageClass::Log,
+        MessageClass::Rows,
+        MessageClass::Batches,
+        MessageClass::Bulk,
+    ];
 }
 
 /// Error: a message was not sent. The transport drops the message; the protocol that uses the transport must repeat it.

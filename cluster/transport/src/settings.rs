@@ -17,6 +17,9 @@ pub struct Settings {
     /// Limits for messages about rows. Default: window 8 MiB, queue 16 MiB, for the same reason. The crate `rpc` lets
     /// requests use only half of this window, so that there is always space for answers.
     pub rows: ClassLimits,
+    /// Limits for batches of topics. Default: window 4 MiB, queue 20 MiB. A batch occupies the window until the receiver
+    /// has synced it, and more would delay the syncs of other protocols. The queue holds all uncommitted batches.
+    pub batches: ClassLimits,
     /// Limits for snapshots. Default: window 1 MiB, queue 4 MiB. The window is small, because a snapshot is not urgent,
     /// and data that is already in the network delays all later data.
     pub bulk: ClassLimits,
@@ -61,6 +64,7 @@ impl Default for Settings {
             control: ClassLimits { window_bytes: 1 << 20, queue_bytes: 1 << 20 },
             log: ClassLimits { window_bytes: 8 << 20, queue_bytes: 16 << 20 },
             rows: ClassLimits { window_bytes: 8 << 20, queue_bytes: 16 << 20 },
+            batches: ClassLimits { window_bytes: 4 << 20, queue_bytes: 20 << 20 },
             bulk: ClassLimits { window_bytes: 1 << 20, queue_bytes: 4 << 20 },
             handshake_timeout_ms: 3_000,
             keepalive_ms: 1_000,
@@ -78,6 +82,7 @@ impl Settings {
             MessageClass::Control => self.control,
             MessageClass::Log => self.log,
             MessageClass::Rows => self.rows,
+            MessageClass::Batches => self.batches,
             MessageClass::Bulk => self.bulk,
         }
     }

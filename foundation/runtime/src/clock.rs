@@ -46,6 +46,11 @@ impl Clock {
         Clock(Kind::Sim(Arc::new(Sim { wall_micros: wall_micros.into(), boot_micros: 0.into() })))
     }
 
+    /// Returns [`Clock::wall_micros`] in milliseconds.
+    pub fn wall_millis(&self) -> u64 {
+        self.wall_micros() / 1000
+    }
+
     /// Returns the wall-clock time in microseconds since 1970. The clock may jump in either direction.
     pub fn wall_micros(&self) -> u64 {
         match &self.0 {

@@ -17,6 +17,7 @@ use protocol_common::{ClientOrigin, ConnectionContext, MemoryBudget, certificate
 use crate::{
     NAME,
     errors::{ErrorCode, KafkaError},
+    first_batches::FirstBatches,
     service::Service,
 };
 
@@ -26,6 +27,7 @@ pub(crate) struct Client {
     pub(crate) address: IpAddr,
     /// Memory of all connections.
     pub(crate) budget: Arc<MemoryBudget>,
+    pub(crate) first_batches: FirstBatches,
     principal: Mutex<Principal>,
     sasl_step: Mutex<SaslStep>,
     /// `true` if the connection ends after the present response.
@@ -82,6 +84,7 @@ impl Client {
             service,
             address,
             budget: context.budget.clone(),
+            first_batches: FirstBatches::default(),
             sasl_step: Mutex::new(SaslStep::Handshake),
             is_dismissed: AtomicBool::new(false),
         }

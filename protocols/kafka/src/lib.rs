@@ -13,6 +13,7 @@ mod client;
 mod compression;
 mod connection;
 mod errors;
+mod first_batches;
 #[cfg(any(test, feature = "fuzzing"))]
 #[doc(hidden)]
 pub mod fuzzing;
@@ -29,4 +30,4 @@ mod topic_settings;
 pub use server::PROTOCOL;
 
 /// The protocol's name in metrics, log lines, resources, and the addresses of nodes.
-const NAME: &str = "kafka";
+const NAME: &str = api::LOGS_LISTENER;

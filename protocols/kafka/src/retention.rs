@@ -2,9 +2,12 @@
 
 use std::time::Duration;
 
-use api::{Action, Principal, Resource, completion};
+use api::{Action, Principal, Resource, TopicPartition, completion};
 
 use crate::{service::Service, topic_settings};
+
+/// Maximum time to wait until records are removed.
+const TRIM_LIMIT: Duration = Duration::from_secs(5);
 
 /// Searches at regular intervals. Never returns.
 pub(crate) async fn run_retention(service: &Service) {
@@ -12,10 +15,13 @@ pub(crate) async fn run_retention(service: &Service) {
     loop {
         runtime::time::sleep(Duration::from_millis(settings.retention_check_ms)).await;
         let (topics, local) = (logs.topics(), service.local());
+        let is_led = |partition: &&TopicPartition| {
+            logs.leader(partition.group).is_some_and(|leader| leader.node == local)
+        };
         let mut trims = Vec::new();
         for topic in topics.iter() {
             let retention = topic_settings::retention(topic, settings);
-            for partition in topic.partitions.iter().filter(|partition| partition.node == local) {
+            for partition in topic.partitions.iter().filter(is_led) {
                 let resource = Resource::StateMachine(partition.group);
                 let Ok(permit) =
                     service.store.authorizer.authorize(&Principal::Node, Action::Write, resource)
@@ -27,8 +33,12 @@ pub(crate) async fn run_retention(service: &Service) {
                 trims.push(trimmed);
             }
         }
+        // A partition whose followers accept nothing must not stop the work for the others.
+        let deadline = service.clock.time_since_boot() + TRIM_LIMIT;
         for trimmed in trims {
-            if let Err(error) = trimmed.await {
+            if let Some(Err(error)) =
+                runtime::time::timeout(service.clock.time_until(deadline), trimmed).await
+            {
                 tracing::debug!(%error, "could not remove old records, will try again");
             }
         }

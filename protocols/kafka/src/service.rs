@@ -1,8 +1,11 @@
 //! Connects the operations with the store: finds brokers and topics, and changes topics.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use api::{Action, NodeDescriptor, NodeState, Principal, Resource, Store, Topic, TopicChange, completion};
+use api::{
+    Action, NewPartitions, NodeDescriptor, Principal, Resource, Store, Topic, TopicChange, TopicPartition,
+    completion,
+};
 use base64ct::{Base64UrlUnpadded, Encoding};
 use core_types::NodeId;
 use protocol_common::{Authenticator, Shutdown};
@@ -16,6 +19,9 @@ use crate::{
 };
 
 const MAX_NAME_BYTES: usize = 249;
+/// Maximum time for which the creator of partitions waits for their leaders, and the interval between its checks.
+const LEADER_LIMIT: Duration = Duration::from_secs(2);
+const LEADER_CHECK: Duration = Duration::from_millis(2);
 
 /// The state of the server, shared by all connections.
 pub(crate) struct Service {
@@ -34,8 +40,6 @@ pub(crate) struct Broker {
     pub(crate) host: String,
     pub(crate) port: i32,
     pub(crate) rack: String,
-    /// `false` if the node is leaving, and so gets no new partitions.
-    is_active: bool,
 }
 
 impl Broker {
@@ -43,13 +47,7 @@ impl Broker {
         let address = node.client_address(NAME)?;
         let (host, port) = address.rsplit_once(':')?;
         let (host, rack) = (host.trim_matches(['[', ']']).to_owned(), node.locality.zone.clone());
-        Some(Broker {
-            node: node.id,
-            host,
-            port: port.parse().ok()?,
-            rack,
-            is_active: node.state == NodeState::Active,
-        })
+        Some(Broker { node: node.id, host, port: port.parse().ok()?, rack })
     }
 }
 
@@ -59,11 +57,6 @@ pub(crate) fn broker_id(node: NodeId) -> i32 {
 }
 
 impl Service {
-    /// Returns the wall-clock time, in milliseconds since 1970.
-    pub(crate) fn wall_ms(&self) -> u64 {
-        self.clock.wall_micros() / 1000
-    }
-
     pub(crate) fn local(&self) -> NodeId {
         self.store.catalog.cluster().local
     }
@@ -74,10 +67,7 @@ impl Service {
 
     pub(crate) fn brokers(&self) -> Vec<Broker> {
         let cluster = self.store.catalog.cluster();
-        let live = cluster
-            .members()
-            .filter(|node| node.id == cluster.local || cluster.live_nodes.contains_key(&node.id));
-        live.filter_map(Broker::of).collect()
+        cluster.members().filter(|node| cluster.is_live(node.id)).filter_map(Broker::of).collect()
     }
 
     /// Returns a topic. If this node does not know it, first waits for the changes that other nodes have acknowledged.
@@ -90,18 +80,15 @@ impl Service {
         self.store.logs.topics().named(name).cloned().ok_or_else(unknown)
     }
 
-    /// Chooses the nodes of new partitions: the brokers take turns, and a random one begins.
-    pub(crate) fn place(&self, partitions: usize) -> Result<Vec<NodeId>, KafkaError> {
-        let nodes: Vec<_> =
-            self.brokers().iter().filter(|broker| broker.is_active).map(|broker| broker.node).collect();
-        if nodes.is_empty() {
-            return Err(KafkaError::new(
-                ErrorCode::InvalidReplicationFactor,
-                "no broker can take partitions now",
-            ));
-        }
-        let first = self.entropy.below(nodes.len() as u64) as usize;
-        Ok(nodes.into_iter().cycle().skip(first).take(partitions).collect())
+    /// Chooses the nodes of new partitions. `existing` are the other partitions of their topic.
+    pub(crate) fn place(
+        &self,
+        existing: &[TopicPartition],
+        count: usize,
+        replication_factor: Option<usize>,
+    ) -> Result<NewPartitions, KafkaError> {
+        let placed = self.store.logs.place(existing, count, replication_factor);
+        placed.map_err(|error| KafkaError::new(ErrorCode::InvalidReplicationFactor, error.message))
     }
 
     /// Creates a topic whose name and settings were checked. Returns its id.
@@ -109,11 +96,28 @@ impl Service {
         &self,
         name: &str,
         settings: BTreeMap<String, String>,
-        nodes: Vec<NodeId>,
+        (replication_factor, partitions): (Option<usize>, NewPartitions),
     ) -> Result<u128, KafkaError> {
-        let id = self.entropy.uuid();
-        self.change_topics(TopicChange::Create { name: name.to_owned(), id, settings, nodes }).await?;
+        let (name, id) = (name.to_owned(), self.entropy.uuid());
+        self.change_topics(TopicChange::Create { name, id, settings, replication_factor, partitions })
+            .await?;
+        self.wait_for_leaders(id).await;
         Ok(id)
+    }
+
+    /// Waits briefly until all partitions of a topic have leaders, so that its creator need not ask for them repeatedly.
+    pub(crate) async fn wait_for_leaders(&self, id: u128) {
+        let logs = &self.store.logs;
+        let Some(topic) = logs.topics().with_id(id).cloned() else { return };
+        let elected = async {
+            for partition in &topic.partitions {
+                while logs.leader(partition.group).is_none() {
+                    runtime::time::sleep(LEADER_CHECK).await;
+                }
+            }
+        };
+        // The topic exists, even if some of its nodes are down.
+        let _ = runtime::time::timeout(LEADER_LIMIT, elected).await;
     }
 
     /// Makes a change for which the caller has checked the client's permission.

@@ -35,6 +35,7 @@ const MAX_MESSAGE_BYTES: &str = "max.message.bytes";
 const COMPRESSION_TYPE: &str = "compression.type";
 const TIMESTAMP_TYPE: &str = "message.timestamp.type";
 pub(crate) const CLEANUP_POLICY: &str = "cleanup.policy";
+const MIN_IN_SYNC: &str = "min.insync.replicas";
 const UNLIMITED: &str = "9223372036854775807";
 const MAX_INT: i64 = i32::MAX as i64;
 
@@ -49,10 +50,10 @@ pub(crate) const TOPIC_SETTINGS: [TopicSetting; 23] = [
     setting(TIMESTAMP_TYPE, "CreateTime", Values::Word(&["CreateTime", "LogAppendTime"])),
     setting(CLEANUP_POLICY, "delete", Values::OnlyDefault("compaction is not supported yet")),
     setting(COMPRESSION_TYPE, "producer", Values::Word(&compression::NAMES)),
-    setting("min.insync.replicas", "1", Values::OnlyDefault("each partition has one replica")),
+    setting(MIN_IN_SYNC, "1", Values::Int(1, MAX_INT)),
     setting("message.timestamp.after.max.ms", UNLIMITED, Values::OnlyDefault("timestamps are not checked")),
     setting("message.timestamp.before.max.ms", UNLIMITED, Values::OnlyDefault("timestamps are not checked")),
-    // The rest is only stored and shown. It concerns Kafka's files, compaction, or several replicas.
+    // The rest is only stored and shown. It concerns Kafka's files, compaction, or elections.
     setting("delete.retention.ms", "86400000", Values::Long(0)),
     setting("file.delete.delay.ms", "60000", Values::Long(0)),
     setting("flush.messages", "1", Values::Long(1)),
@@ -127,6 +128,25 @@ pub(crate) fn check_all<'a>(
     given: impl Iterator<Item = (&'a str, Option<&'a str>)>,
 ) -> Result<BTreeMap<String, String>, KafkaError> {
     given.map(|(name, value)| Ok((name.to_owned(), TopicSetting::named(name)?.check(value)?))).collect()
+}
+
+/// Fails if `min.insync.replicas` demands more copies than a partition with this number of replicas waits for.
+pub(crate) fn check_min_in_sync(
+    settings: &BTreeMap<String, String>,
+    replicas: usize,
+) -> Result<(), KafkaError> {
+    let majority = replicas.div_ceil(2);
+    match settings.get(MIN_IN_SYNC).and_then(|value| value.parse::<usize>().ok()) {
+        Some(demanded) if demanded > majority => Err(KafkaError::new(
+            ErrorCode::InvalidConfig,
+            format!(
+                "{MIN_IN_SYNC} is {demanded}, but with a replication factor of {replicas}, a record counts as soon as \
+                 {majority} of the replicas have synced it; {demanded} needs a factor of {}",
+                2 * demanded - 1
+            ),
+        )),
+        _ => Ok(()),
+    }
 }
 
 fn number(topic: &Topic, name: &str) -> Option<i64> {

@@ -130,7 +130,7 @@ impl ServerState {
 
     /// Returns the wall-clock time, in milliseconds since 1970. Znodes store such times.
     pub(crate) fn wall_ms(&self) -> i64 {
-        (self.clock.wall_micros() / 1000) as i64
+        self.clock.wall_millis() as i64
     }
 
     /// Returns the znodes that an entry needs and that are not in memory. `None` if there are none.

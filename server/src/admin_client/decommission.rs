@@ -5,7 +5,10 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use super::owner_changes::{keyspaces, progress};
+use super::{
+    owner_changes::{keyspaces, progress},
+    topics,
+};
 use crate::{
     cli::TargetNodeArgs,
     exit::{ExitError, ExitReason, system},
@@ -26,13 +29,14 @@ pub(crate) fn decommission(target: &TargetNodeArgs) -> Result<(), ExitError> {
     let (mut reported, mut checks) = (String::new(), 0);
     while !is_removed(&client.get_json("/nodes")?, node) {
         let (groups, tables) = (client.get_json("/groups")?, client.get_json("/tables")?);
-        let data = describe_data(&groups, &tables, node);
+        let topics = client.get_json("/topics")?;
+        let data = describe_data(&groups, &tables, &topics, node);
         if data != reported {
             println!("node {node} {data}");
             (reported, checks) = (data, 0);
         }
-        // Time spent on copying rows does not count, because a large range may take longer than the limit.
-        checks += u32::from(!are_rows_copied(&tables, node));
+        // Time spent on copying does not count, because a large range or partition may take longer than the limit.
+        checks += u32::from(!are_rows_copied(&tables, node) && !topics::are_copied(&topics, node));
         if checks > MAX_CHECKS {
             let why = format!("node {node} {reported}, as far as the node at {} knows", client.address());
             return Err(ExitError::new(ExitReason::Unanswered, why));
@@ -49,8 +53,8 @@ fn is_removed(nodes: &Value, node: u64) -> bool {
     nodes.any(|known| known["id"] == node && known["state"] == "gone")
 }
 
-/// Describes the data that a node still has, according to the responses to `/groups` and `/tables`.
-fn describe_data(groups: &Value, tables: &Value, node: u64) -> String {
+/// Describes the data that a node still has, according to the responses to `/groups`, `/tables` and `/topics`.
+fn describe_data(groups: &Value, tables: &Value, topics: &Value, node: u64) -> String {
     let rows = keyspaces_on(tables, node).map(|keyspace| {
         let name = text(&keyspace["name"]);
         let awaited = list(&keyspace["waits_for"]);
@@ -60,7 +64,10 @@ fn describe_data(groups: &Value, tables: &Value, node: u64) -> String {
     });
     let data = [("replicas of", groups_on(groups, node)), ("rows of", rows.collect())];
     let data = data.into_iter().filter(|(_, names)| !names.is_empty());
-    let data: Vec<String> = data.map(|(kind, names)| format!("{kind} {}", names.join(", "))).collect();
+    let data: Vec<String> = data
+        .map(|(kind, names)| format!("{kind} {}", names.join(", ")))
+        .chain(topics::partitions_on(topics, node))
+        .collect();
     match data.is_empty() {
         true => "has no data any more, and is being removed".to_owned(),
         false => format!("still has {}", data.join(", and ")),
@@ -128,12 +135,12 @@ mod tests {
             (keyspace(None, &[1], &[3], &[]), "rows of shop (removing old rows)", false),
             (keyspace(Some("copying"), &[1, 2], &[], &[]), "still has replicas of catalog", false),
         ] {
-            let data = describe_data(&groups, &tables, 3);
+            let data = describe_data(&groups, &tables, &Value::Null, 3);
             assert!(data.ends_with(expected), "{data}");
             assert_eq!(are_rows_copied(&tables, 3), are_copied, "{data}");
         }
         assert_eq!(
-            describe_data(&groups, &json!({ "keyspaces": [] }), 4),
+            describe_data(&groups, &json!({ "keyspaces": [] }), &Value::Null, 4),
             "has no data any more, and is being removed"
         );
     }

@@ -25,7 +25,7 @@ const WAITING: &str = "waiting";
 pub(super) fn describe(keyspace: &Keyspace, cluster: &Cluster, now_micros: u64) -> Value {
     let ring = &keyspace.ring;
     let (copied, ranges) = ring.copied_ranges();
-    let is_alive = |id: &NodeId| *id == cluster.local || cluster.live_nodes.contains_key(id);
+    let is_alive = |id: &NodeId| cluster.is_live(*id);
     let (alive, down): (BTreeSet<NodeId>, BTreeSet<NodeId>) =
         cluster.remaining_nodes().map(|node| node.id).partition(is_alive);
     // A node that was removed from the cluster never removes its rows.

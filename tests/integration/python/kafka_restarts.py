@@ -1,10 +1,11 @@
-"""An idempotent producer and a consumer group work while servers are killed and started again.
+"""An idempotent producer and a consumer group work while servers fail, come and go. Argument: the number of nodes.
 
 No record may be lost, doubled or reordered, committed offsets never go back, and the member keeps its assignment."""
 
 import contextlib
 import sys
 import threading
+import time
 
 from checks import expect, say, soon
 from common import report_progress
@@ -36,6 +37,7 @@ def write():
                 producer.produce("numbers", bytes(2000), b"%d" % sent[partition], partition, on_delivery)
                 sent[partition] += 1
         producer.poll(0.002)
+        time.sleep(0.01)
     producer.flush()
 
 

@@ -46,6 +46,8 @@ pub struct BatchOptions {
     pub first: u64,
     /// Number of nodes in each cluster; 0 lets each seed choose.
     pub nodes: u64,
+    /// True if the seeds without a topic are skipped.
+    pub only_topics: bool,
     /// Number of failures after which no more seeds are started.
     pub failures_max: usize,
     /// The bug that is injected into all nodes.
@@ -75,6 +77,9 @@ pub fn run_many(
                 }
                 drop(so_far);
                 let plan = Scenario::of(batch_options.first + nth, batch_options.nodes);
+                if batch_options.only_topics && !plan.workload.has_topics() {
+                    continue;
+                }
                 let options = Options { bug: batch_options.bug, ..Options::default() };
                 let report = run(&plan, options);
                 let again = nth.is_multiple_of(TWICE_EVERY).then(|| run(&plan, options));

@@ -65,6 +65,9 @@ probes! {
     PurgeAllowed = "a deletion that several nodes store could be purged",
     RowsMoved = "rows moved to other nodes while clients used them",
     NodeLeft = "a node left the cluster after it had given its rows to others",
+    BatchUncertain = "the outcome of an append to a partition remained unknown",
+    PartitionMoved = "a partition moved to one of the first nodes while clients used it",
+    PartitionsLeftNode = "a node left the cluster after it had given its partitions to others",
     RowsJudgedTwice = "a history of conditional writes was short enough for the second checker",
 }
 

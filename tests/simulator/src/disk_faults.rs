@@ -40,12 +40,13 @@ pub(crate) struct DiskBackup {
 impl<N: SimulatedNode> Simulation<N> {
     /// Returns true if the disk of `host` may be damaged now. The host must be outside the core. While some node runs
     /// with a restored disk, no disk may be damaged: that node's peers must reject it, and a peer that has lost its
-    /// data could not do so. Rows must keep most of their owners.
+    /// data could not do so. Rows and partitions must keep most of their replicas.
     pub(crate) fn may_damage_disk(&self, host: usize) -> bool {
         self.phase == Phase::Storm
             && !self.core.contains(&host)
             && self.hosts.iter().all(|host| host.health != DiskHealth::SetBack)
             && self.rows_survive_without(host)
+            && self.topic_survives_without(host)
     }
 
     /// Returns true if all other nodes will reject the node of `host` if it claims to be in incarnation `start`.
@@ -143,7 +144,8 @@ impl<N: SimulatedNode> Simulation<N> {
         let new_id = self.next_id;
         self.next_id += 1;
         let old_id = std::mem::replace(&mut self.hosts[host].id, new_id);
-        self.rows.on_node_replaced(old_id, new_id);
+        self.predecessors.insert(new_id, old_id);
+        self.rows.on_node_replaced(old_id);
         self.hosts[host].health = DiskHealth::Sound;
         self.trace.note(self.now_us, "renew", &[old_id, new_id], || {
             format!("node {new_id} replaces node {old_id}, with an empty disk")

@@ -223,7 +223,7 @@ impl<N: SimulatedNode> Simulation<N> {
         let founders: Vec<NodeId> =
             (1..=self.plan.nodes).filter(|_| host_state.id <= self.plan.nodes).map(NodeId).collect();
         let catalog_founders = match self.phase {
-            _ if !self.plan.workload.has_rows() => founders.clone(),
+            _ if !self.plan.workload.uses_catalog() => founders.clone(),
             // Node 1 founds the catalog, and the others join it.
             Phase::Setup if host_state.id == 1 => vec![NodeId(1)],
             _ => Vec::new(),
@@ -234,6 +234,11 @@ impl<N: SimulatedNode> Simulation<N> {
             node: NodeId(host_state.id),
             founders,
             catalog_founders,
+            addresses: if self.plan.workload.has_topics() {
+                node::ManualNode::broker_addresses()
+            } else {
+                [].into()
+            },
             env: Env { clock: host_state.clock.clone(), entropy, disk: host_state.disk.clone() },
             settings: self.plan.settings(),
             link: self.simulated_transport.link(host_state.id),

@@ -54,6 +54,10 @@ bugs! {
     PurgedByTimestamp = "deletions are purged by their timestamps, which clients choose",
     AbsentOwnerIgnored = "deletions are purged although an owner of their rows was absent",
     CopiedFromOneOwner = "rows count as copied to their new owners although old owners were absent",
+    UnappliedBatchesDropped = "the WAL drops batches that are neither applied nor in a file",
+    FetchedStateNotDurable = "a follower of a partition acknowledges a fetched state before it is durable",
+    ProducersNotFetched = "a follower of a partition fetches batches without the state of their producers",
+    MoveFinishedEarly = "the former nodes of a partition delete it before the new ones are members",
 }
 
 /// Bugs that random seeds hardly ever find, because several rare events must happen in a certain order. Each bug has a
@@ -124,6 +128,10 @@ pub const BUGS_WITH_OWN_TEST: &[(&str, &str)] = &[
         "a removed node hands over rows whose deletions may have been purged",
         "tables_removed_nodes::a_removed_node_does_not_bring_back_what_was_deleted",
     ),
+    (
+        "the leader of a partition counts a replica that its node is about to delete",
+        "topics::a_former_replica_does_not_count_when_the_partition_returns",
+    ),
 ];
 
 impl Bug {
@@ -158,8 +166,19 @@ impl Bug {
             Bug::CounterRepeated => (3, &[Loss, Slow]),
             Bug::PurgedByTimestamp | Bug::AbsentOwnerIgnored => (3, &[Isolate]),
             Bug::CopiedFromOneOwner => (5, &[Isolate, Partition, Kill]),
+            Bug::UnappliedBatchesDropped => (3, &[PowerCut, AllAtOnce]),
+            Bug::FetchedStateNotDurable => (3, &[Isolate, PowerCut, PowerCutAtChange, AllAtOnce]),
+            Bug::ProducersNotFetched => (3, &[Isolate, Kill]),
+            Bug::MoveFinishedEarly => (5, &[Members]),
         };
         let random = Scenario::of(seed, nodes);
+        if self.is_about_topics() {
+            let (faults, limits) = (faults.iter().copied().collect(), LimitProfile::Tiny);
+            let busy =
+                Scenario { faults, limits, clients: 6, think_us: 20_000, storm_us: 5_000_000, ..random };
+            let topic = busy.with_topic(&runtime::Entropy::seeded(seed));
+            return Scenario { replication_factor: Some(3), first_members: nodes, ..topic };
+        }
         let purges = matches!(self, Bug::PurgedByTimestamp | Bug::AbsentOwnerIgnored);
         let moves_rows = self == Bug::CopiedFromOneOwner;
         Scenario {
@@ -185,6 +204,15 @@ impl Bug {
             },
             ..random
         }
+    }
+
+    /// Returns true if only clients of a topic can notice the bug.
+    pub fn is_about_topics(self) -> bool {
+        use Bug::{FetchedStateNotDurable, MoveFinishedEarly, ProducersNotFetched, UnappliedBatchesDropped};
+        matches!(
+            self,
+            UnappliedBatchesDropped | FetchedStateNotDurable | ProducersNotFetched | MoveFinishedEarly
+        )
     }
 
     /// Returns true if only clients of rows can notice the bug.
@@ -227,6 +255,10 @@ impl Bug {
             Bug::PurgedByTimestamp => InjectedBug::PurgedByTimestamp,
             Bug::AbsentOwnerIgnored => InjectedBug::AbsentOwnerIgnored,
             Bug::CopiedFromOneOwner => InjectedBug::CopiedFromOneOwner,
+            Bug::UnappliedBatchesDropped => InjectedBug::UnappliedBatchesDropped,
+            Bug::FetchedStateNotDurable => InjectedBug::FetchedStateNotDurable,
+            Bug::ProducersNotFetched => InjectedBug::ProducersNotFetched,
+            Bug::MoveFinishedEarly => InjectedBug::MoveFinishedEarly,
         }
     }
 }

@@ -22,6 +22,7 @@
 //!
 //! `docs/sim.md` describes what is simulated and checked, and how many seeds it takes to find each injected bug.
 
+mod admission;
 mod batch;
 mod clients;
 mod coverage;
@@ -45,6 +46,7 @@ mod safety_checker;
 mod simulated_node;
 #[cfg(test)]
 mod tests;
+mod topics;
 mod trace;
 
 pub use batch::{BatchOptions, Totals, run_many};

@@ -8,7 +8,8 @@ use simulator::{
     BUGS_WITH_OWN_TEST, BatchOptions, Bug, Options, Scenario, Totals, run, run_many, silence_panics,
 };
 
-const USAGE: &str = "usage: simulator [--seeds N [--seconds N] | --hours N] [--first N] [--nodes N]
+const USAGE: &str =
+    "usage: simulator [--seeds N [--seconds N] | --hours N] [--first N] [--nodes N] [--topics]
        simulator --seed N [--explain] [--nodes N]
        simulator --bugs [--directed] [--seeds N]
 
@@ -17,6 +18,7 @@ const USAGE: &str = "usage: simulator [--seeds N [--seconds N] | --hours N] [--f
 --hours N    runs seeds for N hours; fractions are allowed
 --first N    starts with seed N (default: 0)
 --nodes N    sets the number of nodes (default: the seed decides)
+--topics     skips the seeds whose clients use no topic; with --directed, the bugs of others
 --seed N     runs one seed twice; --explain prints what happens
 --bugs       injects each bug and prints how many seeds it takes to find it; fails if a bug is not found
 --directed   with --bugs: runs the scenario of each bug instead, and prints how many of the seeds find it";
@@ -34,6 +36,7 @@ struct Args {
     nodes: u64,
     seed: Option<u64>,
     explain: bool,
+    only_topics: bool,
     bugs: bool,
     directed: bool,
 }
@@ -62,6 +65,7 @@ fn parse(args: impl Iterator<Item = String>) -> Option<Args> {
         nodes: 0,
         seed: None,
         explain: false,
+        only_topics: false,
         bugs: false,
         directed: false,
     };
@@ -69,6 +73,10 @@ fn parse(args: impl Iterator<Item = String>) -> Option<Args> {
     while let Some(flag) = args.next() {
         if flag == "--explain" {
             parsed.explain = true;
+            continue;
+        }
+        if flag == "--topics" {
+            parsed.only_topics = true;
             continue;
         }
         if flag == "--bugs" {
@@ -136,7 +144,13 @@ fn run_batch(args: &Args) -> bool {
         }
     });
     let totals = match run_many(
-        BatchOptions { first: args.first, nodes: args.nodes, failures_max: FAILURES_MAX, bug: None },
+        BatchOptions {
+            first: args.first,
+            nodes: args.nodes,
+            only_topics: args.only_topics,
+            failures_max: FAILURES_MAX,
+            bug: None,
+        },
         more,
     ) {
         Ok(totals) => totals,
@@ -159,7 +173,7 @@ fn run_batch(args: &Args) -> bool {
     for (seed, violation) in &totals.failed {
         println!("VIOLATION in seed {seed}: {violation}");
     }
-    let unreached: Vec<_> = totals.probes.unreached().collect();
+    let unreached: Vec<_> = totals.probes.unreached().filter(|_| !args.only_topics).collect();
     for point in &unreached {
         println!("COVERAGE POINT NEVER REACHED: {}", point.text());
     }
@@ -170,7 +184,7 @@ fn run_batch(args: &Args) -> bool {
 /// bugs were found.
 fn directed_bugs(args: &Args) -> bool {
     let mut all_found = true;
-    for bug in Bug::ALL {
+    for bug in Bug::ALL.iter().filter(|bug| !args.only_topics || bug.is_about_topics()) {
         let finds = |seed: &u64| {
             let with_bug = Options { bug: Some(*bug), ..Options::default() };
             run(&bug.scenario(*seed), with_bug).violation.is_some()
@@ -221,7 +235,13 @@ fn find(bug: Bug, args: &Args) -> std::io::Result<Option<(u64, String)>> {
     let end = args.first + args.seeds;
     let mut first = args.first;
     while first < end {
-        let batch_options = BatchOptions { first, nodes: args.nodes, failures_max: 1, bug: Some(bug) };
+        let batch_options = BatchOptions {
+            only_topics: args.only_topics,
+            first,
+            nodes: args.nodes,
+            failures_max: 1,
+            bug: Some(bug),
+        };
         let totals = run_many(batch_options, Arc::new(move |nth, _: &Totals| first + nth < end))?;
         let Some((seed, violation)) = totals.failed.into_iter().next() else { break };
         if run(&Scenario::of(seed, args.nodes), Options::default()).violation.is_none() {

@@ -134,16 +134,28 @@ pub enum Workload {
     Rows,
     /// Some clients use registers, and the others rows.
     Both,
+    /// Partitions of a topic.
+    Topic,
 }
 
 impl Workload {
     /// Returns true if some clients use registers.
     pub fn has_registers(self) -> bool {
-        self != Workload::Rows
+        matches!(self, Workload::Registers | Workload::Both)
     }
 
     /// Returns true if some clients use rows.
     pub fn has_rows(self) -> bool {
+        matches!(self, Workload::Rows | Workload::Both)
+    }
+
+    /// Returns true if the clients use a topic.
+    pub fn has_topics(self) -> bool {
+        self == Workload::Topic
+    }
+
+    /// Returns true if the nodes are registered in the catalog.
+    pub fn uses_catalog(self) -> bool {
         self != Workload::Registers
     }
 }
@@ -162,6 +174,8 @@ pub struct Scenario {
     pub workload: Workload,
     /// Number of owners of each row, at most the number of nodes.
     pub owners: u64,
+    /// Replication factor of the topic. With `None`, it grows and shrinks with the cluster.
+    pub replication_factor: Option<usize>,
     /// Number of nodes that can own rows when the faults begin. If it is lower than the number of all nodes, the others
     /// join during the faults. Then nodes also leave and are replaced, so that rows move all the time.
     pub first_members: u64,
@@ -222,6 +236,7 @@ impl Scenario {
                 1 => nodes,
                 _ => nodes.min(3),
             },
+            replication_factor: None,
             first_members: nodes,
             takes_nodes_away: !workload.has_rows() || of_rows.below(4) > 0,
             purges: nodes > 1 && workload.has_rows() && of_rows.below(4) == 0,
@@ -239,9 +254,28 @@ impl Scenario {
             fsync_us: pick(&[200, 2_000, 20_000]),
             support_ms: pick(&[400, 1_500, 4_000]),
         };
+        if workload == Workload::Registers && of_rows.below(4) == 0 {
+            return scenario.with_topic(&of_rows);
+        }
         let scenario = if scenario.purges { scenario.without_obstacles_to_purging() } else { scenario };
         let moves_rows = nodes > 2 && scenario.workload.has_rows() && of_rows.below(6) == 0;
         if moves_rows { scenario.with_moving_rows() } else { scenario }
+    }
+
+    /// Lets the clients use a topic. If a disk can be lost, each partition has three replicas from the beginning.
+    pub(crate) fn with_topic(self, entropy: &Entropy) -> Scenario {
+        let least = if self.faults.iter().any(|fault| fault.corrupts_disks()) { 3 } else { 1 };
+        let first_members = least + entropy.below(self.nodes - least + 1);
+        let factor = least + entropy.below(first_members.min(3) - least + 1);
+        Scenario {
+            workload: Workload::Topic,
+            replication_factor: (least > 1 || entropy.below(2) == 0).then_some(factor as usize),
+            first_members,
+            takes_nodes_away: false,
+            purges: false,
+            storm_us: 2 * self.storm_us,
+            ..self
+        }
     }
 
     /// Lets a node join during the faults, and gives the rows enough time to move. No bits are flipped, because a node
@@ -334,6 +368,14 @@ impl fmt::Display for Scenario {
         if self.workload.has_rows() {
             write!(f, "{} clients on rows with {} owners, ", self.row_clients(), self.owners)?;
         }
+        if self.workload.has_topics() {
+            let (factor, members) = (self.replication_factor, self.first_members);
+            write!(
+                f,
+                "{} clients on a topic with the factor {factor:?}, first on {members} nodes, ",
+                self.clients
+            )?;
+        }
         if self.purges {
             write!(f, "deletions purged within seconds, ")?;
         }
@@ -362,9 +404,9 @@ mod tests {
         let subsets: BTreeSet<_> = plans.iter().map(|plan| plan.faults.clone()).collect();
         assert!(subsets.len() > 150, "{}", subsets.len());
         assert!((0..50).all(|seed| !Scenario::of(seed, 1).has(FaultKind::Partition)));
-        for workload in [Workload::Registers, Workload::Rows, Workload::Both] {
+        for workload in [Workload::Registers, Workload::Rows, Workload::Both, Workload::Topic] {
             let drawn = plans.iter().filter(|plan| plan.workload == workload).count();
-            assert!(drawn > 20, "{workload:?} was drawn {drawn} times");
+            assert!(drawn > 15, "{workload:?} was drawn {drawn} times");
         }
         let moving = plans.iter().filter(|plan| plan.moves_rows()).count();
         assert!((5..50).contains(&moving), "rows move in {moving} scenarios");

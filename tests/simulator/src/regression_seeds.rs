@@ -47,4 +47,19 @@ pub const REGRESSION_SEEDS: &[RegressionSeed] = &[
         nodes: 3,
         story: "an owner could purge a deletion after a session among the old owners, because it had not learned of a new one",
     },
+    RegressionSeed {
+        seed: 2405,
+        nodes: 5,
+        story: "a replica without a batch file began its log with the partition's present nodes instead of the first ones",
+    },
+    RegressionSeed {
+        seed: 3218,
+        nodes: 5,
+        story: "a partition returned to a node whose former replica acknowledged entries, and was then deleted",
+    },
+    RegressionSeed {
+        seed: 16752,
+        nodes: 3,
+        story: "a follower rejected the state of a new leader that had not applied the last move, and could not without it",
+    },
 ];

@@ -22,11 +22,12 @@ use crate::{
     linearizability::{self, RegisterVersions},
     network::{NetworkConditions, Packet, SimulatedTransport},
     operator::Operator,
-    plan::Scenario,
+    plan::{Scenario, Workload},
     porcupine_checker,
     rows::Rows,
     safety_checker::SafetyChecker,
     simulated_node::SimulatedNode,
+    topics::TopicClients,
     trace::Trace,
 };
 
@@ -102,6 +103,8 @@ pub(crate) enum Event {
     AskForRows { client: usize },
     /// A client of rows stops waiting for an answer.
     GiveUpRows { client: usize, op: OpId },
+    /// A client of the topic sends its next request.
+    AskTopic { client: usize },
     /// The next fault happens.
     Fault,
     /// The next step of an earlier fault is due, usually its end.
@@ -112,7 +115,7 @@ pub(crate) enum Event {
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Phase {
-    /// The nodes create the tables. Only faults that last for the whole run happen.
+    /// The nodes create the tables or the topic. Only faults that last for the whole run happen.
     Setup,
     /// Faults happen.
     Storm,
@@ -142,6 +145,8 @@ pub(crate) struct Simulation<N> {
     /// A majority of the hosts. These hosts form the quorum that is repaired after the fault phase.
     pub(crate) core: BTreeSet<usize>,
     pub(crate) next_id: u64,
+    /// For each node whose host had another node before: that node.
+    pub(crate) predecessors: BTreeMap<u64, u64>,
     pub(crate) operator: Operator,
     pub(crate) simulated_transport: SimulatedTransport,
     pub(crate) network_conditions: NetworkConditions,
@@ -152,6 +157,7 @@ pub(crate) struct Simulation<N> {
     pub(crate) asked_of: Vec<usize>,
     pub(crate) answers: CompletedOps,
     pub(crate) rows: Rows,
+    pub(crate) topics: TopicClients,
     pub(crate) safety_checker: SafetyChecker,
     pub(crate) trace: Trace,
     pub(crate) probes: Coverage,
@@ -208,12 +214,14 @@ impl<N: SimulatedNode> Simulation<N> {
             hosts,
             core: order[..count / 2 + 1].iter().copied().collect(),
             next_id: plan.nodes + 1,
+            predecessors: BTreeMap::new(),
             operator: Operator::new(&plan),
             network_conditions: NetworkConditions::new(&plan),
             clients: (0..clients).map(|_| Client::default()).collect(),
-            phase: if plan.workload.has_rows() { Phase::Setup } else { Phase::Storm },
+            phase: if plan.workload.uses_catalog() { Phase::Setup } else { Phase::Storm },
             storm_ends_us: plan.storm_us,
             rows: Rows::new(&plan),
+            topics: TopicClients::new(&plan),
             plan,
             bug: options.bug,
             entropy,
@@ -252,6 +260,7 @@ impl<N: SimulatedNode> Simulation<N> {
             self.handle(event);
             self.take_answers();
             self.take_row_answers();
+            self.take_topic_answers();
             if let Some(violation) = self.safety_checker.first_violation() {
                 self.violated(violation);
             }
@@ -283,6 +292,7 @@ impl<N: SimulatedNode> Simulation<N> {
             Event::GiveUpRows { client, op } => {
                 self.stop_waiting_for_rows(client, op, self.plan.think_us);
             }
+            Event::AskTopic { client } => self.ask_topic(client),
             Event::Fault => self.fault(),
             Event::End(fault_end) => self.end_fault(fault_end),
             Event::Look => self.check_phase(),
@@ -316,13 +326,17 @@ impl<N: SimulatedNode> Simulation<N> {
 
     // Phases of a run.
 
-    /// Lets the nodes create the tables, and begins the fault phase as soon as all nodes have them.
+    /// Lets the nodes create the tables or the topic, and begins the fault phase as soon as all nodes have them.
     fn check_setup(&mut self) {
-        if self.set_up_tables() {
+        let is_done =
+            if self.plan.workload.has_topics() { self.set_up_topic() } else { self.set_up_tables() };
+        if is_done {
             self.begin_storm();
         } else if self.now_us > BOUND_US {
             let bound_s = BOUND_US / 1_000_000;
-            self.violated(format!("some nodes do not have the tables {bound_s} s after the start"));
+            self.violated(format!(
+                "some nodes do not have the tables or the topic {bound_s} s after the start"
+            ));
         }
     }
 
@@ -337,6 +351,9 @@ impl<N: SimulatedNode> Simulation<N> {
         for client in 0..self.rows.clients() {
             self.within(self.plan.think_us, Event::AskForRows { client });
         }
+        for client in 0..self.topics.clients() {
+            self.within(self.plan.think_us, Event::AskTopic { client });
+        }
         self.within(self.plan.calm_us, Event::Fault);
     }
 
@@ -344,6 +361,7 @@ impl<N: SimulatedNode> Simulation<N> {
         self.after(PHASE_CHECK_US, Event::Look);
         self.operate();
         self.operate_ring();
+        self.operate_topic();
         if let Err(violation) = self.check_purges() {
             self.violated(violation);
         }
@@ -381,18 +399,19 @@ impl<N: SimulatedNode> Simulation<N> {
         }
     }
 
-    /// Ends the run as soon as the rows are settled. All nodes were repaired at `since_us`.
+    /// Ends the run as soon as the rows or the topic are settled. All nodes were repaired at `since_us`.
     fn check_settlement(&mut self, since_us: u64) {
-        if !self.plan.workload.has_rows() {
-            self.phase = Phase::Done;
-            return;
-        }
         let bound_us = match self.unanswered_request() {
             Some(_) => BOUND_US,
             None if self.plan.moves_rows() => MOVING_ROWS_BOUND_US,
             None => ROWS_BOUND_US,
         };
-        match self.unsettled_rows() {
+        let unsettled = match self.plan.workload {
+            Workload::Registers => None,
+            Workload::Rows | Workload::Both => self.unsettled_rows(),
+            Workload::Topic => self.unsettled_topic(),
+        };
+        match unsettled {
             None => self.phase = Phase::Done,
             Some(reason) if self.now_us > since_us + bound_us => {
                 let bound_s = bound_us / 1_000_000;
@@ -516,7 +535,7 @@ impl<N: SimulatedNode> Simulation<N> {
             hash: self.trace.hash(),
             steps: self.trace.steps(),
             simulated_us: self.now_us,
-            operations: self.history.len() + self.rows.requests(),
+            operations: self.history.len() + self.rows.requests() + self.topics.requests(),
             probes: self.probes,
             story: self.trace.into_story(),
             plan: self.plan,

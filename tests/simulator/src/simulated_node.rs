@@ -33,6 +33,7 @@ pub(crate) struct NodeSetup {
     pub(crate) founders: Vec<NodeId>,
     /// The first members of the catalog's group; empty if this node is added to them later.
     pub(crate) catalog_founders: Vec<NodeId>,
+    pub(crate) addresses: AdvertisedAddresses,
     pub(crate) env: Env,
     pub(crate) settings: Settings,
     pub(crate) link: Arc<dyn Transport>,
@@ -102,6 +103,10 @@ pub(crate) trait SimulatedNode: Sized {
     fn gc_horizon(&self, _table: TableId) -> Option<GcHorizon> {
         None
     }
+    /// Returns the real node, which has topics.
+    fn as_manual(&self) -> Option<&ManualNode> {
+        None
+    }
 }
 
 impl SimulatedNode for ManualNode {
@@ -126,7 +131,7 @@ impl SimulatedNode for ManualNode {
             &node_setup.env,
             settings,
             machines,
-            AdvertisedAddresses::new(),
+            node_setup.addresses,
             bootstrap_config,
         )
     }
@@ -221,6 +226,10 @@ impl SimulatedNode for ManualNode {
 
     fn gc_horizon(&self, table: TableId) -> Option<GcHorizon> {
         ManualNode::gc_horizon(self, table)
+    }
+
+    fn as_manual(&self) -> Option<&ManualNode> {
+        Some(self)
     }
 }
 

@@ -24,7 +24,8 @@ const QUICKLY_FOUND: [Bug; 4] =
 fn plan(seed: u64) -> Scenario {
     let mut plan = Scenario::of(seed, 0);
     (plan.workload, plan.takes_nodes_away, plan.purges) = (Workload::Registers, true, false);
-    // Only rows that move need a longer fault phase.
+    plan.first_members = plan.nodes;
+    // Only rows and partitions that move need a longer fault phase.
     plan.storm_us = plan.storm_us.min(8_000_000);
     plan.faults.remove(&FaultKind::DiskFull);
     plan.faults.remove(&FaultKind::Duplicate);

@@ -15,8 +15,8 @@ use std::{
     time::Duration,
 };
 
-use core_types::{GroupId, Lsn};
-use multi_raft::wal_records::PARTITIONS;
+use core_types::{GroupId, Lsn, is_injected};
+use multi_raft::{settings::InjectedBug, wal_records::PARTITIONS};
 use runtime::DiskError;
 
 use super::{
@@ -43,6 +43,8 @@ pub(super) struct Files {
     last_number: u64,
     /// Partitions whose state may differ from that in the files.
     changed: BTreeSet<GroupId>,
+    /// Partitions that wait until a file with their state is durable.
+    installing: BTreeSet<GroupId>,
     /// The files replace the records of the stream up to this LSN.
     covered: Lsn,
     /// LSN of the last record in the stream.
@@ -85,6 +87,17 @@ impl Files {
         self.changed.insert(group);
     }
 
+    /// Asks for a file with the present state of a partition, soon. Returns the number of the next file.
+    pub(super) fn request_file(&mut self, group: GroupId) -> u64 {
+        self.changed.insert(group);
+        self.installing.insert(group);
+        self.last_number + 1
+    }
+
+    pub(super) fn last_lsn(&self) -> Lsn {
+        self.last_lsn
+    }
+
     /// Called when the WAL has accepted `count` records, from the LSN `first` on.
     pub(super) fn on_appended(&mut self, first: Lsn, count: usize) {
         self.first_lsn.get_or_insert(first);
@@ -116,8 +129,7 @@ impl Partitions {
 
     /// Begins to write or delete batch files if that is due, and appends a pending manifest to the WAL.
     pub(super) fn advance_files(&mut self) {
-        // The runs of a partition that recovers may still include removed ones, whose files are gone.
-        if matches!(self.files.step, Step::Idle) && self.recovering.is_empty() {
+        if matches!(self.files.step, Step::Idle) {
             self.begin_step();
         }
         if let Step::Committing { is_appended: false, .. } = self.files.step {
@@ -145,7 +157,10 @@ impl Partitions {
             Some(retry_at) => retry_at <= self.context.env.clock.time_since_boot(),
             None => {
                 let holds_wal = files.first_lsn.is_some_and(|first| first < files.floor);
-                holds_wal || self.unflushed_bytes >= file_bytes || !replaced.is_empty()
+                holds_wal
+                    || self.unflushed_bytes >= file_bytes
+                    || !replaced.is_empty()
+                    || !files.installing.is_empty()
             }
         };
         if is_due {
@@ -182,18 +197,31 @@ impl Partitions {
                     .map(|(group, _)| *group),
             );
         }
-        let (mut content, mut first_unapplied) = (Vec::new(), None::<Lsn>);
+        let (mut content, mut covered) = (Vec::new(), files.last_lsn);
         for (group, partition) in
             groups.into_iter().filter_map(|group| Some((group, self.replicas.get(&group)?)))
         {
-            if let Some(lsn) = partition.replica.first_unapplied_lsn() {
-                first_unapplied = Some(first_unapplied.map_or(lsn, |first| first.min(lsn)));
-                files.changed.insert(group);
+            // Unapplied entries stay in the WAL, unless they keep it from shrinking because there is no majority.
+            let kept = partition
+                .replica
+                .first_unapplied_lsn()
+                .filter(|lsn| *lsn > files.covered && *lsn >= files.floor);
+            let mut stored = partition.capture(&replaced, files.last_lsn);
+            match kept {
+                _ if is_injected!(
+                    self.context.settings.injected_bug,
+                    InjectedBug::UnappliedBatchesDropped
+                ) => {}
+                Some(lsn) => {
+                    stored.covered = Lsn(lsn.0 - 1);
+                    files.changed.insert(group);
+                }
+                None => stored.checkpoint = partition.replica.checkpoint_with_entries(),
             }
-            content.push(partition.capture(group, &replaced));
+            covered = covered.min(stored.covered);
+            content.push(stored);
         }
-        let covered = first_unapplied.map_or(files.last_lsn, |first| Lsn(first.0 - 1));
-        files.first_lsn = first_unapplied;
+        files.first_lsn = (covered < files.last_lsn).then_some(Lsn(covered.0 + 1));
         if content.is_empty() {
             (files.covered, files.retry_at) = (covered, None);
             return self.begin_commit(replaced);
@@ -223,7 +251,7 @@ impl Partitions {
                 tracing::warn!(%error, "cannot write a batch file, will try again");
             }
             files.retry_at = Some(self.context.env.clock.time_since_boot() + RETRY_AFTER);
-            files.changed.extend(content.iter().map(|stored| stored.group));
+            files.changed.extend(content.iter().map(|stored| stored.id.group));
             (files.first_lsn, files.step) = (Some(Lsn(files.covered.0 + 1)), Step::Idle);
             return;
         }
@@ -232,7 +260,11 @@ impl Partitions {
         (files.covered, files.retry_at) = (covered, None);
         files.wants_cleaning |= !replaced.is_empty();
         for stored in content {
-            let Some(partition) = self.replicas.get_mut(&stored.group) else { continue };
+            let Some(partition) =
+                self.replicas.get_mut(&stored.id.group).filter(|partition| partition.id == stored.id)
+            else {
+                continue;
+            };
             partition.state_file = Some(files.last_number);
             stored.runs.into_iter().for_each(|run| partition.log.lock().relocate(run));
             partition.count_unflushed(&mut self.unflushed_bytes);
@@ -262,6 +294,9 @@ impl Partitions {
         self.files.step = Step::Idle;
         self.wal.trim(PARTITIONS, self.files.covered);
         self.context.host.wake_maintenance();
+        let mut installing = mem::take(&mut self.files.installing);
+        installing.retain(|group| !self.finish_install(*group));
+        self.files.installing = installing;
         if removed.is_empty() {
             return;
         }
@@ -287,8 +322,8 @@ impl Partition {
             .any(|number| files.contains(&number))
     }
 
-    /// Returns the state, with the runs that are in memory or in the files `replaced`.
-    fn capture(&self, group: GroupId, replaced: &BTreeSet<u64>) -> StoredPartition {
+    /// Returns the state, with the runs that are in memory or in the files `replaced`, and without unapplied entries.
+    fn capture(&self, replaced: &BTreeSet<u64>, covered: Lsn) -> StoredPartition {
         let log = self.log.lock();
         // The runs in memory are the last ones, so the others need not be searched for most files.
         let searched = log.runs().rev().take_while(|run| run.file().is_none() || !replaced.is_empty());
@@ -297,7 +332,7 @@ impl Partition {
             .cloned()
             .collect();
         runs.reverse();
-        let (offsets, producers) = (log.offsets.clone(), log.producers.clone());
-        StoredPartition { group, checkpoint: self.replica.checkpoint(), offsets, producers, runs }
+        let (checkpoint, state) = (self.replica.checkpoint(), log.state.clone());
+        StoredPartition { id: self.id, covered, checkpoint, state, stored_end: log.stored_end(), runs }
     }
 }

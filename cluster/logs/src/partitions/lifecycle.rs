@@ -5,15 +5,20 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use api::{Topic, Topics, on_completion};
-use core_types::{Error, GroupId, NodeId};
-use multi_raft::replica::{Checkpoint, RaftReplica, ReplicaConfig, membership::Members};
+use api::{Topic, TopicPartition, Topics, on_completion};
+use core_types::{Error, GroupId, Lsn, NodeId, is_injected};
+use multi_raft::{
+    replica::{Checkpoint, RaftReplica, ReplicaConfig, membership::Members},
+    settings::InjectedBug,
+    wal_records::RaftRecord,
+};
 
 use super::{Partition, Partitions};
 use crate::{
     context::Event,
     partition_log::{PartitionLog, SharedLog},
-    recovery::RecoveredPartition,
+    partition_state::ReplicaId,
+    recovery::{RecoveredLogs, RecoveredPartition},
 };
 
 /// Time after which the catalog's leader is asked again.
@@ -21,15 +26,33 @@ const RETRY_AFTER: Duration = Duration::from_millis(100);
 
 /// The partitions on the disk, while the node waits for the current catalog.
 pub(super) struct Opening {
-    recovered: BTreeMap<GroupId, RecoveredPartition>,
+    recovered: BTreeMap<ReplicaId, RecoveredPartition>,
+    /// `false` while neither the disk nor the catalog has partitions. The catalog's leader is not asked then.
+    is_needed: bool,
     /// Time of the next question to the catalog's leader. `None` while a question has no answer.
     asks_at: Option<Duration>,
 }
 
 impl Opening {
-    pub(super) fn new(recovered: BTreeMap<GroupId, RecoveredPartition>) -> Opening {
-        Opening { recovered, asks_at: Some(Duration::ZERO) }
+    pub(super) fn new(recovered: RecoveredLogs) -> Opening {
+        Opening {
+            is_needed: recovered.lsns.is_some(),
+            recovered: recovered.partitions,
+            asks_at: Some(Duration::ZERO),
+        }
     }
+
+    pub(super) fn is_needed(&self) -> bool {
+        self.is_needed
+    }
+}
+
+/// A state that has not come from the WAL, and that the replica may use only when a batch file contains it.
+pub(super) struct Install {
+    /// Number of the first file that can contain the state.
+    pub(super) file: u64,
+    /// Node from which the state has come.
+    source: Option<NodeId>,
 }
 
 impl Partitions {
@@ -39,11 +62,18 @@ impl Partitions {
             self.update_replicas(&mut BTreeMap::new());
             return true;
         };
-        if opening.asks_at.take_if(|asks_at| *asks_at <= self.context.env.clock.time_since_boot()).is_some() {
+        opening.is_needed |= self.context.published.topics().partitions() > 0;
+        if !opening.is_needed {
+            self.waiters.drain(..).for_each(|waiter| waiter.complete(Ok(())));
+        } else if opening
+            .asks_at
+            .take_if(|asks_at| *asks_at <= self.context.env.clock.time_since_boot())
+            .is_some()
+        {
             let context = self.context.clone();
             self.context
-                .host
-                .await_catalog(on_completion(move |result| context.post(Event::CatalogAwaited(result))));
+                .catalog
+                .await_committed(on_completion(move |result| context.post(Event::CatalogAwaited(result))));
         }
         false
     }
@@ -58,21 +88,27 @@ impl Partitions {
         }
     }
 
-    fn update_replicas(&mut self, recovered: &mut BTreeMap<GroupId, RecoveredPartition>) {
+    fn update_replicas(&mut self, recovered: &mut BTreeMap<ReplicaId, RecoveredPartition>) {
         let topics = self.context.published.topics();
         if Arc::ptr_eq(&topics, &self.topics) {
             return;
         }
         let before = std::mem::replace(&mut self.topics, topics.clone());
-        let local = self.context.published.local;
-        for topic in before.iter().filter(|topic| topics.with_id(topic.id).is_none()) {
-            groups_on(topic, local).for_each(|group| self.remove(group));
+        for topic in before.iter().filter(|topic| !has_same(&topics, topic)) {
+            let now = topics.with_id(topic.id).map_or(&[][..], |topic| &topic.partitions);
+            for (index, old) in topic.partitions.iter().enumerate() {
+                let new = now.get(index).filter(|new| new.group == old.group);
+                if new.and_then(|new| new.added_by(self.local())) != old.added_by(self.local()) {
+                    self.remove(old.group);
+                }
+                if new.is_none() {
+                    self.context.leaders_mut().remove(&old.group);
+                }
+            }
         }
-        for topic in topics.iter().filter(|topic| has_changed(topic, &before)) {
-            for group in groups_on(topic, local) {
-                if !self.replicas.contains_key(&group)
-                    && let Err(cause) = self.create(group, recovered.remove(&group).unwrap_or_default())
-                {
+        for topic in topics.iter().filter(|topic| !has_same(&before, topic)) {
+            for index in 0..topic.partitions.len() {
+                if let Err(cause) = self.update_replica(topic, index, recovered) {
                     let message = format!("cannot open a partition of the topic {}: {cause}", topic.name);
                     self.fail(Error::new(cause.kind, message));
                 }
@@ -80,67 +116,161 @@ impl Partitions {
         }
     }
 
-    fn create(&mut self, group: GroupId, recovered: RecoveredPartition) -> Result<(), Error> {
-        let (context, node) = (&self.context, self.context.published.local);
-        let RecoveredPartition { stored, records } = recovered;
-        let (log, checkpoint, state_file) = match stored {
-            Some((mut stored, file)) => {
-                stored.runs.sort_by_key(|run| run.first_offset);
-                (
-                    PartitionLog::new(stored.offsets, stored.producers, stored.runs),
-                    stored.checkpoint,
-                    Some(file),
-                )
-            }
-            None => (PartitionLog::default(), Checkpoint::initial(&Members::of([node])), None),
-        };
-        let config = ReplicaConfig {
-            group,
-            node,
-            incarnation: self.incarnation,
-            initial_members: None,
-            known_nodes: Vec::new(),
-            recovered_from: 0,
-            seed: context.env.entropy.u64(),
-            clock: context.env.clock.clone(),
-            settings: context.settings.raft,
-            injected_bug: None,
-        };
-        let log = SharedLog::new(log);
-        let mut replica = RaftReplica::from_checkpoint(config, Box::new(log.clone()), checkpoint, records)?;
-        let has_entries = replica.first_unapplied_lsn().is_some();
-        replica.campaign_if_sole();
-        self.replicas.insert(group, Partition { replica, log, unflushed_bytes: 0, state_file });
-        self.touched.insert(group);
-        if has_entries {
-            self.recovering.insert(group);
-        } else {
-            self.make_readable(group);
+    /// Creates the replica of a partition if this node should have one, and tells it what the catalog wants.
+    fn update_replica(
+        &mut self,
+        topic: &Topic,
+        index: usize,
+        recovered: &mut BTreeMap<ReplicaId, RecoveredPartition>,
+    ) -> Result<(), Error> {
+        let (record, local) = (&topic.partitions[index], self.local());
+        let (group, Some(added_by)) = (record.group, record.added_by(local)) else { return Ok(()) };
+        if !self.replicas.contains_key(&group) {
+            let id = ReplicaId { group, added_by };
+            self.create(id, (topic.id, index), record, recovered.remove(&id))?;
         }
+        self.moves.set_moving(group, record.is_moving());
+        let Some(partition) = self.replicas.get_mut(&group) else { return Ok(()) };
+        partition.is_preferred = !record.is_moving() && record.replicas[0] == local;
+        let mut log = partition.log.lock();
+        if added_by.max(log.state.move_number) >= record.moves.forced {
+            return Ok(());
+        }
+        // Most voters are lost, and the catalog has chosen this replica to continue alone.
+        log.state.move_number = record.moves.forced;
+        let replica = &partition.replica;
+        let checkpoint =
+            if log.adopt_stored() { replica.checkpoint() } else { replica.checkpoint_with_entries() };
+        drop(log);
+        tracing::warn!(
+            topic = topic.name,
+            partition = index,
+            "most replicas are lost, so records may be lost too"
+        );
+        self.recovering.insert(group);
+        self.install(group, checkpoint.with_only_member(local), None)
+    }
+
+    fn create(
+        &mut self,
+        id: ReplicaId,
+        topic: (u128, usize),
+        record: &TopicPartition,
+        recovered: Option<RecoveredPartition>,
+    ) -> Result<(), Error> {
+        let (group, is_new) = (id.group, recovered.is_none());
+        let RecoveredPartition { stored, records } = recovered.unwrap_or_default();
+        let (log, checkpoint, state_file) = match stored {
+            Some((stored, file)) => (
+                PartitionLog::new(stored.state, stored.stored_end, stored.runs),
+                stored.checkpoint,
+                Some(file),
+            ),
+            None if id.added_by == 0 => {
+                let members = Members::from(TopicPartition::placement_of(record.first_replicas()));
+                (PartitionLog::default(), Checkpoint::initial(&members), None)
+            }
+            None => (PartitionLog::default(), Checkpoint::default(), None),
+        };
+        if !records.is_empty() {
+            self.files.mark_changed(group);
+        }
+        // An earlier process may have promised its vote to a leader on one of these nodes.
+        let known_nodes = if is_new { Vec::new() } else { record.nodes().collect() };
+        let log = SharedLog::new(log);
+        let mut replica = self.new_replica(group, &log, (checkpoint, records), known_nodes)?;
+        replica.campaign_if_sole();
+        if replica.is_single() && replica.is_leader() {
+            self.recovering.insert(group);
+        } else if is_new && id.added_by == 0 && record.replicas[0] == self.local() {
+            self.begin_first_election(group, &mut replica);
+        }
+        let partition = Partition {
+            id,
+            topic,
+            replica,
+            log,
+            unflushed_bytes: 0,
+            state_file,
+            leadership: None,
+            is_preferred: false,
+            install: None,
+        };
+        self.replicas.insert(group, partition);
+        self.touched.insert(group);
         Ok(())
     }
 
-    /// Called when a partition has applied all entries that were acknowledged before the start.
-    pub(super) fn make_readable(&mut self, group: GroupId) {
+    fn new_replica(
+        &self,
+        group: GroupId,
+        log: &SharedLog,
+        (checkpoint, records): (Checkpoint, Vec<(Lsn, RaftRecord)>),
+        known_nodes: Vec<NodeId>,
+    ) -> Result<RaftReplica, Error> {
+        let config = ReplicaConfig {
+            group,
+            node: self.local(),
+            incarnation: self.incarnation,
+            initial_members: None,
+            known_nodes,
+            recovered_from: 0,
+            seed: self.context.env.entropy.u64(),
+            clock: self.context.env.clock.clone(),
+            settings: self.context.settings.raft,
+            injected_bug: self.context.settings.injected_bug,
+        };
+        RaftReplica::from_checkpoint(config, Box::new(log.clone()), checkpoint, records)
+    }
+
+    /// Replaces the Raft replica of a partition whose state was replaced, and asks for a file with both.
+    pub(super) fn install(
+        &mut self,
+        group: GroupId,
+        checkpoint: Checkpoint,
+        source: Option<NodeId>,
+    ) -> Result<(), Error> {
         let log = self.replicas[&group].log.clone();
-        if !log.lock().is_complete() {
-            return self
-                .fail(Error::corrupt(format!("the batch files lack records of the partition {group}")));
+        let replica =
+            self.new_replica(group, &log, (checkpoint, Vec::new()), source.into_iter().collect())?;
+        let Some(partition) = self.replicas.get_mut(&group) else { return Ok(()) };
+        partition.replica = replica;
+        if is_injected!(self.context.settings.injected_bug, InjectedBug::FetchedStateNotDurable) {
+            source.into_iter().for_each(|source| partition.replica.acknowledge_state(source));
+            self.messages.extend(partition.take_messages());
         }
-        self.context.set_readable(group, Some(log));
+        partition.install = Some(Box::new(Install { file: self.files.request_file(group), source }));
+        partition.count_unflushed(&mut self.unflushed_bytes);
+        self.on_leadership_change(group);
+        Ok(())
+    }
+
+    /// Lets a replica continue if a durable file contains its installed state. Returns `false` if it must still wait.
+    pub(super) fn finish_install(&mut self, group: GroupId) -> bool {
+        let Some(partition) = self.replicas.get_mut(&group) else { return true };
+        let state_file = partition.state_file;
+        let Some(install) = partition.install.take_if(|install| state_file >= Some(install.file)) else {
+            return partition.install.is_none();
+        };
+        match install.source {
+            Some(leader) => partition.replica.acknowledge_state(leader),
+            None => partition.replica.campaign_if_sole(),
+        }
+        self.touched.insert(group);
+        true
     }
 
     fn remove(&mut self, group: GroupId) {
         let Some(partition) = self.replicas.remove(&group) else { return };
-        self.context.set_readable(group, None);
+        self.end_service(group, &partition.log);
         self.recovering.remove(&group);
+        self.moves.set_moving(group, false);
         self.unflushed_bytes -= partition.unflushed_bytes;
-        partition.log.lock().notify_waiters();
         self.files.request_cleaning();
     }
 
     /// Stops the node, because its disk lacks data of a partition.
-    fn fail(&mut self, cause: Error) {
+    pub(super) fn fail(&mut self, cause: Error) {
         // The files of a partition that could not be opened must not count as obsolete.
         self.files.freeze();
         self.waiters.drain(..).for_each(|waiter| waiter.complete(Err(cause.clone())));
@@ -148,10 +278,7 @@ impl Partitions {
     }
 }
 
-fn groups_on(topic: &Topic, node: NodeId) -> impl Iterator<Item = GroupId> {
-    topic.partitions.iter().filter(move |partition| partition.node == node).map(|partition| partition.group)
-}
-
-fn has_changed(topic: &Arc<Topic>, before: &Topics) -> bool {
-    !before.with_id(topic.id).is_some_and(|known| Arc::ptr_eq(known, topic))
+/// Returns whether `topics` contains this version of a topic.
+fn has_same(topics: &Topics, topic: &Arc<Topic>) -> bool {
+    topics.with_id(topic.id).is_some_and(|known| Arc::ptr_eq(known, topic))
 }

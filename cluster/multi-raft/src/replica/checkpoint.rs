@@ -1,10 +1,13 @@
 //! Runs a replica whose state is not in an LSM tree. Its owner stores the state together with a [`Checkpoint`].
 //!
-//! Such a replica writes no truncated states, and neither sends nor receives snapshots. So it must be the only member.
+//! Such a replica writes no truncated states, and transfers no snapshots. The leader's `MsgSnapshot` only tells a follower
+//! that it is too far behind. The follower's owner then fetches the state, stores it, and creates the replica again.
+//!
+//! A replica without any entry does not vote. Its node may have had a replica of the group before, and has deleted it.
 
 use api::StateMachine;
-use core_types::{DecodeError, Decoder, Encoder, Error, Lsn};
-use raft::eraftpb::{ConfState, HardState};
+use core_types::{DecodeError, Decoder, Encoder, Error, Lsn, NodeId};
+use raft::eraftpb::{ConfState, Entry, EntryType, HardState, Message, MessageType};
 
 use super::{RaftReplica, RecoveredReplica, ReplicaConfig, membership::Members};
 use crate::wal_records::{
@@ -12,20 +15,42 @@ use crate::wal_records::{
     take_hard_state, take_members,
 };
 
-/// The Raft state at the last applied entry. A replica continues from it after a restart.
-#[derive(Clone, Debug, PartialEq)]
+/// Number of terms that a replica skips when it continues alone. The lost replicas may have been in later terms.
+const SKIPPED_TERMS: u64 = 1000;
+
+/// The Raft state at the last applied entry. A replica continues from it after a restart. The default is the checkpoint
+/// of a replica that waits for the leader of an existing group.
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Checkpoint {
     index: u64,
     term: u64,
     members: ConfState,
     hard_state: HardState,
+    /// The entries after `index`, if the WAL need not keep them.
+    entries: Vec<Entry>,
 }
 
 impl Checkpoint {
     /// Returns the checkpoint of a new group.
     pub fn initial(members: &Members) -> Checkpoint {
         let (members, hard_state) = (members.to_conf(), bootstrap_hard_state());
-        Checkpoint { index: BOOTSTRAP_INDEX, term: BOOTSTRAP_TERM, members, hard_state }
+        Checkpoint { index: BOOTSTRAP_INDEX, term: BOOTSTRAP_TERM, members, hard_state, entries: Vec::new() }
+    }
+
+    /// Returns the index of the last applied entry.
+    pub fn index(&self) -> u64 {
+        self.index
+    }
+
+    /// Makes `node` the only member, after the permanent loss of a majority. It will commit all entries that it has.
+    pub fn with_only_member(mut self, node: NodeId) -> Checkpoint {
+        for entry in self.entries.iter_mut().filter(|entry| entry.entry_type != EntryType::EntryNormal) {
+            *entry = Entry { index: entry.index, term: entry.term, ..Entry::default() };
+        }
+        let (index, term) = (self.index.max(BOOTSTRAP_INDEX), self.term.max(BOOTSTRAP_TERM));
+        let hard_state =
+            HardState { term: self.hard_state.term + SKIPPED_TERMS, commit: index, ..Default::default() };
+        Checkpoint { index, term, members: Members::of([node]).to_conf(), hard_state, ..self }
     }
 
     pub fn encode(&self, out: &mut Encoder) {
@@ -33,17 +58,23 @@ impl Checkpoint {
         out.varint(self.term);
         put_members(out, &self.members);
         put_hard_state(out, &self.hard_state);
+        out.list(&self.entries, |out, entry| out.bytes(&RaftRecord::Entry(entry.clone()).encode()));
     }
 
     pub fn decode(reader: &mut Decoder<'_>) -> Result<Checkpoint, DecodeError> {
         let (index, term) = (reader.varint("applied index")?, reader.varint("applied term")?);
-        Ok(Checkpoint { index, term, members: take_members(reader)?, hard_state: take_hard_state(reader)? })
+        let (members, hard_state) = (take_members(reader)?, take_hard_state(reader)?);
+        let entries = reader.list("entries", |reader| match RaftRecord::decode(reader.bytes("entry")?)? {
+            RaftRecord::Entry(entry) => Ok(entry),
+            _ => Err(DecodeError("entry")),
+        })?;
+        Ok(Checkpoint { index, term, members, hard_state, entries })
     }
 }
 
 impl RaftReplica {
-    /// Creates a replica whose `machine` has the state of `checkpoint`. `records` are the last records of the group in
-    /// the WAL. They may begin before the checkpoint.
+    /// Creates a replica whose `machine` has the state of `checkpoint`. `records` are the records of the group in the WAL
+    /// that the checkpoint does not replace.
     ///
     /// # Errors
     /// `Corrupt` if entries are missing between the checkpoint and the records.
@@ -53,34 +84,93 @@ impl RaftReplica {
         checkpoint: Checkpoint,
         records: Vec<(Lsn, RaftRecord)>,
     ) -> Result<RaftReplica, Error> {
-        let Checkpoint { index, term, members, hard_state } = checkpoint;
+        let Checkpoint { index, term, members, hard_state, entries } = checkpoint;
         let mut recovered =
             RecoveredReplica { initial_members: members, has_truncated_state: true, ..Default::default() };
+        recovered.storage.offers_no_state = true;
         recovered.storage.hard_state = hard_state;
         recovered.storage.compact(index, term);
-        for (lsn, record) in records {
-            match record {
-                // The state contains this entry, which has replaced all earlier records of later entries.
-                RaftRecord::Entry(entry) if entry.index <= index => {
-                    recovered.storage.reset_to(index, term);
-                    recovered.entry_locations.clear();
-                }
-                record => recovered.visit(lsn, record)?,
+        let entries = entries.into_iter().map(|entry| (Lsn(0), RaftRecord::Entry(entry)));
+        for (lsn, record) in entries.chain(records) {
+            let known = &recovered.storage.hard_state;
+            // The checkpoint may be newer than a record that the WAL got later.
+            let is_outdated = matches!(&record, RaftRecord::HardState(hard_state)
+                if (hard_state.term, hard_state.vote != 0) < (known.term, known.vote != 0));
+            if !is_outdated {
+                recovered.visit(lsn, record)?;
             }
         }
         let recovered = recovered.check(config.group)?;
         RaftReplica::with_tree(config, machine, recovered, None)
     }
 
-    /// Returns the checkpoint for the present state of the state machine.
+    /// Returns the checkpoint for the present state of the state machine. The WAL must keep the unapplied entries.
     pub fn checkpoint(&self) -> Checkpoint {
         let (store, (index, term)) = (self.core.store(), self.truncated_state);
-        Checkpoint { index, term, members: store.conf_state.clone(), hard_state: store.hard_state.clone() }
+        // Later entries may be committed, but the WAL may still have other entries at their indexes.
+        let hard_state = HardState { commit: index, ..store.hard_state.clone() };
+        Checkpoint { index, term, members: store.conf_state.clone(), hard_state, entries: Vec::new() }
     }
 
-    /// Returns the LSN of the first entry that is in the WAL and not applied yet. The WAL must keep it.
+    /// Returns a checkpoint that also contains the unapplied entries. It replaces all records in the WAL.
+    pub fn checkpoint_with_entries(&self) -> Checkpoint {
+        let store = self.core.store();
+        let entries = store.last_entries((store.last() - self.applied) as usize).cloned().collect();
+        Checkpoint { entries, hard_state: store.hard_state.clone(), ..self.checkpoint() }
+    }
+
+    /// Returns the LSN of the first entry that is not applied yet. It is 0 if the entry is from a checkpoint.
     pub fn first_unapplied_lsn(&self) -> Option<Lsn> {
         self.entry_locations.front().map(|location| location.lsn)
+    }
+
+    /// Returns the leader that has told this replica to fetch its state, once.
+    pub fn take_state_source(&mut self) -> Option<NodeId> {
+        self.state_source.take()
+    }
+
+    /// Returns the checkpoint with which this replica can continue from the state of another one. Returns `None` if its
+    /// own log already leads to this state.
+    pub fn adapt_checkpoint(&self, other: &Checkpoint) -> Option<Checkpoint> {
+        let (raft, index, term) = (&self.core.raft, other.index, other.term);
+        if index <= raft.raft_log.committed || raft.raft_log.match_term(index, term) {
+            return None;
+        }
+        let vote = if raft.term >= term { raft.vote } else { raft::INVALID_ID };
+        let hard_state = HardState { term: raft.term.max(term), vote, commit: index, ..HardState::default() };
+        Some(Checkpoint { index, term, members: other.members.clone(), hard_state, entries: Vec::new() })
+    }
+
+    /// Tells `leader` that the state from it is durable here, so that it sends the next entries.
+    pub fn acknowledge_state(&mut self, leader: NodeId) {
+        let (term, index) = (self.core.raft.term, self.applied);
+        let msg_type = MessageType::MsgAppendResponse;
+        self.queue_message(Message {
+            msg_type,
+            to: leader.0,
+            term,
+            index,
+            commit: index,
+            ..Message::default()
+        });
+    }
+
+    /// Limits the applied entries that stay in memory for followers, in bytes.
+    pub fn limit_retained_bytes(&mut self, bytes: usize) {
+        self.entry_retention.bytes = bytes;
+        self.trim_memory(self.truncated_state.1);
+    }
+
+    /// Returns whether this replica has no entry yet, and so must ignore `message`.
+    pub(super) fn ignores_while_empty(&self, message: &Message) -> bool {
+        let is_empty = self.state.is_none() && self.applied == 0;
+        is_empty
+            && match message.msg_type {
+                MessageType::MsgRequestVote | MessageType::MsgRequestPreVote => true,
+                // The sender means the deleted replica.
+                MessageType::MsgHeartbeat => message.commit > 0,
+                _ => false,
+            }
     }
 
     /// Records that the state in memory contains the entries up to `index`, whose term is `term`.

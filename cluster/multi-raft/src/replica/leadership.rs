@@ -24,7 +24,10 @@ use super::{
     membership::{self, Members},
     message::GroupMessage,
 };
-use crate::{settings::InjectedBug, wal_records::others};
+use crate::{
+    settings::InjectedBug,
+    wal_records::{BOOTSTRAP_TERM, others},
+};
 
 /// Range of the random election timeouts, in ticks.
 pub(super) const ELECTION_TICKS: std::ops::Range<usize> = 10..20;
@@ -80,6 +83,12 @@ impl TickState {
 impl RaftReplica {
     /// Handles a clock tick of 50 ms. Returns `false` if the replica is idle and needs no ticks.
     pub fn tick(&mut self) -> bool {
+        self.tick_among(|_| true)
+    }
+
+    /// Like [`RaftReplica::tick`], but the group may quiesce without the members for which `is_live` is false. The caller
+    /// must call [`RaftReplica::on_connected`] when a node returns, and also when it fails.
+    pub fn tick_among(&mut self, is_live: impl Fn(NodeId) -> bool) -> bool {
         self.tick_repair();
         let has_requests = !self.forwarded_proposals.is_empty()
             || !self.reads.is_empty()
@@ -110,7 +119,7 @@ impl RaftReplica {
         self.leave_joint_config();
         self.forward_proposals();
         self.send_read_index();
-        self.maybe_quiesce();
+        self.maybe_quiesce(is_live);
         true
     }
 
@@ -135,7 +144,7 @@ impl RaftReplica {
     }
 
     /// Quiesces the group if this replica is the leader and the group has been idle long enough.
-    fn maybe_quiesce(&mut self) {
+    fn maybe_quiesce(&mut self, is_live: impl Fn(NodeId) -> bool) {
         let idle = self.core.raft.state == StateRole::Leader
             && self.core.raft.promotable()
             && self.pending.is_empty()
@@ -146,7 +155,7 @@ impl RaftReplica {
             && self.persisting == 0
             && self.index_being_sent().is_none()
             && !membership::is_joint(&self.core.store().conf_state)
-            && self.all_members_have(self.core.store().last());
+            && self.live_members_have(self.core.store().last(), is_live);
         if !idle {
             self.tick_state.idle_ticks = 0;
             return;
@@ -163,12 +172,14 @@ impl RaftReplica {
         self.quiesce();
     }
 
-    /// Returns whether all members have all entries up to `last`, and this replica has applied them.
-    fn all_members_have(&self, last: u64) -> bool {
-        let raft = &self.core.raft;
+    /// Returns whether most voters are alive, all live members have the entries up to `last`, and this replica has applied
+    /// them.
+    fn live_members_have(&self, last: u64, is_live: impl Fn(NodeId) -> bool) -> bool {
+        let (raft, voters) = (&self.core.raft, &self.core.store().conf_state.voters);
         self.applied == last
             && raft.raft_log.committed == last
-            && raft.prs().iter().all(|(_, progress)| progress.matched == last)
+            && raft.prs().iter().all(|(id, progress)| progress.matched == last || !is_live(NodeId(*id)))
+            && 2 * voters.iter().filter(|id| is_live(NodeId(**id))).count() > voters.len()
     }
 
     /// Handles the leader's message `Quiesce`, which says that the group is idle. Quiesces this replica if it is idle
@@ -194,7 +205,7 @@ impl RaftReplica {
         self.tick_state.is_quiesced = true;
         self.cancel_snapshots();
         let applied = self.applied;
-        // All members have these entries, so they are no longer needed in memory.
+        // All live members have these entries, so they are no longer needed in memory.
         self.core.mut_store().forget(applied);
     }
 
@@ -221,6 +232,40 @@ impl RaftReplica {
     /// Called when messages to `node` may have been lost.
     pub fn on_unreachable(&mut self, node: NodeId) {
         self.core.report_unreachable(node.0);
+    }
+
+    /// Called when the connection to `node` is lost. If it is the leader, the election timeout of this replica runs again.
+    pub fn on_disconnected(&mut self, node: NodeId) {
+        self.on_unreachable(node);
+        if self.core.raft.leader_id == node.0 {
+            self.unquiesce();
+        }
+    }
+
+    /// Asks for pre-votes now, if the group has never had an election. Returns `false` if it has had one.
+    pub fn campaign_if_new(&mut self) -> bool {
+        let is_new = self.core.raft.term == BOOTSTRAP_TERM;
+        if is_new {
+            // This fails only for a replica that cannot become leader.
+            let _ = self.core.campaign();
+            self.set_timeout();
+        }
+        is_new
+    }
+
+    /// Returns whether a change of the members or of the leader is in progress.
+    pub fn is_changing(&self) -> bool {
+        !self.pending_changes.is_empty()
+            || self.core.raft.has_pending_conf()
+            || membership::is_joint(&self.core.store().conf_state)
+    }
+
+    /// Returns the members that have the entries up to `index`, as far as the leader knows.
+    pub fn members_with(&self, index: u64) -> impl Iterator<Item = NodeId> {
+        let members = self.core.raft.prs().iter();
+        members
+            .filter(move |(id, progress)| progress.matched >= index || **id == self.node.0)
+            .map(|(id, _)| NodeId(*id))
     }
 
     /// Changes the members of the group to `wanted`. Completes `completion` when this replica has applied the change.

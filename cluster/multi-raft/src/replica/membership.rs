@@ -20,6 +20,12 @@ pub struct Members {
     pub learners: BTreeSet<NodeId>,
 }
 
+impl From<api::Placement> for Members {
+    fn from(api::Placement { voters, learners }: api::Placement) -> Members {
+        Members { voters: voters.into_iter().collect(), learners: learners.into_iter().collect() }
+    }
+}
+
 impl Members {
     pub fn of(voters: impl IntoIterator<Item = NodeId>) -> Members {
         Members { voters: voters.into_iter().collect(), learners: BTreeSet::new() }

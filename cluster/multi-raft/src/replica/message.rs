@@ -14,6 +14,7 @@
 //! 67 snapshot        see [`crate::snapshot`]
 //! 68 notification    number varint | content
 //! 69 notification acknowledged   number varint | answer
+//! 70 for the owner   bulk u8 | content
 //! ```
 //! Every frame begins with the [`Incarnation`] of its sender. So the receiver recognises frames of a process that has
 //! ended, and frames of a node whose disk was restored, in whatever order the frames arrive (see
@@ -118,6 +119,25 @@ pub enum GroupMessage {
     },
     /// A message of a snapshot transfer.
     Snapshot(SnapshotMessage),
+    /// A message for the owner of a replica with a [`Checkpoint`](super::Checkpoint). The replica ignores it.
+    ForOwner {
+        /// `true` if the message is large and not urgent.
+        is_bulk: bool,
+        content: Bytes,
+    },
+}
+
+impl GroupMessage {
+    /// Returns a field of an answer to an append that Raft does not use, so that the replica's owner can. Returns `None`
+    /// for other messages.
+    pub fn append_response_tag(&mut self) -> Option<&mut Bytes> {
+        match self {
+            GroupMessage::Raft(message) if message.msg_type == MessageType::MsgAppendResponse => {
+                Some(&mut message.context)
+            }
+            _ => None,
+        }
+    }
 }
 
 const GROUPS: u8 = 0;
@@ -130,6 +150,7 @@ const SLEEP: u8 = 66;
 const SNAPSHOT: u8 = 67;
 const NOTIFICATION: u8 = 68;
 const HEARD: u8 = 69;
+const FOR_OWNER: u8 = 70;
 
 /// Types of the messages that replicas send to each other, with their codes. Types that the `raft` crate sends only to
 /// itself are missing.
@@ -268,6 +289,7 @@ fn estimated_bytes(message: &GroupMessage) -> usize {
         GroupMessage::Raft(message) => NUMBERS + message.entries.iter().map(entry_bytes).sum::<usize>(),
         GroupMessage::Propose { entry, .. } => NUMBERS + entry.len(),
         GroupMessage::Notification { note, .. } => NUMBERS + note.len(),
+        GroupMessage::ForOwner { content, .. } => NUMBERS + content.len(),
         _ => NUMBERS,
     }
 }
@@ -303,6 +325,11 @@ fn put_body(body: &mut Encoder, message: &GroupMessage) {
             body.u8(SNAPSHOT);
             message.put(body);
         }
+        GroupMessage::ForOwner { is_bulk, content } => {
+            body.u8(FOR_OWNER);
+            body.u8(u8::from(*is_bulk));
+            body.raw(content);
+        }
     }
 }
 
@@ -323,6 +350,11 @@ fn take_message(bytes: &[u8]) -> Result<GroupMessage, DecodeError> {
             let number = reader.varint("notification number")?;
             let answer = Bytes::copy_from_slice(reader.take(reader.rest().len(), "answer")?);
             GroupMessage::NotificationAck { number, answer }
+        }
+        FOR_OWNER => {
+            let is_bulk = flag(&mut reader, "bulk")?;
+            let content = Bytes::copy_from_slice(reader.take(reader.rest().len(), "content")?);
+            GroupMessage::ForOwner { is_bulk, content }
         }
         SNAPSHOT => GroupMessage::Snapshot(SnapshotMessage::take(&mut reader)?),
         CHANGE => GroupMessage::ChangeMembers { members: take_members(&mut reader)? },

@@ -85,10 +85,12 @@ impl RaftReplica {
             self.core.mut_store().reset_to(metadata.index, metadata.term);
         }
         let count = entries.len();
+        let first_replaced =
+            entries.first().map(|entry| entry.index).filter(|index| *index <= self.core.store().last());
         self.core.mut_store().append(entries);
-        if let Some(hard_state) = ready.hs() {
-            self.save_hard_state(hard_state.clone(), number, ready.must_sync());
-        }
+        let postponed = ready
+            .hs()
+            .and_then(|new| self.save_hard_state(new.clone(), number, ready.must_sync(), first_replaced));
         if !ready.snapshot().is_empty() {
             self.install(ready.snapshot().get_metadata(), number);
         }
@@ -99,6 +101,7 @@ impl RaftReplica {
             installs: false,
             durable_effect: None,
         }));
+        self.outgoing.extend(postponed);
         let (immediate, dependent) = (ready.take_messages(), ready.take_persisted_messages());
         let moved = ready.ss().is_some();
         self.core.advance_append_async(ready);
@@ -122,7 +125,14 @@ impl RaftReplica {
     }
 
     /// Stores the hard state in memory, and writes it to the WAL if the replica would need it after a restart.
-    fn save_hard_state(&mut self, hard_state: HardState, number: u64, must_sync: bool) {
+    /// `first_replaced` is the index from which on this `Ready` replaces entries. Returns a record that must follow them.
+    fn save_hard_state(
+        &mut self,
+        hard_state: HardState,
+        number: u64,
+        must_sync: bool,
+        first_replaced: Option<u64>,
+    ) -> Option<OutgoingRecord> {
         let before = std::mem::replace(&mut self.core.mut_store().hard_state, hard_state.clone());
         // A new commit index alone is usually not written, because a later leader determines the commit index again.
         // The commit index is written only if one of the newly committed entries changes the members. After a restart,
@@ -133,18 +143,21 @@ impl RaftReplica {
         let maybe = raft.state != StateRole::Leader || raft.pending_conf_index >= from;
         let must_sync = must_sync || (maybe && self.core.store().changes_members(from, to));
         if !must_sync || is_injected!(self.injected_bug, InjectedBug::VoteNotPersisted) {
-            return;
+            return None;
         }
         if (before.term, before.vote) != (hard_state.term, hard_state.vote) {
             self.vote_in = Some(number);
         }
-        let record = RaftRecord::HardState(hard_state).encode();
-        self.outgoing.push_back(OutgoingRecord {
-            record,
+        let record_of = |commit| OutgoingRecord {
+            record: RaftRecord::HardState(HardState { commit, ..hard_state.clone() }).encode(),
             entry: None,
             installs: false,
             durable_effect: None,
-        });
+        };
+        // A crash may keep this record and lose the new entries. The replaced entries must not count as committed then.
+        let unreplaced = first_replaced.map_or(to, |index| to.min(index - 1));
+        self.outgoing.push_back(record_of(unreplaced));
+        (unreplaced < to).then(|| record_of(to))
     }
 
     /// Sends the `immediate` messages, and holds the `dependent` ones until the `Ready` with this `number` is durable.

@@ -275,7 +275,6 @@ impl RaftReplica {
     /// Handles the offer of a snapshot by the leader `from`.
     pub(super) fn on_snapshot_offer(&mut self, from: NodeId, message: Message) {
         let snapshot = message.get_snapshot();
-        let Ok(snapshot_id) = <[u8; 8]>::try_from(&*snapshot.data).map(u64::from_le_bytes) else { return };
         // The `raft` crate does not check that there is a voter.
         if snapshot.get_metadata().get_conf_state().voters.is_empty() {
             return;
@@ -287,6 +286,11 @@ impl RaftReplica {
         (heartbeat.from, heartbeat.to, heartbeat.term) = (message.from, message.to, message.term);
         let _ = self.core.step(heartbeat);
         self.set_timeout();
+        if self.state.is_none() {
+            self.state_source = Some(from);
+            return;
+        }
+        let Ok(snapshot_id) = <[u8; 8]>::try_from(&*snapshot.data).map(u64::from_le_bytes) else { return };
         let actions = self.snapshot_transfer.snapshot_fetcher.offered(from, snapshot_id, Box::new(message));
         self.execute_actions(actions);
     }

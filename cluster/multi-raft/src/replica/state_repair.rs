@@ -124,7 +124,7 @@ impl RaftReplica {
     /// not the only voter, a snapshot from another replica will replace the state. In all other cases, the node must
     /// stop.
     pub(super) fn on_state_error(&mut self, error: Error) {
-        if error.kind != ErrorKind::Corrupt || self.is_sole_voter() {
+        if error.kind != ErrorKind::Corrupt || self.is_sole_voter() || self.state.is_none() {
             self.failed = Some(error);
             return;
         }
@@ -229,7 +229,7 @@ impl RaftReplica {
     }
 
     pub(super) fn tick_repair(&mut self) {
-        if self.tree().is_damaged() {
+        if self.state.as_ref().is_some_and(LsmStateStore::is_damaged) {
             self.on_corruption(
                 self.tree().generation(),
                 Error::corrupt("a read of the state found corrupt data"),

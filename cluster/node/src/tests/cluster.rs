@@ -3,8 +3,8 @@
 //!
 //! This file covers elections, replication, restarts, forwarded proposals, linearizable reads, membership changes,
 //! leadership transfers, quiesced groups and restored disks. The submodules cover snapshots, leases, notifications,
-//! calls between nodes, corruption, full and copied disks, the loss of a majority, changes of the nodes, new groups, roles, and tables that
-//! several nodes store.
+//! calls between nodes, corruption, full and copied disks, the loss of a majority, changes of the nodes, new groups, roles,
+//! and tables and topics that several nodes store.
 
 mod copied_node;
 mod damage;
@@ -37,6 +37,7 @@ mod tables_ring_files;
 mod tables_ring_reads;
 mod tables_ring_writes;
 mod tables_write;
+mod topics;
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -123,6 +124,8 @@ pub(super) struct Cluster {
     members: Vec<Member>,
     initial_members: BTreeMap<GroupId, Members>,
     settings: Settings,
+    /// Addresses with which the nodes register when they start.
+    addresses: AdvertisedAddresses,
     seed: u64,
 }
 
@@ -150,8 +153,14 @@ impl Cluster {
         initial_members: BTreeMap<GroupId, Members>,
         settings: Settings,
     ) -> Cluster {
-        let mut cluster =
-            Cluster { network: Arc::default(), members: Vec::new(), initial_members, settings, seed };
+        let mut cluster = Cluster {
+            network: Arc::default(),
+            members: Vec::new(),
+            initial_members,
+            settings,
+            addresses: [].into(),
+            seed,
+        };
         for id in 1..=size {
             let (disk, sim) = Disk::simulated(seed * 100 + id);
             let env = Env {
@@ -189,7 +198,7 @@ impl Cluster {
             &member.env,
             self.settings.clone(),
             machines,
-            AdvertisedAddresses::new(),
+            self.addresses.clone(),
             bootstrap_config,
         );
         let node = node.unwrap_or_else(|error| panic!("seed {}, node {id}: {error}", self.seed));

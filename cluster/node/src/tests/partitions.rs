@@ -7,8 +7,8 @@ use std::{
 };
 
 use api::{
-    Action, AppendOutcome, BatchSelection, Completion, FoundBatches, RecordBatchHeader, Resource, Retention,
-    TopicChange, completion, on_completion,
+    Action, AppendOutcome, BatchSelection, Completion, FoundBatches, NewBatch, NewPartitions,
+    RecordBatchHeader, Resource, Retention, TopicChange, completion, on_completion,
 };
 use bytes::BufMut;
 use core_types::{Error, ErrorKind, GroupId};
@@ -18,10 +18,10 @@ use super::{power_cut::permit, simulated_env, tally, tiny};
 use crate::{AdvertisedAddresses, BATCH_FOLDER, FIRST_NODE, Finding, LOG_FOLDER, ManualNode};
 
 /// Number of records in each batch.
-const RECORDS: i64 = 2;
+pub(super) const RECORDS: i64 = 2;
 
 /// Returns the batch with this number in a partition, as it is stored. Its timestamp is its number.
-fn batch(group: GroupId, number: i64) -> Vec<u8> {
+pub(super) fn batch(group: GroupId, number: i64) -> Vec<u8> {
     let body = [group.0 as u8, number as u8].repeat(10 + (number as usize * 37) % 200);
     let mut batch = Vec::new();
     batch.put_i64(number * RECORDS);
@@ -33,6 +33,13 @@ fn batch(group: GroupId, number: i64) -> Vec<u8> {
     batch.put_i32((number * RECORDS) as i32);
     batch.put_i32(RECORDS as i32);
     [batch, body].concat()
+}
+
+/// Returns a stored batch with the leader epoch 0.
+pub(super) fn without_epoch(stored: &[u8]) -> Vec<u8> {
+    let mut batch = stored.to_vec();
+    batch[RecordBatchHeader::LEADER_EPOCH].fill(0);
+    batch
 }
 
 struct TestNode(ManualNode);
@@ -56,7 +63,7 @@ impl TestNode {
         store.logs.append(
             permit(store, Action::Write, Resource::StateMachine(group)),
             group,
-            &batch,
+            NewBatch { bytes: &batch, follows_first: false },
             completion,
         );
     }
@@ -123,7 +130,7 @@ impl TestNode {
             let found = self.read(group, BatchSelection::From { offset, max_bytes: 1000 }).unwrap();
             assert!(!found.pieces.is_empty());
             for (header, stored) in found.pieces.into_iter().flat_map(RecordBatchHeader::split) {
-                assert_eq!(stored, batch(group, offset / RECORDS), "offset {offset}");
+                assert_eq!(without_epoch(&stored), batch(group, offset / RECORDS), "offset {offset}");
                 offset = header.end_offset();
             }
             assert_eq!(found.has_more, offset < offsets.end);
@@ -137,11 +144,12 @@ fn creation(id: u128, partitions: usize) -> TopicChange {
         name: format!("t{id}"),
         id,
         settings: [].into(),
-        nodes: vec![FIRST_NODE; partitions],
+        replication_factor: Some(1),
+        partitions: NewPartitions { replicas: vec![vec![FIRST_NODE]; partitions], is_assigned: false },
     }
 }
 
-fn files(disk: &Disk) -> Vec<String> {
+pub(super) fn files(disk: &Disk) -> Vec<String> {
     disk.list(BATCH_FOLDER).unwrap().into_iter().map(|name| format!("{BATCH_FOLDER}/{name}")).collect()
 }
 

@@ -1,12 +1,10 @@
 //! Implements [`NoLogs`], for protocols that do not use topics.
 
-use std::{
-    ops::Range,
-    sync::{Arc, Weak},
-};
+use std::sync::{Arc, Weak};
 
 use api::{
-    AppendOutcome, BatchSelection, Completion, FoundBatches, Logs, Permit, Retention, TopicChange, Topics,
+    AppendOutcome, BatchSelection, Completion, FoundBatches, Logs, NewBatch, NewPartitions, PartitionBounds,
+    PartitionLeader, Permit, Retention, TopicChange, TopicPartition, Topics,
 };
 use core_types::{Error, GroupId};
 use tokio::sync::Notify;
@@ -23,15 +21,27 @@ impl Logs for NoLogs {
         Arc::default()
     }
 
+    fn leader(&self, _: GroupId) -> Option<PartitionLeader> {
+        None
+    }
+
+    fn place(&self, _: &[TopicPartition], _: usize, _: Option<usize>) -> Result<NewPartitions, Error> {
+        rejection()
+    }
+
     fn change_topics(&self, _: Permit, _: TopicChange, completion: Completion<()>) {
         completion.complete(rejection());
     }
 
-    fn append(&self, _: Permit, _: GroupId, _: &[u8], completion: Completion<AppendOutcome>) {
+    fn append(&self, _: Permit, _: GroupId, _: NewBatch<'_>, completion: Completion<AppendOutcome>) {
         completion.complete(rejection());
     }
 
-    fn offsets(&self, _: Permit, _: GroupId) -> Result<Range<i64>, Error> {
+    fn barrier(&self, _: Permit, _: GroupId, completion: Completion<()>) {
+        completion.complete(rejection());
+    }
+
+    fn bounds(&self, _: Permit, _: GroupId) -> Result<PartitionBounds, Error> {
         rejection()
     }
 

@@ -144,7 +144,7 @@ impl GroupCoordinator {
 
     /// Proposes the generation of a group, if it has changed.
     fn store_generation(self: &Arc<Self>, term: u64, id: &str, group: &mut Group) {
-        let Some(generation) = group.take_generation(self.clock.wall_micros() / 1000) else { return };
+        let Some(generation) = group.take_generation(self.clock.wall_millis()) else { return };
         let applied = self.propose(id, &Change::SetGeneration(generation));
         let (coordinator, id) = (self.clone(), id.to_owned());
         runtime::task::spawn(async move {
@@ -202,7 +202,7 @@ impl GroupCoordinator {
 
     /// Deletes the offsets that are older than `retention_ms`, if their group is unused as long or their topic is gone.
     pub(crate) async fn remove_expired(self: &Arc<Self>, topics: &Topics, retention_ms: u64) {
-        let now_ms = self.clock.wall_micros() / 1000;
+        let now_ms = self.clock.wall_millis();
         let expiry = |(id, group): (&String, &StoredGroup)| {
             Some((id.clone(), expiry(group, topics, now_ms, retention_ms)?))
         };

@@ -12,7 +12,7 @@ use tokio::sync::Notify;
 
 use super::{
     call::{Call, Response, respond},
-    list_offsets::check_epoch,
+    list_offsets::Searched,
 };
 use crate::{
     errors::{ErrorCode, KafkaError},
@@ -123,10 +123,14 @@ impl<'a> Pass<'a> {
     ) -> Result<FoundBatches, KafkaError> {
         let logs = &self.call.service.store.logs;
         let (permit, group) = self.call.partition(topic, wanted.partition, Action::Read)?;
-        check_epoch(wanted.current_leader_epoch)?;
+        let searched = Searched { call: self.call, topic, index: wanted.partition };
+        if wanted.fetch_offset > searched.bounds(wanted.current_leader_epoch)?.offsets.end {
+            // A later leader may have this offset. The consumer must not give up its position then.
+            searched.bounds_after(searched.barrier(), wanted.current_leader_epoch).await?;
+        }
         if self.is_final && self.bytes > 0 && self.max_bytes.saturating_sub(self.bytes) < self.max_bytes / 8 {
             // The response is nearly full, so reading further files would mostly be in vain.
-            let offsets = logs.offsets(permit, group).map_err(KafkaError::of_partition)?;
+            let offsets = searched.bounds(wanted.current_leader_epoch)?.offsets;
             return Ok(FoundBatches { offsets, ..Default::default() });
         }
         // The waiter must be known before the read, or it could miss a batch.

@@ -1,8 +1,8 @@
 //! Executes ListOffsets and OffsetForLeaderEpoch, which find offsets in partitions.
 
-use std::{ops::Range, sync::Arc};
+use std::sync::Arc;
 
-use api::{Action, BatchSelection, RecordBatchHeader, Topic, completion};
+use api::{Action, BatchSelection, CompletionFuture, PartitionBounds, RecordBatchHeader, Topic, completion};
 use bytes::Bytes;
 
 use super::call::{Call, Response, respond};
@@ -24,35 +24,41 @@ const EARLIEST_LOCAL: i64 = -4;
 
 /// The partition of a request.
 #[derive(Clone, Copy)]
-struct Searched<'a> {
-    call: &'a Call,
-    topic: &'a Result<Arc<Topic>, KafkaError>,
-    index: i32,
+pub(super) struct Searched<'a> {
+    pub(super) call: &'a Call,
+    pub(super) topic: &'a Result<Arc<Topic>, KafkaError>,
+    pub(super) index: i32,
 }
 
-/// Fails if a client believes in a later leader than the present one.
-pub(super) fn check_epoch(known_epoch: i32) -> Result<(), KafkaError> {
-    if known_epoch > RecordBatchHeader::LEADER_EPOCH {
-        Err(ErrorCode::UnknownLeaderEpoch.into())
-    } else {
-        Ok(())
-    }
-}
+/// The answer of [`Logs::barrier`](api::Logs::barrier), unless the request is invalid.
+type Barrier = Result<CompletionFuture<()>, KafkaError>;
 
 pub(super) async fn list_offsets(call: Call, request: ListOffsetsRequest) -> Response {
     let mut topics = Vec::new();
     for wanted in request.topics {
         let (topic, mut partitions) = (call.topic(&wanted.name, 0, None), Vec::new());
-        for partition in &wanted.partitions {
+        let searched = |wanted: &ListOffsetsPartition| Searched {
+            call: &call,
+            topic: &topic,
+            index: wanted.partition_index,
+        };
+        let barriers: Vec<Barrier> =
+            wanted.partitions.iter().map(|wanted| searched(wanted).barrier()).collect();
+        for (partition, barrier) in wanted.partitions.iter().zip(barriers) {
             let partition_index = partition.partition_index;
             let mut response = ListOffsetsPartitionResponse { partition_index, ..Default::default() };
-            match (Searched { call: &call, topic: &topic, index: partition_index }).find(partition).await {
-                Ok(Some(found)) => {
+            let found = async {
+                let bounds =
+                    searched(partition).bounds_after(barrier, partition.current_leader_epoch).await?;
+                Ok((bounds.leader_epoch, searched(partition).find(bounds, partition).await?))
+            };
+            match found.await {
+                Ok((leader_epoch, Some(found))) => {
                     (response.offset, response.timestamp) = found;
-                    response.leader_epoch = RecordBatchHeader::LEADER_EPOCH;
+                    response.leader_epoch = leader_epoch;
                 }
-                Ok(None) => {}
-                Err(error) => response.error_code = error.code,
+                Ok((_, None)) => {}
+                Err(KafkaError { code, .. }) => response.error_code = code,
             }
             partitions.push(response);
         }
@@ -62,15 +68,37 @@ pub(super) async fn list_offsets(call: Call, request: ListOffsetsRequest) -> Res
 }
 
 impl Searched<'_> {
-    fn offsets(self, known_epoch: i32) -> Result<Range<i64>, KafkaError> {
+    /// Returns the bounds as this node knows them. Fails if the client knows a later leader than this node.
+    pub(super) fn bounds(self, known_epoch: i32) -> Result<PartitionBounds, KafkaError> {
         let (permit, group) = self.call.partition(self.topic, self.index, Action::Read)?;
-        check_epoch(known_epoch)?;
-        self.call.service.store.logs.offsets(permit, group).map_err(KafkaError::of_partition)
+        let bounds = self.call.service.store.logs.bounds(permit, group).map_err(KafkaError::of_partition)?;
+        if known_epoch > bounds.leader_epoch { Err(ErrorCode::UnknownLeaderEpoch.into()) } else { Ok(bounds) }
+    }
+
+    /// Begins to make sure that no other node has become the leader.
+    pub(super) fn barrier(self) -> Barrier {
+        let (permit, group) = self.call.partition(self.topic, self.index, Action::Read)?;
+        let (completion, reached) = completion();
+        self.call.service.store.logs.barrier(permit, group, completion);
+        Ok(reached)
+    }
+
+    /// Returns bounds that include all batches which were acknowledged before `barrier` began.
+    pub(super) async fn bounds_after(
+        self,
+        barrier: Barrier,
+        known_epoch: i32,
+    ) -> Result<PartitionBounds, KafkaError> {
+        barrier?.await.map_err(|error| KafkaError::new(ErrorCode::NotLeaderOrFollower, error.message))?;
+        self.bounds(known_epoch)
     }
 
     /// Returns an offset and its timestamp.
-    async fn find(self, wanted: &ListOffsetsPartition) -> Result<Option<(i64, i64)>, KafkaError> {
-        let offsets = self.offsets(wanted.current_leader_epoch)?;
+    async fn find(
+        self,
+        PartitionBounds { offsets, .. }: PartitionBounds,
+        wanted: &ListOffsetsPartition,
+    ) -> Result<Option<(i64, i64)>, KafkaError> {
         let timestamp = match wanted.timestamp {
             LATEST => return Ok(Some((offsets.end, -1))),
             EARLIEST | EARLIEST_LOCAL => return Ok(Some((offsets.start, -1))),
@@ -105,26 +133,34 @@ impl Searched<'_> {
     }
 }
 
-/// Returns where the records of a leader end. Committed records are never taken back, so this is the end of the log.
+/// Tells consumers whether records that they have read were taken back. Committed records never are, so the answer for
+/// each epoch is the end of the log.
 pub(super) async fn offset_for_leader_epoch(call: Call, request: OffsetForLeaderEpochRequest) -> Response {
     let mut topics = Vec::new();
     for wanted in request.topics {
-        let topic = call.topic(&wanted.topic, 0, None);
-        let find = |wanted: &OffsetForLeaderPartition| {
-            let (partition, leader_epoch) = (wanted.partition, RecordBatchHeader::LEADER_EPOCH);
-            let unknown = EpochEndOffset { partition, ..Default::default() };
-            match (Searched { call: &call, topic: &topic, index: partition })
-                .offsets(wanted.current_leader_epoch)
-            {
-                Ok(_) if wanted.leader_epoch != leader_epoch => unknown,
-                Ok(offsets) => EpochEndOffset { leader_epoch, end_offset: offsets.end, ..unknown },
-                Err(error) => EpochEndOffset { error_code: error.code, ..unknown },
-            }
+        let (topic, mut partitions) = (call.topic(&wanted.topic, 0, None), Vec::new());
+        let searched = |wanted: &OffsetForLeaderPartition| Searched {
+            call: &call,
+            topic: &topic,
+            index: wanted.partition,
         };
-        topics.push(OffsetForLeaderTopicResult {
-            partitions: wanted.partitions.iter().map(find).collect(),
-            topic: wanted.topic,
-        });
+        let barriers: Vec<Barrier> =
+            wanted.partitions.iter().map(|wanted| searched(wanted).barrier()).collect();
+        for (wanted, barrier) in wanted.partitions.iter().zip(barriers) {
+            let unknown = EpochEndOffset { partition: wanted.partition, ..Default::default() };
+            partitions.push(
+                match searched(wanted).bounds_after(barrier, wanted.current_leader_epoch).await {
+                    Ok(bounds) if !(0..=bounds.leader_epoch).contains(&wanted.leader_epoch) => unknown,
+                    Ok(bounds) => EpochEndOffset {
+                        leader_epoch: wanted.leader_epoch,
+                        end_offset: bounds.offsets.end,
+                        ..unknown
+                    },
+                    Err(error) => EpochEndOffset { error_code: error.code, ..unknown },
+                },
+            );
+        }
+        topics.push(OffsetForLeaderTopicResult { partitions, topic: wanted.topic });
     }
     respond(OffsetForLeaderEpochResponse { topics, ..Default::default() })
 }

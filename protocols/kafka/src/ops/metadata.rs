@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use api::{Permission, RecordBatchHeader, Topic, TopicPartition};
+use api::{Logs, Permission, Topic, TopicPartition};
+use core_types::NodeId;
 
 use super::call::{Call, Response, distinct, respond};
 use crate::{
@@ -20,20 +21,20 @@ use crate::{
 const BROKERS: i8 = 1;
 
 pub(super) async fn metadata(call: Call, request: MetadataRequest) -> Response {
-    let brokers = call.service.brokers();
+    let (brokers, logs) = (call.service.brokers(), &*call.service.store.logs);
     let mut topics = Vec::new();
     // Version 0 has no null, and asks for all topics with an empty list.
     match request.topics.filter(|named| call.version > 0 || !named.is_empty()) {
         None => {
-            let all = call.service.store.logs.topics();
+            let all = logs.topics();
             let visible = all.iter().filter(|topic| call.may_see(Target::Topic(&topic.name)));
-            topics.extend(visible.map(|topic| describe(topic, &brokers)));
+            topics.extend(visible.map(|topic| describe(topic, logs, &brokers)));
         }
         Some(named) => {
             let named = named.into_iter().map(by_name_or_id).collect();
             for named in distinct(named, |named| (named.name.clone(), named.topic_id)) {
                 topics.push(match find_or_create(&call, &named, request.allow_auto_topic_creation).await {
-                    Ok(topic) => describe(&topic, &brokers),
+                    Ok(topic) => describe(&topic, logs, &brokers),
                     Err(KafkaError { code, .. }) => MetadataResponseTopic {
                         error_code: code,
                         name: named.name.or_else(|| (call.version < 12).then(String::new)),
@@ -80,8 +81,8 @@ async fn find_or_create(
         return found;
     }
     call.check(Permission::Create, Target::Topic(name))?;
-    if let Ok(nodes) = service.place(service.settings.partitions as usize)
-        && let Err(error) = service.create_topic(name, [].into(), nodes).await
+    if let Ok(partitions) = service.place(&[], service.settings.partitions as usize, None)
+        && let Err(error) = service.create_topic(name, [].into(), (None, partitions)).await
     {
         // Another client may have been faster.
         tracing::debug!(name, ?error, "could not create a topic at its first use");
@@ -89,18 +90,20 @@ async fn find_or_create(
     call.topic(name, 0, None).map_err(|_| ErrorCode::LeaderNotAvailable.into())
 }
 
-fn describe(topic: &Topic, brokers: &[Broker]) -> MetadataResponseTopic {
+fn describe(topic: &Topic, logs: &dyn Logs, brokers: &[Broker]) -> MetadataResponseTopic {
+    let is_live = |node: &NodeId| brokers.iter().any(|broker| broker.node == *node);
     let describe_partition = |(partition_index, partition): (i32, &TopicPartition)| {
-        let (id, is_live) =
-            (broker_id(partition.node), brokers.iter().any(|broker| broker.node == partition.node));
+        let last = logs.leader(partition.group);
+        let leader = last.as_ref().map(|last| last.node).filter(is_live);
+        let is_in_sync = |node: &NodeId| last.as_ref().is_some_and(|last| last.in_sync.contains(node));
         MetadataResponsePartition {
-            error_code: if is_live { ErrorCode::None } else { ErrorCode::LeaderNotAvailable },
+            error_code: leader.map_or(ErrorCode::LeaderNotAvailable, |_| ErrorCode::None),
             partition_index,
-            leader_id: if is_live { id } else { -1 },
-            leader_epoch: RecordBatchHeader::LEADER_EPOCH,
-            replica_nodes: vec![id],
-            isr_nodes: vec![id],
-            offline_replicas: if is_live { Vec::new() } else { vec![id] },
+            leader_id: leader.map_or(-1, broker_id),
+            leader_epoch: last.as_ref().map_or(-1, |last| last.epoch),
+            replica_nodes: partition.nodes().map(broker_id).collect(),
+            isr_nodes: partition.nodes().filter(is_in_sync).map(broker_id).collect(),
+            offline_replicas: partition.nodes().filter(|node| !is_live(node)).map(broker_id).collect(),
         }
     };
     let partitions = (0..).zip(&topic.partitions).map(describe_partition).collect();

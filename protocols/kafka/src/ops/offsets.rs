@@ -26,7 +26,7 @@ fn partition_key(topic: &Result<Arc<Topic>, KafkaError>, index: i32) -> Result<P
 }
 
 pub(super) async fn offset_commit(call: Call, mut request: OffsetCommitRequest) -> Response {
-    let (mut topics, mut offsets, committed_ms) = (Vec::new(), Vec::new(), call.service.wall_ms());
+    let (mut topics, mut offsets, committed_ms) = (Vec::new(), Vec::new(), call.service.clock.wall_millis());
     let allowed = call.check(Permission::Read, Target::Group(&request.group_id));
     for wanted in std::mem::take(&mut request.topics) {
         let topic =

@@ -1,8 +1,8 @@
-//! Executes Produce and InitProducerId. With every value of `acks`, a batch is durable before it counts.
+//! Executes Produce and InitProducerId. With every value of `acks`, a majority has synced a batch before it counts.
 
 use std::sync::Arc;
 
-use api::{Action, AppendOutcome, CompletionFuture, Permission, Topic, completion};
+use api::{Action, AppendOutcome, CompletionFuture, NewBatch, Permission, Topic, completion};
 use runtime::deferred_wakeups;
 
 use super::call::{Call, Response, respond};
@@ -18,6 +18,8 @@ use crate::{
 
 /// First version of Produce that allows Zstandard.
 const ZSTD_VERSION: i16 = 7;
+/// The value of `acks` that asks for all replicas in sync.
+const ACKS_ALL: i16 = -1;
 
 /// A batch that waits for the disk.
 struct Append {
@@ -37,8 +39,12 @@ pub(super) fn produce(call: Call, request: ProduceRequest) -> impl Future<Output
                 -1..=1 => call.topic(&data.name, data.topic_id, Some(Permission::Write)),
                 _ => Err(ErrorCode::InvalidRequiredAcks.into()),
             };
-            let appends: Vec<_> =
-                data.partition_data.iter().map(|data| (data.index, append(&call, &topic, data))).collect();
+            let appends: Vec<_> = (data.partition_data.iter())
+                .map(|partition| {
+                    let follows_first = call.first_batches.on_batch(&data, partition);
+                    (partition.index, append(&call, (&topic, acks), partition, follows_first))
+                })
+                .collect();
             topics.push((
                 TopicProduceResponse { name: data.name, topic_id: data.topic_id, ..Default::default() },
                 appends,
@@ -55,7 +61,10 @@ pub(super) fn produce(call: Call, request: ProduceRequest) -> impl Future<Output
                     base_offset: -1,
                     ..Default::default()
                 });
-                has_failed |= partition.error_code != ErrorCode::None;
+                match partition.error_code {
+                    ErrorCode::None => call.first_batches.on_stored(&topic, index),
+                    _ => has_failed = true,
+                }
                 topic.partition_responses.push(PartitionProduceResponse { index, ..partition });
             }
             response.responses.push(topic);
@@ -73,20 +82,27 @@ pub(super) fn produce(call: Call, request: ProduceRequest) -> impl Future<Output
 
 fn append(
     call: &Call,
-    topic: &Result<Arc<Topic>, KafkaError>,
+    (topic, acks): (&Result<Arc<Topic>, KafkaError>, i16),
     data: &PartitionProduceData,
+    follows_first: bool,
 ) -> Result<Append, KafkaError> {
     let logs = &call.service.store.logs;
     let (permit, group) = call.partition(topic, data.index, Action::Read)?;
-    let start_offset = logs.offsets(permit, group).map_err(KafkaError::of_partition)?.start;
+    let start_offset = logs.bounds(permit, group).map_err(KafkaError::of_partition)?.offsets.start;
     let (permit, _) = call.partition(topic, data.index, Action::Write)?;
     let topic = topic.as_ref().map_err(Clone::clone)?;
-    let append_time = topic_settings::uses_append_time(topic).then(|| call.service.wall_ms() as i64);
+    if acks == ACKS_ALL {
+        let replicas = topic.partitions[data.index as usize].replicas.len();
+        topic_settings::check_min_in_sync(&topic.settings, replicas)
+            .map_err(|error| KafkaError { code: ErrorCode::NotEnoughReplicas, ..error })?;
+    }
+    let append_time =
+        topic_settings::uses_append_time(topic).then(|| call.service.clock.wall_millis() as i64);
     let (max_bytes, allows_zstd) = (topic_settings::max_batch_bytes(topic), call.version >= ZSTD_VERSION);
     let rules = BatchRules { max_bytes, allows_zstd, codec: topic_settings::codec(topic), append_time };
     let batch = batch_check::check(data.records.as_deref().unwrap_or_default(), rules)?;
     let (completion, outcome) = completion();
-    logs.append(permit, group, &batch, completion);
+    logs.append(permit, group, NewBatch { bytes: &batch, follows_first }, completion);
     Ok(Append { outcome, append_time, start_offset })
 }
 

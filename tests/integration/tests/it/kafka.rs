@@ -6,8 +6,9 @@ use crate::{
     harness::{
         Program, Server, ServerOptions,
         cluster::{Cluster, LIMIT, tool},
-        java, optional_clients, root,
-        server::verify,
+        eventually, http, java, optional_clients, root,
+        server::{binary, verify},
+        signal,
         users::{ADMIN, PASSWORD, operate},
     },
     need_python,
@@ -101,39 +102,117 @@ fn every_request_needs_a_login_and_a_permission() {
     assert_eq!(program.finish().last().unwrap(), "done");
 }
 
-/// Kills a server and starts it again, and waits until the clients of `kafka_restarts.py` work again.
-fn restart(server: &mut Server, program: &mut Program, pause: Duration) {
-    server.kill();
-    std::thread::sleep(pause);
-    server.restart();
-    program.tell("restarted");
-    program.expect("served", LIMIT);
-}
-
 #[test]
 fn kills_neither_lose_nor_repeat_records() {
     need_python!();
     let mut server = options("kafka-kills", &[]).start();
     let mut program = Program::start(&server, "kafka_restarts.py", &["1"]);
     program.expect("busy", LIMIT);
-    (0..4).for_each(|_| restart(&mut server, &mut program, Duration::ZERO));
+    for _ in 0..4 {
+        server.kill();
+        server.restart();
+        expect_progress(&mut program);
+    }
     assert_eq!(program.close_input().last().unwrap(), "done");
     server.stop("TERM");
     assert!(server.data().join("batches").read_dir().unwrap().next().is_some());
     assert_eq!(verify(server.data()).0, 0);
 }
 
+/// Lets the clients of `kafka_restarts.py` show that they work, after a fault.
+fn expect_progress(program: &mut Program) {
+    program.tell("fault");
+    program.expect("served", LIMIT);
+}
+
+/// Waits until `holdfast status` finds no problem.
+fn expect_health(server: &Server) {
+    let (is_healthy, output) = tool(&["status", "--wait", "60"], server.http());
+    assert!(is_healthy, "{output}");
+}
+
 #[test]
-fn three_nodes_share_the_partitions_and_a_group_survives_its_coordinator() {
+fn clients_notice_no_killed_paused_or_isolated_node() {
     need_python!();
     let mut cluster = Cluster::start("kafka-three", &["a", "b", "c"]);
     let mut program = Program::start(&cluster.nodes[0], "kafka_restarts.py", &["3"]);
     program.expect("busy", LIMIT);
-    for _ in 0..2 {
-        let coordinator = cluster.leader("kafka");
-        restart(&mut cluster.nodes[coordinator], &mut program, Duration::from_secs(2));
-    }
+    let coordinator = cluster.leader("kafka");
+    cluster.nodes[coordinator].kill();
+    expect_progress(&mut program);
+    let (_, output) = tool(&["status"], cluster.nodes[(coordinator + 1) % 3].http());
+    assert!(output.contains("does not respond"), "{output}");
+    cluster.nodes[coordinator].restart();
+    expect_health(&cluster.nodes[coordinator]);
+
+    let paused = &cluster.nodes[(cluster.leader("kafka") + 1) % 3];
+    signal(paused.pid(), "STOP");
+    std::thread::sleep(Duration::from_secs(3));
+    signal(paused.pid(), "CONT");
+    expect_progress(&mut program);
+    cluster.proxy_network.part(&[0], &[1, 2]);
+    std::thread::sleep(Duration::from_secs(3));
+    cluster.proxy_network.heal();
+    expect_progress(&mut program);
+
+    cluster.nodes.iter_mut().for_each(Server::kill);
+    cluster.nodes.iter_mut().for_each(Server::restart);
+    expect_progress(&mut program);
     assert_eq!(program.close_input().last().unwrap(), "done");
+}
+
+#[test]
+fn partitions_follow_the_nodes_that_join_leave_and_are_replaced() {
+    need_python!();
+    let mut cluster = Cluster::plan("kafka-moves", &["a", "b", "c", "a", "b"]);
+    cluster.grow(|launch| launch);
+    let mut program = Program::start(&cluster.nodes[0], "kafka_restarts.py", &["1"]);
+    program.expect("busy", LIMIT);
+    let mut expect_replicas = |server: &Server, replicas: &str| {
+        let is_placed = || http::get(server.http(), "/topics").ok()?.1.contains(replicas).then_some(());
+        eventually("the partitions have moved", LIMIT, is_placed);
+        expect_health(server);
+        expect_progress(&mut program);
+    };
+    (0..3).for_each(|_| cluster.grow(|launch| launch));
+    expect_replicas(&cluster.nodes[0], r#"{"1":3,"2":6,"3":6,"4":3}"#);
+    let (has_left, output) = tool(&["decommission", "4"], cluster.nodes[0].http());
+    assert!(has_left && output.contains("partitions (topic numbers)"), "{output}");
+    expect_replicas(&cluster.nodes[0], r#"{"1":6,"2":6,"3":6}"#);
+    cluster.nodes[1].kill();
+    let is_dead =
+        || tool(&["status"], cluster.nodes[0].http()).1.contains("node 2 does not respond").then_some(());
+    eventually("the node counts as dead", LIMIT, is_dead);
+    cluster.grow(|launch| launch.flags(&["--replace", "2"]));
+    expect_replicas(&cluster.nodes[0], r#"{"1":6,"3":6,"5":6}"#);
+    assert_eq!(program.close_input().last().unwrap(), "done");
+}
+
+#[test]
+fn replicas_are_chosen_and_shown_and_the_last_one_can_continue_alone() {
+    need_python!();
+    let mut cluster = Cluster::start("kafka-replicas", &["a", "b", "c"]);
+    assert_eq!(Program::run(&cluster.nodes[0], "kafka_replicas.py", &["three"]), ["done"]);
     let (has_left, output) = tool(&["decommission", "2"], cluster.nodes[0].http());
-    assert!(!has_left && output.contains("only copy of partitions of the topic numbers"), "{output}");
+    assert!(!has_left && output.contains("too few nodes for the replicas of the topic"), "{output}");
+    expect_health(&cluster.nodes[0]);
+    cluster.nodes.iter_mut().for_each(Server::kill);
+    let mut repair = Command::new(binary());
+    repair.args(["repair", "quorum-loss", "--yes", "--data-dir"]).arg(cluster.nodes[0].data());
+    assert!(repair.output().unwrap().status.success());
+    cluster.nodes[0].restart();
+    assert_eq!(Program::run(&cluster.nodes[0], "kafka_replicas.py", &["alone"]), ["done"]);
+}
+
+#[test]
+fn a_busy_producer_causes_no_election_and_ends_no_session() {
+    need_python!();
+    let mut cluster = Cluster::plan("kafka-isolation", &["a", "b", "c"]);
+    let normal =
+        ["log.segment_bytes=67108864", "log.max_record_bytes=16777216", "log.retained_bytes=134217728"];
+    (0..3).for_each(|_| {
+        cluster.grow(|launch| launch.flags(&normal.map(|setting| ["--set", setting]).concat()))
+    });
+    cluster.settle();
+    assert_eq!(Program::run(&cluster.nodes[0], "kafka_isolation.py", &[]).last().unwrap(), "done");
 }

@@ -103,9 +103,9 @@ fn the_cassandra_driver_and_an_http_client_connect_with_tls() {
 }
 
 #[test]
-fn clients_of_cassandra_and_etcd_log_in_with_a_password_or_a_certificate() {
+fn clients_of_cassandra_etcd_and_kafka_log_in_with_a_password_or_a_certificate() {
     need_python!();
-    let protocols = "[cql]\ntls = \"required\"\n[etcd]\ntls = \"required\"\n";
+    let protocols = "[cql]\ntls = \"required\"\n[etcd]\ntls = \"required\"\n[kafka]\ntls = \"required\"\n";
     let settings = format!("client_ca = \"ca.pem\"\nclient_auth = \"want\"\n{protocols}");
     let (launch, _) = launch("tls-login", &settings);
     let server = launch.requires_login().start();
@@ -113,6 +113,7 @@ fn clients_of_cassandra_and_etcd_log_in_with_a_password_or_a_certificate() {
     operate(&server, &["user", "certificate", ADMIN, "CN=worker,O=Example"]);
     run(&server, "cql_certificate.py", &[PASSWORD]);
     run(&server, "etcd_tls.py", &[PASSWORD]);
+    run(&server, "kafka_tls.py", &[PASSWORD]);
 }
 
 #[test]

@@ -9,18 +9,15 @@
 //!
 //! Each request goes to a random node, and may get lost. The operator repeats it until the catalog shows the result.
 
-use std::collections::BTreeMap;
-
 use api::{Cluster, NodeState, Schema};
 use core_types::NodeId;
-use node::Members;
 
 use super::{Rows, partition::Partition, setup::KEYSPACE};
 use crate::{
     coverage::CoveragePoint,
     disk_faults::DiskHealth,
     run::{Phase, Simulation},
-    simulated_node::{CATALOG, SimulatedNode},
+    simulated_node::SimulatedNode,
 };
 
 /// Interval at which the operator looks at the cluster.
@@ -30,8 +27,6 @@ const INTERVAL_US: u64 = 1_000_000;
 #[derive(Default)]
 pub(super) struct RingOperator {
     next_look_us: u64,
-    /// For each node whose host had another node before: that node.
-    predecessors: BTreeMap<u64, u64>,
 }
 
 /// A step that the operator takes.
@@ -45,9 +40,8 @@ enum Step {
 }
 
 impl Rows {
-    /// Called when the node `new` gets the host of the node `old`, whose data is lost.
-    pub(crate) fn on_node_replaced(&mut self, old: u64, new: u64) {
-        self.ring_operator.predecessors.insert(new, old);
+    /// Called when the data of the node `old` is lost.
+    pub(crate) fn on_node_replaced(&mut self, old: u64) {
         let is_owner = |partition: &Partition| {
             self.owner_groups(*partition).iter().any(|owners| owners.contains(&NodeId(old)))
         };
@@ -69,19 +63,10 @@ impl<N: SimulatedNode> Simulation<N> {
             return;
         }
         self.rows.ring_operator.next_look_us = self.now_us + INTERVAL_US;
-        let Some(host) = self.any_running_host() else { return };
-        self.touch(host);
-        let members = Members::of(self.hosts.iter().map(|host| NodeId(host.id)));
-        let Some(node) = &mut self.hosts[host].node else { return };
-        let groups = node.standing().groups;
-        if !groups.iter().any(|group| group.group == CATALOG && group.members == members) {
-            node.change(CATALOG, members);
-        }
-        let Some(cluster) = node.row_store().map(|store| store.catalog.cluster()) else { return };
+        let Some((host, cluster)) = self.maintain_catalog_members() else { return };
         if let Some(step) = self.next_ring_step(&cluster) {
             self.take_ring_step(host, step);
         }
-        self.schedule_event_loop(host);
     }
 
     /// Remembers the newest schema that any node knows.
@@ -102,12 +87,8 @@ impl<N: SimulatedNode> Simulation<N> {
 
     /// Returns the operator's next step. `cluster` is the cluster as some node knows it, perhaps an outdated one.
     fn next_ring_step(&self, cluster: &Cluster) -> Option<Step> {
-        let last = cluster.nodes.last()?.id.0;
-        let joining =
-            cluster.nodes.iter().find(|node| node.state == NodeState::Joining).map(|node| node.id.0);
-        if let Some(id) = joining.or((last + 1 < self.next_id).then_some(last + 1)) {
-            let replaces = self.rows.ring_operator.predecessors.get(&id).copied().map(NodeId);
-            return Some(Step::Admit { id: NodeId(id), replaces });
+        if let Some((id, replaces)) = self.next_admission(cluster) {
+            return Some(Step::Admit { id, replaces });
         }
         let ring = &self.rows.schema.keyspaces.get(KEYSPACE)?.ring;
         if self.phase != Phase::Storm || ring.change.is_some() || !ring.former_owners.is_empty() {

@@ -49,16 +49,9 @@ impl<N: SimulatedNode> Simulation<N> {
     /// and the ids of the tables.
     fn has_tables_everywhere(&mut self) -> bool {
         let plan = &self.plan;
-        let all = Members::of((1..=plan.nodes).map(NodeId));
-        let has_tables = |node: &mut N| {
-            let groups = node.standing().groups;
-            let is_member = groups.iter().any(|group| {
-                group.group == CATALOG && group.members == all && group.outgoing_voters.is_empty()
-            });
-            let is_complete = |store: &Store| next_change(&store.catalog.schema(), plan).is_none();
-            is_member && node.row_store().is_some_and(is_complete)
-        };
-        if !self.hosts.iter_mut().all(|host| host.node.as_mut().is_some_and(has_tables)) {
+        let is_complete = |store: &Store| next_change(&store.catalog.schema(), plan).is_none();
+        let mut stores = self.hosts.iter().map(|host| host.node.as_ref()?.row_store());
+        if !stores.all(|store| store.is_some_and(is_complete)) || !self.all_vote_in_catalog() {
             return false;
         }
         let schema = self.hosts[0].node.as_ref().and_then(|node| Some(node.row_store()?.catalog.schema()));

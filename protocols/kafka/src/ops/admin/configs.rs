@@ -182,10 +182,10 @@ async fn alter(
             return Err(KafkaError::new(ErrorCode::InvalidRequest, why));
         }
         call.check(Permission::Alter, Target::Topic(&resource_name))?;
-        let change = TopicChange::Configure {
-            id: call.service.current_topic(&resource_name).await?.id,
-            settings: changes?,
-        };
+        let (topic, settings) = (call.service.current_topic(&resource_name).await?, changes?);
+        let set = settings.iter().filter_map(|(name, value)| Some((name.clone(), value.clone()?)));
+        crate::topic_settings::check_min_in_sync(&set.collect(), topic.partitions[0].wanted().len())?;
+        let change = TopicChange::Configure { id: topic.id, settings };
         if validate_only { Ok(()) } else { call.service.change_topics(change).await }
     };
     let error = altered.await.err().unwrap_or_default();

@@ -1,6 +1,6 @@
 //! Executes CreateTopics and CreatePartitions.
 
-use api::{Permission, TopicChange};
+use api::{NewPartitions, Permission, TopicChange};
 use core_types::NodeId;
 
 use super::configs::describe_settings;
@@ -17,9 +17,6 @@ use crate::{
     settings::MAX_PARTITIONS,
     topic_settings,
 };
-
-const ONE_REPLICA: &str =
-    "partitions with several replicas are not supported yet; use the replication factor 1";
 
 pub(crate) async fn create_topics(call: Call, request: CreateTopicsRequest) -> Response {
     let mut topics = Vec::new();
@@ -52,7 +49,9 @@ async fn create(
     let settings = topic_settings::check_all(
         topic.configs.iter().map(|config| (&*config.name, config.value.as_deref())),
     )?;
-    let nodes = choose_nodes(service, topic)?;
+    let layout = choose_nodes(service, topic)?;
+    let (num_partitions, replicas) = (layout.1.replicas.len() as i32, layout.1.replicas[0].len());
+    topic_settings::check_min_in_sync(&settings, replicas)?;
     let configs = describe_settings(&settings, &service.settings).map(|described| CreatableTopicConfigs {
         name: described.name,
         value: described.value,
@@ -61,18 +60,21 @@ async fn create(
     });
     // The settings of thousands of topics that do not exist would need too much memory.
     let configs = Some(configs.filter(|_| !validate_only).collect());
-    let num_partitions = nodes.len() as i32;
-    let topic_id = if validate_only { 0 } else { service.create_topic(name, settings, nodes).await? };
+    let topic_id = if validate_only { 0 } else { service.create_topic(name, settings, layout).await? };
     Ok(CreatableTopicResult {
         topic_id,
         num_partitions,
-        replication_factor: 1,
+        replication_factor: replicas as i16,
         configs,
         ..Default::default()
     })
 }
 
-fn choose_nodes(service: &Service, topic: &CreatableTopic) -> Result<Vec<NodeId>, KafkaError> {
+/// Returns the replication factor that the client has chosen, if any, and the nodes of the partitions.
+fn choose_nodes(
+    service: &Service,
+    topic: &CreatableTopic,
+) -> Result<(Option<usize>, NewPartitions), KafkaError> {
     if !topic.assignments.is_empty() {
         if (topic.num_partitions, topic.replication_factor) != (-1, -1) {
             let why =
@@ -88,29 +90,20 @@ fn choose_nodes(service: &Service, topic: &CreatableTopic) -> Result<Vec<NodeId>
                 "the partitions must be numbered from 0 on",
             ));
         }
-        return assigned_nodes(service, assignments.into_iter().map(|assignment| &assignment.broker_ids[..]));
+        let factor = assignments[0].broker_ids.len();
+        let brokers = assignments.into_iter().map(|assignment| &assignment.broker_ids[..]);
+        return Ok((Some(factor), assigned_nodes(service, brokers, factor)?));
     }
-    let invalid_factor = |why: String| Err(KafkaError::new(ErrorCode::InvalidReplicationFactor, why));
-    let brokers = service.brokers().len();
-    match topic.replication_factor {
-        -1 | 1 => {}
-        ..=0 => {
-            return invalid_factor(
-                "the replication factor must be positive, or -1 for the default".to_owned(),
-            );
+    let factor = match topic.replication_factor {
+        -1 => None,
+        factor @ 1.. => Some(factor as usize),
+        _ => {
+            let why = "the replication factor must be positive, or -1 for the default";
+            return Err(KafkaError::new(ErrorCode::InvalidReplicationFactor, why));
         }
-        factor if factor as usize > brokers => {
-            return invalid_factor(format!(
-                "the replication factor is {factor}, but the number of brokers is {brokers}"
-            ));
-        }
-        _ => return invalid_factor(ONE_REPLICA.to_owned()),
-    }
-    service.place(check_count(if topic.num_partitions == -1 {
-        service.settings.partitions
-    } else {
-        topic.num_partitions
-    })?)
+    };
+    let count = if topic.num_partitions == -1 { service.settings.partitions } else { topic.num_partitions };
+    Ok((factor, service.place(&[], check_count(count)?, factor)?))
 }
 
 fn check_count(partitions: i32) -> Result<usize, KafkaError> {
@@ -120,22 +113,26 @@ fn check_count(partitions: i32) -> Result<usize, KafkaError> {
     (1..=MAX_PARTITIONS).contains(&partitions).then_some(partitions as usize).ok_or_else(invalid)
 }
 
-/// Returns the nodes that a client has chosen. It has named the brokers of each partition.
+/// Returns the nodes that a client has chosen. It must have named `factor` brokers for each partition.
 fn assigned_nodes<'a>(
     service: &Service,
     assignments: impl Iterator<Item = &'a [i32]>,
-) -> Result<Vec<NodeId>, KafkaError> {
-    let brokers = service.brokers();
-    let node_of = |ids: &[i32]| match ids {
-        [id] => {
-            let mut nodes = brokers.iter().map(|broker| broker.node);
-            nodes.find(|node| broker_id(*node) == *id).ok_or_else(|| format!("there is no live broker {id}"))
-        }
-        [] => Err("each partition needs a broker".to_owned()),
-        _ => Err(ONE_REPLICA.to_owned()),
+    factor: usize,
+) -> Result<NewPartitions, KafkaError> {
+    let cluster = service.store.catalog.cluster();
+    let node_of = |id: &i32| {
+        let found = cluster.nodes.iter().find(|node| broker_id(node.id) == *id && node.takes_partitions());
+        found.map(|node| node.id).ok_or_else(|| format!("there is no active broker {id}"))
     };
-    let nodes: Result<_, String> = assignments.map(node_of).collect();
-    nodes.map_err(|why| KafkaError::new(ErrorCode::InvalidReplicaAssignment, why))
+    let nodes_of = |ids: &[i32]| {
+        if ids.is_empty() || ids.len() != factor || distinct(ids.to_vec(), |id| *id).len() != factor {
+            return Err("all partitions need the same number of different brokers".to_owned());
+        }
+        ids.iter().map(node_of).collect::<Result<Vec<NodeId>, String>>()
+    };
+    let replicas: Result<_, String> = assignments.map(nodes_of).collect();
+    let replicas = replicas.map_err(|why| KafkaError::new(ErrorCode::InvalidReplicaAssignment, why))?;
+    Ok(NewPartitions { replicas, is_assigned: true })
 }
 
 pub(crate) async fn create_partitions(call: Call, request: CreatePartitionsRequest) -> Response {
@@ -163,10 +160,11 @@ async fn add_partitions(
         let why = format!("the topic has {first} partitions, and this number can only rise");
         return Err(KafkaError::new(ErrorCode::InvalidPartitions, why));
     }
-    let nodes = match wanted.assignments.as_deref() {
-        None | Some([]) => call.service.place(count - first)?,
+    let partitions = match wanted.assignments.as_deref() {
+        None | Some([]) => call.service.place(&topic.partitions, count - first, topic.replication_factor)?,
         Some(assignments) if assignments.len() == count - first => {
-            assigned_nodes(&call.service, assignments.iter().map(|assignment| &assignment.broker_ids[..]))?
+            let brokers = assignments.iter().map(|assignment| &assignment.broker_ids[..]);
+            assigned_nodes(&call.service, brokers, topic.partitions[0].wanted().len())?
         }
         Some(_) => {
             return Err(KafkaError::new(
@@ -178,5 +176,7 @@ async fn add_partitions(
     if validate_only {
         return Ok(());
     }
-    call.service.change_topics(TopicChange::AddPartitions { id: topic.id, first, nodes }).await
+    call.service.change_topics(TopicChange::AddPartitions { id: topic.id, first, partitions }).await?;
+    call.service.wait_for_leaders(topic.id).await;
+    Ok(())
 }

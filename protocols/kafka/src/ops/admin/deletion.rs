@@ -80,7 +80,7 @@ async fn trim(
 ) -> Result<i64, KafkaError> {
     let logs = &call.service.store.logs;
     let (permit, group) = call.partition(topic, wanted.partition_index, Action::Read)?;
-    let end = logs.offsets(permit, group).map_err(KafkaError::of_partition)?.end;
+    let end = logs.bounds(permit, group).map_err(KafkaError::of_partition)?.offsets.end;
     let offset = if wanted.offset == HIGH_WATERMARK { end } else { wanted.offset };
     if !(0..=end).contains(&offset) {
         return Err(ErrorCode::OffsetOutOfRange.into());

@@ -1,0 +1,201 @@
+//! Records the moves of partitions to other nodes, and decides which nodes the partitions can do without.
+//!
+//! ```text
+//! 1. the catalog's leader begins a move        the new nodes create empty replicas
+//! 2. the partition's leader changes its members
+//! 3. the partition's leader finishes the move  the former nodes delete their replicas
+//! ```
+//! If most voters of a partition are removed from the cluster, it can take no step. The catalog then *forces* a move to
+//! one of the remaining replicas.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use api::{NodeDescriptor, NodeState, StateChanges, Topic, TopicPartition, Topics};
+use core_types::{Error, GroupId, NodeId};
+use serde::{Deserialize, Serialize};
+
+use crate::{ring_change::is_in, state::CatalogState};
+
+/// Begins or finishes a move. A step has no effect if another move has begun since it was planned.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MoveStep {
+    /// Id of the topic.
+    pub topic: u128,
+    /// Number of the partition in its topic.
+    pub partition: usize,
+    pub group: GroupId,
+    /// Number of the partition's last move when the step was planned.
+    pub number: u32,
+    pub action: MoveAction,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum MoveAction {
+    /// Begins a move to these nodes. It replaces the move in progress.
+    Begin(Vec<NodeId>),
+    /// Finishes the move. The Raft group has had the wanted members since the entry with this index.
+    Finish(u64),
+}
+
+impl CatalogState {
+    pub(crate) fn move_partitions(&mut self, steps: Vec<MoveStep>, changes: &mut StateChanges) {
+        let mut changed = BTreeMap::new();
+        for MoveStep { topic: id, partition, group, number, action } in steps {
+            let Some(known) = self.topics.with_id(id) else { continue };
+            let topic = changed.entry(id).or_insert_with(|| Topic::clone(known));
+            let is_planned =
+                |found: &&mut TopicPartition| (found.group, found.moves.number) == (group, number);
+            match (topic.partitions.get_mut(partition).filter(is_planned), action) {
+                (Some(partition), MoveAction::Begin(target)) if self.check_replicas(&target).is_ok() => {
+                    begin(partition, target);
+                }
+                (Some(partition), MoveAction::Finish(index)) if partition.is_moving() => {
+                    finish(partition, index)
+                }
+                _ => {}
+            }
+        }
+        changed.into_values().for_each(|topic| self.put_topic(topic, changes));
+    }
+
+    /// Lets the partitions continue whose majority was on removed nodes. One without any replica begins again, empty.
+    pub(crate) fn force_moves(&mut self, changes: &mut StateChanges) {
+        let (nodes, topics) = (self.nodes.clone(), self.topics.clone());
+        let is_left = |node: NodeId| !is_in(&nodes, node, NodeState::Removed);
+        let remaining = nodes.iter().filter(|node| node.state != NodeState::Removed);
+        let Some(substitute) = remaining.max_by_key(|node| node.takes_partitions()) else { return };
+        for topic in topics.iter() {
+            if topic.partitions.iter().all(|partition| has_majority(partition, is_left)) {
+                continue;
+            }
+            let mut topic = Topic::clone(topic);
+            for partition in topic.partitions.iter_mut().filter(|partition| !has_majority(partition, is_left))
+            {
+                let survivor = partition.nodes().find(|node| is_left(*node));
+                match survivor {
+                    Some(survivor) => force(partition, survivor),
+                    None => *partition = self.new_partition(vec![substitute.id]),
+                }
+            }
+            self.put_topic(topic, changes);
+        }
+    }
+
+    /// Fails if a topic would have fewer replicas than it demands after the node `id` has left.
+    pub(crate) fn check_replicas_without(&self, id: NodeId) -> Result<(), Error> {
+        let others = self.nodes.iter().filter(|node| node.id != id && node.takes_partitions()).count();
+        let is_usable = self.find_node(id)?.takes_partitions() || self.topics.nodes().any(|node| node == id);
+        let needs_it = |topic: &&Arc<Topic>| is_usable && others < topic.replication_factor.unwrap_or(1);
+        match self.topics.iter().find(needs_it) {
+            Some(topic) => Err(Error::invalid(format!(
+                "without node {id}, there would be too few nodes for the replicas of the topic {}; add another node \
+                 first, or delete this topic",
+                topic.name
+            ))),
+            None => Ok(()),
+        }
+    }
+}
+
+fn begin(partition: &mut TopicPartition, target: Vec<NodeId>) {
+    partition.moves.first_replicas = partition.first_replicas().to_vec();
+    partition.moves.number += 1;
+    for &node in &target {
+        if partition.added_by(node).is_none() {
+            partition.moves.added.push((node, partition.moves.number));
+        }
+    }
+    partition.moves.target = target;
+}
+
+fn finish(TopicPartition { replicas, moves, .. }: &mut TopicPartition, index: u64) {
+    *replicas = std::mem::take(&mut moves.target);
+    moves.added.retain(|(node, _)| replicas.contains(node));
+    moves.finished_at = index;
+}
+
+fn force(partition: &mut TopicPartition, survivor: NodeId) {
+    begin(partition, vec![survivor]);
+    finish(partition, 0);
+    partition.moves.forced = partition.moves.number;
+}
+
+/// Returns whether `counts` is true for most voters of a partition, before and after its move in progress.
+pub(crate) fn has_majority(partition: &TopicPartition, counts: impl Fn(NodeId) -> bool) -> bool {
+    [&partition.replicas[..], partition.wanted()].into_iter().all(|replicas| {
+        let voters = TopicPartition::placement_of(replicas).voters;
+        2 * voters.iter().filter(|node| counts(**node)).count() > voters.len()
+    })
+}
+
+/// Fails if acknowledged records could be lost by removing the node `id`.
+pub fn check_removal(nodes: &[NodeDescriptor], topics: &Topics, id: NodeId) -> Result<(), Error> {
+    let is_left = |node| node != id && !is_in(nodes, node, NodeState::Removed);
+    let mut harmed = topics
+        .iter()
+        .filter(|topic| !topic.partitions.iter().all(|partition| has_majority(partition, is_left)));
+    let Some(first) = harmed.next() else { return Ok(()) };
+    let others = match harmed.count() {
+        0 => String::new(),
+        count => format!(" and {count} more"),
+    };
+    Err(Error::invalid(format!(
+        "node {id} may have the only copy of records of the topic {}{others}. Start it again and decommission it, or \
+         accept the loss with `holdfast forget {id} --discard-rows`",
+        first.name
+    )))
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::*;
+    use crate::{placement::tests::node, testing::ids, topics::tests::create};
+
+    fn state_with(replicas: &[&[u64]]) -> CatalogState {
+        let nodes = (1..=4).map(|id| node(id, "a", NodeState::Active)).collect();
+        let mut state = CatalogState { nodes, ..CatalogState::default() };
+        state.change_topics(create("t", 7, replicas), &mut StateChanges::new()).unwrap();
+        state
+    }
+
+    fn partitions(state: &CatalogState) -> Vec<TopicPartition> {
+        state.topic(7).unwrap().partitions
+    }
+
+    #[test]
+    fn a_node_keeps_its_replica_until_a_move_is_finished_and_outdated_steps_are_ignored() {
+        let mut state = state_with(&[&[1, 2]]);
+        let mut step = |number, action| {
+            let step =
+                MoveStep { topic: 7, partition: 0, group: partitions(&state)[0].group, number, action };
+            state.move_partitions(vec![step], &mut StateChanges::new());
+            [1, 2, 3, 4].map(|node| partitions(&state)[0].added_by(NodeId(node)))
+        };
+        assert_eq!(step(0, MoveAction::Begin(ids(&[1, 3]))), [Some(0), Some(0), Some(1), None]);
+        assert_eq!(step(1, MoveAction::Begin(ids(&[1, 4]))), [Some(0), Some(0), Some(1), Some(2)]);
+        assert_eq!(step(1, MoveAction::Finish(5)), [Some(0), Some(0), Some(1), Some(2)]);
+        assert_eq!(step(2, MoveAction::Finish(9)), [Some(0), None, None, Some(2)]);
+        assert_eq!(step(2, MoveAction::Begin(ids(&[2, 5]))), [Some(0), None, None, Some(2)]);
+        assert_eq!(step(2, MoveAction::Begin(ids(&[2, 4]))), [Some(0), Some(3), None, Some(2)]);
+    }
+
+    #[test]
+    fn a_partition_without_a_majority_continues_on_one_node() {
+        let mut state = state_with(&[&[1, 2, 3], &[2, 3, 4], &[2]]);
+        let before = partitions(&state);
+        assert_eq!(check_removal(&state.nodes, &state.topics, NodeId(1)), Ok(()));
+        state.set_node_state(NodeId(1), NodeState::Removed, &mut StateChanges::new()).unwrap();
+        assert_eq!(partitions(&state), before);
+        assert!(check_removal(&state.nodes, &state.topics, NodeId(3)).is_err());
+        assert!(
+            state.set_node_state(NodeId(4), NodeState::Decommissioning, &mut StateChanges::new()).is_err()
+        );
+        state.set_node_state(NodeId(2), NodeState::Removed, &mut StateChanges::new()).unwrap();
+        let [forced, kept, lost] = &partitions(&state)[..] else { panic!("three partitions") };
+        assert_eq!((forced.group, &forced.replicas, forced.moves.forced), (before[0].group, &ids(&[3]), 1));
+        assert_eq!(*kept, before[1]);
+        assert!(lost.group > before[2].group && lost.replicas == ids(&[4]));
+    }
+}

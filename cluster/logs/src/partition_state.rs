@@ -1,0 +1,59 @@
+//! The replicated state of a partition apart from its batches, and the id of a replica.
+
+use std::ops::Range;
+
+use core_types::{DecodeError, Decoder, Encoder, GroupId};
+
+use crate::producers::Producers;
+
+/// The state that all replicas of a partition have after the same entry.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct PartitionState {
+    /// Offset of the first record, and of the next one.
+    pub(crate) offsets: Range<i64>,
+    pub(crate) producers: Producers,
+    /// Number of the last move that a leader has worked on. Leaders with an older catalog must not change the members.
+    pub(crate) move_number: u32,
+}
+
+impl PartitionState {
+    pub(crate) fn encode(&self, out: &mut Encoder) {
+        out.i64(self.offsets.start);
+        out.i64(self.offsets.end);
+        out.u32(self.move_number);
+        self.producers.encode(out);
+    }
+
+    pub(crate) fn decode(reader: &mut Decoder<'_>) -> Result<PartitionState, DecodeError> {
+        let offsets = reader.i64("first offset")?..reader.i64("next offset")?;
+        if !(0..=offsets.end).contains(&offsets.start) {
+            return Err(DecodeError("first offset"));
+        }
+        Ok(PartitionState {
+            offsets,
+            move_number: reader.u32("move")?,
+            producers: Producers::decode(reader)?,
+        })
+    }
+}
+
+/// Identifies a replica on this node. If a partition leaves the node and returns, its new replica has another id. So the
+/// remains of the old one on the disk are never used.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct ReplicaId {
+    pub(crate) group: GroupId,
+    /// See [`api::TopicPartition::added_by`].
+    pub(crate) added_by: u32,
+}
+
+impl ReplicaId {
+    pub(crate) fn encode(self, out: &mut Encoder) {
+        out.varint(self.group.0);
+        out.varint(self.added_by.into());
+    }
+
+    pub(crate) fn decode(reader: &mut Decoder<'_>) -> Result<ReplicaId, DecodeError> {
+        let group = GroupId(reader.varint("group")?);
+        Ok(ReplicaId { group, added_by: reader.varint("move")?.try_into().map_err(|_| DecodeError("move"))? })
+    }
+}

@@ -1,0 +1,203 @@
+//! Serves clients on the leaders, tells all nodes about the leaders, and moves them to their preferred nodes.
+//!
+//! A leader announces itself to all live nodes: at each change, when a node connects, and again in turns. A preferred
+//! replica asks for the leadership itself, because only it knows whether its node is about to stop.
+
+use std::{collections::VecDeque, ops::Bound};
+
+use api::{PartitionLeader, on_completion};
+use core_types::{Error, GroupId, NodeId};
+use multi_raft::{replica::RaftReplica, wal_records::BOOTSTRAP_TERM};
+
+use super::{Partition, Partitions, peers::ROUND_TICKS};
+use crate::{context::LedPartition, message::PartitionMessage, partition_log::SharedLog};
+
+/// Maximum number of partitions in each round that are announced again, and that ask for the leadership.
+const PARTITIONS_PER_ROUND: usize = 200;
+/// Number of ticks after its start before a node asks for the leadership of partitions: five seconds.
+const START_TICKS: u64 = 100;
+/// Number of ticks for which a node does not ask for the leadership after it has given it away: five minutes.
+const RESIGNED_TICKS: u64 = 6000;
+/// Number of ticks for which the preferred replica of a new partition repeats its request for votes.
+const FIRST_ELECTION_TICKS: u64 = 10;
+
+/// The state of a replica that serves clients.
+pub(super) struct Leadership {
+    pub(super) epoch: i32,
+    /// Applied indexes at the last two rounds, the older one first. A follower that has the older one is in sync.
+    applied_at_rounds: [u64; 2],
+}
+
+#[derive(Default)]
+pub(super) struct Leaders {
+    /// The last partition that was announced again.
+    last_announced: Option<GroupId>,
+    /// Tick before which this node does not ask for any leadership.
+    resigned_until: u64,
+    /// New partitions that this node should lead, each with the tick of its creation.
+    first_elections: VecDeque<(u64, GroupId)>,
+}
+
+impl Partition {
+    /// Returns the epoch if this replica is the leader and can serve clients. The first possible term is epoch 0.
+    pub(super) fn leading_epoch(&self) -> Option<i32> {
+        self.replica.leading_term().map(|term| (term - BOOTSTRAP_TERM - 1).try_into().unwrap_or(i32::MAX))
+    }
+}
+
+impl Partitions {
+    /// Begins or ends the service of clients, after the replica has gained or lost the leadership.
+    pub(super) fn on_leadership_change(&mut self, group: GroupId) {
+        let Some(partition) = self.replicas.get_mut(&group) else { return };
+        let (log, replica) = (partition.log.clone(), partition.replica.shared.clone());
+        let epoch = partition.leading_epoch();
+        partition.leadership = epoch.map(|epoch| Leadership { epoch, applied_at_rounds: [0; 2] });
+        let Some(epoch) = epoch else { return self.end_service(group, &log) };
+        if !log.lock().is_complete() {
+            return self
+                .fail(Error::corrupt(format!("the batch files lack records of the partition {group}")));
+        }
+        self.context.led_mut().insert(group, LedPartition { log, epoch, replica });
+        self.recovering.remove(&group);
+        self.announce_if_changed(group);
+    }
+
+    pub(super) fn end_service(&mut self, group: GroupId, log: &SharedLog) {
+        self.context.led_mut().remove(&group);
+        log.lock().notify_waiters();
+        if self.context.leader(group).is_some_and(|leader| leader.node == self.local()) {
+            self.context.leaders_mut().remove(&group);
+        }
+    }
+
+    /// Finds out which followers of a partition are in sync. Must be called in each round while the partition is awake, and
+    /// once more afterwards.
+    pub(super) fn check_followers(&mut self, group: GroupId) {
+        if let Some(Partition { leadership: Some(leadership), replica, .. }) = self.replicas.get_mut(&group) {
+            leadership.applied_at_rounds = [leadership.applied_at_rounds[1], replica.applied_index()];
+            self.announce_if_changed(group);
+        }
+    }
+
+    fn announce_if_changed(&mut self, group: GroupId) {
+        let (node, partition) = (self.local(), &self.replicas[&group]);
+        let Some(Leadership { epoch, applied_at_rounds: [applied, _] }) = partition.leadership else {
+            return;
+        };
+        let members = partition.replica.members_with(applied);
+        let mut in_sync: Vec<_> =
+            members.filter(|member| *member == node || self.live_nodes.contains(member)).collect();
+        in_sync.sort_unstable();
+        let leader = PartitionLeader { node, epoch, in_sync };
+        if self.context.leaders_mut().insert(group, leader.clone()) != Some(leader) {
+            self.announce(&[group], self.live_nodes.iter().copied().collect());
+        }
+    }
+
+    fn announce(&mut self, groups: &[GroupId], nodes: Vec<NodeId>) {
+        for &group in groups.iter().filter(|_| !nodes.is_empty()) {
+            let own = self.context.leader(group).filter(|leader| leader.node == self.local());
+            let Some(PartitionLeader { epoch, in_sync, .. }) = own else { continue };
+            let message = PartitionMessage::Leader { epoch, in_sync }.encode();
+            self.messages.extend(nodes.iter().map(|node| (*node, group, message.clone())));
+        }
+    }
+
+    pub(super) fn announce_all_to(&mut self, node: NodeId) {
+        self.announce(&self.led_groups(Bound::Unbounded).collect::<Vec<_>>(), vec![node]);
+    }
+
+    fn led_groups(&self, from: Bound<GroupId>) -> impl Iterator<Item = GroupId> {
+        let partitions = self.replicas.range((from, Bound::Unbounded));
+        partitions.filter(|(_, partition)| partition.leadership.is_some()).map(|(group, _)| *group)
+    }
+
+    pub(super) fn on_leader_announced(
+        &mut self,
+        node: NodeId,
+        group: GroupId,
+        epoch: i32,
+        in_sync: Vec<NodeId>,
+    ) {
+        if self.context.leader(group).is_none_or(|known| known.epoch <= epoch) {
+            self.context.leaders_mut().insert(group, PartitionLeader { node, epoch, in_sync });
+        }
+    }
+
+    /// Lets the preferred replica of a new partition ask for votes, before the election timeouts of the others end.
+    pub(super) fn begin_first_election(&mut self, group: GroupId, replica: &mut RaftReplica) {
+        replica.campaign_if_new();
+        self.leaders.first_elections.push_back((self.ticks, group));
+    }
+
+    pub(super) fn tick_leaders(&mut self) {
+        // The other nodes may have created their replicas only after the last request.
+        let mut elections = std::mem::take(&mut self.leaders.first_elections);
+        elections.retain(|(created, group)| {
+            self.ticks <= created + FIRST_ELECTION_TICKS
+                && self.touch(*group).is_some_and(|partition| partition.replica.campaign_if_new())
+        });
+        self.leaders.first_elections = elections;
+        if !self.ticks.is_multiple_of(ROUND_TICKS) || self.live_nodes.is_empty() || self.replicas.is_empty() {
+            return;
+        }
+        let from = self.leaders.last_announced.map_or(Bound::Unbounded, Bound::Excluded);
+        let groups: Vec<_> = self.led_groups(from).take(PARTITIONS_PER_ROUND).collect();
+        self.leaders.last_announced = groups.get(PARTITIONS_PER_ROUND - 1).copied();
+        self.announce(&groups, self.live_nodes.iter().copied().collect());
+        let cluster = self.context.published.cluster();
+        if !cluster.local_node().is_some_and(api::NodeDescriptor::takes_partitions) {
+            // The node is leaving, or clients cannot reach it. The next round tries again.
+            let _ = self.transfer_leaderships();
+        } else if self.ticks >= self.leaders.resigned_until.max(START_TICKS) && self.wal.stats().has_reserve {
+            self.request_preferred_leaderships();
+        }
+    }
+
+    fn request_preferred_leaderships(&mut self) {
+        let local = self.local();
+        let followers = self.replicas.iter().filter(|(group, partition)| {
+            partition.is_preferred
+                && partition.leadership.is_none()
+                && !partition.replica.is_changing()
+                && !self.catch_ups.contains(**group)
+                && self.context.leader(**group).is_some_and(|leader| leader.in_sync.contains(&local))
+        });
+        for group in followers.map(|(group, _)| *group).take(PARTITIONS_PER_ROUND).collect::<Vec<_>>() {
+            if let Some(partition) = self.touch(group) {
+                partition.replica.transfer_leadership(local, on_completion(drop));
+            }
+        }
+    }
+
+    /// See [`LogsEvent::move_leaders`](crate::LogsEvent::move_leaders).
+    pub(super) fn move_leaders(&mut self) -> Result<bool, Error> {
+        self.leaders.resigned_until = self.ticks + RESIGNED_TICKS;
+        self.transfer_leaderships()
+    }
+
+    /// Begins to transfer the leadership of all partitions with other voters. Returns whether there are such transfers.
+    fn transfer_leaderships(&mut self) -> Result<bool, Error> {
+        let (cluster, local) = (self.context.published.cluster(), self.local());
+        let (mut is_transferring, mut lacks_successor) = (false, false);
+        let serves = |id: &NodeId| cluster.nodes.iter().any(|node| node.id == *id && node.takes_partitions());
+        for (nth, group) in self.led_groups(Bound::Unbounded).enumerate().collect::<Vec<_>>() {
+            let in_sync = self.context.leader(group).map(|leader| leader.in_sync).unwrap_or_default();
+            let Some(partition) = self.replicas.get_mut(&group) else { continue };
+            let others: Vec<_> =
+                partition.replica.status().members.voters.into_iter().filter(|node| *node != local).collect();
+            let suitable: Vec<_> =
+                others.iter().filter(|node| in_sync.contains(node) && serves(node)).collect();
+            lacks_successor |= suitable.is_empty() && !others.is_empty();
+            is_transferring |= !suitable.is_empty();
+            if !suitable.is_empty() && !partition.replica.is_changing() {
+                partition.replica.transfer_leadership(*suitable[nth % suitable.len()], on_completion(drop));
+                self.touched.insert(group);
+            }
+        }
+        if lacks_successor && !is_transferring {
+            return Err(Error::busy("this node still leads partitions whose other replicas are not in sync"));
+        }
+        Ok(is_transferring)
+    }
+}

@@ -1,0 +1,137 @@
+//! Moves partitions to the nodes that the catalog has chosen: see [`catalog::partition_moves`].
+//!
+//! The catalog's leader plans the moves. The leader of each partition first commits the number of the move in its own
+//! log. So a later leader with an older catalog knows that it must not change the members.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use api::{Cluster, TopicPartition, Topics, on_completion};
+use catalog::{
+    CatalogCommand,
+    partition_moves::{MoveAction, MoveStep},
+    partition_placement,
+    reconcile::{self, CAUGHT_UP_ENTRIES, MembershipStep, ObservedGroup},
+};
+use core_types::{GroupId, NodeId, is_injected};
+use multi_raft::{replica::membership::Members, settings::InjectedBug};
+
+use super::{Partitions, peers::ROUND_TICKS};
+use crate::{context::PendingEntry, entry};
+
+/// Number of ticks after which a proposal without effect is repeated: one second.
+const REPEAT_TICKS: u64 = 20;
+/// Number of ticks after which the moves are planned again although the catalog is the same: ten seconds.
+const PLAN_TICKS: u64 = 20 * ROUND_TICKS;
+
+#[derive(Default)]
+pub(super) struct Moves {
+    /// The partitions of this node that move, each with the tick of its next step.
+    moving: BTreeMap<GroupId, u64>,
+    /// The catalog for which this node has last planned moves, and the tick of this.
+    planned: Option<(Arc<Cluster>, Arc<Topics>, u64)>,
+}
+
+impl Moves {
+    pub(super) fn set_moving(&mut self, group: GroupId, is_moving: bool) {
+        if is_moving {
+            self.moving.entry(group).or_default();
+        } else {
+            self.moving.remove(&group);
+        }
+    }
+}
+
+/// The next step of a partition's leader.
+enum LeaderStep {
+    Begin(u32),
+    Change(MembershipStep),
+    Finish(MoveStep),
+}
+
+impl Partitions {
+    /// Begins the moves that the cluster needs. Plans on another thread, because all partitions are visited.
+    pub(super) fn plan_moves(&mut self) {
+        let (cluster, topics) = (self.context.published.cluster(), self.context.published.topics());
+        let is_planned =
+            self.moves.planned.as_ref().is_some_and(|(planned_cluster, planned_topics, tick)| {
+                Arc::ptr_eq(planned_cluster, &cluster)
+                    && Arc::ptr_eq(planned_topics, &topics)
+                    && self.ticks < tick + PLAN_TICKS
+            });
+        if is_planned || topics.partitions() == 0 {
+            return;
+        }
+        self.moves.planned = Some((cluster.clone(), topics.clone(), self.ticks));
+        let catalog = self.context.catalog.clone();
+        self.context.read_pool.submit(Box::new(move |ready| {
+            let steps =
+                ready.map(|()| partition_placement::next_moves(&cluster, &topics)).unwrap_or_default();
+            if !steps.is_empty() {
+                catalog.propose_command(&CatalogCommand::MovePartitions(steps), on_completion(drop));
+            }
+        }));
+    }
+
+    /// Takes the next step in each move that this node leads. A step that fails is found again later.
+    pub(super) fn continue_moves(&mut self) {
+        let due = self.moves.moving.iter().filter(|(_, due)| **due <= self.ticks);
+        let steps: Vec<_> = due.filter_map(|(group, _)| Some((*group, self.next_step(*group)?))).collect();
+        let mut finished = Vec::new();
+        for (group, (epoch, step)) in steps {
+            match (step, self.touch(group)) {
+                (LeaderStep::Change(MembershipStep::Members { voters, learners }), Some(partition)) => {
+                    partition.replica.change_members(&Members { voters, learners }, on_completion(drop));
+                }
+                (LeaderStep::Change(MembershipStep::Transfer { to }), Some(partition)) => {
+                    partition.replica.transfer_leadership(to, on_completion(drop));
+                }
+                (LeaderStep::Change(_), None) => {}
+                (LeaderStep::Begin(number), _) => {
+                    let entry = entry::encode_begin_move(number);
+                    self.propose(PendingEntry { group, epoch, entry, completion: on_completion(drop) });
+                }
+                (LeaderStep::Finish(step), _) => {
+                    self.moves.moving.insert(group, self.ticks + REPEAT_TICKS);
+                    finished.push(step);
+                }
+            }
+        }
+        if !finished.is_empty() {
+            self.context
+                .catalog
+                .propose_command(&CatalogCommand::MovePartitions(finished), on_completion(drop));
+        }
+    }
+
+    /// Returns the leader epoch and the next step, if this node leads the partition and need not wait.
+    fn next_step(&self, group: GroupId) -> Option<(i32, LeaderStep)> {
+        let partition = self.replicas.get(&group).filter(|partition| !partition.replica.is_changing())?;
+        let (epoch, moves) = (partition.leading_epoch()?, &partition.record(&self.topics).moves);
+        let (begun, status) = (partition.log.lock().state.move_number, partition.replica.status());
+        if begun != moves.number {
+            // Under load, some entries are always unapplied. Then the entry may be proposed twice, which does no harm.
+            let is_due = status.applied_index == status.last_index || self.ticks.is_multiple_of(REPEAT_TICKS);
+            return (begun < moves.number && is_due).then_some((epoch, LeaderStep::Begin(moves.number)));
+        }
+        let (wanted, leader) = (TopicPartition::placement_of(&moves.target), self.local());
+        let near = status.commit_index.saturating_sub(CAUGHT_UP_ENTRIES).max(1);
+        let caught_up: BTreeSet<NodeId> = partition.replica.members_with(near).collect();
+        let is_done = status.members == wanted.clone().into()
+            && moves.target.iter().all(|node| caught_up.contains(node));
+        if is_done || is_injected!(self.context.settings.injected_bug, InjectedBug::MoveFinishedEarly) {
+            let ((topic, partition), action) = (partition.topic, MoveAction::Finish(status.applied_index));
+            return Some((
+                epoch,
+                LeaderStep::Finish(MoveStep { topic, partition, group, number: begun, action }),
+            ));
+        }
+        let Members { voters, learners } = status.members;
+        let live = self.live_nodes.iter().copied().chain([leader]).collect();
+        let step =
+            reconcile::next_step(&wanted, &ObservedGroup { leader, voters, learners, caught_up }, &live)?;
+        Some((epoch, LeaderStep::Change(step)))
+    }
+}

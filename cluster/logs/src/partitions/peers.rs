@@ -1,0 +1,155 @@
+//! Passes the messages of other nodes, the changes of their connections, and the ticks of the clock to the replicas.
+
+use std::{collections::BTreeSet, mem};
+
+use bytes::Bytes;
+use core_types::{GroupId, NodeId, is_injected};
+use multi_raft::{
+    replica::{RaftReplica, message::GroupMessage},
+    settings::InjectedBug,
+};
+
+use super::{Partition, Partitions};
+use crate::{entry, message::PartitionMessage};
+
+/// Number of ticks between two rounds of the work that concerns all partitions: half a second.
+pub(super) const ROUND_TICKS: u64 = 10;
+
+/// Returns the tag of the answers of a replica. See [`Partitions::is_current`].
+fn tag_of(added_by: u32) -> Bytes {
+    if added_by == 0 { Bytes::new() } else { Bytes::copy_from_slice(&added_by.to_le_bytes()) }
+}
+
+impl Partition {
+    /// Returns the messages of the Raft replica, each with its receiver and its group.
+    pub(super) fn take_messages(&mut self) -> impl Iterator<Item = (NodeId, GroupId, GroupMessage)> {
+        let id = self.id;
+        self.replica.take_messages().map(move |(to, mut message)| {
+            if let Some(tag) = message.append_response_tag() {
+                *tag = tag_of(id.added_by);
+            }
+            (to, id.group, message)
+        })
+    }
+}
+
+impl Partitions {
+    /// Handles a message from another node. The caller must call [`Partitions::advance`] after the last one.
+    pub fn step(&mut self, from: NodeId, group: GroupId, mut message: GroupMessage) {
+        match message {
+            // The leader will send these batches again.
+            GroupMessage::Raft(raft)
+                if (!self.has_memory() || self.stalled.contains(&group))
+                    && raft.entries.iter().any(|entry| entry::is_append(&entry.data)) => {}
+            GroupMessage::Raft(_) | GroupMessage::Quiesce { .. } => {
+                let is_outdated =
+                    message.append_response_tag().is_some_and(|tag| !self.is_current(from, group, tag));
+                if let Some(partition) = self.touch(group).filter(|_| !is_outdated) {
+                    partition.replica.step(from, message);
+                }
+            }
+            GroupMessage::ForOwner { content, .. } => match PartitionMessage::decode(&content) {
+                Ok(PartitionMessage::Leader { epoch, in_sync }) => {
+                    self.on_leader_announced(from, group, epoch, in_sync)
+                }
+                Ok(PartitionMessage::Fetch { offset }) => self.serve_fetch(from, group, offset),
+                Ok(PartitionMessage::Fetched(fetched)) if self.continue_run_repair(group, &fetched) => {}
+                Ok(PartitionMessage::Fetched(fetched)) => self.continue_catch_up(from, group, *fetched),
+                Err(error) => tracing::warn!("cannot decode a message from node {from}: {error}"),
+            },
+            // Partitions use neither forwarded requests nor snapshots.
+            _ => {}
+        }
+    }
+
+    /// Returns whether an answer to an append is from the replica that the node `from` should have now.
+    ///
+    /// A node that lags in the catalog may still have a replica from before the partition has left it and returned. It
+    /// will delete this replica, so its acknowledgements must not count.
+    fn is_current(&self, from: NodeId, group: GroupId, tag: &[u8]) -> bool {
+        let Some(partition) = self.replicas.get(&group) else { return false };
+        let record = partition.record(&self.topics);
+        if partition.log.lock().state.move_number > record.moves.number {
+            // This node lags itself. But a replica gets its vote only from a leader that has made this check.
+            return partition.replica.is_voter(from);
+        }
+        record.added_by(from).is_some_and(|added_by| tag == &tag_of(added_by)[..])
+            || is_injected!(self.context.settings.injected_bug, InjectedBug::FormerReplicaCounted)
+    }
+
+    /// Keeps `reservation` until the WAL has synced the batches of the last messages.
+    pub fn hold_until_synced(&mut self, reservation: Box<dyn Send>) {
+        self.reservations.push(reservation);
+    }
+
+    /// Called when `node` can be reached again. It may have missed messages, or may have restarted.
+    pub fn on_connected(&mut self, node: NodeId) {
+        self.for_replicas_with(node, |replica| replica.on_connected(node));
+        self.announce_all_to(node);
+    }
+
+    /// Called when the connection to `node` is lost.
+    pub fn on_disconnected(&mut self, node: NodeId) {
+        self.for_replicas_with(node, |replica| replica.on_disconnected(node));
+    }
+
+    /// Called when `node` has failed or restarted. Its followers elect another leader, and its leaders check that they
+    /// still have a majority.
+    pub fn on_node_lost(&mut self, node: NodeId) {
+        self.for_replicas_with(node, |replica| {
+            replica.on_node_lost(node);
+            replica.on_connected(node);
+        });
+    }
+
+    fn for_replicas_with(&mut self, node: NodeId, action: impl Fn(&mut RaftReplica)) {
+        for (group, partition) in
+            self.replicas.iter_mut().filter(|(_, partition)| partition.install.is_none())
+        {
+            if partition.replica.other_members().any(|member| member == node) {
+                action(&mut partition.replica);
+                self.touched.insert(*group);
+            }
+        }
+    }
+
+    /// Runs one tick, which stands for 50 ms. The caller must call [`Partitions::advance`] afterwards.
+    pub fn tick(&mut self, leads_catalog: bool) {
+        self.ticks += 1;
+        self.follow_live_nodes();
+        let (local, is_round) = (self.local(), self.ticks.is_multiple_of(ROUND_TICKS));
+        for group in mem::take(&mut self.awake) {
+            let Some(partition) =
+                self.replicas.get_mut(&group).filter(|partition| partition.install.is_none())
+            else {
+                continue;
+            };
+            let is_awake =
+                partition.replica.tick_among(|node| node == local || self.live_nodes.contains(&node));
+            if is_awake {
+                self.awake.insert(group);
+                self.touched.insert(group);
+            }
+            if is_round || !is_awake {
+                self.check_followers(group);
+            }
+        }
+        self.tick_leaders();
+        self.tick_run_repair();
+        self.continue_moves();
+        if is_round && leads_catalog {
+            self.plan_moves();
+        }
+    }
+
+    fn follow_live_nodes(&mut self) {
+        let cluster = self.context.published.cluster();
+        if cluster.live_nodes.keys().eq(&self.live_nodes) {
+            return;
+        }
+        let live: BTreeSet<NodeId> = cluster.live_nodes.keys().copied().collect();
+        let before = mem::replace(&mut self.live_nodes, live.clone());
+        before.difference(&live).for_each(|node| self.on_node_lost(*node));
+        live.difference(&before).for_each(|node| self.on_connected(*node));
+    }
+}

@@ -1,0 +1,255 @@
+//! Tests partitions with several replicas: failover, followers that are far behind, damaged files, lost majorities, and
+//! replicas that a node has deleted. The simulator covers random faults.
+
+use std::ops::Range;
+
+use api::{
+    AppendOutcome, BatchSelection, NewBatch, NewPartitions, NodeState, RecordBatchHeader, Retention,
+    TopicChange, TopicPartition,
+};
+use catalog::testing::ids;
+
+use super::{table_setup::DETECTION_TICKS, *};
+use crate::{
+    InjectedBug, LOG_FOLDER,
+    tests::partitions::{RECORDS, batch, files, without_epoch},
+};
+
+/// Group of the first partition of a cluster.
+const GROUP: GroupId = GroupId(TopicPartition::GROUPS.0 + 1);
+
+impl Cluster {
+    /// Creates a cluster with one partition on the nodes `replicas`. Node 1 is the only voter of the catalog.
+    fn with_partition(seed: u64, size: u64, replicas: &[u64]) -> Cluster {
+        let mut settings = tiny();
+        (settings.groups.retained_entries, settings.groups.snapshot_chunk_bytes) = (10, 200);
+        let mut cluster = Cluster::registered(seed, size, settings);
+        cluster.addresses = ManualNode::broker_addresses();
+        (1..=size).for_each(|id| cluster.crash(id));
+        (1..=size).for_each(|id| cluster.start(id));
+        cluster.run_ticks(60);
+        let partitions = NewPartitions { replicas: vec![ids(replicas)], is_assigned: true };
+        let (name, settings, replication_factor) = ("t".to_owned(), [].into(), Some(replicas.len()));
+        let change = TopicChange::Create { name, id: 1, settings, replication_factor, partitions };
+        let (store, (done, created)) = (cluster.node(1).store().clone(), completion());
+        store.logs.change_topics(permit(&store, Action::Alter, Resource::Cluster), change, done);
+        cluster.run_ticks(2);
+        created.result_now().unwrap();
+        assert_eq!(
+            cluster.partition_leader(),
+            Some(replicas[0]),
+            "the preferred replica wins the first election"
+        );
+        cluster
+    }
+
+    fn serves(&mut self, id: u64) -> bool {
+        let store = self.node(id).store();
+        store.logs.bounds(permit(store, Action::Read, Resource::StateMachine(GROUP)), GROUP).is_ok()
+    }
+
+    /// Returns the node that serves the partition. There must be at most one.
+    fn partition_leader(&mut self) -> Option<u64> {
+        let leaders: Vec<u64> = self.alive().into_iter().filter(|id| self.serves(*id)).collect();
+        assert!(leaders.len() <= 1, "{leaders:?}");
+        leaders.first().copied()
+    }
+
+    fn begin_append(&mut self, id: u64, number: i64) -> CompletionFuture<AppendOutcome> {
+        let (store, (done, outcome)) = (self.node(id).store(), completion());
+        let batch = NewBatch { bytes: &batch(GROUP, number), follows_first: false };
+        store.logs.append(permit(store, Action::Write, Resource::StateMachine(GROUP)), GROUP, batch, done);
+        outcome
+    }
+
+    /// Appends batches at the leader. Each must get the offset that its number stands for.
+    fn append(&mut self, numbers: Range<i64>) {
+        let leader = self.partition_leader().unwrap();
+        for number in numbers {
+            let outcome = self.begin_append(leader, number);
+            self.run_until_idle();
+            assert_eq!(outcome.result_now(), Ok(AppendOutcome::Stored(number * RECORDS)));
+        }
+    }
+
+    /// Checks that a node has exactly the batches with these numbers.
+    fn assert_stores(&mut self, id: u64, numbers: Range<i64>) {
+        let found = self.node(id).stored_batches(GROUP).unwrap();
+        assert_eq!(found.offsets, numbers.start * RECORDS..numbers.end * RECORDS, "node {id}");
+        let stored = found.pieces.into_iter().flat_map(RecordBatchHeader::split);
+        assert!(
+            stored.map(|(_, bytes)| without_epoch(&bytes)).eq(numbers.map(|number| batch(GROUP, number)))
+        );
+    }
+
+    /// Moves the partition, and waits until the move is finished.
+    fn move_to(&mut self, target: &[u64]) {
+        let topic = self.node(1).store().logs.topics().with_id(1).unwrap().clone();
+        self.node(1).move_partition(&topic, 0, ids(target));
+        self.run_ticks(60);
+        assert_eq!(
+            self.node(1).store().logs.topics().with_id(1).unwrap().partitions[0].replicas,
+            ids(target)
+        );
+    }
+
+    fn in_sync(&mut self) -> Vec<NodeId> {
+        self.node(1).store().logs.leader(GROUP).unwrap().in_sync
+    }
+}
+
+#[test]
+fn an_idle_partition_gets_a_new_leader_and_returns_to_the_preferred_one() {
+    let mut fast = 0;
+    for seed in 0..10 {
+        let mut cluster = Cluster::with_partition(seed, 4, &[2, 3, 4]);
+        cluster.append(0..3);
+        cluster.run_ticks(60);
+        cluster.crash(2);
+        [1, 3, 4].into_iter().for_each(|id| cluster.node(id).message_handler().on_disconnected(NodeId(2)));
+        cluster.run_ticks(20);
+        fast += u32::from(cluster.partition_leader().is_some());
+        cluster.run_ticks(40);
+        cluster.append(2..5);
+        cluster.run_ticks(DETECTION_TICKS);
+        assert_eq!(cluster.in_sync(), ids(&[3, 4]));
+        cluster.start(2);
+        cluster.run_ticks(140);
+        assert_eq!((cluster.partition_leader(), cluster.in_sync()), (Some(2), ids(&[2, 3, 4])));
+        cluster.assert_stores(2, 0..5);
+    }
+    assert!(fast >= 7, "only an election with two candidates takes more than a second: {fast}");
+}
+
+#[test]
+fn a_partition_quiesces_without_a_dead_follower_but_not_without_a_majority() {
+    let mut cluster = Cluster::with_partition(1, 4, &[2, 3, 4]);
+    let messages_in_a_second = |cluster: &mut Cluster| {
+        let before = cluster.network.sent();
+        cluster.run_ticks(20);
+        cluster.network.sent() - before
+    };
+    cluster.run_ticks(60);
+    let idle = messages_in_a_second(&mut cluster);
+    cluster.crash(4);
+    cluster.append(0..1);
+    cluster.run_ticks(80);
+    assert!(messages_in_a_second(&mut cluster) < idle);
+    cluster.cut(2, true);
+    cluster.run_ticks(80);
+    assert_eq!(cluster.partition_leader(), None);
+}
+
+#[test]
+fn a_follower_catches_up_from_files_and_knows_the_producers() {
+    for first in [0, 150, 200] {
+        let mut cluster = Cluster::with_partition(1, 4, &[2, 3, 4]);
+        cluster.append(0..20);
+        cluster.crash(4);
+        cluster.append(20..200);
+        let (store, (done, _start)) = (cluster.node(2).store().clone(), completion());
+        let writer = permit(&store, Action::Write, Resource::StateMachine(GROUP));
+        store.logs.trim(writer, GROUP, Retention::FromOffset(first * RECORDS), done);
+        cluster.run_ticks(DETECTION_TICKS);
+        cluster.start(4);
+        cluster.run_ticks(20);
+        cluster.crash(4);
+        cluster.start(4);
+        cluster.run_ticks(20);
+        cluster.assert_stores(4, first..200);
+        cluster.move_to(&[4, 3, 2]);
+        cluster.run_ticks(60);
+        assert_eq!(cluster.partition_leader(), Some(4));
+        cluster.append(197..201);
+    }
+}
+
+#[test]
+fn a_damaged_run_is_repaired_from_another_replica() {
+    let mut cluster = Cluster::with_partition(1, 3, &[1, 2, 3]);
+    cluster.append(0..100);
+    let member = &cluster.members[0];
+    member.sim.flip_bit(&files(&member.env.disk)[0], 100, 0).unwrap();
+    let (store, (done, found)) = (cluster.node(1).store().clone(), completion());
+    let selection = BatchSelection::From { offset: 0, max_bytes: 1 };
+    store.logs.read(permit(&store, Action::Read, Resource::StateMachine(GROUP)), GROUP, selection, done);
+    assert_eq!(found.result_now().unwrap_err().kind, ErrorKind::Corrupt);
+    cluster.run_until_idle();
+    cluster.assert_stores(1, 0..100);
+    cluster.crash(1);
+    assert_eq!(crate::verify(&cluster.members[0].env.disk, &mut drop).unwrap().faults, 0);
+}
+
+#[test]
+fn entries_without_a_majority_survive_although_the_wal_shrinks() {
+    let mut cluster = Cluster::with_partition(1, 3, &[1, 2, 3]);
+    cluster.append(0..1);
+    [2, 3].into_iter().for_each(|id| cluster.crash(id));
+    let uncertain = cluster.begin_append(1, 1);
+    cluster.run_ticks(60);
+    assert!(matches!(uncertain.result_now().unwrap_err().kind, ErrorKind::Uncertain { .. }));
+    for number in 0..3000 {
+        drop(cluster.propose(1, number));
+        cluster.run_until_idle();
+    }
+    assert!(cluster.members[0].env.disk.list(LOG_FOLDER).unwrap().len() < 8, "the WAL stays short");
+    cluster.crash(1);
+    [1, 2].into_iter().for_each(|id| cluster.start(id));
+    cluster.run_ticks(60);
+    cluster.assert_stores(2, 0..2);
+}
+
+/// Node 2 misses two moves. The second one gives node 3 a new, empty replica. Together they look like a majority.
+#[test]
+fn a_new_replica_does_not_vote_for_a_former_member() {
+    let mut cluster = Cluster::with_partition(1, 6, &[4, 2, 3]);
+    cluster.append(0..1);
+    cluster.cut(2, true);
+    cluster.move_to(&[4, 5, 6]);
+    cluster.append(1..2);
+    [4, 5, 6].into_iter().for_each(|id| cluster.disconnect(3, id));
+    let topic = cluster.node(1).store().logs.topics().with_id(1).unwrap().clone();
+    cluster.node(1).move_partition(&topic, 0, ids(&[4, 5, 3]));
+    cluster.run_ticks(5);
+    cluster.network.cut.lock().unwrap().retain(|(from, to)| !matches!((from.0, to.0), (2, 3) | (3, 2)));
+    cluster.run_ticks(200);
+    assert_eq!(cluster.partition_leader(), Some(4));
+}
+
+/// Node 3 hears nothing from the catalog while the partition leaves it and returns.
+#[test]
+fn a_former_replica_does_not_count_when_the_partition_returns() {
+    for injected_bug in [None, Some(InjectedBug::FormerReplicaCounted)] {
+        let mut cluster = Cluster::with_partition(1, 5, &[2, 3, 4]);
+        cluster.settings.injected_bug = injected_bug;
+        [2, 4, 5].into_iter().for_each(|id| cluster.crash(id));
+        [2, 4, 5].into_iter().for_each(|id| cluster.start(id));
+        cluster.run_ticks(60);
+        cluster.append(0..3);
+        cluster.disconnect(1, 3);
+        cluster.move_to(&[2, 4, 5]);
+        cluster.network.cut.lock().unwrap().remove(&(NodeId(3), NodeId(1)));
+        let topic = cluster.node(1).store().logs.topics().with_id(1).unwrap().clone();
+        cluster.node(1).move_partition(&topic, 0, ids(&[2, 4, 3]));
+        cluster.run_ticks(100);
+        cluster.cut(3, false);
+        cluster.run_ticks(100);
+        let offsets = cluster.node(3).stored_batches(GROUP).unwrap().offsets;
+        assert_eq!(offsets == (0..3 * RECORDS), injected_bug.is_none(), "{offsets:?}");
+    }
+}
+
+#[test]
+fn the_last_replica_continues_when_the_others_are_forgotten() {
+    let mut cluster = Cluster::with_partition(1, 5, &[2, 3, 4]);
+    cluster.append(0..50);
+    [2, 3, 4].into_iter().for_each(|id| cluster.crash(id));
+    cluster.start(4);
+    [2, 3].into_iter().for_each(|id| cluster.node(1).set_node_state(NodeId(id), NodeState::Removed));
+    cluster.run_ticks(100);
+    cluster.append(49..60);
+    [1, 4, 5].into_iter().for_each(|id| cluster.crash(id));
+    [1, 4, 5].into_iter().for_each(|id| cluster.start(id));
+    cluster.run_ticks(100);
+    [1, 4, 5].into_iter().for_each(|id| cluster.assert_stores(id, 0..60));
+}

@@ -1,0 +1,25 @@
+"""librdkafka connects with TLS, and logs in with a certificate or a password. The certificates are in the folder
+HOLDFAST_TLS, and that of `worker` belongs to the superuser `admin`.
+
+Argument: the password of `admin`."""
+
+import os
+import sys
+
+from checks import expect, say
+from kafka_checks import admin, consumer, fails, produce, receive
+
+FOLDER = os.environ["HOLDFAST_TLS"]
+TLS = {"security_protocol": "ssl", "ssl_ca_location": f"{FOLDER}/ca.pem", "ssl_endpoint_identification_algorithm": "none"}
+CERTIFIED = {**TLS, "ssl_certificate_location": f"{FOLDER}/worker.pem", "ssl_key_location": f"{FOLDER}/worker.key"}
+SASL = {**TLS, "security_protocol": "sasl_ssl", "sasl_mechanism": "PLAIN", "sasl_username": "admin", "sasl_password": sys.argv[1]}
+
+values = [os.urandom(size) for size in (1, 1_000, 900_000)]
+produce("secret", [{"value": value} for value in values], **CERTIFIED)
+reader = consumer("g", **SASL)
+reader.subscribe(["secret"])
+expect([message.value() for message in receive(reader, len(values))], values)
+reader.close()
+for options in ({}, TLS):
+    fails(lambda: admin(**options).list_topics(timeout=1), "_TRANSPORT")
+say("done")

@@ -1,0 +1,123 @@
+//! Creates the topic, and changes the nodes of the cluster while faults happen. The partitions must follow by themselves.
+//!
+//! The operator also moves partitions to random nodes, so that they often return to nodes that had them before. Each
+//! request goes to a random node, and may get lost.
+
+use api::{Action, Cluster, NodeState, Principal, Resource, Store, TopicChange, on_completion};
+use core_types::NodeId;
+use node::Members;
+
+use super::{PARTITIONS, TOPIC};
+use crate::{
+    coverage::CoveragePoint,
+    disk_faults::DiskHealth,
+    plan::FaultKind,
+    run::{Phase, Simulation},
+    simulated_node::{CATALOG, SimulatedNode},
+};
+
+/// Interval at which the operator looks at the cluster.
+const INTERVAL_US: u64 = 500_000;
+
+#[derive(Default)]
+pub(super) struct TopicOperator {
+    next_look_us: u64,
+}
+
+fn active_nodes(cluster: &Cluster) -> Vec<NodeId> {
+    cluster.nodes.iter().filter(|node| node.state == NodeState::Active).map(|node| node.id).collect()
+}
+
+impl<N: SimulatedNode> Simulation<N> {
+    /// Takes the next step towards the topic. Returns true if all nodes have it, and vote in the catalog's group.
+    pub(crate) fn set_up_topic(&mut self) -> bool {
+        if (0..self.hosts.len()).all(|host| self.topic_on(host).is_some()) && self.all_vote_in_catalog() {
+            return true;
+        }
+        let has_topic = self.topic_on(0).is_some();
+        let Some(node) = &mut self.hosts[0].node else { return false };
+        let Some(store) = node.row_store().cloned() else { return false };
+        let members = active_nodes(&store.catalog.cluster()).len() as u64;
+        if members < self.plan.first_members {
+            (members + 1..=self.plan.first_members).for_each(|id| node.admit(NodeId(id), None));
+        } else if has_topic {
+            node.change(CATALOG, Members::of((1..=self.plan.nodes).map(NodeId)));
+        } else {
+            create_topic(&store, self.plan.replication_factor);
+        }
+        self.schedule_event_loop(0);
+        false
+    }
+
+    /// Takes the operator's next step, if there is one.
+    pub(crate) fn operate_topic(&mut self) {
+        if !self.plan.workload.has_topics()
+            || self.phase == Phase::Setup
+            || self.now_us < self.topics.operator.next_look_us
+        {
+            return;
+        }
+        self.topics.operator.next_look_us = self.now_us + INTERVAL_US;
+        let Some((host, cluster)) = self.maintain_catalog_members() else { return };
+        let active = active_nodes(&cluster);
+        if let Some((id, replaces)) = self.next_admission(&cluster) {
+            self.trace.note(self.now_us, "admit", &[id.0], || format!("the operator adds node {id}"));
+            self.hosts[host].node.iter().for_each(|node| node.admit(id, replaces));
+        } else if self.phase == Phase::Storm && self.plan.has(FaultKind::Members) {
+            match self.entropy.below(8) {
+                0 => self.retire_node(host, &cluster),
+                _ => self.move_at_random(host, active),
+            }
+        }
+    }
+
+    /// Decommissions the node of the host that may lose its disk. Replaces the node when it has no partitions any more.
+    fn retire_node(&mut self, asked: usize, cluster: &Cluster) {
+        let Some(host) = (0..self.hosts.len()).find(|host| self.may_damage_disk(*host)) else { return };
+        let id = NodeId(self.hosts[host].id);
+        let is_leaving =
+            cluster.nodes.iter().any(|node| node.id == id && node.state == NodeState::Decommissioning);
+        if is_leaving && !cluster.partition_nodes.contains(&id) {
+            self.probes.sometimes(CoveragePoint::PartitionsLeftNode, true);
+            self.renew(host);
+        } else if self.hosts[host].health == DiskHealth::Sound {
+            self.trace.note(self.now_us, "decommission", &[id.0], || {
+                format!("the operator decommissions node {id}")
+            });
+            self.hosts[asked].node.iter().for_each(|node| node.decommission(id));
+        }
+    }
+
+    fn move_at_random(&mut self, host: usize, mut nodes: Vec<NodeId>) {
+        let Some((node, topic)) = self.topic_on(host) else { return };
+        let partition = self.entropy.below(PARTITIONS as u64) as usize;
+        let count = topic.partitions[partition].wanted().len();
+        if nodes.len() < count {
+            return;
+        }
+        let target: Vec<_> =
+            (0..count).map(|_| nodes.swap_remove(self.entropy.below(nodes.len() as u64) as usize)).collect();
+        node.move_partition(&topic, partition, target.clone());
+        let has_returned = topic.partitions[partition].moves.added.iter().any(|(node, _)| node.0 <= 3);
+        self.probes.sometimes(
+            CoveragePoint::PartitionMoved,
+            has_returned && !topic.partitions[partition].is_moving(),
+        );
+        self.trace.note(self.now_us, "move", &[partition as u64], || {
+            format!(
+                "the operator moves partition {partition} to {target:?}; it is {:?}",
+                topic.partitions[partition]
+            )
+        });
+    }
+}
+
+/// Requests the topic. The next step finds out whether it was created.
+fn create_topic(store: &Store, replication_factor: Option<usize>) {
+    let permit = store.authorizer.authorize(&Principal::Node, Action::Alter, Resource::Cluster);
+    if let (Ok(permit), Ok(partitions)) = (permit, store.logs.place(&[], PARTITIONS, replication_factor)) {
+        let (name, settings) = ("simulation".to_owned(), [].into());
+        let change = TopicChange::Create { name, id: TOPIC, settings, replication_factor, partitions };
+        store.logs.change_topics(permit, change, on_completion(drop));
+    }
+}
