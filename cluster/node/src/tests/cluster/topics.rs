@@ -25,9 +25,11 @@ impl Cluster {
         (settings.groups.retained_entries, settings.groups.snapshot_chunk_bytes) = (10, 200);
         let mut cluster = Cluster::registered(seed, size, settings);
         cluster.addresses = ManualNode::broker_addresses();
-        (1..=size).for_each(|id| cluster.crash(id));
-        (1..=size).for_each(|id| cluster.start(id));
-        cluster.run_ticks(60);
+        for id in 1..=size {
+            let node = &cluster.node(id).node_core;
+            drop(node.register(node.describe(ManualNode::broker_addresses())));
+        }
+        cluster.run_ticks(20);
         let partitions = NewPartitions { replicas: vec![ids(replicas)], is_assigned: true };
         let (name, settings, replication_factor) = ("t".to_owned(), [].into(), Some(replicas.len()));
         let change = TopicChange::Create { name, id: 1, settings, replication_factor, partitions };
