@@ -45,6 +45,7 @@ pub use key_interval::KeyInterval;
 pub use logs::{
     AppendOutcome, BatchSelection, FoundBatches, LOGS_LISTENER, Logs, NewBatch, NewPartitions,
     PartitionBounds, PartitionLeader, PartitionMoves, Retention, Topic, TopicChange, TopicPartition, Topics,
+    TransactionEnd, TransactionStep,
 };
 pub use record_batch::RecordBatchHeader;
 pub use ring::{ChangeStage, LostRange, OwnerChange, Ring, RingChange, RingRange};

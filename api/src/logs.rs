@@ -250,6 +250,30 @@ pub enum AppendOutcome {
     OutOfSequence,
     /// The producer has already used a higher epoch.
     OldEpoch,
+    /// The batch belongs to a transaction that is not open in this partition.
+    NotInTransaction,
+}
+
+/// A step of a transaction in one of its partitions. Repeated and outdated steps have no effect.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TransactionStep {
+    /// Id of the producer.
+    pub producer_id: i64,
+    /// Epoch of the producer. Its batches with a lower epoch are rejected from now on.
+    pub producer_epoch: i16,
+    /// Number of the transaction, which rises with each transaction of the producer.
+    pub number: u64,
+    /// `None` opens the transaction, so that the partition accepts its batches.
+    pub end: Option<TransactionEnd>,
+}
+
+/// The end of a transaction.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TransactionEnd {
+    /// `false` if the transaction is aborted.
+    pub is_committed: bool,
+    /// The batch that tells consumers of the end.
+    pub marker: Bytes,
 }
 
 /// Chooses the batches that [`Logs::read`] returns.
@@ -261,6 +285,8 @@ pub enum BatchSelection {
         offset: i64,
         /// Limit for the size of the result. The first batch is returned even if it is larger.
         max_bytes: usize,
+        /// `true` if the result must end at [`FoundBatches::stable_end`], and must name the aborted transactions.
+        is_stable: bool,
     },
     /// The first batch with a timestamp of at least `timestamp`, among those with records from `offset` on.
     AtTime {
@@ -278,9 +304,13 @@ pub enum BatchSelection {
 pub struct FoundBatches {
     /// Offsets of the partition at the time of the read.
     pub offsets: Range<i64>,
+    /// See [`PartitionBounds::stable_end`].
+    pub stable_end: i64,
+    /// Producer id and first offset of the aborted transactions that may have batches in a stable result.
+    pub aborted: Vec<(i64, i64)>,
     /// Pieces of one or more whole batches, in order. Empty if the offset is not within `offsets`.
     pub pieces: Vec<Bytes>,
-    /// `true` if the partition has further batches.
+    /// `true` if the partition has further batches that the selection allows.
     pub has_more: bool,
 }
 
@@ -303,6 +333,8 @@ pub enum Retention {
 pub struct PartitionBounds {
     /// Offset of the first record, and that of the next one.
     pub offsets: Range<i64>,
+    /// First offset of the oldest open transaction, or the next offset. Kafka calls it the last stable offset.
+    pub stable_end: i64,
     /// See [`PartitionLeader::epoch`].
     pub leader_epoch: i32,
 }
@@ -343,6 +375,16 @@ pub trait Logs: Send + Sync {
         partition: GroupId,
         batch: NewBatch<'_>,
         completion: Completion<AppendOutcome>,
+    );
+
+    /// Opens or ends a transaction durably. The leader may be on another node. Needs a `Write` permit. After an error, the
+    /// outcome is unknown, and the caller should repeat the step.
+    fn step_transaction(
+        &self,
+        permit: Permit,
+        partition: GroupId,
+        step: TransactionStep,
+        completion: Completion<()>,
     );
 
     /// Completes when this node has all batches that were acknowledged before the call. Needs a `Read` permit.

@@ -45,6 +45,10 @@ impl RecordBatchHeader {
     pub const BYTES: usize = 61;
     /// Position of the first byte that the checksum covers.
     pub const CHECKED_FROM: usize = 21;
+    /// Flag in the attributes: the batch belongs to a transaction.
+    pub const TRANSACTIONAL: u16 = 0x10;
+    /// Flag in the attributes: the batch is a marker, which ends a transaction.
+    pub const CONTROL: u16 = 0x20;
     /// Position of the leader epoch, which is a big-endian `i32`.
     pub const LEADER_EPOCH: std::ops::Range<usize> = 12..16;
 

@@ -64,6 +64,8 @@ pub(crate) enum Event {
     Append(PendingEntry),
     /// An entry that removes records. It need not wait for appends, or for space on the disk.
     Trim(PendingEntry),
+    /// A step of a transaction, for the leader on this node or another one.
+    Forward(NodeId, PendingEntry),
     Barrier(GroupId, Completion<()>),
     /// The records of the stream up to `lsn` are durable. The last ones are from the replica `id`.
     Durable {

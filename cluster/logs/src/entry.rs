@@ -5,10 +5,11 @@
 //!        | 2 | offset i64                                        removes the records before an offset
 //!        | 3 | time u64 | batch                                  like 1, but only if the producer is known
 //!        | 4 | number u32                                        says that the members follow this move from now on
-//! result = offset i64; -1 if a batch is out of sequence, -2 if its epoch is old
+//!        | 5 | time u64 | producer i64 | epoch u32 | number u64 | 0 or (1 | committed u8 | marker)    a step of a transaction
+//! result = offset i64; -1 if a batch is out of sequence, -2 if its epoch is old, -3 if its transaction is not open
 //! ```
 
-use api::{AppendOutcome, NewBatch, RecordBatchHeader};
+use api::{AppendOutcome, NewBatch, RecordBatchHeader, TransactionEnd, TransactionStep};
 use bytes::Bytes;
 use core_types::{DecodeError, Decoder, Encoder};
 
@@ -16,13 +17,16 @@ const APPEND: u8 = 1;
 const TRIM: u8 = 2;
 const APPEND_IF_KNOWN: u8 = 3;
 const BEGIN_MOVE: u8 = 4;
+const TRANSACTION: u8 = 5;
 const OUT_OF_SEQUENCE: i64 = -1;
 const OLD_EPOCH: i64 = -2;
+const NOT_IN_TRANSACTION: i64 = -3;
 
 pub(crate) enum Entry<'a> {
     Append { time_ms: u64, header: RecordBatchHeader, batch: NewBatch<'a> },
     Trim { offset: i64 },
     BeginMove { number: u32 },
+    Transaction { time_ms: u64, step: TransactionStep },
 }
 
 impl Entry<'_> {
@@ -33,6 +37,20 @@ impl Entry<'_> {
                 let (time_ms, bytes) = (reader.u64("time")?, reader.rest());
                 let batch = NewBatch { bytes, follows_first: kind == APPEND_IF_KNOWN };
                 Ok(Entry::Append { time_ms, header: header_of(bytes)?, batch })
+            }
+            TRANSACTION => {
+                let (time_ms, producer_id) = (reader.u64("time")?, reader.i64("producer id")?);
+                let (producer_epoch, number) =
+                    (reader.u32("producer epoch")? as i16, reader.u64("transaction")?);
+                let end = reader.option("end of a transaction", |reader| {
+                    let is_committed = reader.u8("outcome")? != 0;
+                    header_of(reader.rest())?;
+                    Ok(TransactionEnd { is_committed, marker: Bytes::copy_from_slice(reader.rest()) })
+                })?;
+                Ok(Entry::Transaction {
+                    time_ms,
+                    step: TransactionStep { producer_id, producer_epoch, number, end },
+                })
             }
             BEGIN_MOVE => Ok(Entry::BeginMove { number: reader.u32("move")? }),
             TRIM => Ok(Entry::Trim { offset: reader.i64("offset")? }),
@@ -51,15 +69,33 @@ pub(crate) fn is_append(entry: &[u8]) -> bool {
     matches!(entry.first(), Some(&(APPEND | APPEND_IF_KNOWN)))
 }
 
-/// Encodes an append. The batch gets the leader's epoch, which its checksum does not cover.
 pub(crate) fn encode_append(time_ms: u64, leader_epoch: i32, batch: NewBatch<'_>) -> Bytes {
     let mut out = Encoder::with_capacity(9 + batch.bytes.len());
     out.u8(if batch.follows_first { APPEND_IF_KNOWN } else { APPEND });
     out.u64(time_ms);
-    out.raw(&batch.bytes[..RecordBatchHeader::LEADER_EPOCH.start]);
-    out.raw(&leader_epoch.to_be_bytes());
-    out.raw(&batch.bytes[RecordBatchHeader::LEADER_EPOCH.end..]);
+    put_batch(&mut out, leader_epoch, batch.bytes);
     out.into_vec().into()
+}
+
+pub(crate) fn encode_transaction(time_ms: u64, leader_epoch: i32, step: &TransactionStep) -> Bytes {
+    let mut out = Encoder::new();
+    out.u8(TRANSACTION);
+    out.u64(time_ms);
+    out.i64(step.producer_id);
+    out.u32(step.producer_epoch as u32);
+    out.u64(step.number);
+    out.option(step.end.as_ref(), |out, end| {
+        out.u8(end.is_committed.into());
+        put_batch(out, leader_epoch, &end.marker);
+    });
+    out.into_vec().into()
+}
+
+/// Appends a batch with the leader's epoch, which its checksum does not cover.
+fn put_batch(out: &mut Encoder, leader_epoch: i32, batch: &[u8]) {
+    out.raw(&batch[..RecordBatchHeader::LEADER_EPOCH.start]);
+    out.raw(&leader_epoch.to_be_bytes());
+    out.raw(&batch[RecordBatchHeader::LEADER_EPOCH.end..]);
 }
 
 pub(crate) fn encode_begin_move(number: u32) -> Bytes {
@@ -83,6 +119,7 @@ pub(crate) fn encode_outcome(outcome: AppendOutcome) -> Bytes {
         AppendOutcome::Stored(offset) => offset,
         AppendOutcome::OutOfSequence => OUT_OF_SEQUENCE,
         AppendOutcome::OldEpoch => OLD_EPOCH,
+        AppendOutcome::NotInTransaction => NOT_IN_TRANSACTION,
     })
 }
 
@@ -90,6 +127,7 @@ pub(crate) fn decode_outcome(result: &[u8]) -> Result<AppendOutcome, DecodeError
     Ok(match decode_offset(result)? {
         OUT_OF_SEQUENCE => AppendOutcome::OutOfSequence,
         OLD_EPOCH => AppendOutcome::OldEpoch,
+        NOT_IN_TRANSACTION => AppendOutcome::NotInTransaction,
         offset => AppendOutcome::Stored(offset),
     })
 }

@@ -5,7 +5,7 @@ use std::sync::{Arc, Weak, atomic::Ordering};
 use api::{
     Action, AppendOutcome, BatchSelection, Completion, FoundBatches, Logs, NewBatch, NewPartitions,
     PartitionBounds, PartitionLeader, Permit, Resource, Retention, TopicChange, TopicPartition, Topics,
-    on_completion,
+    TransactionStep, on_completion,
 };
 use bytes::Bytes;
 use catalog::{CatalogCommand, partition_placement};
@@ -107,6 +107,26 @@ impl Logs for LogsHandle {
         self.context.post(Event::Append(PendingEntry { group, epoch, entry, completion }));
     }
 
+    fn step_transaction(
+        &self,
+        permit: Permit,
+        group: GroupId,
+        step: TransactionStep,
+        completion: Completion<()>,
+    ) {
+        let leader = permit.check(Action::Write, Resource::StateMachine(group)).and_then(|()| {
+            step.end.as_ref().map(|end| entry::header_of(&end.marker)).transpose()?;
+            self.context.leader(group).ok_or_else(|| Error::busy("the partition has no leader"))
+        });
+        let PartitionLeader { node, epoch, .. } = match leader {
+            Ok(leader) => leader,
+            Err(cause) => return completion.complete(Err(cause)),
+        };
+        let entry = entry::encode_transaction(self.context.env.clock.wall_millis(), epoch, &step);
+        let completion = decoding(completion, |_| Ok(()));
+        self.context.post(Event::Forward(node, PendingEntry { group, epoch, entry, completion }));
+    }
+
     fn barrier(&self, permit: Permit, partition: GroupId, completion: Completion<()>) {
         match self.open(permit, Action::Read, partition) {
             Ok(led) if !led.replica.is_sole_leader.load(Ordering::Acquire) => {
@@ -118,7 +138,12 @@ impl Logs for LogsHandle {
 
     fn bounds(&self, permit: Permit, partition: GroupId) -> Result<PartitionBounds, Error> {
         let LedPartition { log, epoch, .. } = self.open(permit, Action::Read, partition)?;
-        Ok(PartitionBounds { offsets: log.lock().state.offsets.clone(), leader_epoch: epoch })
+        let state = &log.lock().state;
+        Ok(PartitionBounds {
+            offsets: state.offsets.clone(),
+            stable_end: state.stable_end(),
+            leader_epoch: epoch,
+        })
     }
 
     fn read(

@@ -9,7 +9,7 @@
 //! - [`LogsHandle`] takes the requests of protocols, on any thread.
 //! - [`Partitions`] owns the Raft replicas, and decides when files are written and deleted. The event loop runs it.
 //! - `partition_log` is one replica's copy of a partition, with the `partition_state` that all replicas share.
-//!   `producers` recognizes repeated batches.
+//!   `producers` recognizes repeated batches, and `transactions` tracks the open and the aborted transactions.
 //! - `message` defines what nodes tell each other apart from Raft: leaders, and batches for followers that are behind.
 //! - `batch_file` defines the files, and `file_writer` writes them.
 //! - `wal_stream` defines the records in the WAL, and [`RecoveredLogs`] reads everything at the start.
@@ -29,12 +29,13 @@ mod producers;
 mod reader;
 mod recovery;
 mod run;
+mod transactions;
 mod verify;
 mod wal_stream;
 
 pub use batch_file::FOLDER;
 pub use context::{LogsContext, LogsEvent, LogsHost, LogsSettings};
 pub use handle::LogsHandle;
-pub use partitions::Partitions;
+pub use partitions::{NodeRole, Partitions};
 pub use recovery::RecoveredLogs;
 pub use verify::{BatchFileFault, BatchFileVerifier};

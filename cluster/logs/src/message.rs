@@ -4,6 +4,8 @@
 //! message = 1 | leader epoch | nodes in sync                          the sender leads the partition
 //!         | 2 | offset i64                                            asks for the batches from an offset on
 //!         | 3 | requested offset i64 | first offset i64 | runs | 0 or (1 | Raft checkpoint | state)
+//!         | 4 | request | leader epoch | entry                        asks the leader to propose an entry
+//!         | 5 | request | applied u8                                  answers such a request
 //! run     = time of the append | length | batches
 //! ```
 //! Integers are varints unless stated otherwise, and each list begins with its count.
@@ -14,7 +16,7 @@ use core_types::{DecodeError, Decoder, Encoder, NodeId};
 use multi_raft::replica::{Checkpoint, message::GroupMessage};
 
 use crate::{
-    entry,
+    entry::{self, Entry},
     partition_state::PartitionState,
     run::{Place, Run},
 };
@@ -22,6 +24,8 @@ use crate::{
 const LEADER: u8 = 1;
 const FETCH: u8 = 2;
 const FETCHED: u8 = 3;
+const PROPOSE: u8 = 4;
+const PROPOSED: u8 = 5;
 
 #[derive(Debug, PartialEq)]
 pub(crate) enum PartitionMessage {
@@ -35,6 +39,16 @@ pub(crate) enum PartitionMessage {
         offset: i64,
     },
     Fetched(Box<FetchedRuns>),
+    /// Asks the leader of `epoch` to propose a step of a transaction.
+    Propose {
+        request: u64,
+        epoch: i32,
+        entry: Bytes,
+    },
+    Proposed {
+        request: u64,
+        is_applied: bool,
+    },
 }
 
 /// The answer to [`PartitionMessage::Fetch`].
@@ -66,6 +80,16 @@ impl PartitionMessage {
                 out.u8(FETCHED);
                 fetched.encode(&mut out);
             }
+            PartitionMessage::Propose { request, epoch, entry } => {
+                out.u8(PROPOSE);
+                [*request, *epoch as u64].into_iter().for_each(|number| out.varint(number));
+                out.bytes(entry);
+            }
+            PartitionMessage::Proposed { request, is_applied } => {
+                out.u8(PROPOSED);
+                out.varint(*request);
+                out.u8((*is_applied).into());
+            }
         }
         let is_bulk = matches!(self, PartitionMessage::Fetched(_));
         GroupMessage::ForOwner { is_bulk, content: out.into_vec().into() }
@@ -75,16 +99,31 @@ impl PartitionMessage {
         let mut reader = Decoder::new(content);
         let message = match reader.u8("message about a partition")? {
             LEADER => PartitionMessage::Leader {
-                epoch: reader.varint("epoch")?.try_into().map_err(|_| DecodeError("epoch"))?,
+                epoch: take_epoch(&mut reader)?,
                 in_sync: reader.list("nodes", |reader| reader.varint("node").map(NodeId))?,
             },
             FETCH => PartitionMessage::Fetch { offset: reader.i64("offset")? },
             FETCHED => PartitionMessage::Fetched(Box::new(FetchedRuns::decode(content, &mut reader)?)),
+            PROPOSE => {
+                let (request, epoch, entry) =
+                    (reader.varint("request")?, take_epoch(&mut reader)?, reader.bytes("entry")?);
+                // An entry that cannot be applied would stop all replicas.
+                Entry::decode(entry)?;
+                PartitionMessage::Propose { request, epoch, entry: content.slice_ref(entry) }
+            }
+            PROPOSED => PartitionMessage::Proposed {
+                request: reader.varint("request")?,
+                is_applied: reader.u8("result")? != 0,
+            },
             _ => return Err(DecodeError("message about a partition")),
         };
         reader.end("message about a partition")?;
         Ok(message)
     }
+}
+
+fn take_epoch(reader: &mut Decoder<'_>) -> Result<i32, DecodeError> {
+    reader.varint("epoch")?.try_into().map_err(|_| DecodeError("epoch"))
 }
 
 impl FetchedRuns {
@@ -162,6 +201,8 @@ mod tests {
         for message in [
             PartitionMessage::Leader { epoch: 7, in_sync: vec![NodeId(1), NodeId(3)] },
             PartitionMessage::Fetch { offset: 3 },
+            PartitionMessage::Propose { request: 9, epoch: 7, entry: entry::encode_trim(1) },
+            PartitionMessage::Proposed { request: 9, is_applied: true },
             PartitionMessage::Fetched(Box::new(FetchedRuns { requested: 3, first_offset: 5, runs, state })),
         ] {
             let GroupMessage::ForOwner { content, .. } = message.encode() else { panic!("another message") };

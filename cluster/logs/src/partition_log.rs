@@ -9,14 +9,14 @@ use std::{
 
 use api::{
     AppendOutcome, BatchSelection, NewBatch, RecordBatchHeader, Retention, StateChanges, StateMachine,
-    StateStore,
+    StateStore, TransactionStep,
 };
 use bytes::Bytes;
-use core_types::Error;
+use core_types::{DecodeError, Error};
 use tokio::sync::Notify;
 
 use crate::{
-    entry::{Entry, encode_offset, encode_outcome},
+    entry::{Entry, encode_offset, encode_outcome, header_of},
     partition_state::PartitionState,
     run::{Place, Run},
 };
@@ -71,23 +71,44 @@ impl PartitionLog {
     }
 
     fn append(&mut self, time_ms: u64, header: &RecordBatchHeader, batch: NewBatch<'_>) -> AppendOutcome {
-        if let Some(outcome) = self.state.producers.check(header, batch.follows_first) {
+        let PartitionState { producers, transactions, offsets, .. } = &mut self.state;
+        let rejection = match producers.check(header, batch.follows_first) {
+            repeated @ Some(AppendOutcome::Stored(_)) => repeated,
+            other => transactions.check(header).or(other),
+        };
+        if let Some(outcome) = rejection {
             return outcome;
         }
+        producers.record(header, offsets.end, time_ms);
+        transactions.record(header, offsets.end);
+        AppendOutcome::Stored(self.store(time_ms, header, batch.bytes))
+    }
+
+    fn step_transaction(&mut self, time_ms: u64, step: &TransactionStep) -> Result<(), DecodeError> {
+        let marker = step.end.as_ref().map(|end| Ok((header_of(&end.marker)?, &end.marker))).transpose()?;
+        if self.state.transactions.step(step, self.state.offsets.end, time_ms)
+            && let Some((header, marker)) = marker
+        {
+            self.store(time_ms, &header, marker);
+        }
+        Ok(())
+    }
+
+    /// Gives a batch the next offsets. Returns the first one.
+    fn store(&mut self, time_ms: u64, header: &RecordBatchHeader, batch: &[u8]) -> i64 {
         let first_offset = self.state.offsets.end;
         let end_offset = RecordBatchHeader { base_offset: first_offset, ..*header }.end_offset();
         self.state.offsets.end = end_offset;
-        self.state.producers.record(header, first_offset, time_ms);
         if first_offset == self.stored_end {
             // The checksum of a batch does not cover its offset.
-            let mut stored = batch.bytes.to_vec();
+            let mut stored = batch.to_vec();
             stored[..8].copy_from_slice(&first_offset.to_be_bytes());
             let (max_timestamp, bytes, place) =
                 (header.max_timestamp, stored.len(), Place::Memory(stored.into()));
             self.push(Run { first_offset, end_offset, max_timestamp, appended_ms: time_ms, bytes, place });
         }
         self.notify_waiters();
-        AppendOutcome::Stored(first_offset)
+        first_offset
     }
 
     fn push(&mut self, run: Run) {
@@ -101,6 +122,7 @@ impl PartitionLog {
     fn trim(&mut self, offset: i64) -> i64 {
         let offsets = &mut self.state.offsets;
         offsets.start = offset.clamp(offsets.start, offsets.end);
+        self.state.transactions.trim(offsets.start);
         self.drop_runs_before(self.state.offsets.start);
         self.state.offsets.start
     }
@@ -146,6 +168,7 @@ impl PartitionLog {
     pub(crate) fn adopt_stored(&mut self) -> bool {
         let before = self.state.offsets.clone();
         self.state.offsets = before.start.max(self.stored_start())..self.stored_end;
+        self.state.transactions.forget_open();
         before.end < self.stored_end
     }
 
@@ -187,8 +210,13 @@ impl PartitionLog {
     pub(crate) fn select(&self, selection: BatchSelection) -> Vec<Run> {
         let from = |offset| self.runs.range(self.runs.partition_point(|run| run.end_offset <= offset)..);
         let found = match selection {
-            BatchSelection::From { offset, .. } if !self.state.offsets.contains(&offset) => None,
-            BatchSelection::From { offset, max_bytes } => return self.runs_from(offset, max_bytes).1,
+            BatchSelection::From { offset, max_bytes, is_stable } => {
+                let end = if is_stable { self.state.stable_end() } else { self.state.offsets.end };
+                let is_readable = (self.state.offsets.start..end).contains(&offset);
+                let mut runs = if is_readable { self.runs_from(offset, max_bytes).1 } else { Vec::new() };
+                runs.retain(|run| run.first_offset < end);
+                return runs;
+            }
             BatchSelection::AtTime { timestamp, offset } => {
                 from(offset).find(|run| run.max_timestamp >= timestamp)
             }
@@ -226,6 +254,10 @@ impl StateMachine for SharedLog {
         Ok(match Entry::decode(entry)? {
             Entry::Append { time_ms, header, batch } => {
                 encode_outcome(self.lock().append(time_ms, &header, batch))
+            }
+            Entry::Transaction { time_ms, step } => {
+                self.lock().step_transaction(time_ms, &step)?;
+                Bytes::new()
             }
             Entry::BeginMove { number } => {
                 let state = &mut self.lock().state;

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use core_types::{DecodeError, Decoder, Encoder, GroupId};
 
-use crate::producers::Producers;
+use crate::{producers::Producers, transactions::Transactions};
 
 /// The state that all replicas of a partition have after the same entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -12,16 +12,23 @@ pub(crate) struct PartitionState {
     /// Offset of the first record, and of the next one.
     pub(crate) offsets: Range<i64>,
     pub(crate) producers: Producers,
+    pub(crate) transactions: Transactions,
     /// Number of the last move that a leader has worked on. Leaders with an older catalog must not change the members.
     pub(crate) move_number: u32,
 }
 
 impl PartitionState {
+    /// See [`api::PartitionBounds::stable_end`].
+    pub(crate) fn stable_end(&self) -> i64 {
+        self.transactions.stable_end(self.offsets.end).max(self.offsets.start)
+    }
+
     pub(crate) fn encode(&self, out: &mut Encoder) {
         out.i64(self.offsets.start);
         out.i64(self.offsets.end);
         out.u32(self.move_number);
         self.producers.encode(out);
+        self.transactions.encode(out);
     }
 
     pub(crate) fn decode(reader: &mut Decoder<'_>) -> Result<PartitionState, DecodeError> {
@@ -33,6 +40,7 @@ impl PartitionState {
             offsets,
             move_number: reader.u32("move")?,
             producers: Producers::decode(reader)?,
+            transactions: Transactions::decode(reader)?,
         })
     }
 }

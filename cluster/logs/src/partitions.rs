@@ -6,11 +6,13 @@
 //! - `leaders` tells all nodes who leads, and spreads the leaders.
 //! - `catch_up` fetches batches for followers that are behind, and `run_repair` for damaged files.
 //! - `moves` brings the replicas to the nodes that the catalog has chosen.
+//! - `forwarding` passes the steps of transactions to the leaders on other nodes.
 //!
 //! This file admits appends, and writes the records of the replicas to the WAL.
 
 mod catch_up;
 mod flush;
+mod forwarding;
 mod leaders;
 mod lifecycle;
 mod moves;
@@ -35,9 +37,11 @@ use multi_raft::{
 };
 use wal::LogWriter;
 
+pub use self::peers::NodeRole;
 use self::{
     catch_up::CatchUps,
     flush::Files,
+    forwarding::Forwarded,
     leaders::{Leaders, Leadership},
     lifecycle::{Install, Opening},
     moves::Moves,
@@ -77,6 +81,8 @@ pub struct Partitions {
     stalled: BTreeSet<GroupId>,
     /// Partitions whose replicas may need ticks.
     awake: BTreeSet<GroupId>,
+    /// Number of the awake replicas that were leaders at the last tick.
+    awake_leaders: usize,
     /// Partitions without other replicas that are not usable yet.
     recovering: BTreeSet<GroupId>,
     /// Requests that wait until no partition recovers.
@@ -103,6 +109,7 @@ pub struct Partitions {
     catch_ups: CatchUps,
     run_repair: Option<RunRepair>,
     moves: Moves,
+    forwarded: Forwarded,
 }
 
 struct Partition {
@@ -155,6 +162,7 @@ impl Partitions {
             touched: BTreeSet::new(),
             stalled: BTreeSet::new(),
             awake: BTreeSet::new(),
+            awake_leaders: 0,
             recovering: BTreeSet::new(),
             waiters: Vec::new(),
             appends: VecDeque::new(),
@@ -173,6 +181,7 @@ impl Partitions {
             catch_ups: CatchUps::default(),
             run_repair: None,
             moves: Moves::default(),
+            forwarded: Forwarded::default(),
         }
     }
 
@@ -187,6 +196,7 @@ impl Partitions {
                 self.appends.push_back(append);
             }
             Event::Trim(trim) => self.propose(trim),
+            Event::Forward(leader, step) => self.forward(leader, step),
             Event::Barrier(group, completion) => match self.touch(group) {
                 Some(partition) if partition.replica.is_single() => completion.complete(Ok(())),
                 Some(partition) => partition.replica.barrier(completion),
@@ -269,7 +279,7 @@ impl Partitions {
     pub fn stored_batches(&self, group: GroupId) -> Result<api::FoundBatches, Error> {
         let log = &self.replicas.get(&group).ok_or_else(|| Error::not_found("this node has no replica"))?.log;
         let offset = log.lock().state.offsets.start;
-        let selection = api::BatchSelection::From { offset, max_bytes: usize::MAX };
+        let selection = api::BatchSelection::From { offset, max_bytes: usize::MAX, is_stable: false };
         Ok(crate::reader::ReadPlan::new(log, selection).execute(&self.context, group)?)
     }
 
@@ -360,8 +370,15 @@ impl Partitions {
         }
         if !replica.is_single() || !replica.is_leader() {
             self.awake.insert(group);
-            // The awake partitions share the memory for entries that followers may still need.
-            replica.limit_retained_bytes(self.context.settings.file_bytes / self.awake.len());
+            // The awake partitions share the memory for entries that followers may still need. Leaders get most of it,
+            // because a follower that has fetched the state needs all entries that have arrived since.
+            let file_bytes = self.context.settings.file_bytes;
+            let (bytes, sharers) = if replica.is_leader() {
+                (2 * file_bytes, self.awake_leaders)
+            } else {
+                (file_bytes / 4, self.awake.len())
+            };
+            replica.limit_retained_bytes(bytes / sharers.max(1));
         }
         if let Some(source) = replica.take_state_source() {
             self.catch_ups.request(group, source);

@@ -11,9 +11,9 @@ use core_types::{DecodeError, Decoder, Encoder};
 /// Number of batches that are remembered for each producer.
 const REMEMBERED_BATCHES: usize = 5;
 /// Time after which an idle producer is forgotten, in milliseconds: one day.
-const PRODUCER_EXPIRY_MS: u64 = 86_400_000;
+pub(crate) const PRODUCER_EXPIRY_MS: u64 = 86_400_000;
 /// Maximum number of producers of a partition. A further one replaces the producer that was idle longest.
-const MAX_PRODUCERS: usize = 5000;
+pub(crate) const MAX_PRODUCERS: usize = 5000;
 
 /// The last batches of the producers of one partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

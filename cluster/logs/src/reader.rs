@@ -1,7 +1,5 @@
 //! Reads batches of a partition, from memory and from files.
 
-use std::ops::Range;
-
 use api::{BatchSelection, FoundBatches, RecordBatchHeader};
 use bytes::Bytes;
 use core_types::GroupId;
@@ -12,14 +10,28 @@ use crate::{context::LogsContext, partition_log::SharedLog, run::Run};
 /// The runs that a read needs, as the partition knew them at one moment.
 pub(crate) struct ReadPlan {
     selection: BatchSelection,
-    offsets: Range<i64>,
+    /// The result without its batches.
+    found: FoundBatches,
     runs: Vec<Run>,
 }
 
 impl ReadPlan {
     pub(crate) fn new(log: &SharedLog, selection: BatchSelection) -> ReadPlan {
         let log = log.lock();
-        ReadPlan { selection, offsets: log.state.offsets.clone(), runs: log.select(selection) }
+        let (state, runs) = (&log.state, log.select(selection));
+        let aborted = match (selection, runs.last()) {
+            (BatchSelection::From { offset, is_stable: true, .. }, Some(last)) => {
+                state.transactions.aborted_within(offset, last.end_offset)
+            }
+            _ => Vec::new(),
+        };
+        let found = FoundBatches {
+            offsets: state.offsets.clone(),
+            stable_end: state.stable_end(),
+            aborted,
+            ..Default::default()
+        };
+        ReadPlan { selection, found, runs }
     }
 
     pub(crate) fn needs_disk(&self) -> bool {
@@ -28,12 +40,19 @@ impl ReadPlan {
 
     /// Reads the runs. Fails with [`DiskError::NotFound`] if a file was deleted since the plan was made.
     pub(crate) fn execute(self, context: &LogsContext, group: GroupId) -> Result<FoundBatches, DiskError> {
-        let mut found = FoundBatches { offsets: self.offsets, ..FoundBatches::default() };
+        let mut found = self.found;
+        let is_stable = matches!(self.selection, BatchSelection::From { is_stable: true, .. });
+        let end = if is_stable { found.stable_end } else { found.offsets.end };
         for (index, run) in self.runs.iter().enumerate() {
-            let bytes = context.read_run(group, run)?;
+            let mut bytes = context.read_run(group, run)?;
+            if run.end_offset > end {
+                let batches = RecordBatchHeader::split(bytes.clone())
+                    .take_while(|(header, _)| header.base_offset < end);
+                bytes.truncate(batches.map(|(header, _)| header.length).sum());
+            }
             let (piece, end_offset) = match self.selection {
                 _ if index > 0 => (bytes, run.end_offset),
-                BatchSelection::From { offset, max_bytes } => {
+                BatchSelection::From { offset, max_bytes, .. } => {
                     cut(bytes, |header| header.end_offset() > offset, max_bytes)
                 }
                 BatchSelection::AtTime { timestamp, offset } => {
@@ -42,7 +61,7 @@ impl ReadPlan {
                 BatchSelection::Latest => cut(bytes, |header| header.max_timestamp == run.max_timestamp, 0),
             };
             found.pieces.push(piece);
-            found.has_more = end_offset < found.offsets.end;
+            found.has_more = end_offset < end;
         }
         Ok(found)
     }

@@ -167,10 +167,11 @@ impl Node {
     }
 
     /// Tells the other nodes whether this node serves CQL clients, and they tell their own clients. Returns whether
-    /// this node has served clients before.
+    /// this node has served clients before. After `false`, it hands over the partitions that it leads.
     pub fn announce_service(&self, serves_clients: bool) -> bool {
         let context = &self.node_core.context;
         let has_served = context.serves_clients.swap(serves_clients, Ordering::Relaxed);
+        context.is_drained.fetch_or(!serves_clients, Ordering::Relaxed);
         context.post(Event::SendHeartbeats);
         has_served
     }

@@ -37,6 +37,8 @@ pub(crate) struct NodeContext {
     pub(crate) connected_starts: ConnectedStarts,
     /// True if this node serves CQL clients. Heartbeats tell the other nodes.
     pub(crate) serves_clients: AtomicBool,
+    /// `true` once this node has ended its service of clients for good.
+    pub(crate) is_drained: AtomicBool,
     /// True if the disk had no space for another segment of the log at the last tick.
     pub(crate) is_disk_full: AtomicBool,
     /// True as soon as the catalog has rejected the registration of this node.
@@ -86,6 +88,7 @@ impl NodeContext {
             maintenance,
             connected_starts: ConnectedStarts::default(),
             serves_clients: AtomicBool::new(false),
+            is_drained: AtomicBool::new(false),
             is_disk_full: AtomicBool::new(false),
             was_rejected: AtomicBool::new(false),
             partitions_bytes: AtomicUsize::new(0),

@@ -19,7 +19,7 @@ use std::{
 use api::{CATALOG_GROUP, Completion, TopicPartition};
 use bytes::Bytes;
 use core_types::{Error, GroupId, Lsn, NodeId, StreamId};
-use logs::{LogsEvent, Partitions};
+use logs::{LogsEvent, NodeRole, Partitions};
 use multi_raft::{
     TICK,
     failure_detector::PeerStatus,
@@ -278,7 +278,10 @@ impl EventLoop {
             }
         }
         awake.into_iter().for_each(|group| self.pump(group));
-        self.partitions.tick(self.groups.get(&CATALOG_GROUP).is_some_and(RaftReplica::is_leader));
+        self.partitions.tick(NodeRole {
+            leads_catalog: self.groups.get(&CATALOG_GROUP).is_some_and(RaftReplica::is_leader),
+            is_drained: self.context.is_drained.load(Ordering::Relaxed),
+        });
         self.advance_partitions();
         self.send();
     }

@@ -54,7 +54,7 @@ fn describe(message: &GroupMessage) -> String {
         GroupMessage::ForOwner { is_bulk: true, content } => {
             format!("fetched batches, {} bytes", content.len())
         }
-        GroupMessage::ForOwner { .. } => "announcement of the leader, or request for batches".to_owned(),
+        GroupMessage::ForOwner { .. } => "announcement of the leader, or another short message".to_owned(),
         GroupMessage::Quiesce { term, index } => {
             format!("every member has entry {index}, term {term}: the group can quiesce")
         }

@@ -10,9 +10,6 @@ use crate::{
     records::{self, APPEND_TIME},
 };
 
-/// Flags in the attributes of a batch.
-const TRANSACTIONAL: u16 = 0x10;
-const CONTROL: u16 = 0x20;
 /// Positions in a batch. The version is at the same place in all formats.
 const LENGTH_AT: usize = 8;
 const VERSION_AT: usize = 16;
@@ -23,6 +20,7 @@ const MAX_TIMESTAMP_AT: usize = 35;
 pub(crate) struct BatchRules {
     pub(crate) max_bytes: usize,
     pub(crate) allows_zstd: bool,
+    pub(crate) allows_transaction: bool,
     /// Codec that replaces that of the producer.
     pub(crate) codec: Option<u16>,
     /// Time that replaces the producer's timestamps, in milliseconds since 1970.
@@ -109,10 +107,13 @@ fn check_header(header: &RecordBatchHeader, rules: BatchRules) -> Result<(), Kaf
     let codec = compression::codec(header.attributes);
     let (code, why) = if header.records <= 0 || header.last_offset_delta != header.records - 1 {
         (ErrorCode::InvalidRecord, "the number of records does not match the offsets of the batch")
-    } else if header.attributes & CONTROL != 0 {
+    } else if header.attributes & RecordBatchHeader::CONTROL != 0 {
         (ErrorCode::InvalidRecord, "clients may not write control records")
-    } else if header.attributes & TRANSACTIONAL != 0 {
-        (ErrorCode::InvalidTxnState, "transactions are not supported yet")
+    } else if header.attributes & RecordBatchHeader::TRANSACTIONAL != 0 && !rules.allows_transaction {
+        (
+            ErrorCode::InvalidTxnState,
+            "the batch belongs to a transaction, but the request has no transactional id",
+        )
     } else if header.producer_id >= 0 && (header.base_sequence < 0 || header.producer_epoch < 0) {
         (ErrorCode::InvalidRecord, "the batch has a producer id, but no sequence number or epoch")
     } else if codec > compression::ZSTD || (codec == compression::ZSTD && !rules.allows_zstd) {

@@ -1,6 +1,7 @@
 //! The client of a connection: its login, and its permissions on topics and consumer groups.
 //!
-//! The resources are `data:kafka:topic/NAME` and `data:kafka:group/NAME`. Any permission lets a client see one.
+//! The resources are `data:kafka:topic/NAME`, `data:kafka:group/NAME` and `data:kafka:transaction/NAME`. Any permission
+//! lets a client see one.
 
 use std::{
     net::IpAddr,
@@ -44,11 +45,12 @@ pub(crate) enum SaslStep {
     Done,
 }
 
-/// A topic or a consumer group, by its name.
+/// A topic, a consumer group or a transactional id, by its name.
 #[derive(Clone, Copy)]
 pub(crate) enum Target<'a> {
     Topic(&'a str),
     Group(&'a str),
+    Transaction(&'a str),
 }
 
 impl Target<'_> {
@@ -56,6 +58,7 @@ impl Target<'_> {
         let key = match self {
             Target::Topic(name) => format!("topic/{name}"),
             Target::Group(name) => format!("group/{name}"),
+            Target::Transaction(name) => format!("transaction/{name}"),
         };
         ResourceName::Data(NAME.to_owned(), KeyInterval::single(key.as_bytes()))
     }
@@ -137,6 +140,7 @@ impl Client {
         let code = match target {
             Target::Topic(_) => ErrorCode::TopicAuthorizationFailed,
             Target::Group(_) => ErrorCode::GroupAuthorizationFailed,
+            Target::Transaction(_) => ErrorCode::TransactionalIdAuthorizationFailed,
         };
         let checked = authorizer.check(&lock(&self.principal), permission, &target.resource());
         checked.map_err(|error| KafkaError::new(code, error.message))

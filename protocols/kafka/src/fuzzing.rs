@@ -74,7 +74,13 @@ fn batch(bytes: &[u8]) -> bool {
     }
     // The first byte, which the server does not read, chooses the codec of the topic.
     let codec = batch.first().map(|&byte| u16::from(byte)).filter(|codec| *codec <= compression::ZSTD);
-    let rules = BatchRules { max_bytes: 1 << 20, allows_zstd: true, codec, append_time: None };
+    let rules = BatchRules {
+        max_bytes: 1 << 20,
+        allows_zstd: true,
+        allows_transaction: true,
+        codec,
+        append_time: None,
+    };
     let Ok(stored) = batch_check::check(&batch, rules) else { return false };
     assert_eq!(batch_check::check(&stored, rules).ok(), Some(stored.clone()));
     let header = RecordBatchHeader::parse(&stored).expect("a checked batch has a header");

@@ -3,7 +3,8 @@
 //! - `connection` splits the bytes of a client into requests, and answers them in order.
 //! - `ops` lists the APIs with their versions, and executes them. `messages` defines their fields.
 //! - `batch_check` and `records` look into record batches.
-//! - `groups` coordinates consumer groups, and stores their offsets in a Raft group.
+//! - `groups` coordinates consumer groups and transactions, and stores them in a Raft group.
+//! - `markers` tells partitions of the transactions.
 
 #[macro_use]
 mod wire;
@@ -18,6 +19,7 @@ mod first_batches;
 #[doc(hidden)]
 pub mod fuzzing;
 mod groups;
+mod markers;
 mod messages;
 mod ops;
 mod records;

@@ -8,5 +8,6 @@ mod groups;
 mod offsets;
 mod records;
 mod topics;
+mod transactions;
 
-pub(crate) use self::{connection::*, groups::*, offsets::*, records::*, topics::*};
+pub(crate) use self::{connection::*, groups::*, offsets::*, records::*, topics::*, transactions::*};

@@ -12,6 +12,7 @@ mod membership;
 mod metadata;
 mod offsets;
 mod produce;
+mod transactions;
 
 use std::{ops::RangeInclusive, sync::Arc};
 
@@ -78,8 +79,12 @@ apis! {
     19, "CreateTopics", 2..=7, 5, admin::create_topics;
     20, "DeleteTopics", 1..=6, 4, admin::delete_topics;
     21, "DeleteRecords", 0..=2, 2, admin::delete_records;
-    22, "InitProducerId", 0..=5, 2, produce::init_producer_id;
+    22, "InitProducerId", 0..=5, 2, transactions::init_producer_id;
     23, "OffsetForLeaderEpoch", 2..=4, 4, list_offsets::offset_for_leader_epoch;
+    24, "AddPartitionsToTxn", 0..=5, 3, transactions::add_partitions_to_txn;
+    25, "AddOffsetsToTxn", 0..=4, 3, transactions::add_offsets_to_txn;
+    26, "EndTxn", 0..=5, 3, transactions::end_txn;
+    28, "TxnOffsetCommit", 0..=5, 3, transactions::txn_offset_commit;
     32, "DescribeConfigs", 1..=4, 4, admin::describe_configs;
     33, "AlterConfigs", 0..=2, 2, admin::alter_configs;
     36, "SaslAuthenticate", 0..=2, 2, login::sasl_authenticate;

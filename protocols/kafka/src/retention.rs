@@ -44,5 +44,6 @@ pub(crate) async fn run_retention(service: &Service) {
         }
         logs.free_space();
         service.coordinator.remove_expired(&topics, settings.offsets_retention_ms).await;
+        service.coordinator.remove_expired_transactions().await;
     }
 }

@@ -15,13 +15,14 @@ use crate::{
     client::all_data,
     connection::KafkaConnectionHandler,
     groups::{GroupCoordinator, GroupStore},
+    markers::run_transactions,
     ops::Counters,
     retention::run_retention,
     service::Service,
     settings::Settings,
 };
 
-/// Raft group of the consumer groups.
+/// Raft group of the consumer groups and the transactions.
 const GROUP: GroupId = GroupId(3);
 
 /// The protocol, as the server sees it.
@@ -80,14 +81,15 @@ impl ProtocolServer for KafkaServer {
         vec![Box::new(self.groups.clone())]
     }
 
-    /// Removes old records and offsets, and ends the sessions of silent members.
+    /// Removes old records and offsets, and ends the sessions of silent members and the transactions of silent producers.
     fn run_background(self: Arc<Self>, host: ProtocolHost, mut shutdown: Shutdown) -> BoxFuture<()> {
-        let service = self.service(host, shutdown.clone());
+        let service = Arc::new(self.service(host, shutdown.clone()));
         Box::pin(async move {
             runtime::select! {
                 () = shutdown.wait() => service.coordinator.stop(),
                 () = service.coordinator.run_timers() => {}
                 () = run_retention(&service) => {}
+                () = run_transactions(&service) => {}
             }
         })
     }

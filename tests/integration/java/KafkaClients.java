@@ -1,5 +1,5 @@
-// Uses Kafka's own clients with their default settings: the admin client, the idempotent producer with each codec, and
-// a consumer group. The argument is the address of the server.
+// Uses Kafka's own clients with their default settings: the admin client, the idempotent producer with each codec, a
+// consumer group, and transactions. The argument is the address of the server.
 
 import java.time.Duration;
 import java.util.*;
@@ -47,6 +47,38 @@ public class KafkaClients {
         }
     }
 
+    /** Copies records to another partition in transactions, with the offsets of a member. Every second one is aborted. */
+    static void copyExactlyOnce(String server) {
+        Map<String, Object> writing = Map.of("bootstrap.servers", server, "transactional.id", "copier");
+        Map<String, Object> reading = Map.of("bootstrap.servers", server, "group.id", "g", "enable.auto.commit", false,
+            "isolation.level", "read_committed", "auto.offset.reset", "earliest");
+        try (var producer = new KafkaProducer<>(writing, new StringSerializer(), new StringSerializer());
+             var consumer = new KafkaConsumer<>(reading, new StringDeserializer(), new StringDeserializer())) {
+            consumer.subscribe(List.of("java"));
+            while (consumer.assignment().isEmpty()) {
+                consumer.poll(Duration.ofMillis(100));
+            }
+            producer.initTransactions();
+            for (int number = 0; number < 5; number++) {
+                producer.beginTransaction();
+                producer.send(new ProducerRecord<>("java", 0, "key", "copy " + number));
+                producer.sendOffsetsToTransaction(Map.of(PARTITION, new OffsetAndMetadata(number)), consumer.groupMetadata());
+                producer.flush();
+                if (number % 2 == 0) {
+                    producer.commitTransaction();
+                } else {
+                    producer.abortTransaction();
+                }
+            }
+            var copies = new ArrayList<String>();
+            while (copies.size() < 3) {
+                consumer.poll(Duration.ofSeconds(1)).forEach(record -> copies.add(record.value()));
+            }
+            expect(copies, List.of("copy 0", "copy 2", "copy 4"));
+            expect(consumer.committed(Set.of(PARTITION)).get(PARTITION).offset(), 4L);
+        }
+    }
+
     public static void main(String[] arguments) throws Exception {
         String server = arguments[0];
         try (var admin = Admin.create(Map.of("bootstrap.servers", server))) {
@@ -63,6 +95,7 @@ public class KafkaClients {
             consume(server, 0, 230);
             consume(server, 230, 270);
             expect(admin.listConsumerGroupOffsets("g").partitionsToOffsetAndMetadata().get().get(PARTITION).offset(), 500L);
+            copyExactlyOnce(server);
             expect(admin.describeConsumerGroups(List.of("g")).all().get().get("g").groupState().toString(), "Empty");
             expect(admin.listGroups().all().get().size(), 1);
             admin.deleteConsumerGroups(List.of("g")).all().get();

@@ -14,7 +14,9 @@ BROKER = os.environ["HOLDFAST_KAFKA"]
 def settings(**options):
     """Returns the settings of a client. Underscores in the names stand for dots."""
     named = {name.replace("_", "."): value for name, value in options.items()}
-    return {"bootstrap.servers": BROKER, "reconnect.backoff.max.ms": 200, "log_level": 0, **named}
+    # If librdkafka 2.16 starts over after all brokers were down, it keeps waiting for its former group coordinator.
+    recovery = {"reconnect.backoff.max.ms": 200, "metadata.recovery.strategy": "none"}
+    return {"bootstrap.servers": BROKER, "log_level": 0, **recovery, **named}
 
 
 def admin(**options):

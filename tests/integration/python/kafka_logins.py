@@ -6,7 +6,7 @@ import sys
 
 from checks import expect, say, wait_for_line
 from kafka_checks import admin, consumer, create, fails, produce, receive
-from kafka_wire import Connection, api_names, creation, encode, errors, find, join, requests
+from kafka_wire import Connection, api_names, creation, encode, errors, find, join, requests, transaction_requests
 
 ADMIN, PASSWORD = sys.argv[1:]
 
@@ -23,12 +23,14 @@ member = {"GroupId": "secret", "MemberId": "m"}
 all_requests = {
     **requests("secret", topic_id, "secret"), "CreateTopics": creation("other"), "DeleteTopics": {"Topics": [{"Name": "secret"}]},
     "JoinGroup": join("secret"), "SyncGroup": member, "Heartbeat": member, "LeaveGroup": member, "DeleteGroups": {"GroupsNames": ["secret"]},
+    **transaction_requests("secret", "secret", {"ProducerId": 1, "ProducerEpoch": 0}),
 }
 expect(errors(root.call("OffsetCommit", 8, **all_requests["OffsetCommit"])), set())
 names = api_names()
 newest = {names[api["ApiKey"]]: api["MaxVersion"] for api in Connection().call("ApiVersions", 3)["ApiKeys"]}
 expect(set(newest) - set(all_requests), {"SaslHandshake", "SaslAuthenticate"}, "APIs that this test does not know")
 del all_requests["ApiVersions"]
+newest["AddPartitionsToTxn"] = 3
 
 ann, _ = log_in("ann")
 for api, fields in all_requests.items():
@@ -37,8 +39,9 @@ for api, fields in all_requests.items():
     if api in ["DescribeCluster", "InitProducerId", "ListGroups"]:
         assert not errors(response) and "secret" not in str(response), response
     else:
-        assert errors(response) in [{29}, {30}], (api, response)
+        assert errors(response) in [{29}, {30}, {53}], (api, response)
 expect(ann.call("Metadata", 12)["Topics"], [])
+expect(errors(ann.call("InitProducerId", 5, TransactionalId="t", TransactionTimeoutMs=9000)), {53})
 wrong, codes = log_in("ann", "wrong")
 expect((codes, wrong.frame()), ({58}, None))
 expect(errors(Connection().call("SaslHandshake", 1, Mechanism="GSSAPI")), {33})

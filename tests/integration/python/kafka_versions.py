@@ -5,7 +5,7 @@ import struct
 
 from checks import expect, say
 from kafka.record.util import calc_crc32c
-from kafka_wire import Connection, api_names, batch, creation, definition, encode, errors, find, join, requests, versions
+from kafka_wire import Connection, api_names, batch, creation, definition, encode, errors, find, join, requests, transaction_requests, versions
 
 wire, names = Connection(), api_names()
 announced = {names[api["ApiKey"]]: range(api["MinVersion"], api["MaxVersion"] + 1) for api in wire.call("ApiVersions", 4)["ApiKeys"]}
@@ -29,7 +29,11 @@ def call(api, version, connection=wire, **fields):
 
 topic_id = find(call("CreateTopics", 7, **creation("t")), "TopicId")[0]
 valid = requests("t", topic_id, "g")
+call("CreateTopics", 7, **creation("marked"))
 for version in range(19):
+    producer = call("InitProducerId", version, TransactionalId="t", TransactionTimeoutMs=9000)
+    for api, fields in transaction_requests("marked", "tg", producer).items():
+        call(api, min(version, 3) if api == "AddPartitionsToTxn" else version, **fields)
     call("CreateTopics", version, **creation("gone"))
     call("DeleteTopics", version, TopicNames=["gone"], Topics=[{"Name": "gone"}])
     responses = {api: call(api, version, **fields) for api, fields in valid.items()}
@@ -52,6 +56,10 @@ for version in range(19):
         expect(login.send(b"\0user\0password").frame(), b"")
     else:
         call("SaslAuthenticate", version - 1, login, AuthBytes=b"\0user\0password")
+# Only brokers may send the newest versions of this API.
+for version in (4, 5):
+    expect(errors(wire.call("AddPartitionsToTxn", version, Transactions=[{}])), {31})
+    tested.add(("AddPartitionsToTxn", version))
 expect(tested, {(api, version) for api, supported in announced.items() for version in supported})
 
 
@@ -86,6 +94,16 @@ for what, records, code in [
 expect((produce(batch([b"a"]), "unknown"), produce(batch([b"a"]), acks=2)), ((3, -1), (21, -1)))
 sequences = [(1, 0), (1, 2), (1, 0), (1, 5), (0, 4), (1, 4)]
 expect([produce(batch([b"a", b"b"], 5, *sequence)) for sequence in sequences], [(0, 19), (0, 21), (0, 19), (45, -1), (47, -1), (0, 23)])
+
+# A partition takes the batches of a transaction only while it is open there.
+producer = call("InitProducerId", 5, TransactionalId="t", TransactionTimeoutMs=9000)
+steps = transaction_requests("marked", "tg", producer)
+for sequence, (api, code) in enumerate([("AddPartitionsToTxn", 0), ("EndTxn", 48)]):
+    call(api, 3, **steps[api])
+    data = [{"Index": 0, "Records": batch([b"a"], producer["ProducerId"], producer["ProducerEpoch"], sequence, True)}]
+    expect(find(wire.call("Produce", 9, TransactionalId="t", Acks=-1, TopicData=[{"Name": "marked", "PartitionData": data}]), "ErrorCode"), [code])
+expect(errors(wire.call("InitProducerId", 5, TransactionalId="t", TransactionTimeoutMs=1 << 30)), {50})
+expect(errors(wire.call("AddPartitionsToTxn", 3, **transaction_requests("unknown", "tg", producer)["AddPartitionsToTxn"])), {3})
 
 future = bytearray(encode("ApiVersions", 4))
 future[3] = 99

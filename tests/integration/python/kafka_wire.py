@@ -19,7 +19,14 @@ NUMBERS = {"bool": "?", "int8": "b", "int16": ">h", "int32": ">i", "int64": ">q"
 
 @functools.cache
 def definition(name):
-    return json.loads(re.sub(r"(?m)^\s*//.*$", "", (DEFINITIONS / f"{name}.json").read_text()))
+    message = json.loads(re.sub(r"(?m)^\s*//.*$", "", (DEFINITIONS / f"{name}.json").read_text()))
+    shared = {"[]" + struct["name"]: struct["fields"] for struct in message.get("commonStructs", [])}
+
+    def resolve(field):
+        fields = field.get("fields", shared.get(field["type"]))
+        return {**field, "fields": [resolve(inner) for inner in fields]} if fields is not None else field
+
+    return resolve(message)
 
 
 def api_names():
@@ -56,7 +63,7 @@ class Codec:
     def encode(self, field, kind, value):
         """Encodes a value. None stands for null if the field allows it, and otherwise for the default."""
         if kind in NUMBERS:
-            default = b"" if kind == "uuid" else int(str(field.get("default", 0)).replace("true", "1").replace("false", "0"), 0)
+            default = b"" if kind == "uuid" else int(str(field.get("default", 0)).lower().replace("true", "1").replace("false", "0"), 0)
             return struct.pack(NUMBERS[kind], default if value is None else value)
         form = ">h" if kind == "string" else ">i"
         if value is None and self.is_nullable(field):
@@ -145,7 +152,7 @@ def find(message, name):
 
 
 def errors(response):
-    return set(find(response, "ErrorCode")) - {0}
+    return set(find(response, "ErrorCode") + find(response, "PartitionErrorCode")) - {0}
 
 
 def batch(values, producer=-1, epoch=-1, sequence=-1, is_transactional=False):
@@ -182,6 +189,18 @@ def requests(topic, topic_id, group):
         "DescribeGroups": {"Groups": [group]},
         "ListGroups": {},
         "OffsetDelete": {"GroupId": group, "Topics": [{**named, "Partitions": [{"PartitionIndex": 0}]}]},
+    }
+
+
+def transaction_requests(topic, group, producer):
+    """Returns the requests of one transaction, in their order. `producer` is the response to InitProducerId."""
+    fields = {"TransactionalId": "t", "ProducerId": producer["ProducerId"], "ProducerEpoch": producer["ProducerEpoch"]}
+    topics = [{"Name": topic, "Partitions": [0]}]
+    return {
+        "AddPartitionsToTxn": {**{f"V3AndBelow{name}": value for name, value in fields.items()}, "V3AndBelowTopics": topics},
+        "AddOffsetsToTxn": {**fields, "GroupId": group},
+        "TxnOffsetCommit": {**fields, "GroupId": group, "Topics": [{"Name": topic, "Partitions": [{}]}]},
+        "EndTxn": {**fields, "Committed": True},
     }
 
 

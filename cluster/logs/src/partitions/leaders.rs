@@ -130,7 +130,7 @@ impl Partitions {
         self.leaders.first_elections.push_back((self.ticks, group));
     }
 
-    pub(super) fn tick_leaders(&mut self) {
+    pub(super) fn tick_leaders(&mut self, is_drained: bool) {
         // The other nodes may have created their replicas only after the last request.
         let mut elections = std::mem::take(&mut self.leaders.first_elections);
         elections.retain(|(created, group)| {
@@ -146,7 +146,7 @@ impl Partitions {
         self.leaders.last_announced = groups.get(PARTITIONS_PER_ROUND - 1).copied();
         self.announce(&groups, self.live_nodes.iter().copied().collect());
         let cluster = self.context.published.cluster();
-        if !cluster.local_node().is_some_and(api::NodeDescriptor::takes_partitions) {
+        if is_drained || !cluster.local_node().is_some_and(api::NodeDescriptor::takes_partitions) {
             // The node is leaving, or clients cannot reach it. The next round tries again.
             let _ = self.transfer_leaderships();
         } else if self.ticks >= self.leaders.resigned_until.max(START_TICKS) && self.wal.stats().has_reserve {

@@ -15,6 +15,15 @@ use crate::{entry, message::PartitionMessage};
 /// Number of ticks between two rounds of the work that concerns all partitions: half a second.
 pub(super) const ROUND_TICKS: u64 = 10;
 
+/// The part of a node's state that decides which work it does for the partitions.
+#[derive(Clone, Copy, Debug)]
+pub struct NodeRole {
+    /// `true` if the node plans the moves of all partitions.
+    pub leads_catalog: bool,
+    /// `true` if the node serves no clients any more, and so must lead no partitions.
+    pub is_drained: bool,
+}
+
 /// Returns the tag of the answers of a replica. See [`Partitions::is_current`].
 fn tag_of(added_by: u32) -> Bytes {
     if added_by == 0 { Bytes::new() } else { Bytes::copy_from_slice(&added_by.to_le_bytes()) }
@@ -55,9 +64,15 @@ impl Partitions {
                 Ok(PartitionMessage::Fetch { offset }) => self.serve_fetch(from, group, offset),
                 Ok(PartitionMessage::Fetched(fetched)) if self.continue_run_repair(group, &fetched) => {}
                 Ok(PartitionMessage::Fetched(fetched)) => self.continue_catch_up(from, group, *fetched),
+                Ok(PartitionMessage::Propose { request, epoch, entry }) => {
+                    self.propose_for((from, request), group, epoch, entry)
+                }
+                Ok(PartitionMessage::Proposed { request, is_applied }) => {
+                    self.on_proposed(request, is_applied)
+                }
                 Err(error) => tracing::warn!("cannot decode a message from node {from}: {error}"),
             },
-            // Partitions use neither forwarded requests nor snapshots.
+            // The replicas of partitions neither forward requests nor transfer snapshots.
             _ => {}
         }
     }
@@ -114,10 +129,11 @@ impl Partitions {
     }
 
     /// Runs one tick, which stands for 50 ms. The caller must call [`Partitions::advance`] afterwards.
-    pub fn tick(&mut self, leads_catalog: bool) {
+    pub fn tick(&mut self, NodeRole { leads_catalog, is_drained }: NodeRole) {
         self.ticks += 1;
         self.follow_live_nodes();
         let (local, is_round) = (self.local(), self.ticks.is_multiple_of(ROUND_TICKS));
+        self.awake_leaders = 0;
         for group in mem::take(&mut self.awake) {
             let Some(partition) =
                 self.replicas.get_mut(&group).filter(|partition| partition.install.is_none())
@@ -127,6 +143,7 @@ impl Partitions {
             let is_awake =
                 partition.replica.tick_among(|node| node == local || self.live_nodes.contains(&node));
             if is_awake {
+                self.awake_leaders += usize::from(partition.replica.is_leader());
                 self.awake.insert(group);
                 self.touched.insert(group);
             }
@@ -134,8 +151,9 @@ impl Partitions {
                 self.check_followers(group);
             }
         }
-        self.tick_leaders();
+        self.tick_leaders(is_drained);
         self.tick_run_repair();
+        self.tick_forwarded();
         self.continue_moves();
         if is_round && leads_catalog {
             self.plan_moves();

@@ -127,7 +127,8 @@ impl TestNode {
         let offsets = self.read(group, BatchSelection::Latest).unwrap().offsets;
         let mut offset = offsets.start;
         while offset < offsets.end {
-            let found = self.read(group, BatchSelection::From { offset, max_bytes: 1000 }).unwrap();
+            let found =
+                self.read(group, BatchSelection::From { offset, max_bytes: 1000, is_stable: false }).unwrap();
             assert!(!found.pieces.is_empty());
             for (header, stored) in found.pieces.into_iter().flat_map(RecordBatchHeader::split) {
                 assert_eq!(without_epoch(&stored), batch(group, offset / RECORDS), "offset {offset}");
@@ -344,7 +345,9 @@ fn damaged_and_missing_files_are_reported_and_never_read() {
     let first = files(&disk).remove(0);
     sim.flip_bit(&first, 100, 0).unwrap();
     let read = |offset| {
-        node.read(group, BatchSelection::From { offset, max_bytes: 1 }).map(drop).map_err(|error| error.kind)
+        node.read(group, BatchSelection::From { offset, max_bytes: 1, is_stable: false })
+            .map(drop)
+            .map_err(|error| error.kind)
     };
     assert_eq!((read(0), read(100)), (Err(ErrorKind::Corrupt), Ok(())));
     node.0.stop().unwrap();

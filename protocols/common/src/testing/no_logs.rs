@@ -37,6 +37,10 @@ impl Logs for NoLogs {
         completion.complete(rejection());
     }
 
+    fn step_transaction(&self, _: Permit, _: GroupId, _: api::TransactionStep, completion: Completion<()>) {
+        completion.complete(rejection());
+    }
+
     fn barrier(&self, _: Permit, _: GroupId, completion: Completion<()>) {
         completion.complete(rejection());
     }

@@ -3,7 +3,7 @@
 //! A decision and its proposal are made under one lock, so the log has the changes in the order of the decisions.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
@@ -17,7 +17,8 @@ use tokio::sync::Notify;
 
 use super::{
     group::{Group, Now},
-    store::{Change, CommittedOffset, GroupStore, PartitionKey, StoredGroup},
+    store::{self, Change, CommittedOffset, GroupStore, PartitionKey, StoredGroup},
+    transaction::{Stage, Transaction, TransactionChange, TransactionStatus},
 };
 use crate::errors::ErrorCode;
 
@@ -131,12 +132,12 @@ impl GroupCoordinator {
         deferred_wakeups::coalesce_wakeups(|| act(&mut self.lock()))
     }
 
-    fn propose(&self, group_id: &str, change: &Change) -> CompletionFuture<Bytes> {
-        let proposal = Proposal {
-            entry: change.entry(group_id),
-            frees_memory: change.frees_memory(),
-            leader_only: true,
-        };
+    fn propose(&self, group_id: &str, change: Change) -> CompletionFuture<Bytes> {
+        self.propose_entry(change.frees_memory(), change.entry(group_id))
+    }
+
+    fn propose_entry(&self, frees_memory: bool, entry: Bytes) -> CompletionFuture<Bytes> {
+        let proposal = Proposal { entry, frees_memory, leader_only: true };
         let (completion, applied) = completion();
         self.raft_group.propose(&Principal::Node, proposal, completion);
         applied
@@ -145,7 +146,7 @@ impl GroupCoordinator {
     /// Proposes the generation of a group, if it has changed.
     fn store_generation(self: &Arc<Self>, term: u64, id: &str, group: &mut Group) {
         let Some(generation) = group.take_generation(self.clock.wall_millis()) else { return };
-        let applied = self.propose(id, &Change::SetGeneration(generation));
+        let applied = self.propose(id, Change::SetGeneration(generation));
         let (coordinator, id) = (self.clone(), id.to_owned());
         runtime::task::spawn(async move {
             let is_stored = applied.await.is_ok();
@@ -193,6 +194,63 @@ impl GroupCoordinator {
                 active.groups.iter().map(|(id, group)| id.len() + group.memory_bytes()).sum();
             !active.groups.is_empty()
         })
+    }
+
+    /// Changes a transaction durably. Fails unless this node is the coordinator.
+    pub(crate) async fn change_transaction(
+        &self,
+        id: &str,
+        change: &TransactionChange,
+    ) -> Result<TransactionStatus, ErrorCode> {
+        self.leading_term().ok_or(ErrorCode::NotCoordinator)?;
+        use TransactionChange::{Add, AddOffsets, Init};
+        let frees_memory = !matches!(change, Init { .. } | Add { .. } | AddOffsets { .. });
+        let entry = store::transaction_entry(id, self.clock.wall_millis(), change.clone());
+        let result =
+            self.propose_entry(frees_memory, entry).await.map_err(|_| ErrorCode::CoordinatorNotAvailable)?;
+        store::decode(&result).map_err(|_| ErrorCode::UnknownServerError)?
+    }
+
+    /// Returns the status, the outcome and the partitions of a transaction whose markers are not all written.
+    pub(crate) fn ending_transaction(
+        &self,
+        id: &str,
+    ) -> Option<(TransactionStatus, bool, BTreeSet<PartitionKey>)> {
+        let stored = self.store.lock();
+        let transaction = stored.transactions.get(id)?;
+        let Stage::Ending { is_committed } = transaction.stage else { return None };
+        Some((transaction.status, is_committed, transaction.partitions.clone()))
+    }
+
+    /// Waits until a transaction is open or lacks markers.
+    pub(crate) async fn wait_for_transactions(&self) {
+        while !self.store.lock().transactions.values().any(Transaction::is_active) {
+            self.store.transaction_changed.notified().await;
+        }
+    }
+
+    /// Returns the transactions that this node must end as their coordinator, each with its number if it is still open.
+    pub(crate) fn overdue_transactions(&self) -> Vec<(String, Option<u64>)> {
+        let (stored, now_ms) = (self.store.lock(), self.clock.wall_millis());
+        let overdue = |(id, transaction): (&String, &Transaction)| match transaction.stage {
+            Stage::Ending { .. } => Some((id.clone(), None)),
+            _ => transaction.has_timed_out(now_ms).then(|| (id.clone(), Some(transaction.status.number))),
+        };
+        self.leading_term()
+            .map_or_else(Vec::new, |_| stored.transactions.iter().filter_map(overdue).collect())
+    }
+
+    /// Forgets the transactional ids that have not been used for long.
+    pub(crate) async fn remove_expired_transactions(&self) {
+        let now_ms = self.clock.wall_millis();
+        let expired =
+            |(id, transaction): (&String, &Transaction)| transaction.has_expired(now_ms).then(|| id.clone());
+        let ids: Vec<String> = self.store.lock().transactions.iter().filter_map(expired).collect();
+        for id in ids {
+            if self.change_transaction(&id, &TransactionChange::Expire).await.is_err() {
+                return;
+            }
+        }
     }
 
     /// Forgets all groups for good, because the node stops.
@@ -277,7 +335,7 @@ impl Leadership<'_> {
         decide: impl FnOnce(&mut Group, Now) -> Result<Change, ErrorCode>,
     ) -> Result<(), ErrorCode> {
         let applied =
-            self.with_group(id, |group, now| Ok(self.coordinator.propose(id, &decide(group, now)?)))?;
+            self.with_group(id, |group, now| Ok(self.coordinator.propose(id, decide(group, now)?)))?;
         match applied.await {
             Ok(result) if result.is_empty() => Ok(()),
             Ok(_) => Err(ErrorCode::IllegalGeneration),
@@ -292,8 +350,18 @@ impl Leadership<'_> {
             .ok_or(ErrorCode::GroupIdNotFound)
     }
 
-    pub(crate) fn offsets(&self, id: &str) -> BTreeMap<PartitionKey, CommittedOffset> {
-        self.coordinator.store.lock().groups.get(id).map(|group| group.offsets.clone()).unwrap_or_default()
+    /// Returns the offsets of a group, and the partitions for which an open transaction has other ones.
+    pub(crate) fn offsets(
+        &self,
+        id: &str,
+    ) -> (BTreeMap<PartitionKey, CommittedOffset>, BTreeSet<PartitionKey>) {
+        let stored = self.coordinator.store.lock();
+        let pending =
+            stored.transactions.values().filter_map(|transaction| transaction.offsets.get(id)).flatten();
+        (
+            stored.groups.get(id).map(|group| group.offsets.clone()).unwrap_or_default(),
+            pending.map(|(key, _)| *key).collect(),
+        )
     }
 
     /// Returns the id, the protocol type and the state of each group.

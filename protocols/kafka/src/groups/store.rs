@@ -1,12 +1,13 @@
-//! The replicated state of consumer groups, all of which is also kept in memory.
+//! The replicated state of consumer groups and transactions, all of which is also kept in memory.
 //!
 //! ```text
 //! key                                               value
 //! g | group                                         Generation
 //! o | topic id u128 | partition i32 | group         CommittedOffset
+//! t | transactional id                              Transaction
 //! ```
-//! Numbers in keys are big-endian. Values and entries are MessagePack with named fields. An entry is a group and a
-//! [`Change`]. Its result is empty, unless the entry was outdated.
+//! Numbers in keys are big-endian. Values and entries are MessagePack with named fields. The result of an entry for a
+//! group is empty, unless the entry was outdated. That for a transaction is its status or an error code.
 
 use std::{
     collections::BTreeMap,
@@ -17,13 +18,18 @@ use api::{ReadTier, StateChanges, StateMachine, StateStore};
 use bytes::{Buf, Bytes};
 use core_types::{DecodeError, Error};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use tokio::sync::Notify;
+
+use super::transaction::{Transaction, TransactionChange, TransactionStatus};
+use crate::errors::ErrorCode;
 
 const GENERATION: u8 = b'g';
 const OFFSET: u8 = b'o';
+const TRANSACTION: u8 = b't';
 /// Length of the key of an offset without its group.
 const OFFSET_KEY_BYTES: usize = 21;
 /// Memory of a group, a member or an offset, without the texts and bytes in it.
-const ITEM_BYTES: usize = 256;
+pub(super) const ITEM_BYTES: usize = 256;
 
 /// Id of a topic, and number of a partition.
 pub(crate) type PartitionKey = (u128, i32);
@@ -98,10 +104,29 @@ pub(crate) enum Change {
     Delete,
 }
 
+#[derive(Serialize, Deserialize)]
+enum Entry {
+    Group {
+        id: String,
+        change: Change,
+    },
+    /// `time_ms` is the time of the proposal, in milliseconds since 1970.
+    Transaction {
+        id: String,
+        time_ms: u64,
+        change: TransactionChange,
+    },
+}
+
+/// Returns the entry that makes a change to a transaction.
+pub(super) fn transaction_entry(id: &str, time_ms: u64, change: TransactionChange) -> Bytes {
+    encode(&Entry::Transaction { id: id.to_owned(), time_ms, change }).into()
+}
+
 impl Change {
     /// Returns the entry that makes this change to a group.
-    pub(super) fn entry(&self, group_id: &str) -> Bytes {
-        encode(&(group_id, self)).into()
+    pub(super) fn entry(self, group_id: &str) -> Bytes {
+        encode(&Entry::Group { id: group_id.to_owned(), change: self }).into()
     }
 
     /// Returns whether the change may go ahead while memory is short. Members must always be able to leave.
@@ -166,38 +191,91 @@ impl StoredGroup {
 #[derive(Default)]
 pub(super) struct StoredGroups {
     pub(super) groups: BTreeMap<String, StoredGroup>,
+    pub(super) transactions: BTreeMap<String, Transaction>,
     memory_bytes: usize,
 }
 
-/// The state machine of all consumer groups. Clones share the state.
+impl StoredGroups {
+    fn is_outdated(&self, group_id: &str, generation: i32) -> bool {
+        generation < self.groups.get(group_id).map_or(0, |group| group.generation.number)
+    }
+
+    fn change_group(&mut self, id: String, change: Change, changes: &mut StateChanges) {
+        let removed = self.groups.remove(&id).inspect(|group| self.memory_bytes -= group.memory_bytes(&id));
+        let mut group = removed.unwrap_or_default();
+        if group.apply(&id, change, changes) {
+            self.memory_bytes += group.memory_bytes(&id);
+            self.groups.insert(id, group);
+        }
+    }
+
+    fn change_transaction(
+        &mut self,
+        id: String,
+        (time_ms, change): (u64, TransactionChange),
+        changes: &mut StateChanges,
+    ) -> Result<TransactionStatus, ErrorCode> {
+        if let TransactionChange::AddOffsets { group_id, generation: Some(generation), .. } = &change
+            && self.is_outdated(group_id, *generation)
+        {
+            return Err(ErrorCode::IllegalGeneration);
+        }
+        let removed =
+            self.transactions.remove(&id).inspect(|old| self.memory_bytes -= id.len() + old.memory_bytes());
+        let mut transaction = removed.unwrap_or_else(Transaction::unassigned);
+        let (committed, status) = (transaction.apply(change, time_ms), transaction.status);
+        let key = [&[TRANSACTION], id.as_bytes()].concat();
+        if transaction.has_expired(time_ms) {
+            changes.delete(key);
+        } else {
+            changes.put(key, encode(&transaction));
+            self.memory_bytes += id.len() + transaction.memory_bytes();
+            self.transactions.insert(id, transaction);
+        }
+        for (group_id, offsets) in committed? {
+            self.change_group(group_id, Change::Commit { generation: i32::MAX, offsets }, changes);
+        }
+        Ok(status)
+    }
+}
+
+/// The state machine of all consumer groups and transactions. Clones share the state.
 #[derive(Clone, Default)]
-pub(crate) struct GroupStore(Arc<Mutex<StoredGroups>>);
+pub(crate) struct GroupStore {
+    state: Arc<Mutex<StoredGroups>>,
+    /// Notified when a transaction has changed.
+    pub(super) transaction_changed: Arc<Notify>,
+}
 
 impl GroupStore {
     pub(super) fn lock(&self) -> MutexGuard<'_, StoredGroups> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl StateMachine for GroupStore {
     fn apply(&mut self, _index: u64, entry: &[u8], changes: &mut StateChanges) -> Result<Bytes, Error> {
-        let (id, change): (String, Change) = decode(entry)?;
-        let state = &mut *self.lock();
-        let stored_generation = state.groups.get(&id).map_or(0, |group| group.generation.number);
-        if matches!(change, Change::Commit { generation, .. } if generation < stored_generation) {
-            return Ok(Bytes::from_static(b"outdated"));
-        }
-        let removed = state.groups.remove(&id).inspect(|group| state.memory_bytes -= group.memory_bytes(&id));
-        let mut group = removed.unwrap_or_default();
-        if group.apply(&id, change, changes) {
-            state.memory_bytes += group.memory_bytes(&id);
-            state.groups.insert(id, group);
-        }
-        Ok(Bytes::new())
+        let mut state = self.lock();
+        Ok(match decode(entry)? {
+            Entry::Group { id, change: Change::Commit { generation, .. } }
+                if state.is_outdated(&id, generation) =>
+            {
+                Bytes::from_static(b"outdated")
+            }
+            Entry::Group { id, change } => {
+                state.change_group(id, change, changes);
+                Bytes::new()
+            }
+            Entry::Transaction { id, time_ms, change } => {
+                self.transaction_changed.notify_one();
+                encode(&state.change_transaction(id, (time_ms, change), changes)).into()
+            }
+        })
     }
 
     fn restore(&mut self, stored: Arc<dyn StateStore>) -> Result<(), Error> {
         let mut groups: BTreeMap<String, StoredGroup> = BTreeMap::new();
+        let mut transactions: BTreeMap<String, Transaction> = BTreeMap::new();
         let id = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         for record in stored.scan(&[], None, ReadTier::Disk)? {
             let (key, value) = record?;
@@ -208,11 +286,16 @@ impl StateMachine for GroupStore {
                     let partition = (rest.get_u128(), rest.get_i32());
                     groups.entry(id(rest)).or_default().offsets.insert(partition, decode(&value)?);
                 }
+                [TRANSACTION, name @ ..] => _ = transactions.insert(id(name), decode(&value)?),
                 _ => return Err(DecodeError("key of a consumer group").into()),
             }
         }
-        let memory_bytes = groups.iter().map(|(id, group)| group.memory_bytes(id)).sum();
-        *self.lock() = StoredGroups { groups, memory_bytes };
+        let of_transactions =
+            transactions.iter().map(|(id, transaction)| id.len() + transaction.memory_bytes());
+        let memory_bytes =
+            groups.iter().map(|(id, group)| group.memory_bytes(id)).chain(of_transactions).sum();
+        *self.lock() = StoredGroups { groups, transactions, memory_bytes };
+        self.transaction_changed.notify_one();
         Ok(())
     }
 
@@ -233,7 +316,7 @@ fn encode(value: &impl Serialize) -> Vec<u8> {
     rmp_serde::to_vec_named(value).expect("all records can be written to memory")
 }
 
-fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
+pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
     rmp_serde::from_slice(bytes).map_err(|_| DecodeError("record of a consumer group"))
 }
 

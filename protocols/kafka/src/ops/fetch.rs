@@ -7,16 +7,19 @@ use std::{
     time::Duration,
 };
 
-use api::{Action, BatchSelection, FoundBatches, Permission, Topic, completion};
+use api::{Action, BatchSelection, FoundBatches, PartitionBounds, Permission, Topic, completion};
 use tokio::sync::Notify;
 
 use super::{
     call::{Call, Response, respond},
-    list_offsets::Searched,
+    list_offsets::{READ_COMMITTED, Searched},
 };
 use crate::{
     errors::{ErrorCode, KafkaError},
-    messages::{FetchPartition, FetchRequest, FetchResponse, FetchableTopicResponse, PartitionData},
+    messages::{
+        AbortedTransaction, FetchPartition, FetchRequest, FetchResponse, FetchableTopicResponse,
+        PartitionData,
+    },
     wire::Pieces,
 };
 
@@ -25,14 +28,14 @@ const MAX_BYTES: usize = 8 << 20;
 /// The same limit while less than [`SCARCE_BYTES`] of memory are free for all connections.
 const MAX_BYTES_IF_SCARCE: usize = 256 << 10;
 const SCARCE_BYTES: usize = 128 << 20;
-/// The value of `isolation_level` for `read_committed`.
-const READ_COMMITTED: i8 = 1;
 
 /// One pass over the partitions of a request. While it exists, `max_bytes` count in the memory of all connections.
 struct Pass<'a> {
     call: &'a Call,
     max_bytes: usize,
     bytes: usize,
+    /// `true` if the consumer reads only what is committed.
+    is_stable: bool,
     /// `true` if waiting is useless: a partition has an error, or more batches than fit.
     is_final: bool,
     /// Notified when one of the partitions gets a batch.
@@ -51,7 +54,7 @@ pub(super) async fn fetch(call: Call, request: FetchRequest) -> Response {
         clock.time_since_boot() + Duration::from_millis(request.max_wait_ms.try_into().unwrap_or(0));
     let appended = Arc::new(Notify::new());
     loop {
-        let mut pass = Pass::new(&call, request.max_bytes, Arc::downgrade(&appended));
+        let mut pass = Pass::new(&call, &request, Arc::downgrade(&appended));
         let responses = pass.read_all(&request).await;
         let wait = clock.time_until(deadline);
         if pass.is_final
@@ -77,11 +80,18 @@ impl Drop for Pass<'_> {
 }
 
 impl<'a> Pass<'a> {
-    fn new(call: &'a Call, wanted_bytes: i32, waiter: Weak<Notify>) -> Pass<'a> {
+    fn new(call: &'a Call, request: &FetchRequest, waiter: Weak<Notify>) -> Pass<'a> {
         let limit = if call.budget.has_room(SCARCE_BYTES) { MAX_BYTES } else { MAX_BYTES_IF_SCARCE };
-        let max_bytes = usize::try_from(wanted_bytes).unwrap_or(0).min(limit);
+        let max_bytes = usize::try_from(request.max_bytes).unwrap_or(0).min(limit);
         call.budget.take(max_bytes);
-        Pass { call, max_bytes, bytes: 0, is_final: false, waiter }
+        Pass {
+            call,
+            max_bytes,
+            bytes: 0,
+            is_stable: request.isolation_level == READ_COMMITTED,
+            is_final: false,
+            waiter,
+        }
     }
 
     async fn read_all(&mut self, request: &FetchRequest) -> Vec<FetchableTopicResponse> {
@@ -90,14 +100,13 @@ impl<'a> Pass<'a> {
             let topic = self.call.topic(&wanted.topic, wanted.topic_id, Some(Permission::Read));
             let mut partitions = Vec::new();
             for partition in &wanted.partitions {
-                let mut data = match self.read(&topic, partition).await {
+                let data = match self.read(&topic, partition).await {
                     Ok(found) => self.take(found, partition),
                     Err(error) => {
                         PartitionData { error_code: error.code, high_watermark: -1, ..Default::default() }
                     }
                 };
                 self.is_final |= data.error_code != ErrorCode::None;
-                data.aborted_transactions = (request.isolation_level == READ_COMMITTED).then(Vec::new);
                 partitions.push(PartitionData { partition_index: partition.partition, ..data });
             }
             responses.push(FetchableTopicResponse {
@@ -130,13 +139,17 @@ impl<'a> Pass<'a> {
         }
         if self.is_final && self.bytes > 0 && self.max_bytes.saturating_sub(self.bytes) < self.max_bytes / 8 {
             // The response is nearly full, so reading further files would mostly be in vain.
-            let offsets = searched.bounds(wanted.current_leader_epoch)?.offsets;
-            return Ok(FoundBatches { offsets, ..Default::default() });
+            let PartitionBounds { offsets, stable_end, .. } = searched.bounds(wanted.current_leader_epoch)?;
+            return Ok(FoundBatches { offsets, stable_end, ..Default::default() });
         }
         // The waiter must be known before the read, or it could miss a batch.
         logs.notify_on_append(group, self.waiter.clone());
         let (completion, found) = completion();
-        let selection = BatchSelection::From { offset: wanted.fetch_offset, max_bytes: self.room(wanted) };
+        let selection = BatchSelection::From {
+            offset: wanted.fetch_offset,
+            max_bytes: self.room(wanted),
+            is_stable: self.is_stable,
+        };
         logs.read(permit, group, selection, completion);
         found.await.map_err(KafkaError::of_partition)
     }
@@ -149,11 +162,16 @@ impl<'a> Pass<'a> {
             (records, self.is_final) = (Pieces::default(), true);
         }
         self.bytes += records.bytes();
+        let aborted = found
+            .aborted
+            .into_iter()
+            .map(|(producer_id, first_offset)| AbortedTransaction { producer_id, first_offset });
         let is_in_range = (offsets.start..=offsets.end).contains(&wanted.fetch_offset);
         PartitionData {
             error_code: if is_in_range { ErrorCode::None } else { ErrorCode::OffsetOutOfRange },
             high_watermark: offsets.end,
-            last_stable_offset: offsets.end,
+            last_stable_offset: found.stable_end,
+            aborted_transactions: self.is_stable.then(|| aborted.collect()),
             log_start_offset: offsets.start,
             records,
             ..Default::default()

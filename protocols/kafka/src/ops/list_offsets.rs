@@ -1,6 +1,6 @@
 //! Executes ListOffsets and OffsetForLeaderEpoch, which find offsets in partitions.
 
-use std::sync::Arc;
+use std::{ops::Range, sync::Arc};
 
 use api::{Action, BatchSelection, CompletionFuture, PartitionBounds, RecordBatchHeader, Topic, completion};
 use bytes::Bytes;
@@ -21,6 +21,9 @@ const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
 const MAX_TIMESTAMP: i64 = -3;
 const EARLIEST_LOCAL: i64 = -4;
+
+/// The value of `isolation_level` for `read_committed`.
+pub(super) const READ_COMMITTED: i8 = 1;
 
 /// The partition of a request.
 #[derive(Clone, Copy)]
@@ -50,7 +53,15 @@ pub(super) async fn list_offsets(call: Call, request: ListOffsetsRequest) -> Res
             let found = async {
                 let bounds =
                     searched(partition).bounds_after(barrier, partition.current_leader_epoch).await?;
-                Ok((bounds.leader_epoch, searched(partition).find(bounds, partition).await?))
+                let end = if request.isolation_level == READ_COMMITTED {
+                    bounds.stable_end
+                } else {
+                    bounds.offsets.end
+                };
+                Ok((
+                    bounds.leader_epoch,
+                    searched(partition).find(bounds.offsets.start..end, partition).await?,
+                ))
             };
             match found.await {
                 Ok((leader_epoch, Some(found))) => {
@@ -93,10 +104,10 @@ impl Searched<'_> {
         self.bounds(known_epoch)
     }
 
-    /// Returns an offset and its timestamp.
+    /// Returns one of the `offsets` or their end, and its timestamp.
     async fn find(
         self,
-        PartitionBounds { offsets, .. }: PartitionBounds,
+        offsets: Range<i64>,
         wanted: &ListOffsetsPartition,
     ) -> Result<Option<(i64, i64)>, KafkaError> {
         let timestamp = match wanted.timestamp {
@@ -117,7 +128,7 @@ impl Searched<'_> {
                 runtime::task::spawn_blocking(move || records::find(&header, &batch, offset, timestamp))
                     .await;
             match found.map_err(|_| ErrorCode::UnknownServerError)?.map_err(|_| ErrorCode::CorruptMessage)? {
-                Some(found) => return Ok(Some(found)),
+                Some(found) => return Ok(Some(found).filter(|(offset, _)| *offset < offsets.end)),
                 None => offset = header.end_offset(),
             }
         }

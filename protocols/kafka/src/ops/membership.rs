@@ -15,8 +15,9 @@ use crate::{
     service::{Broker, broker_id},
 };
 
-/// The value of `key_type` for consumer groups.
+/// The values of `key_type` for consumer groups and for transactional ids.
 const GROUP: i8 = 0;
+const TRANSACTION: i8 = 1;
 const MAX_SESSION_TIMEOUT_MS: i32 = 1_800_000;
 /// Maximum length of the client id within a member id, in bytes.
 const CLIENT_ID_BYTES: usize = 128;
@@ -55,13 +56,11 @@ fn check_coordinator<'b>(
     key: &str,
     broker: Option<&'b Broker>,
 ) -> Result<&'b Broker, KafkaError> {
-    if key_type != GROUP {
-        return Err(KafkaError::new(
-            ErrorCode::InvalidRequest,
-            "transactions and share groups are not supported yet",
-        ));
+    match key_type {
+        GROUP => call.check_visible(Target::Group(key))?,
+        TRANSACTION => call.check_visible(Target::Transaction(key))?,
+        _ => return Err(KafkaError::new(ErrorCode::InvalidRequest, "share groups are not supported")),
     }
-    call.check_visible(Target::Group(key))?;
     let why = "the Raft group `kafka` has no leader, or its leader has no listener `kafka`";
     broker.ok_or_else(|| KafkaError::new(ErrorCode::CoordinatorNotAvailable, why))
 }

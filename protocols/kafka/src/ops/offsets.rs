@@ -19,43 +19,80 @@ const MAX_METADATA_BYTES: usize = 4096;
 /// Maximum size of all offsets and their metadata in one OffsetCommit request, in bytes.
 const MAX_COMMIT_BYTES: usize = 4 << 20;
 
-fn partition_key(topic: &Result<Arc<Topic>, KafkaError>, index: i32) -> Result<PartitionKey, ErrorCode> {
+pub(super) fn partition_key(
+    topic: &Result<Arc<Topic>, KafkaError>,
+    index: i32,
+) -> Result<PartitionKey, ErrorCode> {
     let topic = topic.as_ref().map_err(|error| error.code)?;
     let exists = usize::try_from(index).is_ok_and(|index| index < topic.partitions.len());
     exists.then_some((topic.id, index)).ok_or(ErrorCode::UnknownTopicOrPartition)
 }
 
-pub(super) async fn offset_commit(call: Call, mut request: OffsetCommitRequest) -> Response {
-    let (mut topics, mut offsets, committed_ms) = (Vec::new(), Vec::new(), call.service.clock.wall_millis());
-    let allowed = call.check(Permission::Read, Target::Group(&request.group_id));
-    for wanted in std::mem::take(&mut request.topics) {
-        let topic =
-            allowed.clone().and_then(|()| call.topic(&wanted.name, wanted.topic_id, Some(Permission::Read)));
-        let accept = |partition: OffsetCommitRequestPartition| {
-            let (partition_index, metadata) =
-                (partition.partition_index, partition.committed_metadata.unwrap_or_default());
-            let fits = if metadata.len() <= MAX_METADATA_BYTES {
-                Ok(())
-            } else {
-                Err(ErrorCode::OffsetMetadataTooLarge)
+/// Offsets that a client wants to commit, and the answers for their partitions.
+pub(super) struct NewOffsets {
+    pub(super) accepted: Vec<(PartitionKey, CommittedOffset)>,
+    pub(super) topics: Vec<OffsetCommitResponseTopic>,
+}
+
+impl NewOffsets {
+    /// Checks the offsets of a request. If `allowed` is an error, all partitions get it.
+    pub(super) fn check(
+        call: &Call,
+        allowed: Result<(), KafkaError>,
+        wanted: Vec<OffsetCommitRequestTopic>,
+    ) -> NewOffsets {
+        let (mut topics, mut accepted, committed_ms) =
+            (Vec::new(), Vec::new(), call.service.clock.wall_millis());
+        for wanted in wanted {
+            let topic = allowed
+                .clone()
+                .and_then(|()| call.topic(&wanted.name, wanted.topic_id, Some(Permission::Read)));
+            let accept = |partition: OffsetCommitRequestPartition| {
+                let (partition_index, metadata) =
+                    (partition.partition_index, partition.committed_metadata.unwrap_or_default());
+                let fits = (metadata.len() <= MAX_METADATA_BYTES)
+                    .then_some(())
+                    .ok_or(ErrorCode::OffsetMetadataTooLarge);
+                let result = fits.and(partition_key(&topic, partition_index)).map(|key| {
+                    let (offset, leader_epoch) =
+                        (partition.committed_offset, partition.committed_leader_epoch);
+                    accepted.push((key, CommittedOffset { offset, leader_epoch, metadata, committed_ms }));
+                });
+                OffsetCommitResponsePartition { partition_index, error_code: ErrorCode::of(result) }
             };
-            let accepted = fits.and(partition_key(&topic, partition_index)).map(|key| {
-                let (offset, leader_epoch) = (partition.committed_offset, partition.committed_leader_epoch);
-                offsets.push((key, CommittedOffset { offset, leader_epoch, metadata, committed_ms }));
+            let partitions = wanted.partitions.into_iter().map(accept).collect();
+            topics.push(OffsetCommitResponseTopic {
+                name: wanted.name,
+                topic_id: wanted.topic_id,
+                partitions,
             });
-            OffsetCommitResponsePartition { partition_index, error_code: ErrorCode::of(accepted) }
-        };
-        let partitions = wanted.partitions.into_iter().map(accept).collect();
-        topics.push(OffsetCommitResponseTopic { name: wanted.name, topic_id: wanted.topic_id, partitions });
+        }
+        let mut checked = NewOffsets { accepted, topics };
+        if checked.accepted.iter().map(|(_, offset)| offset.metadata.len() + 64).sum::<usize>()
+            > MAX_COMMIT_BYTES
+        {
+            checked.accepted.clear();
+            checked.answer(Err(ErrorCode::InvalidCommitOffsetSize));
+        }
+        checked
     }
-    if !offsets.is_empty() {
-        let error_code = ErrorCode::of(commit(&call, &request, offsets).await);
-        let partitions = topics.iter_mut().flat_map(|topic| &mut topic.partitions);
-        partitions
-            .filter(|partition| partition.error_code == ErrorCode::None)
-            .for_each(|partition| partition.error_code = error_code);
+
+    /// Gives `result` to the partitions whose offsets were accepted.
+    pub(super) fn answer(&mut self, result: Result<(), ErrorCode>) {
+        let partitions = self.topics.iter_mut().flat_map(|topic| &mut topic.partitions);
+        let accepted = partitions.filter(|partition| partition.error_code == ErrorCode::None);
+        accepted.for_each(|partition| partition.error_code = ErrorCode::of(result));
     }
-    respond(OffsetCommitResponse { topics, ..Default::default() })
+}
+
+pub(super) async fn offset_commit(call: Call, mut request: OffsetCommitRequest) -> Response {
+    let allowed = call.check(Permission::Read, Target::Group(&request.group_id));
+    let mut offsets = NewOffsets::check(&call, allowed, std::mem::take(&mut request.topics));
+    if !offsets.accepted.is_empty() {
+        let result = commit(&call, &request, std::mem::take(&mut offsets.accepted)).await;
+        offsets.answer(result);
+    }
+    respond(OffsetCommitResponse { topics: offsets.topics, ..Default::default() })
 }
 
 async fn commit(
@@ -63,9 +100,6 @@ async fn commit(
     request: &OffsetCommitRequest,
     offsets: Vec<(PartitionKey, CommittedOffset)>,
 ) -> Result<(), ErrorCode> {
-    if offsets.iter().map(|(_, offset)| offset.metadata.len() + 64).sum::<usize>() > MAX_COMMIT_BYTES {
-        return Err(ErrorCode::InvalidCommitOffsetSize);
-    }
     let name = MemberName { id: &request.member_id, instance_id: request.group_instance_id.as_deref() };
     let leadership = call.service.coordinator.confirm_leadership().await?;
     let committed = leadership.change(&request.group_id, |group, now| {
@@ -81,22 +115,24 @@ pub(super) async fn offset_fetch(call: Call, request: OffsetFetchRequest) -> Res
     if call.version >= 8 {
         let mut groups = Vec::new();
         for group in distinct(request.groups, |group| group.group_id.clone()) {
-            let (topics, error_code) = match fetch(&call, &group.group_id, group.topics).await {
-                Ok(topics) => (topics, ErrorCode::None),
-                Err(code) => (Vec::new(), code),
-            };
+            let (topics, error_code) =
+                match fetch(&call, &group.group_id, group.topics, request.require_stable).await {
+                    Ok(topics) => (topics, ErrorCode::None),
+                    Err(code) => (Vec::new(), code),
+                };
             groups.push(OffsetFetchResponseGroup { group_id: group.group_id, topics, error_code });
         }
         return respond(OffsetFetchResponse { groups, ..Default::default() });
     }
     let wanted = request.topics;
-    let (topics, error_code) = match fetch(&call, &request.group_id, wanted.clone()).await {
-        Ok(topics) => (topics, ErrorCode::None),
-        // Version 1 has no field for the error of the group.
-        Err(code) => {
-            (wanted.into_iter().flatten().map(|topic| describe_all(topic, |_| Err(code))).collect(), code)
-        }
-    };
+    let (topics, error_code) =
+        match fetch(&call, &request.group_id, wanted.clone(), request.require_stable).await {
+            Ok(topics) => (topics, ErrorCode::None),
+            // Version 1 has no field for the error of the group.
+            Err(code) => {
+                (wanted.into_iter().flatten().map(|topic| describe_all(topic, |_| Err(code))).collect(), code)
+            }
+        };
     respond(OffsetFetchResponse { topics, error_code, ..Default::default() })
 }
 
@@ -105,9 +141,10 @@ async fn fetch(
     call: &Call,
     group_id: &str,
     wanted: Option<Vec<OffsetFetchRequestTopics>>,
+    must_be_stable: bool,
 ) -> Result<Vec<OffsetFetchResponseTopics>, ErrorCode> {
     call.check_visible(Target::Group(group_id))?;
-    let mut offsets = call.service.coordinator.confirm_leadership().await?.offsets(group_id);
+    let (mut offsets, pending) = call.service.coordinator.confirm_leadership().await?.offsets(group_id);
     let wanted = wanted.unwrap_or_else(|| visible_partitions(call, &offsets));
     let wanted = distinct(wanted, |topic| (topic.name.clone(), topic.topic_id));
     let describe_topic = |mut wanted: OffsetFetchRequestTopics| {
@@ -115,6 +152,7 @@ async fn fetch(
         let topic = call.topic(&wanted.name, wanted.topic_id, None);
         describe_all(wanted, |index| match partition_key(&topic, index) {
             Err(ErrorCode::UnknownTopicOrPartition) => Ok(None),
+            Ok(key) if must_be_stable && pending.contains(&key) => Err(ErrorCode::UnstableOffsetCommit),
             key => Ok(offsets.remove(&key?)),
         })
     };

@@ -1,4 +1,4 @@
-//! Executes Produce and InitProducerId. With every value of `acks`, a majority has synced a batch before it counts.
+//! Executes Produce. With every value of `acks`, a majority has synced a batch before it counts.
 
 use std::sync::Arc;
 
@@ -8,10 +8,10 @@ use runtime::deferred_wakeups;
 use super::call::{Call, Response, respond};
 use crate::{
     batch_check::{self, BatchRules},
+    client::Target,
     errors::{ErrorCode, KafkaError},
     messages::{
-        InitProducerIdRequest, InitProducerIdResponse, PartitionProduceData, PartitionProduceResponse,
-        ProduceRequest, ProduceResponse, TopicProduceResponse,
+        PartitionProduceData, PartitionProduceResponse, ProduceRequest, ProduceResponse, TopicProduceResponse,
     },
     topic_settings,
 };
@@ -20,6 +20,13 @@ use crate::{
 const ZSTD_VERSION: i16 = 7;
 /// The value of `acks` that asks for all replicas in sync.
 const ACKS_ALL: i16 = -1;
+
+/// The properties of a request that concern all its batches.
+#[derive(Clone, Copy)]
+struct Mode {
+    acks: i16,
+    is_transactional: bool,
+}
 
 /// A batch that waits for the disk.
 struct Append {
@@ -32,17 +39,24 @@ struct Append {
 pub(super) fn produce(call: Call, request: ProduceRequest) -> impl Future<Output = Response> {
     let acks = request.acks;
     let mut topics = Vec::new();
+    let transaction = request
+        .transactional_id
+        .map(|id| call.check(Permission::Write, Target::Transaction(&id)))
+        .transpose();
+    let mode = Mode { acks, is_transactional: matches!(transaction, Ok(Some(()))) };
     // The event loop gets all batches of the request together.
     deferred_wakeups::coalesce_wakeups(|| {
         for data in request.topic_data {
             let topic = match acks {
-                -1..=1 => call.topic(&data.name, data.topic_id, Some(Permission::Write)),
+                -1..=1 => transaction
+                    .clone()
+                    .and_then(|_| call.topic(&data.name, data.topic_id, Some(Permission::Write))),
                 _ => Err(ErrorCode::InvalidRequiredAcks.into()),
             };
             let appends: Vec<_> = (data.partition_data.iter())
                 .map(|partition| {
                     let follows_first = call.first_batches.on_batch(&data, partition);
-                    (partition.index, append(&call, (&topic, acks), partition, follows_first))
+                    (partition.index, append(&call, (&topic, mode), partition, follows_first))
                 })
                 .collect();
             topics.push((
@@ -82,7 +96,7 @@ pub(super) fn produce(call: Call, request: ProduceRequest) -> impl Future<Output
 
 fn append(
     call: &Call,
-    (topic, acks): (&Result<Arc<Topic>, KafkaError>, i16),
+    (topic, mode): (&Result<Arc<Topic>, KafkaError>, Mode),
     data: &PartitionProduceData,
     follows_first: bool,
 ) -> Result<Append, KafkaError> {
@@ -91,7 +105,7 @@ fn append(
     let start_offset = logs.bounds(permit, group).map_err(KafkaError::of_partition)?.offsets.start;
     let (permit, _) = call.partition(topic, data.index, Action::Write)?;
     let topic = topic.as_ref().map_err(Clone::clone)?;
-    if acks == ACKS_ALL {
+    if mode.acks == ACKS_ALL {
         let replicas = topic.partitions[data.index as usize].replicas.len();
         topic_settings::check_min_in_sync(&topic.settings, replicas)
             .map_err(|error| KafkaError { code: ErrorCode::NotEnoughReplicas, ..error })?;
@@ -99,7 +113,13 @@ fn append(
     let append_time =
         topic_settings::uses_append_time(topic).then(|| call.service.clock.wall_millis() as i64);
     let (max_bytes, allows_zstd) = (topic_settings::max_batch_bytes(topic), call.version >= ZSTD_VERSION);
-    let rules = BatchRules { max_bytes, allows_zstd, codec: topic_settings::codec(topic), append_time };
+    let rules = BatchRules {
+        max_bytes,
+        allows_zstd,
+        allows_transaction: mode.is_transactional,
+        codec: topic_settings::codec(topic),
+        append_time,
+    };
     let batch = batch_check::check(data.records.as_deref().unwrap_or_default(), rules)?;
     let (completion, outcome) = completion();
     logs.append(permit, group, NewBatch { bytes: &batch, follows_first }, completion);
@@ -117,21 +137,9 @@ async fn finish(append: Result<Append, KafkaError>) -> Result<PartitionProduceRe
         }),
         AppendOutcome::OutOfSequence => Err(ErrorCode::OutOfOrderSequenceNumber.into()),
         AppendOutcome::OldEpoch => Err(ErrorCode::InvalidProducerEpoch.into()),
+        AppendOutcome::NotInTransaction => Err(KafkaError::new(
+            ErrorCode::InvalidTxnState,
+            "the batch does not belong to an open transaction of its producer",
+        )),
     }
-}
-
-/// Gives a producer a random id of 63 bits. Two of the 5,000 producers that a partition remembers have the same id with
-/// a probability of 10^-12.
-pub(super) async fn init_producer_id(call: Call, request: InitProducerIdRequest) -> Response {
-    respond(match request.transactional_id {
-        Some(_) => InitProducerIdResponse {
-            error_code: ErrorCode::InvalidRequest,
-            producer_epoch: -1,
-            ..Default::default()
-        },
-        None => InitProducerIdResponse {
-            producer_id: (call.service.entropy.u64() >> 1) as i64,
-            ..Default::default()
-        },
-    })
 }

@@ -50,6 +50,11 @@ fn the_members_of_a_group_share_the_partitions_and_continue_at_their_offsets() {
 }
 
 #[test]
+fn transactions_commit_abort_fence_and_time_out() {
+    passes("kafka_transactions.py", &[]);
+}
+
+#[test]
 fn kafka_python_works() {
     passes("kafka_python.py", &[]);
 }
@@ -132,7 +137,7 @@ fn expect_health(server: &Server) {
 }
 
 #[test]
-fn clients_notice_no_killed_paused_or_isolated_node() {
+fn clients_notice_no_killed_paused_isolated_or_drained_node() {
     need_python!();
     let mut cluster = Cluster::start("kafka-three", &["a", "b", "c"]);
     let mut program = Program::start(&cluster.nodes[0], "kafka_restarts.py", &["3"]);
@@ -155,6 +160,27 @@ fn clients_notice_no_killed_paused_or_isolated_node() {
     cluster.proxy_network.heal();
     expect_progress(&mut program);
 
+    cluster.nodes.iter_mut().for_each(Server::kill);
+    cluster.nodes.iter_mut().for_each(Server::restart);
+    expect_progress(&mut program);
+    expect_health(&cluster.nodes[2]);
+    assert!(tool(&["drain"], cluster.nodes[2].http()).0);
+    expect_progress(&mut program);
+    assert_eq!(program.close_input().last().unwrap(), "done");
+}
+
+#[test]
+fn transactions_stay_atomic_while_their_coordinator_and_all_nodes_are_killed() {
+    need_python!();
+    let mut cluster = Cluster::start("kafka-transactions", &["a", "b", "c"]);
+    let mut program = Program::start(&cluster.nodes[0], "kafka_exactly_once.py", &[]);
+    program.expect("busy", LIMIT);
+    for _ in 0..2 {
+        let coordinator = cluster.leader("kafka");
+        cluster.nodes[coordinator].kill();
+        expect_progress(&mut program);
+        cluster.nodes[coordinator].restart();
+    }
     cluster.nodes.iter_mut().for_each(Server::kill);
     cluster.nodes.iter_mut().for_each(Server::restart);
     expect_progress(&mut program);

@@ -112,7 +112,7 @@ impl<N: SimulatedNode> Simulation<N> {
             1..7 => {
                 let found = answers
                     .completion(partition, move |found| Some(Answer::Read { offset, found: found.ok()? }));
-                let selection = BatchSelection::From { offset, max_bytes: 500 };
+                let selection = BatchSelection::From { offset, max_bytes: 500, is_stable: false };
                 store.logs.read(permit(&store, Action::Read, group), group, selection, found);
             }
             7..10 => {

@@ -173,7 +173,7 @@ fn a_damaged_run_is_repaired_from_another_replica() {
     let member = &cluster.members[0];
     member.sim.flip_bit(&files(&member.env.disk)[0], 100, 0).unwrap();
     let (store, (done, found)) = (cluster.node(1).store().clone(), completion());
-    let selection = BatchSelection::From { offset: 0, max_bytes: 1 };
+    let selection = BatchSelection::From { offset: 0, max_bytes: 1, is_stable: false };
     store.logs.read(permit(&store, Action::Read, Resource::StateMachine(GROUP)), GROUP, selection, done);
     assert_eq!(found.result_now().unwrap_err().kind, ErrorKind::Corrupt);
     cluster.run_until_idle();
@@ -226,7 +226,7 @@ fn a_former_replica_does_not_count_when_the_partition_returns() {
         cluster.settings.injected_bug = injected_bug;
         [2, 4, 5].into_iter().for_each(|id| cluster.crash(id));
         [2, 4, 5].into_iter().for_each(|id| cluster.start(id));
-        cluster.run_ticks(60);
+        cluster.run_ticks(140);
         cluster.append(0..3);
         cluster.disconnect(1, 3);
         cluster.move_to(&[2, 4, 5]);

@@ -1,0 +1,331 @@
+//! Defines the replicated state of a transactional id, and the rules for its changes.
+//!
+//! ```text
+//! Ended -- Add --> Open -- End, TimeOut or Init --> Ending -- all markers are written: Finish --> Ended
+//! ```
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use super::store::{CommittedOffset, ITEM_BYTES, PartitionKey};
+use crate::errors::ErrorCode;
+
+/// Highest epoch that a producer gets. The marker that fences it needs one more.
+const MAX_EPOCH: i16 = i16::MAX - 1;
+/// Maximum memory of one transaction, in bytes. Its record must fit into the state store.
+const MAX_BYTES: usize = 4 << 20;
+/// Time after which an unused transactional id is forgotten, in milliseconds: a week, as in Kafka.
+const EXPIRY_MS: u64 = 7 * 86_400_000;
+
+/// The offsets of a transaction, for each consumer group.
+pub(super) type PendingOffsets = BTreeMap<String, Vec<(PartitionKey, CommittedOffset)>>;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Producer {
+    pub(crate) id: i64,
+    pub(crate) epoch: i16,
+}
+
+/// The present producer of a transactional id, and the number of its last transaction.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct TransactionStatus {
+    pub(crate) producer: Producer,
+    pub(crate) number: u64,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Stage {
+    /// The present producer has not begun a transaction.
+    #[default]
+    Unused,
+    Open,
+    /// The outcome is decided, and some partitions may lack their markers.
+    Ending {
+        is_committed: bool,
+    },
+    Ended {
+        is_committed: bool,
+    },
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum TransactionChange {
+    /// Fences the present producer. `known` is set if this producer itself wants a new epoch. `new_id` is used if the
+    /// transactional id is new, or if its epochs are used up.
+    Init {
+        new_id: i64,
+        timeout_ms: u64,
+        known: Option<Producer>,
+    },
+    /// Opens a transaction unless one is open, and adds partitions to it.
+    Add {
+        producer: Producer,
+        partitions: BTreeSet<PartitionKey>,
+    },
+    /// Adds offsets that count when the transaction commits. Fails if the group has a later generation than this one.
+    AddOffsets {
+        producer: Producer,
+        group_id: String,
+        generation: Option<i32>,
+        offsets: Vec<(PartitionKey, CommittedOffset)>,
+    },
+    End {
+        producer: Producer,
+        is_committed: bool,
+    },
+    /// Aborts the transaction with this number if it is still open, and fences its producer.
+    TimeOut {
+        number: u64,
+    },
+    /// Says that all markers of the transaction with this number are written.
+    Finish {
+        number: u64,
+    },
+    /// Forgets the transactional id if it has not been used for long.
+    Expire,
+}
+
+/// The state of a transactional id.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Transaction {
+    pub(super) status: TransactionStatus,
+    /// A producer that may still ask for the present epoch: it has timed out, or may have missed the answer.
+    predecessor: Option<Producer>,
+    pub(super) stage: Stage,
+    pub(super) partitions: BTreeSet<PartitionKey>,
+    pub(super) offsets: PendingOffsets,
+    timeout_ms: u64,
+    /// Time of the last change of the stage or the producer, in milliseconds since 1970.
+    changed_ms: u64,
+}
+
+impl Transaction {
+    /// Returns the state of a new transactional id. Its first change must be [`TransactionChange::Init`].
+    pub(super) fn unassigned() -> Transaction {
+        Transaction {
+            status: TransactionStatus { producer: Producer { id: -1, epoch: MAX_EPOCH }, number: 0 },
+            ..Default::default()
+        }
+    }
+
+    pub(super) fn is_active(&self) -> bool {
+        matches!(self.stage, Stage::Open | Stage::Ending { .. })
+    }
+
+    pub(super) fn has_timed_out(&self, now_ms: u64) -> bool {
+        self.stage == Stage::Open && now_ms > self.changed_ms + self.timeout_ms
+    }
+
+    /// Returns whether the record can be deleted.
+    pub(super) fn has_expired(&self, now_ms: u64) -> bool {
+        self.status.producer.id < 0 || (!self.is_active() && now_ms > self.changed_ms + EXPIRY_MS)
+    }
+
+    pub(super) fn memory_bytes(&self) -> usize {
+        let offsets =
+            self.offsets.values().flatten().map(|(_, offset)| ITEM_BYTES / 2 + offset.metadata.len());
+        let groups = self.offsets.keys().map(|id| ITEM_BYTES + id.len());
+        ITEM_BYTES + self.partitions.len() * ITEM_BYTES / 8 + offsets.chain(groups).sum::<usize>()
+    }
+
+    /// Applies a change. Returns the offsets that are committed by it. Even after an error, the state may have changed.
+    pub(super) fn apply(
+        &mut self,
+        change: TransactionChange,
+        now_ms: u64,
+    ) -> Result<PendingOffsets, ErrorCode> {
+        match change {
+            TransactionChange::Init { new_id, timeout_ms, known } => {
+                self.init(new_id, timeout_ms, known, now_ms)?
+            }
+            TransactionChange::Add { producer, mut partitions } => {
+                self.check(producer)?;
+                match self.stage {
+                    Stage::Open => {}
+                    Stage::Ending { .. } => return Err(ErrorCode::ConcurrentTransactions),
+                    Stage::Unused | Stage::Ended { .. } => {
+                        (self.status.number, self.predecessor) = (self.status.number + 1, None);
+                        (self.stage, self.changed_ms) = (Stage::Open, now_ms);
+                    }
+                }
+                self.partitions.append(&mut partitions);
+            }
+            TransactionChange::AddOffsets { producer, group_id, offsets, .. } => {
+                self.add_offsets(producer, group_id, offsets)?
+            }
+            TransactionChange::End { producer, is_committed } => {
+                self.check(producer)?;
+                match self.stage {
+                    Stage::Open => return Ok(self.decide(is_committed, now_ms)),
+                    Stage::Ending { is_committed: was } | Stage::Ended { is_committed: was }
+                        if was == is_committed => {}
+                    _ => return Err(ErrorCode::InvalidTxnState),
+                }
+            }
+            TransactionChange::TimeOut { number }
+                if (number, self.stage) == (self.status.number, Stage::Open) =>
+            {
+                self.fence(Some(self.status.producer), now_ms);
+            }
+            TransactionChange::Finish { number } if number == self.status.number => {
+                if let Stage::Ending { is_committed } = self.stage {
+                    (self.stage, self.partitions) = (Stage::Ended { is_committed }, BTreeSet::new());
+                }
+            }
+            TransactionChange::TimeOut { .. }
+            | TransactionChange::Finish { .. }
+            | TransactionChange::Expire => {}
+        }
+        Ok(PendingOffsets::new())
+    }
+
+    fn check(&self, producer: Producer) -> Result<(), ErrorCode> {
+        match self.status.producer {
+            present if present.id != producer.id || present.id < 0 => {
+                Err(ErrorCode::InvalidProducerIdMapping)
+            }
+            present if present.epoch != producer.epoch || present.epoch > MAX_EPOCH => {
+                Err(ErrorCode::ProducerFenced)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn init(
+        &mut self,
+        new_id: i64,
+        timeout_ms: u64,
+        known: Option<Producer>,
+        now_ms: u64,
+    ) -> Result<(), ErrorCode> {
+        let present = self.status.producer;
+        let is_repeated = known.is_some() && known == self.predecessor;
+        if known.is_some_and(|known| known != present && present.id >= 0) && !is_repeated {
+            return Err(ErrorCode::ProducerFenced);
+        }
+        if self.stage == Stage::Open {
+            self.fence(known, now_ms);
+        }
+        if self.is_active() {
+            return Err(ErrorCode::ConcurrentTransactions);
+        }
+        let epoch = present.epoch.saturating_add((!is_repeated).into());
+        self.status.producer =
+            if epoch > MAX_EPOCH { Producer { id: new_id, epoch: 0 } } else { Producer { epoch, ..present } };
+        (self.predecessor, self.stage, self.timeout_ms, self.changed_ms) =
+            (known, Stage::Unused, timeout_ms, now_ms);
+        Ok(())
+    }
+
+    fn add_offsets(
+        &mut self,
+        producer: Producer,
+        group_id: String,
+        mut offsets: Vec<(PartitionKey, CommittedOffset)>,
+    ) -> Result<(), ErrorCode> {
+        self.check(producer)?;
+        if self.stage != Stage::Open {
+            return Err(ErrorCode::InvalidTxnState);
+        }
+        let new_bytes: usize = offsets.iter().map(|(_, offset)| ITEM_BYTES / 2 + offset.metadata.len()).sum();
+        if self.memory_bytes() + new_bytes > MAX_BYTES {
+            return Err(ErrorCode::InvalidCommitOffsetSize);
+        }
+        let replaced: BTreeSet<PartitionKey> = offsets.iter().map(|(key, _)| *key).collect();
+        let pending = self.offsets.entry(group_id).or_default();
+        pending.retain(|(key, _)| !replaced.contains(key));
+        pending.append(&mut offsets);
+        Ok(())
+    }
+
+    /// Aborts the open transaction with a higher epoch, so that its producer can write no more.
+    fn fence(&mut self, predecessor: Option<Producer>, now_ms: u64) {
+        self.status.producer.epoch += 1;
+        self.predecessor = predecessor;
+        self.decide(false, now_ms);
+    }
+
+    /// Returns the offsets that count from now on.
+    fn decide(&mut self, is_committed: bool, now_ms: u64) -> PendingOffsets {
+        (self.stage, self.changed_ms) = (Stage::Ending { is_committed }, now_ms);
+        let offsets = std::mem::take(&mut self.offsets);
+        if is_committed { offsets } else { PendingOffsets::new() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{TransactionChange::*, *};
+
+    fn producer(epoch: i16) -> Producer {
+        Producer { id: 7, epoch }
+    }
+
+    fn init(known: Option<i16>) -> TransactionChange {
+        Init { new_id: 7, timeout_ms: 10, known: known.map(producer) }
+    }
+
+    fn add(epoch: i16) -> TransactionChange {
+        Add { producer: producer(epoch), partitions: [(1, 0)].into() }
+    }
+
+    fn end(epoch: i16, is_committed: bool) -> TransactionChange {
+        End { producer: producer(epoch), is_committed }
+    }
+
+    #[test]
+    fn requests_may_be_repeated_and_old_producers_are_fenced() {
+        use ErrorCode::{ConcurrentTransactions, InvalidProducerIdMapping, InvalidTxnState, ProducerFenced};
+        let mut transaction = Transaction::unassigned();
+        for (line, (change, result)) in [
+            (add(0), Err(InvalidProducerIdMapping)),
+            (init(None), Ok(0)),
+            (end(0, true), Err(InvalidTxnState)),
+            (add(0), Ok(0)),
+            (end(0, true), Ok(0)),
+            (add(0), Err(ConcurrentTransactions)),
+            (Finish { number: 1 }, Ok(0)),
+            (end(0, true), Ok(0)),
+            (end(0, false), Err(InvalidTxnState)),
+            // A timeout of the previous transaction comes too late. Then a second producer starts.
+            (add(0), Ok(0)),
+            (TimeOut { number: 1 }, Ok(0)),
+            (init(None), Err(ConcurrentTransactions)),
+            (end(0, true), Err(ProducerFenced)),
+            (Finish { number: 2 }, Ok(1)),
+            (init(Some(0)), Err(ProducerFenced)),
+            (init(None), Ok(2)),
+            // A producer that has timed out may ask for its new epoch, also twice.
+            (add(2), Ok(2)),
+            (TimeOut { number: 3 }, Ok(3)),
+            (Finish { number: 3 }, Ok(3)),
+            (add(2), Err(ProducerFenced)),
+            (init(Some(2)), Ok(3)),
+            (init(Some(2)), Ok(3)),
+            (init(Some(3)), Ok(4)),
+        ]
+        .into_iter()
+        .enumerate()
+        {
+            assert_eq!(
+                transaction.apply(change, 0).map(|_| transaction.status.producer.epoch),
+                result,
+                "line {line}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_producer_gets_a_new_id_when_its_epochs_are_used_up() {
+        let mut transaction = Transaction::default();
+        transaction.status.producer = producer(MAX_EPOCH);
+        for change in [add(MAX_EPOCH), TimeOut { number: 1 }, Finish { number: 1 }] {
+            assert!(transaction.apply(change, 0).is_ok());
+        }
+        assert!(
+            transaction.apply(Init { new_id: 8, timeout_ms: 1, known: Some(producer(MAX_EPOCH)) }, 0).is_ok()
+        );
+        assert_eq!(transaction.status.producer, Producer { id: 8, epoch: 0 });
+    }
+}

@@ -1,0 +1,140 @@
+//! Tells partitions of transactions: opens a transaction in them, and writes its markers when it has ended.
+//!
+//! The coordinator's Raft group decides first. Markers follow, and are repeated until each partition has one. This is a
+//! two-phase commit in which the coordinator is replicated, and the partitions have prepared by storing the batches.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use api::{Action, Principal, RecordBatchHeader, Resource, TransactionEnd, TransactionStep, completion};
+use bytes::{BufMut, Bytes};
+
+use crate::{
+    batch_check,
+    errors::ErrorCode,
+    groups::{PartitionKey, Producer, TransactionChange, TransactionStatus},
+    service::Service,
+};
+
+/// Time after which the partitions that have not taken a step are given up for now.
+const STEP_LIMIT: Duration = Duration::from_secs(3);
+const RETRY_AFTER: Duration = Duration::from_millis(50);
+/// Interval between two searches for transactions that have timed out, or that lack markers.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Lets partitions accept the batches of a transaction.
+pub(crate) async fn open(
+    service: &Service,
+    status: TransactionStatus,
+    partitions: BTreeSet<PartitionKey>,
+) -> Result<(), ErrorCode> {
+    // Producers repeat their request after this error.
+    take_step(service, step_of(status, None), partitions)
+        .await
+        .then_some(())
+        .ok_or(ErrorCode::ConcurrentTransactions)
+}
+
+/// Writes the markers of a transaction whose end is decided. If that succeeds, the producer may begin the next one.
+pub(crate) async fn complete(service: &Service, id: &str) {
+    let Some((status, is_committed, partitions)) = service.coordinator.ending_transaction(id) else { return };
+    let marker = encode_marker(status.producer, is_committed, service.clock.wall_millis() as i64);
+    if take_step(service, step_of(status, Some(TransactionEnd { is_committed, marker })), partitions).await {
+        // After an error, the markers are written again.
+        let _ = service
+            .coordinator
+            .change_transaction(id, &TransactionChange::Finish { number: status.number })
+            .await;
+    }
+}
+
+/// Aborts the transactions whose time is over, and completes those that lack markers. Never returns.
+pub(crate) async fn run_transactions(service: &Arc<Service>) {
+    loop {
+        service.coordinator.wait_for_transactions().await;
+        runtime::time::sleep(CHECK_INTERVAL).await;
+        let finish = |(id, timed_out): (String, Option<u64>)| {
+            let service = service.clone();
+            runtime::task::spawn(async move {
+                if let Some(number) = timed_out {
+                    let _ = service
+                        .coordinator
+                        .change_transaction(&id, &TransactionChange::TimeOut { number })
+                        .await;
+                }
+                complete(&service, &id).await;
+            })
+        };
+        for task in service.coordinator.overdue_transactions().into_iter().map(finish).collect::<Vec<_>>() {
+            // The next search finds what a task has left undone.
+            let _ = task.await;
+        }
+    }
+}
+
+fn step_of(
+    TransactionStatus { producer, number }: TransactionStatus,
+    end: Option<TransactionEnd>,
+) -> TransactionStep {
+    TransactionStep { producer_id: producer.id, producer_epoch: producer.epoch, number, end }
+}
+
+/// Lets all partitions take a step at the same time. Returns whether all have done so, or were deleted.
+async fn take_step(service: &Service, step: TransactionStep, mut partitions: BTreeSet<PartitionKey>) -> bool {
+    let (store, step) = (&service.store, &step);
+    let begin = |key @ (topic, index): PartitionKey| {
+        let topics = store.logs.topics();
+        let group = topics.with_id(topic)?.partitions.get(index as usize)?.group;
+        let (completion, taken) = completion();
+        match store.authorizer.authorize(&Principal::Node, Action::Write, Resource::StateMachine(group)) {
+            Ok(permit) => store.logs.step_transaction(permit, group, step.clone(), completion),
+            Err(error) => completion.complete(Err(error)),
+        }
+        Some((key, taken))
+    };
+    let repeated = async {
+        // A new coordinator may not know the newest topics or partitions yet, and must not regard them as deleted.
+        let is_known = |(topic, index): &PartitionKey| {
+            store
+                .logs
+                .topics()
+                .with_id(*topic)
+                .is_some_and(|topic| (*index as usize) < topic.partitions.len())
+        };
+        if !partitions.iter().all(is_known) && store.catalog_barrier().await.is_err() {
+            return false;
+        }
+        loop {
+            for (key, taken) in
+                std::mem::take(&mut partitions).into_iter().filter_map(begin).collect::<Vec<_>>()
+            {
+                partitions.extend(taken.await.is_err().then_some(key));
+            }
+            if partitions.is_empty() {
+                return true;
+            }
+            runtime::time::sleep(RETRY_AFTER).await;
+        }
+    };
+    runtime::time::timeout(STEP_LIMIT, repeated).await == Some(true)
+}
+
+/// Returns a control batch with one record. Its key says whether the transaction is committed.
+fn encode_marker(producer: Producer, is_committed: bool, timestamp: i64) -> Bytes {
+    // Length, attributes, timestamp and offset; the key (version, type); the value (version, coordinator epoch); no headers.
+    let record = [32, 0, 0, 0, 8, 0, 0, 0, is_committed.into(), 12, 0, 0, 0, 0, 0, 0, 0];
+    let mut batch = Vec::new();
+    batch.put_i64(0);
+    batch.put_i32((RecordBatchHeader::BYTES - 12 + record.len()) as i32);
+    batch.put_i32(0);
+    batch.put_u8(2);
+    batch.put_u32(0);
+    batch.put_u16(RecordBatchHeader::TRANSACTIONAL | RecordBatchHeader::CONTROL);
+    batch.put_i32(0);
+    [timestamp, timestamp, producer.id].into_iter().for_each(|field| batch.put_i64(field));
+    batch.put_i16(producer.epoch);
+    batch.put_i32(-1);
+    batch.put_i32(1);
+    batch.put_slice(&record);
+    batch_check::set_checksum(&mut batch);
+    batch.into()
+}

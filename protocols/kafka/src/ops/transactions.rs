@@ -1,0 +1,194 @@
+//! Executes InitProducerId and the other requests of transactional producers.
+//!
+//! The server does not announce version 2 of Kafka's transactions, so producers add their partitions themselves.
+
+use std::collections::BTreeSet;
+
+use api::Permission;
+
+use super::{
+    call::{Call, Response, respond},
+    offsets::{NewOffsets, partition_key},
+};
+use crate::{
+    client::Target,
+    errors::ErrorCode,
+    groups::{MemberName, PartitionKey, Producer, TransactionChange, TransactionStatus},
+    markers,
+    messages::*,
+};
+
+/// Longest time that a producer may choose for its transactions, in milliseconds: 15 minutes, as in Kafka.
+const MAX_TIMEOUT_MS: i32 = 900_000;
+
+/// Replaces `ProducerFenced` by its older code in versions before `first_version`.
+fn for_version(call: &Call, first_version: i16, code: ErrorCode) -> ErrorCode {
+    if code == ErrorCode::ProducerFenced && call.version < first_version {
+        ErrorCode::InvalidProducerEpoch
+    } else {
+        code
+    }
+}
+
+/// Changes a transaction. If the previous one is still being ended, first completes that one.
+async fn change(call: &Call, id: &str, change: TransactionChange) -> Result<TransactionStatus, ErrorCode> {
+    let coordinator = &call.service.coordinator;
+    match coordinator.change_transaction(id, &change).await {
+        Err(ErrorCode::ConcurrentTransactions) => {
+            markers::complete(&call.service, id).await;
+            coordinator.change_transaction(id, &change).await
+        }
+        result => result,
+    }
+}
+
+pub(super) async fn init_producer_id(call: Call, request: InitProducerIdRequest) -> Response {
+    respond(match init(&call, request).await {
+        Ok(Producer { id, epoch }) => {
+            InitProducerIdResponse { producer_id: id, producer_epoch: epoch, ..Default::default() }
+        }
+        Err(code) => InitProducerIdResponse {
+            error_code: for_version(&call, 4, code),
+            producer_epoch: -1,
+            ..Default::default()
+        },
+    })
+}
+
+/// Gives a producer a random id of 63 bits. Two of the 5,000 producers that a partition remembers have the same id with
+/// a probability of 10^-12. A transactional producer keeps the id of its predecessor, with a higher epoch.
+async fn init(call: &Call, request: InitProducerIdRequest) -> Result<Producer, ErrorCode> {
+    let new_id = (call.service.entropy.u64() >> 1) as i64;
+    let Some(id) = request.transactional_id else { return Ok(Producer { id: new_id, epoch: 0 }) };
+    call.check(Permission::Write, Target::Transaction(&id))?;
+    if id.is_empty() {
+        return Err(ErrorCode::InvalidRequest);
+    }
+    if !(1..=MAX_TIMEOUT_MS).contains(&request.transaction_timeout_ms) {
+        return Err(ErrorCode::InvalidTransactionTimeout);
+    }
+    let known = (request.producer_id >= 0)
+        .then_some(Producer { id: request.producer_id, epoch: request.producer_epoch });
+    let init = TransactionChange::Init { new_id, timeout_ms: request.transaction_timeout_ms as u64, known };
+    Ok(change(call, &id, init).await?.producer)
+}
+
+pub(super) async fn add_partitions_to_txn(call: Call, request: AddPartitionsToTxnRequest) -> Response {
+    // Only Kafka's brokers send these versions to each other.
+    if call.version >= 4 {
+        return respond(AddPartitionsToTxnResponse {
+            error_code: ErrorCode::ClusterAuthorizationFailed,
+            ..Default::default()
+        });
+    }
+    let (id, producer) =
+        (&request.transactional_id, Producer { id: request.producer_id, epoch: request.producer_epoch });
+    let allowed = call.check(Permission::Write, Target::Transaction(id));
+    let keys_of = |wanted: &AddPartitionsToTxnTopic| {
+        let topic = allowed.clone().and_then(|()| call.topic(&wanted.name, 0, Some(Permission::Write)));
+        wanted.partitions.iter().map(|index| partition_key(&topic, *index)).collect::<Vec<_>>()
+    };
+    let keys: Vec<_> = request.topics.iter().map(keys_of).collect();
+    let result = match keys.iter().flatten().copied().collect() {
+        Ok(partitions) if allowed.is_ok() => add_partitions(&call, id, producer, partitions).await,
+        _ => Err(ErrorCode::OperationNotAttempted),
+    };
+    let answer =
+        |(partition_index, key): (i32, Result<PartitionKey, ErrorCode>)| OffsetCommitResponsePartition {
+            partition_index,
+            error_code: for_version(&call, 2, ErrorCode::of(key.and(result))),
+        };
+    let topics = request.topics.into_iter().zip(keys).map(|(topic, keys)| TransactionTopicResult {
+        name: topic.name,
+        partitions: topic.partitions.into_iter().zip(keys).map(answer).collect(),
+    });
+    respond(AddPartitionsToTxnResponse { results_by_topic: topics.collect(), ..Default::default() })
+}
+
+/// Stores the partitions with the transaction, so that they will get its marker. Then opens the transaction in them.
+async fn add_partitions(
+    call: &Call,
+    id: &str,
+    producer: Producer,
+    partitions: BTreeSet<PartitionKey>,
+) -> Result<(), ErrorCode> {
+    let status =
+        change(call, id, TransactionChange::Add { producer, partitions: partitions.clone() }).await?;
+    markers::open(&call.service, status, partitions).await
+}
+
+pub(super) async fn add_offsets_to_txn(call: Call, request: AddOffsetsToTxnRequest) -> Response {
+    let (id, producer) =
+        (&request.transactional_id, Producer { id: request.producer_id, epoch: request.producer_epoch });
+    let added = async {
+        call.check(Permission::Write, Target::Transaction(id))?;
+        call.check(Permission::Read, Target::Group(&request.group_id))?;
+        change(&call, id, TransactionChange::Add { producer, partitions: BTreeSet::new() }).await
+    };
+    respond(AddOffsetsToTxnResponse {
+        error_code: for_version(&call, 2, ErrorCode::of(added.await)),
+        ..Default::default()
+    })
+}
+
+pub(super) async fn txn_offset_commit(call: Call, mut request: TxnOffsetCommitRequest) -> Response {
+    let allowed = (call.check(Permission::Write, Target::Transaction(&request.transactional_id)))
+        .and_then(|()| call.check(Permission::Read, Target::Group(&request.group_id)));
+    let wanted = std::mem::take(&mut request.topics).into_iter().map(|topic| OffsetCommitRequestTopic {
+        name: topic.name,
+        topic_id: 0,
+        partitions: topic.partitions.into_iter().map(Into::into).collect(),
+    });
+    let mut offsets = NewOffsets::check(&call, allowed, wanted.collect());
+    if !offsets.accepted.is_empty() {
+        let result = add_offsets(&call, request, std::mem::take(&mut offsets.accepted)).await;
+        // No version of this response has the newer code.
+        offsets.answer(result.map_err(|code| for_version(&call, i16::MAX, code)));
+    }
+    let topics = offsets
+        .topics
+        .into_iter()
+        .map(|topic| TransactionTopicResult { name: topic.name, partitions: topic.partitions });
+    respond(TxnOffsetCommitResponse { topics: topics.collect(), ..Default::default() })
+}
+
+async fn add_offsets(
+    call: &Call,
+    request: TxnOffsetCommitRequest,
+    offsets: Vec<(PartitionKey, crate::groups::CommittedOffset)>,
+) -> Result<(), ErrorCode> {
+    // A producer that names no member is fenced only by its epoch.
+    let generation =
+        (request.generation_id >= 0 || !request.member_id.is_empty()).then_some(request.generation_id);
+    if let Some(generation) = generation {
+        let name = MemberName { id: &request.member_id, instance_id: request.group_instance_id.as_deref() };
+        let leadership = call.service.coordinator.confirm_leadership().await?;
+        match leadership.with_group(&request.group_id, |group, now| group.check_commit(name, generation, now))
+        {
+            // The next owner of a partition waits until these offsets are committed or aborted.
+            Ok(_) | Err(ErrorCode::RebalanceInProgress) => {}
+            Err(code) => return Err(code),
+        }
+    }
+    let producer = Producer { id: request.producer_id, epoch: request.producer_epoch };
+    let change = TransactionChange::AddOffsets { producer, group_id: request.group_id, generation, offsets };
+    call.service.coordinator.change_transaction(&request.transactional_id, &change).await.map(drop)
+}
+
+pub(super) async fn end_txn(call: Call, request: EndTxnRequest) -> Response {
+    let EndTxnRequest { transactional_id: id, producer_id, producer_epoch, committed: is_committed } =
+        request;
+    let ended = async {
+        call.check(Permission::Write, Target::Transaction(&id))?;
+        let end = TransactionChange::End {
+            producer: Producer { id: producer_id, epoch: producer_epoch },
+            is_committed,
+        };
+        call.service.coordinator.change_transaction(&id, &end).await?;
+        // The decision is durable. If a partition cannot be reached now, it gets its marker later.
+        markers::complete(&call.service, &id).await;
+        Ok(())
+    };
+    let error_code = for_version(&call, 2, ErrorCode::of(ended.await));
+    respond(EndTxnResponse { error_code, producer_id, producer_epoch, ..Default::default() })
+}
