@@ -19,6 +19,7 @@ mod first_batches;
 #[doc(hidden)]
 pub mod fuzzing;
 mod groups;
+mod listed_nodes;
 mod markers;
 mod messages;
 mod ops;

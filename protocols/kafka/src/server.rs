@@ -72,7 +72,16 @@ impl KafkaServer {
             Arc::new(GroupCoordinator::new(raft_group, local, self.groups.clone(), self.clock.clone()))
         });
         let (settings, clock, entropy) = (self.settings.clone(), self.clock.clone(), self.entropy.clone());
-        Service { store, authenticator, coordinator: coordinator.clone(), settings, clock, entropy, shutdown }
+        Service {
+            store,
+            authenticator,
+            coordinator: coordinator.clone(),
+            settings,
+            clock,
+            entropy,
+            shutdown,
+            listed_nodes: Default::default(),
+        }
     }
 }
 

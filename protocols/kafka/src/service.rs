@@ -15,6 +15,7 @@ use crate::{
     NAME,
     errors::{ErrorCode, KafkaError},
     groups::GroupCoordinator,
+    listed_nodes::ListedNodes,
     settings::Settings,
 };
 
@@ -32,22 +33,24 @@ pub(crate) struct Service {
     pub(crate) clock: Clock,
     pub(crate) entropy: Entropy,
     pub(crate) shutdown: Shutdown,
+    pub(crate) listed_nodes: ListedNodes,
 }
 
-/// A live node that serves the protocol.
+/// A node that serves the protocol, or has just failed.
 pub(crate) struct Broker {
     pub(crate) node: NodeId,
     pub(crate) host: String,
     pub(crate) port: i32,
     pub(crate) rack: String,
+    pub(crate) is_live: bool,
 }
 
 impl Broker {
-    fn of(node: &NodeDescriptor) -> Option<Broker> {
+    fn of(node: &NodeDescriptor, is_live: bool) -> Option<Broker> {
         let address = node.client_address(NAME)?;
         let (host, port) = address.rsplit_once(':')?;
         let (host, rack) = (host.trim_matches(['[', ']']).to_owned(), node.locality.zone.clone());
-        Some(Broker { node: node.id, host, port: port.parse().ok()?, rack })
+        Some(Broker { node: node.id, host, port: port.parse().ok()?, rack, is_live })
     }
 }
 
@@ -67,7 +70,9 @@ impl Service {
 
     pub(crate) fn brokers(&self) -> Vec<Broker> {
         let cluster = self.store.catalog.cluster();
-        cluster.members().filter(|node| cluster.is_live(node.id)).filter_map(Broker::of).collect()
+        let brokers = cluster.members().filter_map(|node| Broker::of(node, cluster.is_live(node.id)));
+        let now = self.clock.time_since_boot();
+        brokers.filter(|broker| self.listed_nodes.contains(broker.node, broker.is_live, now)).collect()
     }
 
     /// Returns a topic. If this node does not know it, first waits for the changes that other nodes have acknowledged.

@@ -24,7 +24,8 @@ const CLIENT_ID_BYTES: usize = 128;
 
 pub(super) async fn find_coordinator(call: Call, request: FindCoordinatorRequest) -> Response {
     let leader = call.service.coordinator.leader();
-    let broker = call.service.brokers().into_iter().find(|broker| Some(broker.node) == leader);
+    let broker =
+        call.service.brokers().into_iter().find(|broker| Some(broker.node) == leader && broker.is_live);
     let find = |key: String| match check_coordinator(&call, request.key_type, &key, broker.as_ref()) {
         Ok(Broker { node, host, port, .. }) => Coordinator {
             key,

@@ -91,7 +91,7 @@ async fn find_or_create(
 }
 
 fn describe(topic: &Topic, logs: &dyn Logs, brokers: &[Broker]) -> MetadataResponseTopic {
-    let is_live = |node: &NodeId| brokers.iter().any(|broker| broker.node == *node);
+    let is_live = |node: &NodeId| brokers.iter().any(|broker| broker.node == *node && broker.is_live);
     let describe_partition = |(partition_index, partition): (i32, &TopicPartition)| {
         let last = logs.leader(partition.group);
         let leader = last.as_ref().map(|last| last.node).filter(is_live);
