@@ -24,7 +24,6 @@ pub mod conformance;
 mod index_entries;
 mod key_interval;
 mod logs;
-mod record_batch;
 mod ring;
 mod state_machines;
 mod tables;
@@ -43,11 +42,10 @@ pub use core_types::{Page, PagePosition, PartitionRows, Row, Selection, Slice, T
 pub use index_entries::{EntryOrigin, IndexEntryBuilder};
 pub use key_interval::KeyInterval;
 pub use logs::{
-    AppendOutcome, BatchSelection, FoundBatches, LOGS_LISTENER, Logs, NewBatch, NewPartitions,
-    PartitionBounds, PartitionLeader, PartitionMoves, Retention, Topic, TopicChange, TopicPartition, Topics,
-    TransactionEnd, TransactionStep,
+    AppendOutcome, BatchSelection, CompactionPolicy, FoundBatches, LOGS_LISTENER, Logs, NewBatch,
+    NewPartitions, PartitionBounds, PartitionLeader, PartitionMoves, Retention, Topic, TopicChange,
+    TopicPartition, Topics, TransactionEnd, TransactionStep,
 };
-pub use record_batch::RecordBatchHeader;
 pub use ring::{ChangeStage, LostRange, OwnerChange, Ring, RingChange, RingRange};
 pub use state_machines::{
     BlockingTask, EmptyStateStore, Proposal, RaftRole, RaftStatus, ReadError, StateChanges, StateIterator,

@@ -279,7 +279,8 @@ pub struct TransactionEnd {
 /// Chooses the batches that [`Logs::read`] returns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BatchSelection {
-    /// The batch that contains this offset, and those after it.
+    /// The batch that contains this offset, and those after it. In a compacted partition, offsets may have gaps, and
+    /// batches may have no records.
     From {
         /// The offset.
         offset: i64,
@@ -326,6 +327,25 @@ pub enum Retention {
         /// Size of the newest batches that are kept.
         bytes: Option<u64>,
     },
+}
+
+/// Says when a partition is compacted. Compaction removes the records whose key has a later record.
+///
+/// The records after the last compaction are *dirty*. Times are in milliseconds, and count from the append.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct CompactionPolicy {
+    /// Time for which a record is not compacted.
+    pub min_lag_ms: u64,
+    /// Time after which a dirty record causes a compaction, whatever the next three fields say.
+    pub max_lag_ms: u64,
+    /// Share of the partition's bytes that must be dirty, from 0 to 1.
+    pub min_dirty_ratio: f64,
+    /// Size that the dirty records must have, unless the oldest one has the age `min_dirty_ms`.
+    pub min_dirty_bytes: u64,
+    /// See `min_dirty_bytes`.
+    pub min_dirty_ms: u64,
+    /// Time for which a tombstone is kept after all replicas have removed the earlier records of its key.
+    pub tombstone_ms: u64,
 }
 
 /// The bounds of a partition, according to its leader.
@@ -408,6 +428,18 @@ pub trait Logs: Send + Sync {
     /// Removes old records durably. The answer is the offset of the first record that remains. Needs a `Write` permit.
     fn trim(&self, permit: Permit, partition: GroupId, retention: Retention, completion: Completion<i64>);
 
-    /// Begins to free the disk space of removed records, in the background.
+    /// Decides durably up to which offset the replicas compact a partition, and which tombstones they remove. The answer is
+    /// this offset. The work is done by [`Logs::free_space`], on each node. Needs a `Write` permit.
+    ///
+    /// The leader must repeat the call at intervals. Each call learns how far the other replicas have come.
+    fn compact(
+        &self,
+        permit: Permit,
+        partition: GroupId,
+        policy: CompactionPolicy,
+        completion: Completion<i64>,
+    );
+
+    /// Begins to compact the replicas on this node and to free the disk space of removed records, in the background.
     fn free_space(&self);
 }

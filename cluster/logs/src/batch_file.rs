@@ -3,11 +3,13 @@
 //! ```text
 //! file      = run... | directory | length of the directory u32 | CRC32C of the directory u32 | "HFBATCH1"
 //! directory = number of the file | count | partition...
-//! partition = replica id | covered LSN | Raft checkpoint | state | end of the batches i64 | count | run entry...
+//! partition = replica id | covered LSN | Raft checkpoint | state | end of the batches i64 | progress of compaction |
+//!             count | run entry...
 //! run entry = first offset i64 | end offset i64 | highest timestamp i64 | time of the append | position | length |
 //!             CRC32C u32
 //! ```
-//! Integers are varints unless stated otherwise. The newest file that names a partition has its state.
+//! Integers are varints unless stated otherwise. The newest file that names a partition has its state. If runs overlap,
+//! that in the newest file counts.
 
 use core_types::{DecodeError, Decoder, Encoder, Error, Lsn};
 use crc_fast::CrcAlgorithm;
@@ -15,6 +17,7 @@ use multi_raft::replica::Checkpoint;
 use runtime::{Disk, DiskError};
 
 use crate::{
+    compaction_state::CompactionProgress,
     partition_state::{PartitionState, ReplicaId},
     run::{Place, Run},
 };
@@ -35,6 +38,7 @@ pub(crate) struct StoredPartition {
     pub(crate) state: PartitionState,
     /// Offset after the last batch in this file and the older ones.
     pub(crate) stored_end: i64,
+    pub(crate) progress: CompactionProgress,
     /// Ordered by offset.
     pub(crate) runs: Vec<Run>,
 }
@@ -67,6 +71,7 @@ pub(crate) fn encode_directory(number: u64, partitions: &[StoredPartition]) -> V
         partition.checkpoint.encode(out);
         partition.state.encode(out);
         out.i64(partition.stored_end);
+        partition.progress.encode(out);
         out.list(&partition.runs, encode_run);
     });
     let mut directory = out.into_vec();
@@ -120,6 +125,7 @@ fn decode_directory(bytes: &[u8], number: u64, runs_bytes: u64) -> Result<Vec<St
             checkpoint: Checkpoint::decode(reader)?,
             state: PartitionState::decode(reader)?,
             stored_end: reader.i64("end of the batches")?,
+            progress: CompactionProgress::decode(reader)?,
             runs: reader.list("runs", |reader| decode_run(reader, number, runs_bytes))?,
         })
     })
@@ -161,17 +167,5 @@ pub(crate) fn read_run(disk: &Disk, run: &Run) -> Result<bytes::Bytes, DiskError
             Err(DiskError::Corrupt { path: path(number), why })
         }
         _ => Ok(bytes),
-    }
-}
-
-/// Overwrites a damaged run with `bytes` from another replica. Returns `false` if they are not the run's bytes.
-pub(crate) fn restore_run(disk: &Disk, run: &Run, bytes: &[u8]) -> Result<bool, DiskError> {
-    match run.place {
-        Place::File { number, position, checksum } if checksum_of(bytes) == checksum => {
-            let file = disk.open(&path(number))?;
-            file.write_at(bytes, position)?;
-            file.sync_data().map(|()| true)
-        }
-        _ => Ok(false),
     }
 }

@@ -5,7 +5,7 @@ use std::{
     sync::{Arc, PoisonError, RwLock, RwLockWriteGuard},
 };
 
-use api::{Completion, PartitionLeader};
+use api::{CompactionPolicy, Completion, PartitionLeader};
 use bytes::Bytes;
 use catalog::{CommandProposer, PublishedCatalog};
 use core_types::{Error, ErrorKind, GroupId, Lsn, NodeId};
@@ -16,7 +16,10 @@ use multi_raft::{
 };
 use runtime::{DiskError, Env};
 
-use crate::{batch_file::StoredPartition, partition_log::SharedLog, partition_state::ReplicaId, run::Run};
+use crate::{
+    batch_file::StoredPartition, compaction_pass::CompactionPass, partition_log::SharedLog,
+    partition_state::ReplicaId, run::Run,
+};
 
 /// Limits of the partitions of a node.
 #[derive(Clone, Copy, Debug)]
@@ -27,6 +30,13 @@ pub struct LogsSettings {
     pub max_record_bytes: usize,
     pub raft: RaftSettings,
     pub injected_bug: Option<InjectedBug>,
+}
+
+impl LogsSettings {
+    /// Returns the maximum size of a batch. Entry and record add up to 128 bytes to it in the WAL.
+    pub(crate) fn max_batch_bytes(&self) -> usize {
+        self.max_record_bytes.saturating_sub(128)
+    }
 }
 
 /// Gives the partitions what they need from their node. No method may wait.
@@ -66,6 +76,10 @@ pub(crate) enum Event {
     Trim(PendingEntry),
     /// A step of a transaction, for the leader on this node or another one.
     Forward(NodeId, PendingEntry),
+    /// See [`api::Logs::compact`]. The answer is an encoded offset.
+    Compact(GroupId, CompactionPolicy, Completion<Bytes>),
+    /// A step of a pass has ended, with the runs that are to replace present ones.
+    PassStepped(Box<CompactionPass>, Result<Vec<Run>, Error>),
     Barrier(GroupId, Completion<()>),
     /// The records of the stream up to `lsn` are durable. The last ones are from the replica `id`.
     Durable {

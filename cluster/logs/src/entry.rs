@@ -6,18 +6,23 @@
 //!        | 3 | time u64 | batch                                  like 1, but only if the producer is known
 //!        | 4 | number u32                                        says that the members follow this move from now on
 //!        | 5 | time u64 | producer i64 | epoch u32 | number u64 | 0 or (1 | committed u8 | marker)    a step of a transaction
+//!        | 6 | state of compaction                               lets the replicas compact further
 //! result = offset i64; -1 if a batch is out of sequence, -2 if its epoch is old, -3 if its transaction is not open
 //! ```
 
-use api::{AppendOutcome, NewBatch, RecordBatchHeader, TransactionEnd, TransactionStep};
+use api::{AppendOutcome, NewBatch, TransactionEnd, TransactionStep};
 use bytes::Bytes;
 use core_types::{DecodeError, Decoder, Encoder};
+use record_batch::RecordBatchHeader;
+
+use crate::compaction_state::CompactionState;
 
 const APPEND: u8 = 1;
 const TRIM: u8 = 2;
 const APPEND_IF_KNOWN: u8 = 3;
 const BEGIN_MOVE: u8 = 4;
 const TRANSACTION: u8 = 5;
+const COMPACT: u8 = 6;
 const OUT_OF_SEQUENCE: i64 = -1;
 const OLD_EPOCH: i64 = -2;
 const NOT_IN_TRANSACTION: i64 = -3;
@@ -27,6 +32,7 @@ pub(crate) enum Entry<'a> {
     Trim { offset: i64 },
     BeginMove { number: u32 },
     Transaction { time_ms: u64, step: TransactionStep },
+    Compact(CompactionState),
 }
 
 impl Entry<'_> {
@@ -53,6 +59,7 @@ impl Entry<'_> {
                 })
             }
             BEGIN_MOVE => Ok(Entry::BeginMove { number: reader.u32("move")? }),
+            COMPACT => Ok(Entry::Compact(CompactionState::decode(&mut reader)?)),
             TRIM => Ok(Entry::Trim { offset: reader.i64("offset")? }),
             _ => Err(DecodeError("entry of a partition")),
         }
@@ -104,6 +111,13 @@ pub(crate) fn encode_begin_move(number: u32) -> Bytes {
 
 pub(crate) fn encode_trim(offset: i64) -> Bytes {
     [&[TRIM][..], &offset.to_le_bytes()].concat().into()
+}
+
+pub(crate) fn encode_compact(state: CompactionState) -> Bytes {
+    let mut out = Encoder::new();
+    out.u8(COMPACT);
+    state.encode(&mut out);
+    out.into_vec().into()
 }
 
 pub(crate) fn encode_offset(offset: i64) -> Bytes {

@@ -86,10 +86,12 @@ impl FileWriter<'_> {
 
 /// Returns how many of the first runs become one run of the file. Only runs in memory are joined.
 fn count_joined(runs: &[Run]) -> usize {
-    let mut bytes = 0;
-    let fits = |run: &&Run| {
-        bytes += run.bytes;
-        run.file().is_none() && bytes <= MAX_RUN_BYTES
+    let mut bytes = runs[0].bytes;
+    let joins = |pair: &&[Run]| {
+        bytes += pair[1].bytes;
+        pair.iter().all(|run| run.file().is_none())
+            && pair[0].is_continued_by(&pair[1])
+            && bytes <= MAX_RUN_BYTES
     };
-    runs.iter().take_while(fits).count().max(1)
+    1 + runs.windows(2).take_while(joins).count()
 }

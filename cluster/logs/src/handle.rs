@@ -3,9 +3,9 @@
 use std::sync::{Arc, Weak, atomic::Ordering};
 
 use api::{
-    Action, AppendOutcome, BatchSelection, Completion, FoundBatches, Logs, NewBatch, NewPartitions,
-    PartitionBounds, PartitionLeader, Permit, Resource, Retention, TopicChange, TopicPartition, Topics,
-    TransactionStep, on_completion,
+    Action, AppendOutcome, BatchSelection, CompactionPolicy, Completion, FoundBatches, Logs, NewBatch,
+    NewPartitions, PartitionBounds, PartitionLeader, Permit, Resource, Retention, TopicChange,
+    TopicPartition, Topics, TransactionStep, on_completion,
 };
 use bytes::Bytes;
 use catalog::{CatalogCommand, partition_placement};
@@ -18,9 +18,6 @@ use crate::{
     entry,
     reader::ReadPlan,
 };
-
-/// Maximum number of bytes that entry and record add to a batch in the WAL.
-const RECORD_HEADER_BYTES: usize = 128;
 
 /// Takes the requests of protocols for topics and partitions.
 pub struct LogsHandle {
@@ -40,7 +37,7 @@ impl LogsHandle {
     /// Returns the leader epoch, if the batch may be appended.
     fn check_append(&self, permit: Permit, partition: GroupId, batch: &[u8]) -> Result<i32, Error> {
         let epoch = self.open(permit, Action::Write, partition)?.epoch;
-        let limit = self.context.settings.max_record_bytes.saturating_sub(RECORD_HEADER_BYTES);
+        let limit = self.context.settings.max_batch_bytes();
         if batch.len() > limit {
             return Err(Error::invalid(format!("a batch may have at most {limit} bytes")));
         }
@@ -195,6 +192,15 @@ impl Logs for LogsHandle {
         }
         let (entry, completion) = (entry::encode_trim(offset), decoding(completion, entry::decode_offset));
         self.context.post(Event::Trim(PendingEntry { group, epoch, entry, completion }));
+    }
+
+    fn compact(&self, permit: Permit, group: GroupId, policy: CompactionPolicy, completion: Completion<i64>) {
+        match self.open(permit, Action::Write, group) {
+            Ok(_) => {
+                self.context.post(Event::Compact(group, policy, decoding(completion, entry::decode_offset)))
+            }
+            Err(cause) => completion.complete(Err(cause)),
+        }
     }
 
     fn free_space(&self) {

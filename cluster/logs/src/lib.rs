@@ -10,13 +10,16 @@
 //! - [`Partitions`] owns the Raft replicas, and decides when files are written and deleted. The event loop runs it.
 //! - `partition_log` is one replica's copy of a partition, with the `partition_state` that all replicas share.
 //!   `producers` recognizes repeated batches, and `transactions` tracks the open and the aborted transactions.
+//! - `compaction_state` says how far the replicas may compact, and `compaction_pass` removes the records.
 //! - `message` defines what nodes tell each other apart from Raft: leaders, and batches for followers that are behind.
 //! - `batch_file` defines the files, and `file_writer` writes them.
 //! - `wal_stream` defines the records in the WAL, and [`RecoveredLogs`] reads everything at the start.
 //!
-//! ADRs 31 and 32 in `docs/adr` have the reasons.
+//! ADRs 31 to 34 in `docs/adr` have the reasons.
 
 mod batch_file;
+mod compaction_pass;
+mod compaction_state;
 mod context;
 mod entry;
 mod file_writer;

@@ -3,17 +3,19 @@
 //! ```text
 //! message = 1 | leader epoch | nodes in sync                          the sender leads the partition
 //!         | 2 | offset i64                                            asks for the batches from an offset on
-//!         | 3 | requested offset i64 | first offset i64 | runs | 0 or (1 | Raft checkpoint | state)
+//!         | 3 | requested offset i64 | first offset i64 | compacted i64 | runs | 0 or (1 | Raft checkpoint | state)
 //!         | 4 | request | leader epoch | entry                        asks the leader to propose an entry
 //!         | 5 | request | applied u8                                  answers such a request
+//!         | 6                                                         asks how far a replica is compacted
+//!         | 7 | move that has added the replica u32 | compacted i64    answers this question
 //! run     = time of the append | length | batches
 //! ```
 //! Integers are varints unless stated otherwise, and each list begins with its count.
 
-use api::RecordBatchHeader;
 use bytes::Bytes;
 use core_types::{DecodeError, Decoder, Encoder, NodeId};
 use multi_raft::replica::{Checkpoint, message::GroupMessage};
+use record_batch::RecordBatchHeader;
 
 use crate::{
     entry::{self, Entry},
@@ -26,6 +28,8 @@ const FETCH: u8 = 2;
 const FETCHED: u8 = 3;
 const PROPOSE: u8 = 4;
 const PROPOSED: u8 = 5;
+const ASK_COMPACTED: u8 = 6;
+const COMPACTED: u8 = 7;
 
 #[derive(Debug, PartialEq)]
 pub(crate) enum PartitionMessage {
@@ -49,6 +53,12 @@ pub(crate) enum PartitionMessage {
         request: u64,
         is_applied: bool,
     },
+    AskCompacted,
+    /// The sender's replica is compacted up to `offset`, durably.
+    Compacted {
+        added_by: u32,
+        offset: i64,
+    },
 }
 
 /// The answer to [`PartitionMessage::Fetch`].
@@ -57,6 +67,8 @@ pub(crate) struct FetchedRuns {
     pub(crate) requested: i64,
     /// Offset at which the runs begin. It is higher than `requested` if the records in between were removed.
     pub(crate) first_offset: i64,
+    /// Offset up to which the sender's replica is compacted.
+    pub(crate) compacted: i64,
     /// Consecutive runs in memory.
     pub(crate) runs: Vec<Run>,
     /// The sender's state, if no further runs are needed for it.
@@ -90,6 +102,12 @@ impl PartitionMessage {
                 out.varint(*request);
                 out.u8((*is_applied).into());
             }
+            PartitionMessage::AskCompacted => out.u8(ASK_COMPACTED),
+            PartitionMessage::Compacted { added_by, offset } => {
+                out.u8(COMPACTED);
+                out.u32(*added_by);
+                out.i64(*offset);
+            }
         }
         let is_bulk = matches!(self, PartitionMessage::Fetched(_));
         GroupMessage::ForOwner { is_bulk, content: out.into_vec().into() }
@@ -115,6 +133,10 @@ impl PartitionMessage {
                 request: reader.varint("request")?,
                 is_applied: reader.u8("result")? != 0,
             },
+            ASK_COMPACTED => PartitionMessage::AskCompacted,
+            COMPACTED => {
+                PartitionMessage::Compacted { added_by: reader.u32("move")?, offset: reader.i64("offset")? }
+            }
             _ => return Err(DecodeError("message about a partition")),
         };
         reader.end("message about a partition")?;
@@ -134,6 +156,7 @@ impl FetchedRuns {
     fn encode(&self, out: &mut Encoder) {
         out.i64(self.requested);
         out.i64(self.first_offset);
+        out.i64(self.compacted);
         out.list(&self.runs, |out, run| {
             let Place::Memory(batches) = &run.place else { unreachable!("the run was read") };
             out.varint(run.appended_ms);
@@ -147,7 +170,7 @@ impl FetchedRuns {
 
     fn decode(content: &Bytes, reader: &mut Decoder<'_>) -> Result<FetchedRuns, DecodeError> {
         let (requested, first_offset) = (reader.i64("offset")?, reader.i64("first offset")?);
-        let mut end_offset = first_offset;
+        let (compacted, mut end_offset) = (reader.i64("offset")?, first_offset);
         let runs = reader.list("runs", |reader| {
             let (appended_ms, batches) =
                 (reader.varint("time")?, content.slice_ref(reader.bytes("batches")?));
@@ -161,16 +184,16 @@ impl FetchedRuns {
         if first_offset < requested || lacks_batches {
             return Err(DecodeError("offsets of runs"));
         }
-        Ok(FetchedRuns { requested, first_offset, runs, state })
+        Ok(FetchedRuns { requested, first_offset, compacted, runs, state })
     }
 }
 
-/// Returns the run in memory for `batches`, which must be whole and must have consecutive offsets from `first_offset` on.
+/// Returns the run in memory for `batches`, which must be whole and must have rising offsets from `first_offset` on.
 pub(crate) fn run_of(first_offset: i64, appended_ms: u64, batches: Bytes) -> Result<Run, DecodeError> {
     let (mut end_offset, mut max_timestamp, mut bytes) = (first_offset, i64::MIN, 0);
     for (_, batch) in RecordBatchHeader::split(batches.clone()) {
         let header = entry::header_of(&batch)?;
-        if header.base_offset != end_offset || end_offset > i64::MAX / 2 {
+        if !(end_offset..i64::MAX / 2).contains(&header.base_offset) {
             return Err(DecodeError("offset of a batch"));
         }
         (end_offset, max_timestamp) = (header.end_offset(), max_timestamp.max(header.max_timestamp));
@@ -201,9 +224,17 @@ mod tests {
         for message in [
             PartitionMessage::Leader { epoch: 7, in_sync: vec![NodeId(1), NodeId(3)] },
             PartitionMessage::Fetch { offset: 3 },
+            PartitionMessage::AskCompacted,
+            PartitionMessage::Compacted { added_by: 2, offset: 3 },
             PartitionMessage::Propose { request: 9, epoch: 7, entry: entry::encode_trim(1) },
             PartitionMessage::Proposed { request: 9, is_applied: true },
-            PartitionMessage::Fetched(Box::new(FetchedRuns { requested: 3, first_offset: 5, runs, state })),
+            PartitionMessage::Fetched(Box::new(FetchedRuns {
+                requested: 3,
+                first_offset: 5,
+                compacted: 4,
+                runs,
+                state,
+            })),
         ] {
             let GroupMessage::ForOwner { content, .. } = message.encode() else { panic!("another message") };
             assert_eq!(PartitionMessage::decode(&content), Ok(message));
@@ -216,6 +247,6 @@ mod tests {
                 }
             }
         }
-        assert!(run_of(5, 0, [batch(5), batch(7)].concat().into()).is_err(), "a gap");
+        assert!(run_of(5, 0, [batch(7), batch(5)].concat().into()).is_err(), "the wrong order");
     }
 }

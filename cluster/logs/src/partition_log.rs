@@ -1,6 +1,7 @@
 //! One replica's copy of a partition: the replicated state, and the places of its batches.
 //!
-//! A follower that catches up has batches beyond its state. They are committed, so they are the same on all replicas.
+//! A follower that catches up has batches beyond its state. They are committed, so all replicas have the same, apart
+//! from compaction.
 
 use std::{
     collections::VecDeque,
@@ -8,14 +9,16 @@ use std::{
 };
 
 use api::{
-    AppendOutcome, BatchSelection, NewBatch, RecordBatchHeader, Retention, StateChanges, StateMachine,
+    AppendOutcome, BatchSelection, CompactionPolicy, NewBatch, Retention, StateChanges, StateMachine,
     StateStore, TransactionStep,
 };
 use bytes::Bytes;
 use core_types::{DecodeError, Error};
+use record_batch::RecordBatchHeader;
 use tokio::sync::Notify;
 
 use crate::{
+    compaction_state::{self, CompactionProgress},
     entry::{Entry, encode_offset, encode_outcome, header_of},
     partition_state::PartitionState,
     run::{Place, Run},
@@ -25,6 +28,8 @@ use crate::{
 #[derive(Default)]
 pub(crate) struct PartitionLog {
     pub(crate) state: PartitionState,
+    /// How far the durable files are compacted.
+    pub(crate) progress: CompactionProgress,
     /// Ordered by offset, without gaps. The runs in memory are the last ones.
     runs: VecDeque<Run>,
     /// Offset after the last batch that this replica has got. It is at least the next offset of `state`.
@@ -36,13 +41,21 @@ pub(crate) struct PartitionLog {
 }
 
 impl PartitionLog {
-    /// Creates the copy that files contain. Runs before a gap are ignored: they were removed, with some of their files.
-    pub(crate) fn new(state: PartitionState, stored_end: i64, mut runs: Vec<Run>) -> PartitionLog {
-        let mut log = PartitionLog { state, stored_end, ..PartitionLog::default() };
-        runs.sort_by_key(|run| run.first_offset);
-        while let Some(run) = runs.pop().filter(|run| run.end_offset == log.stored_start()) {
-            log.bytes += run.bytes as u64;
-            log.runs.push_front(run);
+    /// Creates the copy that files contain. Ignores the runs that newer files have replaced. Also ignores runs before a
+    /// gap: they were removed, with some of their files.
+    pub(crate) fn new(
+        state: PartitionState,
+        stored_end: i64,
+        progress: CompactionProgress,
+        mut runs: Vec<Run>,
+    ) -> PartitionLog {
+        let mut log = PartitionLog { state, stored_end, progress, ..PartitionLog::default() };
+        runs.sort_by_key(|run| (run.end_offset, run.file()));
+        for run in runs.into_iter().rev() {
+            if run.end_offset == log.stored_start() {
+                log.bytes += run.bytes as u64;
+                log.runs.push_front(run);
+            }
         }
         log.trim(0);
         log
@@ -187,6 +200,19 @@ impl PartitionLog {
         obsolete.last().map_or(self.state.offsets.start, |run| run.end_offset)
     }
 
+    /// Returns the offset up to which `policy` wants the partition to be compacted now, if it wants that.
+    pub(crate) fn compaction_target(&self, policy: &CompactionPolicy, now_ms: u64) -> Option<i64> {
+        let (clean_end, stable_end) = (self.state.compaction.target, self.state.stable_end());
+        let dirty = self.runs.range(self.runs.partition_point(|run| run.end_offset <= clean_end)..);
+        let clean_bytes = self.bytes - dirty.clone().map(|run| run.bytes as u64).sum::<u64>();
+        let stable = dirty.take_while(|run| run.first_offset < stable_end);
+        Some(compaction_state::due_end(stable, clean_bytes, policy, now_ms)?.min(stable_end))
+    }
+
+    pub(crate) fn needs_compaction(&self) -> bool {
+        self.progress != self.state.compaction.goal()
+    }
+
     /// Replaces the runs that have the offsets of `stored`, which was written to a file.
     pub(crate) fn relocate(&mut self, stored: Run) {
         let first = self.runs.partition_point(|run| run.first_offset < stored.first_offset);
@@ -244,6 +270,10 @@ impl SharedLog {
         SharedLog(Arc::new(Mutex::new(log)))
     }
 
+    pub(crate) fn is_same(&self, other: &SharedLog) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+
     pub(crate) fn lock(&self) -> MutexGuard<'_, PartitionLog> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -263,6 +293,12 @@ impl StateMachine for SharedLog {
                 let state = &mut self.lock().state;
                 state.move_number = state.move_number.max(number);
                 Bytes::new()
+            }
+            Entry::Compact(proposed) => {
+                let state = &mut self.lock().state;
+                state.compaction.merge(proposed);
+                state.transactions.trim(state.compaction.purged);
+                encode_offset(state.compaction.target)
             }
             Entry::Trim { offset } => encode_offset(self.lock().trim(offset)),
         })

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use core_types::{DecodeError, Decoder, Encoder, GroupId};
 
-use crate::{producers::Producers, transactions::Transactions};
+use crate::{compaction_state::CompactionState, producers::Producers, transactions::Transactions};
 
 /// The state that all replicas of a partition have after the same entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -13,6 +13,7 @@ pub(crate) struct PartitionState {
     pub(crate) offsets: Range<i64>,
     pub(crate) producers: Producers,
     pub(crate) transactions: Transactions,
+    pub(crate) compaction: CompactionState,
     /// Number of the last move that a leader has worked on. Leaders with an older catalog must not change the members.
     pub(crate) move_number: u32,
 }
@@ -29,6 +30,7 @@ impl PartitionState {
         out.u32(self.move_number);
         self.producers.encode(out);
         self.transactions.encode(out);
+        self.compaction.encode(out);
     }
 
     pub(crate) fn decode(reader: &mut Decoder<'_>) -> Result<PartitionState, DecodeError> {
@@ -41,6 +43,7 @@ impl PartitionState {
             move_number: reader.u32("move")?,
             producers: Producers::decode(reader)?,
             transactions: Transactions::decode(reader)?,
+            compaction: CompactionState::decode(reader)?,
         })
     }
 }

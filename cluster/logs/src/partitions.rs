@@ -5,12 +5,14 @@
 //! - `peers` handles the messages of other nodes, and the clock.
 //! - `leaders` tells all nodes who leads, and spreads the leaders.
 //! - `catch_up` fetches batches for followers that are behind, and `run_repair` for damaged files.
+//! - `compaction` decides how far partitions are compacted, and runs the passes. `rewrite` stores their new runs.
 //! - `moves` brings the replicas to the nodes that the catalog has chosen.
 //! - `forwarding` passes the steps of transactions to the leaders on other nodes.
 //!
 //! This file admits appends, and writes the records of the replicas to the WAL.
 
 mod catch_up;
+mod compaction;
 mod flush;
 mod forwarding;
 mod leaders;
@@ -18,6 +20,7 @@ mod lifecycle;
 mod moves;
 mod obsolete_files;
 mod peers;
+mod rewrite;
 mod run_repair;
 
 use std::{
@@ -40,11 +43,13 @@ use wal::LogWriter;
 pub use self::peers::NodeRole;
 use self::{
     catch_up::CatchUps,
+    compaction::Compactions,
     flush::Files,
     forwarding::Forwarded,
     leaders::{Leaders, Leadership},
     lifecycle::{Install, Opening},
     moves::Moves,
+    rewrite::Rewrite,
     run_repair::RunRepair,
 };
 use crate::{
@@ -107,6 +112,7 @@ pub struct Partitions {
     messages: Vec<(NodeId, GroupId, GroupMessage)>,
     leaders: Leaders,
     catch_ups: CatchUps,
+    compactions: Compactions,
     run_repair: Option<RunRepair>,
     moves: Moves,
     forwarded: Forwarded,
@@ -128,6 +134,8 @@ struct Partition {
     is_preferred: bool,
     /// `Some` while the replica waits until its new state is durable. It does nothing until then.
     install: Option<Box<Install>>,
+    /// `Some` while new runs wait until a batch file contains them.
+    rewrite: Option<Box<Rewrite>>,
 }
 
 impl Partition {
@@ -179,6 +187,7 @@ impl Partitions {
             messages: Vec::new(),
             leaders: Leaders::default(),
             catch_ups: CatchUps::default(),
+            compactions: Compactions::default(),
             run_repair: None,
             moves: Moves::default(),
             forwarded: Forwarded::default(),
@@ -214,7 +223,12 @@ impl Partitions {
             Event::MoveLeaders(completion) => completion.complete(self.move_leaders()),
             Event::CatalogAwaited(result) => self.on_catalog_awaited(result),
             Event::AwaitPartitions(completion) => self.waiters.push(completion),
-            Event::FreeSpace => self.files.request_cleaning(),
+            Event::FreeSpace => {
+                self.files.request_cleaning();
+                self.find_due_compactions();
+            }
+            Event::Compact(group, policy, completion) => self.decide_compaction(group, &policy, completion),
+            Event::PassStepped(pass, result) => self.on_pass_stepped(pass, result),
             Event::FileWritten(partitions, result) => self.on_file_written(partitions, result),
             Event::ManifestDurable(lsn) => {
                 self.durable_lsn = lsn;
@@ -235,6 +249,7 @@ impl Partitions {
         self.admit_appends();
         self.pump_touched();
         self.advance_catch_ups();
+        self.advance_compactions();
         self.advance_files();
         let reservations = std::mem::take(&mut self.reservations);
         if !reservations.is_empty() && self.has_unsynced_records() {

@@ -5,8 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use api::{AppendOutcome, RecordBatchHeader};
+use api::AppendOutcome;
 use core_types::{DecodeError, Decoder, Encoder};
+use record_batch::RecordBatchHeader;
 
 /// Number of batches that are remembered for each producer.
 const REMEMBERED_BATCHES: usize = 5;

@@ -1,8 +1,9 @@
 //! Reads batches of a partition, from memory and from files.
 
-use api::{BatchSelection, FoundBatches, RecordBatchHeader};
+use api::{BatchSelection, FoundBatches};
 use bytes::Bytes;
 use core_types::GroupId;
+use record_batch::RecordBatchHeader;
 use runtime::DiskError;
 
 use crate::{context::LogsContext, partition_log::SharedLog, run::Run};

@@ -5,7 +5,12 @@ use bytes::Bytes;
 /// Size in bytes up to which batches share a run in a file. A larger batch has a run of its own.
 pub(crate) const MAX_RUN_BYTES: usize = 1 << 20;
 
-/// Consecutive batches of one partition. In memory, each batch is a run of its own.
+/// The batches of a run are from one hour, because retention removes them together. This is an hour in milliseconds.
+const HOUR_MS: u64 = 3_600_000;
+
+/// Consecutive batches of one partition. In memory, each appended batch is a run of its own.
+///
+/// Compaction may leave gaps before each batch, but the last batch always ends at `end_offset`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Run {
     pub(crate) first_offset: i64,
@@ -37,6 +42,11 @@ impl Run {
             Place::Memory(_) => None,
             Place::File { number, .. } => Some(number),
         }
+    }
+
+    /// Returns whether the offsets and the times allow to join this run with the next one.
+    pub(crate) fn is_continued_by(&self, next: &Run) -> bool {
+        self.end_offset == next.first_offset && self.appended_ms / HOUR_MS == next.appended_ms / HOUR_MS
     }
 
     /// Returns the memory that writing the run to a file frees, in bytes.

@@ -5,8 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use api::{AppendOutcome, RecordBatchHeader, TransactionStep};
+use api::{AppendOutcome, TransactionStep};
 use core_types::{DecodeError, Decoder, Encoder};
+use record_batch::RecordBatchHeader;
 
 use crate::producers::{MAX_PRODUCERS, PRODUCER_EXPIRY_MS};
 
@@ -38,6 +39,19 @@ struct Aborted {
     marker_offset: i64,
     /// First offset of the oldest transaction that was open before the marker. Later ones began there at the earliest.
     oldest_open: i64,
+}
+
+/// The offsets of aborted transactions: that of each marker, by the producer and the first offset.
+pub(crate) struct AbortedRanges(BTreeMap<(i64, i64), i64>);
+
+impl AbortedRanges {
+    /// Returns whether a batch belongs to one of the transactions.
+    pub(crate) fn contains(&self, header: &RecordBatchHeader) -> bool {
+        let mut earlier =
+            self.0.range((header.producer_id, i64::MIN)..=(header.producer_id, header.base_offset));
+        header.attributes & RecordBatchHeader::TRANSACTIONAL != 0
+            && earlier.next_back().is_some_and(|(_, marker_offset)| header.base_offset < *marker_offset)
+    }
 }
 
 impl Transactions {
@@ -114,6 +128,14 @@ impl Transactions {
         near.filter(|aborted| aborted.first_offset < end)
             .map(|aborted| (aborted.producer_id, aborted.first_offset))
             .collect()
+    }
+
+    pub(crate) fn aborted_ranges(&self) -> AbortedRanges {
+        let ranges = self
+            .aborted
+            .iter()
+            .map(|aborted| ((aborted.producer_id, aborted.first_offset), aborted.marker_offset));
+        AbortedRanges(ranges.collect())
     }
 
     /// Forgets the aborted transactions that have ended before `offset`.

@@ -147,4 +147,6 @@ pub enum InjectedBug {
     MoveFinishedEarly,
     /// The leader of a partition counts the acknowledgements of a replica that its node is about to delete.
     FormerReplicaCounted,
+    /// The leader of a partition removes tombstones although a follower still has the records that they cancel.
+    TombstonesPurgedEarly,
 }

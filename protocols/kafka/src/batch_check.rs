@@ -1,19 +1,14 @@
-//! Checks the batch of a producer before it is appended. Compressed records are opened only to change their codec.
+//! Checks the batch of a producer before it is appended. Compressed records are opened only to change their codec,
+//! or to check their keys.
 
 use std::borrow::Cow;
 
-use api::RecordBatchHeader;
+use record_batch::{RecordBatchHeader, compression, records};
 
-use crate::{
-    compression,
-    errors::{ErrorCode, KafkaError},
-    records::{self, APPEND_TIME},
-};
+use crate::errors::{ErrorCode, KafkaError};
 
-/// Positions in a batch. The version is at the same place in all formats.
-const LENGTH_AT: usize = 8;
+/// Position of the version, which is the same in all formats of batches.
 const VERSION_AT: usize = 16;
-const MAX_TIMESTAMP_AT: usize = 35;
 
 /// The limits and conversions that apply to a batch, from its topic and its request.
 #[derive(Clone, Copy)]
@@ -21,20 +16,12 @@ pub(crate) struct BatchRules {
     pub(crate) max_bytes: usize,
     pub(crate) allows_zstd: bool,
     pub(crate) allows_transaction: bool,
+    /// `true` if the topic is compacted.
+    pub(crate) needs_keys: bool,
     /// Codec that replaces that of the producer.
     pub(crate) codec: Option<u16>,
     /// Time that replaces the producer's timestamps, in milliseconds since 1970.
     pub(crate) append_time: Option<i64>,
-}
-
-fn checksum(batch: &[u8]) -> u32 {
-    crc_fast::checksum(crc_fast::CrcAlgorithm::Crc32Iscsi, &batch[RecordBatchHeader::CHECKED_FROM..]) as u32
-}
-
-/// Corrects the checksum of a batch, which must have a whole header.
-pub(crate) fn set_checksum(batch: &mut [u8]) {
-    let checksum = checksum(batch);
-    batch[VERSION_AT + 1..][..4].copy_from_slice(&checksum.to_be_bytes());
 }
 
 /// Returns the batch as it is to be stored.
@@ -49,38 +36,28 @@ pub(crate) fn check(batch: &[u8], rules: BatchRules) -> Result<Cow<'_, [u8]>, Ka
         return Err(invalid("a request may contain only one batch for each partition"));
     }
     check_size(batch.len(), rules)?;
-    if checksum(batch) != header.checksum {
+    if RecordBatchHeader::checksum_of(batch) != header.checksum {
         return Err(corrupt("the checksum of the batch is wrong"));
     }
     check_header(&header, rules)?;
-    let (head, body) = batch.split_at(RecordBatchHeader::BYTES);
     let sent_codec = compression::codec(header.attributes);
     let codec = rules.codec.unwrap_or(sent_codec);
-    let (body, max_timestamp) = if codec != sent_codec {
-        let records =
-            compression::decompress(sent_codec, body).map_err(|error| invalid(&error.to_string()))?;
-        let max_timestamp = check_records(&header, &records)?;
-        let body = compression::compress(codec, &records).map_err(|error| invalid(&error.to_string()))?;
-        check_size(head.len() + body.len(), rules)?;
-        (Cow::Owned(body), max_timestamp)
-    } else if codec == compression::NONE {
-        (Cow::Borrowed(body), check_records(&header, body)?)
-    } else {
-        (Cow::Borrowed(body), header.max_timestamp)
-    };
-    let attributes = (header.attributes - sent_codec + codec) & !APPEND_TIME;
-    let (attributes, max_timestamp) =
-        rules.append_time.map_or((attributes, max_timestamp), |now| (attributes | APPEND_TIME, now));
-    if (attributes, max_timestamp) == (header.attributes, header.max_timestamp) {
-        return Ok(Cow::Borrowed(batch));
+    let attributes = (header.attributes - sent_codec + codec) & !RecordBatchHeader::APPEND_TIME;
+    let (mut stored, mut body) =
+        (RecordBatchHeader { attributes, ..header }, Cow::Borrowed(&batch[RecordBatchHeader::BYTES..]));
+    if codec != sent_codec || codec == compression::NONE || rules.needs_keys {
+        let records = records::open(&header, batch).map_err(|error| invalid(&error.to_string()))?;
+        stored.max_timestamp = check_records(&stored, &records, rules)?;
+        if codec != sent_codec {
+            body =
+                compression::compress(codec, &records).map_err(|error| invalid(&error.to_string()))?.into();
+            check_size(RecordBatchHeader::BYTES + body.len(), rules)?;
+        }
     }
-    let mut changed = [head, &body].concat();
-    let length = (changed.len() - LENGTH_AT - 4) as u32;
-    changed[LENGTH_AT..][..4].copy_from_slice(&length.to_be_bytes());
-    changed[RecordBatchHeader::CHECKED_FROM..][..2].copy_from_slice(&attributes.to_be_bytes());
-    changed[MAX_TIMESTAMP_AT..][..8].copy_from_slice(&max_timestamp.to_be_bytes());
-    set_checksum(&mut changed);
-    Ok(Cow::Owned(changed))
+    if let Some(now) = rules.append_time {
+        (stored.attributes, stored.max_timestamp) = (attributes | RecordBatchHeader::APPEND_TIME, now);
+    }
+    Ok(if stored == header { Cow::Borrowed(batch) } else { Cow::Owned(stored.encode(&body)) })
 }
 
 fn invalid(why: &str) -> KafkaError {
@@ -96,10 +73,16 @@ fn check_size(bytes: usize, rules: BatchRules) -> Result<(), KafkaError> {
 }
 
 /// Checks uncompressed records. Returns their highest timestamp, which some producers leave out of the header.
-fn check_records(header: &RecordBatchHeader, records: &[u8]) -> Result<i64, KafkaError> {
-    let mut max_timestamp = i64::MIN;
-    records::visit(header, records, |_, timestamp| max_timestamp = max_timestamp.max(timestamp))
-        .map_err(|error| invalid(&error.to_string()))?;
+fn check_records(header: &RecordBatchHeader, records: &[u8], rules: BatchRules) -> Result<i64, KafkaError> {
+    let (mut max_timestamp, mut lacks_key) = (i64::MIN, false);
+    records::visit(header, records, |record| {
+        max_timestamp = max_timestamp.max(record.timestamp);
+        lacks_key |= record.key.is_none();
+    })
+    .map_err(|error| invalid(&error.to_string()))?;
+    if lacks_key && rules.needs_keys {
+        return Err(invalid("Compacted topic cannot accept message without key"));
+    }
     Ok(max_timestamp)
 }
 

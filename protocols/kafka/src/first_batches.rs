@@ -10,7 +10,7 @@ use std::{
     sync::{Mutex, PoisonError},
 };
 
-use api::RecordBatchHeader;
+use record_batch::RecordBatchHeader;
 
 use crate::messages::{PartitionProduceData, TopicProduceData, TopicProduceResponse};
 

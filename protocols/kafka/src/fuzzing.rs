@@ -1,17 +1,15 @@
 //! Defines fuzz targets for the requests and the record batches of clients. [`TARGETS`] lists them.
 
-use api::RecordBatchHeader;
-use bytes::{BufMut, Bytes};
+use bytes::Bytes;
+use record_batch::{RecordBatchHeader, compression, records};
 use runtime::fuzz_inputs::FuzzTarget;
 
 use crate::{
     batch_check::{self, BatchRules},
-    compression,
     messages::{
         CreateTopicsRequest, FetchRequest, IncrementalAlterConfigsRequest, JoinGroupRequest, MetadataRequest,
         OffsetCommitRequest, OffsetFetchRequest, ProduceRequest,
     },
-    records,
     wire::{Decode, Reader},
 };
 
@@ -47,45 +45,48 @@ fn request(bytes: &[u8]) -> bool {
     !decoders.map(|decodes| decodes(*version, *flags, body)).contains(&false)
 }
 
-/// Returns a batch of two records with each codec. The checksums are not set.
+/// Returns a batch of two records with each codec.
 fn batches() -> Vec<Vec<u8>> {
     let records =
         [&[16, 0, 0, 0, 2, b'k', 2, b'v', 0][..], &[20, 0, 4, 2, 1, 0, 2, 2, b'h', 2, b'v']].concat();
     let with_header = |codec| {
         let body = compression::compress(codec, &records).expect("the codec exists");
-        let mut batch = vec![codec as u8 + 2; 8];
-        batch.put_i32((RecordBatchHeader::BYTES - 12 + body.len()) as i32);
-        batch.put_slice(&[0, 0, 0, 0, 2, 0, 0, 0, 0]);
-        batch.put_u16(codec);
-        batch.put_i32(1);
-        [1000, 1002, -1].into_iter().for_each(|field| batch.put_i64(field));
-        batch.put_slice(&[0xff; 6]);
-        batch.put_i32(2);
-        [batch, body].concat()
+        let header = RecordBatchHeader {
+            base_offset: i64::from(codec + 2) << 56,
+            attributes: codec,
+            last_offset_delta: 1,
+            base_timestamp: 1000,
+            max_timestamp: 1002,
+            producer_id: -1,
+            records: 2,
+            ..Default::default()
+        };
+        header.encode(&body)
     };
     (0..=compression::ZSTD).map(with_header).collect()
 }
 
-/// Checks a batch with a valid checksum. What would be stored must pass unchanged, and must be searchable by time.
+/// Checks a batch with a valid checksum. What would be stored must pass unchanged, and must be searchable by time
+/// and compactable.
 fn batch(bytes: &[u8]) -> bool {
-    let mut batch = bytes.to_vec();
-    if batch.len() >= RecordBatchHeader::BYTES {
-        batch_check::set_checksum(&mut batch);
-    }
+    let with_checksum = |header: RecordBatchHeader| header.encode(&bytes[RecordBatchHeader::BYTES..]);
+    let batch = RecordBatchHeader::parse(bytes).map_or_else(|| bytes.to_vec(), with_checksum);
     // The first byte, which the server does not read, chooses the codec of the topic.
     let codec = batch.first().map(|&byte| u16::from(byte)).filter(|codec| *codec <= compression::ZSTD);
     let rules = BatchRules {
         max_bytes: 1 << 20,
         allows_zstd: true,
         allows_transaction: true,
+        needs_keys: false,
         codec,
         append_time: None,
     };
     let Ok(stored) = batch_check::check(&batch, rules) else { return false };
     assert_eq!(batch_check::check(&stored, rules).ok(), Some(stored.clone()));
     let header = RecordBatchHeader::parse(&stored).expect("a checked batch has a header");
-    let found =
-        records::find(&RecordBatchHeader { base_offset: 0, ..header }, &stored, 0, header.max_timestamp);
+    let header = RecordBatchHeader { base_offset: 0, ..header };
+    let found = records::find(&header, &stored, 0, header.max_timestamp);
+    assert_eq!(records::filter(&header, &stored, |record| record.offset > 0).is_ok(), found.is_ok());
     let is_found = matches!(found, Ok(Some(_)));
     assert!(is_found || compression::codec(header.attributes) != compression::NONE);
     is_found

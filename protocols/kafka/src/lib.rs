@@ -11,7 +11,6 @@ mod wire;
 
 mod batch_check;
 mod client;
-mod compression;
 mod connection;
 mod errors;
 mod first_batches;
@@ -23,7 +22,6 @@ mod listed_nodes;
 mod markers;
 mod messages;
 mod ops;
-mod records;
 mod retention;
 mod server;
 mod service;

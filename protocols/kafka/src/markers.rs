@@ -5,11 +5,11 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use api::{Action, Principal, RecordBatchHeader, Resource, TransactionEnd, TransactionStep, completion};
-use bytes::{BufMut, Bytes};
+use api::{Action, Principal, Resource, TransactionEnd, TransactionStep, completion};
+use bytes::Bytes;
+use record_batch::{RecordBatchHeader, records};
 
 use crate::{
-    batch_check,
     errors::ErrorCode,
     groups::{PartitionKey, Producer, TransactionChange, TransactionStatus},
     service::Service,
@@ -120,21 +120,17 @@ async fn take_step(service: &Service, step: TransactionStep, mut partitions: BTr
 
 /// Returns a control batch with one record. Its key says whether the transaction is committed.
 fn encode_marker(producer: Producer, is_committed: bool, timestamp: i64) -> Bytes {
-    // Length, attributes, timestamp and offset; the key (version, type); the value (version, coordinator epoch); no headers.
-    let record = [32, 0, 0, 0, 8, 0, 0, 0, is_committed.into(), 12, 0, 0, 0, 0, 0, 0, 0];
-    let mut batch = Vec::new();
-    batch.put_i64(0);
-    batch.put_i32((RecordBatchHeader::BYTES - 12 + record.len()) as i32);
-    batch.put_i32(0);
-    batch.put_u8(2);
-    batch.put_u32(0);
-    batch.put_u16(RecordBatchHeader::TRANSACTIONAL | RecordBatchHeader::CONTROL);
-    batch.put_i32(0);
-    [timestamp, timestamp, producer.id].into_iter().for_each(|field| batch.put_i64(field));
-    batch.put_i16(producer.epoch);
-    batch.put_i32(-1);
-    batch.put_i32(1);
-    batch.put_slice(&record);
-    batch_check::set_checksum(&mut batch);
-    batch.into()
+    // The key has a version and the type. The value has a version and the coordinator's epoch.
+    let record = records::encode(0, Some(&[0, 0, 0, is_committed.into()]), Some(&[0; 6]));
+    let header = RecordBatchHeader {
+        attributes: RecordBatchHeader::TRANSACTIONAL | RecordBatchHeader::CONTROL,
+        base_timestamp: timestamp,
+        max_timestamp: timestamp,
+        producer_id: producer.id,
+        producer_epoch: producer.epoch,
+        base_sequence: -1,
+        records: 1,
+        ..Default::default()
+    };
+    header.encode(&record).into()
 }

@@ -1,4 +1,4 @@
-//! Removes the records and the committed offsets that are beyond their retention.
+//! Removes the records and the committed offsets that are beyond their retention, and begins compactions.
 
 use std::time::Duration;
 
@@ -18,9 +18,10 @@ pub(crate) async fn run_retention(service: &Service) {
         let is_led = |partition: &&TopicPartition| {
             logs.leader(partition.group).is_some_and(|leader| leader.node == local)
         };
-        let mut trims = Vec::new();
+        let mut requests = Vec::new();
         for topic in topics.iter() {
-            let retention = topic_settings::retention(topic, settings);
+            let (retention, policy) =
+                (topic_settings::retention(topic, settings), topic_settings::compaction(topic));
             for partition in topic.partitions.iter().filter(is_led) {
                 let resource = Resource::StateMachine(partition.group);
                 let Ok(permit) =
@@ -28,16 +29,23 @@ pub(crate) async fn run_retention(service: &Service) {
                 else {
                     continue;
                 };
-                let (completion, trimmed) = completion();
-                logs.trim(permit, partition.group, retention, completion);
-                trims.push(trimmed);
+                if let Some(retention) = retention {
+                    let (completion, trimmed) = completion();
+                    logs.trim(permit, partition.group, retention, completion);
+                    requests.push(trimmed);
+                }
+                if let Some(policy) = policy {
+                    let (completion, decided) = completion();
+                    logs.compact(permit, partition.group, policy, completion);
+                    requests.push(decided);
+                }
             }
         }
         // A partition whose followers accept nothing must not stop the work for the others.
         let deadline = service.clock.time_since_boot() + TRIM_LIMIT;
-        for trimmed in trims {
+        for request in requests {
             if let Some(Err(error)) =
-                runtime::time::timeout(service.clock.time_until(deadline), trimmed).await
+                runtime::time::timeout(service.clock.time_until(deadline), request).await
             {
                 tracing::debug!(%error, "could not remove old records, will try again");
             }

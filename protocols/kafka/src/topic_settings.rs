@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use api::{Retention, Topic};
+use api::{CompactionPolicy, Retention, Topic};
+use record_batch::compression;
 
 use crate::{
-    compression,
     errors::{ErrorCode, KafkaError},
     settings::Settings,
 };
@@ -25,6 +25,8 @@ enum Values {
     Long(i64),
     Ratio,
     Word(&'static [&'static str]),
+    /// Any of these words, separated by commas.
+    List(&'static [&'static str]),
     /// Only the default. The text says why.
     OnlyDefault(&'static str),
 }
@@ -35,6 +37,15 @@ const MAX_MESSAGE_BYTES: &str = "max.message.bytes";
 const COMPRESSION_TYPE: &str = "compression.type";
 const TIMESTAMP_TYPE: &str = "message.timestamp.type";
 pub(crate) const CLEANUP_POLICY: &str = "cleanup.policy";
+/// The elements of `cleanup.policy`.
+pub(crate) const COMPACT: &str = "compact";
+pub(crate) const DELETE: &str = "delete";
+const TOMBSTONE_MS: &str = "delete.retention.ms";
+const MIN_LAG_MS: &str = "min.compaction.lag.ms";
+const MAX_LAG_MS: &str = "max.compaction.lag.ms";
+const DIRTY_RATIO: &str = "min.cleanable.dirty.ratio";
+const SEGMENT_BYTES: &str = "segment.bytes";
+const SEGMENT_MS: &str = "segment.ms";
 const MIN_IN_SYNC: &str = "min.insync.replicas";
 const UNLIMITED: &str = "9223372036854775807";
 const MAX_INT: i64 = i32::MAX as i64;
@@ -48,25 +59,25 @@ pub(crate) const TOPIC_SETTINGS: [TopicSetting; 23] = [
     setting(RETENTION_BYTES, "-1", Values::Long(-1)),
     setting(MAX_MESSAGE_BYTES, "1048588", Values::Int(0, 15 << 20)),
     setting(TIMESTAMP_TYPE, "CreateTime", Values::Word(&["CreateTime", "LogAppendTime"])),
-    setting(CLEANUP_POLICY, "delete", Values::OnlyDefault("compaction is not supported yet")),
+    setting(CLEANUP_POLICY, DELETE, Values::List(&[COMPACT, DELETE])),
+    setting(TOMBSTONE_MS, "86400000", Values::Long(0)),
+    setting(MIN_LAG_MS, "0", Values::Long(0)),
+    setting(MAX_LAG_MS, UNLIMITED, Values::Long(1)),
+    setting(DIRTY_RATIO, "0.5", Values::Ratio),
+    setting(SEGMENT_BYTES, "1073741824", Values::Int(14, MAX_INT)),
+    setting(SEGMENT_MS, "604800000", Values::Long(1)),
     setting(COMPRESSION_TYPE, "producer", Values::Word(&compression::NAMES)),
     setting(MIN_IN_SYNC, "1", Values::Int(1, MAX_INT)),
     setting("message.timestamp.after.max.ms", UNLIMITED, Values::OnlyDefault("timestamps are not checked")),
     setting("message.timestamp.before.max.ms", UNLIMITED, Values::OnlyDefault("timestamps are not checked")),
-    // The rest is only stored and shown. It concerns Kafka's files, compaction, or elections.
-    setting("delete.retention.ms", "86400000", Values::Long(0)),
+    // The rest is only stored and shown. It concerns Kafka's files or elections.
     setting("file.delete.delay.ms", "60000", Values::Long(0)),
     setting("flush.messages", "1", Values::Long(1)),
     setting("flush.ms", "0", Values::Long(0)),
     setting("index.interval.bytes", "4096", Values::Int(0, MAX_INT)),
-    setting("max.compaction.lag.ms", UNLIMITED, Values::Long(1)),
-    setting("min.cleanable.dirty.ratio", "0.5", Values::Ratio),
-    setting("min.compaction.lag.ms", "0", Values::Long(0)),
     setting("preallocate", "false", Values::Boolean),
-    setting("segment.bytes", "1073741824", Values::Int(14, MAX_INT)),
     setting("segment.index.bytes", "10485760", Values::Int(4, MAX_INT)),
     setting("segment.jitter.ms", "0", Values::Long(0)),
-    setting("segment.ms", "604800000", Values::Long(1)),
     setting("unclean.leader.election.enable", "false", Values::Boolean),
 ];
 
@@ -86,7 +97,7 @@ impl TopicSetting {
     pub(crate) fn type_number(&self) -> i8 {
         match self.values {
             Values::Boolean => 1,
-            Values::OnlyDefault(_) if self.name == CLEANUP_POLICY => 7,
+            Values::List(_) => 7,
             Values::Word(_) | Values::OnlyDefault(_) => 2,
             Values::Int(..) => 3,
             Values::Long(_) => 5,
@@ -114,6 +125,10 @@ impl TopicSetting {
                 "expected 0 to 1".to_owned(),
             ),
             Values::Word(words) => (words.contains(&value), format!("expected {}", words.join(" or "))),
+            Values::List(words) => (
+                elements(value).all(|word| words.contains(&word)),
+                format!("expected a list of {}", words.join(" and ")),
+            ),
             Values::OnlyDefault(reason) => (value == self.default, reason.to_owned()),
         };
         let invalid = || format!("Invalid value {value} for configuration {}: {rule}", self.name);
@@ -153,12 +168,45 @@ fn number(topic: &Topic, name: &str) -> Option<i64> {
     topic.settings.get(name)?.parse().ok()
 }
 
-pub(crate) fn retention(topic: &Topic, settings: &Settings) -> Retention {
-    let age_ms = number(topic, RETENTION_MS).unwrap_or(settings.retention_ms).try_into().ok();
-    Retention::Limits {
-        age_ms,
+/// Returns the elements of a setting that is a list.
+pub(crate) fn elements(list: &str) -> impl Iterator<Item = &str> {
+    list.split(',').map(str::trim).filter(|element| !element.is_empty())
+}
+
+/// Returns the value of `cleanup.policy`.
+pub(crate) fn cleanup_policy(topic: &Topic) -> &str {
+    topic.settings.get(CLEANUP_POLICY).map_or(DELETE, String::as_str)
+}
+
+/// Returns whether `cleanup.policy` contains [`COMPACT`] or [`DELETE`].
+pub(crate) fn has_policy(topic: &Topic, policy: &str) -> bool {
+    elements(cleanup_policy(topic)).any(|element| element == policy)
+}
+
+/// Returns the limits for old records. `None` if the topic keeps them.
+pub(crate) fn retention(topic: &Topic, settings: &Settings) -> Option<Retention> {
+    has_policy(topic, DELETE).then(|| Retention::Limits {
+        age_ms: number(topic, RETENTION_MS).unwrap_or(settings.retention_ms).try_into().ok(),
         bytes: number(topic, RETENTION_BYTES).and_then(|bytes| bytes.try_into().ok()),
-    }
+    })
+}
+
+/// Returns the rules of compaction. `None` if the topic is not compacted.
+pub(crate) fn compaction(topic: &Topic) -> Option<CompactionPolicy> {
+    let value = |name| {
+        let default = TopicSetting::named(name).ok()?.default;
+        Some(topic.settings.get(name).map_or(default, String::as_str))
+    };
+    let number = |name| value(name)?.parse().ok();
+    let policy = CompactionPolicy {
+        min_lag_ms: number(MIN_LAG_MS)?,
+        max_lag_ms: number(MAX_LAG_MS)?,
+        min_dirty_ratio: value(DIRTY_RATIO)?.parse().ok()?,
+        min_dirty_bytes: number(SEGMENT_BYTES)?,
+        min_dirty_ms: number(SEGMENT_MS)?,
+        tombstone_ms: number(TOMBSTONE_MS)?,
+    };
+    has_policy(topic, COMPACT).then_some(policy)
 }
 
 pub(crate) fn max_batch_bytes(topic: &Topic) -> usize {

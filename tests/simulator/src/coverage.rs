@@ -66,6 +66,7 @@ probes! {
     RowsMoved = "rows moved to other nodes while clients used them",
     NodeLeft = "a node left the cluster after it had given its rows to others",
     BatchUncertain = "the outcome of an append to a partition remained unknown",
+    TombstonePurged = "compaction removed a tombstone from a partition",
     PartitionMoved = "a partition moved to one of the first nodes while clients used it",
     PartitionsLeftNode = "a node left the cluster after it had given its partitions to others",
     RowsJudgedTwice = "a history of conditional writes was short enough for the second checker",

@@ -55,7 +55,7 @@ bugs! {
     AbsentOwnerIgnored = "deletions are purged although an owner of their rows was absent",
     CopiedFromOneOwner = "rows count as copied to their new owners although old owners were absent",
     UnappliedBatchesDropped = "the WAL drops batches that are neither applied nor in a file",
-    FetchedStateNotDurable = "a follower of a partition acknowledges a fetched state before it is durable",
+    TombstonesPurgedEarly = "compaction removes tombstones that a follower of the partition lacks",
     ProducersNotFetched = "a follower of a partition fetches batches without the state of their producers",
     MoveFinishedEarly = "the former nodes of a partition delete it before the new ones are members",
 }
@@ -132,6 +132,10 @@ pub const BUGS_WITH_OWN_TEST: &[(&str, &str)] = &[
         "the leader of a partition counts a replica that its node is about to delete",
         "topics::a_former_replica_does_not_count_when_the_partition_returns",
     ),
+    (
+        "a follower of a partition acknowledges a fetched state before it is durable",
+        "topics::a_fetched_state_counts_only_when_a_file_contains_it",
+    ),
 ];
 
 impl Bug {
@@ -167,7 +171,7 @@ impl Bug {
             Bug::PurgedByTimestamp | Bug::AbsentOwnerIgnored => (3, &[Isolate]),
             Bug::CopiedFromOneOwner => (5, &[Isolate, Partition, Kill]),
             Bug::UnappliedBatchesDropped => (3, &[PowerCut, AllAtOnce]),
-            Bug::FetchedStateNotDurable => (3, &[Isolate, PowerCut, PowerCutAtChange, AllAtOnce]),
+            Bug::TombstonesPurgedEarly => (3, &[Isolate, Kill]),
             Bug::ProducersNotFetched => (3, &[Isolate, Kill]),
             Bug::MoveFinishedEarly => (5, &[Members]),
         };
@@ -208,10 +212,10 @@ impl Bug {
 
     /// Returns true if only clients of a topic can notice the bug.
     pub fn is_about_topics(self) -> bool {
-        use Bug::{FetchedStateNotDurable, MoveFinishedEarly, ProducersNotFetched, UnappliedBatchesDropped};
+        use Bug::{MoveFinishedEarly, ProducersNotFetched, TombstonesPurgedEarly, UnappliedBatchesDropped};
         matches!(
             self,
-            UnappliedBatchesDropped | FetchedStateNotDurable | ProducersNotFetched | MoveFinishedEarly
+            UnappliedBatchesDropped | TombstonesPurgedEarly | ProducersNotFetched | MoveFinishedEarly
         )
     }
 
@@ -256,7 +260,7 @@ impl Bug {
             Bug::AbsentOwnerIgnored => InjectedBug::AbsentOwnerIgnored,
             Bug::CopiedFromOneOwner => InjectedBug::CopiedFromOneOwner,
             Bug::UnappliedBatchesDropped => InjectedBug::UnappliedBatchesDropped,
-            Bug::FetchedStateNotDurable => InjectedBug::FetchedStateNotDurable,
+            Bug::TombstonesPurgedEarly => InjectedBug::TombstonesPurgedEarly,
             Bug::ProducersNotFetched => InjectedBug::ProducersNotFetched,
             Bug::MoveFinishedEarly => InjectedBug::MoveFinishedEarly,
         }

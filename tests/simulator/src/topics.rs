@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! operator      creates the topic, adds and removes nodes, and moves partitions at random
-//! clients       idempotent producers that repeat their batches, readers, and requests that remove old records
+//! clients       idempotent producers that repeat their batches, readers, and requests that remove or compact records
 //! checker       checks that no acknowledged batch is lost, doubled or reordered, and that offsets never change
 //! settlement    checks that all moves end, and that all replicas become equal
 //! ```
@@ -26,6 +26,8 @@ use operator::TopicOperator;
 /// Id of the only topic.
 const TOPIC: u128 = 7;
 const PARTITIONS: usize = 3;
+/// Number of the partition that is compacted.
+const COMPACTED: usize = 1;
 
 /// The clients of the topic, and the checkers of its partitions.
 pub(crate) struct TopicClients {
@@ -41,7 +43,7 @@ impl TopicClients {
         let clients = if plan.workload.has_topics() { plan.clients as usize } else { 0 };
         TopicClients {
             producers: (0..clients).map(|_| Producer::default()).collect(),
-            checkers: Default::default(),
+            checkers: std::array::from_fn(|index| PartitionChecker::new(index == COMPACTED)),
             answers: Answers::default(),
             requests: 0,
             operator: TopicOperator::default(),

@@ -85,7 +85,13 @@ impl Partitions {
         let log = partition.log.lock();
         let max_bytes = CHUNKS_PER_ANSWER * self.context.settings.raft.snapshot_chunk_bytes;
         let (first_offset, runs) = log.runs_from(offset, max_bytes);
-        let mut fetched = FetchedRuns { requested: offset, first_offset, runs, state: None };
+        let mut fetched = FetchedRuns {
+            requested: offset,
+            first_offset,
+            compacted: log.progress.compacted,
+            runs,
+            state: None,
+        };
         if fetched.end_offset() >= log.state.offsets.end {
             fetched.state = Some((partition.replica.checkpoint(), log.state.clone()));
         }
@@ -146,7 +152,7 @@ impl Partitions {
 fn read_runs(context: &LogsContext, group: GroupId, fetched: &mut FetchedRuns) -> Result<(), Error> {
     for run in &mut fetched.runs {
         let first_offset = run.first_offset.max(fetched.first_offset);
-        let is_first = |header: &api::RecordBatchHeader| header.base_offset >= first_offset;
+        let is_first = |header: &record_batch::RecordBatchHeader| header.base_offset >= first_offset;
         let (batches, _) = reader::cut(context.read_run(group, run)?, is_first, usize::MAX);
         *run = message::run_of(first_offset, run.appended_ms, batches)?;
     }

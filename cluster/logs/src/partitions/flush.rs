@@ -44,7 +44,7 @@ pub(super) struct Files {
     /// Partitions whose state may differ from that in the files.
     changed: BTreeSet<GroupId>,
     /// Partitions that wait until a file with their state is durable.
-    installing: BTreeSet<GroupId>,
+    waiting: BTreeSet<GroupId>,
     /// The files replace the records of the stream up to this LSN.
     covered: Lsn,
     /// LSN of the last record in the stream.
@@ -90,7 +90,7 @@ impl Files {
     /// Asks for a file with the present state of a partition, soon. Returns the number of the next file.
     pub(super) fn request_file(&mut self, group: GroupId) -> u64 {
         self.changed.insert(group);
-        self.installing.insert(group);
+        self.waiting.insert(group);
         self.last_number + 1
     }
 
@@ -160,7 +160,7 @@ impl Partitions {
                 holds_wal
                     || self.unflushed_bytes >= file_bytes
                     || !replaced.is_empty()
-                    || !files.installing.is_empty()
+                    || !files.waiting.is_empty()
             }
         };
         if is_due {
@@ -186,8 +186,11 @@ impl Partitions {
     }
 
     /// Begins to write a file with all changed partitions, and with everything that is needed of the files `replaced`.
-    fn begin_file(&mut self, replaced: BTreeSet<u64>) {
+    fn begin_file(&mut self, mut replaced: BTreeSet<u64>) {
         let files = &mut self.files;
+        replaced.extend(
+            files.waiting.iter().filter_map(|group| self.replicas.get(group)?.rewrite.as_ref()?.damaged_file),
+        );
         let mut groups = mem::take(&mut files.changed);
         if !replaced.is_empty() {
             groups.extend(
@@ -252,6 +255,10 @@ impl Partitions {
             }
             files.retry_at = Some(self.context.env.clock.time_since_boot() + RETRY_AFTER);
             files.changed.extend(content.iter().map(|stored| stored.id.group));
+            // New runs need space, and may be what has failed.
+            for group in &files.waiting {
+                self.replicas.entry(*group).and_modify(|partition| partition.rewrite = None);
+            }
             (files.first_lsn, files.step) = (Some(Lsn(files.covered.0 + 1)), Step::Idle);
             return;
         }
@@ -294,9 +301,9 @@ impl Partitions {
         self.files.step = Step::Idle;
         self.wal.trim(PARTITIONS, self.files.covered);
         self.context.host.wake_maintenance();
-        let mut installing = mem::take(&mut self.files.installing);
-        installing.retain(|group| !self.finish_install(*group));
-        self.files.installing = installing;
+        let mut waiting = mem::take(&mut self.files.waiting);
+        waiting.retain(|group| !(self.finish_install(*group) & self.finish_rewrite(*group)));
+        self.files.waiting = waiting;
         if removed.is_empty() {
             return;
         }
@@ -322,7 +329,8 @@ impl Partition {
             .any(|number| files.contains(&number))
     }
 
-    /// Returns the state, with the runs that are in memory or in the files `replaced`, and without unapplied entries.
+    /// Returns the state, without unapplied entries. Its runs are those in memory or in the files `replaced`, and those of
+    /// the rewrite.
     fn capture(&self, replaced: &BTreeSet<u64>, covered: Lsn) -> StoredPartition {
         let log = self.log.lock();
         // The runs in memory are the last ones, so the others need not be searched for most files.
@@ -333,6 +341,10 @@ impl Partition {
             .collect();
         runs.reverse();
         let (checkpoint, state) = (self.replica.checkpoint(), log.state.clone());
-        StoredPartition { id: self.id, covered, checkpoint, state, stored_end: log.stored_end(), runs }
+        let (stored_end, progress) = (log.stored_end(), log.progress);
+        let mut stored =
+            StoredPartition { id: self.id, covered, checkpoint, state, stored_end, progress, runs };
+        self.rewrite.iter().for_each(|rewrite| rewrite.apply_to(&mut stored));
+        stored
     }
 }

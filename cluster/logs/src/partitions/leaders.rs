@@ -3,7 +3,10 @@
 //! A leader announces itself to all live nodes: at each change, when a node connects, and again in turns. A preferred
 //! replica asks for the leadership itself, because only it knows whether its node is about to stop.
 
-use std::{collections::VecDeque, ops::Bound};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    ops::Bound,
+};
 
 use api::{PartitionLeader, on_completion};
 use core_types::{Error, GroupId, NodeId};
@@ -26,6 +29,8 @@ pub(super) struct Leadership {
     pub(super) epoch: i32,
     /// Applied indexes at the last two rounds, the older one first. A follower that has the older one is in sync.
     applied_at_rounds: [u64; 2],
+    /// Offset up to which each follower has compacted, by its node and the move that has added it.
+    pub(super) compacted: BTreeMap<(NodeId, u32), i64>,
 }
 
 #[derive(Default)]
@@ -51,7 +56,8 @@ impl Partitions {
         let Some(partition) = self.replicas.get_mut(&group) else { return };
         let (log, replica) = (partition.log.clone(), partition.replica.shared.clone());
         let epoch = partition.leading_epoch();
-        partition.leadership = epoch.map(|epoch| Leadership { epoch, applied_at_rounds: [0; 2] });
+        partition.leadership =
+            epoch.map(|epoch| Leadership { epoch, applied_at_rounds: [0; 2], compacted: BTreeMap::new() });
         let Some(epoch) = epoch else { return self.end_service(group, &log) };
         if !log.lock().is_complete() {
             return self
@@ -81,7 +87,7 @@ impl Partitions {
 
     fn announce_if_changed(&mut self, group: GroupId) {
         let (node, partition) = (self.local(), &self.replicas[&group]);
-        let Some(Leadership { epoch, applied_at_rounds: [applied, _] }) = partition.leadership else {
+        let Some(Leadership { epoch, applied_at_rounds: [applied, _], .. }) = partition.leadership else {
             return;
         };
         let members = partition.replica.members_with(applied);

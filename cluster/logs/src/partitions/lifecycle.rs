@@ -162,7 +162,7 @@ impl Partitions {
         let RecoveredPartition { stored, records } = recovered.unwrap_or_default();
         let (log, checkpoint, state_file) = match stored {
             Some((stored, file)) => (
-                PartitionLog::new(stored.state, stored.stored_end, stored.runs),
+                PartitionLog::new(stored.state, stored.stored_end, stored.progress, stored.runs),
                 stored.checkpoint,
                 Some(file),
             ),
@@ -195,6 +195,7 @@ impl Partitions {
             leadership: None,
             is_preferred: false,
             install: None,
+            rewrite: None,
         };
         self.replicas.insert(group, partition);
         self.touched.insert(group);

@@ -70,6 +70,10 @@ impl Partitions {
                 Ok(PartitionMessage::Proposed { request, is_applied }) => {
                     self.on_proposed(request, is_applied)
                 }
+                Ok(PartitionMessage::AskCompacted) => self.report_compacted(from, group),
+                Ok(PartitionMessage::Compacted { added_by, offset }) => {
+                    self.on_compacted(group, (from, added_by), offset)
+                }
                 Err(error) => tracing::warn!("cannot decode a message from node {from}: {error}"),
             },
             // The replicas of partitions neither forward requests nor transfer snapshots.

@@ -1,14 +1,14 @@
 //! Repairs a damaged run in a batch file with the batches of another replica.
 //!
-//! All replicas store the same bytes, so the run's checksum proves the fetched ones right. They are written over the
-//! damaged ones. A node repairs one run at a time. If a repair fails, the next read of the run begins another one.
+//! The other replica must have compacted at least as far, or removed records would return. A node repairs one run at a
+//! time. If a repair fails, the next read of the run begins another one.
 
 use core_types::{GroupId, NodeId};
+use record_batch::RecordBatchHeader;
 
-use super::Partitions;
+use super::{Partitions, rewrite::Rewrite};
 use crate::{
-    batch_file,
-    message::{FetchedRuns, PartitionMessage},
+    message::{self, FetchedRuns, PartitionMessage},
     run::{Place, Run},
 };
 
@@ -21,6 +21,8 @@ pub(super) struct RunRepair {
     run: Run,
     /// The first batches of the run, and the offset after them.
     fetched: (Vec<u8>, i64),
+    /// Offset up to which this replica was compacted when the repair began.
+    compacted: i64,
     /// Nodes that may still help. The last one is being asked.
     sources: Vec<NodeId>,
     asked_at: u64,
@@ -31,8 +33,8 @@ impl Partitions {
         let Some(partition) = self.replicas.get(&group).filter(|_| self.run_repair.is_none()) else { return };
         let sources =
             partition.replica.other_members().filter(|node| self.live_nodes.contains(node)).collect();
-        let fetched = (Vec::new(), run.first_offset);
-        self.ask_for_run(RunRepair { group, run, fetched, sources, asked_at: 0 });
+        let (fetched, compacted) = ((Vec::new(), run.first_offset), partition.log.lock().progress.compacted);
+        self.ask_for_run(RunRepair { group, run, fetched, compacted, sources, asked_at: 0 });
     }
 
     fn ask_for_run(&mut self, repair: RunRepair) {
@@ -57,32 +59,46 @@ impl Partitions {
     /// Uses an answer for the repair in progress. Returns `false` if it does not continue the damaged run.
     pub(super) fn continue_run_repair(&mut self, group: GroupId, answer: &FetchedRuns) -> bool {
         let continues = |repair: &mut RunRepair| {
-            (repair.group, repair.fetched.1) == (group, answer.first_offset) && !answer.runs.is_empty()
+            (repair.group, repair.fetched.1) == (group, answer.requested)
+                && !answer.runs.is_empty()
+                && answer.compacted >= repair.compacted
         };
         let Some(mut repair) = self.run_repair.take_if(continues) else { return false };
         for run in &answer.runs {
-            if let Place::Memory(batches) = &run.place {
-                repair.fetched.0.extend_from_slice(batches);
+            let Place::Memory(batches) = &run.place else { continue };
+            for (header, batch) in RecordBatchHeader::split(batches.clone()) {
+                if header.end_offset() <= repair.run.end_offset {
+                    repair.fetched.0.extend_from_slice(&batch);
+                    repair.fetched.1 = header.end_offset();
+                }
             }
         }
-        repair.fetched.1 = answer.end_offset();
-        if repair.fetched.0.len() < repair.run.bytes {
+        if answer.end_offset() < repair.run.end_offset {
             self.ask_for_run(repair);
-            return true;
+        } else {
+            self.store_repaired(repair);
         }
-        let (disk, RunRepair { run, fetched: (bytes, _), .. }) = (self.context.env.disk.clone(), repair);
-        self.context.read_pool.submit(Box::new(move |ready| {
-            let (first, last) = (run.first_offset, run.end_offset - 1);
-            match ready.and_then(|()| Ok(batch_file::restore_run(&disk, &run, &bytes[..run.bytes])?)) {
-                Ok(true) => {
-                    tracing::warn!("repaired the damaged offsets {first} to {last} of the partition {group}")
-                }
-                Ok(false) => {
-                    tracing::error!("another replica of the partition {group} has other records at {first}")
-                }
-                Err(error) => tracing::warn!(%error, "cannot repair the partition {group}"),
-            }
-        }));
         true
+    }
+
+    fn store_repaired(
+        &mut self,
+        RunRepair { group, run, fetched: (mut batches, end_offset), compacted, .. }: RunRepair,
+    ) {
+        if end_offset < run.end_offset {
+            batches.extend(RecordBatchHeader::encode_empty(run.end_offset, -1));
+        }
+        let is_unchanged = self.replicas.get(&group).is_some_and(|partition| {
+            let log = partition.log.lock();
+            partition.rewrite.is_none()
+                && log.progress.compacted == compacted
+                && log.runs().any(|other| *other == run)
+        });
+        if is_unchanged
+            && !self.compactions.is_active(group)
+            && let Ok(repaired) = message::run_of(run.first_offset, run.appended_ms, batches.into())
+        {
+            self.begin_rewrite(group, Rewrite::of_repair(&run, repaired));
+        }
     }
 }

@@ -1,5 +1,7 @@
 //! Tests the partitions of topics: power cuts at every disk operation, a full disk, damaged files, and freed space.
 
+pub(super) mod compaction;
+
 use std::{
     collections::BTreeMap,
     ops::Range,
@@ -7,11 +9,11 @@ use std::{
 };
 
 use api::{
-    Action, AppendOutcome, BatchSelection, Completion, FoundBatches, NewBatch, NewPartitions,
-    RecordBatchHeader, Resource, Retention, TopicChange, completion, on_completion,
+    Action, AppendOutcome, BatchSelection, Completion, FoundBatches, NewBatch, NewPartitions, Resource,
+    Retention, TopicChange, completion, on_completion,
 };
-use bytes::BufMut;
 use core_types::{Error, ErrorKind, GroupId};
+use record_batch::RecordBatchHeader;
 use runtime::{Disk, Entropy, SimDisk};
 
 use super::{power_cut::permit, simulated_env, tally, tiny};
@@ -23,16 +25,17 @@ pub(super) const RECORDS: i64 = 2;
 /// Returns the batch with this number in a partition, as it is stored. Its timestamp is its number.
 pub(super) fn batch(group: GroupId, number: i64) -> Vec<u8> {
     let body = [group.0 as u8, number as u8].repeat(10 + (number as usize * 37) % 200);
-    let mut batch = Vec::new();
-    batch.put_i64(number * RECORDS);
-    batch.put_i32((RecordBatchHeader::BYTES - 12 + body.len()) as i32);
-    batch.put_slice(&[0, 0, 0, 0, 2, 0, 0, 0, 0, 0, 0]);
-    batch.put_i32(RECORDS as i32 - 1);
-    [number, number, 7].into_iter().for_each(|field| batch.put_i64(field));
-    batch.put_i16(0);
-    batch.put_i32((number * RECORDS) as i32);
-    batch.put_i32(RECORDS as i32);
-    [batch, body].concat()
+    let header = RecordBatchHeader {
+        base_offset: number * RECORDS,
+        last_offset_delta: RECORDS as i32 - 1,
+        base_timestamp: number,
+        max_timestamp: number,
+        producer_id: 7,
+        base_sequence: (number * RECORDS) as i32,
+        records: RECORDS as i32,
+        ..Default::default()
+    };
+    header.encode(&body)
 }
 
 /// Returns a stored batch with the leader epoch 0.

@@ -3,8 +3,8 @@
 use std::sync::{Arc, Weak};
 
 use api::{
-    AppendOutcome, BatchSelection, Completion, FoundBatches, Logs, NewBatch, NewPartitions, PartitionBounds,
-    PartitionLeader, Permit, Retention, TopicChange, TopicPartition, Topics,
+    AppendOutcome, BatchSelection, CompactionPolicy, Completion, FoundBatches, Logs, NewBatch, NewPartitions,
+    PartitionBounds, PartitionLeader, Permit, Retention, TopicChange, TopicPartition, Topics,
 };
 use core_types::{Error, GroupId};
 use tokio::sync::Notify;
@@ -56,6 +56,10 @@ impl Logs for NoLogs {
     fn notify_on_append(&self, _: GroupId, _: Weak<Notify>) {}
 
     fn trim(&self, _: Permit, _: GroupId, _: Retention, completion: Completion<i64>) {
+        completion.complete(rejection());
+    }
+
+    fn compact(&self, _: Permit, _: GroupId, _: CompactionPolicy, completion: Completion<i64>) {
         completion.complete(rejection());
     }
 

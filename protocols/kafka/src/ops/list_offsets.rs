@@ -2,8 +2,9 @@
 
 use std::{ops::Range, sync::Arc};
 
-use api::{Action, BatchSelection, CompletionFuture, PartitionBounds, RecordBatchHeader, Topic, completion};
+use api::{Action, BatchSelection, CompletionFuture, PartitionBounds, Topic, completion};
 use bytes::Bytes;
+use record_batch::{RecordBatchHeader, records};
 
 use super::call::{Call, Response, respond};
 use crate::{
@@ -13,7 +14,6 @@ use crate::{
         ListOffsetsResponse, ListOffsetsTopicResponse, OffsetForLeaderEpochRequest,
         OffsetForLeaderEpochResponse, OffsetForLeaderPartition, OffsetForLeaderTopicResult,
     },
-    records,
 };
 
 /// Timestamps with a special meaning. Lower ones concern tiered storage, and find nothing.

@@ -117,6 +117,7 @@ fn append(
         max_bytes,
         allows_zstd,
         allows_transaction: mode.is_transactional,
+        needs_keys: topic_settings::has_policy(topic, topic_settings::COMPACT),
         codec: topic_settings::codec(topic),
         append_time,
     };

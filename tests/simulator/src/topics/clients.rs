@@ -9,13 +9,13 @@ use std::{
 };
 
 use api::{
-    Action, AppendOutcome, BatchSelection, Completion, FoundBatches, NewBatch, Permit, Principal, Resource,
-    Retention, Store, on_completion,
+    Action, AppendOutcome, BatchSelection, CompactionPolicy, Completion, FoundBatches, NewBatch, Permit,
+    Principal, Resource, Retention, Store, on_completion,
 };
 use core_types::{Error, ErrorKind, GroupId};
 
 use super::{
-    PARTITIONS,
+    COMPACTED, PARTITIONS,
     checker::{BatchId, encode_batch},
 };
 use crate::{
@@ -26,6 +26,16 @@ use crate::{
 
 /// Maximum number of batches from the first unacknowledged one on that a producer sends.
 const WINDOW: i64 = 3;
+
+/// Compacts everything, and removes tombstones as soon as that is allowed.
+const POLICY: CompactionPolicy = CompactionPolicy {
+    min_lag_ms: 0,
+    max_lag_ms: 0,
+    min_dirty_ratio: 0.0,
+    min_dirty_bytes: 0,
+    min_dirty_ms: 0,
+    tombstone_ms: 0,
+};
 
 #[derive(Default)]
 pub(super) struct Producer {
@@ -99,6 +109,8 @@ impl<N: SimulatedNode> Simulation<N> {
         let request = if self.phase == Phase::Storm { self.entropy.below(40) } else { u64::MAX };
         match request {
             0 => {
+                // Compaction needs old records.
+                let offset = if partition == COMPACTED { offset / 8 } else { offset };
                 self.topics.checkers[partition].on_trim_requested(offset);
                 let trimmed = answers.completion(partition, |start| start.ok().map(Answer::Trimmed));
                 store.logs.trim(
@@ -125,10 +137,23 @@ impl<N: SimulatedNode> Simulation<N> {
                 });
                 store.logs.barrier(permit(&store, Action::Read, group), group, bounds);
             }
+            10..14 if partition == COMPACTED => {
+                store.logs.compact(permit(&store, Action::Write, group), group, POLICY, on_completion(drop));
+                store.logs.free_space();
+                self.free_space_somewhere();
+            }
             _ => self.produce(client, &store, group),
         }
         self.topics.requests += 1;
         self.trace.note(self.now_us, "ask topic", &[client as u64, host as u64, request], String::new);
+        self.schedule_event_loop(host);
+    }
+
+    /// Lets a random node compact its replicas.
+    fn free_space_somewhere(&mut self) {
+        let Some(host) = self.any_running_host().filter(|host| !self.is_paused(*host)) else { return };
+        self.touch(host);
+        self.topic_on(host).inspect(|(node, _)| node.store().logs.free_space());
         self.schedule_event_loop(host);
     }
 

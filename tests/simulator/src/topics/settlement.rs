@@ -3,7 +3,9 @@
 use core_types::NodeId;
 
 use super::PARTITIONS;
-use crate::{disk_faults::DiskHealth, run::Simulation, simulated_node::SimulatedNode};
+use crate::{
+    coverage::CoveragePoint, disk_faults::DiskHealth, run::Simulation, simulated_node::SimulatedNode,
+};
 
 impl<N: SimulatedNode> Simulation<N> {
     /// Returns what has not happened yet, if there is anything. Reports a violation if a replica has wrong batches.
@@ -42,11 +44,9 @@ impl<N: SimulatedNode> Simulation<N> {
         if reason.is_some() {
             return reason;
         }
-        let read = checker.on_read(offsets.start, found);
-        if read != Ok(offsets.end) {
-            self.violated(format!(
-                "partition {index} on node {id} has the offsets {offsets:?}, but: {read:?}"
-            ));
+        match checker.check_replica(found) {
+            Ok(is_purged) => self.probes.sometimes(CoveragePoint::TombstonePurged, is_purged),
+            Err(violation) => self.violated(format!("partition {index} on node {id}: {violation}")),
         }
         None
     }

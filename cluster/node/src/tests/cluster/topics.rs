@@ -4,15 +4,20 @@
 use std::ops::Range;
 
 use api::{
-    AppendOutcome, BatchSelection, NewBatch, NewPartitions, NodeState, RecordBatchHeader, Retention,
-    TopicChange, TopicPartition,
+    AppendOutcome, BatchSelection, NewBatch, NewPartitions, NodeState, Retention, TopicChange,
+    TopicPartition, on_completion,
 };
 use catalog::testing::ids;
+use record_batch::RecordBatchHeader;
 
 use super::{table_setup::DETECTION_TICKS, *};
 use crate::{
     InjectedBug, LOG_FOLDER,
-    tests::partitions::{RECORDS, batch, files, without_epoch},
+    tests::partitions::{
+        RECORDS, batch,
+        compaction::{EAGER, keyed_batch, keyed_records},
+        files, without_epoch,
+    },
 };
 
 /// Group of the first partition of a cluster.
@@ -164,6 +169,47 @@ fn a_follower_catches_up_from_files_and_knows_the_producers() {
         assert_eq!(cluster.partition_leader(), Some(4));
         cluster.append(197..201);
     }
+}
+
+#[test]
+fn a_fetched_state_counts_only_when_a_file_contains_it() {
+    for injected_bug in [None, Some(InjectedBug::FetchedStateNotDurable)] {
+        let mut cluster = Cluster::with_partition(1, 4, &[2, 3, 4]);
+        cluster.settings.injected_bug = injected_bug;
+        cluster.crash(4);
+        cluster.append(0..20);
+        cluster.run_ticks(DETECTION_TICKS);
+        cluster.start(4);
+        let sim = cluster.members[3].sim.clone();
+        sim.set_capacity(sim.used_bytes());
+        cluster.run_ticks(60);
+        assert_eq!(cluster.in_sync().contains(&NodeId(4)), injected_bug.is_some());
+    }
+}
+
+/// The follower has compacted further, so its batches are not the damaged ones.
+#[test]
+fn a_damaged_run_of_a_compacted_partition_is_repaired() {
+    let mut cluster = Cluster::with_partition(1, 3, &[1, 2, 3]);
+    let (store, resource) = (cluster.node(1).store().clone(), Resource::StateMachine(GROUP));
+    let writer = permit(&store, Action::Write, resource);
+    for number in 0..200 {
+        let bytes = &keyed_batch(number % 10, Some(number));
+        store.logs.append(writer, GROUP, NewBatch { bytes, follows_first: false }, on_completion(drop));
+        cluster.run_until_idle();
+    }
+    let member = &cluster.members[0];
+    member.sim.flip_bit(&files(&member.env.disk)[0], 100, 0).unwrap();
+    store.logs.compact(writer, GROUP, EAGER, on_completion(drop));
+    for id in [2, 3, 1, 1] {
+        cluster.run_ticks(10);
+        cluster.node(id).store().logs.free_space();
+    }
+    cluster.run_ticks(10);
+    let latest: Vec<_> = (190..200).map(|number| (number % 10, Some(number))).collect();
+    assert_eq!(keyed_records(cluster.node(1).stored_batches(GROUP).unwrap()), latest);
+    cluster.crash(1);
+    assert_eq!(crate::verify(&cluster.members[0].env.disk, &mut drop).unwrap().faults, 0);
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use api::{Permission, TopicChange};
+use api::{Permission, Topic, TopicChange};
 
 use crate::{
     client::Target,
@@ -30,6 +30,7 @@ const FROM_DEFAULT: i8 = 5;
 const SET: i8 = 0;
 const DELETE: i8 = 1;
 const APPEND: i8 = 2;
+const SUBTRACT: i8 = 3;
 
 /// New values of settings. `None` restores the default.
 type Changes = BTreeMap<String, Option<String>>;
@@ -124,12 +125,14 @@ pub(crate) async fn alter_configs(call: Call, request: AlterConfigsRequest) -> R
         let given = topic_settings::check_all(
             resource.configs.iter().map(|config| (&*config.name, config.value.as_deref())),
         );
-        let changes = given.map(|mut given| {
-            TOPIC_SETTINGS
-                .iter()
-                .map(|setting| (setting.name.to_owned(), given.remove(setting.name)))
-                .collect()
-        });
+        let changes = |_: &Topic| {
+            given.map(|mut given| {
+                TOPIC_SETTINGS
+                    .iter()
+                    .map(|setting| (setting.name.to_owned(), given.remove(setting.name)))
+                    .collect()
+            })
+        };
         responses.push(
             alter(&call, (resource.resource_type, resource.resource_name), changes, request.validate_only)
                 .await,
@@ -145,8 +148,13 @@ pub(crate) async fn incremental_alter_configs(
 ) -> Response {
     let mut responses = Vec::new();
     for resource in request.resources {
-        let changes =
-            resource.configs.iter().map(|config| Ok((config.name.clone(), new_value(config)?))).collect();
+        let changes = |topic: &Topic| {
+            resource
+                .configs
+                .iter()
+                .map(|config| Ok((config.name.clone(), new_value(topic, config)?)))
+                .collect()
+        };
         responses.push(
             alter(&call, (resource.resource_type, resource.resource_name), changes, request.validate_only)
                 .await,
@@ -155,13 +163,20 @@ pub(crate) async fn incremental_alter_configs(
     respond(AlterConfigsResponse { responses, ..Default::default() })
 }
 
-fn new_value(config: &IncrementalAlterableConfig) -> Result<Option<String>, KafkaError> {
+fn new_value(topic: &Topic, config: &IncrementalAlterableConfig) -> Result<Option<String>, KafkaError> {
     let setting = TopicSetting::named(&config.name)?;
     match config.config_operation {
         SET => setting.check(config.value.as_deref()).map(Some),
         DELETE => Ok(None),
-        // This is the only list, and it can have only one element.
-        APPEND if setting.name == CLEANUP_POLICY => setting.check(config.value.as_deref()).map(Some),
+        // This is the only list.
+        operation @ (APPEND | SUBTRACT) if setting.name == CLEANUP_POLICY => {
+            let given: Vec<_> =
+                topic_settings::elements(config.value.as_deref().unwrap_or_default()).collect();
+            let mut list: Vec<_> = topic_settings::elements(topic_settings::cleanup_policy(topic)).collect();
+            list.retain(|element| !given.contains(element));
+            list.extend(given.iter().filter(|_| operation == APPEND));
+            setting.check(Some(&list.join(","))).map(Some)
+        }
         _ => Err(KafkaError::new(
             ErrorCode::InvalidConfig,
             format!("{} can only be set or deleted", setting.name),
@@ -172,7 +187,7 @@ fn new_value(config: &IncrementalAlterableConfig) -> Result<Option<String>, Kafk
 async fn alter(
     call: &Call,
     (resource_type, resource_name): (i8, String),
-    changes: Result<Changes, KafkaError>,
+    changes: impl FnOnce(&Topic) -> Result<Changes, KafkaError>,
     validate_only: bool,
 ) -> AlterConfigsResourceResponse {
     let altered = async {
@@ -182,7 +197,8 @@ async fn alter(
             return Err(KafkaError::new(ErrorCode::InvalidRequest, why));
         }
         call.check(Permission::Alter, Target::Topic(&resource_name))?;
-        let (topic, settings) = (call.service.current_topic(&resource_name).await?, changes?);
+        let topic = call.service.current_topic(&resource_name).await?;
+        let settings = changes(&topic)?;
         let set = settings.iter().filter_map(|(name, value)| Some((name.clone(), value.clone()?)));
         crate::topic_settings::check_min_in_sync(&set.collect(), topic.partitions[0].wanted().len())?;
         let change = TopicChange::Configure { id: topic.id, settings };

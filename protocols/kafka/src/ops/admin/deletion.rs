@@ -13,6 +13,7 @@ use crate::{
         DeleteTopicsResponse,
     },
     ops::call::{Call, Response, respond},
+    topic_settings,
 };
 
 /// The offset that stands for the end of a partition.
@@ -81,6 +82,9 @@ async fn trim(
     let logs = &call.service.store.logs;
     let (permit, group) = call.partition(topic, wanted.partition_index, Action::Read)?;
     let end = logs.bounds(permit, group).map_err(KafkaError::of_partition)?.offsets.end;
+    if topic.as_ref().is_ok_and(|topic| !topic_settings::has_policy(topic, topic_settings::DELETE)) {
+        return Err(ErrorCode::PolicyViolation.into());
+    }
     let offset = if wanted.offset == HIGH_WATERMARK { end } else { wanted.offset };
     if !(0..=end).contains(&offset) {
         return Err(ErrorCode::OffsetOutOfRange.into());

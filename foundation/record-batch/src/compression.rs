@@ -1,14 +1,19 @@
-//! Compresses and decompresses the records of a batch, for searches by time and for topics that demand a codec.
+//! Compresses and decompresses the records of a batch.
 
-use std::io::{self, Read, Write};
+use std::{
+    borrow::Cow,
+    io::{self, Read, Write},
+};
 
-pub(crate) const NONE: u16 = 0;
+/// The codec of uncompressed records.
+pub const NONE: u16 = 0;
 const GZIP: u16 = 1;
 const SNAPPY: u16 = 2;
 const LZ4: u16 = 3;
-pub(crate) const ZSTD: u16 = 4;
+/// Zstandard, which is the highest codec.
+pub const ZSTD: u16 = 4;
 /// Values of the topic setting `compression.type`. The position is the codec; the last one keeps that of each batch.
-pub(crate) const NAMES: [&str; 6] = ["uncompressed", "gzip", "snappy", "lz4", "zstd", "producer"];
+pub const NAMES: [&str; 6] = ["uncompressed", "gzip", "snappy", "lz4", "zstd", "producer"];
 
 /// Maximum size of the decompressed records of a batch, in bytes.
 const MAX_BYTES: usize = 64 << 20;
@@ -16,12 +21,12 @@ const MAX_BYTES: usize = 64 << 20;
 const XERIAL_MAGIC: &[u8] = b"\x82SNAPPY\0";
 
 /// Returns the codec in the attributes of a batch.
-pub(crate) fn codec(attributes: u16) -> u16 {
+pub fn codec(attributes: u16) -> u16 {
     attributes & 7
 }
 
 /// Compresses records at the fastest level, because the thread also serves other connections.
-pub(crate) fn compress(codec: u16, records: &[u8]) -> io::Result<Vec<u8>> {
+pub fn compress(codec: u16, records: &[u8]) -> io::Result<Vec<u8>> {
     match codec {
         NONE => Ok(records.to_vec()),
         GZIP => {
@@ -40,15 +45,17 @@ pub(crate) fn compress(codec: u16, records: &[u8]) -> io::Result<Vec<u8>> {
     }
 }
 
-pub(crate) fn decompress(codec: u16, bytes: &[u8]) -> io::Result<Vec<u8>> {
-    match codec {
-        NONE => Ok(bytes.to_vec()),
+/// Decompresses records. Fails if they are damaged, or have more than 64 MiB.
+pub fn decompress(codec: u16, bytes: &[u8]) -> io::Result<Cow<'_, [u8]>> {
+    let records = match codec {
+        NONE => return Ok(Cow::Borrowed(bytes)),
         GZIP => read_all(flate2::bufread::MultiGzDecoder::new(bytes)),
         SNAPPY => decompress_snappy(bytes),
         LZ4 => read_all(lz4_flex::frame::FrameDecoder::new(bytes)),
         ZSTD => read_all(zstd::Decoder::with_buffer(bytes)?),
         _ => Err(io::Error::other("unknown codec")),
-    }
+    };
+    records.map(Cow::Owned)
 }
 
 fn check_size(bytes: usize) -> io::Result<()> {

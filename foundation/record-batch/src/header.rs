@@ -1,6 +1,4 @@
-//! Reads the headers of record batches, the units in which partitions store their records.
-//!
-//! The format is that of Kafka, version 2. Numbers are big-endian.
+//! Reads and writes the header of a record batch. Numbers are big-endian.
 //!
 //! ```text
 //!  0 base offset i64      8 length of the rest i32   12 leader epoch i32    16 version u8
@@ -9,7 +7,7 @@
 //! 53 base sequence i32   57 number of records i32    61 records
 //! ```
 
-use bytes::{Buf, Bytes};
+use bytes::{Buf, BufMut, Bytes};
 
 /// The header of a record batch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -18,9 +16,11 @@ pub struct RecordBatchHeader {
     pub base_offset: i64,
     /// Length of the whole batch, in bytes.
     pub length: usize,
+    /// Epoch of the leader that has appended the batch, or -1.
+    pub leader_epoch: i32,
     /// Version of the format. The later fields are valid only in version 2.
     pub version: u8,
-    /// CRC32C of the bytes from [`RecordBatchHeader::CHECKED_FROM`] on.
+    /// CRC32C of all later bytes of the batch.
     pub checksum: u32,
     /// Compression in the lowest three bits, and flags.
     pub attributes: u16,
@@ -36,7 +36,7 @@ pub struct RecordBatchHeader {
     pub producer_epoch: i16,
     /// Sequence number of the first record.
     pub base_sequence: i32,
-    /// Number of records.
+    /// Number of records. After compaction, it may be lower than the number of offsets.
     pub records: i32,
 }
 
@@ -44,7 +44,9 @@ impl RecordBatchHeader {
     /// Length of a header, in bytes.
     pub const BYTES: usize = 61;
     /// Position of the first byte that the checksum covers.
-    pub const CHECKED_FROM: usize = 21;
+    const CHECKED_FROM: usize = 21;
+    /// Flag in the attributes: all records have the highest timestamp of the batch, which the server has set.
+    pub const APPEND_TIME: u16 = 0x08;
     /// Flag in the attributes: the batch belongs to a transaction.
     pub const TRANSACTIONAL: u16 = 0x10;
     /// Flag in the attributes: the batch is a marker, which ends a transaction.
@@ -57,10 +59,10 @@ impl RecordBatchHeader {
         let mut fields = bytes.get(..RecordBatchHeader::BYTES)?;
         let base_offset = fields.get_i64();
         let length = usize::try_from(fields.get_i32()).ok()? + 12;
-        fields.advance(4);
         (RecordBatchHeader::BYTES..=bytes.len()).contains(&length).then(|| RecordBatchHeader {
             base_offset,
             length,
+            leader_epoch: fields.get_i32(),
             version: fields.get_u8(),
             checksum: fields.get_u32(),
             attributes: fields.get_u16(),
@@ -72,6 +74,48 @@ impl RecordBatchHeader {
             base_sequence: fields.get_i32(),
             records: fields.get_i32(),
         })
+    }
+
+    /// Returns a batch of version 2 with this header and `body`. Its length and its checksum are calculated.
+    pub fn encode(&self, body: &[u8]) -> Vec<u8> {
+        let mut batch = Vec::with_capacity(RecordBatchHeader::BYTES + body.len());
+        batch.put_i64(self.base_offset);
+        batch.put_i32((RecordBatchHeader::BYTES - 12 + body.len()) as i32);
+        batch.put_i32(self.leader_epoch);
+        batch.put_slice(&[2, 0, 0, 0, 0]);
+        batch.put_u16(self.attributes);
+        batch.put_i32(self.last_offset_delta);
+        [self.base_timestamp, self.max_timestamp, self.producer_id]
+            .into_iter()
+            .for_each(|field| batch.put_i64(field));
+        batch.put_i16(self.producer_epoch);
+        batch.put_i32(self.base_sequence);
+        batch.put_i32(self.records);
+        batch.put_slice(body);
+        let checksum = RecordBatchHeader::checksum_of(&batch).to_be_bytes();
+        batch[RecordBatchHeader::CHECKED_FROM - 4..][..4].copy_from_slice(&checksum);
+        batch
+    }
+
+    /// Returns a batch without records that ends before `end_offset`. It makes consumers continue at this offset.
+    pub fn encode_empty(end_offset: i64, leader_epoch: i32) -> Vec<u8> {
+        let header = RecordBatchHeader {
+            base_offset: end_offset - 1,
+            leader_epoch,
+            base_timestamp: -1,
+            max_timestamp: -1,
+            producer_id: -1,
+            producer_epoch: -1,
+            base_sequence: -1,
+            ..Default::default()
+        };
+        header.encode(&[])
+    }
+
+    /// Calculates the checksum of a batch, which must have a whole header.
+    pub fn checksum_of(batch: &[u8]) -> u32 {
+        crc_fast::checksum(crc_fast::CrcAlgorithm::Crc32Iscsi, &batch[RecordBatchHeader::CHECKED_FROM..])
+            as u32
     }
 
     /// Returns the offset after that of the last record.

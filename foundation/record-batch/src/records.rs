@@ -1,0 +1,184 @@
+//! Reads, writes and filters the records of a batch.
+//!
+//! ```text
+//! record = length | attributes u8 | timestamp delta | offset delta | key | value | count | (key | value)...
+//! ```
+//! Numbers are signed varints. A key or value is a length and bytes; the length -1 stands for null.
+
+use std::borrow::Cow;
+
+use core_types::{DecodeError, Decoder, Encoder};
+
+use crate::{RecordBatchHeader, compression};
+
+/// A record in a batch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct BatchRecord<'a> {
+    /// Offset in the partition.
+    pub offset: i64,
+    /// Milliseconds since 1970.
+    pub timestamp: i64,
+    /// The key, unless it is null.
+    pub key: Option<&'a [u8]>,
+    /// The value, unless it is null. A record with a key and without a value is a *tombstone*.
+    pub value: Option<&'a [u8]>,
+    /// The whole record as it is encoded, without its length.
+    encoded: &'a [u8],
+}
+
+/// What [`filter`] leaves of a batch.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Filtered {
+    /// All records remain.
+    Unchanged,
+    /// Some records remain, in this batch. They keep their offsets.
+    Changed(Vec<u8>),
+    /// No record remains.
+    Removed,
+}
+
+fn signed(reader: &mut Decoder<'_>) -> Result<i64, DecodeError> {
+    let zigzag = reader.varint("number in a record")?;
+    Ok((zigzag >> 1) as i64 ^ -((zigzag & 1) as i64))
+}
+
+fn field<'a>(reader: &mut Decoder<'a>) -> Result<Option<&'a [u8]>, DecodeError> {
+    match signed(reader)? {
+        -1 => Ok(None),
+        length => reader.take(usize::try_from(length).unwrap_or(usize::MAX), "length in a record").map(Some),
+    }
+}
+
+fn put_signed(out: &mut Encoder, number: i64) {
+    out.varint(((number << 1) ^ (number >> 63)) as u64);
+}
+
+fn put_field(out: &mut Encoder, field: Option<&[u8]>) {
+    put_signed(out, field.map_or(-1, |field| field.len() as i64));
+    out.raw(field.unwrap_or_default());
+}
+
+/// Returns a record without headers, which has the base timestamp of its batch.
+pub fn encode(offset_delta: i64, key: Option<&[u8]>, value: Option<&[u8]>) -> Vec<u8> {
+    let (mut record, mut out) = (Encoder::new(), Encoder::new());
+    record.raw(&[0, 0]);
+    put_signed(&mut record, offset_delta);
+    [key, value].into_iter().for_each(|field| put_field(&mut record, field));
+    record.u8(0);
+    put_field(&mut out, Some(&record.into_vec()));
+    out.into_vec()
+}
+
+/// Returns the uncompressed records of a whole batch.
+pub fn open<'a>(header: &RecordBatchHeader, batch: &'a [u8]) -> Result<Cow<'a, [u8]>, DecodeError> {
+    compression::decompress(compression::codec(header.attributes), &batch[RecordBatchHeader::BYTES..])
+        .map_err(|_| DecodeError("compressed records, which may have 64 MiB"))
+}
+
+/// Calls `visit` with each of the uncompressed `records` of a batch.
+///
+/// # Errors
+/// Unless the records are valid, have the number that the header announces, and have rising offsets within the batch.
+pub fn visit<'a>(
+    header: &RecordBatchHeader,
+    records: &'a [u8],
+    mut visit: impl FnMut(BatchRecord<'a>),
+) -> Result<(), DecodeError> {
+    let (mut records, mut next_delta) = (Decoder::new(records), 0);
+    for _ in 0..header.records {
+        let encoded = field(&mut records)?.unwrap_or_default();
+        let mut record = Decoder::new(encoded);
+        record.u8("attributes of a record")?;
+        let own_timestamp = header.base_timestamp.wrapping_add(signed(&mut record)?);
+        let delta = signed(&mut record)?;
+        if !(next_delta..=header.last_offset_delta.into()).contains(&delta) {
+            return Err(DecodeError("offset of a record"));
+        }
+        next_delta = delta + 1;
+        let (key, value) = (field(&mut record)?, field(&mut record)?);
+        for _ in 0..u64::try_from(signed(&mut record)?).map_err(|_| DecodeError("number of headers"))? {
+            let (_key, _value) = (field(&mut record)?, field(&mut record)?);
+        }
+        record.end("end of a record")?;
+        let has_append_time = header.attributes & RecordBatchHeader::APPEND_TIME != 0;
+        let timestamp = if has_append_time { header.max_timestamp } else { own_timestamp };
+        visit(BatchRecord { offset: header.base_offset.wrapping_add(delta), timestamp, key, value, encoded });
+    }
+    records.end("number of records")
+}
+
+/// Returns the offset and the timestamp of the first record from `offset` on whose timestamp is at least `timestamp`.
+pub fn find(
+    header: &RecordBatchHeader,
+    batch: &[u8],
+    offset: i64,
+    timestamp: i64,
+) -> Result<Option<(i64, i64)>, DecodeError> {
+    let mut found = None;
+    visit(header, &open(header, batch)?, |record| {
+        if record.offset >= offset && record.timestamp >= timestamp {
+            found.get_or_insert((record.offset, record.timestamp));
+        }
+    })?;
+    Ok(found)
+}
+
+/// Removes the records of a whole batch for which `keeps` is false. The batch keeps its codec and its range of offsets.
+pub fn filter(
+    header: &RecordBatchHeader,
+    batch: &[u8],
+    mut keeps: impl FnMut(&BatchRecord<'_>) -> bool,
+) -> Result<Filtered, DecodeError> {
+    let (mut kept, mut changed) =
+        (Encoder::new(), RecordBatchHeader { records: 0, max_timestamp: i64::MIN, ..*header });
+    visit(header, &open(header, batch)?, |record| {
+        if keeps(&record) {
+            put_field(&mut kept, Some(record.encoded));
+            changed.records += 1;
+            changed.max_timestamp = changed.max_timestamp.max(record.timestamp);
+        }
+    })?;
+    if changed.records == 0 {
+        return Ok(Filtered::Removed);
+    }
+    if changed.records == header.records {
+        return Ok(Filtered::Unchanged);
+    }
+    let body = compression::compress(compression::codec(header.attributes), &kept.into_vec());
+    Ok(Filtered::Changed(changed.encode(&body.map_err(|_| DecodeError("codec"))?)))
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::*;
+
+    #[test]
+    fn filtered_records_keep_their_offsets_and_their_codec() {
+        let records: Vec<u8> = (0..3).flat_map(|delta| encode(delta, Some(&[delta as u8]), None)).collect();
+        for codec in 0..=compression::ZSTD {
+            let header = RecordBatchHeader {
+                base_offset: 10,
+                attributes: codec,
+                last_offset_delta: 2,
+                records: 3,
+                ..Default::default()
+            };
+            let batch = header.encode(&compression::compress(codec, &records).unwrap());
+            assert_eq!(filter(&header, &batch, |_| true), Ok(Filtered::Unchanged));
+            assert_eq!(filter(&header, &batch, |_| false), Ok(Filtered::Removed));
+            let Ok(Filtered::Changed(batch)) = filter(&header, &batch, |record| record.key == Some(&[1]))
+            else {
+                panic!("one record should remain")
+            };
+            let header = RecordBatchHeader::parse(&batch).unwrap();
+            assert_eq!((header.attributes, header.records, header.end_offset()), (codec, 1, 13));
+            assert_eq!(header.checksum, RecordBatchHeader::checksum_of(&batch));
+            assert_eq!(
+                (find(&header, &batch, 0, 0), find(&header, &batch, 12, 0)),
+                (Ok(Some((11, 0))), Ok(None))
+            );
+        }
+    }
+}
