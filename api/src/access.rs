@@ -81,7 +81,7 @@ pub enum Permission {
     Write = 4,
     /// Grant and revoke permissions on the resource, or the membership of a role.
     Authorize = 5,
-    /// Read the definition of roles, or the state of the cluster.
+    /// Read the definition of roles or topics, or the state of the cluster.
     Describe = 6,
 }
 
@@ -214,7 +214,7 @@ impl ResourceName {
             ResourceName::Roles => [Create, Alter, Drop, Authorize, Describe].into_iter().collect(),
             ResourceName::Role(_) => [Alter, Drop, Authorize, Describe].into_iter().collect(),
             ResourceName::Znodes(_) | ResourceName::Keys(_) => [Read, Write].into_iter().collect(),
-            ResourceName::Data(..) => [Create, Alter, Drop, Read, Write].into_iter().collect(),
+            ResourceName::Data(..) => [Create, Alter, Drop, Read, Write, Describe].into_iter().collect(),
             ResourceName::Cluster => [Alter, Describe].into_iter().collect(),
         }
     }

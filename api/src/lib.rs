@@ -87,4 +87,16 @@ impl Store {
         self.state_machines.barrier(permit, CATALOG_GROUP, completion);
         reached.await
     }
+
+    /// Changes roles or permissions on behalf of `principal`. Returns when all live nodes know the change.
+    ///
+    /// # Errors
+    /// Those of [`Authorizer::authorize_change`] and [`Catalog::change_schema`].
+    pub async fn change_access(&self, principal: &Principal, change: AccessChange) -> Result<(), Error> {
+        let change = SchemaChange::ChangeAccess(change);
+        let permit = self.authorizer.authorize_change(principal, &change)?;
+        let (completion, changed) = completion();
+        self.catalog.change_schema(permit, change, &self.catalog.schema(), completion);
+        changed.await.map(drop)
+    }
 }

@@ -6,9 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use api::{
-    AccessChange, Authorizer, Permission, Permissions, Principal, ResourceName, Role, SchemaChange, Store,
-};
+use api::{AccessChange, Authorizer, Permission, Permissions, Principal, ResourceName, Role, Store};
 use core_types::{Error, ErrorKind};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -96,8 +94,7 @@ impl AccessRequest {
 
 /// Fails if there is a verifier of an unknown kind. A client may have sent a password instead of its verifiers.
 fn check_kinds(verifiers: &BTreeMap<String, String>) -> Result<(), Error> {
-    let kinds =
-        [credentials::PASSWORD, credentials::DIGEST_MD5, credentials::TOKEN, credentials::CERTIFICATE];
+    let kinds = [&credentials::PASSWORD_KINDS[..], &[credentials::TOKEN, credentials::CERTIFICATE]].concat();
     match verifiers.keys().all(|kind| kinds.contains(&&**kind)) {
         true => Ok(()),
         false => Err(Error::invalid(format!("the kinds of verifiers are {}", kinds.join(", ")))),
@@ -135,11 +132,7 @@ impl GrantRequest {
 pub(crate) async fn change(store: &Store, principal: &Principal, body: &[u8]) -> Result<(), Error> {
     let request: AccessRequest = serde_json::from_slice(body)
         .map_err(|error| Error::invalid(format!("the request has no valid body: {error}")))?;
-    let change = SchemaChange::ChangeAccess(request.into_change()?);
-    let permit = store.authorizer.authorize_change(principal, &change)?;
-    let (completion, changed) = api::completion();
-    store.catalog.change_schema(permit, change, &store.catalog.schema(), completion);
-    changed.await.map(drop)
+    store.change_access(principal, request.into_change()?).await
 }
 
 /// Returns the roles that `principal` may see, as JSON. Users see themselves, the roles of which they are members, and

@@ -155,7 +155,10 @@ fn logins(role: &Value) -> String {
         (credentials::TOKEN, "token"),
         (credentials::CERTIFICATE, "certificate"),
     ];
-    let kinds = kinds.into_iter().filter(|(kind, _)| role["login"] == true && has(kind));
+    // Kafka's tools create users that have only these verifiers.
+    let scram = credentials::ScramMechanism::ALL.map(|mechanism| (mechanism.kind(), mechanism.name()));
+    let kinds = kinds.into_iter().chain(scram.into_iter().filter(|_| !has(credentials::PASSWORD)));
+    let kinds = kinds.filter(|(kind, _)| role["login"] == true && has(kind));
     list(&json!(kinds.map(|(_, name)| name).collect::<Vec<_>>()))
 }
 

@@ -8,6 +8,8 @@
 //!   steals it can issue session tokens for the user.
 //! - [`DIGEST_MD5`]: the client sends a hash that contains a random number of the server (RFC 2831). The verifier is
 //!   the key of this hash. Whoever steals it can log in as the user, so it must be kept as secret as a password.
+//! - SCRAM, with SHA-256 and with SHA-512: the client sends a proof, and the server proves that it has the verifier
+//!   ([`ScramVerifier`]). Passwords can be guessed from a stolen one much faster than from an Argon2id hash.
 //!
 //! A token has 256 random bits and cannot be guessed. Its verifier is therefore a fast hash.
 //!
@@ -15,6 +17,7 @@
 
 #![warn(missing_docs)]
 
+mod scram;
 mod session_token;
 
 use std::collections::BTreeMap;
@@ -25,12 +28,16 @@ use md5::Md5;
 use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 
+pub use scram::{ScramExchange, ScramMechanism, ScramVerifier};
 pub use session_token::SessionToken;
 
 /// Kind of the verifier for clients that send their password. This and the other kinds are keys of a role's verifiers.
 pub const PASSWORD: &str = "argon2id";
 /// Kind of the verifier for SASL's mechanism DIGEST-MD5.
 pub const DIGEST_MD5: &str = "digest-md5";
+/// Kinds of all verifiers of a password.
+pub const PASSWORD_KINDS: [&str; 4] =
+    [PASSWORD, DIGEST_MD5, ScramMechanism::Sha256.kind(), ScramMechanism::Sha512.kind()];
 /// Kind of the verifier for bearer tokens.
 pub const TOKEN: &str = "token";
 /// Kind of the verifier for client certificates. The verifier is the subject of the certificate.
@@ -53,7 +60,13 @@ pub fn password_verifiers(name: &str, password: &str, random: [u8; 16]) -> BTree
     let hash = Argon2::default().hash_password(password.as_bytes(), &salt);
     let hash = hash.expect("the default parameters are valid").to_string();
     let key = Md5::digest([sasl_text(name).as_slice(), SASL_REALM, &sasl_text(password)].concat());
-    BTreeMap::from([(PASSWORD.to_owned(), hash), (DIGEST_MD5.to_owned(), format!("{key:x}"))])
+    let scram = ScramMechanism::ALL
+        .map(|mechanism| ScramVerifier::of_password(mechanism, password, &random).encode());
+    PASSWORD_KINDS
+        .map(str::to_owned)
+        .into_iter()
+        .zip([hash, format!("{key:x}")].into_iter().chain(scram))
+        .collect()
 }
 
 /// Returns whether `verifier`, which is of the kind [`PASSWORD`], belongs to `password`. A verifier whose check would

@@ -26,7 +26,10 @@ use std::{
 
 use api::{Authorizer, Login, Principal, Role, Schema};
 use core_types::{Error, RoleId};
-use credentials::{CERTIFICATE, DIGEST_MD5, MAX_PASSWORD_BYTES, PASSWORD, SessionToken, TOKEN};
+use credentials::{
+    CERTIFICATE, DIGEST_MD5, MAX_PASSWORD_BYTES, PASSWORD, ScramExchange, ScramMechanism, ScramVerifier,
+    SessionToken, TOKEN,
+};
 use runtime::{Clock, Entropy, task, time};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -268,18 +271,65 @@ impl Authenticator {
         name: &str,
         is_valid: impl FnOnce(&[u8; 16]) -> bool + Send,
     ) -> Result<Principal, LoginRefused> {
+        let check = |verifier: Option<&str>| {
+            let key = verifier.and_then(credentials::digest_md5_key);
+            // Without a key, the exchange is checked all the same, so that the answer takes as long.
+            (is_valid(&key.unwrap_or_default()) && key.is_some()).then_some(())
+        };
+        Ok(self.log_in_with_proof(origin, name, DIGEST_MD5, check).await?.0)
+    }
+
+    /// Answers the first message of a SCRAM login. Returns `None` if the message is not valid. All nodes must have the
+    /// same `secret`, and clients must not know it before their login.
+    pub fn begin_scram(
+        &self,
+        mechanism: ScramMechanism,
+        message: &[u8],
+        secret: &[u8],
+        entropy: &Entropy,
+    ) -> Option<ScramExchange> {
+        ScramExchange::begin(mechanism, message, entropy.bytes(), |name| {
+            let known =
+                self.role(name).and_then(|role| ScramVerifier::decode(role.verifiers.get(mechanism.kind())?));
+            known.unwrap_or_else(|| ScramVerifier::unmatched(mechanism, name, secret))
+        })
+    }
+
+    /// Checks the last message of a SCRAM login. Returns the login, and the last message of the server.
+    ///
+    /// # Errors
+    /// See [`Authenticator::log_in`].
+    pub async fn log_in_with_scram(
+        &self,
+        origin: ClientOrigin,
+        exchange: &ScramExchange,
+        message: &[u8],
+    ) -> Result<(Principal, String), LoginRefused> {
+        let ScramExchange { mechanism, name, .. } = exchange;
+        let check = |verifier: Option<&str>| {
+            let unmatched = ScramVerifier::unmatched(*mechanism, name, &[]);
+            exchange.finish(message, &verifier.and_then(ScramVerifier::decode).unwrap_or(unmatched))
+        };
+        self.log_in_with_proof(origin, name, mechanism.kind(), check).await
+    }
+
+    /// Accepts a login if `check` returns something for the role's verifier of this kind.
+    async fn log_in_with_proof<T>(
+        &self,
+        origin: ClientOrigin,
+        name: &str,
+        kind: &str,
+        check: impl FnOnce(Option<&str>) -> Option<T>,
+    ) -> Result<(Principal, T), LoginRefused> {
         let Some(attempt) = self.throttle.begin(origin.address, name).await else {
             return Err(self.refuse(origin, name));
         };
         let role = self.role(name);
-        let verifier = role.as_ref().and_then(|role| role.verifiers.get(DIGEST_MD5));
-        let key = verifier.and_then(|verifier| credentials::digest_md5_key(verifier));
-        // Without a key, the exchange is checked all the same, so that the answer takes as long.
-        let is_valid = is_valid(&key.unwrap_or_default()) && key.is_some();
-        attempt.end(if is_valid { Outcome::Accepted } else { Outcome::Refused });
-        match role {
-            Some(role) if is_valid => Ok(self.accept(origin, &role)),
-            _ => Err(self.refuse(origin, name)),
+        let checked = check(role.as_ref().and_then(|role| role.verifiers.get(kind)).map(String::as_str));
+        attempt.end(if checked.is_some() { Outcome::Accepted } else { Outcome::Refused });
+        match role.zip(checked) {
+            Some((role, checked)) => Ok((self.accept(origin, &role), checked)),
+            None => Err(self.refuse(origin, name)),
         }
     }
 

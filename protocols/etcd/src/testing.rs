@@ -10,8 +10,7 @@ use std::{
 };
 
 use api::{
-    AccessChange, Authorizer, Catalog, KeyInterval, Login, Permission, Principal, ResourceName, SchemaChange,
-    Store, completion,
+    AccessChange, Authorizer, Catalog, KeyInterval, Login, Permission, Principal, ResourceName, Store,
 };
 use prost::Message;
 use protocol_common::{
@@ -122,11 +121,7 @@ pub(crate) async fn log_in_ann(service: &EtcdService, granted: Permission, keys:
 
 /// Changes a role or its permissions.
 pub(crate) async fn change_access(service: &EtcdService, change: AccessChange) {
-    let (store, change) = (&service.store, SchemaChange::ChangeAccess(change));
-    let permit = store.authorizer.authorize_change(&Principal::Node, &change).unwrap();
-    let (completion, changed) = completion();
-    store.catalog.change_schema(permit, change, &store.catalog.schema(), completion);
-    changed.await.unwrap();
+    service.store.change_access(&Principal::Node, change).await.unwrap();
 }
 
 /// Returns the file that `etcdctl snapshot save` writes.

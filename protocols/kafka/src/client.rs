@@ -9,6 +9,7 @@ use std::{
         Arc, Mutex, MutexGuard, PoisonError,
         atomic::{AtomicBool, Ordering},
     },
+    time::Duration,
 };
 
 use api::{Action, KeyInterval, Permission, Permit, Principal, ResourceName, Topic};
@@ -19,6 +20,8 @@ use crate::{
     NAME,
     errors::{ErrorCode, KafkaError},
     first_batches::FirstBatches,
+    quotas::Direction,
+    sasl::{SaslLogin, SaslStep},
     service::Service,
 };
 
@@ -30,19 +33,11 @@ pub(crate) struct Client {
     pub(crate) budget: Arc<MemoryBudget>,
     pub(crate) first_batches: FirstBatches,
     principal: Mutex<Principal>,
-    sasl_step: Mutex<SaslStep>,
+    sasl: Mutex<SaslLogin>,
+    /// Time since the boot before which no further request begins, because the client has exceeded a quota.
+    throttled_until: Mutex<Option<Duration>>,
     /// `true` if the connection ends after the present response.
     is_dismissed: AtomicBool,
-}
-
-/// The step of a SASL login that the server expects next.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum SaslStep {
-    Handshake,
-    Authenticate,
-    /// The credentials without a request around them, after version 0 of the handshake.
-    BareCredentials,
-    Done,
 }
 
 /// A topic, a consumer group or a transactional id, by its name.
@@ -88,7 +83,8 @@ impl Client {
             address,
             budget: context.budget.clone(),
             first_batches: FirstBatches::default(),
-            sasl_step: Mutex::new(SaslStep::Handshake),
+            sasl: Mutex::default(),
+            throttled_until: Mutex::default(),
             is_dismissed: AtomicBool::new(false),
         }
     }
@@ -100,26 +96,39 @@ impl Client {
             || (*principal != Principal::Anonymous && authorizer.is_valid(&principal))
     }
 
-    pub(crate) fn sasl_step(&self) -> MutexGuard<'_, SaslStep> {
-        lock(&self.sasl_step)
+    pub(crate) fn principal(&self) -> Principal {
+        lock(&self.principal).clone()
     }
 
-    /// Checks credentials of the mechanism PLAIN: a user to act as, the user and the password, separated by zero bytes.
-    /// If clients need no login, all credentials are accepted.
-    pub(crate) async fn log_in(&self, credentials: &[u8]) -> bool {
-        *self.sasl_step() = SaslStep::Done;
-        let parts: Vec<&[u8]> = credentials.splitn(3, |byte| *byte == 0).collect();
-        let [acts_as, user, password] = parts[..] else { return false };
-        let authenticator = &self.service.authenticator;
-        if !authenticator.is_required() {
-            return true;
-        }
-        if !acts_as.is_empty() && acts_as != user {
-            return false;
-        }
+    pub(crate) fn sasl(&self) -> MutexGuard<'_, SaslLogin> {
+        lock(&self.sasl)
+    }
+
+    /// Takes the next message of a SASL login. Returns the answer, or `None` if the login has failed.
+    pub(crate) async fn continue_login(&self, message: &[u8]) -> Option<String> {
+        let step = std::mem::replace(&mut self.sasl().step, SaslStep::Done);
         let origin = ClientOrigin { protocol: NAME, address: self.address };
-        let login = authenticator.log_in(origin, &String::from_utf8_lossy(user), password).await;
-        login.map(|principal| *lock(&self.principal) = principal).is_ok()
+        let (next, login, answer) = step.take(&self.service, origin, message).await?;
+        self.sasl().step = next;
+        login.into_iter().for_each(|principal| *lock(&self.principal) = principal);
+        Some(answer)
+    }
+
+    /// Counts bytes against the client's quota. Returns the time for which its next request waits, in milliseconds.
+    pub(crate) fn charge(&self, client_id: &str, direction: Direction, bytes: usize) -> i32 {
+        let Service { quotas, clock, .. } = &*self.service;
+        let Some(until) = quotas.charge(&lock(&self.principal), client_id, direction, bytes, clock) else {
+            return 0;
+        };
+        *lock(&self.throttled_until) = Some(until);
+        clock.time_until(until).as_millis() as i32
+    }
+
+    /// Returns the time for which the next request must wait, if any.
+    pub(crate) fn throttle_time(&self) -> Option<Duration> {
+        let mut until = lock(&self.throttled_until);
+        until.take_if(|until| self.service.clock.time_until(*until).is_zero());
+        until.map(|until| self.service.clock.time_until(until))
     }
 
     /// Ends the connection after the present response.

@@ -136,7 +136,9 @@ impl Connection {
         // Each execution has the size of its request.
         let mut executions: VecDeque<(Execution, usize)> = VecDeque::new();
         while !self.client.is_dismissed() {
-            let takes_requests = executions.back().is_none_or(|(execution, _)| execution.lets_next_begin);
+            let throttle_time = self.client.throttle_time();
+            let takes_requests = throttle_time.is_none()
+                && executions.back().is_none_or(|(execution, _)| execution.lets_next_begin);
             let first_response = async {
                 let Some((execution, _)) = executions.front_mut() else { return pending().await };
                 while self.outbox.unsent() > MAX_UNSENT_BYTES {
@@ -153,6 +155,7 @@ impl Connection {
                     let bytes = request.len();
                     executions.push_back((ops::begin(&self.client, request, counters), bytes));
                 }
+                () = async { runtime::time::sleep(throttle_time.unwrap_or_default()).await }, if throttle_time.is_some() => {}
             }
         }
     }

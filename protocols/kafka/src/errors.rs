@@ -18,6 +18,7 @@ pub(crate) enum ErrorCode {
     RequestTimedOut = 7,
     MessageTooLarge = 10,
     OffsetMetadataTooLarge = 12,
+    CoordinatorLoadInProgress = 14,
     CoordinatorNotAvailable = 15,
     NotCoordinator = 16,
     InvalidTopic = 17,
@@ -65,8 +66,16 @@ pub(crate) enum ErrorCode {
     InvalidRecord = 87,
     UnstableOffsetCommit = 88,
     ProducerFenced = 90,
+    ResourceNotFound = 91,
+    DuplicateResource = 92,
+    UnacceptableCredential = 93,
     UnknownTopicId = 100,
+    FencedMemberEpoch = 110,
+    UnreleasedInstanceId = 111,
+    UnsupportedAssignor = 112,
+    StaleMemberEpoch = 113,
     MismatchedEndpointType = 114,
+    InvalidRegularExpression = 128,
 }
 
 impl ErrorCode {
@@ -104,6 +113,21 @@ impl KafkaError {
             _ => ErrorCode::KafkaStorageError,
         };
         KafkaError::new(code, error.message)
+    }
+
+    pub(crate) fn invalid(message: impl Into<String>) -> KafkaError {
+        KafkaError::new(ErrorCode::InvalidRequest, message)
+    }
+
+    /// Maps the error of a change of users, permissions or quotas.
+    pub(crate) fn of_access_change(error: Error) -> KafkaError {
+        match error.kind {
+            ErrorKind::PermissionDenied => {
+                KafkaError::new(ErrorCode::ClusterAuthorizationFailed, error.message)
+            }
+            ErrorKind::NotFound | ErrorKind::AlreadyExists => KafkaError::invalid(error.message),
+            _ => KafkaError::of_topic_change(error),
+        }
     }
 
     /// Maps the error of a change of the topics.

@@ -9,6 +9,7 @@
 #[macro_use]
 mod wire;
 
+mod acl;
 mod batch_check;
 mod client;
 mod connection;
@@ -22,7 +23,9 @@ mod listed_nodes;
 mod markers;
 mod messages;
 mod ops;
+mod quotas;
 mod retention;
+mod sasl;
 mod server;
 mod service;
 mod settings;

@@ -3,11 +3,15 @@
 //! A field has the versions in brackets, or all versions. In other versions, it has its default. Tagged fields are
 //! optional, and are left out.
 
+mod access;
 mod connection;
+mod consumers;
 mod groups;
 mod offsets;
 mod records;
 mod topics;
 mod transactions;
 
-pub(crate) use self::{connection::*, groups::*, offsets::*, records::*, topics::*, transactions::*};
+pub(crate) use self::{
+    access::*, connection::*, consumers::*, groups::*, offsets::*, records::*, topics::*, transactions::*,
+};

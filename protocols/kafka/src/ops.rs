@@ -2,8 +2,10 @@
 //!
 //! Each API has the versions that Kafka 4.3 has. What is not in [`APIS`] is not announced, and ends the connection.
 
+mod acls;
 mod admin;
 mod call;
+mod consumers;
 mod fetch;
 mod group_admin;
 mod list_offsets;
@@ -12,7 +14,9 @@ mod membership;
 mod metadata;
 mod offsets;
 mod produce;
+mod quotas;
 mod transactions;
+mod users;
 
 use std::{ops::RangeInclusive, sync::Arc};
 
@@ -25,7 +29,7 @@ pub(crate) use self::call::Response;
 use self::call::{Call, respond};
 use crate::{
     NAME,
-    client::{Client, SaslStep},
+    client::Client,
     errors::ErrorCode,
     messages::{ApiVersion, ApiVersionsRequest, ApiVersionsResponse},
     wire::Reader,
@@ -85,6 +89,9 @@ apis! {
     25, "AddOffsetsToTxn", 0..=4, 3, transactions::add_offsets_to_txn;
     26, "EndTxn", 0..=5, 3, transactions::end_txn;
     28, "TxnOffsetCommit", 0..=5, 3, transactions::txn_offset_commit;
+    29, "DescribeAcls", 1..=3, 2, acls::describe_acls;
+    30, "CreateAcls", 1..=3, 2, acls::create_acls;
+    31, "DeleteAcls", 1..=3, 2, acls::delete_acls;
     32, "DescribeConfigs", 1..=4, 4, admin::describe_configs;
     33, "AlterConfigs", 0..=2, 2, admin::alter_configs;
     36, "SaslAuthenticate", 0..=2, 2, login::sasl_authenticate;
@@ -92,7 +99,13 @@ apis! {
     42, "DeleteGroups", 0..=2, 2, group_admin::delete_groups;
     44, "IncrementalAlterConfigs", 0..=1, 1, admin::incremental_alter_configs;
     47, "OffsetDelete", 0..=0, NEVER, offsets::offset_delete;
+    48, "DescribeClientQuotas", 0..=1, 1, quotas::describe_client_quotas;
+    49, "AlterClientQuotas", 0..=1, 1, quotas::alter_client_quotas;
+    50, "DescribeUserScramCredentials", 0..=0, 0, users::describe_user_scram_credentials;
+    51, "AlterUserScramCredentials", 0..=0, 0, users::alter_user_scram_credentials;
     60, "DescribeCluster", 0..=2, 0, metadata::describe_cluster;
+    68, "ConsumerGroupHeartbeat", 0..=1, 0, consumers::consumer_group_heartbeat;
+    69, "ConsumerGroupDescribe", 0..=1, 0, consumers::consumer_group_describe;
 }
 
 /// Counts the requests of each API, in the order of [`APIS`].
@@ -139,8 +152,8 @@ impl Execution {
 
 /// Begins to execute a request. If it is not valid, the connection ends after the responses to the earlier ones.
 pub(crate) fn begin(client: &Arc<Client>, request: Bytes, counters: &Counters) -> Execution {
-    if *client.sasl_step() == SaslStep::BareCredentials {
-        return Execution::plain(None, Box::pin(login::bare_credentials(client.clone(), request)));
+    if client.sasl().expects_bare_message() {
+        return Execution::plain(None, Box::pin(login::bare_message(client.clone(), request)));
     }
     decode(client, Reader::new(request), counters).unwrap_or_else(|error| {
         tracing::info!(address = %client.address, %error, "closing the connection of a client of Kafka");

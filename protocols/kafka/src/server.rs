@@ -76,6 +76,7 @@ impl KafkaServer {
             store,
             authenticator,
             coordinator: coordinator.clone(),
+            quotas: self.groups.quotas.clone(),
             settings,
             clock,
             entropy,

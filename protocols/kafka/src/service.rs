@@ -16,6 +16,7 @@ use crate::{
     errors::{ErrorCode, KafkaError},
     groups::GroupCoordinator,
     listed_nodes::ListedNodes,
+    quotas::Quotas,
     settings::Settings,
 };
 
@@ -29,6 +30,7 @@ pub(crate) struct Service {
     pub(crate) store: Store,
     pub(crate) authenticator: Arc<Authenticator>,
     pub(crate) coordinator: Arc<GroupCoordinator>,
+    pub(crate) quotas: Quotas,
     pub(crate) settings: Settings,
     pub(crate) clock: Clock,
     pub(crate) entropy: Entropy,

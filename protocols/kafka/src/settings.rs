@@ -22,6 +22,9 @@ pub(crate) struct Settings {
     pub(crate) initial_rebalance_delay_ms: u64,
     /// Shortest session timeout that a member may choose.
     pub(crate) min_session_timeout_ms: i32,
+    /// Session timeout of members with `group.protocol=consumer`, and the time between their heartbeats.
+    pub(crate) consumer_session_timeout_ms: u64,
+    pub(crate) consumer_heartbeat_interval_ms: i32,
     pub(crate) max_request_bytes: usize,
     pub(crate) connections: ConnectionLimits,
     pub(crate) tls: TlsPolicy,
@@ -39,6 +42,8 @@ impl Default for Settings {
             offsets_retention_ms: WEEK_MS,
             initial_rebalance_delay_ms: 0,
             min_session_timeout_ms: 6_000,
+            consumer_session_timeout_ms: 45_000,
+            consumer_heartbeat_interval_ms: 5_000,
             max_request_bytes: 32 << 20,
             connections: ConnectionLimits { budget_bytes: 256 << 20, ..ConnectionLimits::default() },
             tls: TlsPolicy::Off,
@@ -61,6 +66,21 @@ impl Settings {
             within(0, 60_000),
         )?;
         section.read("min_session_timeout_ms", &mut settings.min_session_timeout_ms, within(100, 60_000))?;
+        section.read(
+            "consumer_session_timeout_ms",
+            &mut settings.consumer_session_timeout_ms,
+            within(100, 1_800_000),
+        )?;
+        section.read(
+            "consumer_heartbeat_interval_ms",
+            &mut settings.consumer_heartbeat_interval_ms,
+            within(10, 60_000),
+        )?;
+        if settings.consumer_heartbeat_interval_ms as u64 >= settings.consumer_session_timeout_ms {
+            return Err(Error::invalid(
+                "kafka.consumer_heartbeat_interval_ms must be below kafka.consumer_session_timeout_ms",
+            ));
+        }
         section.read("max_request_bytes", &mut settings.max_request_bytes, within(64 << 10, 100 << 20))?;
         section.read("connections", &mut settings.connections.max_connections, within(1, 1_000_000))?;
         Ok(settings)

@@ -117,7 +117,7 @@ macro_rules! numbers {
     )*};
 }
 
-numbers!(i8 i16 i32 i64 u128);
+numbers!(i8 i16 i32 i64 u128 f64);
 
 impl Decode for bool {
     fn decode(reader: &mut Reader) -> Result<bool, DecodeError> {
@@ -236,6 +236,17 @@ impl<T: Encode> Encode for Option<Vec<T>> {
             Some(elements) => elements.encode(writer),
             None => writer.length(-1, 4),
         }
+    }
+}
+
+/// A structure that may be null.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Nullable<T>(pub(crate) Option<T>);
+
+impl<T: Encode> Encode for Nullable<T> {
+    fn encode(&self, writer: &mut Writer<'_>) {
+        writer.out.put_i8(if self.0.is_some() { 1 } else { -1 });
+        self.0.iter().for_each(|structure| structure.encode(writer));
     }
 }
 

@@ -1,5 +1,5 @@
 // Uses Kafka's own clients with their default settings: the admin client, the idempotent producer with each codec, a
-// consumer group, and transactions. The argument is the address of the server.
+// consumer group with each protocol, and transactions. The argument is the address of the server.
 
 import java.time.Duration;
 import java.util.*;
@@ -31,9 +31,9 @@ public class KafkaClients {
         }
     }
 
-    static void consume(String server, int first, int count) {
-        Map<String, Object> settings =
-            Map.of("bootstrap.servers", server, "group.id", "g", "auto.offset.reset", "earliest", "max.poll.records", 1);
+    static void consume(String server, String protocol, int first, int count) {
+        Map<String, Object> settings = Map.of("bootstrap.servers", server, "group.id", "g", "group.protocol", protocol,
+            "auto.offset.reset", "earliest", "max.poll.records", 1);
         try (var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer())) {
             consumer.subscribe(List.of("java"));
             for (int number = first; number < first + count;) {
@@ -51,13 +51,14 @@ public class KafkaClients {
     static void copyExactlyOnce(String server) {
         Map<String, Object> writing = Map.of("bootstrap.servers", server, "transactional.id", "copier");
         Map<String, Object> reading = Map.of("bootstrap.servers", server, "group.id", "g", "enable.auto.commit", false,
-            "isolation.level", "read_committed", "auto.offset.reset", "earliest");
+            "isolation.level", "read_committed", "auto.offset.reset", "earliest", "group.protocol", "consumer");
         try (var producer = new KafkaProducer<>(writing, new StringSerializer(), new StringSerializer());
              var consumer = new KafkaConsumer<>(reading, new StringDeserializer(), new StringDeserializer())) {
             consumer.subscribe(List.of("java"));
             while (consumer.assignment().isEmpty()) {
                 consumer.poll(Duration.ofMillis(100));
             }
+            expect(consumer.position(PARTITION), 500L);
             producer.initTransactions();
             for (int number = 0; number < 5; number++) {
                 producer.beginTransaction();
@@ -92,8 +93,8 @@ public class KafkaClients {
                 admin.incrementalAlterConfigs(Map.of(topic, List.of(change))).all().get();
                 produce(server, codec, 100 * CODECS.indexOf(codec));
             }
-            consume(server, 0, 230);
-            consume(server, 230, 270);
+            consume(server, "classic", 0, 230);
+            consume(server, "consumer", 230, 270);
             expect(admin.listConsumerGroupOffsets("g").partitionsToOffsetAndMetadata().get().get(PARTITION).offset(), 500L);
             copyExactlyOnce(server);
             expect(admin.describeConsumerGroups(List.of("g")).all().get().get("g").groupState().toString(), "Empty");

@@ -12,8 +12,8 @@ BROKER = os.environ["HOLDFAST_KAFKA"]
 
 
 def settings(**options):
-    """Returns the settings of a client. Underscores in the names stand for dots."""
-    named = {name.replace("_", "."): value for name, value in options.items()}
+    """Returns the settings of a client. Underscores in the names stand for dots, except in those of callbacks."""
+    named = {name if name.endswith("_cb") else name.replace("_", "."): value for name, value in options.items()}
     # If librdkafka 2.16 starts over after all brokers were down, it keeps waiting for its former group coordinator.
     recovery = {"reconnect.backoff.max.ms": 200, "metadata.recovery.strategy": "none"}
     return {"bootstrap.servers": BROKER, "log_level": 0, **recovery, **named}
@@ -23,8 +23,9 @@ def admin(**options):
     return AdminClient(settings(**options))
 
 
-def consumer(group, kind=Consumer, **options):
-    defaults = {"auto_offset_reset": "earliest", "enable_auto_commit": False, "heartbeat_interval_ms": 200, "check_crcs": True}
+def consumer(group, kind=Consumer, protocol="classic", **options):
+    defaults = {"auto_offset_reset": "earliest", "enable_auto_commit": False, "group_protocol": protocol, "check_crcs": True}
+    defaults |= {"heartbeat_interval_ms": 200} if protocol == "classic" else {}
     return kind(settings(group_id=group, **{**defaults, **options}))
 
 

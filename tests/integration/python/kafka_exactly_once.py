@@ -60,6 +60,9 @@ reader.assign([TopicPartition("moves", partition, 0) for partition in range(PART
 messages = receive(reader, PARTITIONS * len(committed))
 for partition in range(PARTITIONS):
     expect([int(message.key()) for message in messages if message.partition() == partition], committed)
-expect((reader.poll(0.5), reader.committed([TopicPartition("moves", 0)], 30)[0].offset), (None, committed[-1]))
+# The first consumer still knows a former coordinator, and would not ask the present one.
+observer = consumer("progress")
+expect((reader.poll(0.5), observer.committed([TopicPartition("moves", 0)], 30)[0].offset), (None, committed[-1]))
 reader.close()
+observer.close()
 say("done")

@@ -1,11 +1,18 @@
-"""Tests consumer groups with librdkafka. The server must allow sessions of one second, and keep offsets for 8 s."""
+"""Tests consumer groups with librdkafka. The server must have sessions of three seconds, and keep offsets for 8 s.
+
+The argument is the protocol of the groups: classic or consumer."""
 
 import multiprocessing
+import sys
 import time
 
 from checks import expect, say, soon
 from confluent_kafka import Consumer, ConsumerGroupState, ConsumerGroupTopicPartitions, TopicPartition
+from confluent_kafka.admin import NewPartitions
 from kafka_checks import admin, consumer, create, fails, produce, receive, result
+
+PROTOCOL = sys.argv[1]
+IS_CLASSIC = PROTOCOL == "classic"
 
 
 class Member(Consumer):
@@ -14,13 +21,13 @@ class Member(Consumer):
     assignments = 0
 
 
-def member(group, **options):
-    client = consumer(group, Member, session_timeout_ms=3000, **options)
+def member(group, topics="work", protocol=PROTOCOL, **options):
+    client = consumer(group, Member, protocol, **({"session_timeout_ms": 3000} if protocol == "classic" else {}), **options)
 
     def count(*_):
         client.assignments += 1
 
-    client.subscribe(["work"], on_assign=count)
+    client.subscribe([topics], on_assign=count)
     return client
 
 
@@ -49,13 +56,14 @@ def committed(group):
 
 
 def rebalances():
-    for strategy in ["range", "cooperative-sticky"]:
+    for strategy in ["range", "cooperative-sticky" if IS_CLASSIC else "uniform"]:
         members = []
         for sizes in [[6], [3, 3], [2, 2, 2]]:
-            members.append(member(strategy, partition_assignment_strategy=strategy))
+            members.append(member(strategy, **{"partition_assignment_strategy" if IS_CLASSIC else "group_remote_assignor": strategy}))
             share(members, sizes)
+        soon("the group is stable", lambda: describe(strategy).state == ConsumerGroupState.STABLE, 10)
         described = describe(strategy)
-        expect((described.state, described.partition_assignor, len(described.members)), (ConsumerGroupState.STABLE, strategy, 3))
+        expect((described.type.name.lower(), described.partition_assignor, len(described.members)), (PROTOCOL, strategy, 3))
         fails(lambda: result(client.delete_consumer_groups([strategy])), "NON_EMPTY_GROUP")
         members.pop(0).close()
         share(members, [3, 3])
@@ -91,6 +99,24 @@ def static_members():
     second.close()
 
 
+def changing_topics():
+    one = member("patterns", "^new-[0-9]", topic_metadata_refresh_interval_ms=200)
+    for name in ["new-1", "old-new-1"]:
+        create(client, name, 2)
+    soon("a new topic is assigned", lambda: [one.poll(0.05), partitions(one) == [0, 1]][1], 30)
+    result(client.create_partitions([NewPartitions("new-1", 6)]))
+    share([one], [6])
+    one.close()
+
+
+def other_protocol():
+    """A group changes its protocol when it is empty, and keeps its offsets."""
+    produce("work", [{"value": b"last", "partition": 0}])
+    reader = member("offsets", protocol="consumer" if IS_CLASSIC else "classic")
+    expect(receive(reader, 1)[0].value(), b"last")
+    reader.close()
+
+
 def offsets():
     produce("work", [{"value": b"%d" % n, "partition": n % 6} for n in range(60)])
     seen = []
@@ -101,6 +127,7 @@ def offsets():
         reader.close()
     expect(sorted(seen), list(range(60)), "the second consumer continues after the first")
     expect((committed("offsets"), describe("offsets").state), (60, ConsumerGroupState.EMPTY))
+    other_protocol()
     reset = ConsumerGroupTopicPartitions("offsets", [TopicPartition("work", 0, 3)])
     result(client.alter_consumer_group_offsets([reset]))
     expect(committed("offsets"), 53)
@@ -117,6 +144,6 @@ def offsets():
 if __name__ == "__main__":
     client = admin()
     create(client, "work", 6)
-    for check in [rebalances, dead_member, static_members, offsets]:
+    for check in [rebalances, dead_member, static_members, changing_topics, offsets]:
         check()
     say("done")

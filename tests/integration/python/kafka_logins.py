@@ -2,10 +2,14 @@
 
 The arguments are the superuser and the password of all users. The user `ann` has no permissions at first."""
 
+import contextlib
 import sys
 
 from checks import expect, say, wait_for_line
-from kafka_checks import admin, consumer, create, fails, produce, receive
+from confluent_kafka import KafkaException
+from confluent_kafka.admin import AclBinding, AclBindingFilter, ScramCredentialInfo, ScramMechanism, UserScramCredentialDeletion, UserScramCredentialUpsertion
+from kafka import KafkaConsumer
+from kafka_checks import BROKER, admin, consumer, create, fails, produce, receive, result
 from kafka_wire import Connection, api_names, creation, encode, errors, find, join, requests, transaction_requests
 
 ADMIN, PASSWORD = sys.argv[1:]
@@ -15,6 +19,21 @@ def log_in(user, password=PASSWORD):
     wire = Connection()
     wire.call("SaslHandshake", 1, Mechanism="PLAIN")
     return wire, errors(wire.call("SaslAuthenticate", 2, AuthBytes=f"\0{user}\0{password}".encode()))
+
+
+def login_of(user, mechanism, password=PASSWORD):
+    return {"security_protocol": "SASL_PLAINTEXT", "sasl_mechanism": mechanism, "sasl_username": user, "sasl_password": password}
+
+
+def can_log_in(*login):
+    failures = []
+    client = admin(error_cb=failures.append, **login_of(*login))
+    while not failures:
+        with contextlib.suppress(KafkaException):
+            return bool(client.list_topics(timeout=0.5).brokers)
+        client.poll(0)
+    assert "Invalid username or password" in failures[0].str(), failures
+    return False
 
 
 root, _ = log_in(ADMIN)
@@ -27,7 +46,7 @@ all_requests = {
 }
 expect(errors(root.call("OffsetCommit", 8, **all_requests["OffsetCommit"])), set())
 names = api_names()
-newest = {names[api["ApiKey"]]: api["MaxVersion"] for api in Connection().call("ApiVersions", 3)["ApiKeys"]}
+newest = {names[api["ApiKey"]]: api["MaxVersion"] for api in Connection().call("ApiVersions", 3)["ApiKeys"] if api["ApiKey"] in names}
 expect(set(newest) - set(all_requests), {"SaslHandshake", "SaslAuthenticate"}, "APIs that this test does not know")
 del all_requests["ApiVersions"]
 newest["AddPartitionsToTxn"] = 3
@@ -39,7 +58,7 @@ for api, fields in all_requests.items():
     if api in ["DescribeCluster", "InitProducerId", "ListGroups"]:
         assert not errors(response) and "secret" not in str(response), response
     else:
-        assert errors(response) in [{29}, {30}, {53}], (api, response)
+        assert errors(response) in [{29}, {30}, {31}, {53}], (api, response)
 expect(ann.call("Metadata", 12)["Topics"], [])
 expect(errors(ann.call("InitProducerId", 5, TransactionalId="t", TransactionTimeoutMs=9000)), {53})
 wrong, codes = log_in("ann", "wrong")
@@ -52,7 +71,7 @@ expect(large.frame(), None, "a large request before the login")
 
 say("grant")
 wait_for_line("granted")
-login = {"security_protocol": "SASL_PLAINTEXT", "sasl_mechanism": "PLAIN", "sasl_username": "ann", "sasl_password": PASSWORD}
+login = login_of("ann", "PLAIN")
 client = admin(**login)
 create(client, "ann.orders")
 expect(list(client.list_topics(timeout=20).topics), ["ann.orders"])
@@ -64,6 +83,39 @@ expect(receive(reader, 1)[0].value(), b"one")
 reader.commit(asynchronous=False)
 reader.close()
 expect(errors(ann.call("DeleteTopics", 6, Topics=[{"Name": "ann.orders"}])), {29})
+
+fails(lambda: result(client.describe_consumer_groups(["secret"])), "GROUP_AUTHORIZATION_FAILED")
+for group, topic, error in [("secret", "ann.orders", "GROUP"), ("ann", "secret", "TOPIC")]:
+    reader = consumer(group, protocol="consumer", **login)
+    reader.subscribe([topic])
+    fails(lambda: receive(reader, 1), f"{error}_AUTHORIZATION_FAILED")
+    reader.close()
+
+# SCRAM works with the passwords of the store, and with those that Kafka's tools set.
+expect([can_log_in("ann", "SCRAM-SHA-256"), can_log_in("ann", "SCRAM-SHA-512", "wrong"), can_log_in("nobody", "SCRAM-SHA-256")], [True, False, False])
+for version in [None, (0, 10, 2)]:
+    scram = {"security_protocol": "SASL_PLAINTEXT", "sasl_mechanism": "SCRAM-SHA-512", "sasl_plain_username": "ann", "sasl_plain_password": PASSWORD}
+    expect(KafkaConsumer(bootstrap_servers=BROKER, api_version=version, **scram).topics(), {"ann.orders"})
+operator = admin(**login_of(ADMIN, "SCRAM-SHA-512"))
+credential = ScramCredentialInfo(ScramMechanism.SCRAM_SHA_512, 5000)
+result(operator.alter_user_scram_credentials([UserScramCredentialUpsertion("bob", credential, b"bob's")]))
+expect([info.iterations for info in result(operator.describe_user_scram_credentials(["bob"])).scram_credential_infos], [5000])
+expect([can_log_in("bob", mechanism, "bob's") for mechanism in ["SCRAM-SHA-512", "SCRAM-SHA-256"]], [True, False])
+fails(lambda: result(client.alter_user_scram_credentials([UserScramCredentialUpsertion(ADMIN, credential, b"mine")])), "CLUSTER_AUTHORIZATION_FAILED")
+
+# ACLs are the grants of the store.
+bob, acl = login_of("bob", "SCRAM-SHA-512", "bob's"), AclBinding("topic", "ann.", "prefixed", "User:bob", "*", "write", "allow")
+fails(lambda: result(client.create_acls([acl])), "CLUSTER_AUTHORIZATION_FAILED")
+result(operator.create_acls([acl]))
+produce("ann.orders", [{"value": b"two"}], **bob)
+found = operator.describe_acls(AclBindingFilter("topic", "ann.orders", "match", None, None, "write", "any")).result(20)
+expect(sorted((one.principal, one.name) for one in found), [("User:ann", "ann."), ("User:bob", "ann.")])
+for principal, host, kind in [("User:bob", "*", "deny"), ("User:bob", "10.0.0.1", "allow"), ("User:*", "*", "allow"), ("User:nobody", "*", "allow")]:
+    fails(lambda: result(operator.create_acls([AclBinding("topic", "*", "literal", principal, host, "read", kind)])), "INVALID_REQUEST")
+expect(result(operator.delete_acls([AclBindingFilter("any", None, "any", "User:bob", None, "any", "any")])), [acl])
+fails(lambda: produce("ann.orders", [{"value": b"three"}], **bob), "TOPIC_AUTHORIZATION_FAILED")
+result(operator.alter_user_scram_credentials([UserScramCredentialDeletion("bob", ScramMechanism.SCRAM_SHA_512)]))
+assert not can_log_in("bob", "SCRAM-SHA-512", "bob's")
 
 say("drop")
 wait_for_line("dropped")

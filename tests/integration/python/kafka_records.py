@@ -76,7 +76,7 @@ def topics():
     fails(lambda: create(client, "a/b"), "TOPIC_EXCEPTION")
     fails(lambda: create(client, "u", 1, 3), "INVALID_REPLICATION_FACTOR")
     fails(lambda: create(client, "u", 20_000), "INVALID_PARTITIONS")
-    assert "not supported yet" in fails(lambda: create(client, "u", cleanup_policy="compact"), "INVALID_CONFIG")
+    assert "compact and delete" in fails(lambda: create(client, "u", cleanup_policy="shrink"), "INVALID_CONFIG")
     fails(lambda: configure("t", "retention.ms", "soon"), "INVALID_CONFIG")
     fails(lambda: produce("t", [{"value": bytes(1000)}]), "MSG_SIZE_TOO_LARGE")
     produce("t", [{"value": b"x", "partition": 0, "timestamp": 5}])

@@ -1,6 +1,7 @@
-"""An idempotent producer and a consumer group work while servers fail, come and go. Argument: the number of nodes.
+"""An idempotent producer and a consumer group work while servers fail, come and go.
 
-No record may be lost, doubled or reordered, committed offsets never go back, and the member keeps its assignment."""
+The arguments are the number of nodes, and the protocol of the group. No record may be lost, doubled or reordered,
+committed offsets never go back, and the member keeps its assignment."""
 
 import contextlib
 import sys
@@ -42,7 +43,7 @@ def write():
 
 
 def read():
-    member = consumer("readers", fetch_wait_max_ms=50, fetch_error_backoff_ms=50)
+    member = consumer("readers", protocol=sys.argv[2], fetch_wait_max_ms=50, fetch_error_backoff_ms=50)
     member.subscribe(["numbers"], on_assign=lambda _, partitions: assignments.append(partitions))
     while threads[0].is_alive() or received != sent:
         for message in member.consume(500, 0.05):

@@ -8,7 +8,9 @@ from kafka.record.util import calc_crc32c
 from kafka_wire import Connection, api_names, batch, creation, definition, encode, errors, find, join, requests, transaction_requests, versions
 
 wire, names = Connection(), api_names()
-announced = {names[api["ApiKey"]]: range(api["MinVersion"], api["MaxVersion"] + 1) for api in wire.call("ApiVersions", 4)["ApiKeys"]}
+listed = {api["ApiKey"]: range(api["MinVersion"], api["MaxVersion"] + 1) for api in wire.call("ApiVersions", 4)["ApiKeys"]}
+expect({key: supported for key, supported in listed.items() if key not in names}, {68: range(2), 69: range(2)})
+announced = {names[key]: supported for key, supported in listed.items() if key in names}
 expect(announced["Produce"], range(14))
 announced["Produce"] = range(3, 14)
 for api, supported in announced.items():
@@ -40,6 +42,8 @@ for version in range(19):
     expect([find(responses[api], field) for api, field in [("Produce", "BaseOffset"), ("Fetch", "HighWatermark")]], [[version], [version + 1]])
     assert find(responses["Fetch"], "Records")[0][16:].startswith(batch([b"v"])[16:])
     expect(find(responses["OffsetFetch"], "CommittedOffset"), [0])
+    expect([find(responses[api], "Principal") for api in ["DescribeAcls", "DeleteAcls"]], [["User:wire"]] * 2)
+    expect([find(responses["DescribeClientQuotas"], "Value"), find(responses["DescribeUserScramCredentials"], "Iterations")], [[5], [4096]])
 
     member = wire.call("JoinGroup", min(version, 9), **join("m"))["MemberId"]
     joined = call("JoinGroup", version, **join("m", member))
@@ -108,7 +112,7 @@ expect(errors(wire.call("AddPartitionsToTxn", 3, **transaction_requests("unknown
 future = bytearray(encode("ApiVersions", 4))
 future[3] = 99
 response = wire.send(bytes(future)).receive("ApiVersions", 0)
-expect((response["ErrorCode"], len(response["ApiKeys"])), (35, len(announced)))
+expect((response["ErrorCode"], len(response["ApiKeys"])), (35, len(listed)))
 for what, request in [
     ("unknown API", struct.pack(">hhih", 999, 0, 7, -1)),
     ("old version", encode("Produce", 2)),

@@ -14,7 +14,7 @@ from common import address
 from kafka.record.default_records import DefaultRecordBatchBuilder
 
 DEFINITIONS = pathlib.Path(kafka.__file__).parent / "protocol/schemas/resources"
-NUMBERS = {"bool": "?", "int8": "b", "int16": ">h", "int32": ">i", "int64": ">q", "uuid": "16s"}
+NUMBERS = {"bool": "?", "int8": "b", "int16": ">h", "int32": ">i", "int64": ">q", "float64": ">d", "uuid": "16s"}
 
 
 @functools.cache
@@ -30,7 +30,7 @@ def definition(name):
 
 
 def api_names():
-    """Returns the name of each API by its key."""
+    """Returns the name of each API by its key. The package lacks the two APIs of the consumer protocol."""
     names = [path.stem.removesuffix("Request") for path in DEFINITIONS.glob("*Request.json")]
     return {definition(name + "Request")["apiKey"]: name for name in names}
 
@@ -169,7 +169,18 @@ def requests(topic, topic_id, group):
     named = {"Name": topic, "Topic": topic, "TopicId": topic_id, "Partitions": [partition], "PartitionData": [partition],
              "PartitionIndexes": [0]}
     config = {"Resources": [{"ResourceType": 2, "ResourceName": topic, "Configs": [{"Name": "segment.ms", "Value": "9"}]}]}
+    acl = {"ResourceType": 2, "ResourceName": topic, "Principal": "User:wire", "Host": "*", "Operation": 3, "PermissionType": 3}
+    acls = {"ResourceTypeFilter": 1, "Operation": 1, "PermissionType": 1}
+    scram = {"Name": "wire", "Mechanism": 1, "Iterations": 4096, "Salt": b"s", "SaltedPassword": bytes(32)}
+    quota = {"Entity": [{"EntityType": "client-id", "EntityName": "other"}], "Ops": [{"Key": "producer_byte_rate", "Value": 5}]}
     return {
+        "AlterUserScramCredentials": {"Upsertions": [scram]},
+        "DescribeUserScramCredentials": {},
+        "CreateAcls": {"Creations": [acl]},
+        "DescribeAcls": acls,
+        "DeleteAcls": {"Filters": [acls]},
+        "AlterClientQuotas": {"Entries": [quota]},
+        "DescribeClientQuotas": {},
         "ApiVersions": {"ClientSoftwareName": "wire", "ClientSoftwareVersion": "1"},
         "DescribeCluster": {},
         "InitProducerId": {},

@@ -14,12 +14,9 @@ mod tests;
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use api::{
-    AccessChange, AccessRules, KeyInterval, Permission, Permissions, Principal, ResourceName, Role,
-    SchemaChange, completion,
-};
+use api::{AccessChange, AccessRules, KeyInterval, Permission, Permissions, Principal, ResourceName, Role};
 use bytes::Bytes;
-use credentials::{DIGEST_MD5, MAX_PASSWORD_BYTES, PASSWORD};
+use credentials::{MAX_PASSWORD_BYTES, PASSWORD_KINDS};
 use prost::Message;
 use protocol_common::{BoxFuture, ClientOrigin, grpc::Code};
 
@@ -140,7 +137,7 @@ async fn password_verifiers(
 ) -> Result<BTreeMap<String, String>, EtcdError> {
     if password.is_empty() {
         // An empty verifier removes the one of an earlier password.
-        return Ok([PASSWORD, DIGEST_MD5].map(|kind| (kind.to_owned(), String::new())).into());
+        return Ok(PASSWORD_KINDS.map(|kind| (kind.to_owned(), String::new())).into());
     }
     if password.len() > MAX_PASSWORD_BYTES {
         let message = format!("a password may have at most {MAX_PASSWORD_BYTES} bytes");
@@ -369,13 +366,7 @@ fn change_roles<M: Message + Default + 'static>(
 
 /// Makes a change. Returns when all live nodes know it.
 async fn change(service: &EtcdService, caller: &Caller, change: AccessChange) -> Result<(), EtcdError> {
-    let change = SchemaChange::ChangeAccess(change);
-    let permit = service.store.authorizer.authorize_change(&caller.principal, &change)?;
-    let (completion, changed) = completion();
-    let catalog = &service.store.catalog;
-    catalog.change_schema(permit, change, &catalog.schema(), completion);
-    changed.await?;
-    Ok(())
+    Ok(service.store.change_access(&caller.principal, change).await?)
 }
 
 /// Encodes a response. As in etcd, its header has the revision of the keys, although it has nothing to do with them.

@@ -10,17 +10,21 @@ use std::{
 
 use api::{CompletionFuture, Principal, Proposal, Topics, completion};
 use bytes::Bytes;
-use core_types::NodeId;
+use core_types::{Error, NodeId};
 use replicated_state::GroupClient;
 use runtime::{Clock, deferred_wakeups};
 use tokio::sync::Notify;
 
 use super::{
-    group::{Group, Now},
+    classic::Now,
+    group::{Group, GroupSummary},
     store::{self, Change, CommittedOffset, GroupStore, PartitionKey, StoredGroup},
     transaction::{Stage, Transaction, TransactionChange, TransactionStatus},
 };
-use crate::errors::ErrorCode;
+use crate::{
+    errors::ErrorCode,
+    quotas::{Direction, Entity},
+};
 
 const TICK: Duration = Duration::from_millis(100);
 /// If two ticks are further apart, the process was suspended, and heartbeats may still wait in the sockets.
@@ -105,12 +109,31 @@ impl GroupCoordinator {
         Ok(())
     }
 
+    /// Returns when this node has applied all acknowledged changes.
+    pub(crate) async fn barrier(&self) -> Result<(), Error> {
+        let (completion, reached) = completion();
+        self.raft_group.barrier(&Principal::Node, completion);
+        reached.await
+    }
+
+    /// Sets or removes quotas durably. Any node can do this.
+    pub(crate) async fn set_quotas(
+        &self,
+        entity: Entity,
+        rates: Vec<(Direction, Option<u64>)>,
+    ) -> Result<(), Error> {
+        let frees_memory = rates.iter().all(|(_, rate)| rate.is_none());
+        let proposal =
+            Proposal { entry: store::quotas_entry(entity, rates), frees_memory, leader_only: false };
+        let (completion, applied) = completion();
+        self.raft_group.propose(&Principal::Node, proposal, completion);
+        applied.await.map(drop)
+    }
+
     /// Fails unless this node is the coordinator. The stored groups then contain all acknowledged changes.
     pub(crate) async fn confirm_leadership(self: &Arc<Self>) -> Result<Leadership<'_>, ErrorCode> {
         let term = self.leading_term().ok_or(ErrorCode::NotCoordinator)?;
-        let (completion, reached) = completion();
-        self.raft_group.barrier(&Principal::Node, completion);
-        reached.await.map_err(|_| ErrorCode::NotCoordinator)?;
+        self.barrier().await.map_err(|_| ErrorCode::NotCoordinator)?;
         let mut active = self.lock();
         // This check needs the lock. Otherwise the groups of a term could be loaded again after a tick has dropped them.
         if self.leading_term() != Some(term) {
@@ -118,7 +141,7 @@ impl GroupCoordinator {
         }
         if active.term < term {
             let (stored, now) = (self.store.lock(), self.now());
-            let with_members = stored.groups.iter().filter(|(_, group)| !group.generation.members.is_empty());
+            let with_members = stored.groups.iter().filter(|(_, group)| group.generation.has_members());
             let groups =
                 with_members.map(|(id, group)| (id.clone(), Group::new(group.generation.clone(), now)));
             *active = ActiveGroups { term, groups: groups.collect(), memory_bytes: 0 };
@@ -150,12 +173,17 @@ impl GroupCoordinator {
         let (coordinator, id) = (self.clone(), id.to_owned());
         runtime::task::spawn(async move {
             let is_stored = applied.await.is_ok();
-            let mut active = coordinator.lock();
-            if active.term == term
-                && let Some(group) = active.groups.get_mut(&id)
-            {
-                group.on_stored(is_stored, coordinator.now());
-            }
+            coordinator.with_active(|active| {
+                if active.term == term
+                    && let Some(group) = active.groups.get_mut(&id)
+                {
+                    group.on_stored(is_stored, coordinator.now());
+                    // After a failure, the next tick tries again.
+                    if is_stored {
+                        coordinator.store_generation(term, &id, group);
+                    }
+                }
+            });
         });
     }
 
@@ -264,9 +292,8 @@ impl GroupCoordinator {
         let expiry = |(id, group): (&String, &StoredGroup)| {
             Some((id.clone(), expiry(group, topics, now_ms, retention_ms)?))
         };
-        let has_work = |group: (&String, &StoredGroup)| {
-            !group.1.generation.members.is_empty() || expiry(group).is_some()
-        };
+        let has_work =
+            |group: (&String, &StoredGroup)| group.1.generation.has_members() || expiry(group).is_some();
         // A new leader loads the groups here at the latest, so that the sessions of their members can end.
         if !self.store.lock().groups.iter().any(has_work) {
             return;
@@ -275,7 +302,7 @@ impl GroupCoordinator {
         let changes: Vec<_> = self.store.lock().groups.iter().filter_map(expiry).collect();
         for (id, change) in changes {
             let had_members =
-                self.store.lock().groups.get(&id).is_some_and(|group| !group.generation.members.is_empty());
+                self.store.lock().groups.get(&id).is_some_and(|group| group.generation.has_members());
             let decide = |group: &mut Group, _| {
                 if had_members || group.is_empty() { Ok(change) } else { Err(ErrorCode::NonEmptyGroup) }
             };
@@ -289,8 +316,7 @@ impl GroupCoordinator {
 /// Returns the change that removes what has expired of a group.
 fn expiry(group: &StoredGroup, topics: &Topics, now_ms: u64, retention_ms: u64) -> Option<Change> {
     let before_ms = now_ms.saturating_sub(retention_ms);
-    let is_empty_since =
-        |time_ms| group.generation.members.is_empty() && group.generation.completed_ms < time_ms;
+    let is_empty_since = |time_ms| !group.generation.has_members() && group.generation.completed_ms < time_ms;
     if group.offsets.is_empty() {
         return is_empty_since(now_ms.saturating_sub(UNUSED_GROUP_MS.min(retention_ms)))
             .then_some(Change::DeleteIfUnused);
@@ -364,15 +390,11 @@ impl Leadership<'_> {
         )
     }
 
-    /// Returns the id, the protocol type and the state of each group.
-    pub(crate) fn list(&self) -> Vec<(String, String, &'static str)> {
+    /// Returns all groups with their ids.
+    pub(crate) fn list(&self) -> Vec<(String, GroupSummary)> {
         let (active, stored) = (self.coordinator.lock(), self.coordinator.store.lock());
         let idle = stored.groups.iter().filter(|(id, _)| !active.groups.contains_key(*id));
-        let idle = idle.map(|(id, group)| (id.clone(), group.generation.protocol_type.clone(), "Empty"));
-        let active = active
-            .groups
-            .iter()
-            .map(|(id, group)| (id.clone(), group.protocol_type().to_owned(), group.state()));
-        idle.chain(active).collect()
+        let idle = idle.map(|(id, group)| (id.clone(), Group::new(group.generation.clone(), 0).summary()));
+        idle.chain(active.groups.iter().map(|(id, group)| (id.clone(), group.summary()))).collect()
     }
 }

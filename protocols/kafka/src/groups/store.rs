@@ -1,10 +1,11 @@
-//! The replicated state of consumer groups and transactions, all of which is also kept in memory.
+//! The replicated state of consumer groups, transactions and quotas, all of which is also kept in memory.
 //!
 //! ```text
 //! key                                               value
 //! g | group                                         Generation
 //! o | topic id u128 | partition i32 | group         CommittedOffset
 //! t | transactional id                              Transaction
+//! q | QuotaKey                                      bytes in a second
 //! ```
 //! Numbers in keys are big-endian. Values and entries are MessagePack with named fields. The result of an entry for a
 //! group is empty, unless the entry was outdated. That for a transaction is its status or an error code.
@@ -20,11 +21,18 @@ use core_types::{DecodeError, Error};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tokio::sync::Notify;
 
-use super::transaction::{Transaction, TransactionChange, TransactionStatus};
-use crate::errors::ErrorCode;
+use super::{
+    consumer_record::ConsumerRecord,
+    transaction::{Transaction, TransactionChange, TransactionStatus},
+};
+use crate::{
+    errors::ErrorCode,
+    quotas::{Direction, Entity, Quotas},
+};
 
 const GENERATION: u8 = b'g';
 const OFFSET: u8 = b'o';
+const QUOTA: u8 = b'q';
 const TRANSACTION: u8 = b't';
 /// Length of the key of an offset without its group.
 const OFFSET_KEY_BYTES: usize = 21;
@@ -54,8 +62,16 @@ pub(crate) struct Generation {
     /// Id of the member that assigns the partitions.
     pub(crate) leader: String,
     pub(crate) members: BTreeMap<String, MemberRecord>,
+    /// The members, if the group has the consumer protocol. `number` is then its epoch, and `members` is empty.
+    pub(crate) consumers: Option<BTreeMap<String, ConsumerRecord>>,
     /// Time of the rebalance, in milliseconds since 1970.
     pub(crate) completed_ms: u64,
+}
+
+impl Generation {
+    pub(super) fn has_members(&self) -> bool {
+        !self.members.is_empty() || self.consumers.as_ref().is_some_and(|consumers| !consumers.is_empty())
+    }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -116,6 +132,15 @@ enum Entry {
         time_ms: u64,
         change: TransactionChange,
     },
+    /// `None` removes a quota.
+    Quotas {
+        entity: Entity,
+        rates: Vec<(Direction, Option<u64>)>,
+    },
+}
+
+pub(super) fn quotas_entry(entity: Entity, rates: Vec<(Direction, Option<u64>)>) -> Bytes {
+    encode(&Entry::Quotas { entity, rates }).into()
 }
 
 /// Returns the entry that makes a change to a transaction.
@@ -133,7 +158,7 @@ impl Change {
     pub(super) fn frees_memory(&self) -> bool {
         match self {
             Change::Commit { .. } => false,
-            Change::SetGeneration(generation) => generation.members.is_empty(),
+            Change::SetGeneration(generation) => !generation.has_members(),
             Change::DeleteOffsets { .. } | Change::DeleteIfUnused | Change::Delete => true,
         }
     }
@@ -147,13 +172,14 @@ pub(super) struct StoredGroup {
 
 impl StoredGroup {
     fn memory_bytes(&self, id: &str) -> usize {
-        let Generation { protocol_type, members, .. } = &self.generation;
+        let Generation { protocol_type, members, consumers, .. } = &self.generation;
         let offsets: usize = self.offsets.values().map(|offset| ITEM_BYTES / 2 + offset.metadata.len()).sum();
         ITEM_BYTES
             + id.len()
             + protocol_type.len()
             + offsets
             + members.values().map(MemberRecord::memory_bytes).sum::<usize>()
+            + consumers.iter().flat_map(BTreeMap::values).map(ConsumerRecord::memory_bytes).sum::<usize>()
     }
 
     /// Applies a change. Returns false if the group no longer exists.
@@ -177,7 +203,7 @@ impl StoredGroup {
                     }
                 }
             }
-            Change::DeleteIfUnused if !(self.offsets.is_empty() && self.generation.members.is_empty()) => {}
+            Change::DeleteIfUnused if !self.offsets.is_empty() || self.generation.has_members() => {}
             Change::DeleteIfUnused | Change::Delete => {
                 self.offsets.keys().for_each(|key| changes.delete(offset_key(id, *key)));
                 changes.delete(generation_key(id));
@@ -245,6 +271,7 @@ pub(crate) struct GroupStore {
     state: Arc<Mutex<StoredGroups>>,
     /// Notified when a transaction has changed.
     pub(super) transaction_changed: Arc<Notify>,
+    pub(crate) quotas: Quotas,
 }
 
 impl GroupStore {
@@ -270,12 +297,25 @@ impl StateMachine for GroupStore {
                 self.transaction_changed.notify_one();
                 encode(&state.change_transaction(id, (time_ms, change), changes)).into()
             }
+            Entry::Quotas { entity, rates } => {
+                for (direction, rate) in rates {
+                    let key = (entity.clone(), direction);
+                    let stored_key = [vec![QUOTA], encode(&key)].concat();
+                    match rate {
+                        Some(rate) => changes.put(stored_key, encode(&rate)),
+                        None => changes.delete(stored_key),
+                    }
+                    self.quotas.lock().set(key, rate);
+                }
+                Bytes::new()
+            }
         })
     }
 
     fn restore(&mut self, stored: Arc<dyn StateStore>) -> Result<(), Error> {
         let mut groups: BTreeMap<String, StoredGroup> = BTreeMap::new();
         let mut transactions: BTreeMap<String, Transaction> = BTreeMap::new();
+        let mut rates = BTreeMap::new();
         let id = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         for record in stored.scan(&[], None, ReadTier::Disk)? {
             let (key, value) = record?;
@@ -287,6 +327,7 @@ impl StateMachine for GroupStore {
                     groups.entry(id(rest)).or_default().offsets.insert(partition, decode(&value)?);
                 }
                 [TRANSACTION, name @ ..] => _ = transactions.insert(id(name), decode(&value)?),
+                [QUOTA, key @ ..] => _ = rates.insert(decode(key)?, decode(&value)?),
                 _ => return Err(DecodeError("key of a consumer group").into()),
             }
         }
@@ -295,12 +336,13 @@ impl StateMachine for GroupStore {
         let memory_bytes =
             groups.iter().map(|(id, group)| group.memory_bytes(id)).chain(of_transactions).sum();
         *self.lock() = StoredGroups { groups, transactions, memory_bytes };
+        self.quotas.lock().rates = rates;
         self.transaction_changed.notify_one();
         Ok(())
     }
 
     fn memory_bytes(&self) -> usize {
-        self.lock().memory_bytes
+        self.lock().memory_bytes + 2 * ITEM_BYTES * self.quotas.lock().rates.len()
     }
 }
 
@@ -349,6 +391,10 @@ mod tests {
         ] {
             raft_group.replay(change.entry(id));
         }
+        raft_group.replay(quotas_entry(
+            Entity::default(),
+            vec![(Direction::Fetch, Some(5)), (Direction::Produce, None)],
+        ));
         let restarted = GroupStore::default();
         TestGroup::new(Box::new(restarted.clone()), disk);
         assert_eq!(store.memory_bytes(), restarted.memory_bytes());

@@ -20,6 +20,7 @@ use crate::{
         AbortedTransaction, FetchPartition, FetchRequest, FetchResponse, FetchableTopicResponse,
         PartitionData,
     },
+    quotas::Direction,
     wire::Pieces,
 };
 
@@ -62,7 +63,8 @@ pub(super) async fn fetch(call: Call, request: FetchRequest) -> Response {
             || wait.is_zero()
             || shutdown.is_given()
         {
-            return respond(FetchResponse { responses, ..Default::default() });
+            let throttle_time_ms = call.charge(&call.client_id, Direction::Fetch, pass.bytes);
+            return respond(FetchResponse { throttle_time_ms, responses, ..Default::default() });
         }
         drop((responses, pass));
         runtime::select! {
@@ -82,7 +84,12 @@ impl Drop for Pass<'_> {
 impl<'a> Pass<'a> {
     fn new(call: &'a Call, request: &FetchRequest, waiter: Weak<Notify>) -> Pass<'a> {
         let limit = if call.budget.has_room(SCARCE_BYTES) { MAX_BYTES } else { MAX_BYTES_IF_SCARCE };
-        let max_bytes = usize::try_from(request.max_bytes).unwrap_or(0).min(limit);
+        let rate = call
+            .service
+            .quotas
+            .fetch_rate(&call.principal(), &call.client_id)
+            .map_or(usize::MAX, |rate| rate as usize);
+        let max_bytes = usize::try_from(request.max_bytes).unwrap_or(0).min(limit).min(rate);
         call.budget.take(max_bytes);
         Pass {
             call,

@@ -6,14 +6,12 @@ use super::call::{Call, Response, distinct, respond};
 use crate::{
     client::Target,
     errors::ErrorCode,
-    groups::Change,
+    groups::{Change, Group},
     messages::{
         DeletableGroupResult, DeleteGroupsRequest, DeleteGroupsResponse, DescribeGroupsRequest,
         DescribeGroupsResponse, DescribedGroup, ListGroupsRequest, ListGroupsResponse, ListedGroup,
     },
 };
-
-const GROUP_TYPE: &str = "classic";
 
 /// Lists the groups that this node coordinates. Clients ask all brokers.
 pub(super) async fn list_groups(call: Call, request: ListGroupsRequest) -> Response {
@@ -33,15 +31,16 @@ pub(super) async fn list_groups(call: Call, request: ListGroupsRequest) -> Respo
     let passes = |filter: &[String], value| {
         filter.is_empty() || filter.iter().any(|name| name.eq_ignore_ascii_case(value))
     };
-    let has_type = passes(&request.types_filter, GROUP_TYPE);
-    groups.retain(|(id, _, state)| {
-        has_type && passes(&request.states_filter, state) && call.may_see(Target::Group(id))
+    groups.retain(|(id, group)| {
+        passes(&request.types_filter, group.group_type)
+            && passes(&request.states_filter, group.state)
+            && call.may_see(Target::Group(id))
     });
-    let groups = groups.into_iter().map(|(group_id, protocol_type, state)| ListedGroup {
+    let groups = groups.into_iter().map(|(group_id, group)| ListedGroup {
         group_id,
-        protocol_type,
-        group_state: state.to_owned(),
-        group_type: GROUP_TYPE.to_owned(),
+        protocol_type: group.protocol_type,
+        group_state: group.state.to_owned(),
+        group_type: group.group_type.to_owned(),
     });
     respond(ListGroupsResponse { groups: groups.collect(), ..Default::default() })
 }
@@ -67,7 +66,10 @@ async fn describe(call: &Call, group_id: &str) -> Result<DescribedGroup, ErrorCo
     call.check_visible(Target::Group(group_id))?;
     let leadership = call.service.coordinator.confirm_leadership().await?;
     leadership.check_exists(group_id)?;
-    leadership.with_group(group_id, |group, _| Ok(group.describe()))
+    leadership.with_group(group_id, |group, _| match group {
+        Group::Classic(group) => Ok(group.describe()),
+        Group::Consumer(_) => Err(ErrorCode::GroupIdNotFound),
+    })
 }
 
 pub(super) async fn delete_groups(call: Call, request: DeleteGroupsRequest) -> Response {

@@ -6,36 +6,40 @@ use bytes::Bytes;
 
 use super::call::{Call, Response, respond};
 use crate::{
-    client::{Client, SaslStep},
+    client::Client,
     errors::{ErrorCode, KafkaError},
     messages::{
         SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse,
     },
+    sasl::{self, SaslLogin, SaslStep},
     wire::{Encode, Writer},
 };
 
-const MECHANISM: &str = "PLAIN";
-
 pub(super) async fn sasl_handshake(call: Call, request: SaslHandshakeRequest) -> Response {
-    let mut step = call.sasl_step();
-    let error_code = match *step {
-        SaslStep::Handshake if request.mechanism == MECHANISM => ErrorCode::None,
-        SaslStep::Handshake => ErrorCode::UnsupportedSaslMechanism,
-        _ => ErrorCode::IllegalSaslState,
+    let mut login = call.sasl();
+    let error_code = match sasl::mechanisms().find(|(name, _)| *name == request.mechanism) {
+        _ if !matches!(login.step, SaslStep::Handshake) => ErrorCode::IllegalSaslState,
+        None => ErrorCode::UnsupportedSaslMechanism,
+        Some((_, step)) => {
+            *login = SaslLogin { step, is_bare: call.version == 0 };
+            ErrorCode::None
+        }
     };
-    *step = if call.version == 0 { SaslStep::BareCredentials } else { SaslStep::Authenticate };
     if error_code != ErrorCode::None {
         call.dismiss();
     }
-    respond(SaslHandshakeResponse { error_code, mechanisms: vec![MECHANISM.to_owned()] })
+    respond(SaslHandshakeResponse {
+        error_code,
+        mechanisms: sasl::mechanisms().map(|(name, _)| name.to_owned()).collect(),
+    })
 }
 
 pub(super) async fn sasl_authenticate(call: Call, request: SaslAuthenticateRequest) -> Response {
-    let is_expected = *call.sasl_step() == SaslStep::Authenticate;
+    let is_expected = call.sasl().is_in_progress();
     let error = if !is_expected {
         KafkaError::new(ErrorCode::IllegalSaslState, "SaslAuthenticate must follow SaslHandshake")
-    } else if call.log_in(&request.auth_bytes).await {
-        return respond(SaslAuthenticateResponse::default());
+    } else if let Some(answer) = call.continue_login(&request.auth_bytes).await {
+        return respond(SaslAuthenticateResponse { auth_bytes: answer.into(), ..Default::default() });
     } else {
         KafkaError::new(
             ErrorCode::SaslAuthenticationFailed,
@@ -50,17 +54,19 @@ pub(super) async fn sasl_authenticate(call: Call, request: SaslAuthenticateReque
     })
 }
 
-/// Checks the credentials that follow version 0 of the handshake. A frame without content confirms them.
-pub(super) async fn bare_credentials(client: Arc<Client>, credentials: Bytes) -> Response {
-    if client.log_in(&credentials).await {
-        return respond(NoContent);
+/// Answers a message of the login after version 0 of the handshake.
+pub(super) async fn bare_message(client: Arc<Client>, message: Bytes) -> Response {
+    if let Some(answer) = client.continue_login(&message).await {
+        return respond(BareAnswer(answer));
     }
     client.dismiss();
     None
 }
 
-struct NoContent;
+struct BareAnswer(String);
 
-impl Encode for NoContent {
-    fn encode(&self, _: &mut Writer<'_>) {}
+impl Encode for BareAnswer {
+    fn encode(&self, writer: &mut Writer<'_>) {
+        writer.out.extend_from_slice(self.0.as_bytes());
+    }
 }

@@ -1,4 +1,4 @@
-//! Executes the operations of the members of consumer groups.
+//! Executes the operations of the members of classic consumer groups.
 
 use api::Permission;
 
@@ -60,7 +60,7 @@ fn check_coordinator<'b>(
     match key_type {
         GROUP => call.check_visible(Target::Group(key))?,
         TRANSACTION => call.check_visible(Target::Transaction(key))?,
-        _ => return Err(KafkaError::new(ErrorCode::InvalidRequest, "share groups are not supported")),
+        _ => return Err(KafkaError::invalid("share groups are not supported")),
     }
     let why = "the Raft group `kafka` has no leader, or its leader has no listener `kafka`";
     broker.ok_or_else(|| KafkaError::new(ErrorCode::CoordinatorNotAvailable, why))
@@ -123,13 +123,13 @@ async fn join(call: &Call, request: JoinGroupRequest) -> Result<JoinGroupRespons
         initial_delay_ms: service.settings.initial_rebalance_delay_ms,
     };
     service.coordinator.admit(join.member.memory_bytes() + request.group_id.len())?;
-    let answer = as_member(call, &request.group_id, |group, now| group.join(join, now)).await?;
+    let answer = as_member(call, &request.group_id, |group, now| group.classic()?.join(join, now)).await?;
     answer.await.unwrap_or(Err(ErrorCode::NotCoordinator))
 }
 
 pub(super) async fn sync_group(call: Call, request: SyncGroupRequest) -> Response {
     let group_id = request.group_id.clone();
-    let synced = match as_member(&call, &group_id, |group, now| group.sync(request, now)).await {
+    let synced = match as_member(&call, &group_id, |group, now| group.classic()?.sync(request, now)).await {
         Ok(answer) => answer.await.unwrap_or(Err(ErrorCode::NotCoordinator)),
         Err(code) => Err(code),
     };
@@ -138,9 +138,10 @@ pub(super) async fn sync_group(call: Call, request: SyncGroupRequest) -> Respons
 
 pub(super) async fn heartbeat(call: Call, request: HeartbeatRequest) -> Response {
     let name = MemberName { id: &request.member_id, instance_id: request.group_instance_id.as_deref() };
-    let result =
-        as_member(&call, &request.group_id, |group, now| group.heartbeat(name, request.generation_id, now))
-            .await;
+    let result = as_member(&call, &request.group_id, |group, now| {
+        group.classic()?.heartbeat(name, request.generation_id, now)
+    })
+    .await;
     respond(HeartbeatResponse { error_code: ErrorCode::of(result), ..Default::default() })
 }
 

@@ -214,8 +214,10 @@ async fn delete(
     leadership.check_exists(&request.group_id)?;
     let mut topics = Vec::new();
     let deleted = leadership.change(&request.group_id, |group, _| {
-        let (subscribed, mut partitions) =
-            (group.subscribed_topics().ok_or(ErrorCode::NonEmptyGroup)?, Vec::new());
+        let (subscribed, mut partitions) = (
+            group.subscribed_topics(&call.service.store.logs.topics()).ok_or(ErrorCode::NonEmptyGroup)?,
+            Vec::new(),
+        );
         for wanted in request.topics {
             let topic = match call.topic(&wanted.name, 0, Some(Permission::Read)) {
                 Ok(_) if subscribed.contains(&wanted.name) => Err(ErrorCode::GroupSubscribedToTopic.into()),

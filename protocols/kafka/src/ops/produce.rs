@@ -13,6 +13,7 @@ use crate::{
     messages::{
         PartitionProduceData, PartitionProduceResponse, ProduceRequest, ProduceResponse, TopicProduceResponse,
     },
+    quotas::Direction,
     topic_settings,
 };
 
@@ -38,6 +39,10 @@ struct Append {
 /// Appends the batches at once, so that they are in the order of the requests. Returns the future response.
 pub(super) fn produce(call: Call, request: ProduceRequest) -> impl Future<Output = Response> {
     let acks = request.acks;
+    let batches =
+        request.topic_data.iter().flat_map(|topic| &topic.partition_data).flat_map(|data| &data.records);
+    let throttle_time_ms =
+        call.charge(&call.client_id, Direction::Produce, batches.map(|batch| batch.len()).sum());
     let mut topics = Vec::new();
     let transaction = request
         .transactional_id
@@ -66,7 +71,8 @@ pub(super) fn produce(call: Call, request: ProduceRequest) -> impl Future<Output
         }
     });
     async move {
-        let (mut response, mut has_failed) = (ProduceResponse::default(), false);
+        let (mut response, mut has_failed) =
+            (ProduceResponse { throttle_time_ms, ..Default::default() }, false);
         for (mut topic, appends) in topics {
             for (index, append) in appends {
                 let partition = finish(append).await.unwrap_or_else(|error| PartitionProduceResponse {

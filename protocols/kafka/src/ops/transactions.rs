@@ -158,15 +158,19 @@ async fn add_offsets(
     offsets: Vec<(PartitionKey, crate::groups::CommittedOffset)>,
 ) -> Result<(), ErrorCode> {
     // A producer that names no member is fenced only by its epoch.
-    let generation =
+    let mut generation =
         (request.generation_id >= 0 || !request.member_id.is_empty()).then_some(request.generation_id);
-    if let Some(generation) = generation {
+    if let Some(generation) = &mut generation {
         let name = MemberName { id: &request.member_id, instance_id: request.group_instance_id.as_deref() };
         let leadership = call.service.coordinator.confirm_leadership().await?;
-        match leadership.with_group(&request.group_id, |group, now| group.check_commit(name, generation, now))
+        match leadership
+            .with_group(&request.group_id, |group, now| group.check_commit(name, *generation, now))
         {
+            Ok(current) => *generation = current,
             // The next owner of a partition waits until these offsets are committed or aborted.
-            Ok(_) | Err(ErrorCode::RebalanceInProgress) => {}
+            Err(ErrorCode::RebalanceInProgress) => {}
+            // Producers do not know this error.
+            Err(ErrorCode::StaleMemberEpoch) => return Err(ErrorCode::IllegalGeneration),
             Err(code) => return Err(code),
         }
     }

@@ -40,13 +40,36 @@ fn librdkafka_manages_topics_and_finds_its_records() {
 }
 
 #[test]
-fn the_members_of_a_group_share_the_partitions_and_continue_at_their_offsets() {
+fn compaction_keeps_the_last_committed_record_of_each_key() {
+    passes("kafka_compaction.py", &["kafka.retention_check_ms=200"]);
+}
+
+#[test]
+fn quotas_slow_down_only_their_clients() {
+    passes("kafka_quotas.py", &[]);
+}
+
+fn groups_pass(protocol: &str) {
+    need_python!();
     let settings = [
         "kafka.min_session_timeout_ms=1000",
+        "kafka.consumer_session_timeout_ms=3000",
+        "kafka.consumer_heartbeat_interval_ms=200",
         "kafka.offsets_retention_ms=8000",
         "kafka.retention_check_ms=200",
     ];
-    passes("kafka_groups.py", &settings);
+    let server = options(&format!("kafka-{protocol}"), &settings).start();
+    assert_eq!(Program::run(&server, "kafka_groups.py", &[protocol]), ["done"]);
+}
+
+#[test]
+fn the_members_of_a_classic_group_share_the_partitions_and_continue_at_their_offsets() {
+    groups_pass("classic");
+}
+
+#[test]
+fn the_members_of_a_group_with_the_consumer_protocol_do_the_same() {
+    groups_pass("consumer");
 }
 
 #[test]
@@ -111,7 +134,7 @@ fn every_request_needs_a_login_and_a_permission() {
 fn kills_neither_lose_nor_repeat_records() {
     need_python!();
     let mut server = options("kafka-kills", &[]).start();
-    let mut program = Program::start(&server, "kafka_restarts.py", &["1"]);
+    let mut program = Program::start(&server, "kafka_restarts.py", &["1", "consumer"]);
     program.expect("busy", LIMIT);
     for _ in 0..4 {
         server.kill();
@@ -140,7 +163,7 @@ fn expect_health(server: &Server) {
 fn clients_notice_no_killed_paused_isolated_or_drained_node() {
     need_python!();
     let mut cluster = Cluster::start("kafka-three", &["a", "b", "c"]);
-    let mut program = Program::start(&cluster.nodes[0], "kafka_restarts.py", &["3"]);
+    let mut program = Program::start(&cluster.nodes[0], "kafka_restarts.py", &["3", "classic"]);
     program.expect("busy", LIMIT);
     let coordinator = cluster.leader("kafka");
     cluster.nodes[coordinator].kill();
@@ -192,7 +215,7 @@ fn partitions_follow_the_nodes_that_join_leave_and_are_replaced() {
     need_python!();
     let mut cluster = Cluster::plan("kafka-moves", &["a", "b", "c", "a", "b"]);
     cluster.grow(|launch| launch);
-    let mut program = Program::start(&cluster.nodes[0], "kafka_restarts.py", &["1"]);
+    let mut program = Program::start(&cluster.nodes[0], "kafka_restarts.py", &["1", "consumer"]);
     program.expect("busy", LIMIT);
     let mut expect_replicas = |server: &Server, replicas: &str| {
         let is_placed = || http::get(server.http(), "/topics").ok()?.1.contains(replicas).then_some(());

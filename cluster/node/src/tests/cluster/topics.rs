@@ -79,6 +79,14 @@ impl Cluster {
         }
     }
 
+    /// Removes the batches before the one with this number.
+    fn trim(&mut self, number: i64) {
+        let leader = self.partition_leader().unwrap();
+        let store = self.node(leader).store();
+        let writer = permit(store, Action::Write, Resource::StateMachine(GROUP));
+        store.logs.trim(writer, GROUP, Retention::FromOffset(number * RECORDS), on_completion(drop));
+    }
+
     /// Checks that a node has exactly the batches with these numbers.
     fn assert_stores(&mut self, id: u64, numbers: Range<i64>) {
         let found = self.node(id).stored_batches(GROUP).unwrap();
@@ -154,9 +162,7 @@ fn a_follower_catches_up_from_files_and_knows_the_producers() {
         cluster.append(0..20);
         cluster.crash(4);
         cluster.append(20..200);
-        let (store, (done, _start)) = (cluster.node(2).store().clone(), completion());
-        let writer = permit(&store, Action::Write, Resource::StateMachine(GROUP));
-        store.logs.trim(writer, GROUP, Retention::FromOffset(first * RECORDS), done);
+        cluster.trim(first);
         cluster.run_ticks(DETECTION_TICKS);
         cluster.start(4);
         cluster.run_ticks(20);
@@ -177,11 +183,16 @@ fn a_fetched_state_counts_only_when_a_file_contains_it() {
         let mut cluster = Cluster::with_partition(1, 4, &[2, 3, 4]);
         cluster.settings.injected_bug = injected_bug;
         cluster.crash(4);
-        cluster.append(0..20);
+        cluster.append(0..100);
+        cluster.trim(100);
         cluster.run_ticks(DETECTION_TICKS);
+        cluster.disconnect(2, 4);
         cluster.start(4);
+        cluster.run_ticks(5);
+        // The WAL has its space in advance, but a batch file gets none.
         let sim = cluster.members[3].sim.clone();
         sim.set_capacity(sim.used_bytes());
+        cluster.cut(4, false);
         cluster.run_ticks(60);
         assert_eq!(cluster.in_sync().contains(&NodeId(4)), injected_bug.is_some());
     }

@@ -77,7 +77,7 @@ async fn describe(
         BROKER if *name == broker_id(service.local()).to_string() => {
             call.check_cluster(Permission::Describe).map(|()| describe_node(&service.settings))
         }
-        _ => Err(KafkaError::new(ErrorCode::InvalidRequest, "only topics and this broker have configs")),
+        _ => Err(KafkaError::invalid("only topics and this broker have configs")),
     }
 }
 
@@ -100,6 +100,8 @@ fn describe_node(settings: &Settings) -> Vec<DescribeConfigsResourceResult> {
     let values = [
         ("auto.create.topics.enable", settings.auto_create_topics.to_string()),
         ("default.replication.factor", 1.to_string()),
+        ("group.consumer.heartbeat.interval.ms", settings.consumer_heartbeat_interval_ms.to_string()),
+        ("group.consumer.session.timeout.ms", settings.consumer_session_timeout_ms.to_string()),
         ("group.initial.rebalance.delay.ms", settings.initial_rebalance_delay_ms.to_string()),
         ("group.min.session.timeout.ms", settings.min_session_timeout_ms.to_string()),
         ("log.retention.check.interval.ms", settings.retention_check_ms.to_string()),
@@ -194,7 +196,7 @@ async fn alter(
         if resource_type != TOPIC {
             let why =
                 "only the configs of topics can be changed; a node has the section `kafka` in its settings";
-            return Err(KafkaError::new(ErrorCode::InvalidRequest, why));
+            return Err(KafkaError::invalid(why));
         }
         call.check(Permission::Alter, Target::Topic(&resource_name))?;
         let topic = call.service.current_topic(&resource_name).await?;

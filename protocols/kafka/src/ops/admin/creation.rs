@@ -79,7 +79,7 @@ fn choose_nodes(
         if (topic.num_partitions, topic.replication_factor) != (-1, -1) {
             let why =
                 "a topic with assignments must have neither a number of partitions nor a replication factor";
-            return Err(KafkaError::new(ErrorCode::InvalidRequest, why));
+            return Err(KafkaError::invalid(why));
         }
         check_count(topic.assignments.len() as i32)?;
         let mut assignments: Vec<_> = topic.assignments.iter().collect();

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Group, Member, Phase};
+use super::{ClassicGroup, Member, Phase};
 use crate::{
     groups::store::MemberRecord,
     messages::{DescribedGroup, DescribedGroupMember, JoinGroupResponse, JoinGroupResponseMember},
@@ -10,9 +10,9 @@ use crate::{
 };
 
 /// The protocol type of consumers. Their subscriptions begin with a version and the names of topics.
-const CONSUMER: &str = "consumer";
+pub(in crate::groups) const CONSUMER: &str = "consumer";
 
-impl Group {
+impl ClassicGroup {
     pub(crate) fn protocol_type(&self) -> &str {
         &self.protocol_type
     }

@@ -32,7 +32,7 @@ fn name(id: &str) -> MemberName<'_> {
 }
 
 /// Sends a SyncGroup request that assigns each member its own id.
-fn sync(group: &mut Group, id: &str) -> Answer<SyncGroupResponse> {
+fn sync(group: &mut ClassicGroup, id: &str) -> Answer<SyncGroupResponse> {
     let assign =
         |id: &String| SyncGroupRequestAssignment { member_id: id.clone(), assignment: id.clone().into() };
     let assignments = group.members.keys().map(assign).collect();
@@ -45,15 +45,15 @@ fn sync(group: &mut Group, id: &str) -> Answer<SyncGroupResponse> {
     group.sync(request, 0).unwrap()
 }
 
-fn store(group: &mut Group) -> Generation {
+fn store(group: &mut ClassicGroup) -> Generation {
     let generation = group.take_generation(0).unwrap();
     group.on_stored(true, 0);
     generation
 }
 
 /// Returns a group in generation 1 whose only member is `a`.
-fn stable(join: Join) -> Group {
-    let mut group = Group::new(Generation::default(), 0);
+fn stable(join: Join) -> ClassicGroup {
+    let mut group = ClassicGroup::new(Generation::default(), 0);
     group.join(join, 0).unwrap();
     sync(&mut group, "a");
     store(&mut group);
@@ -77,7 +77,7 @@ fn a_new_member_gets_its_assignment_when_all_have_joined_and_it_is_stored() {
     let mut assigned = sync(&mut group, "b");
     sync(&mut group, "a");
     assert!(assigned.try_recv().is_err(), "it is not stored yet");
-    let mut next_coordinator = Group::new(store(&mut group), 5000);
+    let mut next_coordinator = ClassicGroup::new(store(&mut group), 5000);
     assert_eq!(assigned.try_recv().unwrap().unwrap().assignment, "b");
     next_coordinator.tick(5000 + SESSION_MS - 1);
     assert_eq!(next_coordinator.heartbeat(name("b"), 2, 5000), Ok(()));
@@ -123,7 +123,7 @@ fn a_static_member_keeps_its_assignment_and_fences_its_predecessor() {
 
 #[test]
 fn nobody_gets_an_assignment_that_could_not_be_stored() {
-    let mut group = Group::new(Generation::default(), 0);
+    let mut group = ClassicGroup::new(Generation::default(), 0);
     let first = Join { asks_for_id: true, initial_delay_ms: 10, ..request("a", false, &["x"]) };
     let told = group.join(first.clone(), 0).unwrap().try_recv().unwrap().unwrap();
     assert_eq!(told.error_code, ErrorCode::MemberIdRequired);

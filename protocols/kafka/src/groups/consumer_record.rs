@@ -1,0 +1,61 @@
+//! Defines what is stored of a member with the consumer protocol.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use super::assignors::Partitions;
+
+/// The topics that a member wants, and its assignor.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Subscription {
+    pub(crate) names: BTreeSet<String>,
+    /// Pattern for the names of further topics. Empty if there is none.
+    pub(crate) regex: String,
+    pub(crate) assignor: Option<String>,
+    /// Ids of the topics that these stood for at the last heartbeat.
+    pub(crate) topics: BTreeSet<u128>,
+}
+
+impl Subscription {
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.names.iter().map(|name| 32 + name.len()).sum::<usize>()
+            + self.regex.len()
+            + 24 * self.topics.len()
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ConsumerRecord {
+    /// Name of a static member, which it keeps when it restarts.
+    pub(crate) instance_id: Option<String>,
+    pub(crate) rack: Option<String>,
+    pub(crate) client_id: String,
+    pub(crate) host: String,
+    pub(crate) session_timeout_ms: u64,
+    pub(crate) rebalance_timeout_ms: u64,
+    pub(crate) subscription: Subscription,
+    pub(crate) epoch: i32,
+    /// Oldest epoch since which the member has lost no partition. It may still commit offsets with this one.
+    pub(crate) oldest_epoch: i32,
+    /// Epoch in the member's last heartbeat. The member sends it again if it has missed the response.
+    pub(crate) known_epoch: i32,
+    /// `true` if a static member has stopped. Its successor gets its partitions.
+    pub(crate) is_away: bool,
+    /// The partitions that the member should have, those that it may use, and those that it must still give up.
+    pub(crate) target: Partitions,
+    pub(crate) assigned: Partitions,
+    pub(crate) revoking: Partitions,
+}
+
+impl ConsumerRecord {
+    /// Returns the memory without that of the partitions, in bytes.
+    pub(super) fn base_bytes(&self) -> usize {
+        let names = [&self.instance_id, &self.rack].into_iter().flatten().chain([&self.client_id]);
+        1024 + names.map(String::len).sum::<usize>() + self.subscription.memory_bytes()
+    }
+
+    pub(super) fn memory_bytes(&self) -> usize {
+        self.base_bytes() + 48 * (self.target.len() + self.assigned.len() + self.revoking.len())
+    }
+}
