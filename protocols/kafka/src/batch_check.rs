@@ -9,6 +9,8 @@ use crate::errors::{ErrorCode, KafkaError};
 
 /// Position of the version, which is the same in all formats of batches.
 const VERSION_AT: usize = 16;
+/// Maximum number of invalid records that a response names for one batch.
+const MAX_NAMED_RECORDS: usize = 100;
 
 /// The limits and conversions that apply to a batch, from its topic and its request.
 #[derive(Clone, Copy)]
@@ -84,6 +86,25 @@ fn check_records(header: &RecordBatchHeader, records: &[u8], rules: BatchRules) 
         return Err(invalid("Compacted topic cannot accept message without key"));
     }
     Ok(max_timestamp)
+}
+
+/// Returns the positions of the first records without a key, in a batch that [`check`] has rejected.
+pub(crate) fn records_without_key(batch: &[u8]) -> Vec<i32> {
+    let mut positions = Vec::new();
+    let Some(header) =
+        RecordBatchHeader::parse(batch).map(|header| RecordBatchHeader { base_offset: 0, ..header })
+    else {
+        return positions;
+    };
+    // Other faults concern the whole batch.
+    let _ = records::open(&header, batch).and_then(|opened| {
+        records::visit(&header, &opened, |record| {
+            positions.extend(
+                (record.key.is_none() && positions.len() < MAX_NAMED_RECORDS).then_some(record.offset as i32),
+            );
+        })
+    });
+    positions
 }
 
 fn check_header(header: &RecordBatchHeader, rules: BatchRules) -> Result<(), KafkaError> {

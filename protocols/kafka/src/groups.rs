@@ -18,8 +18,8 @@ mod transaction;
 pub(crate) use self::{
     assignors::{ASSIGNORS, Partitions},
     classic::{Join, MemberName, Now},
-    consumer::{Heartbeat, JOINING, Sender},
-    consumer_record::Subscription,
+    consumer::{Heartbeat, JOINING},
+    consumer_record::{Profile, Subscription},
     coordinator::GroupCoordinator,
     group::Group,
     store::{Change, CommittedOffset, GroupStore, MemberRecord, PartitionKey},

@@ -96,6 +96,9 @@ for what, records, code in [
 ]:
     expect(produce(records), (code, -1), what)
 expect((produce(batch([b"a"]), "unknown"), produce(batch([b"a"]), acks=2)), ((3, -1), (21, -1)))
+call("CreateTopics", 7, Topics=[{**creation("keyed")["Topics"][0], "Configs": [{"Name": "cleanup.policy", "Value": "compact"}]}])
+keyless = wire.call("Produce", 9, Acks=-1, TopicData=[{"Name": "keyed", "PartitionData": [{"Records": batch([b"a", b"b"])}]}])
+expect((errors(keyless), find(keyless, "BatchIndex")), ({87}, [0, 1]))
 sequences = [(1, 0), (1, 2), (1, 0), (1, 5), (0, 4), (1, 4)]
 expect([produce(batch([b"a", b"b"], 5, *sequence)) for sequence in sequences], [(0, 19), (0, 21), (0, 19), (45, -1), (47, -1), (0, 23)])
 

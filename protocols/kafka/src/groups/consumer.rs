@@ -21,7 +21,7 @@ use tokio::sync::oneshot;
 use super::{
     assignors::{self, ASSIGNORS, Partitions},
     classic::{CONSUMER, MAX_BYTES, MemberName, Now},
-    consumer_record::{ConsumerRecord, Subscription},
+    consumer_record::{ConsumerRecord, Profile, Subscription},
     store::Generation,
 };
 use crate::errors::ErrorCode;
@@ -33,22 +33,12 @@ const AWAY: i32 = -2;
 /// Maximum number of partitions of all topics of a group. They must fit into one value of the state store.
 const MAX_PARTITIONS: i32 = 40_000;
 
-/// The properties of a member that its first heartbeat sets.
-#[derive(Clone, Default)]
-pub(crate) struct Sender {
-    pub(crate) instance_id: Option<String>,
-    pub(crate) rack: Option<String>,
-    pub(crate) client_id: String,
-    pub(crate) host: String,
-    pub(crate) session_timeout_ms: u64,
-    pub(crate) rebalance_timeout_ms: u64,
-}
-
+/// A heartbeat, with the complete subscription of its member.
 #[derive(Clone, Default)]
 pub(crate) struct Heartbeat {
     pub(crate) member_id: String,
     pub(crate) epoch: i32,
-    pub(crate) sender: Sender,
+    pub(crate) profile: Profile,
     pub(crate) subscription: Subscription,
     /// The partitions that the member uses. `None` if they have not changed since its last heartbeat.
     pub(crate) owned: Option<Partitions>,
@@ -176,7 +166,7 @@ impl ConsumerGroup {
         }
         self.check_size(&beat, &count)?;
         if known_epoch == JOINING {
-            self.join(id, beat.sender, now)?;
+            self.join(id, beat.profile, now)?;
         }
         let is_changed = self.subscribe(id, beat.subscription);
         let ids: BTreeSet<_> = self.records().flat_map(|(_, record)| &record.subscription.topics).collect();
@@ -206,13 +196,13 @@ impl ConsumerGroup {
     }
 
     fn static_member(&self, instance_id: &str) -> Option<(&String, &ConsumerRecord)> {
-        self.records().find(|(_, record)| record.instance_id.as_deref() == Some(instance_id))
+        self.records().find(|(_, record)| record.profile.instance_id.as_deref() == Some(instance_id))
     }
 
     /// Fails unless a heartbeat is from a member, with an epoch that it can have.
     fn check_sender(&self, beat: &Heartbeat) -> Result<(), ErrorCode> {
         let successor =
-            beat.sender.instance_id.as_ref().and_then(|instance_id| self.static_member(instance_id));
+            beat.profile.instance_id.as_ref().and_then(|instance_id| self.static_member(instance_id));
         if successor.is_some_and(|(id, _)| *id != beat.member_id) {
             return Err(ErrorCode::FencedInstanceId);
         }
@@ -226,9 +216,7 @@ impl ConsumerGroup {
 
     /// Fails if the group would be too large to be stored. Members that change nothing pass, unless topics have grown.
     fn check_size(&self, beat: &Heartbeat, count: impl Fn(u128) -> Option<i32>) -> Result<(), ErrorCode> {
-        let Sender { instance_id, rack, client_id, .. } = beat.sender.clone();
-        let own = ConsumerRecord { instance_id, rack, client_id, ..ConsumerRecord::default() }.base_bytes()
-            + beat.subscription.memory_bytes();
+        let own = beat.profile.memory_bytes() + beat.subscription.memory_bytes();
         let others = || self.records().filter(|(id, _)| **id != beat.member_id).map(|(_, record)| record);
         let ids: BTreeSet<_> = others()
             .flat_map(|record| &record.subscription.topics)
@@ -240,9 +228,9 @@ impl ConsumerGroup {
     }
 
     /// Adds a member. One that joins again, or that succeeds a static member, keeps the place of the former one.
-    fn join(&mut self, id: &str, sender: Sender, now: Now) -> Result<(), ErrorCode> {
+    fn join(&mut self, id: &str, profile: Profile, now: Now) -> Result<(), ErrorCode> {
         let former_id =
-            match sender.instance_id.as_ref().and_then(|instance_id| self.static_member(instance_id)) {
+            match profile.instance_id.as_ref().and_then(|instance_id| self.static_member(instance_id)) {
                 Some((other, record))
                     if other != id && (!record.is_away || self.members.contains_key(id)) =>
                 {
@@ -252,15 +240,9 @@ impl ConsumerGroup {
                 None => id.to_owned(),
             };
         let former = self.members.remove(&former_id).map(|member| member.record).unwrap_or_default();
-        let Sender { instance_id, rack, client_id, host, session_timeout_ms, rebalance_timeout_ms } = sender;
         // A member that joins uses no partitions.
         let record = ConsumerRecord {
-            instance_id,
-            rack,
-            client_id,
-            host,
-            session_timeout_ms,
-            rebalance_timeout_ms,
+            profile,
             subscription: former.subscription,
             target: former.target,
             epoch: former.epoch,
@@ -274,7 +256,7 @@ impl ConsumerGroup {
 
     fn on_leaving(&mut self, id: &str, will_return: bool, now: Now) {
         match self.members.get_mut(id) {
-            Some(Member { record, heard_at, .. }) if will_return && record.instance_id.is_some() => {
+            Some(Member { record, heard_at, .. }) if will_return && record.profile.instance_id.is_some() => {
                 (record.is_away, *heard_at, self.must_store) = (true, now, true);
                 (record.assigned, record.revoking) = Default::default();
             }
@@ -307,7 +289,7 @@ impl ConsumerGroup {
         let assignor = self.assignor();
         let mut records: Vec<_> = self.members.values_mut().map(|member| &mut member.record).collect();
         // Static members keep their order when they restart with other ids.
-        records.sort_by(|one, other| one.instance_id.cmp(&other.instance_id));
+        records.sort_by(|one, other| one.profile.instance_id.cmp(&other.profile.instance_id));
         self.counts.retain(|id, _| records.iter().any(|record| record.subscription.topics.contains(id)));
         let wishes: Vec<_> =
             records.iter().map(|record| (&record.subscription.topics, &record.target)).collect();
@@ -416,8 +398,8 @@ impl ConsumerGroup {
     pub(super) fn tick(&mut self, now: Now) {
         let before = self.members.len();
         self.members.retain(|_, Member { record, heard_at, revoking_since }| {
-            now < *heard_at + record.session_timeout_ms
-                && (record.revoking.is_empty() || now < *revoking_since + record.rebalance_timeout_ms)
+            now < *heard_at + record.profile.session_timeout_ms
+                && (record.revoking.is_empty() || now < *revoking_since + record.profile.rebalance_timeout_ms)
         });
         if self.members.len() < before {
             self.assign();

@@ -25,8 +25,9 @@ impl Subscription {
     }
 }
 
+/// The properties of a member that its first heartbeat sets.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ConsumerRecord {
+pub(crate) struct Profile {
     /// Name of a static member, which it keeps when it restarts.
     pub(crate) instance_id: Option<String>,
     pub(crate) rack: Option<String>,
@@ -34,6 +35,19 @@ pub(crate) struct ConsumerRecord {
     pub(crate) host: String,
     pub(crate) session_timeout_ms: u64,
     pub(crate) rebalance_timeout_ms: u64,
+}
+
+impl Profile {
+    pub(super) fn memory_bytes(&self) -> usize {
+        let names = [&self.instance_id, &self.rack].into_iter().flatten().chain([&self.client_id]);
+        1024 + names.map(String::len).sum::<usize>()
+    }
+}
+
+/// The stored state of a member.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ConsumerRecord {
+    pub(crate) profile: Profile,
     pub(crate) subscription: Subscription,
     pub(crate) epoch: i32,
     /// Oldest epoch since which the member has lost no partition. It may still commit offsets with this one.
@@ -51,8 +65,7 @@ pub(crate) struct ConsumerRecord {
 impl ConsumerRecord {
     /// Returns the memory without that of the partitions, in bytes.
     pub(super) fn base_bytes(&self) -> usize {
-        let names = [&self.instance_id, &self.rack].into_iter().flatten().chain([&self.client_id]);
-        1024 + names.map(String::len).sum::<usize>() + self.subscription.memory_bytes()
+        self.profile.memory_bytes() + self.subscription.memory_bytes()
     }
 
     pub(super) fn memory_bytes(&self) -> usize {

@@ -9,7 +9,7 @@ use super::call::{Call, Response, distinct, respond};
 use crate::{
     client::{Client, Target},
     errors::{ErrorCode, KafkaError},
-    groups::{ASSIGNORS, Group, Heartbeat, JOINING, Partitions, Sender, Subscription},
+    groups::{ASSIGNORS, Group, Heartbeat, JOINING, Partitions, Profile, Subscription},
     messages::*,
     wire::Nullable,
 };
@@ -144,7 +144,7 @@ fn heartbeat_of(
     request: &ConsumerGroupHeartbeatRequest,
     subscription: Subscription,
 ) -> Heartbeat {
-    let sender = Sender {
+    let profile = Profile {
         instance_id: request.instance_id.clone(),
         rack: request.rack_id.clone(),
         client_id: call.client_id.clone(),
@@ -161,7 +161,7 @@ fn heartbeat_of(
     Heartbeat {
         member_id: request.member_id.clone(),
         epoch: request.member_epoch,
-        sender,
+        profile,
         subscription,
         owned,
     }
@@ -212,11 +212,11 @@ async fn describe(call: &Call, group_id: &str) -> Result<DescribedConsumerGroup,
         })?;
     let members = records.iter().map(|(id, record)| DescribedConsumer {
         member_id: id.clone(),
-        instance_id: record.instance_id.clone(),
-        rack_id: record.rack.clone(),
+        instance_id: record.profile.instance_id.clone(),
+        rack_id: record.profile.rack.clone(),
         member_epoch: record.epoch,
-        client_id: record.client_id.clone(),
-        client_host: record.host.clone(),
+        client_id: record.profile.client_id.clone(),
+        client_host: record.profile.host.clone(),
         subscribed_topic_names: record.subscription.names.iter().cloned().collect(),
         subscribed_topic_regex: Some(record.subscription.regex.clone()).filter(|regex| !regex.is_empty()),
         assignment: describe_partitions(&record.assigned),

@@ -11,7 +11,8 @@ use crate::{
     client::Target,
     errors::{ErrorCode, KafkaError},
     messages::{
-        PartitionProduceData, PartitionProduceResponse, ProduceRequest, ProduceResponse, TopicProduceResponse,
+        BatchIndexAndErrorMessage, PartitionProduceData, PartitionProduceResponse, ProduceRequest,
+        ProduceResponse, TopicProduceResponse,
     },
     quotas::Direction,
     topic_settings,
@@ -61,7 +62,8 @@ pub(super) fn produce(call: Call, request: ProduceRequest) -> impl Future<Output
             let appends: Vec<_> = (data.partition_data.iter())
                 .map(|partition| {
                     let follows_first = call.first_batches.on_batch(&data, partition);
-                    (partition.index, append(&call, (&topic, mode), partition, follows_first))
+                    let append = append(&call, (&topic, mode), partition, follows_first);
+                    (partition.index, append.map_err(|error| rejection(error, &topic, partition)))
                 })
                 .collect();
             topics.push((
@@ -75,12 +77,10 @@ pub(super) fn produce(call: Call, request: ProduceRequest) -> impl Future<Output
             (ProduceResponse { throttle_time_ms, ..Default::default() }, false);
         for (mut topic, appends) in topics {
             for (index, append) in appends {
-                let partition = finish(append).await.unwrap_or_else(|error| PartitionProduceResponse {
-                    error_code: error.code,
-                    error_message: error.message,
-                    base_offset: -1,
-                    ..Default::default()
-                });
+                let partition = match append {
+                    Ok(append) => finish(append).await.unwrap_or_else(failure),
+                    Err(rejection) => rejection,
+                };
                 match partition.error_code {
                     ErrorCode::None => call.first_batches.on_stored(&topic, index),
                     _ => has_failed = true,
@@ -133,8 +133,38 @@ fn append(
     Ok(Append { outcome, append_time, start_offset })
 }
 
-async fn finish(append: Result<Append, KafkaError>) -> Result<PartitionProduceResponse, KafkaError> {
-    let Append { outcome, append_time, start_offset } = append?;
+fn failure(error: KafkaError) -> PartitionProduceResponse {
+    PartitionProduceResponse {
+        error_code: error.code,
+        error_message: error.message,
+        base_offset: -1,
+        ..Default::default()
+    }
+}
+
+/// Returns the response for a batch that was not appended. It names the records that lack a necessary key.
+fn rejection(
+    error: KafkaError,
+    topic: &Result<Arc<Topic>, KafkaError>,
+    data: &PartitionProduceData,
+) -> PartitionProduceResponse {
+    let may_lack_keys = error.code == ErrorCode::InvalidRecord
+        && topic.as_ref().is_ok_and(|topic| topic_settings::has_policy(topic, topic_settings::COMPACT));
+    let positions = data
+        .records
+        .as_deref()
+        .filter(|_| may_lack_keys)
+        .map(batch_check::records_without_key)
+        .unwrap_or_default();
+    let describe = |batch_index| BatchIndexAndErrorMessage { batch_index, batch_index_error_message: None };
+    PartitionProduceResponse {
+        record_errors: positions.into_iter().map(describe).collect(),
+        ..failure(error)
+    }
+}
+
+async fn finish(append: Append) -> Result<PartitionProduceResponse, KafkaError> {
+    let Append { outcome, append_time, start_offset } = append;
     match outcome.await.map_err(KafkaError::of_partition)? {
         AppendOutcome::Stored(base_offset) => Ok(PartitionProduceResponse {
             base_offset,

@@ -13,10 +13,10 @@ fn beat(id: &str, epoch: i32, owned: &Partitions) -> Heartbeat {
     Heartbeat {
         member_id: id.to_owned(),
         epoch,
-        sender: Sender {
+        profile: Profile {
             session_timeout_ms: SESSION_MS,
             rebalance_timeout_ms: REBALANCE_MS,
-            ..Sender::default()
+            ..Profile::default()
         },
         subscription: Subscription { topics: [1].into(), ..Subscription::default() },
         owned: Some(owned.clone()),
@@ -94,7 +94,7 @@ fn a_static_member_is_succeeded_without_a_new_epoch() {
     let mut group = ConsumerGroup::new(0, [].into(), 0);
     let mut send = |id, epoch| {
         let mut beat = beat(id, epoch, &Partitions::new());
-        beat.sender.instance_id = Some("one".to_owned());
+        beat.profile.instance_id = Some("one".to_owned());
         send(&mut group, beat, 0).map(|progress| (progress.epoch, progress.assigned.len()))
     };
     assert_eq!([send("a", JOINING), send("b", JOINING)], [Ok((1, 2)), Err(ErrorCode::UnreleasedInstanceId)]);

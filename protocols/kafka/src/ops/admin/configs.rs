@@ -14,7 +14,7 @@ use crate::{
         IncrementalAlterableConfig,
     },
     ops::call::{Call, Response, distinct, respond},
-    service::broker_id,
+    service::{Service, broker_id},
     settings::Settings,
     topic_settings::{self, CLEANUP_POLICY, TOPIC_SETTINGS, TopicSetting},
 };
@@ -75,7 +75,7 @@ async fn describe(
         // The empty name stands for the values that clients have set for all brokers.
         BROKER if name.is_empty() => call.check_cluster(Permission::Describe).map(|()| Vec::new()),
         BROKER if *name == broker_id(service.local()).to_string() => {
-            call.check_cluster(Permission::Describe).map(|()| describe_node(&service.settings))
+            call.check_cluster(Permission::Describe).map(|()| describe_node(service))
         }
         _ => Err(KafkaError::invalid("only topics and this broker have configs")),
     }
@@ -96,10 +96,12 @@ pub(super) fn describe_settings(
 }
 
 /// Describes the settings of this node, under the names that they have in Kafka.
-fn describe_node(settings: &Settings) -> Vec<DescribeConfigsResourceResult> {
+fn describe_node(service: &Service) -> Vec<DescribeConfigsResourceResult> {
+    let (settings, replicas) =
+        (&service.settings, service.place(&[], 1, None).map_or(1, |new| new.replicas[0].len()));
     let values = [
         ("auto.create.topics.enable", settings.auto_create_topics.to_string()),
-        ("default.replication.factor", 1.to_string()),
+        ("default.replication.factor", replicas.to_string()),
         ("group.consumer.heartbeat.interval.ms", settings.consumer_heartbeat_interval_ms.to_string()),
         ("group.consumer.session.timeout.ms", settings.consumer_session_timeout_ms.to_string()),
         ("group.initial.rebalance.delay.ms", settings.initial_rebalance_delay_ms.to_string()),
