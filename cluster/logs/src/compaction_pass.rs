@@ -10,7 +10,7 @@ use bytes::Bytes;
 use core_types::GroupId;
 use record_batch::{
     RecordBatchHeader,
-    records::{self, BatchRecord, Filtered},
+    records::{self, Filtered, RecordView},
 };
 use runtime::DiskError;
 use sha2::{Digest, Sha256};
@@ -136,7 +136,7 @@ impl CompactionPass {
         opened_bytes
     }
 
-    fn remember(&mut self, record: &BatchRecord<'_>, max_keys: usize) {
+    fn remember(&mut self, record: &RecordView<'_>, max_keys: usize) {
         let Some(key) =
             record.key.filter(|_| (self.dirty_start..self.goal.compacted).contains(&record.offset))
         else {
@@ -176,7 +176,7 @@ impl CompactionPass {
         if is_marker || self.aborted.contains(header) {
             return Filtered::Removed;
         }
-        let keeps = |record: &BatchRecord<'_>| {
+        let keeps = |record: &RecordView<'_>| {
             record.key.is_none_or(|key| {
                 let is_latest = self.latest.get(&hash(key)).is_none_or(|latest| *latest <= record.offset);
                 is_latest && (record.value.is_some() || record.offset >= purged)

@@ -13,7 +13,7 @@ use crate::{RecordBatchHeader, compression};
 
 /// A record in a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct BatchRecord<'a> {
+pub struct RecordView<'a> {
     /// Offset in the partition.
     pub offset: i64,
     /// Milliseconds since 1970.
@@ -82,7 +82,7 @@ pub fn open<'a>(header: &RecordBatchHeader, batch: &'a [u8]) -> Result<Cow<'a, [
 pub fn visit<'a>(
     header: &RecordBatchHeader,
     records: &'a [u8],
-    mut visit: impl FnMut(BatchRecord<'a>),
+    mut visit: impl FnMut(RecordView<'a>),
 ) -> Result<(), DecodeError> {
     let (mut records, mut next_delta) = (Decoder::new(records), 0);
     for _ in 0..header.records {
@@ -102,7 +102,7 @@ pub fn visit<'a>(
         record.end("end of a record")?;
         let has_append_time = header.attributes & RecordBatchHeader::APPEND_TIME != 0;
         let timestamp = if has_append_time { header.max_timestamp } else { own_timestamp };
-        visit(BatchRecord { offset: header.base_offset.wrapping_add(delta), timestamp, key, value, encoded });
+        visit(RecordView { offset: header.base_offset.wrapping_add(delta), timestamp, key, value, encoded });
     }
     records.end("number of records")
 }
@@ -127,7 +127,7 @@ pub fn find(
 pub fn filter(
     header: &RecordBatchHeader,
     batch: &[u8],
-    mut keeps: impl FnMut(&BatchRecord<'_>) -> bool,
+    mut keeps: impl FnMut(&RecordView<'_>) -> bool,
 ) -> Result<Filtered, DecodeError> {
     let (mut kept, mut changed) =
         (Encoder::new(), RecordBatchHeader { records: 0, max_timestamp: i64::MIN, ..*header });

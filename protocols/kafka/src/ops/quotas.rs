@@ -94,7 +94,8 @@ async fn alter(call: &Call, alteration: &QuotaAlteration, validate_only: bool) -
             .find(|(name, direction)| name == key && rates.iter().all(|(other, _)| other != direction));
         let why = "only producer_byte_rate and consumer_byte_rate are supported, each once";
         let (_, direction) = known.ok_or_else(|| KafkaError::invalid(why))?;
-        if !remove && !(*value >= 1.0 && value.fract() == 0.0) {
+        let is_valid = *remove || (*value >= 1.0 && value.fract() == 0.0);
+        if !is_valid {
             return Err(KafkaError::invalid(format!("{key} must be a whole number above 0")));
         }
         rates.push((*direction, (!remove).then_some(*value as u64)));

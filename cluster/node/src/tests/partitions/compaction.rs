@@ -28,7 +28,7 @@ pub(crate) fn keyed_batch(key: i64, value: Option<i64>) -> Vec<u8> {
 pub(crate) fn keyed_records(found: FoundBatches) -> Vec<Keyed> {
     let (mut all, number) = (Vec::new(), |bytes: &[u8]| i64::from_be_bytes(bytes.try_into().unwrap()));
     for (header, batch) in found.pieces.into_iter().flat_map(RecordBatchHeader::split) {
-        let visit = |record: records::BatchRecord<'_>| {
+        let visit = |record: records::RecordView<'_>| {
             all.push((number(record.key.unwrap()), record.value.map(number)))
         };
         records::visit(&header, &batch[RecordBatchHeader::BYTES..], visit).unwrap();
