@@ -3,8 +3,10 @@
 //! A pass works in steps of limited size, on another thread than the event loop. A new run replaces whole runs, and ends
 //! with a batch at its last offset. If that batch is removed, an empty one takes its place. So each read finds a batch in
 //! its first run.
+//!
+//! A batch stays whole if its records are not valid or too large. So do the tombstones after it, which may cancel them.
 
-use std::collections::BTreeMap;
+use std::{borrow::Cow, collections::BTreeMap};
 
 use bytes::Bytes;
 use core_types::GroupId;
@@ -28,7 +30,7 @@ const KEY_BYTES: usize = 64;
 /// The limits of a pass, in bytes.
 #[derive(Clone, Copy)]
 pub(crate) struct PassLimits {
-    /// Memory for the keys. A step reads about half as much.
+    /// Memory for the keys. A step reads and writes about half as much.
     pub(crate) memory_bytes: usize,
     pub(crate) batch_bytes: usize,
 }
@@ -44,9 +46,14 @@ pub(crate) struct CompactionPass {
     aborted: AbortedRanges,
     /// Offset of the first dirty record.
     dirty_start: i64,
-    /// Offsets from which on keys are still to be read, and runs to be rewritten.
+    /// Next offset whose keys the pass reads.
     next_read: i64,
+    /// Next offset that the pass rewrites.
     next_rewritten: i64,
+    /// `true` once the pass has met a batch that must stay whole.
+    keeps_tombstones: bool,
+    /// Size of the runs and of the uncompressed records that the present step has handled.
+    step_bytes: usize,
 }
 
 /// One run or several, after their records were filtered.
@@ -73,6 +80,8 @@ impl CompactionPass {
             dirty_start: log.progress.compacted,
             next_read: log.progress.compacted,
             next_rewritten: 0,
+            keeps_tombstones: false,
+            step_bytes: 0,
         })
     }
 
@@ -92,8 +101,9 @@ impl CompactionPass {
         limits: PassLimits,
         read: impl Fn(&Run) -> Result<Bytes, DiskError>,
     ) -> Result<Vec<Run>, DiskError> {
-        let (mut new_runs, mut read_bytes) = (Vec::<NewRun>::new(), 0);
-        while !self.is_finished() && read_bytes < limits.memory_bytes / 2 {
+        let mut new_runs = Vec::<NewRun>::new();
+        self.step_bytes = 0;
+        while !self.is_finished() && self.step_bytes < limits.memory_bytes / 2 {
             let reads_keys = self.next_read < self.goal.compacted;
             let next = if reads_keys { &mut self.next_read } else { &mut self.next_rewritten };
             let run = self
@@ -106,9 +116,9 @@ impl CompactionPass {
             *next = run.as_ref().map_or(i64::MAX, |run| run.end_offset);
             let Some(run) = run else { continue };
             let bytes = read(&run)?;
-            read_bytes += bytes.len();
+            self.step_bytes += bytes.len();
             if reads_keys {
-                read_bytes += self.read_keys(bytes, limits.memory_bytes / KEY_BYTES);
+                self.read_keys(bytes, limits);
                 continue;
             }
             let new = self.filter_run(run, bytes, limits.batch_bytes);
@@ -120,20 +130,32 @@ impl CompactionPass {
         Ok(new_runs.into_iter().filter_map(NewRun::finish).collect())
     }
 
-    /// Remembers the keys of a run. Returns the size of its uncompressed records.
-    fn read_keys(&mut self, run: Bytes, max_keys: usize) -> usize {
-        let mut opened_bytes = 0;
+    /// Returns the uncompressed records of a batch, unless it must stay whole.
+    fn open<'a>(
+        &mut self,
+        header: &RecordBatchHeader,
+        batch: &'a [u8],
+        max_batch_bytes: usize,
+    ) -> Option<Cow<'a, [u8]>> {
+        let opened = records::open(header, batch).ok();
+        self.step_bytes += opened.as_ref().map_or(max_batch_bytes, |opened| opened.len());
+        // The producer may have compressed far better, so the remaining records must fit into a batch without that.
+        let max_bytes = batch.len().max(max_batch_bytes - max_batch_bytes / 16);
+        opened.filter(|opened| opened.len() <= max_bytes && records::visit(header, opened, drop).is_ok())
+    }
+
+    fn read_keys(&mut self, run: Bytes, limits: PassLimits) {
         for (header, batch) in RecordBatchHeader::split(run) {
-            if header.attributes & RecordBatchHeader::CONTROL != 0 || self.aborted.contains(&header) {
-                continue;
+            if header.attributes & RecordBatchHeader::CONTROL == 0
+                && !self.aborted.contains(&header)
+                && let Some(opened) = self.open(&header, &batch, limits.batch_bytes)
+            {
+                // The records are valid.
+                let _ = records::visit(&header, &opened, |record| {
+                    self.remember(&record, limits.memory_bytes / KEY_BYTES)
+                });
             }
-            // A batch from before the topic was compacted may be invalid. It then stays, and replaces nothing.
-            let Ok(opened) = records::open(&header, &batch) else { continue };
-            let _ = records::visit(&header, &opened, drop)
-                .and_then(|()| records::visit(&header, &opened, |record| self.remember(&record, max_keys)));
-            opened_bytes += opened.len();
         }
-        opened_bytes
     }
 
     fn remember(&mut self, record: &RecordView<'_>, max_keys: usize) {
@@ -150,24 +172,23 @@ impl CompactionPass {
         }
     }
 
-    fn filter_run(&self, run: Run, bytes: Bytes, max_batch_bytes: usize) -> NewRun {
+    fn filter_run(&mut self, run: Run, bytes: Bytes, max_batch_bytes: usize) -> NewRun {
         let (mut batches, mut filler) = (Vec::new(), Vec::new());
         for (header, batch) in RecordBatchHeader::split(bytes.clone()) {
             let empty = || RecordBatchHeader::encode_empty(header.end_offset(), header.leader_epoch);
-            match self.filter_batch(&header, &batch) {
-                // Consumers of committed records must reach the goal, even if an open transaction begins there.
+            match self.filter_batch(&header, &batch, max_batch_bytes) {
+                // An empty batch stays at the goal, so that consumers can advance to an open transaction there.
                 Filtered::Removed if header.end_offset() >= self.goal.compacted => batches.extend(empty()),
                 Filtered::Removed if header.end_offset() == run.end_offset => filler = empty(),
                 Filtered::Removed => {}
-                Filtered::Changed(changed) if changed.len() <= max_batch_bytes => batches.extend(changed),
-                // The producer may have compressed far better, so that fewer records need more bytes.
-                Filtered::Changed(_) | Filtered::Unchanged => batches.extend_from_slice(&batch),
+                Filtered::Changed(changed) => batches.extend(changed),
+                Filtered::Unchanged => batches.extend_from_slice(&batch),
             }
         }
         NewRun { run, batches, filler, before: Some(bytes) }
     }
 
-    fn filter_batch(&self, header: &RecordBatchHeader, batch: &[u8]) -> Filtered {
+    fn filter_batch(&mut self, header: &RecordBatchHeader, batch: &[u8], max_batch_bytes: usize) -> Filtered {
         let CompactionProgress { compacted, purged } = self.goal;
         let is_marker = header.attributes & RecordBatchHeader::CONTROL != 0;
         if header.base_offset >= if is_marker { purged } else { compacted } {
@@ -176,17 +197,21 @@ impl CompactionPass {
         if is_marker || self.aborted.contains(header) {
             return Filtered::Removed;
         }
+        let Some(opened) = self.open(header, batch, max_batch_bytes) else {
+            self.keeps_tombstones = true;
+            return Filtered::Unchanged;
+        };
         let keeps = |record: &RecordView<'_>| {
             record.key.is_none_or(|key| {
                 let is_latest = self.latest.get(&hash(key)).is_none_or(|latest| *latest <= record.offset);
-                is_latest && (record.value.is_some() || record.offset >= purged)
+                is_latest && (record.value.is_some() || record.offset >= purged || self.keeps_tombstones)
             })
         };
-        records::filter(header, batch, keeps).unwrap_or(Filtered::Unchanged)
+        records::filter(header, &opened, keeps).unwrap_or(Filtered::Unchanged)
     }
 }
 
-/// Returns a hash that nobody can make equal for two keys.
+/// Returns the first 16 bytes of a key's SHA-256. With a weaker hash, a producer could remove the records of another key.
 fn hash(key: &[u8]) -> [u8; 16] {
     *Sha256::digest(key).first_chunk().expect("the digest has 32 bytes")
 }

@@ -5,7 +5,7 @@ use bytes::Bytes;
 /// Size in bytes up to which batches share a run in a file. A larger batch has a run of its own.
 pub(crate) const MAX_RUN_BYTES: usize = 1 << 20;
 
-/// The batches of a run are from one hour, because retention removes them together. This is an hour in milliseconds.
+/// One hour in milliseconds. Only batches of the same hour share a run, because retention removes whole runs.
 const HOUR_MS: u64 = 3_600_000;
 
 /// Consecutive batches of one partition. In memory, each appended batch is a run of its own.

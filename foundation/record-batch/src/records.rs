@@ -123,15 +123,16 @@ pub fn find(
     Ok(found)
 }
 
-/// Removes the records of a whole batch for which `keeps` is false. The batch keeps its codec and its range of offsets.
+/// Removes those of the uncompressed `records` for which `keeps` is false. The batch keeps its codec and its range of
+/// offsets.
 pub fn filter(
     header: &RecordBatchHeader,
-    batch: &[u8],
+    records: &[u8],
     mut keeps: impl FnMut(&RecordView<'_>) -> bool,
 ) -> Result<Filtered, DecodeError> {
     let (mut kept, mut changed) =
         (Encoder::new(), RecordBatchHeader { records: 0, max_timestamp: i64::MIN, ..*header });
-    visit(header, &open(header, batch)?, |record| {
+    visit(header, records, |record| {
         if keeps(&record) {
             put_field(&mut kept, Some(record.encoded));
             changed.records += 1;
@@ -165,10 +166,9 @@ mod tests {
                 records: 3,
                 ..Default::default()
             };
-            let batch = header.encode(&compression::compress(codec, &records).unwrap());
-            assert_eq!(filter(&header, &batch, |_| true), Ok(Filtered::Unchanged));
-            assert_eq!(filter(&header, &batch, |_| false), Ok(Filtered::Removed));
-            let Ok(Filtered::Changed(batch)) = filter(&header, &batch, |record| record.key == Some(&[1]))
+            assert_eq!(filter(&header, &records, |_| true), Ok(Filtered::Unchanged));
+            assert_eq!(filter(&header, &records, |_| false), Ok(Filtered::Removed));
+            let Ok(Filtered::Changed(batch)) = filter(&header, &records, |record| record.key == Some(&[1]))
             else {
                 panic!("one record should remain")
             };

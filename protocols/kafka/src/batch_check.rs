@@ -12,6 +12,22 @@ const VERSION_AT: usize = 16;
 /// Maximum number of invalid records that a response names for one batch.
 const MAX_NAMED_RECORDS: usize = 100;
 
+/// Size of the uncompressed records in one request above which no further batch is opened, in bytes.
+const MAX_OPENED_BYTES: usize = 64 << 20;
+
+/// The reason why a batch is not appended.
+pub(crate) struct Rejection {
+    pub(crate) error: KafkaError,
+    /// Positions of the first records that lack a necessary key.
+    pub(crate) records: Vec<i32>,
+}
+
+impl From<KafkaError> for Rejection {
+    fn from(error: KafkaError) -> Rejection {
+        Rejection { error, records: Vec::new() }
+    }
+}
+
 /// The limits and conversions that apply to a batch, from its topic and its request.
 #[derive(Clone, Copy)]
 pub(crate) struct BatchRules {
@@ -26,8 +42,8 @@ pub(crate) struct BatchRules {
     pub(crate) append_time: Option<i64>,
 }
 
-/// Returns the batch as it is to be stored.
-pub(crate) fn check(batch: &[u8], rules: BatchRules) -> Result<Cow<'_, [u8]>, KafkaError> {
+/// Returns the header of exactly one batch that is not damaged.
+fn parse(batch: &[u8], rules: BatchRules) -> Result<RecordBatchHeader, KafkaError> {
     if batch.get(VERSION_AT) != Some(&2) {
         return Err(invalid("expected a record batch of version 2"));
     }
@@ -42,13 +58,23 @@ pub(crate) fn check(batch: &[u8], rules: BatchRules) -> Result<Cow<'_, [u8]>, Ka
         return Err(corrupt("the checksum of the batch is wrong"));
     }
     check_header(&header, rules)?;
+    Ok(header)
+}
+
+/// Returns the batch as it is to be stored. `opened_bytes` counts what the server has decompressed for the request.
+pub(crate) fn check<'a>(
+    batch: &'a [u8],
+    rules: BatchRules,
+    opened_bytes: &mut usize,
+) -> Result<Cow<'a, [u8]>, Rejection> {
+    let header = parse(batch, rules)?;
     let sent_codec = compression::codec(header.attributes);
     let codec = rules.codec.unwrap_or(sent_codec);
     let attributes = (header.attributes - sent_codec + codec) & !RecordBatchHeader::APPEND_TIME;
     let (mut stored, mut body) =
         (RecordBatchHeader { attributes, ..header }, Cow::Borrowed(&batch[RecordBatchHeader::BYTES..]));
     if codec != sent_codec || codec == compression::NONE || rules.needs_keys {
-        let records = records::open(&header, batch).map_err(|error| invalid(&error.to_string()))?;
+        let records = open(&header, batch, opened_bytes)?;
         stored.max_timestamp = check_records(&stored, &records, rules)?;
         if codec != sent_codec {
             body =
@@ -60,6 +86,24 @@ pub(crate) fn check(batch: &[u8], rules: BatchRules) -> Result<Cow<'_, [u8]>, Ka
         (stored.attributes, stored.max_timestamp) = (attributes | RecordBatchHeader::APPEND_TIME, now);
     }
     Ok(if stored == header { Cow::Borrowed(batch) } else { Cow::Owned(stored.encode(&body)) })
+}
+
+fn open<'a>(
+    header: &RecordBatchHeader,
+    batch: &'a [u8],
+    opened_bytes: &mut usize,
+) -> Result<Cow<'a, [u8]>, KafkaError> {
+    let is_compressed = compression::codec(header.attributes) != compression::NONE;
+    if is_compressed && *opened_bytes >= MAX_OPENED_BYTES {
+        return Err(KafkaError::new(
+            ErrorCode::RequestTimedOut,
+            "the request has too much to decompress: send the batch again",
+        ));
+    }
+    let records = records::open(header, batch);
+    *opened_bytes +=
+        records.as_ref().map_or(MAX_OPENED_BYTES, |records| if is_compressed { records.len() } else { 0 });
+    records.map_err(|error| invalid(&error.to_string()))
 }
 
 fn invalid(why: &str) -> KafkaError {
@@ -75,36 +119,22 @@ fn check_size(bytes: usize, rules: BatchRules) -> Result<(), KafkaError> {
 }
 
 /// Checks uncompressed records. Returns their highest timestamp, which some producers leave out of the header.
-fn check_records(header: &RecordBatchHeader, records: &[u8], rules: BatchRules) -> Result<i64, KafkaError> {
-    let (mut max_timestamp, mut lacks_key) = (i64::MIN, false);
-    records::visit(header, records, |record| {
+fn check_records(header: &RecordBatchHeader, records: &[u8], rules: BatchRules) -> Result<i64, Rejection> {
+    let (mut max_timestamp, mut without_key) = (i64::MIN, Vec::new());
+    records::visit(&RecordBatchHeader { base_offset: 0, ..*header }, records, |record| {
         max_timestamp = max_timestamp.max(record.timestamp);
-        lacks_key |= record.key.is_none();
+        if rules.needs_keys && record.key.is_none() && without_key.len() < MAX_NAMED_RECORDS {
+            without_key.push(record.offset as i32);
+        }
     })
     .map_err(|error| invalid(&error.to_string()))?;
-    if lacks_key && rules.needs_keys {
-        return Err(invalid("Compacted topic cannot accept message without key"));
+    if !without_key.is_empty() {
+        return Err(Rejection {
+            error: invalid("Compacted topic cannot accept message without key"),
+            records: without_key,
+        });
     }
     Ok(max_timestamp)
-}
-
-/// Returns the positions of the first records without a key, in a batch that [`check`] has rejected.
-pub(crate) fn records_without_key(batch: &[u8]) -> Vec<i32> {
-    let mut positions = Vec::new();
-    let Some(header) =
-        RecordBatchHeader::parse(batch).map(|header| RecordBatchHeader { base_offset: 0, ..header })
-    else {
-        return positions;
-    };
-    // Other faults concern the whole batch.
-    let _ = records::open(&header, batch).and_then(|opened| {
-        records::visit(&header, &opened, |record| {
-            positions.extend(
-                (record.key.is_none() && positions.len() < MAX_NAMED_RECORDS).then_some(record.offset as i32),
-            );
-        })
-    });
-    positions
 }
 
 fn check_header(header: &RecordBatchHeader, rules: BatchRules) -> Result<(), KafkaError> {

@@ -81,12 +81,14 @@ fn batch(bytes: &[u8]) -> bool {
         codec,
         append_time: None,
     };
-    let Ok(stored) = batch_check::check(&batch, rules) else { return false };
-    assert_eq!(batch_check::check(&stored, rules).ok(), Some(stored.clone()));
+    let Ok(stored) = batch_check::check(&batch, rules, &mut 0) else { return false };
+    assert_eq!(batch_check::check(&stored, rules, &mut 0).ok(), Some(stored.clone()));
     let header = RecordBatchHeader::parse(&stored).expect("a checked batch has a header");
     let header = RecordBatchHeader { base_offset: 0, ..header };
     let found = records::find(&header, &stored, 0, header.max_timestamp);
-    assert_eq!(records::filter(&header, &stored, |record| record.offset > 0).is_ok(), found.is_ok());
+    let filtered = records::open(&header, &stored)
+        .and_then(|opened| records::filter(&header, &opened, |record| record.offset > 0));
+    assert_eq!(filtered.is_ok(), found.is_ok());
     let is_found = matches!(found, Ok(Some(_)));
     assert!(is_found || compression::codec(header.attributes) != compression::NONE);
     is_found

@@ -50,7 +50,8 @@ pub(crate) struct Quotas(Arc<Mutex<QuotaState>>);
 pub(crate) struct QuotaState {
     /// Bytes in a second. They are a part of the replicated state.
     pub(crate) rates: BTreeMap<QuotaKey, u64>,
-    /// For each account, the time since the boot at which its rate will have allowed all its bytes.
+    /// An account counts the bytes of one user, client id, or pair of them. Its value is the time since the boot at which
+    /// the client would have transferred these bytes at its rate.
     accounts: BTreeMap<QuotaKey, Duration>,
 }
 

@@ -4,6 +4,7 @@ import random
 import struct
 
 from checks import expect, say
+from kafka.record.default_records import DefaultRecordBatchBuilder
 from kafka.record.util import calc_crc32c
 from kafka_wire import Connection, api_names, batch, creation, definition, encode, errors, find, join, requests, transaction_requests, versions
 
@@ -99,6 +100,10 @@ expect((produce(batch([b"a"]), "unknown"), produce(batch([b"a"]), acks=2)), ((3,
 call("CreateTopics", 7, Topics=[{**creation("keyed")["Topics"][0], "Configs": [{"Name": "cleanup.policy", "Value": "compact"}]}])
 keyless = wire.call("Produce", 9, Acks=-1, TopicData=[{"Name": "keyed", "PartitionData": [{"Records": batch([b"a", b"b"])}]}])
 expect((errors(keyless), find(keyless, "BatchIndex")), ({87}, [0, 1]))
+bomb = DefaultRecordBatchBuilder(2, 1, False, -1, -1, -1, 1 << 30)
+bomb.append(0, 1000, b"key", bytes(40 << 20), [])
+bombs = [{"Name": "keyed", "PartitionData": [{"Records": bytes(bomb.build())}] * 100}]
+expect(find(wire.call("Produce", 9, Acks=-1, TopicData=bombs), "ErrorCode"), [0, 0] + [7] * 98, "too much to decompress")
 sequences = [(1, 0), (1, 2), (1, 0), (1, 5), (0, 4), (1, 4)]
 expect([produce(batch([b"a", b"b"], 5, *sequence)) for sequence in sequences], [(0, 19), (0, 21), (0, 19), (45, -1), (47, -1), (0, 23)])
 

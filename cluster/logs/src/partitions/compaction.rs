@@ -119,7 +119,7 @@ impl Partitions {
             };
             let Some(pass) = CompactionPass::new(group, &partition.log).map(Box::new) else { continue };
             self.compactions.active = Some(group);
-            // A rewrite without runs brings those in memory to a file.
+            // A pass needs runs in files. A rewrite without new runs waits until those in memory are written.
             return if partition.log.lock().unflushed_bytes() > 0 {
                 self.begin_rewrite(group, Rewrite::of_pass(pass, Vec::new()))
             } else {

@@ -255,7 +255,7 @@ impl Partitions {
             }
             files.retry_at = Some(self.context.env.clock.time_since_boot() + RETRY_AFTER);
             files.changed.extend(content.iter().map(|stored| stored.id.group));
-            // New runs need space, and may be what has failed.
+            // The rewrites are cancelled, because their runs may have filled the disk.
             for group in &files.waiting {
                 self.replicas.entry(*group).and_modify(|partition| partition.rewrite = None);
             }

@@ -26,7 +26,7 @@ use super::{
 };
 use crate::errors::ErrorCode;
 
-/// Epochs with a special meaning. A static member that will return is *away*.
+/// Special epochs in a heartbeat: the member joins, leaves, or is a static member that stops and will return.
 pub(crate) const JOINING: i32 = 0;
 const LEAVING: i32 = -1;
 const AWAY: i32 = -2;
@@ -272,7 +272,8 @@ impl ConsumerGroup {
         if self.members[id].record.subscription == subscription {
             return false;
         }
-        // Members with the same names get a new topic together. Otherwise the first one would get all its partitions.
+        // Members that subscribe to the same names get the same topic ids. Otherwise the first one to see a new topic
+        // would get all its partitions.
         for (other_id, Member { record, .. }) in &mut self.members {
             let Subscription { names, regex, topics, .. } = &mut record.subscription;
             if other_id == id {

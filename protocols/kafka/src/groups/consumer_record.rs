@@ -13,7 +13,7 @@ pub(crate) struct Subscription {
     /// Pattern for the names of further topics. Empty if there is none.
     pub(crate) regex: String,
     pub(crate) assignor: Option<String>,
-    /// Ids of the topics that these stood for at the last heartbeat.
+    /// Ids of the topics that `names` and `regex` matched at the last heartbeat.
     pub(crate) topics: BTreeSet<u128>,
 }
 
@@ -38,7 +38,7 @@ pub(crate) struct Profile {
 }
 
 impl Profile {
-    pub(super) fn memory_bytes(&self) -> usize {
+    pub(crate) fn memory_bytes(&self) -> usize {
         let names = [&self.instance_id, &self.rack].into_iter().flatten().chain([&self.client_id]);
         1024 + names.map(String::len).sum::<usize>()
     }

@@ -42,9 +42,12 @@ async fn heartbeat(
     let known = leadership
         .with_group(&request.group_id, |group, _| Ok(group.consumer()?.subscription_of(&request.member_id)));
     let known = known.map_err(explain)?.filter(|_| !is_joining).unwrap_or_default();
+    let known_bytes = known.memory_bytes();
     let beat = heartbeat_of(call, &request, subscription_of(call, &request, known).await?);
-    if is_joining || request.subscribed_topic_names.is_some() {
-        service.coordinator.admit(request.group_id.len() + beat.subscription.memory_bytes() + 1024)?;
+    let new_member_bytes = if is_joining { request.group_id.len() + beat.profile.memory_bytes() } else { 0 };
+    let added_bytes = new_member_bytes + beat.subscription.memory_bytes().saturating_sub(known_bytes);
+    if added_bytes > 0 {
+        service.coordinator.admit(added_bytes)?;
     }
     let topics = service.store.logs.topics();
     let (progress, stored) = leadership
@@ -135,7 +138,7 @@ fn matching_topics(client: &Client, regex: &str, topics: &Topics) -> Result<Vec<
         whole.map_err(|error| KafkaError::new(ErrorCode::InvalidRegularExpression, error.to_string()))?;
     let matching = topics
         .iter()
-        .filter(|topic| whole.is_match(&topic.name) && client.may_see(Target::Topic(&topic.name)));
+        .filter(|topic| client.may_see(Target::Topic(&topic.name)) && whole.is_match(&topic.name));
     Ok(matching.map(|topic| topic.id).collect())
 }
 

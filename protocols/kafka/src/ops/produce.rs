@@ -7,7 +7,7 @@ use runtime::deferred_wakeups;
 
 use super::call::{Call, Response, respond};
 use crate::{
-    batch_check::{self, BatchRules},
+    batch_check::{self, BatchRules, Rejection},
     client::Target,
     errors::{ErrorCode, KafkaError},
     messages::{
@@ -44,7 +44,7 @@ pub(super) fn produce(call: Call, request: ProduceRequest) -> impl Future<Output
         request.topic_data.iter().flat_map(|topic| &topic.partition_data).flat_map(|data| &data.records);
     let throttle_time_ms =
         call.charge(&call.client_id, Direction::Produce, batches.map(|batch| batch.len()).sum());
-    let mut topics = Vec::new();
+    let (mut topics, mut opened_bytes) = (Vec::new(), 0);
     let transaction = request
         .transactional_id
         .map(|id| call.check(Permission::Write, Target::Transaction(&id)))
@@ -62,8 +62,10 @@ pub(super) fn produce(call: Call, request: ProduceRequest) -> impl Future<Output
             let appends: Vec<_> = (data.partition_data.iter())
                 .map(|partition| {
                     let follows_first = call.first_batches.on_batch(&data, partition);
-                    let append = append(&call, (&topic, mode), partition, follows_first);
-                    (partition.index, append.map_err(|error| rejection(error, &topic, partition)))
+                    (
+                        partition.index,
+                        append(&call, (&topic, mode), partition, follows_first, &mut opened_bytes),
+                    )
                 })
                 .collect();
             topics.push((
@@ -77,10 +79,7 @@ pub(super) fn produce(call: Call, request: ProduceRequest) -> impl Future<Output
             (ProduceResponse { throttle_time_ms, ..Default::default() }, false);
         for (mut topic, appends) in topics {
             for (index, append) in appends {
-                let partition = match append {
-                    Ok(append) => finish(append).await.unwrap_or_else(failure),
-                    Err(rejection) => rejection,
-                };
+                let partition = finish(append).await.unwrap_or_else(failure);
                 match partition.error_code {
                     ErrorCode::None => call.first_batches.on_stored(&topic, index),
                     _ => has_failed = true,
@@ -105,7 +104,8 @@ fn append(
     (topic, mode): (&Result<Arc<Topic>, KafkaError>, Mode),
     data: &PartitionProduceData,
     follows_first: bool,
-) -> Result<Append, KafkaError> {
+    opened_bytes: &mut usize,
+) -> Result<Append, Rejection> {
     let logs = &call.service.store.logs;
     let (permit, group) = call.partition(topic, data.index, Action::Read)?;
     let start_offset = logs.bounds(permit, group).map_err(KafkaError::of_partition)?.offsets.start;
@@ -127,56 +127,40 @@ fn append(
         codec: topic_settings::codec(topic),
         append_time,
     };
-    let batch = batch_check::check(data.records.as_deref().unwrap_or_default(), rules)?;
+    let batch = batch_check::check(data.records.as_deref().unwrap_or_default(), rules, opened_bytes)?;
     let (completion, outcome) = completion();
     logs.append(permit, group, NewBatch { bytes: &batch, follows_first }, completion);
     Ok(Append { outcome, append_time, start_offset })
 }
 
-fn failure(error: KafkaError) -> PartitionProduceResponse {
+fn failure(Rejection { error, records }: Rejection) -> PartitionProduceResponse {
+    let describe = |batch_index| BatchIndexAndErrorMessage { batch_index, batch_index_error_message: None };
     PartitionProduceResponse {
         error_code: error.code,
         error_message: error.message,
         base_offset: -1,
+        record_errors: records.into_iter().map(describe).collect(),
         ..Default::default()
     }
 }
 
-/// Returns the response for a batch that was not appended. It names the records that lack a necessary key.
-fn rejection(
-    error: KafkaError,
-    topic: &Result<Arc<Topic>, KafkaError>,
-    data: &PartitionProduceData,
-) -> PartitionProduceResponse {
-    let may_lack_keys = error.code == ErrorCode::InvalidRecord
-        && topic.as_ref().is_ok_and(|topic| topic_settings::has_policy(topic, topic_settings::COMPACT));
-    let positions = data
-        .records
-        .as_deref()
-        .filter(|_| may_lack_keys)
-        .map(batch_check::records_without_key)
-        .unwrap_or_default();
-    let describe = |batch_index| BatchIndexAndErrorMessage { batch_index, batch_index_error_message: None };
-    PartitionProduceResponse {
-        record_errors: positions.into_iter().map(describe).collect(),
-        ..failure(error)
-    }
-}
-
-async fn finish(append: Append) -> Result<PartitionProduceResponse, KafkaError> {
-    let Append { outcome, append_time, start_offset } = append;
-    match outcome.await.map_err(KafkaError::of_partition)? {
-        AppendOutcome::Stored(base_offset) => Ok(PartitionProduceResponse {
-            base_offset,
-            log_append_time_ms: append_time.unwrap_or(-1),
-            log_start_offset: start_offset,
-            ..Default::default()
-        }),
-        AppendOutcome::OutOfSequence => Err(ErrorCode::OutOfOrderSequenceNumber.into()),
-        AppendOutcome::OldEpoch => Err(ErrorCode::InvalidProducerEpoch.into()),
-        AppendOutcome::NotInTransaction => Err(KafkaError::new(
+async fn finish(append: Result<Append, Rejection>) -> Result<PartitionProduceResponse, Rejection> {
+    let Append { outcome, append_time, start_offset } = append?;
+    let error = match outcome.await.map_err(KafkaError::of_partition)? {
+        AppendOutcome::Stored(base_offset) => {
+            return Ok(PartitionProduceResponse {
+                base_offset,
+                log_append_time_ms: append_time.unwrap_or(-1),
+                log_start_offset: start_offset,
+                ..Default::default()
+            });
+        }
+        AppendOutcome::OutOfSequence => ErrorCode::OutOfOrderSequenceNumber.into(),
+        AppendOutcome::OldEpoch => ErrorCode::InvalidProducerEpoch.into(),
+        AppendOutcome::NotInTransaction => KafkaError::new(
             ErrorCode::InvalidTxnState,
             "the batch does not belong to an open transaction of its producer",
-        )),
-    }
+        ),
+    };
+    Err(error.into())
 }

@@ -1,7 +1,7 @@
 //! Tests the compaction of a partition on one node: what remains, also after a power cut, and the space that is freed.
 
 use api::CompactionPolicy;
-use record_batch::records;
+use record_batch::{compression, records};
 
 use super::*;
 
@@ -115,4 +115,26 @@ fn compaction_frees_space_also_if_the_keys_do_not_fit_into_memory() {
     node.compact(group);
     assert_eq!(node.consume(group), (9 * keys as usize - 1, vec![(0, Some(7 * keys))]));
     assert!(sim.used_bytes() < before / 4, "{} of {before}", sim.used_bytes());
+}
+
+#[test]
+fn a_tombstone_stays_while_an_earlier_batch_is_too_large_to_be_compacted() {
+    let mut node = TestNode::start(&Disk::simulated(1).0).unwrap();
+    let (group, store) = (node.fill(1, 0), node.0.store().clone());
+    let record =
+        records::encode(0, Some(&1_i64.to_be_bytes()), Some(&vec![0; tiny().log.max_record_bytes as usize]));
+    let header = RecordBatchHeader {
+        attributes: compression::ZSTD,
+        producer_id: -1,
+        records: 1,
+        ..Default::default()
+    };
+    let bytes = &header.encode(&compression::compress(compression::ZSTD, &record).unwrap());
+    let writer = permit(&store, Action::Write, Resource::StateMachine(group));
+    node.ask(|_, done| store.logs.append(writer, group, NewBatch { bytes, follows_first: false }, done))
+        .unwrap();
+    [(1, Some(5)), (1, None)].into_iter().for_each(|record| node.put(group, record));
+    node.compact(group);
+    let later = node.read(group, BatchSelection::From { offset: 1, max_bytes: 1000, is_stable: true });
+    assert_eq!(keyed_records(later.unwrap()), [(1, None)]);
 }
