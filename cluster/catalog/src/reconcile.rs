@@ -15,7 +15,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use api::{CATALOG_GROUP, Cluster, Placement, Schema};
+use api::{CATALOG_GROUP, Cluster, NodeState, Placement, Schema};
 use core_types::{GroupId, NodeId};
 
 use crate::{CatalogCommand, cluster_settings, placement};
@@ -38,7 +38,12 @@ pub fn next_command(cluster: &Cluster, schema: &Schema) -> Option<CatalogCommand
         }
     }
     // A group with a `creator` does not exist yet, and gets its other replicas later.
-    cluster.groups.iter().filter(|group| group.creator.is_none()).find_map(|group| {
+    let mut groups: Vec<_> = cluster.groups.iter().filter(|group| group.creator.is_none()).collect();
+    // A node that leaves learns from the catalog that it must hand over the groups that it leads.
+    if cluster.nodes.iter().any(|node| node.state == NodeState::Decommissioning) {
+        groups.sort_by_key(|group| group.id == CATALOG_GROUP);
+    }
+    groups.into_iter().find_map(|group| {
         let wanted = wanted(cluster, schema, group.id, &group.placement, &load);
         (wanted != group.placement).then_some(CatalogCommand::SetPlacement { group: group.id, wanted })
     })
@@ -138,7 +143,7 @@ fn majority_is_alive(voters: &BTreeSet<NodeId>, live: &BTreeSet<NodeId>) -> bool
 
 #[cfg(test)]
 mod tests {
-    use api::{GroupDescriptor, NodeState, VersionRange};
+    use api::{GroupDescriptor, VersionRange};
     use proptest::{collection::btree_set, prelude::*};
 
     use super::*;
@@ -285,6 +290,25 @@ mod tests {
             members(&[2], &[]),
         ];
         assert_eq!(steps, expected);
+    }
+
+    #[test]
+    fn a_node_leaves_the_catalog_after_the_other_groups() {
+        let states = [NodeState::Active, NodeState::Active, NodeState::Decommissioning];
+        let nodes = (1..).zip(states).map(|(id, state)| node(id, "a", state)).collect();
+        let placement = Placement { voters: ids(1..4).into_iter().collect(), learners: vec![] };
+        let group =
+            |id| GroupDescriptor { id, name: String::new(), placement: placement.clone(), creator: None };
+        let groups = [CATALOG_GROUP, GroupId(1), GroupId(2)].map(group).into();
+        let mut cluster = Cluster { version: VersionRange::BUILD.max, nodes, groups, ..Cluster::default() };
+        let mut order = Vec::new();
+        while let Some(CatalogCommand::SetPlacement { group, wanted }) =
+            next_command(&cluster, &Schema::default())
+        {
+            cluster.groups[group.0 as usize].placement = wanted;
+            order.push(group);
+        }
+        assert_eq!(order, [GroupId(1), GroupId(2), CATALOG_GROUP]);
     }
 
     #[test]
