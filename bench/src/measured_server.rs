@@ -108,6 +108,7 @@ pub struct Addresses {
     pub zookeeper: Option<SocketAddr>,
     pub etcd: Option<SocketAddr>,
     pub kafka: Option<SocketAddr>,
+    pub postgresql: Option<SocketAddr>,
     /// Address of the HTTP listener, which serves health checks and metrics.
     pub http: Option<SocketAddr>,
 }

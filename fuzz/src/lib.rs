@@ -8,7 +8,8 @@ use runtime::fuzz_inputs::FuzzTarget;
 pub static TARGETS: LazyLock<Vec<FuzzTarget>> = LazyLock::new(|| {
     let protocols = zookeeper::fuzzing::TARGETS.into_iter().chain(cql::fuzzing::TARGETS);
     let protocols = protocols.chain(etcd::fuzzing::TARGETS).chain(protocol_common::fuzzing::TARGETS);
-    let protocols = protocols.chain(kafka::fuzzing::TARGETS).chain(server::fuzzing::TARGETS);
+    let protocols = protocols.chain(kafka::fuzzing::TARGETS).chain(postgresql::fuzzing::TARGETS);
+    let protocols = protocols.chain(server::fuzzing::TARGETS);
     let tables = lsm::fuzzing::TREE.into_iter().chain(lsm::fuzzing::ROWS).chain(lsm::fuzzing::WIRE);
     let storage = tables.chain(wal::fuzzing::TARGETS);
     let cluster = node::fuzzing::TARGETS.into_iter().chain(transport::fuzzing::TARGETS);

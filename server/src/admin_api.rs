@@ -11,14 +11,16 @@
 //! /nodes/ID/forget/discard-rows    removes the node from the cluster, even if rows are lost
 //! /keyspaces/NAME/accept-loss      lets clients read the ranges whose rows were lost
 //! /tables/ID/check/TOKEN    compares the replicas of the table for a few seconds, from the token on
+//! /sql/check                checks the rows, indexes and foreign keys of SQL on this node
 //! /etcd/restore/ID/STEP     executes a step of the restoration of etcd's keys, and returns the number of the next one
 //! ```
 //!
 //! If clients must log in, the commands need the permission ALTER on the cluster. The check of a table also needs
-//! SELECT on this table, and the restoration MODIFY on all keys. Otherwise anyone who can reach this listener can run
-//! them, just as anyone who can reach the client protocols can drop every table. But a malicious web page must not be
-//! able to send a command through the browser of an operator. Therefore a command needs the header [`ADMIN_HEADER`],
-//! which pages of other websites may not send. The crate `protocol-common` has the other rules against such pages.
+//! SELECT on this table, that of SQL on all its tables, and the restoration MODIFY on all keys. Otherwise anyone who can
+//! reach this listener can run them, just as anyone who can reach the client protocols can drop every table. But a
+//! malicious web page must not be able to send a command through the browser of an operator. Therefore a command needs
+//! the header [`ADMIN_HEADER`], which pages of other websites may not send.
+//! The crate `protocol-common` has the other rules against such pages.
 
 use std::sync::Arc;
 
@@ -27,6 +29,7 @@ use bytes::Bytes;
 use core_types::{Error, NodeId, TableId, Token};
 use etcd::RestoreStep;
 use node::AdminCommand;
+use postgresql::SqlChecker;
 
 use crate::{cluster_status::ClusterStatus, drain::ClientDrain, key_rotation::KeyRotation};
 
@@ -46,6 +49,8 @@ pub(crate) enum AdminRequest {
     RotateDataKey,
     /// Compares the replicas of a table for a few seconds, from this token on.
     CheckTable(TableId, Token),
+    /// Checks the rows, indexes and foreign keys of SQL.
+    CheckSql,
     /// Executes a step of the restoration of etcd's keys.
     RestoreEtcd(RestoreStep),
 }
@@ -59,6 +64,7 @@ pub(crate) fn parse_path(path: &str, body: &[u8]) -> Option<AdminRequest> {
         ["tables", id, "check", first] => {
             Some(AdminRequest::CheckTable(TableId(id.parse().ok()?), first.parse().ok()?))
         }
+        ["sql", "check"] => Some(AdminRequest::CheckSql),
         ["etcd", "restore", id, step] => {
             let (restoration, number) = (id.parse().ok()?, step.parse().ok()?);
             let part = Bytes::copy_from_slice(body);
@@ -94,6 +100,7 @@ impl AdminRequest {
         cluster_status: &ClusterStatus,
         clients: &ClientDrain,
         key_rotation: Option<&Arc<KeyRotation>>,
+        sql_checker: Option<&SqlChecker>,
     ) -> Result<String, Error> {
         let done = |()| "done\n".to_owned();
         match self {
@@ -112,6 +119,7 @@ impl AdminRequest {
             AdminRequest::CheckTable(table, first) => {
                 cluster_status.check_table(principal, table, first).await
             }
+            AdminRequest::CheckSql => cluster_status.check_sql(principal, sql_checker).await,
             AdminRequest::RestoreEtcd(step) => {
                 let next_step = etcd::restore(cluster_status.store(), principal, etcd::GROUP, step).await?;
                 Ok(format!("{next_step}\n"))

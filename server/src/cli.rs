@@ -25,7 +25,7 @@ pub(crate) use access_args::{
 pub(crate) use encryption_args::{ChangeKeyArgs, DataDirectoryArgs, EncryptionCommand};
 pub(crate) use etcd_args::{EtcdCommand, RestoreEtcdArgs};
 
-/// A distributed store for clients of Cassandra, ZooKeeper, etcd and Kafka.
+/// A distributed store for clients of Cassandra, ZooKeeper, etcd, Kafka and PostgreSQL.
 #[derive(Debug, Parser)]
 #[command(name = "holdfast", version, arg_required_else_help = true)]
 pub(crate) struct Cli {
@@ -177,6 +177,11 @@ pub(crate) enum CheckCommand {
     /// Exits with 0 if all replicas are equal, with 1 if some differ, and with 69 if a node does not answer. Rows that
     /// clients are writing at the same time may be reported as differences.
     Tables(CheckTablesArgs),
+    /// Check that the rows, indexes and foreign keys of all SQL databases agree, without changing them.
+    ///
+    /// The node reads its own copy at one point in time, so clients may go on writing. Exits with 0 if all is well, with
+    /// 1 if there are faults, and with 69 if the check is incomplete.
+    Sql(QueryArgs),
 }
 
 /// Arguments of `holdfast check tables`.
@@ -320,8 +325,8 @@ pub(crate) struct StartArgs {
     pub(crate) in_memory: bool,
     /// Address on which a protocol listens. This option can be given several times.
     ///
-    /// The protocols are `cql`, `zookeeper`, `etcd`, `kafka`, `http`, and `node` for communication between nodes.
-    /// Port 0 selects a free port. `PROTOCOL=off` disables a protocol.
+    /// The protocols are `cql`, `zookeeper`, `etcd`, `kafka`, `postgresql`, `http`, and `node` for communication
+    /// between nodes. Port 0 selects a free port. `PROTOCOL=off` disables a protocol.
     #[arg(long, value_name = "PROTOCOL=IP:PORT")]
     pub(crate) listen: Vec<ListenAddress>,
     /// Address at which clients or other nodes reach a protocol, if it differs from the listen address.

@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use api::{Action, Principal, Resource, Store};
 use core_types::{Error, NodeId, TableId, Token};
 use node::{AdminCommand, Node, NodeStatus, TableCheck, TableRepairStatus};
+use postgresql::SqlChecker;
 use runtime::Clock;
 use serde_json::{Value, json};
 
@@ -165,6 +166,26 @@ impl ClusterStatus {
             "lacking": lacking.collect::<Vec<Value>>(),
         });
         Ok(response.to_string() + "\n")
+    }
+
+    /// Checks the rows, indexes and foreign keys of SQL on this node. Returns the result as JSON.
+    pub(crate) async fn check_sql(
+        &self,
+        principal: &Principal,
+        checker: Option<&SqlChecker>,
+    ) -> Result<String, Error> {
+        let checker = checker.ok_or(Error::unsupported("this program was built without SQL"))?;
+        let tables = checker.check(self.store(), principal).await?.into_iter().map(|checked| {
+            json!({
+                "table": checked.name,
+                "rows": checked.rows,
+                "index_entries": checked.entries,
+                "references": checked.references,
+                "faults": checked.faults,
+                "first_faults": checked.examples,
+            })
+        });
+        Ok(json!({ "tables": tables.collect::<Vec<Value>>() }).to_string() + "\n")
     }
 
     /// Returns the cluster-wide settings as JSON.

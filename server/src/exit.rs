@@ -8,7 +8,7 @@ use runtime::DiskError;
 /// Reason for a non-zero exit code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ExitReason {
-    /// 1: `check tables` has found replicas that differ.
+    /// 1: `check tables` has found replicas that differ, or `check sql` has found faults.
     Different,
     /// 65: the data directory cannot be used, because it has another disk format, corruption, or files of another
     /// program. Also used if `verify` has found faults, or if a node has rejected a command.

@@ -60,6 +60,8 @@ pub(crate) struct HttpContext {
     pub(crate) clients: Arc<ClientDrain>,
     /// `None` if the files of the node are not encrypted.
     pub(crate) key_rotation: Option<Arc<KeyRotation>>,
+    /// `None` if the protocol of PostgreSQL is not installed.
+    pub(crate) sql_checker: Option<postgresql::SqlChecker>,
     /// Host names that clients may use for this node, besides `localhost`.
     pub(crate) host_names: Vec<String>,
     /// Random text in `listen.json`, which identifies this run of the node.
@@ -271,8 +273,8 @@ impl HttpContext {
         let authorizer = self.client_access.authenticator.authorizer();
         authorizer.check(principal, Permission::Alter, &ResourceName::Cluster)?;
         let is_recorded = match &command {
-            // The audit log contains changes. A check changes nothing, and consists of many requests.
-            AdminRequest::CheckTable(..) => false,
+            // The audit log contains changes. A check changes nothing, and may consist of many requests.
+            AdminRequest::CheckTable(..) | AdminRequest::CheckSql => false,
             // A restoration takes many requests, of which only the first is recorded.
             AdminRequest::RestoreEtcd(step) => step.number == 0,
             _ => true,
@@ -280,8 +282,10 @@ impl HttpContext {
         if let Some(audit_log) = self.client_access.audit_log.as_ref().filter(|_| is_recorded) {
             audit_log.record_command(principal, address, &format!("POST {path}"));
         }
-        let key_rotation = self.key_rotation.as_ref();
-        let body = command.execute(principal, &self.cluster_status, &self.clients, key_rotation).await?;
+        let (key_rotation, sql_checker) = (self.key_rotation.as_ref(), self.sql_checker.as_ref());
+        let body = command
+            .execute(principal, &self.cluster_status, &self.clients, key_rotation, sql_checker)
+            .await?;
         Ok(text(StatusCode::OK, body))
     }
 }

@@ -42,6 +42,7 @@ mod repair;
 mod settings;
 #[cfg(feature = "simulation")]
 pub mod simulated;
+mod sql_check;
 mod start;
 mod table_check;
 mod tls_settings;
@@ -79,6 +80,7 @@ pub fn main(protocols: &[&'static ProtocolSpec]) -> ExitCode {
         cli::Command::Revoke(options) => access_client::revoke(&options),
         cli::Command::Status(options) => admin_client::status(&options),
         cli::Command::Check(cli::CheckCommand::Tables(options)) => table_check::check_tables(&options),
+        cli::Command::Check(cli::CheckCommand::Sql(options)) => sql_check::check_sql(&options),
         cli::Command::Nodes(options) => http_client::nodes(&options),
         cli::Command::Groups(options) => http_client::groups(&options),
         cli::Command::Catalog(options) => http_client::catalog(&options),

@@ -56,10 +56,12 @@ pub(crate) async fn open_all(options: &StartArgs, has_peers: bool) -> Result<Vec
             continue;
         }
         let failed = |error| {
-            ExitError::new(
-                ExitReason::Address,
-                format!("the protocol {} cannot listen on {address}: {error}", protocol.name()),
-            )
+            let name = protocol.name();
+            let message = format!(
+                "the protocol {name} cannot listen on {address}: {error}\nChoose another address with \
+                 --listen {name}=IP:PORT, or disable the protocol with --listen {name}=off"
+            );
+            ExitError::new(ExitReason::Address, message)
         };
         let listener = runtime::net::listen(address).await.map_err(failed)?;
         let address = listener.local_addr().map_err(failed)?;

@@ -175,6 +175,11 @@ impl NodeClient {
         self.parse_json(&self.exchange("POST", path, body)?.body_for(self)?)
     }
 
+    /// Sends an admin command that may take longer than others, and returns its JSON response.
+    pub(crate) fn post_json_within(&self, path: &str, limit: Duration) -> Result<Value, ExitError> {
+        self.parse_json(&self.exchange_within("POST", path, &[], limit)?.body_for(self)?)
+    }
+
     /// Changes roles or permissions. Returns when all live nodes know the change.
     pub(crate) fn change_access(&self, request: &AccessRequest) -> Result<(), ExitError> {
         let body = serde_json::to_string(request).expect("texts can always be serialized");
@@ -191,9 +196,19 @@ impl NodeClient {
     }
 
     fn exchange(&self, method: &str, path: &str, body: &[u8]) -> Result<Response, ExitError> {
+        self.exchange_within(method, path, body, LIMIT)
+    }
+
+    fn exchange_within(
+        &self,
+        method: &str,
+        path: &str,
+        body: &[u8],
+        limit: Duration,
+    ) -> Result<Response, ExitError> {
         let runtime = runtime::task::runtime(1).map_err(system)?;
         let exchanged =
-            runtime.block_on(runtime::time::timeout(LIMIT, self.exchange_now(method, path, body)));
+            runtime.block_on(runtime::time::timeout(limit, self.exchange_now(method, path, body)));
         exchanged.ok_or_else(|| self.unanswered("no response in time"))?
     }
 

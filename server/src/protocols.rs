@@ -8,7 +8,7 @@ use protocol_common::ProtocolSpec;
 
 /// The client protocols of `holdfast`, in the order in which `holdfast start` lists them.
 pub static CLIENT_PROTOCOLS: &[&ProtocolSpec] =
-    &[&cql::PROTOCOL, &zookeeper::PROTOCOL, &etcd::PROTOCOL, &kafka::PROTOCOL];
+    &[&cql::PROTOCOL, &zookeeper::PROTOCOL, &etcd::PROTOCOL, &kafka::PROTOCOL, &postgresql::PROTOCOL];
 
 /// The client protocols of this process. They are global, because parsers of the command line take no context.
 static INSTALLED: OnceLock<Vec<&'static ProtocolSpec>> = OnceLock::new();
@@ -106,7 +106,7 @@ mod tests {
 
     #[test]
     fn groups_keep_their_ids() {
-        for (id, name) in (0..).zip(["catalog", "zookeeper", "etcd", "kafka"]) {
+        for (id, name) in (0..).zip(["catalog", "zookeeper", "etcd", "kafka", "sql"]) {
             assert_eq!(groups()[&GroupId(id)], name);
         }
     }

@@ -17,6 +17,7 @@ use std::{future::Future, net::SocketAddr, pin::pin, sync::Arc, time::Duration};
 use core_types::{GroupId, hex_digits};
 use metrics_exporter_prometheus::PrometheusHandle;
 use node::{BootstrapConfig, Node};
+use postgresql::SqlChecker;
 use protocol_common::{DataFolders, ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup};
 use runtime::{Clock, Disk, Entropy, Env};
 
@@ -169,6 +170,7 @@ pub(crate) struct NodeParts {
     peer_network: Option<Arc<PeerNetwork>>,
     /// Server of each client protocol, in the order of [`client_protocols`].
     servers: Vec<Arc<dyn ProtocolServer>>,
+    sql_checker: Option<SqlChecker>,
     http: protocol_common::ConnectionLimits,
     http_tls: protocol_common::TlsPolicy,
     /// Host names that clients may use for this node.
@@ -240,6 +242,7 @@ pub(crate) async fn prepare(
             folders: folders.clone(),
         })
     };
+    let sql_checker = component_settings.protocols.iter().find_map(|settings| SqlChecker::of(&**settings));
     let servers: Vec<_> = component_settings.protocols.into_iter().enumerate().map(create).collect();
     let state_machines = state_machines_of(&servers);
     let addresses = listeners::advertised_addresses(&open);
@@ -267,6 +270,7 @@ pub(crate) async fn prepare(
         env: Env { clock, entropy, disk },
         peer_network: peer_network.map(Arc::new),
         servers,
+        sql_checker,
         http: component_settings.http,
         http_tls,
         host_names,
@@ -333,6 +337,7 @@ pub(crate) async fn serve(
         cluster_status,
         clients: clients.clone(),
         key_rotation,
+        sql_checker: parts.sql_checker,
         host_names: parts.host_names,
         run: parts.run,
     });

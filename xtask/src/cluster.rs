@@ -127,6 +127,7 @@ impl Server {
             ("zookeeper", "off"),
             ("etcd", "off"),
             ("kafka", "off"),
+            ("postgresql", "off"),
             ("http", "127.0.0.1:0"),
             ("node", "127.0.0.1:0"),
         ];

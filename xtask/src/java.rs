@@ -12,7 +12,7 @@ use std::{
 use crate::run;
 
 /// Maven project with the Java clients: ZooKeeper's own shell with the libraries that it needs, Apache Curator, the
-/// driver for Apache Cassandra, and Kafka's clients. The driver uses their library for LZ4 too.
+/// drivers for Apache Cassandra and PostgreSQL, and Kafka's clients. Cassandra's driver uses their library for LZ4 too.
 const POM: &str = r#"<project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>it</groupId>
@@ -26,6 +26,7 @@ const POM: &str = r#"<project xmlns="http://maven.apache.org/POM/4.0.0">
     <dependency><groupId>org.xerial.snappy</groupId><artifactId>snappy-java</artifactId><version>1.1.10.5</version></dependency>
     <dependency><groupId>org.apache.cassandra</groupId><artifactId>java-driver-core</artifactId><version>4.19.0</version></dependency>
     <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka-clients</artifactId><version>4.3.1</version></dependency>
+    <dependency><groupId>org.postgresql</groupId><artifactId>postgresql</artifactId><version>42.7.15</version></dependency>
   </dependencies>
 </project>
 "#;

@@ -27,8 +27,9 @@ const USAGE: &str = "usage: cargo xtask test [fmt|clippy|tidy|unit|sim|it [FILTE
        cargo xtask diff zookeeper [--three] [--operations N] [--seed N] [--record]
        cargo xtask diff cql [--record FOLDER] [FILES]
        cargo xtask diff etcd [--operations N] [--seed N] [--record]
+       cargo xtask diff postgresql [--seeds N] [--seed N] [--record]
        cargo xtask suite cqlengine|python-driver|cqlsh|python-etcd3|etcd-client|etcd-auth|vitess|kafka-python
-                         [--source FOLDER] [--record]
+                         |sqlalchemy|tokio-postgres [--source FOLDER] [--record]
        cargo xtask application kubernetes|patroni [--nodes 3 | --etcd HOST:PORT]
        cargo xtask application zipkin [--nodes 3 | --cql HOST:PORT]
        cargo xtask sim [--seeds N | --hours N | --seed N [--explain] | --table]
@@ -41,9 +42,10 @@ java|node|go
         downloads the clients of the tests for the language and prints their folder
 bench   measures release builds of Holdfast next to its peers; see bench/README.md
 diff    sends the same requests to Holdfast and to its peer and compares the answers: random requests to Apache
-        ZooKeeper or etcd (--record keeps the answers for the tests), or CQL scripts to Apache Cassandra
-suite   runs the public tests of a client of Cassandra, etcd or Kafka, those of etcd for logins, or those of Vitess for locks,
-        from their Git repository or from a checkout in FOLDER; --record writes the list of the tests that do not pass
+        ZooKeeper, etcd or PostgreSQL (--record keeps the answers for the tests), or CQL scripts to Apache Cassandra
+suite   runs the public tests of a client of Cassandra, etcd, Kafka or PostgreSQL, those of etcd for logins, or those of
+        Vitess for locks, from their Git repository or from a checkout in FOLDER; --record writes the list of the tests
+        that do not pass
 application
         runs Kubernetes' API server or Patroni with Holdfast instead of etcd, or Zipkin with Holdfast instead of
         Cassandra, on one node or three; --etcd and --cql use another server
@@ -69,7 +71,7 @@ fn main() -> ExitCode {
             cargo.args(["run", "--release", "--package", "bench", "--bin", "bench-run", "--"]).args(rest);
             if run::succeeds(&mut cargo) { ExitCode::SUCCESS } else { ExitCode::FAILURE }
         }
-        ["diff", "zookeeper" | "cql" | "etcd", ..] => {
+        ["diff", "zookeeper" | "cql" | "etcd" | "postgresql", ..] => {
             let mut server = run::cargo(&root());
             server.args(["build", "--quiet", "--package", "server", "--bin", "holdfast"]);
             let mut cargo = run::cargo(&root());

@@ -24,6 +24,8 @@ const TABLE_LIMIT: Duration = Duration::from_secs(30 * 60);
 const SEED_SECONDS: &str = "90";
 /// Time for the random seeds of the simulator of servers in `cargo xtask test`, in seconds.
 const SERVER_SEED_SECONDS: &str = "30";
+/// Time for the random seeds with transactions in `cargo xtask test`, in seconds.
+const TRANSACTION_SEED_SECONDS: &str = "25";
 
 /// Arguments of `cargo build` for the simulators and for the tests that need simulated sockets. All of them are built
 /// with the same features, so that common dependencies are compiled only once.
@@ -66,6 +68,7 @@ pub(crate) fn test(root: &Path) -> TestCount {
     }
     for (name, args) in [
         ("simulator", &["--seconds", SEED_SECONDS][..]),
+        ("simulator", &["--transactions", "--seconds", TRANSACTION_SEED_SECONDS]),
         ("simulated-servers", &["--seconds", SERVER_SEED_SECONDS]),
         ("simulated-servers", &["--bugs"]),
     ] {

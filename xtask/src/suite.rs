@@ -1,4 +1,4 @@
-//! `cargo xtask suite`: runs the public tests of etcd, and of programs that use Cassandra, etcd or Kafka.
+//! `cargo xtask suite`: runs the public tests of etcd, and of programs that use Cassandra, etcd, Kafka or PostgreSQL.
 //!
 //! The tests come from their own repository and are not changed. The tests that do not pass must be exactly
 //! those in the list of the suite. The list also gives the reasons.
@@ -48,7 +48,8 @@ struct Suite {
 /// The program that runs the tests.
 enum Tests {
     Pytest(Pytest),
-    Cargo,
+    /// Has the arguments that select the test programs.
+    Cargo(&'static [&'static str]),
     /// These tests start their own servers.
     Go(GoTests),
 }
@@ -84,7 +85,7 @@ const ETCD_CLIENT: Suite = Suite {
     repository: "https://github.com/etcdv3/etcd-client",
     revision: "v0.19.0",
     folders: &["proto", "src", "tests"],
-    tests: Tests::Cargo,
+    tests: Tests::Cargo(&["--tests"]),
     protocol: ETCD,
     nodes: 1,
 };
@@ -139,7 +140,42 @@ const KAFKA_PYTHON: Suite = Suite {
     nodes: 1,
 };
 
-const SUITES: [Suite; 10] = [
+/// SQLAlchemy's tests for dialects, with psycopg 3.
+const SQLALCHEMY: Suite = Suite {
+    name: "sqlalchemy",
+    list: "sqlalchemy_not_passing.tsv",
+    repository: "https://github.com/sqlalchemy/sqlalchemy",
+    revision: "rel_2_0_59",
+    folders: &["lib", "test"],
+    tests: Tests::Pytest(Pytest { plugin: "sqlalchemy_suite_plugin", tests: "test/dialect" }),
+    protocol: ClientProtocol { name: "postgresql", port: 0, settings: &[] },
+    nodes: 1,
+};
+
+/// The tests of the Rust client `tokio-postgres`. They have no setting for the port. Cargo reads the manifests of all
+/// crates in the repository.
+const TOKIO_POSTGRES: Suite = Suite {
+    name: "tokio-postgres",
+    list: "tokio_postgres_not_passing.tsv",
+    repository: "https://github.com/rust-postgres/rust-postgres",
+    revision: "tokio-postgres-v0.7.13",
+    folders: &[
+        "codegen",
+        "postgres",
+        "postgres-derive",
+        "postgres-derive-test",
+        "postgres-native-tls",
+        "postgres-openssl",
+        "postgres-protocol",
+        "postgres-types",
+        "tokio-postgres",
+    ],
+    tests: Tests::Cargo(&["--package", "tokio-postgres", "--test", "test"]),
+    protocol: ClientProtocol { name: "postgresql", port: 5433, settings: &[] },
+    nodes: 1,
+};
+
+const SUITES: [Suite; 12] = [
     Suite {
         name: "cqlengine",
         list: "cqlengine_not_passing.tsv",
@@ -177,6 +213,8 @@ const SUITES: [Suite; 10] = [
     ETCD_AUTH,
     VITESS,
     KAFKA_PYTHON,
+    SQLALCHEMY,
+    TOKIO_POSTGRES,
 ];
 
 /// Runs the suites that `args` names, with the options in `args`.
@@ -226,9 +264,9 @@ impl Suite {
                 self.link_folders(&source, &folder)?;
                 pytest.run(root, &python::environment(root)?, &folder, &start()?)?
             }
-            Tests::Cargo => {
+            Tests::Cargo(programs) => {
                 let (protoc, _cluster) = (python::environment(root)?.with_file_name("protoc"), start()?);
-                crate_tests::run(root, &source, &protoc)?
+                crate_tests::run(root, &source, programs, &protoc)?
             }
             Tests::Go(go_tests) => go_tests.run(root, &source, &folder, &binary)?,
         };

@@ -289,10 +289,30 @@ impl Authenticator {
         entropy: &Entropy,
     ) -> Option<ScramExchange> {
         ScramExchange::begin(mechanism, message, entropy.bytes(), |name| {
-            let known =
-                self.role(name).and_then(|role| ScramVerifier::decode(role.verifiers.get(mechanism.kind())?));
-            known.unwrap_or_else(|| ScramVerifier::unmatched(mechanism, name, secret))
+            self.scram_verifier(mechanism, name, secret)
         })
+    }
+
+    /// Begins a login like [`Authenticator::begin_scram`], for a client that has sent its name earlier. The name in the
+    /// message is ignored.
+    pub fn begin_scram_as(
+        &self,
+        name: &str,
+        mechanism: ScramMechanism,
+        message: &[u8],
+        secret: &[u8],
+        entropy: &Entropy,
+    ) -> Option<ScramExchange> {
+        let verifier = |_: &str| self.scram_verifier(mechanism, name, secret);
+        let mut exchange = ScramExchange::begin(mechanism, message, entropy.bytes(), verifier)?;
+        name.clone_into(&mut exchange.name);
+        Some(exchange)
+    }
+
+    fn scram_verifier(&self, mechanism: ScramMechanism, name: &str, secret: &[u8]) -> ScramVerifier {
+        let known =
+            self.role(name).and_then(|role| ScramVerifier::decode(role.verifiers.get(mechanism.kind())?));
+        known.unwrap_or_else(|| ScramVerifier::unmatched(mechanism, name, secret))
     }
 
     /// Checks the last message of a SCRAM login. Returns the login, and the last message of the server.

@@ -180,6 +180,7 @@ impl ConnectionDriver<'_> {
             self.process_input(buffers)?;
         }
         if self.encryption.is_ended() {
+            self.handler.on_end_of_input();
             drain = Some(after(self.limits.drain_timeout_ms));
         }
         loop {
@@ -242,6 +243,7 @@ impl ConnectionDriver<'_> {
                             login.pending_login.use_memory(read);
                         }
                         if !is_open {
+                            self.handler.on_end_of_input();
                             drain = Some(after(self.limits.drain_timeout_ms));
                         }
                     }

@@ -55,6 +55,9 @@ pub trait ConnectionHandler: Send {
     /// [`ConnectionHandler::has_unread_requests`] then returns true.
     fn on_data(&mut self, input: &mut BytesMut) -> Result<(), CloseReason>;
 
+    /// Called when the client has closed its sending direction. No further bytes will arrive.
+    fn on_end_of_input(&mut self) {}
+
     /// Returns true once the client has logged in, or has completed the protocol's handshake if it need not log in. The
     /// connection is closed if this takes longer than [`crate::ConnectionLimits::login_timeout_ms`].
     fn is_established(&self) -> bool;

@@ -54,7 +54,7 @@ pub mod testing;
 mod tls_accept;
 mod tls_policy;
 
-pub use crate::tls_policy::TlsPolicy;
+pub use crate::tls_policy::{TlsPolicy, TlsUpgrade};
 pub use authenticator::{Authenticator, ClientOrigin, LoginRefused};
 pub use connection_quota::ConnectionQuota;
 pub use counters::request_counter;
@@ -70,6 +70,6 @@ pub use outbox::{Outbox, Sealer};
 pub use protocol::{
     DataFolders, NodeLimits, ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup, ProtocolSpec,
 };
-pub use serve::{serve, serve_http};
+pub use serve::{serve, serve_http, serve_with_tls_upgrade};
 pub use settings_section::{SettingsSection, any_value, within};
 pub use shutdown::{Shutdown, ShutdownTrigger, shutdown};

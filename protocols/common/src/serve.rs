@@ -7,13 +7,14 @@ use tokio::sync::Semaphore;
 
 use crate::{
     ConnectionContext, ConnectionHandler, ConnectionLimits, MemoryBudget, Outbox, Shutdown, TlsPolicy,
+    TlsUpgrade,
     connection::{ConnectionDriver, DisconnectReason, Encryption},
     connection_quota::{ConnectionPermit, LoginDeadline, PendingLogin},
     counters::ConnectionMetrics,
     http_server::{HttpService, run_http_connection},
     listener_context::ListenerContext,
     outbox::DirectWriter,
-    tls_accept::{AcceptedClient, accept_tls},
+    tls_accept::{AcceptedClient, Application, accept_tls},
 };
 
 /// Delay before the next attempt after the server has failed to accept a connection. The usual reason is that the
@@ -34,7 +35,24 @@ pub async fn serve(
     shutdown: Shutdown,
     make: impl Fn(ConnectionContext) -> Box<dyn ConnectionHandler> + Send + Sync + 'static,
 ) {
-    accept_connections(protocol, listener, limits, tls, shutdown, Server::Messages(Box::new(make))).await;
+    accept_connections(protocol, listener, limits, tls, shutdown, Server::Messages(Box::new(make), None))
+        .await;
+}
+
+/// Serves connections like [`serve`], for a protocol whose clients may ask for TLS in plaintext. If `tls` is off, the
+/// handler gets these requests. If TLS is required, the handler must reject the plaintext clients itself
+/// ([`ConnectionContext::is_encrypted`]), and can tell them the reason.
+pub async fn serve_with_tls_upgrade(
+    protocol: &'static str,
+    listener: runtime::net::Listener,
+    limits: ConnectionLimits,
+    tls: TlsPolicy,
+    upgrade: &'static TlsUpgrade,
+    shutdown: Shutdown,
+    make: impl Fn(ConnectionContext) -> Box<dyn ConnectionHandler> + Send + Sync + 'static,
+) {
+    let server = Server::Messages(Box::new(make), Some(upgrade));
+    accept_connections(protocol, listener, limits, tls, shutdown, server).await;
 }
 
 /// Accepts connections on `listener` and lets `service` answer their requests until `shutdown`. The parameters and the
@@ -53,7 +71,10 @@ pub async fn serve_http(
 /// Defines how the connections of a listener are served.
 enum Server {
     /// A protocol with its own messages. The function creates the handler of each connection.
-    Messages(Box<dyn Fn(ConnectionContext) -> Box<dyn ConnectionHandler> + Send + Sync>),
+    Messages(
+        Box<dyn Fn(ConnectionContext) -> Box<dyn ConnectionHandler> + Send + Sync>,
+        Option<&'static TlsUpgrade>,
+    ),
     /// A service that answers requests of HTTP.
     Http(Arc<dyn HttpService>),
 }
@@ -176,7 +197,7 @@ impl Acceptor {
         let mut login = Box::new(LoginDeadline::new(pending_login, self.context.limits.login_timeout_ms));
         let client = self.detect_encryption(&mut stream, &mut login, &mut shutdown).await?;
         let make = match &self.server {
-            Server::Messages(make) => make,
+            Server::Messages(make, _) => make,
             Server::Http(service) => {
                 let run = run_http_connection(&self.context, service, stream, peer, client, login, shutdown);
                 // Boxed, because the tasks of other protocols would otherwise reserve memory for the state of HTTP.
@@ -224,12 +245,16 @@ impl Acceptor {
             TlsPolicy::Optional(certificates) => (certificates, true),
             TlsPolicy::Required(certificates) => (certificates, false),
         };
+        let application = match self.server {
+            Server::Messages(_, upgrade) => Application::Messages(upgrade),
+            Server::Http(_) => Application::Http,
+        };
         // Boxed, because every connection's task would otherwise reserve memory for the state of the TLS handshake.
         let accepting = Box::pin(accept_tls(
             stream,
             certificates,
             accepts_plaintext,
-            matches!(self.server, Server::Http(_)),
+            application,
             &self.handshake_permits,
             &self.context.metrics,
         ));

@@ -8,8 +8,10 @@
 //! the limit for connections. Clients that never finish their TLS handshake cannot occupy all connections, so plaintext
 //! clients can still connect.
 
+use std::sync::Arc;
+
 use ::tls::{Certificates, ServerChannel};
-use bytes::{Bytes, BytesMut};
+use bytes::{Buf, Bytes, BytesMut};
 use runtime::net::Stream;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -19,7 +21,7 @@ use tokio::{
 use crate::{
     connection::{DisconnectReason, Encryption, READ_MIN, lingering_close},
     counters::ConnectionMetrics,
-    tls_policy::HANDSHAKE_RECORD,
+    tls_policy::{HANDSHAKE_RECORD, TlsUpgrade},
 };
 
 /// A new client that uses plaintext, or that has completed the TLS handshake.
@@ -38,14 +40,23 @@ impl AcceptedClient {
     }
 }
 
+/// The messages of a listener, as far as they matter for TLS.
+#[derive(Clone, Copy)]
+pub(crate) enum Application {
+    /// A protocol with its own messages, whose clients may ask for TLS in plaintext if it has an upgrade.
+    Messages(Option<&'static TlsUpgrade>),
+    /// HTTP, whose version the client may negotiate.
+    Http,
+}
+
 /// Detects from the client's first bytes whether the client uses TLS, and completes the TLS handshake if so. A
-/// plaintext client is disconnected unless `accepts_plaintext` is true. `is_http` says whether the server speaks HTTP,
-/// whose version the client may negotiate. `handshakes` has one permit for each simultaneous TLS handshake.
+/// plaintext client is disconnected unless `accepts_plaintext` is true, or the protocol has a [`TlsUpgrade`].
+/// `handshakes` has one permit for each simultaneous TLS handshake.
 pub(crate) async fn accept_tls(
     stream: &mut Stream,
     certificates: &Certificates,
     accepts_plaintext: bool,
-    is_http: bool,
+    application: Application,
     handshakes: &Semaphore,
     metrics: &ConnectionMetrics,
 ) -> Result<AcceptedClient, DisconnectReason> {
@@ -56,15 +67,27 @@ pub(crate) async fn accept_tls(
         return Err(DisconnectReason::Graceful);
     }
     if first.first() != Some(&HANDSHAKE_RECORD) {
-        return if accepts_plaintext {
-            Ok(AcceptedClient::plaintext(first))
-        } else {
-            Err(DisconnectReason::ClosedByServer("not TLS"))
-        };
+        match application {
+            Application::Messages(Some(upgrade)) => {
+                if !negotiate(stream, &mut first, upgrade, metrics).await? {
+                    return Ok(AcceptedClient::plaintext(first));
+                }
+            }
+            _ if accepts_plaintext => return Ok(AcceptedClient::plaintext(first)),
+            _ => return Err(DisconnectReason::ClosedByServer("not TLS")),
+        }
     }
     let _permit =
         handshakes.try_acquire().map_err(|_| DisconnectReason::ClosedByServer("too many TLS handshakes"))?;
-    let config = if is_http { certificates.http_server_config() } else { certificates.server_config() };
+    let config = match application {
+        Application::Http => certificates.http_server_config(),
+        Application::Messages(None) => certificates.server_config(),
+        Application::Messages(Some(upgrade)) => {
+            let mut config = Arc::unwrap_or_clone(certificates.server_config());
+            config.alpn_protocols = vec![upgrade.alpn_name.to_vec()];
+            Arc::new(config)
+        }
+    };
     let mut channel = Box::new(ServerChannel::new(config, first)?);
     let mut input = BytesMut::new();
     loop {
@@ -94,6 +117,33 @@ pub(crate) async fn accept_tls(
     }
     let certificate = channel.peer_certificate();
     Ok(AcceptedClient { encryption: Encryption::Tls(channel), first: input, certificate })
+}
+
+/// Answers the requests for encryption at the front of `first`, and removes them. Returns true if TLS begins. The
+/// remaining bytes then belong to the handshake, so that nobody can put plaintext before the encrypted messages.
+async fn negotiate(
+    stream: &mut Stream,
+    first: &mut BytesMut,
+    upgrade: &TlsUpgrade,
+    metrics: &ConnectionMetrics,
+) -> Result<bool, DisconnectReason> {
+    let mut is_requested = false;
+    for (request, answer) in [(upgrade.other_request, upgrade.refusal), (upgrade.request, upgrade.acceptance)]
+    {
+        while first.len() < request.len() && request.starts_with(first) {
+            if read(stream, first, metrics).await? == 0 {
+                return Err(DisconnectReason::Graceful);
+            }
+        }
+        is_requested = first.starts_with(request);
+        if is_requested {
+            first.advance(request.len());
+            stream.write_all(answer).await?;
+            metrics.sent.increment(answer.len() as u64);
+            metrics.writes.increment(1);
+        }
+    }
+    Ok(is_requested)
 }
 
 async fn read(

@@ -1,21 +1,23 @@
-//! Compares Holdfast's responses with those of Apache ZooKeeper, Apache Cassandra or etcd: `cargo xtask diff`. See
-//! [`zookeeper_diff`], [`cql_diff`] and [`etcd_diff`].
+//! Compares Holdfast's responses with those of Apache ZooKeeper, Apache Cassandra, etcd or PostgreSQL:
+//! `cargo xtask diff`. See [`zookeeper_diff`], [`cql_diff`], [`etcd_diff`] and [`postgresql_diff`].
 //!
 //! The program starts the server `holdfast` in its own folder.
 
 mod cql_diff;
 mod etcd_diff;
+mod postgresql_diff;
 mod zookeeper_diff;
 
 use std::process::ExitCode;
 
 use bench::{BenchResult, paths};
 
-use crate::{cql_diff::CqlDiffOptions, zookeeper_diff::DiffOptions};
+use crate::{cql_diff::CqlDiffOptions, postgresql_diff::PostgresqlDiffOptions, zookeeper_diff::DiffOptions};
 
 const USAGE: &str = "usage: cargo xtask diff zookeeper [--operations N] [--seed N] [--no-shrink] [--three] [--record]
        cargo xtask diff cql [--record FOLDER] [FILES]
        cargo xtask diff etcd [--operations N] [--seed N] [--no-shrink] [--record]
+       cargo xtask diff postgresql [--seeds N] [--seed N] [--record]
 
 diff zookeeper sends random requests to Holdfast and to Apache ZooKeeper until N of them (default 100000) are compared,
 and prints the differences.
@@ -35,7 +37,13 @@ the differences. Go builds etcd, unless the environment variable HOLDFAST_ETCD c
 
   --no-shrink  do not reduce a program with a difference, which takes minutes
   --record     write etcd's answers to 6000 operations to a file in protocols/etcd/tests/golden, which the tests
-               replay";
+               replay
+
+diff postgresql executes N random programs (default 50) of about 200 statements on Holdfast and on the PostgreSQL 15 of
+this machine, and prints the differences.
+
+  --record     write PostgreSQL's answers into the scripts in sql/engine/tests/golden, which the tests replay; the
+               script random.sql gets the first programs";
 
 const ZOOKEEPER_RECORDING: &str = "protocols/zookeeper/tests/golden/zookeeper-3.9.5.peer.zst";
 const ETCD_RECORDING: &str = "protocols/etcd/tests/golden/etcd-3.7.3.json.zst";
@@ -60,6 +68,7 @@ enum Comparison {
     ZooKeeper { options: DiffOptions, three: bool, records: bool },
     Cql(CqlDiffOptions),
     Etcd { options: DiffOptions, records: bool },
+    Postgresql { options: PostgresqlDiffOptions, records: bool },
 }
 
 fn run() -> BenchResult<bool> {
@@ -68,6 +77,7 @@ fn run() -> BenchResult<bool> {
         Some("zookeeper") => parse_zookeeper(args)?,
         Some("cql") => parse_cql(args)?,
         Some("etcd") => parse_etcd(args)?,
+        Some("postgresql") => parse_postgresql(args)?,
         _ => return Err(USAGE.into()),
     };
     bench::run_until_stopped(act(comparison))
@@ -120,6 +130,20 @@ fn parse_cql(mut args: impl Iterator<Item = String>) -> BenchResult<Comparison> 
     Ok(Comparison::Cql(options))
 }
 
+fn parse_postgresql(mut args: impl Iterator<Item = String>) -> BenchResult<Comparison> {
+    let (mut options, mut records) = (PostgresqlDiffOptions { first_seed: 1, seeds: 50 }, false);
+    while let Some(arg) = args.next() {
+        let mut number = || args.next().and_then(|word| word.parse::<u64>().ok()).ok_or(USAGE);
+        match arg.as_str() {
+            "--seed" => options.first_seed = number()?,
+            "--seeds" => options.seeds = number()? as usize,
+            "--record" => records = true,
+            _ => return Err(USAGE.into()),
+        }
+    }
+    Ok(Comparison::Postgresql { options, records })
+}
+
 /// Runs a comparison. Returns true if the comparison finds no new difference.
 async fn act(comparison: Comparison) -> BenchResult<bool> {
     match comparison {
@@ -135,6 +159,10 @@ async fn act(comparison: Comparison) -> BenchResult<bool> {
             let answers = etcd_diff::record(options.seed).await?;
             write_recording(ETCD_RECORDING, &serde_json::to_string_pretty(&answers)?)?;
             Ok(true)
+        }
+        Comparison::Postgresql { options, records: false } => Ok(postgresql_diff::run(options).await? == 0),
+        Comparison::Postgresql { options, records: true } => {
+            postgresql_diff::record(options.first_seed).await.map(|()| true)
         }
     }
 }

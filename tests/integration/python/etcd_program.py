@@ -54,6 +54,7 @@ def start(options):
         "--listen=http=127.0.0.1:0",
         "--listen=cql=off",
         "--listen=kafka=off",
+        "--listen=postgresql=off",
         "--listen=zookeeper=off",
     ]
     if options.cert_file:

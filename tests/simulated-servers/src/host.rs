@@ -174,7 +174,8 @@ impl Host {
     /// Returns the server's command line.
     fn arguments(&self) -> Vec<String> {
         let own = self.address();
-        let mut line = "start --insecure --listen cql=off --listen kafka=off --listen http=off \
+        let mut line = "start --insecure --listen cql=off --listen kafka=off --listen postgresql=off \
+                        --listen http=off \
                         --set node.certificate=node.pem --set node.key=node.key --set node.ca=ca.pem"
             .to_owned();
         line += &format!(" --listen node={own}:7071 --set cluster.zone=z{own}");

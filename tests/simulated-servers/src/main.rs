@@ -131,7 +131,7 @@ fn bugs(args: Args) -> bool {
     for bug in ProtocolBug::ALL {
         all_found &= find(bug.to_string(), &|plan| plan.inject(bug));
     }
-    for bug in simulator::Bug::ALL.iter().filter(|_| args.cores) {
+    for bug in simulator::Bug::ALL.iter().filter(|bug| args.cores && bug.as_injected_bug().is_some()) {
         find(bug.to_string(), &|plan| plan.bug = Some(*bug));
     }
     all_found

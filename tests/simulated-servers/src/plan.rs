@@ -209,7 +209,7 @@ impl ServerScenario {
         if self.protocol == ClientProtocol::Etcd {
             groups.retained_entries = RETAINED_ENTRIES;
         }
-        let injected_bug = self.bug.map(Bug::as_injected_bug);
+        let injected_bug = self.bug.and_then(Bug::as_injected_bug);
         *node = node::Settings { groups, log, log_retained_bytes, tree, injected_bug, ..node.clone() };
         match self.protocol_bug {
             Some(ProtocolBug::ZooKeeper(bug)) => zookeeper.injected_bug = Some(bug),

@@ -48,10 +48,20 @@ pub struct BatchOptions {
     pub nodes: u64,
     /// True if the seeds without a topic are skipped.
     pub only_topics: bool,
+    /// True if the clients of all seeds run transactions.
+    pub has_transactions: bool,
     /// Number of failures after which no more seeds are started.
     pub failures_max: usize,
     /// The bug that is injected into all nodes.
     pub bug: Option<Bug>,
+}
+
+impl BatchOptions {
+    /// Returns the scenario of `seed`.
+    pub fn scenario(&self, seed: u64) -> Scenario {
+        let scenario = Scenario::of(seed, self.nodes);
+        if self.has_transactions { scenario.with_transactions() } else { scenario }
+    }
 }
 
 /// Runs seeds until too many of them have failed, or until `more` returns false. `more` receives the number of seeds
@@ -61,7 +71,7 @@ pub struct BatchOptions {
 /// If a thread cannot be started.
 pub fn run_many(
     batch_options: BatchOptions,
-    more: Arc<dyn Fn(u64, &Totals) -> bool + Send + Sync>,
+    more: Arc<impl Fn(u64, &Totals) -> bool + Send + Sync + 'static>,
 ) -> io::Result<Totals> {
     let next = Arc::new(AtomicU64::new(0));
     let totals = Arc::new(Mutex::new(Totals::default()));
@@ -76,7 +86,7 @@ pub fn run_many(
                     break;
                 }
                 drop(so_far);
-                let plan = Scenario::of(batch_options.first + nth, batch_options.nodes);
+                let plan = batch_options.scenario(batch_options.first + nth);
                 if batch_options.only_topics && !plan.workload.has_topics() {
                     continue;
                 }

@@ -70,6 +70,21 @@ probes! {
     PartitionMoved = "a partition moved to one of the first nodes while clients used it",
     PartitionsLeftNode = "a node left the cluster after it had given its partitions to others",
     RowsJudgedTwice = "a history of conditional writes was short enough for the second checker",
+    Committed = "a transaction committed changes",
+    Conflict = "a transaction failed with a conflict",
+    Deadlock = "a transaction was the victim of a deadlock",
+    SnapshotTooOld = "garbage collection passed the snapshot of a transaction",
+    StatementRepeated = "a statement ran again on a newer snapshot",
+    TableLoaded = "a transaction created a table that does not fit into one log record",
+    UnknownCommitTookEffect = "a commit with unknown outcome took effect",
+    CommittedAfterSnapshot = "a transaction committed on a node that had received a Raft snapshot",
+}
+
+impl CoveragePoint {
+    /// Returns true if only runs with transactions reach this point. Such points are the last ones in the list.
+    pub fn is_about_transactions(self) -> bool {
+        self >= CoveragePoint::Committed
+    }
 }
 
 /// Counts how often each coverage point was reached.

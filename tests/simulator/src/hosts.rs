@@ -135,6 +135,11 @@ impl<N> Host<N> {
     pub(crate) fn start_number(&self) -> u64 {
         self.start
     }
+
+    /// Returns true if the disk has injected a fault since this process started.
+    pub(crate) fn has_disk_failed(&self) -> bool {
+        self.sim.fault_count() > self.injected
+    }
 }
 
 impl<N: SimulatedNode> Simulation<N> {
@@ -174,7 +179,7 @@ impl<N: SimulatedNode> Simulation<N> {
         let id = self.hosts[host].id;
         let result = N::start(node_setup);
         let host_state = &mut self.hosts[host];
-        let had_fault = host_state.sim.fault_count() > host_state.injected;
+        let had_fault = host_state.has_disk_failed();
         match result {
             Ok(node) if !had_fault => {
                 let start = node.start_number();
@@ -186,6 +191,7 @@ impl<N: SimulatedNode> Simulation<N> {
                     format!("node {id} starts, incarnation {start}")
                 });
                 self.after(TICK_US, Event::Tick { host, life });
+                self.start_tasks(host);
                 self.schedule_event_loop(host);
                 for other in (0..self.hosts.len()).filter(|other| *other != host) {
                     self.within(REDIAL_US, Event::Dial { from: host, to: other, again: false });
@@ -230,6 +236,13 @@ impl<N: SimulatedNode> Simulation<N> {
         };
         host_state.clock = Clock::simulated(host_state.clock.wall_micros());
         host_state.shared_registers = SharedRegisters::default();
+        let machine = if self.plan.workload.has_transactions() {
+            self.create_kv_machine(host)
+        } else {
+            let (id, registers) = (host_state.id, host_state.shared_registers.clone());
+            Box::new(RegisterStateMachine::new(id, registers, self.safety_checker.clone()))
+        };
+        let host_state = &self.hosts[host];
         NodeSetup {
             node: NodeId(host_state.id),
             founders,
@@ -242,11 +255,7 @@ impl<N: SimulatedNode> Simulation<N> {
             env: Env { clock: host_state.clock.clone(), entropy, disk: host_state.disk.clone() },
             settings: self.plan.settings(),
             link: self.simulated_transport.link(host_state.id),
-            machine: Box::new(RegisterStateMachine::new(
-                host_state.id,
-                host_state.shared_registers.clone(),
-                self.safety_checker.clone(),
-            )),
+            machine,
             bug: self.bug,
         }
     }
@@ -262,6 +271,7 @@ impl<N: SimulatedNode> Simulation<N> {
     /// Ends the process of a host, by a kill or by a power cut.
     pub(crate) fn crash(&mut self, host: usize, crash_kind: CrashKind) {
         self.touch(host);
+        self.transactions.on_crash(host);
         let host_state = &mut self.hosts[host];
         host_state.life += 1;
         host_state.receiver = None;
@@ -421,7 +431,7 @@ impl<N: SimulatedNode> Simulation<N> {
         let host_state = &mut self.hosts[host];
         let Some(node) = &mut host_state.node else { return false };
         let result = step(node);
-        let had_fault = host_state.sim.fault_count() > host_state.injected;
+        let had_fault = host_state.has_disk_failed();
         let cut = host_state.cut_armed && had_fault;
         let (id, ops) = (host_state.id, host_state.sim.change_count());
         self.trace.note(self.now_us, what, &[id, ops], String::new);

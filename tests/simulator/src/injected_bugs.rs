@@ -6,6 +6,7 @@
 
 use std::fmt;
 
+use kv::InjectedKvBug;
 use node::InjectedBug;
 
 use crate::plan::{FaultKind, LimitProfile, MOVING_STORM_US, Scenario, Workload};
@@ -58,6 +59,9 @@ bugs! {
     TombstonesPurgedEarly = "compaction removes tombstones that a follower of the partition lacks",
     ProducersNotFetched = "a follower of a partition fetches batches without the state of their producers",
     MoveFinishedEarly = "the former nodes of a partition delete it before the new ones are members",
+    LocksTrusted = "replicas do not check the keys that a transaction writes, as if locks were never lost",
+    WindowLost = "a replica has an empty conflict window after a restart or a Raft snapshot",
+    OutcomeForgotten = "a commit whose answer was lost is reported as failed, although it took effect",
 }
 
 /// Bugs that random seeds hardly ever find, because several rare events must happen in a certain order. Each bug has a
@@ -174,8 +178,17 @@ impl Bug {
             Bug::TombstonesPurgedEarly => (3, &[Isolate, Kill]),
             Bug::ProducersNotFetched => (3, &[Isolate, Kill]),
             Bug::MoveFinishedEarly => (5, &[Members]),
+            Bug::LocksTrusted => (3, &[Transfer]),
+            Bug::WindowLost => (3, &[Kill, PowerCut]),
+            Bug::OutcomeForgotten => (3, &[Isolate, Loss, Transfer]),
         };
         let random = Scenario::of(seed, nodes);
+        if self.as_injected_kv_bug().is_some() {
+            let (faults, limits) = (faults.iter().copied().collect(), LimitProfile::Tiny);
+            let busy =
+                Scenario { faults, limits, clients: 8, think_us: 5_000, window_changes: 1_000, ..random };
+            return busy.with_transactions();
+        }
         if self.is_about_topics() {
             let (faults, limits) = (faults.iter().copied().collect(), LimitProfile::Tiny);
             let busy =
@@ -235,8 +248,8 @@ impl Bug {
     }
 
     /// Returns the bug that the crate `node` must inject.
-    pub fn as_injected_bug(self) -> InjectedBug {
-        match self {
+    pub fn as_injected_bug(self) -> Option<InjectedBug> {
+        Some(match self {
             Bug::VoteNotPersisted => InjectedBug::VoteNotPersisted,
             Bug::AckBeforeFsync => InjectedBug::AckBeforeFsync,
             Bug::LeaderCountsItselfEarly => InjectedBug::LeaderCountsEarly,
@@ -263,6 +276,17 @@ impl Bug {
             Bug::TombstonesPurgedEarly => InjectedBug::TombstonesPurgedEarly,
             Bug::ProducersNotFetched => InjectedBug::ProducersNotFetched,
             Bug::MoveFinishedEarly => InjectedBug::MoveFinishedEarly,
+            Bug::LocksTrusted | Bug::WindowLost | Bug::OutcomeForgotten => return None,
+        })
+    }
+
+    /// Returns the bug that the crate `kv` must inject. Only clients with transactions can notice such a bug.
+    pub fn as_injected_kv_bug(self) -> Option<InjectedKvBug> {
+        match self {
+            Bug::LocksTrusted => Some(InjectedKvBug::TrustLocks),
+            Bug::WindowLost => Some(InjectedKvBug::LoseWindow),
+            Bug::OutcomeForgotten => Some(InjectedKvBug::ForgetOutcome),
+            _ => None,
         }
     }
 }

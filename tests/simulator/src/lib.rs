@@ -48,6 +48,7 @@ mod simulated_node;
 mod tests;
 mod topics;
 mod trace;
+mod transactions;
 
 pub use batch::{BatchOptions, Totals, run_many};
 pub use coverage::{Coverage, CoveragePoint};

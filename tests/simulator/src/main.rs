@@ -5,12 +5,12 @@ use std::{process::ExitCode, sync::Arc, time::Duration};
 
 use runtime::Clock;
 use simulator::{
-    BUGS_WITH_OWN_TEST, BatchOptions, Bug, Options, Scenario, Totals, run, run_many, silence_panics,
+    BUGS_WITH_OWN_TEST, BatchOptions, Bug, CoveragePoint, Options, Totals, run, run_many, silence_panics,
 };
 
 const USAGE: &str =
-    "usage: simulator [--seeds N [--seconds N] | --hours N] [--first N] [--nodes N] [--topics]
-       simulator --seed N [--explain] [--nodes N]
+    "usage: simulator [--seeds N [--seconds N] | --hours N] [--first N] [--nodes N] [--topics | --transactions]
+       simulator --seed N [--explain] [--nodes N] [--transactions]
        simulator --bugs [--directed] [--seeds N]
 
 --seeds N    runs N seeds (default: 2000); fails if a seed fails or a coverage point was never reached
@@ -19,6 +19,7 @@ const USAGE: &str =
 --first N    starts with seed N (default: 0)
 --nodes N    sets the number of nodes (default: the seed decides)
 --topics     skips the seeds whose clients use no topic; with --directed, the bugs of others
+--transactions  lets the clients of all seeds run transactions; with --directed, skips the bugs of others
 --seed N     runs one seed twice; --explain prints what happens
 --bugs       injects each bug and prints how many seeds it takes to find it; fails if a bug is not found
 --directed   with --bugs: runs the scenario of each bug instead, and prints how many of the seeds find it";
@@ -37,8 +38,21 @@ struct Args {
     seed: Option<u64>,
     explain: bool,
     only_topics: bool,
+    has_transactions: bool,
     bugs: bool,
     directed: bool,
+}
+
+impl Args {
+    fn batch_options(&self) -> BatchOptions {
+        let Args { first, nodes, only_topics, has_transactions, .. } = *self;
+        BatchOptions { first, nodes, only_topics, has_transactions, failures_max: FAILURES_MAX, bug: None }
+    }
+}
+
+/// Returns the coverage points that runs with transactions, or the other runs, have not reached.
+fn unreached(totals: &Totals, has_transactions: bool) -> impl Iterator<Item = CoveragePoint> {
+    totals.probes.unreached().filter(move |point| point.is_about_transactions() == has_transactions)
 }
 
 fn main() -> ExitCode {
@@ -66,6 +80,7 @@ fn parse(args: impl Iterator<Item = String>) -> Option<Args> {
         seed: None,
         explain: false,
         only_topics: false,
+        has_transactions: false,
         bugs: false,
         directed: false,
     };
@@ -77,6 +92,10 @@ fn parse(args: impl Iterator<Item = String>) -> Option<Args> {
         }
         if flag == "--topics" {
             parsed.only_topics = true;
+            continue;
+        }
+        if flag == "--transactions" {
+            parsed.has_transactions = true;
             continue;
         }
         if flag == "--bugs" {
@@ -107,7 +126,7 @@ fn parse(args: impl Iterator<Item = String>) -> Option<Args> {
 
 /// Runs one seed twice, and prints the result.
 fn run_one(seed: u64, args: &Args) -> bool {
-    let plan = Scenario::of(seed, args.nodes);
+    let plan = args.batch_options().scenario(seed);
     println!("{plan}");
     let report = run(&plan, Options { explain: args.explain, ..Options::default() });
     report.story.iter().for_each(|line| println!("{line}"));
@@ -134,25 +153,18 @@ fn run_batch(args: &Args) -> bool {
     let clock = Clock::real();
     let started = clock.time_since_boot();
     let (timer, hours, seconds, seeds) = (clock.clone(), args.hours, args.seconds, args.seeds);
+    let has_transactions = args.has_transactions;
     let more = Arc::new(move |nth, so_far: &Totals| {
         let elapsed = timer.time_since_boot() - started;
         match hours {
             Some(hours) => elapsed < Duration::from_secs_f64(3_600.0 * hours),
             None => {
-                nth < seeds && (elapsed.as_secs() < seconds || so_far.probes.unreached().next().is_some())
+                nth < seeds
+                    && (elapsed.as_secs() < seconds || unreached(so_far, has_transactions).next().is_some())
             }
         }
     });
-    let totals = match run_many(
-        BatchOptions {
-            first: args.first,
-            nodes: args.nodes,
-            only_topics: args.only_topics,
-            failures_max: FAILURES_MAX,
-            bug: None,
-        },
-        more,
-    ) {
+    let totals = match run_many(args.batch_options(), more) {
         Ok(totals) => totals,
         Err(error) => {
             eprintln!("simulator: {error}");
@@ -173,7 +185,7 @@ fn run_batch(args: &Args) -> bool {
     for (seed, violation) in &totals.failed {
         println!("VIOLATION in seed {seed}: {violation}");
     }
-    let unreached: Vec<_> = totals.probes.unreached().filter(|_| !args.only_topics).collect();
+    let unreached: Vec<_> = unreached(&totals, has_transactions).filter(|_| !args.only_topics).collect();
     for point in &unreached {
         println!("COVERAGE POINT NEVER REACHED: {}", point.text());
     }
@@ -184,7 +196,8 @@ fn run_batch(args: &Args) -> bool {
 /// bugs were found.
 fn directed_bugs(args: &Args) -> bool {
     let mut all_found = true;
-    for bug in Bug::ALL.iter().filter(|bug| !args.only_topics || bug.is_about_topics()) {
+    let bugs = Bug::ALL.iter().filter(|bug| !args.only_topics || bug.is_about_topics());
+    for bug in bugs.filter(|bug| !args.has_transactions || bug.as_injected_kv_bug().is_some()) {
         let finds = |seed: &u64| {
             let with_bug = Options { bug: Some(*bug), ..Options::default() };
             run(&bug.scenario(*seed), with_bug).violation.is_some()
@@ -236,15 +249,15 @@ fn find(bug: Bug, args: &Args) -> std::io::Result<Option<(u64, String)>> {
     let mut first = args.first;
     while first < end {
         let batch_options = BatchOptions {
-            only_topics: args.only_topics,
             first,
-            nodes: args.nodes,
+            has_transactions: bug.as_injected_kv_bug().is_some(),
             failures_max: 1,
             bug: Some(bug),
+            ..args.batch_options()
         };
         let totals = run_many(batch_options, Arc::new(move |nth, _: &Totals| first + nth < end))?;
         let Some((seed, violation)) = totals.failed.into_iter().next() else { break };
-        if run(&Scenario::of(seed, args.nodes), Options::default()).violation.is_none() {
+        if run(&batch_options.scenario(seed), Options::default()).violation.is_none() {
             return Ok(Some((seed, violation)));
         }
         first = seed + 1;

@@ -136,6 +136,8 @@ pub enum Workload {
     Both,
     /// Partitions of a topic.
     Topic,
+    /// Transactions of the crate `kv`. Only [`Scenario::with_transactions`] chooses them.
+    Transactions,
 }
 
 impl Workload {
@@ -154,9 +156,14 @@ impl Workload {
         self == Workload::Topic
     }
 
+    /// Returns true if the clients run transactions.
+    pub fn has_transactions(self) -> bool {
+        self == Workload::Transactions
+    }
+
     /// Returns true if the nodes are registered in the catalog.
     pub fn uses_catalog(self) -> bool {
-        self != Workload::Registers
+        self.has_rows() || self.has_topics()
     }
 }
 
@@ -202,6 +209,10 @@ pub struct Scenario {
     pub fsync_us: u64,
     /// Time for which a follower votes for nobody but the leader after each heartbeat, in milliseconds.
     pub support_ms: u64,
+    /// Time for which the history of transactions is kept, in milliseconds.
+    pub history_ms: u64,
+    /// Number of changes in the conflict window of transactions.
+    pub window_changes: usize,
 }
 
 impl Scenario {
@@ -253,6 +264,8 @@ impl Scenario {
             delay_us: pick(&[1_000, 5_000, 30_000]),
             fsync_us: pick(&[200, 2_000, 20_000]),
             support_ms: pick(&[400, 1_500, 4_000]),
+            history_ms: pick(&[200, 2_000, 20_000]),
+            window_changes: pick(&[2, 20, 1_000]) as usize,
         };
         if workload == Workload::Registers && of_rows.below(4) == 0 {
             return scenario.with_topic(&of_rows);
@@ -260,6 +273,18 @@ impl Scenario {
         let scenario = if scenario.purges { scenario.without_obstacles_to_purging() } else { scenario };
         let moves_rows = nodes > 2 && scenario.workload.has_rows() && of_rows.below(6) == 0;
         if moves_rows { scenario.with_moving_rows() } else { scenario }
+    }
+
+    /// Lets the clients run transactions instead.
+    pub fn with_transactions(self) -> Scenario {
+        Scenario {
+            workload: Workload::Transactions,
+            first_members: self.nodes,
+            takes_nodes_away: true,
+            purges: false,
+            storm_us: self.storm_us.clamp(8_000_000, 16_000_000),
+            ..self
+        }
     }
 
     /// Lets the clients use a topic. If a disk can be lost, each partition has three replicas from the beginning.
@@ -312,6 +337,11 @@ impl Scenario {
         if self.workload.has_rows() { (self.clients / 2).max(2) } else { 0 }
     }
 
+    /// Returns the number of accounts that transactions use.
+    pub fn accounts(&self) -> u8 {
+        4 * self.registers
+    }
+
     pub fn settings(&self) -> Settings {
         let mut settings = Settings::default();
         settings.repair.ring_step_pause = self.moves_rows().then_some(RING_STEP_PAUSE);
@@ -337,6 +367,11 @@ impl Scenario {
         settings.groups.retained_bytes_during_snapshot = 100_000;
         settings.groups.snapshot_chunk_bytes = 200;
         settings.groups.snapshot_tick_bytes = 2_000;
+        if self.workload.has_transactions() {
+            // With smaller chunks, clients write faster than a snapshot is fetched, and a replica never catches up.
+            settings.groups.snapshot_chunk_bytes = 2_000;
+            settings.groups.snapshot_tick_bytes = 20_000;
+        }
         settings.groups.max_unapplied_entries = 200;
         settings.groups.max_uncommitted_bytes = 4_000;
         settings.groups.message_bytes = 500;
@@ -375,6 +410,10 @@ impl fmt::Display for Scenario {
                 "{} clients on a topic with the factor {factor:?}, first on {members} nodes, ",
                 self.clients
             )?;
+        }
+        if self.workload.has_transactions() {
+            write!(f, "{} clients with transactions on {} accounts, ", self.clients, self.accounts())?;
+            write!(f, "{} ms of history, a window of {} changes, ", self.history_ms, self.window_changes)?;
         }
         if self.purges {
             write!(f, "deletions purged within seconds, ")?;

@@ -29,6 +29,7 @@ use crate::{
     simulated_node::SimulatedNode,
     topics::TopicClients,
     trace::Trace,
+    transactions::{TaskId, TransactionClients},
 };
 
 /// Maximum simulated time until a repaired quorum serves clients again, and later until all replicas are equal. An
@@ -105,6 +106,8 @@ pub(crate) enum Event {
     GiveUpRows { client: usize, op: OpId },
     /// A client of the topic sends its next request.
     AskTopic { client: usize },
+    /// An async task that was woken runs.
+    Poll { task: TaskId },
     /// The next fault happens.
     Fault,
     /// The next step of an earlier fault is due, usually its end.
@@ -158,6 +161,7 @@ pub(crate) struct Simulation<N> {
     pub(crate) answers: CompletedOps,
     pub(crate) rows: Rows,
     pub(crate) topics: TopicClients,
+    pub(crate) transactions: TransactionClients,
     pub(crate) safety_checker: SafetyChecker,
     pub(crate) trace: Trace,
     pub(crate) probes: Coverage,
@@ -222,6 +226,7 @@ impl<N: SimulatedNode> Simulation<N> {
             storm_ends_us: plan.storm_us,
             rows: Rows::new(&plan),
             topics: TopicClients::new(&plan),
+            transactions: TransactionClients::new(),
             plan,
             bug: options.bug,
             entropy,
@@ -253,17 +258,12 @@ impl<N: SimulatedNode> Simulation<N> {
             self.begin_storm();
         }
         self.after(PHASE_CHECK_US, Event::Look);
-        while self.violation.is_none() && self.phase != Phase::Done {
-            let Some(((at, _), event)) = self.queue.pop_first() else { break };
-            self.now_us = at;
-            self.moment += 1;
-            self.handle(event);
-            self.take_answers();
-            self.take_row_answers();
-            self.take_topic_answers();
-            if let Some(violation) = self.safety_checker.first_violation() {
-                self.violated(violation);
-            }
+        if self.plan.workload.has_transactions() {
+            runtime::simulation::run(self.handle_events_and_timers());
+            return self.check_transactions();
+        }
+        while self.next_event_us().is_some() {
+            self.handle_next_event();
         }
         if self.violation.is_none() && self.plan.workload.has_registers() {
             self.check_history();
@@ -271,6 +271,25 @@ impl<N: SimulatedNode> Simulation<N> {
         if self.violation.is_none()
             && let Err(violation) = self.check_settled_rows()
         {
+            self.violated(violation);
+        }
+    }
+
+    /// Returns the time of the next event, or `None` if the run is over.
+    pub(crate) fn next_event_us(&self) -> Option<u64> {
+        let is_over = self.violation.is_some() || self.phase == Phase::Done;
+        self.queue.first_key_value().filter(|_| !is_over).map(|((at, _), _)| *at)
+    }
+
+    pub(crate) fn handle_next_event(&mut self) {
+        let Some(((at, _), event)) = self.queue.pop_first() else { return };
+        self.now_us = at;
+        self.moment += 1;
+        self.handle(event);
+        self.take_answers();
+        self.take_row_answers();
+        self.take_topic_answers();
+        if let Some(violation) = self.safety_checker.first_violation() {
             self.violated(violation);
         }
     }
@@ -293,6 +312,7 @@ impl<N: SimulatedNode> Simulation<N> {
                 self.stop_waiting_for_rows(client, op, self.plan.think_us);
             }
             Event::AskTopic { client } => self.ask_topic(client),
+            Event::Poll { task } => self.poll_task(task),
             Event::Fault => self.fault(),
             Event::End(fault_end) => self.end_fault(fault_end),
             Event::Look => self.check_phase(),
@@ -383,7 +403,7 @@ impl<N: SimulatedNode> Simulation<N> {
                 }
             }
             Phase::All { since_us } => {
-                if self.all_equal() {
+                if self.plan.workload.has_transactions() || self.all_equal() {
                     self.check_settlement(since_us);
                 } else if self.now_us > since_us + BOUND_US {
                     let applied: Vec<_> =
@@ -399,7 +419,7 @@ impl<N: SimulatedNode> Simulation<N> {
         }
     }
 
-    /// Ends the run as soon as the rows or the topic are settled. All nodes were repaired at `since_us`.
+    /// Ends the run as soon as the data of its clients is settled. All nodes were repaired at `since_us`.
     fn check_settlement(&mut self, since_us: u64) {
         let bound_us = match self.unanswered_request() {
             Some(_) => BOUND_US,
@@ -410,6 +430,7 @@ impl<N: SimulatedNode> Simulation<N> {
             Workload::Registers => None,
             Workload::Rows | Workload::Both => self.unsettled_rows(),
             Workload::Topic => self.unsettled_topic(),
+            Workload::Transactions => self.unsettled_transactions(),
         };
         match unsettled {
             None => self.phase = Phase::Done,
@@ -444,6 +465,7 @@ impl<N: SimulatedNode> Simulation<N> {
         self.want_all_of(quorum);
         self.correct_clocks();
         self.begin_serving_rows();
+        self.transactions.on_quorum_repaired();
         let first_op = self.history.len() as OpId + 1;
         self.phase = Phase::Quorum { since_us: self.now_us, first_op };
     }
@@ -462,6 +484,9 @@ impl<N: SimulatedNode> Simulation<N> {
     /// Returns true if `host` has answered a read and a write among the operations from `first_op` on, and requests for
     /// rows too.
     fn serves(&self, host: usize, first_op: OpId) -> bool {
+        if self.plan.workload.has_transactions() {
+            return self.transactions.serves(host);
+        }
         if self.plan.workload.has_rows() && !self.serves_rows(host) {
             return false;
         }
@@ -535,7 +560,10 @@ impl<N: SimulatedNode> Simulation<N> {
             hash: self.trace.hash(),
             steps: self.trace.steps(),
             simulated_us: self.now_us,
-            operations: self.history.len() + self.rows.requests() + self.topics.requests(),
+            operations: self.history.len()
+                + self.rows.requests()
+                + self.topics.requests()
+                + self.transactions.count(),
             probes: self.probes,
             story: self.trace.into_story(),
             plan: self.plan,

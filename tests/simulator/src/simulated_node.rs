@@ -126,7 +126,7 @@ impl SimulatedNode for ManualNode {
         };
         let machines: Vec<(GroupId, Box<dyn StateMachine>)> = vec![(GROUP, node_setup.machine)];
         let settings =
-            Settings { injected_bug: node_setup.bug.map(Bug::as_injected_bug), ..node_setup.settings };
+            Settings { injected_bug: node_setup.bug.and_then(Bug::as_injected_bug), ..node_setup.settings };
         ManualNode::start_in_cluster(
             &node_setup.env,
             settings,

@@ -5,14 +5,20 @@ use std::{error::Error, path::Path};
 use super::{LIMIT, outcomes::Outcomes};
 use crate::{run, target, test};
 
-/// Compiles and runs the tests of the crate in `source`, and returns their outcomes. The crate is compiled with the
-/// program `protoc`.
-pub(super) fn run(root: &Path, source: &Path, protoc: &Path) -> Result<Outcomes, Box<dyn Error>> {
+/// Compiles and runs the test programs in `source` that Cargo's arguments `programs` select, and returns their outcomes.
+/// Crates that need the program `protoc` get the given one.
+pub(super) fn run(
+    root: &Path,
+    source: &Path,
+    programs: &[&str],
+    protoc: &Path,
+) -> Result<Outcomes, Box<dyn Error>> {
     let manifest = source.join("Cargo.toml").display().to_string();
     let target = target(root).join("suites/target").display().to_string();
     let protoc = format!("env.PROTOC={:?}", protoc.display().to_string());
-    let selection = ["--tests", "--manifest-path", &manifest, "--target-dir", &target, "--config", &protoc];
-    let programs = test::build(root, &selection).ok_or("the client does not compile")?;
+    let selection = ["--manifest-path", &manifest, "--target-dir", &target, "--config", &protoc];
+    let programs =
+        test::build(root, &[programs, &selection].concat()).ok_or("the client does not compile")?;
     let mut output = TestOutput::default();
     for program in programs {
         // The tests use the same keys, so they run one after the other.

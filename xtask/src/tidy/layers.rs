@@ -7,8 +7,8 @@ use super::sources::{Package, SourceFile, Sources};
 
 /// Folders at the root that contain the product, highest layer first. A crate uses only crates in folders of lower
 /// layers, or in its own folder.
-const LAYERS: [&str; 7] =
-    ["server", "protocols", "cluster", "replicated-state", "api", "storage", "foundation"];
+const LAYERS: [&str; 9] =
+    ["server", "protocols", "cluster", "sql", "kv", "replicated-state", "api", "storage", "foundation"];
 
 /// Folders at the root with tests and tools. No crate of the product uses their crates.
 const TOOLS: [&str; 4] = ["tests", "bench", "fuzz", "xtask"];

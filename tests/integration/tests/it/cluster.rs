@@ -21,8 +21,8 @@ pub(crate) fn three(name: &str, certificates: &Path) -> Vec<Server> {
         eventually("every group has three voters", LIMIT, || {
             let (done, output) = tool(&["groups", "--json"], node.http());
             let voters = output.matches(r#""voters":[1,2,3]"#).count();
-            // The output lists the actual and the planned voters of four groups, so there are eight lists.
-            (done && voters == 8).then_some(())
+            // The output lists the actual and the planned voters of five groups, so there are ten lists.
+            (done && voters == 10).then_some(())
         });
     }
     nodes

@@ -2,12 +2,9 @@
 //! and read all data types, use counters, batches, conditional writes, an index and pages, and read a trace and the
 //! schema.
 
-use std::{process::Command, time::Duration};
+use std::process::Command;
 
-use crate::harness::{Program, Server, TestDir, java, optional_clients, root};
-
-/// Time limit for the Go compiler. On its first run, it also compiles Go's standard library.
-const COMPILER_LIMIT: Duration = Duration::from_secs(300);
+use crate::harness::{Program, Server, TestDir, go, java, optional_clients, root};
 
 /// Runs a client program, which must print `done` at its end.
 fn passes(name: &str, mut command: Command) {
@@ -36,13 +33,7 @@ fn the_node_driver_works() {
 
 #[test]
 fn the_go_driver_works_with_each_protocol_version() {
-    let Some(modules) = optional_clients("go", "version", "HOLDFAST_GO", "target/go") else { return };
     let folder = TestDir::new("go-program");
-    let program = folder.path().join("cql_driver");
-    let mut compiler = Command::new("go");
-    compiler.args(["build", "-C"]).arg(root().join("tests/integration/go"));
-    compiler.args(["-trimpath", "-buildvcs=false", "-o"]).arg(&program);
-    compiler.env("GOMODCACHE", modules).env("CGO_ENABLED", "0");
-    Program::start_command("go-build", compiler).finish_within(COMPILER_LIMIT);
-    passes("go-driver", Command::new(program));
+    let Some(command) = go::compile("tests/integration/go", &folder) else { return };
+    passes("go-driver", command);
 }

@@ -80,7 +80,7 @@ fn connect(address: SocketAddr) -> TcpStream {
 #[test]
 fn idle_connections_leave_the_node_its_files() {
     let mut server = ServerOptions::new("idle-flood").small_files().open_files(256).start();
-    let ports = [server.cql(), server.zookeeper(), server.etcd()];
+    let ports = [server.cql(), server.zookeeper(), server.etcd(), server.postgresql()];
     let mut writer = connect(server.etcd());
     put(&mut writer);
     let mut idle = Vec::new();
@@ -108,6 +108,7 @@ fn clients_that_say_too_little_are_disconnected() {
         (server.etcd(), b"POST /v3/kv/put HTTP/1.1\r\nhost: localhost\r\ncontent-length: 1000\r\n\r\n"),
         (server.http(), b"POST /access HTTP/1.1\r\nhost: localhost\r\ncontent-length: 1000\r\n\r\n"),
         (server.etcd(), HTTP2),
+        (server.postgresql(), b"\0\0\x27\x10\0\x03\0\0"),
     ];
     let mut dripping: Vec<_> = drip.map(|(address, first)| (connect(address), first)).into();
     for (client, first) in &mut dripping {
@@ -197,7 +198,7 @@ fn other_clients_are_served_during_a_flood() {
     let seconds = chosen_s.unwrap_or(5);
     let mut server = Server::start("flood");
     let (is_over, connections) = (AtomicBool::new(false), AtomicU64::new(0));
-    let ports = [server.etcd(), server.http(), server.cql(), server.zookeeper()];
+    let ports = [server.etcd(), server.http(), server.cql(), server.zookeeper(), server.postgresql()];
     let (etcd, mut latencies) = (server.etcd(), Vec::new());
     let resident = thread::scope(|scope| {
         for seed in 0..4 {

@@ -3,6 +3,7 @@
 
 pub(crate) mod certificates;
 pub(crate) mod cluster;
+pub(crate) mod go;
 pub(crate) mod http;
 pub(crate) mod java;
 pub(crate) mod process;

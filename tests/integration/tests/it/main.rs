@@ -36,6 +36,8 @@ mod node_outages;
 mod node_removal;
 mod node_restarts;
 mod operator;
+mod postgresql;
+mod postgresql_drivers;
 mod python_cql;
 mod replicated_tables;
 mod ring_changes;

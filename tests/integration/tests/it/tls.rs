@@ -117,6 +117,16 @@ fn clients_of_cassandra_etcd_and_kafka_log_in_with_a_password_or_a_certificate()
 }
 
 #[test]
+fn clients_of_postgresql_ask_for_tls_and_log_in_with_a_password_or_a_certificate() {
+    need_python!();
+    let settings = "client_ca = \"ca.pem\"\nclient_auth = \"want\"\n[postgresql]\ntls = \"required\"\n";
+    let server = launch("tls-postgresql", settings).0.requires_login().start();
+    operate(&server, &["user", "add", ADMIN, "--superuser"]);
+    operate(&server, &["user", "certificate", ADMIN, "CN=worker,O=Example"]);
+    run(&server, "postgresql_tls.py", &[PASSWORD]);
+}
+
+#[test]
 fn certificates_can_be_replaced_while_the_server_runs() {
     need_python!();
     let (launch, _) = launch("tls-reload", "[zookeeper]\ntls = \"optional\"\n");

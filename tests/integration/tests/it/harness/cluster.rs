@@ -99,7 +99,7 @@ impl Cluster {
                 let groups = groups(node.http())?;
                 let is_settled =
                     |name| groups.iter().any(|group| group.name == name && group.is_settled(all));
-                ["catalog", "zookeeper", "etcd", "kafka"].into_iter().all(is_settled).then_some(())
+                ["catalog", "zookeeper", "etcd", "kafka", "sql"].into_iter().all(is_settled).then_some(())
             });
         }
     }

@@ -18,7 +18,7 @@ const START_LIMIT: Duration = Duration::from_secs(30);
 /// Time limit for a clean stop.
 const STOP_LIMIT: Duration = Duration::from_secs(30);
 
-const LISTENERS: [&str; 5] = ["cql", "zookeeper", "etcd", "kafka", "http"];
+const LISTENERS: [&str; 6] = ["cql", "zookeeper", "etcd", "kafka", "postgresql", "http"];
 /// The listener for other nodes. A server that runs in memory does not have this listener.
 const NODE: &str = "node";
 
@@ -79,9 +79,10 @@ impl ServerOptions {
         self
     }
 
-    /// Leaves the addresses of all listeners at the server's defaults.
+    /// Leaves the addresses of the listeners at the server's defaults. The listener `postgresql` keeps its free port,
+    /// because many machines run a real PostgreSQL.
     pub(crate) fn default_ports(mut self) -> ServerOptions {
-        self.listen.clear();
+        self.listen.retain(|listener, _| listener == "postgresql");
         self
     }
 
@@ -206,6 +207,10 @@ impl Server {
 
     pub(crate) fn etcd(&self) -> SocketAddr {
         self.address("etcd")
+    }
+
+    pub(crate) fn postgresql(&self) -> SocketAddr {
+        self.address("postgresql")
     }
 
     pub(crate) fn http(&self) -> SocketAddr {

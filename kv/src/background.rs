@@ -1,0 +1,85 @@
+//! Does the periodic work of a node: renews its locks, and collects garbage if it is the leader.
+
+use std::{future::poll_fn, pin::pin, task::Poll, time::Duration};
+
+use api::{Proposal, ReadTier};
+use replicated_state::read_blocking;
+use runtime::time;
+
+use crate::{
+    entry::{Collect, Entry},
+    garbage::plan_step,
+    group_link::GroupLink,
+};
+
+/// Time between two renewals, and between two searches for garbage.
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// Number of times in each interval that a node looks whether it must stop.
+const STOP_CHECKS: u32 = 4;
+
+/// Number of keys that one step of garbage collection removes from the history, and from prefixes.
+const STEP_KEYS: u32 = 1_000;
+
+/// Minimum time without an entry after which a load counts as abandoned, in milliseconds.
+const MIN_LOAD_PATIENCE_MS: u64 = 60_000;
+
+pub(crate) async fn run(link: &GroupLink, is_stopped: impl Fn() -> bool + Send) {
+    let renew = async move {
+        for tick in (0..STOP_CHECKS).cycle() {
+            if is_stopped() {
+                return;
+            }
+            if tick == 0 {
+                link.renew_locks();
+                link.node.replica.free_written_batch();
+            }
+            time::sleep(INTERVAL / STOP_CHECKS).await;
+        }
+    };
+    let collect = async {
+        loop {
+            time::sleep(INTERVAL).await;
+            while collect_garbage(link).await {
+                runtime::task::yield_now().await;
+            }
+        }
+    };
+    // `select!` would poll in a random order, which the simulator of nodes could not repeat.
+    let (mut renew, mut collect) = (pin!(renew), pin!(collect));
+    poll_fn(|context| match renew.as_mut().poll(context) {
+        Poll::Pending => collect.as_mut().poll(context),
+        stopped => stopped,
+    })
+    .await;
+}
+
+/// Proposes one step of garbage collection, if this node leads and there is garbage. Returns whether the next
+/// step should follow at once.
+pub(crate) async fn collect_garbage(link: &GroupLink) -> bool {
+    let node = &link.node;
+    if !node.locks.is_leader() {
+        return false;
+    }
+    let (now_us, history_ms) = (node.clock.wall_micros(), node.settings.history_ms);
+    let ago = |age_ms: u64| now_us.saturating_sub(age_ms.saturating_mul(1_000));
+    let loads_until_us = ago(history_ms.max(MIN_LOAD_PATIENCE_MS));
+    let collect = Collect { history_until: ago(history_ms), loads_until_us, keys: STEP_KEYS };
+    // A step without keys only finds out whether there is garbage, so an idle node wakes no other thread.
+    if plan_step(&node.replica, Collect { keys: 0, ..collect }, ReadTier::Memory)
+        .is_ok_and(|step| !step.is_full)
+    {
+        return false;
+    }
+    // Planning the step here loads what the entry will read.
+    let replica = node.replica.clone();
+    let planned =
+        read_blocking(&node.replica.store(), move |_| plan_step(&replica, collect, ReadTier::Disk)).await;
+    let is_full = match planned {
+        Ok(Ok(step)) if !step.update.is_empty() => step.is_full,
+        _ => return false,
+    };
+    let proposal =
+        Proposal { entry: Entry::Collect(collect).encode(), frees_memory: true, leader_only: true };
+    link.propose(proposal).await.is_ok() && is_full
+}

@@ -1,0 +1,63 @@
+//! Creates the state machine of a node, and the clients that begin transactions.
+
+use std::sync::Arc;
+
+use api::StateMachine;
+use replicated_state::GroupClient;
+use runtime::{Clock, Entropy};
+
+use crate::{
+    background,
+    error::KvError,
+    group_link::{GroupLink, LocalNode},
+    machine::KvMachine,
+    settings::Settings,
+    transaction::KvTransaction,
+};
+
+/// The keys of one node. Clones refer to the same keys.
+#[derive(Clone)]
+pub struct KvStore {
+    pub(crate) node: Arc<LocalNode>,
+}
+
+impl KvStore {
+    /// Creates a store, which is empty until the cluster restores its state machine.
+    pub fn new(clock: Clock, entropy: Entropy, settings: Settings) -> KvStore {
+        KvStore { node: Arc::new(LocalNode::new(clock, &entropy, settings)) }
+    }
+
+    /// Returns the state machine, which exactly one Raft group must run.
+    pub fn state_machine(&self) -> Box<dyn StateMachine> {
+        let node = &self.node;
+        Box::new(KvMachine::new(node.replica.clone(), node.locks.clone(), node.settings.clone()))
+    }
+
+    /// Returns a client of the group that runs the state machine. This costs one allocation.
+    pub fn client(&self, group: GroupClient) -> KvClient {
+        KvClient { link: Arc::new(GroupLink { node: self.node.clone(), group }) }
+    }
+}
+
+/// Begins transactions. All requests are made as the node, so the caller must check permissions.
+#[derive(Clone)]
+pub struct KvClient {
+    pub(crate) link: Arc<GroupLink>,
+}
+
+impl KvClient {
+    /// Begins a transaction whose snapshot has every commit that was acknowledged before the call.
+    ///
+    /// # Errors
+    /// `Unavailable` if no leader answers for ten seconds.
+    pub async fn begin(&self) -> Result<KvTransaction, KvError> {
+        self.link.barrier().await?;
+        Ok(KvTransaction::new(self.link.clone()))
+    }
+
+    /// Renews the locks of all clients of this node, and collects garbage while this node is the leader. Each
+    /// node must run this once. Returns soon after `is_stopped` has become true.
+    pub async fn run_background(&self, is_stopped: impl Fn() -> bool + Send) {
+        background::run(&self.link, is_stopped).await;
+    }
+}

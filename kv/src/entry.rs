@@ -1,0 +1,257 @@
+//! Defines the log entries of the group, and their results.
+
+use bytes::Bytes;
+use core_types::{DecodeError, Decoder, Encoder};
+
+use crate::records::{AttemptId, KeyChange, MAX_KEY_BYTES, MAX_VALUE_BYTES, TransactionId};
+
+/// Latest time that an entry may contain, in microseconds. Timestamps can therefore not overflow.
+const MAX_TIME_US: u64 = 1 << 62;
+
+/// The keys with `from <= key < to`, or the single key `from` if `to` is empty.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Span<'a> {
+    pub(crate) from: &'a [u8],
+    pub(crate) to: &'a [u8],
+}
+
+impl Span<'_> {
+    /// Returns whether all keys of the span are less than `key`.
+    pub(crate) fn is_before(&self, key: &[u8]) -> bool {
+        if self.to.is_empty() { self.from < key } else { self.to <= key }
+    }
+}
+
+/// Returns whether one of the ascending, disjoint `spans` contains `key`.
+fn contains(spans: &[Span<'_>], key: &[u8]) -> bool {
+    spans.get(spans.partition_point(|span| span.is_before(key))).is_some_and(|span| span.from <= key)
+}
+
+/// A key with its new value, or with `None` if the key is deleted.
+pub(crate) type Write<'a> = (&'a [u8], Option<&'a [u8]>);
+
+/// Commits a transaction, unless a commit after `checked_at` conflicts with it.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct Commit<'a> {
+    pub(crate) attempt: AttemptId,
+    /// Wall time of the proposer.
+    pub(crate) time_us: u64,
+    /// Timestamp up to which the proposer has found no conflict.
+    pub(crate) checked_at: u64,
+    pub(crate) unchanged: Vec<Span<'a>>,
+    pub(crate) not_deleted: Vec<Span<'a>>,
+    /// Changes in ascending order of their keys, except those under `created`.
+    pub(crate) writes: Vec<Write<'a>>,
+    /// New prefixes, each with the number of its `Load` entries.
+    pub(crate) created: Vec<(&'a [u8], u64)>,
+    /// Keys and values under `created` that no `Load` entry has written.
+    pub(crate) new_keys: Vec<(&'a [u8], &'a [u8])>,
+    pub(crate) dropped: Vec<&'a [u8]>,
+}
+
+impl Commit<'_> {
+    pub(crate) fn writes_key(&self, key: &[u8]) -> bool {
+        self.writes.binary_search_by(|(written, _)| (*written).cmp(key)).is_ok()
+    }
+
+    pub(crate) fn forbids(&self, change: KeyChange<'_>) -> bool {
+        contains(&self.unchanged, change.key)
+            || (change.is_deletion && contains(&self.not_deleted, change.key))
+    }
+}
+
+/// Writes keys under a new prefix, before the commit that makes the prefix known.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Load<'a> {
+    pub(crate) transaction: TransactionId,
+    /// Wall time of the proposer.
+    pub(crate) time_us: u64,
+    /// A timestamp before the commit of the transaction.
+    pub(crate) checked_at: u64,
+    pub(crate) prefix: &'a [u8],
+    /// Number of earlier entries for this prefix.
+    pub(crate) part: u64,
+    pub(crate) new_keys: Vec<(&'a [u8], &'a [u8])>,
+}
+
+/// Removes a limited amount of garbage.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Collect {
+    /// The history up to this timestamp is garbage.
+    pub(crate) history_until: u64,
+    /// A load whose last entry is not later than this time was abandoned.
+    pub(crate) loads_until_us: u64,
+    /// Number of keys after which the step ends.
+    pub(crate) keys: u32,
+}
+
+/// An entry of the log.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Entry<'a> {
+    Commit(Commit<'a>),
+    /// Returns the result of the commit with this `attempt` and `checked_at`, or makes that commit
+    /// impossible.
+    Outcome {
+        attempt: AttemptId,
+        time_us: u64,
+        checked_at: u64,
+    },
+    Load(Load<'a>),
+    Collect(Collect),
+}
+
+impl<'a> Entry<'a> {
+    pub(crate) fn encode(&self) -> Bytes {
+        let mut out = Encoder::with_capacity(512);
+        match self {
+            Entry::Commit(commit) => {
+                out.u8(1);
+                commit.attempt.encode(&mut out);
+                out.u64(commit.time_us);
+                out.u64(commit.checked_at);
+                for spans in [&commit.unchanged, &commit.not_deleted] {
+                    out.list(spans, |out, span| put_pair(out, &(span.from, span.to)));
+                }
+                out.list(&commit.writes, |out, (key, value)| {
+                    out.bytes(key);
+                    out.option(value.as_ref(), |out, value| out.bytes(value));
+                });
+                out.list(&commit.created, |out, (prefix, parts)| {
+                    out.bytes(prefix);
+                    out.varint(*parts);
+                });
+                out.list(&commit.new_keys, put_pair);
+                out.list(&commit.dropped, |out, prefix| out.bytes(prefix));
+            }
+            Entry::Outcome { attempt, time_us, checked_at } => {
+                out.u8(2);
+                attempt.encode(&mut out);
+                out.u64(*time_us);
+                out.u64(*checked_at);
+            }
+            Entry::Load(load) => {
+                out.u8(3);
+                out.u128(load.transaction);
+                out.u64(load.time_us);
+                out.u64(load.checked_at);
+                out.bytes(load.prefix);
+                out.varint(load.part);
+                out.list(&load.new_keys, put_pair);
+            }
+            Entry::Collect(collect) => {
+                out.u8(4);
+                out.u64(collect.history_until);
+                out.u64(collect.loads_until_us);
+                out.u32(collect.keys);
+            }
+        }
+        out.into_vec().into()
+    }
+
+    /// Decodes an entry, and checks its limits and the order of its keys.
+    pub(crate) fn decode(entry: &'a [u8]) -> Result<Entry<'a>, DecodeError> {
+        let reader = &mut Decoder::new(entry);
+        let entry = match reader.u8("kind of entry")? {
+            1 => Entry::Commit(Commit {
+                attempt: AttemptId::decode(reader)?,
+                time_us: take_time(reader)?,
+                checked_at: take_time(reader)?,
+                unchanged: take_spans(reader)?,
+                not_deleted: take_spans(reader)?,
+                writes: take_writes(reader)?,
+                created: reader
+                    .list("prefixes", |reader| Ok((take_key(reader)?, reader.varint("parts")?)))?,
+                new_keys: take_new_keys(reader)?,
+                dropped: reader.list("prefixes", take_key)?,
+            }),
+            2 => Entry::Outcome {
+                attempt: AttemptId::decode(reader)?,
+                time_us: take_time(reader)?,
+                checked_at: take_time(reader)?,
+            },
+            3 => Entry::Load(Load {
+                transaction: reader.u128("transaction")?,
+                time_us: take_time(reader)?,
+                checked_at: take_time(reader)?,
+                prefix: take_key(reader)?,
+                part: reader.varint("part")?,
+                new_keys: take_new_keys(reader)?,
+            }),
+            4 => Entry::Collect(Collect {
+                history_until: take_time(reader)?,
+                loads_until_us: take_time(reader)?,
+                keys: reader.u32("keys")?,
+            }),
+            _ => return Err(DecodeError("kind of entry")),
+        };
+        reader.end("entry")?;
+        Ok(entry)
+    }
+}
+
+fn put_pair(out: &mut Encoder, (first, second): &(&[u8], &[u8])) {
+    out.bytes(first);
+    out.bytes(second);
+}
+
+fn take_time(reader: &mut Decoder<'_>) -> Result<u64, DecodeError> {
+    Some(reader.u64("time")?).filter(|time| *time <= MAX_TIME_US).ok_or(DecodeError("time"))
+}
+
+fn take_key<'a>(reader: &mut Decoder<'a>) -> Result<&'a [u8], DecodeError> {
+    Some(reader.bytes("key")?).filter(|key| key.len() <= MAX_KEY_BYTES).ok_or(DecodeError("key"))
+}
+
+fn take_value<'a>(reader: &mut Decoder<'a>) -> Result<&'a [u8], DecodeError> {
+    Some(reader.bytes("value")?).filter(|value| value.len() <= MAX_VALUE_BYTES).ok_or(DecodeError("value"))
+}
+
+fn take_spans<'a>(reader: &mut Decoder<'a>) -> Result<Vec<Span<'a>>, DecodeError> {
+    let spans =
+        reader.list("spans", |reader| Ok(Span { from: reader.bytes("span")?, to: reader.bytes("span")? }))?;
+    let is_valid = spans.iter().all(|span| !span.is_before(span.from))
+        && spans.is_sorted_by(|first, second| first.is_before(second.from));
+    if is_valid { Ok(spans) } else { Err(DecodeError("order of spans")) }
+}
+
+fn take_writes<'a>(reader: &mut Decoder<'a>) -> Result<Vec<Write<'a>>, DecodeError> {
+    let writes =
+        reader.list("writes", |reader| Ok((take_key(reader)?, reader.option("value", take_value)?)))?;
+    let is_ascending = writes.is_sorted_by(|first, second| first.0 < second.0);
+    if is_ascending { Ok(writes) } else { Err(DecodeError("order of writes")) }
+}
+
+/// Keys with their values.
+type Pairs<'a> = Vec<(&'a [u8], &'a [u8])>;
+
+fn take_new_keys<'a>(reader: &mut Decoder<'a>) -> Result<Pairs<'a>, DecodeError> {
+    reader.list("new keys", |reader| Ok((take_key(reader)?, take_value(reader)?)))
+}
+
+/// Result of an entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Verdict {
+    /// The entry has taken effect, now or earlier. For `Outcome`: the commit has.
+    Done,
+    /// A concurrent transaction or the garbage collection has interfered.
+    Conflict,
+    /// An `Outcome` entry has made the attempt impossible.
+    Aborted,
+    /// The history after `checked_at` is no longer complete.
+    TooOld,
+    Malformed,
+}
+
+impl Verdict {
+    const CODES: [(Verdict, &'static [u8]); 4] =
+        [(Verdict::Done, &[1]), (Verdict::Conflict, &[2]), (Verdict::Aborted, &[3]), (Verdict::TooOld, &[4])];
+
+    pub(crate) fn encode(self) -> Bytes {
+        let found = Verdict::CODES.iter().find(|(verdict, _)| *verdict == self);
+        found.map_or_else(Bytes::new, |(_, code)| Bytes::from_static(code))
+    }
+
+    pub(crate) fn decode(result: &[u8]) -> Verdict {
+        Verdict::CODES.iter().find(|(_, code)| *code == result).map_or(Verdict::Malformed, |found| found.0)
+    }
+}

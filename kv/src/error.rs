@@ -1,0 +1,78 @@
+//! Defines the errors of transactions.
+
+use std::fmt;
+
+use api::ReadError;
+use core_types::{DecodeError, Error, ErrorKind};
+
+/// Error of an operation of a transaction.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum KvError {
+    /// A read that may use only memory needs the disk, or much time.
+    WouldBlock,
+    /// Another transaction has changed a key that this transaction has checked or written.
+    Conflict,
+    /// The requested lock would complete a cycle of waiting transactions.
+    Deadlock,
+    /// The history since the snapshot was collected as garbage.
+    SnapshotTooOld,
+    /// A key, a value or the whole transaction exceeds a limit.
+    TooLarge(String),
+    /// The group cannot serve the request now. Nothing has changed.
+    Unavailable(String),
+    /// The commit may have taken effect, or may still do so.
+    OutcomeUnknown(String),
+    /// The store has failed.
+    Failed(Error),
+}
+
+impl fmt::Display for KvError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            KvError::WouldBlock => "a read would have to wait for the disk",
+            KvError::Conflict => "a concurrent transaction has changed the same data",
+            KvError::Deadlock => "transactions wait for each other's locks",
+            KvError::SnapshotTooOld => "the snapshot is older than the history",
+            KvError::TooLarge(message) | KvError::Unavailable(message) | KvError::OutcomeUnknown(message) => {
+                message
+            }
+            KvError::Failed(error) => &error.message,
+        })
+    }
+}
+
+impl std::error::Error for KvError {}
+
+impl From<Error> for KvError {
+    /// Converts the error of a request that has changed nothing.
+    fn from(error: Error) -> KvError {
+        if is_temporary(&error) { KvError::Unavailable(error.message.into()) } else { KvError::Failed(error) }
+    }
+}
+
+impl From<ReadError> for KvError {
+    fn from(error: ReadError) -> KvError {
+        match error {
+            ReadError::WouldBlock => KvError::WouldBlock,
+            ReadError::Failed(error) => error.into(),
+        }
+    }
+}
+
+impl From<DecodeError> for KvError {
+    fn from(error: DecodeError) -> KvError {
+        KvError::Failed(error.into())
+    }
+}
+
+/// Returns whether the group has refused a request without any effect, and may accept it later. A node
+/// answers `NotFound` until it has created its replica.
+pub(crate) fn is_refusal(error: &Error) -> bool {
+    use ErrorKind::{Busy, Conflict, Moved, NotFound, Unavailable};
+    matches!(error.kind, Busy | Conflict | Moved | NotFound | Unavailable { .. })
+}
+
+/// Returns whether a request that may be repeated can still succeed.
+pub(crate) fn is_temporary(error: &Error) -> bool {
+    is_refusal(error) || error.kind.is_transient()
+}

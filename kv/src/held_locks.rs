@@ -1,0 +1,181 @@
+//! Takes the row locks of one transaction, and remembers them.
+
+use std::{collections::BTreeMap, mem, sync::Arc, time::Duration};
+
+use api::ReadTier;
+use runtime::time;
+use tokio::sync::Notify;
+
+use crate::{
+    error::KvError,
+    group_link::{GroupLink, Patience},
+    lock_notes::{LockAnswer, LockNote, LockRequest, RowLockMode},
+    records::{HistoryRecord, TransactionId},
+};
+
+/// Time after which a waiting transaction asks again, if nothing wakes it earlier.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Size at which a request is full, in bytes. Each lock counts with its key and [`LOCK_BYTES`].
+const REQUEST_BYTES: usize = 128 << 10;
+
+/// Approximate memory use of a lock without its key, in bytes.
+const LOCK_BYTES: usize = 112;
+
+/// The locks of a transaction. Dropping this value releases them.
+pub(crate) struct HeldLocks {
+    link: Arc<GroupLink>,
+    transaction: TransactionId,
+    modes: BTreeMap<Arc<[u8]>, RowLockMode>,
+    /// For each granted lock: the number of its request, its key, and the mode that was held before.
+    journal: Vec<(u64, Arc<[u8]>, Option<RowLockMode>)>,
+    requests: u64,
+    bytes: usize,
+    is_committed: bool,
+}
+
+impl HeldLocks {
+    pub(crate) fn new(link: Arc<GroupLink>, transaction: TransactionId) -> HeldLocks {
+        let (modes, journal) = Default::default();
+        HeldLocks { link, transaction, modes, journal, requests: 0, bytes: 0, is_committed: false }
+    }
+
+    /// Returns the number of the next request, for [`HeldLocks::release_from`].
+    pub(crate) fn position(&self) -> u64 {
+        self.requests
+    }
+
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Called after the commit, whose entry has released the locks.
+    pub(crate) fn on_commit(&mut self) {
+        self.is_committed = true;
+    }
+
+    /// Takes the locks that are not held yet. Returns the keys of those that were not free, unless it
+    /// `waits`.
+    pub(crate) async fn acquire(
+        &mut self,
+        mut locks: Vec<(&[u8], RowLockMode)>,
+        waits: bool,
+    ) -> Result<Vec<Vec<u8>>, KvError> {
+        locks.retain(|(key, mode)| self.modes.get(*key) < Some(mode));
+        let (mut rest, mut refused_keys) = (&locks[..], Vec::new());
+        while !rest.is_empty() {
+            let mut bytes = 0;
+            let fits = |(key, _): &&(&[u8], _)| {
+                let before = bytes;
+                bytes += LOCK_BYTES + key.len();
+                before < REQUEST_BYTES
+            };
+            let locks: Vec<_> = rest.iter().take_while(fits).copied().collect();
+            rest = &rest[locks.len()..];
+            let request = LockRequest { transaction: self.transaction, number: self.requests, waits, locks };
+            self.requests += 1;
+
+            let unfinished = UnfinishedRequest { link: &self.link, request: &request };
+            let refused = ask_until_granted(&self.link, &request).await?;
+            mem::forget(unfinished);
+
+            for (position, &(key, mode)) in (0..).zip(&request.locks) {
+                if refused.binary_search(&position).is_ok() {
+                    refused_keys.push(key.to_vec());
+                } else if self.modes.get(key) < Some(&mode) {
+                    let key = Arc::<[u8]>::from(key);
+                    self.bytes += LOCK_BYTES + key.len();
+                    self.journal.push((request.number, key.clone(), self.modes.insert(key, mode)));
+                }
+            }
+            if !rest.is_empty() {
+                runtime::task::yield_now().await;
+            }
+        }
+        Ok(refused_keys)
+    }
+
+    /// Undoes the requests from the number `first` on.
+    pub(crate) fn release_from(&mut self, first: u64) {
+        let steps = self.journal.len();
+        while let Some((_, key, previous)) = self.journal.pop_if(|(number, ..)| *number >= first) {
+            self.bytes -= LOCK_BYTES + key.len();
+            match previous {
+                Some(mode) => self.modes.insert(key, mode),
+                None => self.modes.remove(&key),
+            };
+        }
+        if self.journal.len() < steps {
+            self.link.release_locks(self.transaction, first);
+        }
+    }
+}
+
+impl Drop for HeldLocks {
+    fn drop(&mut self) {
+        if self.requests > 0 {
+            self.link.node.locks.forget(self.transaction);
+            if !self.is_committed {
+                self.link.release_locks(self.transaction, 0);
+            }
+        }
+    }
+}
+
+/// Undoes a request that fails or is cancelled: the leader may have granted or queued some of its locks.
+struct UnfinishedRequest<'a> {
+    link: &'a GroupLink,
+    request: &'a LockRequest<'a>,
+}
+
+impl Drop for UnfinishedRequest<'_> {
+    fn drop(&mut self) {
+        self.link.release_locks(self.request.transaction, self.request.number);
+    }
+}
+
+/// Repeats `request` until the leader grants it. Returns the positions of the locks that were refused.
+async fn ask_until_granted(link: &GroupLink, request: &LockRequest<'_>) -> Result<Vec<u64>, KvError> {
+    let (node, wakeup) = (&*link.node, Arc::new(Notify::new()));
+    loop {
+        let (answer, leader_timestamp) = ask(link, request, &wakeup).await?;
+        match (answer, leader_timestamp) {
+            (LockAnswer::Deadlock, _) => return Err(KvError::Deadlock),
+            (LockAnswer::Granted { refused }, None) => return Ok(refused),
+            (LockAnswer::Granted { refused }, Some(timestamp)) => {
+                return link.catch_up(timestamp).await.map(|()| refused);
+            }
+            (LockAnswer::Waiting { .. }, None) => drop(time::timeout(POLL_INTERVAL, wakeup.notified()).await),
+            (LockAnswer::Waiting { behind }, Some(timestamp)) => {
+                let _watch = node.locks.watch(behind, request.transaction, &wakeup);
+                // This replica may have applied the awaited commit while the answer was on its way.
+                let is_awaited =
+                    |record: &HistoryRecord| (record.attempt.transaction == behind).then_some(());
+                let since = (timestamp, node.replica.newest());
+                if node.replica.search_history(since, ReadTier::Memory, is_awaited) != Ok(Some(())) {
+                    time::timeout(POLL_INTERVAL, wakeup.notified()).await;
+                }
+            }
+        }
+    }
+}
+
+/// Returns the leader's answer to `request`. If another node leads, also returns that node's newest
+/// timestamp.
+async fn ask(
+    link: &GroupLink,
+    request: &LockRequest<'_>,
+    wakeup: &Arc<Notify>,
+) -> Result<(LockAnswer, Option<u64>), KvError> {
+    let mut patience = None;
+    loop {
+        if let Some(answer) = link.node.locks.acquire_here(request, wakeup) {
+            return Ok((answer, None));
+        }
+        let patience = patience.get_or_insert_with(|| Patience::new(&link.node.clock));
+        match link.request_locks(LockNote::Acquire(request.clone()).encode()).await {
+            Ok(answer) => return Ok(LockAnswer::decode(&answer).map(|(answer, at)| (answer, Some(at)))?),
+            Err(cause) => patience.pause(cause).await?,
+        }
+    }
+}

@@ -1,0 +1,62 @@
+//! Ordered keys with versions, changed in transactions (`docs/adr/0036-transactions-in-one-range.md`).
+//!
+//! All keys are in one Raft group. A [`KvStore`] is a node's replica of this group, and a [`KvClient`] begins
+//! transactions on it. A [`KvTransaction`] reads a snapshot of the local replica and keeps its changes in
+//! memory. Its commit is one log entry, which every replica checks against the commits since the snapshot.
+//!
+//! | modules | task |
+//! |---|---|
+//! | `records`, `entry`, `lock_notes` | formats of the stored state, of log entries and of notifications |
+//! | `replica`, `unwritten`, `window`, `snapshot` | read the local replica while entries are applied |
+//! | `machine`, `garbage` | apply entries |
+//! | `lock_table`, `node_locks`, `held_locks` | row locks of the leader, of a node and of a transaction |
+//! | `transaction`, `changes`, `checks`, `commit` | a transaction, from its first read to its outcome |
+//! | `client`, `group_link`, `background` | requests to the group, and periodic work |
+//!
+//! # Tests of other crates
+//!
+//! With the feature `testing`, `kv::testing::store_of(machine)` returns an [`api::Store`] that applies each
+//! entry at once, in memory. It accepts any group id, and needs no background task:
+//!
+//! ```text
+//! let engine = SqlEngine::new(clock, entropy, Settings::default());
+//! let store = kv::testing::store_of(engine.state_machine());
+//! let session = engine.open_session(&store, GroupId(9), start).await?;
+//! ```
+
+#![warn(missing_docs)]
+#![cfg_attr(test, allow(clippy::disallowed_methods, clippy::disallowed_types))]
+
+mod background;
+mod changes;
+mod checks;
+mod client;
+mod commit;
+mod entry;
+mod error;
+mod garbage;
+mod group_link;
+mod held_locks;
+mod lock_notes;
+mod lock_table;
+mod machine;
+mod node_locks;
+mod records;
+mod replica;
+mod settings;
+mod snapshot;
+#[cfg(any(test, feature = "testing"))]
+pub mod testing;
+#[cfg(test)]
+mod tests;
+mod transaction;
+mod unwritten;
+mod window;
+
+pub use changes::MAX_CHANGED_BYTES;
+pub use client::{KvClient, KvStore};
+pub use error::KvError;
+pub use lock_notes::RowLockMode;
+pub use records::{MAX_KEY_BYTES, MAX_VALUE_BYTES};
+pub use settings::{InjectedKvBug, Settings};
+pub use transaction::{KvSavepoint, KvTransaction};

@@ -1,0 +1,169 @@
+//! Keeps a node's part of the row locks: the table if the node leads, and the transactions that must be
+//! renewed.
+//!
+//! Transactions on the leader use the table directly, without a notification. A leader that was replaced
+//! without knowing it then grants locks that mean nothing, which costs at most a conflict at the commit.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    mem,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+};
+
+use bytes::Bytes;
+use runtime::Clock;
+use tokio::sync::Notify;
+
+use crate::{
+    lock_notes::{LockAnswer, LockNote, LockRequest},
+    lock_table::LockTable,
+    records::TransactionId,
+};
+
+/// Maximum number of failed releases that are sent again. The locks of further transactions expire.
+const MAX_UNRELEASED: usize = 4_096;
+
+#[derive(Default)]
+struct State {
+    is_leader: bool,
+    table: LockTable,
+    /// Transactions of this node that have requested locks.
+    running: BTreeSet<TransactionId>,
+    /// Transactions that have ended, but whose release the leader has not confirmed.
+    unreleased: Vec<TransactionId>,
+    /// Wakes transactions that wait for a lock of another node's table. The key is the transaction ahead in
+    /// the queue, and then the waiting one.
+    watchers: BTreeMap<(TransactionId, TransactionId), Arc<Notify>>,
+}
+
+impl State {
+    fn wake_watchers(&self, ended: TransactionId) {
+        let watchers = self.watchers.range((ended, 0)..=(ended, TransactionId::MAX));
+        watchers.for_each(|(_, wakeup)| wakeup.notify_one());
+    }
+}
+
+/// The row locks as one node knows them.
+pub(crate) struct NodeLocks {
+    clock: Clock,
+    state: Mutex<State>,
+}
+
+impl NodeLocks {
+    pub(crate) fn new(clock: Clock) -> NodeLocks {
+        NodeLocks { clock, state: Mutex::default() }
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn is_leader(&self) -> bool {
+        self.state().is_leader
+    }
+
+    /// Called when the role of the replica changes. A new leader starts without locks.
+    pub(crate) fn set_leader(&self, is_leader: bool) {
+        let mut state = self.state();
+        if mem::replace(&mut state.is_leader, is_leader) != is_leader {
+            state.table = LockTable::default();
+        }
+    }
+
+    /// Called when the commit of `transaction` has become visible on this node.
+    pub(crate) fn on_commit(&self, transaction: TransactionId) {
+        let mut state = self.state();
+        state.table.release(transaction, 0);
+        state.wake_watchers(transaction);
+    }
+
+    /// Executes a [`LockNote`]. `newest` is the timestamp of this replica. A malformed note gets an empty
+    /// answer.
+    pub(crate) fn on_notification(&self, note: &[u8], newest: u64) -> Bytes {
+        let Ok(note) = LockNote::decode(note) else { return Bytes::new() };
+        let (now, table) = (self.clock.time_since_boot(), &mut self.state().table);
+        match note {
+            LockNote::Acquire(request) => return table.acquire(&request, now, None).encode(newest),
+            LockNote::Release { transaction, first } => table.release(transaction, first),
+            LockNote::Renew { running, ended } => {
+                ended.into_iter().for_each(|transaction| table.release(transaction, 0));
+                table.renew(&running, now);
+            }
+        }
+        Bytes::new()
+    }
+
+    /// Begins to renew the locks of a transaction of this node. Executes its request if this node is the
+    /// leader.
+    pub(crate) fn acquire_here(&self, request: &LockRequest<'_>, wakeup: &Arc<Notify>) -> Option<LockAnswer> {
+        let (now, mut state) = (self.clock.time_since_boot(), self.state());
+        state.running.insert(request.transaction);
+        state.is_leader.then(|| state.table.acquire(request, now, Some(wakeup)))
+    }
+
+    /// Undoes the requests of `transaction` from the number `first` on. Returns `false` if another node
+    /// leads.
+    pub(crate) fn release_here(&self, transaction: TransactionId, first: u64) -> bool {
+        let mut state = self.state();
+        state.table.release(transaction, first);
+        state.is_leader
+    }
+
+    /// Called when another node has answered a release, or has failed to.
+    pub(crate) fn on_release_answer(&self, transaction: TransactionId, is_confirmed: bool) {
+        let mut state = self.state();
+        if is_confirmed {
+            state.wake_watchers(transaction);
+        } else if !state.running.contains(&transaction) && state.unreleased.len() < MAX_UNRELEASED {
+            state.unreleased.push(transaction);
+        }
+    }
+
+    pub(crate) fn has_unreleased(&self) -> bool {
+        !self.state().unreleased.is_empty()
+    }
+
+    /// Stops renewing the locks of `transaction`.
+    pub(crate) fn forget(&self, transaction: TransactionId) {
+        self.state().running.remove(&transaction);
+    }
+
+    /// Renews the locks of this node's transactions. Returns the notification for that, if one is needed.
+    pub(crate) fn renew(&self) -> Option<Bytes> {
+        let (now, mut state) = (self.clock.time_since_boot(), self.state());
+        let (running, ended) =
+            (Vec::from_iter(state.running.iter().copied()), mem::take(&mut state.unreleased));
+        if state.is_leader {
+            state.table.renew(&running, now);
+            return None;
+        }
+        (!running.is_empty() || !ended.is_empty()).then(|| LockNote::Renew { running, ended }.encode())
+    }
+
+    /// Notifies `wakeup` when this node learns that `ahead` has ended, as long as the result exists.
+    pub(crate) fn watch(
+        &self,
+        ahead: TransactionId,
+        waiter: TransactionId,
+        wakeup: &Arc<Notify>,
+    ) -> Watch<'_> {
+        self.state().watchers.insert((ahead, waiter), wakeup.clone());
+        Watch { locks: self, key: (ahead, waiter) }
+    }
+
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.state().table.memory_bytes()
+    }
+}
+
+/// Ends a [`NodeLocks::watch`] when it is dropped.
+pub(crate) struct Watch<'a> {
+    locks: &'a NodeLocks,
+    key: (TransactionId, TransactionId),
+}
+
+impl Drop for Watch<'_> {
+    fn drop(&mut self) {
+        self.locks.state().watchers.remove(&self.key);
+    }
+}

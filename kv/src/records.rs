@@ -1,0 +1,269 @@
+//! Defines the records of the state store. Numbers in keys are big-endian, so that they sort.
+//!
+//! ```text
+//! 0                                         progress: newest timestamp, start of the window, horizon
+//! 1 | key                                   current version: timestamp, 1 and the value, or 0 if deleted
+//! 2 | escaped key | replacing timestamp     replaced version, in the same format
+//! 3 | timestamp | part                      history: the attempt, its outcome, and the keys that it changed
+//! 4 | prefix                                state of a prefix whose keys are not, or no longer, in use
+//! ```
+//!
+//! A deletion stays as the current version until the horizon has passed it. So the current versions name
+//! every key that any snapshot can see.
+
+use api::StateChanges;
+use bytes::Bytes;
+use core_types::{DecodeError, Decoder, Encoder, key_encoding::put_escaped};
+
+/// Maximum length of a key, in bytes. Escaping can double it in the key of a record.
+pub const MAX_KEY_BYTES: usize = 16 << 10;
+
+/// Maximum length of a value, in bytes.
+pub const MAX_VALUE_BYTES: usize = StateChanges::MAX_VALUE_BYTES - 64;
+
+/// Number of changes at which a history record is full. Garbage collection removes whole records.
+const PART_CHANGES: usize = 256;
+
+/// Size at which a history record is full, in bytes.
+const PART_BYTES: usize = 32 << 10;
+
+pub(crate) const PROGRESS_KEY: &[u8] = &[0];
+const CURRENT: u8 = 1;
+const REPLACED: u8 = 2;
+const HISTORY: u8 = 3;
+pub(crate) const PREFIXES: u8 = 4;
+
+/// Identifies a transaction: a random number of the node's process, followed by a counter.
+pub(crate) type TransactionId = u128;
+
+/// Shortens the bound of a range without changing which keys the range contains.
+pub(crate) fn shortened(bound: &[u8]) -> &[u8] {
+    bound.get(..=MAX_KEY_BYTES).unwrap_or(bound)
+}
+
+pub(crate) fn current_key(key: &[u8]) -> Vec<u8> {
+    [&[CURRENT], key].concat()
+}
+
+/// Returns the first record key after the current versions of all keys with `prefix`.
+pub(crate) fn current_end(prefix: &[u8]) -> Vec<u8> {
+    let mut end = current_key(prefix);
+    while end.pop_if(|last| *last == u8::MAX).is_some() {}
+    if let Some(last) = end.last_mut() {
+        *last += 1;
+    }
+    end
+}
+
+pub(crate) fn replaced_key(key: &[u8], replaced_at: u64) -> Vec<u8> {
+    let mut out = Vec::with_capacity(key.len() + 24);
+    out.push(REPLACED);
+    put_escaped(&mut out, key);
+    out.extend_from_slice(&replaced_at.to_be_bytes());
+    out
+}
+
+pub(crate) fn history_key(timestamp: u64, part: u32) -> Vec<u8> {
+    [&[HISTORY][..], &timestamp.to_be_bytes(), &part.to_be_bytes()].concat()
+}
+
+pub(crate) fn prefix_key(prefix: &[u8]) -> Vec<u8> {
+    [&[PREFIXES], prefix].concat()
+}
+
+/// Timestamps that describe the whole state.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Progress {
+    /// Timestamp of the last history record.
+    pub(crate) newest: u64,
+    /// The conflict window has all history records after this timestamp.
+    pub(crate) window_start: u64,
+    /// Oldest snapshot that can be read. Garbage collection has reached this timestamp.
+    pub(crate) horizon: u64,
+}
+
+impl Progress {
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        [self.newest, self.window_start, self.horizon].map(u64::to_le_bytes).concat()
+    }
+
+    pub(crate) fn decode(record: &[u8]) -> Result<Progress, DecodeError> {
+        let mut reader = Decoder::new(record);
+        let mut next = || reader.u64("progress");
+        Ok(Progress { newest: next()?, window_start: next()?, horizon: next()? })
+    }
+}
+
+/// A current or replaced version of a key.
+pub(crate) struct Version {
+    pub(crate) timestamp: u64,
+    /// `None` for a deletion.
+    pub(crate) value: Option<Bytes>,
+}
+
+impl Version {
+    const HEADER_BYTES: usize = 9;
+
+    pub(crate) fn encode(timestamp: u64, value: Option<&[u8]>) -> Bytes {
+        [&timestamp.to_le_bytes()[..], &[u8::from(value.is_some())], value.unwrap_or_default()]
+            .concat()
+            .into()
+    }
+
+    pub(crate) fn decode(mut record: Bytes) -> Result<Version, DecodeError> {
+        let mut reader = Decoder::new(&record);
+        let (timestamp, has_value) = (reader.u64("version")?, reader.u8("version")? != 0);
+        bytes::Buf::advance(&mut record, Version::HEADER_BYTES);
+        Ok(Version { timestamp, value: has_value.then_some(record) })
+    }
+}
+
+/// Identifies one attempt of a transaction to commit.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct AttemptId {
+    pub(crate) transaction: TransactionId,
+    pub(crate) number: u64,
+}
+
+impl AttemptId {
+    pub(crate) fn encode(&self, out: &mut Encoder) {
+        out.u128(self.transaction);
+        out.varint(self.number);
+    }
+
+    pub(crate) fn decode(reader: &mut Decoder<'_>) -> Result<AttemptId, DecodeError> {
+        Ok(AttemptId { transaction: reader.u128("transaction")?, number: reader.varint("attempt")? })
+    }
+}
+
+/// A change of one key in the history.
+#[derive(Clone, Copy)]
+pub(crate) struct KeyChange<'a> {
+    pub(crate) key: &'a [u8],
+    pub(crate) is_deletion: bool,
+    /// `true` if the key had a value, which is now a replaced version.
+    pub(crate) has_replaced: bool,
+}
+
+impl<'a> KeyChange<'a> {
+    fn decode(reader: &mut Decoder<'a>) -> Result<KeyChange<'a>, DecodeError> {
+        let (flags, key) = (reader.u8("change")?, reader.bytes("changed key")?);
+        Ok(KeyChange { key, is_deletion: flags & 1 != 0, has_replaced: flags & 2 != 0 })
+    }
+}
+
+/// The outcome of an attempt, with some or all of its changes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct HistoryRecord {
+    pub(crate) timestamp: u64,
+    pub(crate) attempt: AttemptId,
+    /// `false` if an `Outcome` entry has made the attempt impossible.
+    pub(crate) is_committed: bool,
+    pub(crate) change_count: usize,
+    /// The value of the record.
+    pub(crate) encoded: Bytes,
+    changes_offset: usize,
+}
+
+impl HistoryRecord {
+    /// Returns the records of an attempt, in the order of their parts. There is at least one.
+    pub(crate) fn parts(
+        timestamp: u64,
+        attempt: AttemptId,
+        is_committed: bool,
+        changes: &[KeyChange<'_>],
+    ) -> Vec<HistoryRecord> {
+        let (mut parts, mut rest) = (Vec::with_capacity(1), changes.iter());
+        while parts.is_empty() || rest.len() > 0 {
+            let mut out = Encoder::with_capacity(128);
+            attempt.encode(&mut out);
+            out.u8(u8::from(is_committed));
+            let (changes_offset, mut change_count) = (out.len(), 0);
+            while change_count < PART_CHANGES
+                && out.len() < PART_BYTES
+                && let Some(change) = rest.next()
+            {
+                out.u8(u8::from(change.is_deletion) | u8::from(change.has_replaced) << 1);
+                out.bytes(change.key);
+                change_count += 1;
+            }
+            let encoded = out.into_vec().into_boxed_slice().into();
+            parts.push(HistoryRecord {
+                timestamp,
+                attempt,
+                is_committed,
+                change_count,
+                encoded,
+                changes_offset,
+            });
+        }
+        parts
+    }
+
+    pub(crate) fn decode(key: &[u8], encoded: Bytes) -> Result<HistoryRecord, DecodeError> {
+        let timestamp = key.get(1..).and_then(<[u8]>::first_chunk).ok_or(DecodeError("history key"))?;
+        let timestamp = u64::from_be_bytes(*timestamp);
+        let mut reader = Decoder::new(&encoded);
+        let (attempt, is_committed) = (AttemptId::decode(&mut reader)?, reader.u8("outcome")? != 0);
+        let (changes_offset, mut change_count) = (encoded.len() - reader.rest().len(), 0);
+        while !reader.is_empty() {
+            KeyChange::decode(&mut reader)?;
+            change_count += 1;
+        }
+        Ok(HistoryRecord { timestamp, attempt, is_committed, change_count, encoded, changes_offset })
+    }
+
+    pub(crate) fn changes(&self) -> impl Iterator<Item = KeyChange<'_>> {
+        let mut reader = Decoder::new(&self.encoded[self.changes_offset..]);
+        std::iter::from_fn(move || KeyChange::decode(&mut reader).ok())
+    }
+}
+
+/// State of a prefix whose keys become garbage. A prefix in normal use has no such record.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum PrefixState {
+    /// `transaction` has written `parts` entries of keys, the last at `time_us`, and has not committed.
+    Loading { transaction: TransactionId, parts: u64, time_us: u64 },
+    /// The commit at `timestamp` has dropped the prefix.
+    Dropped { timestamp: u64 },
+    /// Garbage collection has removed the keys before `next`.
+    Removing { next: Vec<u8> },
+}
+
+impl PrefixState {
+    pub(crate) fn encode(&self) -> Bytes {
+        let mut out = Encoder::new();
+        match self {
+            PrefixState::Loading { transaction, parts, time_us } => {
+                out.u8(0);
+                out.u128(*transaction);
+                out.varint(*parts);
+                out.u64(*time_us);
+            }
+            PrefixState::Dropped { timestamp } => {
+                out.u8(1);
+                out.u64(*timestamp);
+            }
+            PrefixState::Removing { next } => {
+                out.u8(2);
+                out.bytes(next);
+            }
+        }
+        out.into_vec().into()
+    }
+
+    pub(crate) fn decode(record: &[u8]) -> Result<PrefixState, DecodeError> {
+        const WHAT: &str = "state of a prefix";
+        let mut reader = Decoder::new(record);
+        match reader.u8(WHAT)? {
+            0 => Ok(PrefixState::Loading {
+                transaction: reader.u128(WHAT)?,
+                parts: reader.varint(WHAT)?,
+                time_us: reader.u64(WHAT)?,
+            }),
+            1 => Ok(PrefixState::Dropped { timestamp: reader.u64(WHAT)? }),
+            2 => Ok(PrefixState::Removing { next: reader.bytes(WHAT)?.to_vec() }),
+            _ => Err(DecodeError(WHAT)),
+        }
+    }
+}

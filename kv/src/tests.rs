@@ -1,0 +1,10 @@
+//! Tests of transactions on a group of three replicas.
+#![allow(clippy::unwrap_used)]
+
+mod cluster;
+mod collection;
+mod formats;
+mod locks;
+mod model;
+mod outcomes;
+mod transactions;

@@ -1,0 +1,249 @@
+//! Tests row locks, on the leader (node 0) and on followers.
+
+use std::{pin::pin, task::Poll, time::Duration};
+
+use api::ReadTier;
+use runtime::Entropy;
+
+use super::cluster::{NODES, TestCluster, contents, poll, set};
+use crate::{
+    KvError, KvTransaction, MAX_KEY_BYTES,
+    RowLockMode::{self, KeyShare, NoKeyUpdate, Share, Update},
+};
+
+async fn lock(transaction: &mut KvTransaction, key: &str, mode: RowLockMode) -> Result<(), KvError> {
+    transaction.lock(&[(key.into(), mode)], true).await.map(|refused| assert!(refused.is_empty()))
+}
+
+async fn holder(cluster: &TestCluster, node: usize, key: &str, mode: RowLockMode) -> KvTransaction {
+    let mut transaction = cluster.begin(node).await;
+    lock(&mut transaction, key, mode).await.unwrap();
+    transaction
+}
+
+async fn is_free(cluster: &TestCluster, key: &str, mode: RowLockMode) -> bool {
+    cluster.begin(0).await.lock(&[(key.into(), mode)], false).await.unwrap().is_empty()
+}
+
+fn table_bytes(cluster: &TestCluster) -> usize {
+    cluster.group().nodes[0].kv.node.locks.memory_bytes()
+}
+
+#[tokio::test]
+async fn modes_conflict_as_in_postgresql() {
+    let cluster = TestCluster::new();
+    for (held, row) in RowLockMode::ALL.into_iter().zip(["...X", "..XX", ".XXX", "XXXX"]) {
+        let _holder = holder(&cluster, 1, "a", held).await;
+        for (wanted, mark) in RowLockMode::ALL.into_iter().zip(row.chars()) {
+            assert_eq!(is_free(&cluster, "a", wanted).await, mark == '.', "{held:?}, {wanted:?}");
+        }
+    }
+    assert_eq!(table_bytes(&cluster), 0);
+}
+
+#[tokio::test]
+async fn without_waiting_the_free_locks_are_taken_and_held_ones_need_no_request() {
+    let cluster = TestCluster::new();
+    let (_holder, mut transaction) = (holder(&cluster, 0, "b", Update).await, cluster.begin(1).await);
+    let locks = ["a", "b", "c"].map(|key| (key.into(), Update));
+    assert_eq!(transaction.lock(&locks, false).await, Ok(vec![b"b".to_vec()]));
+    assert!(!is_free(&cluster, "c", KeyShare).await);
+    lock(&mut transaction, "a", Share).await.unwrap();
+    set(&mut transaction, "a", "1");
+    transaction.commit().await.unwrap();
+    assert!(is_free(&cluster, "c", Update).await);
+    assert_eq!(cluster.group().notifications, 1);
+}
+
+#[tokio::test]
+async fn each_commit_wakes_the_next_waiter_without_a_timer() {
+    for node in [0, 1] {
+        let cluster = TestCluster::new();
+        let mut current = holder(&cluster, 2, "a", NoKeyUpdate).await;
+        let mut waiters: Vec<_> =
+            (0..4).map(|_| Box::pin(holder(&cluster, node, "a", NoKeyUpdate))).collect();
+        for turn in 1..=4 {
+            assert!(waiters.iter_mut().all(|waiter| poll(waiter.as_mut()).is_pending()));
+            set(&mut current, "a", &turn.to_string());
+            current.commit().await.unwrap();
+            cluster.group().catch_up(node);
+            assert!(waiters[1..].iter_mut().all(|waiter| poll(waiter.as_mut()).is_pending()));
+            let Poll::Ready(next) = poll(waiters.remove(0).as_mut()) else { panic!("not woken") };
+            current = next;
+            current.refresh().await.unwrap();
+            assert_eq!(contents(&current), format!("a={turn}"));
+        }
+        assert_eq!(cluster.group().notifications, 1 + node * 8);
+    }
+}
+
+#[tokio::test]
+async fn a_follower_has_the_commits_of_earlier_holders() {
+    let cluster = TestCluster::new();
+    let mut transaction = cluster.begin(1).await;
+    cluster.write(&[("a", "1")]).await;
+    lock(&mut transaction, "a", Update).await.unwrap();
+    transaction.refresh().await.unwrap();
+    assert_eq!(contents(&transaction), "a=1");
+}
+
+#[tokio::test]
+async fn a_cycle_has_one_victim() {
+    let cluster = TestCluster::new();
+    let mut first = holder(&cluster, 0, "a", Update).await;
+    let mut second = holder(&cluster, 1, "b", Update).await;
+    let mut third = holder(&cluster, 2, "c", Update).await;
+    let mut first_waits = pin!(lock(&mut first, "b", Update));
+    let mut second_waits = Box::pin(lock(&mut second, "c", Update));
+    assert!(poll(first_waits.as_mut()).is_pending() && poll(second_waits.as_mut()).is_pending());
+    assert_eq!(lock(&mut third, "a", Update).await, Err(KvError::Deadlock));
+    drop(third);
+    second_waits.await.unwrap();
+    assert!(poll(first_waits.as_mut()).is_pending());
+    drop(second);
+    first_waits.await.unwrap();
+}
+
+#[tokio::test]
+async fn two_holders_that_strengthen_their_locks_deadlock() {
+    let cluster = TestCluster::new();
+    let (mut first, mut second) =
+        (holder(&cluster, 0, "a", Share).await, holder(&cluster, 0, "a", Share).await);
+    let mut stranger = pin!(holder(&cluster, 0, "a", Update));
+    let mut first_waits = pin!(lock(&mut first, "a", Update));
+    assert!(poll(stranger.as_mut()).is_pending() && poll(first_waits.as_mut()).is_pending());
+    assert_eq!(lock(&mut second, "a", Update).await, Err(KvError::Deadlock));
+    drop(second);
+    assert_eq!(poll(first_waits), Poll::Ready(Ok(())));
+}
+
+#[tokio::test]
+async fn a_cancelled_request_leaves_nothing_behind() {
+    for node in [0, 1] {
+        let cluster = TestCluster::new();
+        let blocker = holder(&cluster, 2, "b", Update).await;
+        let mut transaction = holder(&cluster, node, "kept", Update).await;
+        assert!(
+            poll(pin!(transaction.lock(&[("a".into(), Update), ("b".into(), Update)], true))).is_pending()
+        );
+        drop(blocker);
+        for (key, expected) in [("a", true), ("b", true), ("kept", false)] {
+            assert_eq!(is_free(&cluster, key, Update).await, expected);
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_rollback_to_a_savepoint_releases_later_locks_and_keeps_the_checks() {
+    for (changed, expected) in
+        [("other", Ok(())), ("a", Err(KvError::Conflict)), ("b", Err(KvError::Conflict))]
+    {
+        let cluster = TestCluster::new();
+        let mut transaction = holder(&cluster, 1, "a", Share).await;
+        transaction.check_key(b"a");
+        let savepoint = transaction.savepoint();
+        transaction.lock(&[("a".into(), Update), ("b".into(), Update)], true).await.unwrap();
+        transaction.undo(savepoint);
+        assert!(!is_free(&cluster, "b", KeyShare).await);
+        ["a", "b"].iter().for_each(|key| transaction.check_key(key.as_bytes()));
+        transaction.roll_back_to(savepoint);
+        assert!(is_free(&cluster, "b", Update).await && is_free(&cluster, "a", Share).await);
+        assert!(!is_free(&cluster, "a", Update).await);
+        cluster.write(&[(changed, "1")]).await;
+        transaction.barrier().await.unwrap();
+        assert_eq!(transaction.validate().await, expected);
+    }
+}
+
+#[tokio::test]
+async fn locks_expire_without_renewal_and_the_commit_finds_the_conflict() {
+    let cluster = TestCluster::new();
+    let _renewed = [holder(&cluster, 0, "a", Update).await, holder(&cluster, 1, "b", Update).await];
+    let mut silent = holder(&cluster, 2, "c", Update).await;
+    for second in 1..=6 {
+        cluster.clock.advance(Duration::from_secs(1));
+        [0, 1].into_iter().for_each(|node| cluster.client(node).link.renew_locks());
+        assert_eq!(is_free(&cluster, "c", Update).await, second >= 5);
+    }
+    assert!(!is_free(&cluster, "a", Update).await && !is_free(&cluster, "b", Update).await);
+    cluster.write(&[("c", "1")]).await;
+    set(&mut silent, "c", "2");
+    assert_eq!(silent.commit().await, Err(KvError::Conflict));
+}
+
+#[tokio::test]
+async fn a_failed_release_is_repeated() {
+    let cluster = TestCluster::new();
+    let transaction = holder(&cluster, 1, "a", Update).await;
+    cluster.group().refusals = 1;
+    drop(transaction);
+    assert!(!is_free(&cluster, "a", Update).await);
+    holder(&cluster, 1, "a", Update).await;
+}
+
+#[tokio::test]
+async fn a_new_leader_starts_without_locks() {
+    let cluster = TestCluster::new();
+    let _holder = holder(&cluster, 0, "a", Update).await;
+    let mut waiter = pin!(holder(&cluster, 0, "a", Update));
+    assert!(poll(waiter.as_mut()).is_pending());
+    cluster.group().elect(1);
+    waiter.await;
+    assert_eq!(table_bytes(&cluster), 0);
+}
+
+#[tokio::test]
+async fn the_table_is_limited() {
+    let cluster = TestCluster::new();
+    let mut holders = vec![holder(&cluster, 0, "a", Update).await];
+    for owner in 0..4 {
+        let key = |number: u16| [&number.to_be_bytes()[..], &vec![owner; MAX_KEY_BYTES - 2]].concat();
+        let mut transaction = cluster.begin(1).await;
+        transaction
+            .lock(&Vec::from_iter((0..1_600).map(|number| (key(number), Update))), true)
+            .await
+            .unwrap();
+        holders.push(transaction);
+        assert!(table_bytes(&cluster) < (25 << 20) * usize::from(owner + 1));
+    }
+    assert!(table_bytes(&cluster) < 65 << 20 && !is_free(&cluster, "a", Update).await);
+    holders.clear();
+    assert_eq!(table_bytes(&cluster), 0);
+}
+
+/// Adds one to two random counters, as READ COMMITTED does.
+async fn increment(mut transaction: KvTransaction, entropy: &Entropy) -> Result<(), KvError> {
+    for key in [entropy.below(4), entropy.below(4)].map(|key| key.to_string()) {
+        lock(&mut transaction, &key, RowLockMode::ALL[entropy.below(4) as usize]).await?;
+        lock(&mut transaction, &key, NoKeyUpdate).await?;
+        transaction.refresh().await?;
+        let count = transaction.get(key.as_bytes(), ReadTier::Disk)?.map_or(0, |value| value.len());
+        set(&mut transaction, &key, &"|".repeat(count + 1));
+        runtime::task::yield_now().await;
+    }
+    transaction.commit().await
+}
+
+#[tokio::test]
+async fn clients_that_lock_their_rows_never_conflict() {
+    let cluster = TestCluster::new();
+    let tasks = (0..8).map(|number| {
+        let (client, entropy) = (cluster.client(number % NODES), Entropy::seeded(number as u64));
+        runtime::task::spawn(async move {
+            for _ in 0..8 {
+                while let Err(error) = increment(client.begin().await.unwrap(), &entropy).await {
+                    assert_eq!(error, KvError::Deadlock);
+                }
+            }
+        })
+    });
+    let tasks: Vec<_> = tasks.collect();
+    while !tasks.iter().all(|task| task.is_finished()) {
+        (0..NODES).for_each(|node| cluster.group().catch_up(node));
+        runtime::time::sleep(Duration::from_millis(1)).await;
+    }
+    for task in tasks {
+        task.await.unwrap();
+    }
+    assert_eq!((cluster.contents().await.matches('|').count(), table_bytes(&cluster)), (8 * 8 * 2, 0));
+}

@@ -1,0 +1,240 @@
+//! Implements transactions: reads of a snapshot, buffered changes, checks, savepoints and locks.
+
+use std::sync::Arc;
+
+use api::ReadTier;
+use bytes::Bytes;
+use replicated_state::Merge;
+
+use crate::{
+    checks::Demand,
+    commit::{Committer, Footprint, validate},
+    error::KvError,
+    group_link::GroupLink,
+    held_locks::HeldLocks,
+    lock_notes::RowLockMode,
+    records::{MAX_KEY_BYTES, TransactionId, shortened},
+    snapshot::Snapshot,
+};
+
+/// A position in a transaction, to which the transaction can return. Returning to an earlier one invalidates
+/// it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct KvSavepoint {
+    changes: usize,
+    checks: usize,
+    locks: u64,
+}
+
+/// A transaction. Dropping it rolls it back and releases its locks.
+///
+/// Reads record nothing. The caller chooses its isolation level by the checks that it adds.
+pub struct KvTransaction {
+    link: Arc<GroupLink>,
+    id: TransactionId,
+    snapshot: u64,
+    /// No commit between the snapshot and this timestamp conflicts with the footprint.
+    validated_at: u64,
+    /// Shared with a thread that reads the history from the disk, for the time of that read.
+    footprint: Arc<Footprint>,
+    locks: HeldLocks,
+}
+
+impl KvTransaction {
+    /// Begins a transaction at the newest snapshot of the local replica.
+    pub(crate) fn new(link: Arc<GroupLink>) -> KvTransaction {
+        let (id, snapshot) = (link.node.next_transaction_id(), link.node.replica.newest());
+        let locks = HeldLocks::new(link.clone(), id);
+        KvTransaction { link, id, snapshot, validated_at: snapshot, footprint: Arc::default(), locks }
+    }
+
+    fn snapshot(&self, tier: ReadTier) -> Snapshot<'_> {
+        Snapshot { replica: &self.link.node.replica, timestamp: self.snapshot, tier }
+    }
+
+    /// Returns the footprint for an addition, which the next validation must check from the snapshot on.
+    fn extend_footprint(&mut self) -> &mut Footprint {
+        self.validated_at = self.snapshot;
+        Arc::make_mut(&mut self.footprint)
+    }
+
+    /// Returns whether another transaction can change `key`.
+    fn is_shared(&self, key: &[u8]) -> bool {
+        key.len() <= MAX_KEY_BYTES && self.footprint.changes.new_prefix_of(key).is_none()
+    }
+
+    /// Returns the value of `key` in the snapshot, with the changes of this transaction.
+    ///
+    /// # Errors
+    /// `WouldBlock` only with `ReadTier::Memory`. `SnapshotTooOld` if garbage collection has passed the
+    /// snapshot.
+    pub fn get(&self, key: &[u8], tier: ReadTier) -> Result<Option<Bytes>, KvError> {
+        match self.footprint.changes.get(key) {
+            Some(value) => Ok(value.map(Bytes::copy_from_slice)),
+            None => self.snapshot(tier).get(key),
+        }
+    }
+
+    /// Returns the keys with `from <= key < to` and their values, lazily and in ascending order. The errors
+    /// are those of [`KvTransaction::get`]. After an error, the iterator ends.
+    pub fn scan<'a>(
+        &'a self,
+        from: &[u8],
+        to: &[u8],
+        tier: ReadTier,
+    ) -> Result<impl Iterator<Item = Result<(Bytes, Bytes), KvError>> + use<'a>, KvError> {
+        let stored = self.snapshot(tier).scan(from, to)?;
+        let stored = stored.map(|found| found.map(|(key, value)| (key, Some(value))));
+        let mut merged = Merge::new(self.footprint.changes.range(from, to), stored)
+            .filter_map(|found| found.map(|(key, value)| Some((key, value?))).transpose());
+        let mut has_failed = false;
+        Ok(std::iter::from_fn(move || {
+            let next = if has_failed { None } else { merged.next() }?;
+            has_failed = next.is_err();
+            Some(next)
+        }))
+    }
+
+    /// Demands that no other transaction changes `key` between the snapshot and the commit. Written keys need
+    /// no such call. Very many checks are merged into larger ranges, which stay until the transaction ends.
+    pub fn check_key(&mut self, key: &[u8]) {
+        if self.is_shared(key) {
+            self.extend_footprint().checks.add_key(Demand::Unchanged, key);
+        }
+    }
+
+    /// Like [`KvTransaction::check_key`], for all keys with `from <= key < to`.
+    pub fn check_range(&mut self, from: &[u8], to: &[u8]) {
+        if self.footprint.changes.new_prefix_of(from).is_none_or(|prefix| !to.starts_with(prefix)) {
+            self.extend_footprint().checks.add_range(shortened(from), shortened(to));
+        }
+    }
+
+    /// Like [`KvTransaction::check_key`], but only a deletion of `key` is a conflict.
+    pub fn check_not_deleted(&mut self, key: &[u8]) {
+        if self.is_shared(key) {
+            self.extend_footprint().checks.add_key(Demand::NotDeleted, key);
+        }
+    }
+
+    /// Sets `key` to `value`.
+    ///
+    /// # Errors
+    /// `TooLarge` if the key, the value or all changes together exceed their limit. Nothing changes then.
+    pub fn put(&mut self, key: Vec<u8>, value: Vec<u8>) -> Result<(), KvError> {
+        self.extend_footprint().changes.set(&key, Some(value.into()))
+    }
+
+    /// Deletes `key`. Even if the key is absent, this is a deletion for the checks of other transactions.
+    ///
+    /// # Errors
+    /// As for [`KvTransaction::put`].
+    pub fn delete(&mut self, key: Vec<u8>) -> Result<(), KvError> {
+        self.extend_footprint().changes.set(&key, None)
+    }
+
+    /// Declares a prefix that has never had keys, and that no other transaction knows before the commit.
+    ///
+    /// Its keys need no checks or locks, and their total size has no limit. The prefix must be declared
+    /// before its first key is written, and must not begin with another new prefix. It must not be used again
+    /// after a failed commit, whose keys may still wait for garbage collection.
+    pub fn create_prefix(&mut self, prefix: Vec<u8>) {
+        Arc::make_mut(&mut self.footprint).changes.create_prefix(prefix.into());
+    }
+
+    /// Declares that nobody uses `prefix` after this commit. Its keys are removed once no snapshot needs
+    /// them. Until then, reads still find them, and the checks of other transactions see no change.
+    pub fn drop_prefix(&mut self, prefix: Vec<u8>) {
+        Arc::make_mut(&mut self.footprint).changes.drop_prefix(prefix.into());
+    }
+
+    /// Returns the current position.
+    pub fn savepoint(&mut self) -> KvSavepoint {
+        let Footprint { changes, checks } = &*self.footprint;
+        KvSavepoint { changes: changes.position(), checks: checks.position(), locks: self.locks.position() }
+    }
+
+    /// Undoes the changes, prefixes and checks since `to`, so that a statement can run again. Keeps the
+    /// locks.
+    pub fn undo(&mut self, to: KvSavepoint) {
+        let footprint = Arc::make_mut(&mut self.footprint);
+        footprint.changes.undo(to.changes);
+        footprint.checks.undo(to.checks);
+    }
+
+    /// Undoes the changes and prefixes since `to`, and releases the locks that were taken since. The checks stay,
+    /// because the client has seen what was read. [`KvTransaction::undo`] removes them.
+    pub fn roll_back_to(&mut self, to: KvSavepoint) {
+        Arc::make_mut(&mut self.footprint).changes.undo(to.changes);
+        self.locks.release_from(to.locks);
+    }
+
+    /// Returns whether the commit needs a log entry.
+    pub fn has_changes(&self) -> bool {
+        !self.footprint.changes.is_empty()
+    }
+
+    /// Returns the approximate memory use of the changes, checks and locks, in bytes.
+    pub fn memory_bytes(&self) -> usize {
+        self.footprint.changes.memory_bytes()
+            + self.footprint.checks.memory_bytes()
+            + self.locks.memory_bytes()
+    }
+
+    /// Takes row locks in the given order. Afterwards the local replica has every commit of earlier holders.
+    ///
+    /// Without `wait`, takes the free locks and returns the keys of the others. The future may be dropped at
+    /// any time. Locks only save time: they can be lost, and then the commit may fail with a conflict.
+    ///
+    /// # Errors
+    /// `Deadlock` if waiting would complete a cycle. `Unavailable` if no leader answers for ten seconds.
+    pub async fn lock(
+        &mut self,
+        locks: &[(Vec<u8>, RowLockMode)],
+        wait: bool,
+    ) -> Result<Vec<Vec<u8>>, KvError> {
+        let shared = locks.iter().filter(|(key, _)| self.is_shared(key));
+        let shared = shared.map(|(key, mode)| (&key[..], *mode)).collect();
+        self.locks.acquire(shared, wait).await
+    }
+
+    /// Returns when the local replica has every commit that was acknowledged before the call. The snapshot
+    /// stays.
+    ///
+    /// # Errors
+    /// `Unavailable` if no leader answers for ten seconds.
+    pub async fn barrier(&mut self) -> Result<(), KvError> {
+        self.link.barrier().await
+    }
+
+    /// Compares the checks and changes with the commits of the local replica since the snapshot, which stays.
+    ///
+    /// # Errors
+    /// `Conflict`, or `SnapshotTooOld` if there is something to compare and the history is gone.
+    pub async fn validate(&mut self) -> Result<(), KvError> {
+        self.validated_at = validate(&self.link.node.replica, &self.footprint, self.validated_at).await?;
+        Ok(())
+    }
+
+    /// Validates the transaction, and moves its snapshot to the newest commit of the local replica.
+    ///
+    /// # Errors
+    /// Those of [`KvTransaction::validate`]. The snapshot then stays.
+    pub async fn refresh(&mut self) -> Result<(), KvError> {
+        self.validate().await?;
+        self.snapshot = self.validated_at;
+        Ok(())
+    }
+
+    /// Commits the transaction and releases its locks. A transaction without changes always succeeds.
+    ///
+    /// # Errors
+    /// After every error except `OutcomeUnknown`, the transaction has had no effect and never will.
+    pub async fn commit(mut self) -> Result<(), KvError> {
+        if self.has_changes() {
+            Committer::new(&self.link, self.id, &self.footprint, self.validated_at).commit().await?;
+            self.locks.on_commit();
+        }
+        Ok(())
+    }
+}

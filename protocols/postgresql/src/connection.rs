@@ -1,0 +1,65 @@
+//! Runs the task of a connection, from the first message to the last error.
+//!
+//! The task is dropped when the connection ends. This rolls back the session's transaction, also while a statement
+//! waits for a lock.
+
+use std::{sync::Arc, time::Duration};
+
+use protocol_common::{ConnectionContext, Shutdown};
+use sql_types::SqlState;
+
+use crate::{
+    backend,
+    failure::Failure,
+    input::{self, Backlog, Input, InputHandler},
+    ops,
+    output::Output,
+    service::Service,
+};
+
+/// Time that a running statement still gets when the node stops, and the time after which the task checks again.
+const SHUTDOWN_GRACE: Duration = Duration::from_secs(1);
+const SHUTDOWN_CHECK: Duration = Duration::from_millis(5);
+
+/// Starts the task of a new connection.
+pub(crate) fn start(context: ConnectionContext, service: Arc<Service>) -> InputHandler {
+    let (handler, mut input, closed) = input::channel(&context);
+    runtime::task::spawn(async move {
+        let (mut output, backlog) = (Output::new(context.outbox.clone()), input.backlog.clone());
+        let result = runtime::select! {
+            result = serve(&service, &context, &mut input, &mut output) => result,
+            failure = wait_for_shutdown(service.shutdown.clone(), &backlog) => Err(failure),
+            _ = closed => return,
+        };
+        if let Err(failure) = result {
+            backend::error_response(&mut output.buffer, &Failure { is_fatal: true, ..failure });
+        }
+        output.close();
+    });
+    handler
+}
+
+async fn serve(
+    service: &Service,
+    context: &ConnectionContext,
+    input: &mut Input,
+    output: &mut Output,
+) -> Result<(), Failure> {
+    // Both futures are boxed, so that a client needs the memory for statements only after its login.
+    match Box::pin(ops::start_up(service, context, input, output)).await? {
+        Some(client) => Box::pin(ops::answer_all(client)).await,
+        None => Ok(()),
+    }
+}
+
+/// Waits until the node stops, and the session has answered what it has received or has had its time for that.
+async fn wait_for_shutdown(mut shutdown: Shutdown, backlog: &Backlog) -> Failure {
+    shutdown.wait().await;
+    let idle = async {
+        while !backlog.is_empty() {
+            runtime::time::sleep(SHUTDOWN_CHECK).await;
+        }
+    };
+    runtime::time::timeout(SHUTDOWN_GRACE, idle).await;
+    Failure::fatal(SqlState::ADMIN_SHUTDOWN, "terminating connection due to administrator command")
+}

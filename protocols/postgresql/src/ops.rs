@@ -1,0 +1,84 @@
+//! Executes the messages of a client, one after the other.
+
+mod copy;
+mod extended_query;
+mod login;
+mod results;
+mod roles;
+mod simple_query;
+mod startup;
+
+use bytes::Bytes;
+use sql_types::{SqlError, SqlState};
+
+pub(crate) use startup::start_up;
+
+use crate::{client::Client, failure::Failure, frontend::Message};
+
+/// Answers messages until the client leaves. Returns the error that ends the connection, if there is one.
+pub(crate) async fn answer_all(mut client: Client<'_>) -> Result<(), Failure> {
+    client.sync().await?;
+    // After an error in an extended query, all messages up to the next Sync are skipped.
+    let mut is_skipping = false;
+    while let Some(message) = receive_in_time(&mut client).await? {
+        let tag = message[0];
+        match tag {
+            b'X' => break,
+            b'S' => is_skipping = false,
+            _ if is_skipping => continue,
+            _ => {}
+        }
+        // A request that arrives between two messages has nothing to cancel.
+        client.cancel_key.take_request();
+        client.portals.enter_transaction(client.session.transaction_number());
+        let is_extended = !matches!(tag, b'Q' | b'F');
+        if let Err(failure) = answer(&mut client, &message).await {
+            client.report(failure)?;
+            is_skipping = is_extended;
+        }
+        if !is_extended {
+            client.sync().await?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the next message. Fails if the client is idle in a transaction for longer than its settings allow.
+async fn receive_in_time(client: &mut Client<'_>) -> Result<Option<Bytes>, Failure> {
+    let Some(limit) = client.session.idle_timeout() else { return client.receive().await };
+    // The time in which the client reads its answers does not count.
+    if !client.input.has_message() || client.output.is_full() {
+        client.output.send().await;
+    }
+    runtime::time::timeout(limit, client.receive()).await.unwrap_or_else(|| {
+        let message = "terminating connection due to idle-in-transaction timeout";
+        Err(Failure::fatal(SqlState::IDLE_IN_TRANSACTION_SESSION_TIMEOUT, message))
+    })
+}
+
+async fn answer(client: &mut Client<'_>, message: &[u8]) -> Result<(), Failure> {
+    match Message::decode(message)? {
+        Message::Query(query) => {
+            simple_query::run(client, query).await.map_err(|failure| failure.in_query(query))
+        }
+        Message::Parse { name, query, type_oids } => extended_query::parse(client, name, query, &type_oids)
+            .await
+            .map_err(|failure| failure.in_query(query)),
+        Message::Bind(bind) => extended_query::bind(client, bind),
+        Message::Describe(object) => extended_query::describe(client, object),
+        Message::Execute { portal, max_rows } => extended_query::execute(client, portal, max_rows).await,
+        Message::Close(object) => {
+            extended_query::close(client, object);
+            Ok(())
+        }
+        Message::Flush => {
+            client.output.send().await;
+            Ok(())
+        }
+        Message::Sync => client.sync().await,
+        // A client may still send data after its COPY has failed.
+        Message::CopyData(_) | Message::CopyDone | Message::CopyFail(_) | Message::Terminate => Ok(()),
+        Message::FunctionCall => Err(SqlError::unsupported("the message FunctionCall").into()),
+        Message::SaslResponse(_) => Err(Failure::violation("unexpected SASL response after the login")),
+    }
+}

@@ -1,0 +1,160 @@
+//! Transfers the rows of `COPY FROM STDIN` and `COPY TO STDOUT`.
+
+use std::mem;
+
+use sql::{CopyTarget, ResultRows};
+use sql_syntax::ast::{CopyFormat, CopyOptions};
+use sql_types::{Datum, Environment, SqlResult, SqlState};
+
+use crate::{
+    backend::{self, CopyResponse, Signal},
+    client::Client,
+    copy_format::{BINARY_HEADER, BINARY_TRAILER, CopyReader, Fields, put_field},
+    failure::Failure,
+    frontend::Message,
+    reservation::Reservation,
+    values::{self, RowEncoder},
+    wire::put_message,
+};
+
+/// Memory of the rows that the engine gets in one call.
+const BATCH_BYTES: usize = 1 << 20;
+const COPY_DATA: u8 = b'd';
+
+/// Receives rows until CopyDone, and returns their number.
+pub(super) async fn receive(client: &mut Client<'_>, target: &CopyTarget) -> Result<u64, Failure> {
+    let is_binary = target.options.format == CopyFormat::Binary;
+    backend::copy_response(&mut client.output.buffer, CopyResponse::In, is_binary, target.columns.len());
+    let mut reader = CopyReader::new(&target.options, target.columns.len());
+    let mut reservation = Reservation::empty(client.budget);
+    let (mut rows, mut batch_bytes, mut count, mut is_done) = (Vec::new(), 0, 0, false);
+    while !is_done {
+        let message = client.receive().await?;
+        let message = message.ok_or_else(|| Failure::violation("the client has left during COPY"))?;
+        client.check_cancellation()?;
+        match Message::decode(&message)? {
+            Message::CopyData(data) => {
+                reservation.resize(reader.unread_bytes() + data.len() + batch_bytes)?;
+                reader.push(data);
+            }
+            Message::CopyDone => is_done = true,
+            Message::CopyFail(reason) => {
+                return Err(Failure::new(
+                    SqlState::QUERY_CANCELED,
+                    format!("COPY from stdin failed: {reason}"),
+                ));
+            }
+            // A driver may send these after Execute without knowing that the statement is a COPY.
+            Message::Flush | Message::Sync => {}
+            _ => {
+                let message = format!("unexpected message type 0x{:02X} during COPY from stdin", message[0]);
+                return Err(Failure::violation(message));
+            }
+        }
+        while let Some(row) = next_row(&mut reader, is_done, target, client.session.environment())? {
+            batch_bytes += size_of::<Vec<Datum>>() + row.iter().map(Datum::memory_bytes).sum::<usize>();
+            count += 1;
+            rows.push(row);
+            if batch_bytes >= BATCH_BYTES {
+                client.session.copy_rows(target, mem::take(&mut rows)).await?;
+                batch_bytes = 0;
+            }
+        }
+    }
+    if !rows.is_empty() {
+        client.session.copy_rows(target, rows).await?;
+    }
+    client.put_notices();
+    Ok(count)
+}
+
+fn next_row(
+    reader: &mut CopyReader<'_>,
+    is_done: bool,
+    target: &CopyTarget,
+    environment: &dyn Environment,
+) -> Result<Option<Vec<Datum>>, Failure> {
+    let fields: SqlResult<Option<Fields>> = reader.next_row(is_done);
+    let place = || format!("COPY, line {}", reader.line());
+    let Some(fields) = fields.map_err(|error| Failure::from(error).with_context(place()))? else {
+        return Ok(None);
+    };
+    if let Some(missing) = target.columns.get(fields.len()) {
+        let message = format!("missing data for column \"{}\"", missing.name);
+        return Err(Failure::new(SqlState::BAD_COPY_FILE_FORMAT, message).with_context(place()));
+    }
+    let is_binary = target.options.format == CopyFormat::Binary;
+    let row = fields.iter().zip(target.columns.iter()).map(|(field, column)| {
+        values::parse(field.as_deref(), column.sql_type, is_binary, environment).map_err(|error| {
+            Failure::from(error).with_context(format!("{}, column {}", place(), column.name))
+        })
+    });
+    row.collect::<Result<_, _>>().map(Some)
+}
+
+/// Sends all rows, each in its own message, and returns their number.
+pub(super) async fn send(
+    client: &mut Client<'_>,
+    mut rows: ResultRows,
+    options: &CopyOptions,
+) -> SqlResult<u64> {
+    let (columns, is_binary) = (rows.columns().clone(), options.format == CopyFormat::Binary);
+    backend::copy_response(&mut client.output.buffer, CopyResponse::Out, is_binary, columns.len());
+    if options.header && !is_binary {
+        put_message(&mut client.output.buffer, COPY_DATA, |out| {
+            for (index, column) in columns.iter().enumerate() {
+                put_field(out, options, index, Some(column.name.as_bytes()));
+            }
+            out.push(b'\n');
+        });
+    }
+    // Drivers expect the header of the binary format in the same message as the first row.
+    let mut header: &[u8] = if is_binary { BINARY_HEADER } else { &[] };
+    let mut count = 0;
+    while let Some(row) = rows.next_row() {
+        let (environment, out) = (client.session.environment(), &mut client.output.buffer);
+        let (encoder, start) =
+            (RowEncoder { columns: &columns, environment, budget: client.budget }, out.len());
+        let written = put_message(out, COPY_DATA, |out| {
+            out.extend_from_slice(mem::take(&mut header));
+            if is_binary {
+                encoder.put_row(out, &row, |_| true)
+            } else {
+                put_line(out, &encoder, options, &row)
+            }
+        });
+        written.inspect_err(|_| out.truncate(start))?;
+        count += 1;
+        if client.output.is_full() {
+            client.send_rows().await?;
+        }
+    }
+    if is_binary {
+        put_message(&mut client.output.buffer, COPY_DATA, |out| {
+            out.extend([header, BINARY_TRAILER].concat())
+        });
+    }
+    backend::signal(&mut client.output.buffer, Signal::CopyDone);
+    Ok(count)
+}
+
+fn put_line(
+    out: &mut Vec<u8>,
+    encoder: &RowEncoder<'_>,
+    options: &CopyOptions,
+    row: &[Datum],
+) -> SqlResult<()> {
+    let mut text = Vec::new();
+    for (index, (datum, column)) in row.iter().zip(encoder.columns).enumerate() {
+        if datum.is_null() {
+            put_field(out, options, index, None);
+        } else {
+            text.clear();
+            sql_types::write_text(datum, column.sql_type, encoder.environment, &mut text);
+            put_field(out, options, index, Some(&text));
+        }
+        encoder.check_size(out)?;
+    }
+    out.push(b'\n');
+    Ok(())
+}

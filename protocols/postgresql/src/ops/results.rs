@@ -1,0 +1,84 @@
+//! Sends the outcome of a statement, for simple and for extended queries.
+
+use sql::{ResultRows, StatementOutcome};
+use sql_types::{SqlError, SqlResult, SqlState};
+
+use super::{copy, roles};
+use crate::{
+    backend::{self, Signal},
+    client::Client,
+    failure::Failure,
+    frontend::Formats,
+    values::RowEncoder,
+    wire::put_message,
+};
+
+/// Completes a statement that returns no rows, which includes the transfer of COPY. Otherwise returns the rows.
+/// `is_last` commits the implicit transaction of a COPY before the client learns of its success.
+pub(super) async fn complete_or_rows(
+    client: &mut Client<'_>,
+    outcome: StatementOutcome,
+    is_last: bool,
+) -> Result<Option<ResultRows>, Failure> {
+    client.put_notices();
+    // The futures of COPY are boxed, because every connection's task would otherwise reserve memory for them.
+    let tag = match outcome {
+        StatementOutcome::Rows(rows) => return Ok(Some(rows)),
+        StatementOutcome::Empty => {
+            backend::signal(&mut client.output.buffer, Signal::EmptyQueryResponse);
+            return Ok(None);
+        }
+        StatementOutcome::Done { tag } => tag,
+        StatementOutcome::ChangeRole { principal, name, action } => {
+            Box::pin(roles::change(client, &principal, &name, &action)).await?;
+            action.command_name().to_owned()
+        }
+        StatementOutcome::CopyOut(rows, options) => {
+            format!("COPY {}", Box::pin(copy::send(client, rows, &options)).await?)
+        }
+        StatementOutcome::CopyIn(target) => {
+            let count = Box::pin(copy::receive(client, &target)).await?;
+            if is_last {
+                client.session.sync().await?;
+            }
+            format!("COPY {count}")
+        }
+    };
+    backend::command_complete(&mut client.output.buffer, &tag);
+    Ok(None)
+}
+
+/// Sends up to `max_rows` rows, or all if it is 0. Returns false if the limit was reached. Otherwise the statement is
+/// complete.
+pub(super) async fn send_rows(
+    client: &mut Client<'_>,
+    rows: &mut ResultRows,
+    formats: &Formats,
+    max_rows: u64,
+) -> SqlResult<bool> {
+    let mut count = 0;
+    while let Some(row) = rows.next_row() {
+        let (environment, out) = (client.session.environment(), &mut client.output.buffer);
+        let (encoder, start) =
+            (RowEncoder { columns: rows.columns(), environment, budget: client.budget }, out.len());
+        put_message(out, b'D', |out| encoder.put_row(out, &row, |index| formats.is_binary(index)))
+            .inspect_err(|_| out.truncate(start))
+            .map_err(|error| if rows.has_committed() { lost_result(&error) } else { error })?;
+        count += 1;
+        if count == max_rows {
+            backend::signal(out, Signal::PortalSuspended);
+            return Ok(false);
+        }
+        if client.output.is_full() {
+            client.send_rows().await?;
+        }
+    }
+    backend::command_complete(&mut client.output.buffer, &rows.tag(count));
+    Ok(true)
+}
+
+/// Returns the error for a result that cannot be sent after its commit. Clients take other codes for a rollback.
+fn lost_result(cause: &SqlError) -> SqlError {
+    let message = "the statement has committed, but its result cannot be sent";
+    SqlError::new(SqlState::TRANSACTION_RESOLUTION_UNKNOWN, message).with_detail(&cause.message)
+}

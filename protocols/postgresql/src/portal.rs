@@ -1,0 +1,82 @@
+//! Keeps the portals of a session. A portal is a prepared statement with its parameters, and later its unsent rows.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use sql::{PreparedSql, ResultRows};
+use sql_types::{Datum, SqlError, SqlResult, SqlState};
+
+use crate::{frontend::Formats, reservation::Reservation};
+
+const MAX_PORTALS: usize = 1_000;
+
+pub(crate) struct Portal {
+    pub(crate) prepared: Arc<PreparedSql>,
+    pub(crate) result_formats: Formats,
+    pub(crate) state: PortalState,
+    /// Memory of the name, the formats and the parameters.
+    pub(crate) _reservation: Reservation,
+}
+
+pub(crate) enum PortalState {
+    /// The statement has not run yet. It will get these parameters.
+    Bound(Vec<Datum>),
+    /// The statement has run, and the client may ask for further rows.
+    Suspended(ResultRows),
+    /// The client has got all rows. A further Execute gets only this tag.
+    Exhausted(String),
+    /// The statement has failed, or has run and returns no rows.
+    Done,
+}
+
+/// The portals of the present transaction, by name.
+#[derive(Default)]
+pub(crate) struct Portals {
+    transaction_number: u64,
+    /// Most clients use only the portal with the empty name, which therefore needs no entry in the map.
+    unnamed: Option<Portal>,
+    named: BTreeMap<String, Portal>,
+}
+
+impl Portals {
+    /// Removes all portals if their transaction has ended.
+    pub(crate) fn enter_transaction(&mut self, transaction_number: u64) {
+        if self.transaction_number != transaction_number {
+            *self = Portals { transaction_number, ..Portals::default() };
+        }
+    }
+
+    /// Fails unless a new portal may have this name.
+    pub(crate) fn check_new(&self, name: &str) -> SqlResult<()> {
+        if self.named.contains_key(name) {
+            return Err(SqlError::new(
+                SqlState::DUPLICATE_CURSOR,
+                format!("cursor \"{name}\" already exists"),
+            ));
+        }
+        if !name.is_empty() && self.named.len() >= MAX_PORTALS {
+            let message = format!("a transaction can have at most {MAX_PORTALS} portals");
+            return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
+        }
+        Ok(())
+    }
+
+    pub(crate) fn insert(&mut self, name: &str, portal: Portal) {
+        if name.is_empty() {
+            self.unnamed = Some(portal);
+        } else {
+            self.named.insert(name.to_owned(), portal);
+        }
+    }
+
+    pub(crate) fn get(&self, name: &str) -> Option<&Portal> {
+        if name.is_empty() { self.unnamed.as_ref() } else { self.named.get(name) }
+    }
+
+    pub(crate) fn remove(&mut self, name: &str) -> Option<Portal> {
+        if name.is_empty() { self.unnamed.take() } else { self.named.remove(name) }
+    }
+}
+
+pub(crate) fn unknown_portal(name: &str) -> SqlError {
+    SqlError::new(SqlState::INVALID_CURSOR_NAME, format!("portal \"{name}\" does not exist"))
+}

@@ -1,0 +1,103 @@
+//! Describes the protocol to the server, and accepts connections.
+
+use std::sync::Arc;
+
+use api::StateMachine;
+use core_types::GroupId;
+use protocol_common::{
+    BoxFuture, ConnectionLimits, ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup, ProtocolSpec,
+    Shutdown, TlsPolicy, TlsUpgrade, serve_with_tls_upgrade,
+};
+use runtime::{Entropy, net::Listener};
+use sql::SqlEngine;
+
+use crate::{
+    NAME,
+    cancellation::Cancellations,
+    connection,
+    frontend::{GSS_REQUEST, TLS_REQUEST},
+    service::{Counters, Service},
+    settings::Settings,
+};
+
+/// Raft group of all databases.
+pub(crate) const GROUP: GroupId = GroupId(4);
+
+/// The protocol, as the server sees it.
+pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
+    name: NAME,
+    port: 5432,
+    groups: &[(GROUP, "sql")],
+    sends_urls: false,
+    is_announced: false,
+    has_data_permissions: true,
+    example: |address| format!("psql -h {} -p {} postgres", address.ip(), address.port()),
+    configure: |section, _| Ok(Box::new(Settings::read(section)?)),
+};
+
+static TLS_UPGRADE: TlsUpgrade = TlsUpgrade {
+    request: &TLS_REQUEST,
+    acceptance: b"S",
+    other_request: &GSS_REQUEST,
+    refusal: b"N",
+    alpn_name: b"postgresql",
+};
+
+impl ProtocolSettings for Settings {
+    fn create(self: Box<Self>, setup: ProtocolSetup) -> Arc<dyn ProtocolServer> {
+        let create = || SqlEngine::new(setup.clock, setup.entropy.clone(), self.engine.clone());
+        Arc::new(PostgresqlServer {
+            engine: self.created_engine.get_or_init(create).clone(),
+            limits: ConnectionLimits { quota: setup.quota, ..self.connections },
+            tls: setup.tls,
+            entropy: setup.entropy,
+        })
+    }
+}
+
+struct PostgresqlServer {
+    engine: SqlEngine,
+    limits: ConnectionLimits,
+    tls: TlsPolicy,
+    entropy: Entropy,
+}
+
+impl ProtocolServer for PostgresqlServer {
+    fn state_machines(&self) -> Vec<Box<dyn StateMachine>> {
+        vec![self.engine.state_machine()]
+    }
+
+    fn run_background(self: Arc<Self>, host: ProtocolHost, shutdown: Shutdown) -> BoxFuture<()> {
+        Box::pin(async move {
+            let mut stopping = shutdown.clone();
+            runtime::select! {
+                () = stopping.wait() => {}
+                _ = self.engine.run_background(&host.store, GROUP, move || shutdown.is_given()) => {}
+            }
+        })
+    }
+
+    fn serve(self: Arc<Self>, listener: Listener, host: ProtocolHost, shutdown: Shutdown) -> BoxFuture<()> {
+        let service = Arc::new(Service {
+            engine: self.engine.clone(),
+            store: host.store,
+            group: GROUP,
+            authenticator: host.authenticator,
+            entropy: self.entropy.clone(),
+            requires_tls: matches!(self.tls, TlsPolicy::Required(_)),
+            cancellations: Cancellations::new(self.entropy.clone()),
+            counters: Counters::new(),
+            shutdown: shutdown.clone(),
+        });
+        let (limits, tls) = (self.limits.clone(), self.tls.clone());
+        Box::pin(serve_with_tls_upgrade(
+            NAME,
+            listener,
+            limits,
+            tls,
+            &TLS_UPGRADE,
+            shutdown,
+            move |context| Box::new(connection::start(context, service.clone())),
+        ))
+    }
+}

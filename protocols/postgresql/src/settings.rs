@@ -1,0 +1,30 @@
+//! The settings of the protocol. `docs/settings.md` lists their ranges.
+
+use std::sync::{Arc, OnceLock};
+
+use core_types::Error;
+use protocol_common::{ConnectionLimits, SettingsSection, within};
+
+pub(crate) struct Settings {
+    pub(crate) engine: sql::Settings,
+    pub(crate) connections: ConnectionLimits,
+    /// Gets the engine when the server is created.
+    pub(crate) created_engine: Arc<OnceLock<sql::SqlEngine>>,
+}
+
+impl Settings {
+    /// Reads the section of the settings file. A value that is missing has its default.
+    pub(crate) fn read(section: &mut SettingsSection) -> Result<Settings, Error> {
+        let mut engine = sql::Settings::default();
+        // The time for draining also ends the statement of a client that has disconnected, and frees its locks.
+        let mut connections = ConnectionLimits {
+            budget_bytes: 256 << 20,
+            drain_timeout_ms: 2_000,
+            ..ConnectionLimits::default()
+        };
+        section.read("query_memory_bytes", &mut engine.query_memory_bytes, within(16 << 20, 1 << 40))?;
+        section.read("history_ms", &mut engine.history_ms, within(1_000, 7 * 86_400_000))?;
+        section.read("connections", &mut connections.max_connections, within(1, 1_000_000))?;
+        Ok(Settings { engine, connections, created_engine: Arc::default() })
+    }
+}

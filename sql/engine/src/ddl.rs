@@ -1,0 +1,176 @@
+//! Runs the statements that change the schema.
+//!
+//! A statement changes a copy of the schema (`change.rs`), and reads or rewrites rows in its own transaction
+//! as it goes. The session holds the lock on the schema's version, so the changes of one database never
+//! interleave.
+
+mod alter_table;
+mod change;
+mod column_types;
+mod columns;
+mod comments;
+mod constraints;
+mod create_table;
+mod databases;
+mod dependencies;
+mod drop;
+mod enum_types;
+mod expressions;
+mod foreign_keys;
+mod grants;
+mod indexes;
+mod names;
+mod rename;
+mod sequences;
+mod table_rows;
+mod truncate;
+
+use sql_syntax::ast::{RelationKind, SchemaStatement};
+use sql_types::{SqlError, SqlResult, SqlState};
+
+use self::change::Change;
+use crate::{
+    executor::{Executor, IndexBuild},
+    interruption::RunResult,
+    schema::DatabaseSchema,
+    system::SessionState,
+};
+
+pub(crate) struct SchemaChangeOutcome {
+    pub(crate) tag: String,
+    /// The new schema of the session's database, if the statement has changed that schema.
+    pub(crate) schema: Option<DatabaseSchema>,
+}
+
+/// Fails unless the client may run the statement.
+pub(crate) fn authorize(state: &SessionState, statement: &SchemaStatement) -> SqlResult<()> {
+    let refusal = match statement {
+        SchemaStatement::CreateDatabase { .. } => "permission denied to create database".to_owned(),
+        SchemaStatement::DropDatabase { name, .. } => format!("must be owner of database {name}"),
+        _ => return state.rights.require_schema_change(&state.schema),
+    };
+    if state.rights.is_superuser() {
+        Ok(())
+    } else {
+        Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, refusal))
+    }
+}
+
+/// Runs a statement at the newest snapshot, on a thread that may block.
+pub(crate) fn run(
+    executor: &mut Executor<'_>,
+    statement: &SchemaStatement,
+) -> RunResult<SchemaChangeOutcome> {
+    authorize(executor.state, statement)?;
+    let mut tag = command_name(statement).to_owned();
+    let mut change = Change::new(executor);
+    match statement {
+        SchemaStatement::CreateDatabase { name } => databases::create_database(change.executor, name)?,
+        SchemaStatement::DropDatabase { name, if_exists } => {
+            databases::drop_database(change.executor, name, *if_exists)?;
+        }
+        SchemaStatement::CreateSchema { name, if_not_exists } => {
+            databases::create_namespace(&mut change, name, *if_not_exists)?;
+        }
+        SchemaStatement::DropSchema { names, if_exists, cascade } => {
+            drop::drop_namespaces(&mut change, names, *if_exists, *cascade)?;
+        }
+        SchemaStatement::CreateTable(create) => create_table::create_table(&mut change, create)?,
+        SchemaStatement::CreateTableAs(create) => {
+            if let Some(count) = create_table::create_table_as(&mut change, create)? {
+                tag = format!("SELECT {count}");
+            }
+        }
+        SchemaStatement::CreateIndex(create) => indexes::create_index(&mut change, create)?,
+        SchemaStatement::CreateSequence { name, if_not_exists, options } => {
+            sequences::create_sequence(&mut change, name, *if_not_exists, options)?;
+        }
+        SchemaStatement::AlterSequence { name, if_exists, options } => {
+            sequences::alter_sequence(&mut change, name, *if_exists, options)?;
+        }
+        SchemaStatement::CreateEnum { name, labels } => enum_types::create_enum(&mut change, name, labels)?,
+        SchemaStatement::AddEnumLabel { name, label, if_not_exists, neighbor, is_before } => {
+            enum_types::add_label(&mut change, name, label, *if_not_exists, neighbor.as_deref(), *is_before)?;
+        }
+        SchemaStatement::RenameType { name, new_name } => {
+            enum_types::rename_type(&mut change, name, new_name)?
+        }
+        SchemaStatement::DropType { names, if_exists, cascade } => {
+            enum_types::drop_types(&mut change, names, *if_exists, *cascade)?;
+        }
+        SchemaStatement::AlterTable { name, if_exists, actions } => {
+            alter_table::alter_table(&mut change, name, *if_exists, actions)?;
+        }
+        SchemaStatement::Rename { kind, name, if_exists, new_name } => {
+            rename::rename_relation(&mut change, *kind, name, *if_exists, new_name)?;
+        }
+        SchemaStatement::Drop { kind, names, if_exists, cascade } => {
+            drop::drop_relations(&mut change, *kind, names, *if_exists, *cascade)?;
+        }
+        SchemaStatement::Truncate { tables, restart_identity, cascade } => {
+            truncate::truncate(&mut change, tables, *restart_identity, *cascade)?;
+        }
+        SchemaStatement::Grant(grant) => grants::grant(&mut change, grant)?,
+        SchemaStatement::Comment { target, text } => comments::comment(&mut change, target, text.as_deref())?,
+    }
+    enum_types::qualify_stored_types(&mut change)?;
+    Ok(SchemaChangeOutcome { tag, schema: change.save()? })
+}
+
+/// Runs one step of `CREATE INDEX CONCURRENTLY` that adds entries, and returns the next step.
+pub(crate) fn continue_index_build(executor: &mut Executor<'_>, build: &IndexBuild) -> RunResult<IndexBuild> {
+    executor.fill_index(build).map_err(table_rows::as_failed_build)
+}
+
+/// Runs the last step of `CREATE INDEX CONCURRENTLY`, which removes the index unless it is complete.
+pub(crate) fn end_index_build(
+    executor: &mut Executor<'_>,
+    build: &IndexBuild,
+    is_complete: bool,
+) -> RunResult<SchemaChangeOutcome> {
+    let mut change = Change::new(executor);
+    indexes::end_build(&mut change, build, is_complete)?;
+    Ok(SchemaChangeOutcome { tag: "CREATE INDEX".to_owned(), schema: change.save()? })
+}
+
+/// Returns the name of a statement that cannot run inside a transaction block, and `None` for other
+/// statements.
+pub(crate) fn must_run_alone(statement: &SchemaStatement) -> Option<&'static str> {
+    match statement {
+        SchemaStatement::CreateDatabase { .. } | SchemaStatement::DropDatabase { .. } => {
+            Some(command_name(statement))
+        }
+        SchemaStatement::CreateIndex(create) if create.is_concurrent => Some("CREATE INDEX CONCURRENTLY"),
+        _ => None,
+    }
+}
+
+/// Returns the name by which command tags and errors call the statement.
+pub(crate) fn command_name(statement: &SchemaStatement) -> &'static str {
+    use RelationKind::{Index, Sequence, Table};
+    match statement {
+        SchemaStatement::CreateDatabase { .. } => "CREATE DATABASE",
+        SchemaStatement::DropDatabase { .. } => "DROP DATABASE",
+        SchemaStatement::CreateSchema { .. } => "CREATE SCHEMA",
+        SchemaStatement::DropSchema { .. } => "DROP SCHEMA",
+        SchemaStatement::CreateTable(_) => "CREATE TABLE",
+        SchemaStatement::CreateTableAs(_) => "CREATE TABLE AS",
+        SchemaStatement::CreateIndex(_) => "CREATE INDEX",
+        SchemaStatement::CreateEnum { .. } => "CREATE TYPE",
+        SchemaStatement::AddEnumLabel { .. } | SchemaStatement::RenameType { .. } => "ALTER TYPE",
+        SchemaStatement::DropType { .. } => "DROP TYPE",
+        SchemaStatement::CreateSequence { .. } => "CREATE SEQUENCE",
+        SchemaStatement::AlterTable { .. } | SchemaStatement::Rename { kind: Table, .. } => "ALTER TABLE",
+        SchemaStatement::Rename { kind: Index, .. } => "ALTER INDEX",
+        SchemaStatement::AlterSequence { .. } | SchemaStatement::Rename { kind: Sequence, .. } => {
+            "ALTER SEQUENCE"
+        }
+        SchemaStatement::Drop { kind: Table, .. } => "DROP TABLE",
+        SchemaStatement::Drop { kind: Index, .. } => "DROP INDEX",
+        SchemaStatement::Drop { kind: Sequence, .. } => "DROP SEQUENCE",
+        SchemaStatement::Truncate { .. } => "TRUNCATE TABLE",
+        SchemaStatement::Grant(grant) if grant.is_revoke => "REVOKE",
+        SchemaStatement::Grant(_) => "GRANT",
+        SchemaStatement::Comment { .. } => "COMMENT",
+    }
+}

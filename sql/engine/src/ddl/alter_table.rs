@@ -1,0 +1,158 @@
+//! Runs the actions of `ALTER TABLE` in the order in which PostgreSQL runs them.
+
+use sql_syntax::ast::{AlterTableAction, ObjectName, RelationKind, SourcedExpr};
+use sql_types::{SqlError, SqlResult, SqlState};
+
+use super::{
+    change::{Change, RelationId, wrong_kind},
+    column_types::{TypeChange, set_types},
+    columns::{add_column, column_default, duplicate_column},
+    constraints::add_constraints,
+    dependencies::Object,
+    drop::drop_objects,
+    names::{ConstraintPlace, find_constraint},
+    rename::{rename_column, rename_constraint},
+    table_rows::check_no_nulls,
+};
+use crate::{
+    interruption::RunResult,
+    schema::{ColumnDefault, Table},
+};
+
+/// Drops things first, then changes types, adds columns, sets their properties, and adds constraints. So one
+/// statement can replace a constraint or a default in whatever order it lists the actions.
+pub(super) fn alter_table(
+    change: &mut Change<'_, '_>,
+    name: &ObjectName,
+    if_exists: bool,
+    actions: &[AlterTableAction],
+) -> RunResult<()> {
+    let oid = match change.find_altered(name, if_exists)? {
+        None => return Ok(()),
+        Some(RelationId::Table(oid)) => oid,
+        Some(_) => return Err(wrong_kind(name, RelationKind::Table).into()),
+    };
+    let mut type_changes = Vec::new();
+    let mut new_columns = Vec::new();
+    let mut not_null_columns = Vec::new();
+    let mut new_defaults = Vec::new();
+    let mut new_constraints = Vec::new();
+    for action in actions {
+        match action {
+            AlterTableAction::RenameColumn { name, new_name } => rename_column(change, oid, name, new_name)?,
+            AlterTableAction::RenameConstraint { name, new_name } => {
+                rename_constraint(change, oid, name, new_name)?;
+            }
+            AlterTableAction::DropColumn { name, if_exists, cascade } => {
+                match change.table(oid)?.column(name) {
+                    Ok(position) => drop_objects(change, &[Object::Column(oid, position)], *cascade)?,
+                    Err(error) => change.skip_or_fail(*if_exists, error)?,
+                }
+            }
+            AlterTableAction::DropConstraint { name, if_exists, cascade } => {
+                match constraint(&*change.table(oid)?, name) {
+                    Ok(object) => drop_objects(change, &[object], *cascade)?,
+                    Err(error) => change.skip_or_fail(*if_exists, error)?,
+                }
+            }
+            AlterTableAction::SetDefault { column, default: None } => set_default(change, oid, column, None)?,
+            AlterTableAction::SetNotNull { column, is_not_null: false } => {
+                drop_not_null(change, oid, column)?
+            }
+            AlterTableAction::SetType { column, type_name, collation, using } => {
+                let (collation, using) = (collation.as_deref(), using.as_ref());
+                type_changes.push(TypeChange { column, type_name, collation, using });
+            }
+            AlterTableAction::AddColumn { column, constraints, if_not_exists } => {
+                new_columns.push((column, constraints, *if_not_exists));
+            }
+            AlterTableAction::SetNotNull { column, is_not_null: true } => not_null_columns.push(column),
+            AlterTableAction::SetDefault { column, default: Some(source) } => {
+                new_defaults.push((column, source))
+            }
+            AlterTableAction::AddConstraint(constraint) => new_constraints.push(constraint),
+        }
+    }
+    if !type_changes.is_empty() {
+        set_types(change, oid, &type_changes)?;
+    }
+    let mut column_constraints = Vec::new();
+    for (column, constraints, if_not_exists) in new_columns {
+        let table = change.table(oid)?;
+        if table.column(&column.name).is_ok() {
+            change.skip_or_fail(if_not_exists, duplicate_column(&table, &column.name))?;
+        } else {
+            add_column(change, oid, column)?;
+            column_constraints.extend(constraints);
+        }
+    }
+    for column in not_null_columns {
+        set_not_null(change, oid, column)?;
+    }
+    for (column, source) in new_defaults {
+        set_default(change, oid, column, Some(source))?;
+    }
+    add_constraints(change, oid, &[column_constraints, new_constraints].concat())
+}
+
+fn constraint(table: &Table, name: &str) -> SqlResult<Object> {
+    let oid = match find_constraint(table, name) {
+        Some(ConstraintPlace::Key(place)) => table.indexes[place].oid,
+        Some(ConstraintPlace::Check(place)) => table.checks[place].oid,
+        Some(ConstraintPlace::ForeignKey(place)) => table.foreign_keys[place].oid,
+        None => {
+            let message = format!("constraint \"{name}\" of relation \"{}\" does not exist", table.name);
+            return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, message));
+        }
+    };
+    Ok(Object::Constraint(table.oid, oid))
+}
+
+/// Returns the error for an action that does not apply to an identity column or to a generated column.
+fn wrong_column(table: &Table, name: &str, kind: &str) -> SqlError {
+    let message = format!("column \"{name}\" of relation \"{}\" is {kind} column", table.name);
+    SqlError::new(SqlState::SYNTAX_ERROR, message)
+}
+
+fn set_default(
+    change: &mut Change<'_, '_>,
+    oid: u32,
+    name: &str,
+    source: Option<&SourcedExpr>,
+) -> SqlResult<()> {
+    let table = change.table(oid)?;
+    let position = table.column(name)?;
+    let column = &table.columns[position];
+    let default = match (&column.default, source) {
+        (ColumnDefault::Identity { .. }, _) => return Err(wrong_column(&table, name, "an identity")),
+        (ColumnDefault::Generated(_), _) => return Err(wrong_column(&table, name, "a generated")),
+        (_, Some(source)) => column_default(change, column, source)?,
+        (_, None) => ColumnDefault::Null,
+    };
+    change.column_mut(oid, position)?.default = default;
+    Ok(())
+}
+
+fn set_not_null(change: &mut Change<'_, '_>, oid: u32, name: &str) -> RunResult<()> {
+    let table = change.table(oid)?;
+    let position = table.column(name)?;
+    if !table.columns[position].is_not_null {
+        check_no_nulls(change, &table, position)?;
+        change.column_mut(oid, position)?.is_not_null = true;
+    }
+    Ok(())
+}
+
+fn drop_not_null(change: &mut Change<'_, '_>, oid: u32, name: &str) -> SqlResult<()> {
+    let table = change.table_mut(oid)?;
+    let position = table.column(name)?;
+    if matches!(table.columns[position].default, ColumnDefault::Identity { .. }) {
+        return Err(wrong_column(table, name, "an identity"));
+    }
+    if table.primary_key().is_some_and(|key| key.positions().any(|other| other == position)) {
+        let message = format!("column \"{name}\" is in a primary key");
+        return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message));
+    }
+    table.columns[position].is_not_null = false;
+    Ok(())
+}

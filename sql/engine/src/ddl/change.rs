@@ -1,0 +1,292 @@
+//! The copy of the schema that one statement changes, and how the statement finds objects in it.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use kv::RowLockMode;
+use sql_syntax::ast::{ObjectName, RelationKind};
+use sql_types::{SqlError, SqlResult, SqlState};
+
+use crate::{
+    executor::Executor,
+    interruption::RunResult,
+    schema::{
+        Column, DatabaseSchema, INFORMATION_SCHEMA, Index, PG_CATALOG, Relation, Sequence, StorageId, Table,
+        undefined_relation,
+    },
+    schema_store::{oid_after, save_schema},
+    system::{SessionState, find_relation},
+};
+
+/// Identifies a relation by OID, so that the schema can change while a statement holds on to the relation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum RelationId {
+    Table(u32),
+    Index { table: u32, index: u32 },
+    Sequence(u32),
+}
+
+impl RelationId {
+    pub(super) fn kind(self) -> RelationKind {
+        match self {
+            RelationId::Table(_) => RelationKind::Table,
+            RelationId::Index { .. } => RelationKind::Index,
+            RelationId::Sequence(_) => RelationKind::Sequence,
+        }
+    }
+}
+
+/// A schema change in progress.
+pub(super) struct Change<'a, 'e> {
+    pub(super) executor: &'a mut Executor<'e>,
+    /// The session, with the schema before the statement.
+    pub(super) state: &'e SessionState,
+    pub(super) schema: DatabaseSchema,
+    created_storages: Vec<StorageId>,
+}
+
+impl<'a, 'e> Change<'a, 'e> {
+    pub(super) fn new(executor: &'a mut Executor<'e>) -> Self {
+        let state = executor.state;
+        Change { executor, state, schema: DatabaseSchema::clone(&state.schema), created_storages: Vec::new() }
+    }
+
+    pub(super) fn new_oid(&mut self) -> SqlResult<u32> {
+        let oid = self.schema.next_oid;
+        self.schema.next_oid = oid_after(oid)?;
+        Ok(oid)
+    }
+
+    pub(super) fn new_storage(&mut self) -> StorageId {
+        let storage = self.executor.create_storage();
+        self.created_storages.push(storage);
+        storage
+    }
+
+    /// Returns true if this statement has created the table.
+    pub(super) fn is_new(&self, table: u32) -> bool {
+        !self.state.schema.tables.contains_key(&table)
+    }
+
+    /// Returns the table as it is now. The result does not follow later changes.
+    pub(super) fn table(&self, oid: u32) -> SqlResult<Arc<Table>> {
+        self.schema.table(oid).cloned()
+    }
+
+    pub(super) fn table_mut(&mut self, oid: u32) -> SqlResult<&mut Table> {
+        self.schema.tables.get_mut(&oid).map(Arc::make_mut).ok_or_else(|| lacks(oid))
+    }
+
+    pub(super) fn column_mut(&mut self, table: u32, position: usize) -> SqlResult<&mut Column> {
+        self.table_mut(table)?.columns.get_mut(position).ok_or_else(|| lacks(table))
+    }
+
+    pub(super) fn index_mut(&mut self, table: u32, oid: u32) -> SqlResult<&mut Index> {
+        self.table_mut(table)?.indexes.iter_mut().find(|index| index.oid == oid).ok_or_else(|| lacks(oid))
+    }
+
+    pub(super) fn sequence(&self, oid: u32) -> SqlResult<Arc<Sequence>> {
+        self.schema.sequences.get(&oid).cloned().ok_or_else(|| lacks(oid))
+    }
+
+    pub(super) fn sequence_mut(&mut self, oid: u32) -> SqlResult<&mut Sequence> {
+        self.schema.sequences.get_mut(&oid).map(Arc::make_mut).ok_or_else(|| lacks(oid))
+    }
+
+    /// Sends a notice that reports no problem.
+    pub(super) fn inform(&self, message: String) {
+        self.executor.notice(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
+    }
+
+    /// Fails with `error`, or only mentions it in a notice if the statement says `IF [NOT] EXISTS`.
+    pub(super) fn skip_or_fail(&self, may_skip: bool, error: SqlError) -> SqlResult<()> {
+        if !may_skip {
+            return Err(error);
+        }
+        let is_duplicate =
+            [SqlState::DUPLICATE_TABLE, SqlState::DUPLICATE_SCHEMA, SqlState::DUPLICATE_COLUMN]
+                .contains(&error.code);
+        let code = if is_duplicate { error.code } else { SqlState::SUCCESSFUL_COMPLETION };
+        self.executor.notice(SqlError::new(code, format!("{}, skipping", error.message)));
+        Ok(())
+    }
+
+    /// Returns the namespace in which a relation with this name is created.
+    pub(super) fn creation_namespace(&self, name: &ObjectName) -> SqlResult<u32> {
+        let found = match name.schema.as_deref() {
+            Some("pg_temp") => Err(SqlError::unsupported("a temporary relation")),
+            Some(namespace) => {
+                self.schema.namespace_oid(namespace).ok_or_else(|| undefined_namespace(namespace))
+            }
+            None => {
+                let first = self.state.search_path().iter().find_map(|name| self.schema.namespace_oid(name));
+                let message = "no schema has been selected to create in";
+                first.ok_or_else(|| SqlError::new(SqlState::INVALID_SCHEMA_NAME, message))
+            }
+        };
+        match found.map_err(|error| error.at(name.position))? {
+            oid @ (PG_CATALOG | INFORMATION_SCHEMA) => {
+                let namespace = self.schema.namespace_name(oid);
+                let message = format!("permission denied to create \"{namespace}.{}\"", name.name);
+                Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message)
+                    .with_detail("System catalog modifications are currently disallowed."))
+            }
+            oid => Ok(oid),
+        }
+    }
+
+    /// Returns true if no relation of the namespace has this name. Otherwise it skips or fails.
+    pub(super) fn is_name_free(&self, namespace: u32, name: &str, if_not_exists: bool) -> SqlResult<bool> {
+        if self.schema.relation_in(namespace, name).is_none() {
+            return Ok(true);
+        }
+        let error = SqlError::new(SqlState::DUPLICATE_TABLE, format!("relation \"{name}\" already exists"));
+        self.skip_or_fail(if_not_exists, error).map(|()| false)
+    }
+
+    /// Fails if an enum type of the namespace has this name, which a new type or table then cannot have.
+    pub(super) fn check_type_name(&self, namespace: u32, name: &str) -> SqlResult<()> {
+        if self.schema.enums.values().any(|other| other.namespace == namespace && other.name == name) {
+            return Err(duplicate_type(name));
+        }
+        Ok(())
+    }
+
+    /// Searches a relation along the search path. It fails for system relations, which no statement may
+    /// change.
+    pub(super) fn find(&self, name: &ObjectName) -> SqlResult<Option<RelationId>> {
+        for namespace in self.schema.namespaces_for(name, self.state.search_path()) {
+            if find_relation(namespace, &name.name).is_some() {
+                let message = format!("permission denied: \"{}\" is a system catalog", name.name);
+                return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
+            }
+            if let Some(relation) = self.schema.relation_in(namespace, &name.name) {
+                return Ok(Some(match relation {
+                    Relation::Table(table) => RelationId::Table(table.oid),
+                    Relation::Index(table, index) => RelationId::Index { table: table.oid, index: index.oid },
+                    Relation::Sequence(sequence) => RelationId::Sequence(sequence.oid),
+                }));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns the error for a name whose namespace does not exist.
+    pub(super) fn missing_namespace(&self, name: &ObjectName) -> Option<SqlError> {
+        let namespace = name.schema.as_deref()?;
+        self.schema.namespace_oid(namespace).is_none().then(|| undefined_namespace(namespace))
+    }
+
+    pub(super) fn require(&self, name: &ObjectName) -> SqlResult<RelationId> {
+        self.find(name)?.ok_or_else(|| {
+            self.missing_namespace(name).unwrap_or_else(|| without_position(undefined_relation(name)))
+        })
+    }
+
+    pub(super) fn require_table(&self, name: &ObjectName) -> SqlResult<Arc<Table>> {
+        match self.require(name)? {
+            RelationId::Table(oid) => self.table(oid),
+            _ => Err(wrong_kind(name, RelationKind::Table)),
+        }
+    }
+
+    /// Finds the relation of an `ALTER` statement. Returns `None` if the statement is skipped.
+    pub(super) fn find_altered(&self, name: &ObjectName, if_exists: bool) -> SqlResult<Option<RelationId>> {
+        if if_exists && self.find(name)?.is_none() {
+            self.inform(format!("relation \"{}\" does not exist, skipping", name.name));
+            return Ok(None);
+        }
+        self.require(name).map(Some)
+    }
+
+    /// Stores and locks the changed definitions, and drops the storage that no definition uses any more.
+    /// Returns the new schema, or `None` if nothing has changed.
+    pub(super) fn save(mut self) -> RunResult<Option<DatabaseSchema>> {
+        let old = &*self.state.schema;
+        if is_shared(&old.namespaces, &self.schema.namespaces)
+            && is_shared(&old.tables, &self.schema.tables)
+            && is_shared(&old.sequences, &self.schema.sequences)
+            && is_shared(&old.enums, &self.schema.enums)
+        {
+            return Ok(None);
+        }
+        for oid in tables_with_changed_references(old, &self.schema) {
+            if let Some(table) = self.schema.tables.get_mut(&oid) {
+                *table = Arc::new(Table::clone(table));
+            }
+        }
+        let kept: BTreeSet<StorageId> = storages(&self.schema).collect();
+        for storage in storages(old).chain(self.created_storages).filter(|storage| !kept.contains(storage)) {
+            self.executor.drop_storage(storage);
+        }
+        self.schema.version = self.state.entropy.u64().max(1);
+        for key in save_schema(self.executor.transaction, old, &self.schema)? {
+            self.executor.lock(key, RowLockMode::Update);
+        }
+        Ok(Some(self.schema))
+    }
+}
+
+fn is_shared<T>(old: &BTreeMap<u32, Arc<T>>, new: &BTreeMap<u32, Arc<T>>) -> bool {
+    old.len() == new.len() && old.values().zip(new.values()).all(|(old, new)| Arc::ptr_eq(old, new))
+}
+
+/// Returns both tables of each foreign key that was added or dropped, or one of whose tables has new storage.
+///
+/// Their definitions are stored again. A concurrent writer of either table then conflicts, rather than miss
+/// the foreign key or look for the other table's rows in the old storage.
+fn tables_with_changed_references(old: &DatabaseSchema, new: &DatabaseSchema) -> BTreeSet<u32> {
+    let references = |schema: &DatabaseSchema| {
+        let mut references = BTreeSet::new();
+        for table in schema.tables.values() {
+            for key in &table.foreign_keys {
+                let parent_storage = schema.tables.get(&key.parent).map(|parent| parent.storage);
+                references.insert(([table.oid, key.parent], key.oid, table.storage, parent_storage));
+            }
+        }
+        references
+    };
+    references(old).symmetric_difference(&references(new)).flat_map(|reference| reference.0).collect()
+}
+
+/// Lists the storage ids of all tables, indexes and sequences.
+pub(super) fn storages(schema: &DatabaseSchema) -> impl Iterator<Item = StorageId> {
+    let indexes = schema.tables.values().flat_map(|table| &table.indexes).filter_map(|index| index.storage);
+    let sequences = schema.sequences.values().map(|sequence| sequence.storage);
+    schema.tables.values().map(|table| table.storage).chain(indexes).chain(sequences)
+}
+
+fn lacks(oid: u32) -> SqlError {
+    SqlError::internal(format!("the schema lacks object {oid}"))
+}
+
+pub(super) fn duplicate_type(name: &str) -> SqlError {
+    SqlError::new(SqlState::DUPLICATE_OBJECT, format!("type \"{name}\" already exists"))
+}
+
+pub(super) fn undefined_namespace(name: &str) -> SqlError {
+    SqlError::new(SqlState::INVALID_SCHEMA_NAME, format!("schema \"{name}\" does not exist"))
+}
+
+/// Returns the kind's name with its article.
+pub(super) fn kind_with_article(kind: RelationKind) -> &'static str {
+    match kind {
+        RelationKind::Table => "a table",
+        RelationKind::Index => "an index",
+        RelationKind::Sequence => "a sequence",
+    }
+}
+
+pub(super) fn wrong_kind(name: &ObjectName, expected: RelationKind) -> SqlError {
+    let message = format!("\"{}\" is not {}", name.name, kind_with_article(expected));
+    SqlError::new(SqlState::WRONG_OBJECT_TYPE, message)
+}
+
+/// Removes the position from an error, for example because it points into a stored text and not into the
+/// statement.
+pub(super) fn without_position(mut error: SqlError) -> SqlError {
+    error.position = None;
+    error
+}

@@ -1,0 +1,190 @@
+//! Changes the types of columns, converts their values and validates the constraints on them again.
+
+use std::collections::BTreeMap;
+
+use sql_syntax::ast::{Expr, ExprKind, Literal, TypeName};
+use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType, cast_keeps_value, quote_identifier};
+
+use super::{
+    change::Change,
+    columns::{check_column_type, column_collation, is_assignable, plan_default, plan_generated},
+    constraints::validate_check,
+    expressions::{parse_stored, plan_expression, uses_column},
+    foreign_keys::{check_parents_exist, check_types},
+    indexes::check_key_type,
+    sequences::set_identity_type,
+    table_rows::{read_rows, rewrite},
+};
+use crate::{
+    interruption::RunResult,
+    plan::Scalar,
+    planner::resolve_type,
+    schema::{Column, ColumnDefault, Table},
+};
+
+/// One `ALTER COLUMN .. TYPE` of a statement.
+pub(super) struct TypeChange<'a> {
+    pub(super) column: &'a str,
+    pub(super) type_name: &'a TypeName,
+    pub(super) collation: Option<&'a str>,
+    pub(super) using: Option<&'a Expr>,
+}
+
+/// Computes the new values of columns from the old row, by position. `None` means that the values stay as
+/// they are.
+type Conversions = BTreeMap<usize, Option<Scalar>>;
+
+/// Applies all changes at once, because each `USING` sees the old row, and a constraint may need several new
+/// types.
+pub(super) fn set_types(change: &mut Change<'_, '_>, oid: u32, changes: &[TypeChange<'_>]) -> RunResult<()> {
+    let old = change.table(oid)?;
+    let mut conversions = Conversions::new();
+    for type_change in changes {
+        let position = old.column(type_change.column)?;
+        let (sql_type, modifier) = resolve_type(change.state, type_change.type_name)?;
+        let collation = column_collation(sql_type, type_change.collation)?;
+        let column = Column { sql_type, modifier, collation, ..old.columns[position].clone() };
+        check_column_type(&column.name, sql_type)?;
+        if conversions
+            .insert(position, conversion(change, &old, position, &column, type_change.using)?)
+            .is_some()
+        {
+            let message = format!("cannot alter type of column \"{}\" twice", column.name);
+            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).into());
+        }
+        let default = converted_default(change, &old, position, &column)?;
+        check_users(&old, position, sql_type)?;
+        *change.column_mut(oid, position)? = Column { default, ..column };
+    }
+    let computed: Vec<_> =
+        conversions.iter().filter_map(|(position, scalar)| Some((*position, scalar.as_ref()?))).collect();
+    if !computed.is_empty() {
+        let rows = read_rows(change, &old)?;
+        rewrite(change, oid, rows, &computed)?;
+    }
+    validate_constraints(change, oid, &conversions)
+}
+
+fn conversion(
+    change: &Change<'_, '_>,
+    table: &Table,
+    position: usize,
+    new: &Column,
+    using: Option<&Expr>,
+) -> SqlResult<Option<Scalar>> {
+    let (old, name) = (&table.columns[position], &new.name);
+    let column = Expr { kind: ExprKind::Column(vec![name.clone()]), position: 0 };
+    let expression = using.unwrap_or(&column);
+    if expression.kind == column.kind && keeps_values(old, new) {
+        return Ok(None);
+    }
+    let mismatch = |_: &str| {
+        let cast = format!("{}::{}", quote_identifier(name), new.sql_type.display(new.modifier));
+        let (source, hint) = match using {
+            Some(_) => {
+                ("result of USING clause for column", "You might need to add an explicit cast.".to_owned())
+            }
+            None => ("column", format!("You might need to specify \"USING {cast}\".")),
+        };
+        let message = format!("{source} \"{name}\" cannot be cast automatically to type {}", new.sql_type);
+        SqlError::new(SqlState::DATATYPE_MISMATCH, message).with_hint(hint)
+    };
+    let target = (new.sql_type, new.modifier);
+    plan_expression(change, Some(table), expression, target, "transform expressions", mismatch).map(Some)
+}
+
+/// Returns true if every stored value of the old column is the right value of the new column too.
+fn keeps_values(old: &Column, new: &Column) -> bool {
+    if old.sql_type != new.sql_type {
+        return new.modifier == -1
+            && is_assignable(old.sql_type, new.sql_type)
+            && cast_keeps_value(old.sql_type, new.sql_type);
+    }
+    let is_longer = new.sql_type.base == BaseType::Varchar && (0..new.modifier).contains(&old.modifier);
+    new.modifier == -1 || new.modifier == old.modifier || is_longer
+}
+
+/// Returns the default for the column's new type. `USING` does not apply to defaults.
+fn converted_default(
+    change: &mut Change<'_, '_>,
+    table: &Table,
+    position: usize,
+    new: &Column,
+) -> RunResult<ColumnDefault> {
+    let old_type = table.columns[position].sql_type;
+    let mut default = new.default.clone();
+    let (is_valid, source) = match &mut default {
+        ColumnDefault::Null => return Ok(default),
+        ColumnDefault::Identity { sequence, .. } => {
+            set_identity_type(change, *sequence, new.sql_type)?;
+            return Ok(default);
+        }
+        ColumnDefault::Sequence(_) => (is_assignable(SqlType::INT8, new.sql_type), "default"),
+        ColumnDefault::Expression(text) => {
+            // A string without a cast took its type from the column, and keeps that type.
+            if old_type != new.sql_type
+                && matches!(parse_stored(text)?.kind, ExprKind::Literal(Literal::String(_)))
+            {
+                let old_type = if old_type.base == BaseType::Bpchar {
+                    old_type.name().into()
+                } else {
+                    change.state.type_name(old_type)
+                };
+                *text = format!("{text}::{old_type}");
+            }
+            (plan_default(change, new, &parse_stored(text)?).is_ok(), "default")
+        }
+        ColumnDefault::Generated(text) => {
+            (plan_generated(change, table, new, &parse_stored(text)?).is_ok(), "generation expression")
+        }
+    };
+    if !is_valid {
+        let message = format!(
+            "{source} for column \"{}\" cannot be cast automatically to type {}",
+            new.name, new.sql_type
+        );
+        return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message).into());
+    }
+    Ok(default)
+}
+
+/// Fails if a generated column uses the column, or if an index of the column cannot hold the new type.
+fn check_users(table: &Table, position: usize, sql_type: SqlType) -> SqlResult<()> {
+    let name = &table.columns[position].name;
+    for (_, column) in table.live_columns() {
+        if let ColumnDefault::Generated(text) = &column.default
+            && uses_column(text, name)?
+        {
+            let message = "cannot alter type of a column used by a generated column";
+            let detail = format!("Column \"{name}\" is used by generated column \"{}\".", column.name);
+            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).with_detail(detail));
+        }
+    }
+    if table.indexes.iter().any(|index| index.positions().any(|other| other == position)) {
+        check_key_type(sql_type)?;
+    }
+    Ok(())
+}
+
+/// Validates the checks and the foreign keys, from and to the table, that involve a changed column.
+fn validate_constraints(change: &mut Change<'_, '_>, oid: u32, conversions: &Conversions) -> RunResult<()> {
+    let table = change.table(oid)?;
+    for check in &table.checks {
+        if check.columns.iter().any(|position| conversions.contains_key(position)) {
+            validate_check(change, &table, check)?;
+        }
+    }
+    let tables: Vec<_> = change.schema.tables.values().cloned().collect();
+    for child in &tables {
+        for key in &child.foreign_keys {
+            let referencing = key.columns.iter().filter(|_| child.oid == oid);
+            let referenced = key.parent_columns.iter().filter(|_| key.parent == oid);
+            let mut changed = referencing.chain(referenced).filter_map(|position| conversions.get(position));
+            check_types(child, key, change.schema.table(key.parent)?)?;
+            if changed.any(Option::is_some) {
+                check_parents_exist(change, child, key)?;
+            }
+        }
+    }
+    Ok(())
+}

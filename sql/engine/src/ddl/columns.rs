@@ -1,0 +1,318 @@
+//! Defines columns and their defaults, and fills a new column in the rows that exist.
+
+use sql_syntax::{
+    ast::{ColumnDefinition, DefaultClause, Expr, ExprKind, Literal, SequenceOptions, SourcedExpr, TypeName},
+    parse_object_name,
+};
+use sql_types::{
+    CastContext, Datum, SqlError, SqlResult, SqlState, SqlType, apply_modifier, cast, cast_context,
+    quote_identifier, quote_literal, write_stored,
+};
+
+use super::{
+    change::{Change, RelationId, without_position},
+    expressions::{
+        column_references, nextval_argument, parse_stored, plan_expression, replace_parts, unqualify_columns,
+    },
+    sequences::{create_owned_sequence, take_first_numbers},
+    table_rows::{check_no_nulls, read_rows, rewrite},
+};
+use crate::{
+    interruption::RunResult,
+    plan::Scalar,
+    planner::resolve_type,
+    schema::{Column, ColumnDefault, Table},
+};
+
+/// A table has at most this many columns, dropped ones included.
+const MAX_COLUMNS: usize = 1600;
+const SYSTEM_COLUMNS: [&str; 6] = ["tableoid", "cmax", "xmax", "cmin", "xmin", "ctid"];
+
+/// Fails if PostgreSQL reserves the name for a system column.
+pub(super) fn check_column_name(name: &str) -> SqlResult<()> {
+    if SYSTEM_COLUMNS.contains(&name) {
+        let message = format!("column name \"{name}\" conflicts with a system column name");
+        return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, message));
+    }
+    Ok(())
+}
+
+pub(super) fn check_column_type(name: &str, sql_type: SqlType) -> SqlResult<()> {
+    if [SqlType::UNKNOWN.base, SqlType::VOID.base].contains(&sql_type.base) {
+        let message = format!("column \"{name}\" has pseudo-type {sql_type}");
+        return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message));
+    }
+    Ok(())
+}
+
+/// Returns the collation that a column of this type stores. Fails if a type other than text has one.
+pub(super) fn column_collation(sql_type: SqlType, name: Option<&str>) -> SqlResult<Option<String>> {
+    if name.is_some() && !sql_type.base.is_string() {
+        let message = format!("collations are not supported by type {sql_type}");
+        return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message));
+    }
+    Ok(name.map(str::to_owned))
+}
+
+pub(super) fn duplicate_column(table: &Table, name: &str) -> SqlError {
+    let message = format!("column \"{name}\" of relation \"{}\" already exists", table.name);
+    SqlError::new(SqlState::DUPLICATE_COLUMN, message)
+}
+
+/// Appends a column that is nullable and has no default.
+pub(super) fn push_column(
+    table: &mut Table,
+    name: &str,
+    (sql_type, modifier): (SqlType, i32),
+) -> SqlResult<()> {
+    if table.columns.len() >= MAX_COLUMNS {
+        let message = format!("tables can have at most {MAX_COLUMNS} columns");
+        return Err(SqlError::new(SqlState::TOO_MANY_COLUMNS, message));
+    }
+    if table.live_columns().any(|(_, column)| column.name == name) {
+        let message = format!("column \"{name}\" specified more than once");
+        return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, message));
+    }
+    check_column_name(name)?;
+    check_column_type(name, sql_type)?;
+    table.columns.push(Column {
+        name: name.into(),
+        sql_type,
+        modifier,
+        collation: None,
+        is_not_null: false,
+        is_dropped: false,
+        default: ColumnDefault::Null,
+        missing_value: None,
+        comment: None,
+    });
+    Ok(())
+}
+
+fn serial_type(name: &TypeName) -> Option<SqlType> {
+    match &*name.name {
+        "smallserial" => Some(SqlType::INT2),
+        "serial" => Some(SqlType::INT4),
+        "bigserial" => Some(SqlType::INT8),
+        _ => None,
+    }
+}
+
+/// Appends columns to a table's definition, and creates their sequences. It leaves the rows as they are.
+pub(super) fn define_columns(
+    change: &mut Change<'_, '_>,
+    oid: u32,
+    definitions: &[ColumnDefinition],
+) -> SqlResult<()> {
+    let mut table = Table::clone(&*change.table(oid)?);
+    let first = table.columns.len();
+    for definition in definitions {
+        let name = &definition.type_name;
+        let column_type = match serial_type(name) {
+            Some(_) if name.is_array => {
+                let message = "array of serial is not implemented";
+                return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).at(name.position));
+            }
+            Some(sql_type) => (sql_type, sql_type.modifier(&name.modifiers)?),
+            None => resolve_type(change.state, name)?,
+        };
+        push_column(&mut table, &definition.name, column_type)?;
+    }
+    // An expression may use a later column or its sequence, so expressions are planned after this loop.
+    for (position, definition) in (first..).zip(definitions) {
+        let default = match (&definition.default, serial_type(&definition.type_name)) {
+            (Some(clause), Some(_)) => return Err(second_default(&table, &definition.name, clause)),
+            (None, Some(_)) => {
+                let options = SequenceOptions::default();
+                ColumnDefault::Sequence(create_owned_sequence(change, &table, position, &options)?)
+            }
+            (Some(DefaultClause::Identity { is_always, options }), None) => {
+                let sequence = create_owned_sequence(change, &table, position, options)?;
+                ColumnDefault::Identity { sequence, is_always: *is_always }
+            }
+            (Some(DefaultClause::Generated(source)), None) => {
+                ColumnDefault::Generated(unqualify_columns(&source.text)?)
+            }
+            (Some(DefaultClause::Expression(_)) | None, None) => ColumnDefault::Null,
+        };
+        let has_sequence = matches!(default, ColumnDefault::Sequence(_) | ColumnDefault::Identity { .. });
+        table.columns[position].is_not_null = definition.is_not_null || has_sequence;
+        table.columns[position].default = default;
+        table.columns[position].collation =
+            column_collation(table.columns[position].sql_type, definition.collation.as_deref())?;
+    }
+    for (position, definition) in (first..).zip(definitions) {
+        match &definition.default {
+            Some(DefaultClause::Expression(source)) => {
+                table.columns[position].default = column_default(change, &table.columns[position], source)?;
+            }
+            Some(DefaultClause::Generated(source)) => {
+                plan_generated(change, &table, &table.columns[position], &source.expr)?;
+            }
+            Some(DefaultClause::Identity { .. }) | None => {}
+        }
+    }
+    *change.table_mut(oid)? = table;
+    Ok(())
+}
+
+/// Returns the error for a serial column that has another source of values too.
+fn second_default(table: &Table, column: &str, clause: &DefaultClause) -> SqlError {
+    let sources = match clause {
+        DefaultClause::Expression(_) => "multiple default values",
+        DefaultClause::Identity { .. } => "both default and identity",
+        DefaultClause::Generated(_) => "both default and generation expression",
+    };
+    let message = format!("{sources} specified for column \"{column}\" of table \"{}\"", table.name);
+    SqlError::new(SqlState::SYNTAX_ERROR, message)
+}
+
+/// Validates the expression of a `DEFAULT` clause, and returns the form in which the column stores it.
+pub(super) fn column_default(
+    change: &Change<'_, '_>,
+    column: &Column,
+    source: &SourcedExpr,
+) -> SqlResult<ColumnDefault> {
+    if source.expr.kind == ExprKind::Literal(Literal::Null) {
+        return Ok(ColumnDefault::Null);
+    }
+    if let Some((_, name)) = nextval_argument(&source.expr)
+        && let Some(sequence) = find_sequence(change, name)
+        && is_assignable(SqlType::INT8, column.sql_type)
+    {
+        return Ok(ColumnDefault::Sequence(sequence));
+    }
+    plan_default(change, column, &source.expr)?;
+    // The default must find its sequences with any search path.
+    let text = replace_parts(&source.text, |part| {
+        let (argument, name) = nextval_argument(part)?;
+        let sequence = change.schema.sequences.get(&find_sequence(change, name)?)?;
+        Some((argument, qualified_literal(change, sequence.namespace, &sequence.name)))
+    })?;
+    Ok(ColumnDefault::Expression(text))
+}
+
+/// Spells the name of a sequence with its namespace as an argument of `nextval`.
+pub(super) fn qualified_literal(change: &Change<'_, '_>, namespace: u32, name: &str) -> String {
+    let namespace = quote_identifier(change.schema.namespace_name(namespace));
+    quote_literal(&format!("{namespace}.{}", quote_identifier(name)))
+}
+
+/// Returns the OID of the sequence that an argument of `nextval` names.
+pub(super) fn find_sequence(change: &Change<'_, '_>, name: &str) -> Option<u32> {
+    match change.find(&parse_object_name(name).ok()?) {
+        Ok(Some(RelationId::Sequence(oid))) => Some(oid),
+        _ => None,
+    }
+}
+
+pub(super) fn is_assignable(from: SqlType, to: SqlType) -> bool {
+    from == to || cast_context(from, to).is_some_and(|context| context <= CastContext::Assignment)
+}
+
+pub(super) fn plan_default(change: &Change<'_, '_>, column: &Column, expression: &Expr) -> SqlResult<Scalar> {
+    if let Some(&(position, _)) = column_references(expression).first() {
+        let message = "cannot use column reference in DEFAULT expression";
+        return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).at(position));
+    }
+    plan_value(change, None, column, expression, "DEFAULT expressions")
+}
+
+fn plan_value(
+    change: &Change<'_, '_>,
+    table: Option<&Table>,
+    column: &Column,
+    expression: &Expr,
+    clause: &'static str,
+) -> SqlResult<Scalar> {
+    let Column { name, sql_type, modifier, .. } = column;
+    plan_expression(change, table, expression, (*sql_type, *modifier), clause, |found| {
+        let message =
+            format!("column \"{name}\" is of type {sql_type} but default expression is of type {found}");
+        SqlError::new(SqlState::DATATYPE_MISMATCH, message)
+            .with_hint("You will need to rewrite or cast the expression.")
+    })
+}
+
+pub(super) fn plan_generated(
+    change: &Change<'_, '_>,
+    table: &Table,
+    column: &Column,
+    expression: &Expr,
+) -> SqlResult<Scalar> {
+    let scalar = plan_value(change, Some(table), column, expression, "column generation expressions")?;
+    for (position, name) in column_references(expression) {
+        if matches!(table.columns[table.column(name)?].default, ColumnDefault::Generated(_)) {
+            let message = format!("cannot use generated column \"{name}\" in column generation expression");
+            return Err(SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, message)
+                .with_detail("A generated column cannot reference another generated column.")
+                .at(position));
+        }
+    }
+    if !scalar.is_immutable() {
+        let message = "generation expression is not immutable";
+        return Err(SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, message));
+    }
+    Ok(scalar)
+}
+
+/// Adds a column to a table that may have rows. It rewrites the table only if the rows get different values.
+pub(super) fn add_column(
+    change: &mut Change<'_, '_>,
+    oid: u32,
+    definition: &ColumnDefinition,
+) -> RunResult<()> {
+    let position = change.table(oid)?.columns.len();
+    define_columns(change, oid, std::slice::from_ref(definition))?;
+    let table = change.table(oid)?;
+    let column = &table.columns[position];
+    let scalar = match &column.default {
+        ColumnDefault::Null => return set_missing_value(change, &table, position, &Datum::Null),
+        ColumnDefault::Expression(text) => plan_default(change, column, &parse_stored(text)?),
+        ColumnDefault::Generated(text) => plan_generated(change, &table, column, &parse_stored(text)?),
+        ColumnDefault::Sequence(sequence) | ColumnDefault::Identity { sequence, .. } => {
+            return number_rows(change, &table, position, *sequence);
+        }
+    };
+    let scalar = scalar.map_err(without_position)?;
+    if matches!(column.default, ColumnDefault::Expression(_)) && !scalar.is_volatile() {
+        let value = change.executor.evaluate(&scalar, &[])?;
+        return set_missing_value(change, &table, position, &value);
+    }
+    let rows = read_rows(change, &table)?;
+    rewrite(change, oid, rows, &[(position, &scalar)])
+}
+
+/// Fills a new column with the numbers of a sequence.
+fn number_rows(change: &mut Change<'_, '_>, table: &Table, position: usize, sequence: u32) -> RunResult<()> {
+    let mut rows = read_rows(change, table)?;
+    let numbers = if change.state.schema.sequences.contains_key(&sequence) {
+        let next = Scalar::NextValue(change.sequence(sequence)?);
+        rows.iter().map(|_| change.executor.evaluate(&next, &[])).collect::<RunResult<_>>()?
+    } else {
+        take_first_numbers(change.sequence_mut(sequence)?, rows.len())?
+    };
+    let Column { sql_type, modifier, .. } = table.columns[position];
+    for (row, number) in rows.iter_mut().zip(numbers) {
+        let value = cast(number, SqlType::INT8, sql_type, change.state)?;
+        row.values[position] = apply_modifier(value, sql_type, modifier, false)?;
+    }
+    rewrite(change, table.oid, rows, &[])
+}
+
+/// Gives all rows that exist the same value in a new column.
+fn set_missing_value(
+    change: &mut Change<'_, '_>,
+    table: &Table,
+    position: usize,
+    value: &Datum,
+) -> RunResult<()> {
+    if !value.is_null() {
+        let mut stored = Vec::new();
+        write_stored(value, &mut stored);
+        change.column_mut(table.oid, position)?.missing_value = Some(stored);
+    } else if table.columns[position].is_not_null {
+        check_no_nulls(change, table, position)?;
+    }
+    Ok(())
+}

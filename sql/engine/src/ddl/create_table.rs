@@ -1,0 +1,73 @@
+//! Runs `CREATE TABLE` and `CREATE TABLE AS`.
+
+use std::sync::Arc;
+
+use sql_syntax::ast::{CreateTable, CreateTableAs, ObjectName};
+use sql_types::{SqlError, SqlResult, SqlState};
+
+use super::{
+    change::Change,
+    columns::{define_columns, push_column},
+    constraints::add_constraints,
+};
+use crate::{interruption::RunResult, planner::plan_query, schema::Table};
+
+pub(super) fn create_table(change: &mut Change<'_, '_>, create: &CreateTable) -> RunResult<()> {
+    let Some(oid) = add_table(change, &create.name, create.if_not_exists)? else { return Ok(()) };
+    define_columns(change, oid, &create.columns)?;
+    add_constraints(change, oid, &create.constraints.iter().collect::<Vec<_>>())
+}
+
+/// Creates a table from a query. Returns the number of rows if the query has run.
+pub(super) fn create_table_as(
+    change: &mut Change<'_, '_>,
+    create: &CreateTableAs,
+) -> RunResult<Option<usize>> {
+    let query = plan_query(change.state, &create.query)?;
+    let Some(oid) = add_table(change, &create.name, create.if_not_exists)? else { return Ok(None) };
+    if create.columns.len() > query.columns.len() {
+        return Err(SqlError::new(SqlState::SYNTAX_ERROR, "too many column names were specified").into());
+    }
+    let table = change.table_mut(oid)?;
+    for (position, column) in query.columns.iter().enumerate() {
+        push_column(
+            table,
+            create.columns.get(position).unwrap_or(&column.name),
+            (column.sql_type, column.modifier),
+        )?;
+    }
+    if !create.with_data {
+        return Ok(None);
+    }
+    let table = change.table(oid)?;
+    let rows = change.executor.query_rows(&query)?;
+    let count = rows.len();
+    for row in rows {
+        change.executor.store_row(&table, &row)?;
+    }
+    Ok(Some(count))
+}
+
+/// Adds a table without columns and returns its OID, or `None` if the statement is skipped.
+fn add_table(change: &mut Change<'_, '_>, name: &ObjectName, if_not_exists: bool) -> SqlResult<Option<u32>> {
+    let namespace = change.creation_namespace(name)?;
+    change.check_type_name(namespace, &name.name)?;
+    if !change.is_name_free(namespace, &name.name, if_not_exists)? {
+        return Ok(None);
+    }
+    let oid = change.new_oid()?;
+    let table = Table {
+        oid,
+        namespace,
+        name: name.name.clone(),
+        storage: change.new_storage(),
+        columns: Vec::new(),
+        indexes: Vec::new(),
+        checks: Vec::new(),
+        foreign_keys: Vec::new(),
+        comment: None,
+        grants: Default::default(),
+    };
+    change.schema.tables.insert(oid, Arc::new(table));
+    Ok(Some(oid))
+}

@@ -1,0 +1,262 @@
+//! Finds the objects that must go when others are dropped, and reports those that need `CASCADE`.
+
+use std::collections::BTreeSet;
+
+use sql_syntax::ast::ObjectName;
+use sql_types::{BaseType, SqlError, SqlResult, SqlState, quote_identifier};
+
+use super::{
+    change::{Change, RelationId},
+    columns::find_sequence,
+    expressions::{enum_casts, nextval_argument, parse_stored, parts, uses_column},
+};
+use crate::schema::{ColumnDefault, ForeignKey, Table};
+
+/// A message lists at most this many dependent objects.
+const MAX_LISTED_OBJECTS: usize = 100;
+
+/// Identifies something that can be dropped. A part of a table has the table's OID, and its own position or
+/// OID.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Object {
+    Namespace(u32),
+    Table(u32),
+    Sequence(u32),
+    Type(u32),
+    Column(u32, usize),
+    Default(u32, usize),
+    Index(u32, u32),
+    /// A primary key, a unique constraint, a check or a foreign key. The first two have the OID of their
+    /// index.
+    Constraint(u32, u32),
+}
+
+/// The objects that depend directly on one object.
+#[derive(Default)]
+struct Dependents {
+    /// Are dropped with the object without being mentioned.
+    owned: Vec<Object>,
+    /// Are like `owned`, but their own dependents are listed here already.
+    parts: Vec<Object>,
+    /// Need `CASCADE`, unless the statement drops them anyway.
+    users: Vec<Object>,
+}
+
+/// Returns `targets` and everything that depends on them. Without `cascade`, it fails if other objects use
+/// them.
+pub(super) fn objects_to_drop(
+    change: &Change<'_, '_>,
+    targets: &[Object],
+    cascade: bool,
+) -> SqlResult<BTreeSet<Object>> {
+    let mut unmentioned: BTreeSet<Object> = targets.iter().copied().collect();
+    let mut dropped = BTreeSet::new();
+    let mut uses = Vec::new();
+    let mut pending: Vec<(Object, Object)> = targets.iter().map(|target| (*target, *target)).collect();
+    while let Some((object, used)) = pending.pop() {
+        if dropped.insert(object) {
+            uses.push((object, used));
+            let Dependents { owned, parts, users } = dependents(change, object)?;
+            pending.extend(users.iter().chain(&owned).rev().map(|dependent| (*dependent, object)));
+            unmentioned.extend(owned.into_iter().chain(parts));
+        }
+    }
+    uses.retain(|(user, _)| !unmentioned.contains(user));
+    if uses.is_empty() {
+        return Ok(dropped);
+    }
+    let mut lines = Vec::new();
+    for (user, used) in uses.iter().take(MAX_LISTED_OBJECTS) {
+        let (user, used) = (describe(change, *user)?, describe(change, *used)?);
+        lines.push(if cascade {
+            format!("drop cascades to {user}")
+        } else {
+            format!("{user} depends on {used}")
+        });
+    }
+    if uses.len() > MAX_LISTED_OBJECTS {
+        lines.push(format!("and {} other objects", uses.len() - MAX_LISTED_OBJECTS));
+    }
+    let lines = lines.join("\n");
+    if !cascade {
+        let message = match targets {
+            [target] => {
+                format!("cannot drop {} because other objects depend on it", describe(change, *target)?)
+            }
+            _ => "cannot drop desired object(s) because other objects depend on them".to_owned(),
+        };
+        return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message)
+            .with_detail(lines)
+            .with_hint("Use DROP ... CASCADE to drop the dependent objects too."));
+    }
+    if uses.len() == 1 {
+        change.inform(lines);
+    } else {
+        let message = format!("drop cascades to {} other objects", uses.len());
+        change.executor.notice(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message).with_detail(lines));
+    }
+    Ok(dropped)
+}
+
+fn dependents(change: &Change<'_, '_>, object: Object) -> SqlResult<Dependents> {
+    let schema = &change.schema;
+    let references = |table: u32, matches: &dyn Fn(&ForeignKey) -> bool| {
+        let mut keys: Vec<_> = schema.references_to(table).filter(|(_, key)| matches(key)).collect();
+        keys.sort_by_key(|(_, key)| key.oid);
+        keys.into_iter().map(|(child, key)| Object::Constraint(child.oid, key.oid)).collect()
+    };
+    let mut found = Dependents::default();
+    match object {
+        Object::Namespace(oid) => {
+            let tables = schema.tables.values().filter(|table| table.namespace == oid);
+            let sequences = schema.sequences.values().filter(|sequence| sequence.namespace == oid);
+            let mut relations: Vec<_> = tables.map(|table| (table.oid, Object::Table(table.oid))).collect();
+            relations.extend(sequences.map(|sequence| (sequence.oid, Object::Sequence(sequence.oid))));
+            let types = schema.enums.values().filter(|enum_type| enum_type.namespace == oid);
+            relations.extend(types.map(|enum_type| (enum_type.oid, Object::Type(enum_type.oid))));
+            relations.sort_unstable();
+            found.users = relations.into_iter().map(|(_, relation)| relation).collect();
+        }
+        Object::Table(oid) => {
+            let table = schema.table(oid)?;
+            found.owned = owned_sequences(change, |(table, _)| table == oid);
+            // These parts may use a type that the same statement drops.
+            found.owned.extend(table.checks.iter().map(|check| Object::Constraint(oid, check.oid)));
+            found.parts = table.live_columns().map(|(position, _)| Object::Column(oid, position)).collect();
+            found.owned.extend((0..table.columns.len()).map(|position| Object::Default(oid, position)));
+            found.owned.extend(table.foreign_keys.iter().map(|key| Object::Constraint(oid, key.oid)));
+            found.users = references(oid, &|_| true);
+        }
+        Object::Column(oid, position) => {
+            let table = schema.table(oid)?;
+            found.owned = owned_sequences(change, |owner| owner == (oid, position));
+            found.owned.extend(parts_with_column(table, position));
+            for (other, column) in table.live_columns() {
+                if let ColumnDefault::Generated(text) = &column.default
+                    && uses_column(text, &table.columns[position].name)?
+                {
+                    found.users.push(Object::Column(oid, other));
+                }
+            }
+            found.users.extend(references(oid, &|key| key.parent_columns.contains(&position)));
+        }
+        Object::Sequence(oid) => {
+            for table in schema.tables.values() {
+                for (position, column) in table.live_columns() {
+                    if uses_sequence(change, &column.default, oid)? {
+                        found.users.push(Object::Default(table.oid, position));
+                    }
+                }
+            }
+        }
+        Object::Type(oid) => {
+            for table in schema.tables.values() {
+                let columns =
+                    table.live_columns().filter(|(_, column)| column.sql_type.enum_oid() == Some(oid));
+                found.users.extend(columns.map(|(position, _)| Object::Column(table.oid, position)));
+            }
+            found.users.extend(expressions_with_type(change, oid)?);
+        }
+        Object::Constraint(table, oid) => {
+            found.owned.extend(schema.table(table)?.index(oid).map(|_| Object::Index(table, oid)));
+        }
+        Object::Index(table, oid) => found.users = references(table, &|key| key.parent_index == oid),
+        Object::Default(..) => {}
+    }
+    Ok(found)
+}
+
+/// Lists the defaults, generated columns and checks that cast to an enum type.
+pub(super) fn expressions_with_type(change: &Change<'_, '_>, oid: u32) -> SqlResult<Vec<Object>> {
+    let mut users = Vec::new();
+    for table in change.schema.tables.values() {
+        let defaults = table.live_columns().filter_map(|(position, column)| match &column.default {
+            ColumnDefault::Expression(text) => Some((text, Object::Default(table.oid, position))),
+            ColumnDefault::Generated(text) => Some((text, Object::Column(table.oid, position))),
+            _ => None,
+        });
+        let checks =
+            table.checks.iter().map(|check| (&check.expression, Object::Constraint(table.oid, check.oid)));
+        for (text, user) in defaults.chain(checks) {
+            if enum_casts(change, text)?.iter().any(|(_, found)| found.oid == oid) {
+                users.push(user);
+            }
+        }
+    }
+    Ok(users)
+}
+
+fn owned_sequences(change: &Change<'_, '_>, is_owner: impl Fn((u32, usize)) -> bool) -> Vec<Object> {
+    let owned = change.schema.sequences.values().filter(|sequence| sequence.owner.is_some_and(&is_owner));
+    owned.map(|sequence| Object::Sequence(sequence.oid)).collect()
+}
+
+/// Lists the default, the indexes and the constraints of a table that involve the column.
+fn parts_with_column(table: &Table, position: usize) -> impl Iterator<Item = Object> {
+    let indexes = table.indexes.iter().filter(move |index| index.positions().any(|other| other == position));
+    let checks = table.checks.iter().filter(move |check| check.columns.contains(&position));
+    let keys = table.foreign_keys.iter().filter(move |key| key.columns.contains(&position));
+    let constraints = checks.map(|check| check.oid).chain(keys.map(|key| key.oid));
+    indexes
+        .map(|index| Object::Index(table.oid, index.oid))
+        .chain(constraints.map(|oid| Object::Constraint(table.oid, oid)))
+        .chain([Object::Default(table.oid, position)])
+}
+
+pub(super) fn uses_sequence(change: &Change<'_, '_>, default: &ColumnDefault, oid: u32) -> SqlResult<bool> {
+    Ok(match default {
+        ColumnDefault::Sequence(sequence) | ColumnDefault::Identity { sequence, .. } => *sequence == oid,
+        ColumnDefault::Expression(text) => parts(&parse_stored(text)?)
+            .into_iter()
+            .filter_map(nextval_argument)
+            .any(|(_, name)| find_sequence(change, name) == Some(oid)),
+        ColumnDefault::Null | ColumnDefault::Generated(_) => false,
+    })
+}
+
+/// Names an object as PostgreSQL's messages do, such as "column a of table t".
+pub(super) fn describe(change: &Change<'_, '_>, object: Object) -> SqlResult<String> {
+    let schema = &change.schema;
+    let relation = |id: RelationId, namespace: u32, name: &str| {
+        let unqualified = ObjectName { schema: None, name: name.into(), position: 0 };
+        if change.find(&unqualified) == Ok(Some(id)) {
+            return quote_identifier(name);
+        }
+        format!("{}.{}", quote_identifier(schema.namespace_name(namespace)), quote_identifier(name))
+    };
+    Ok(match object {
+        Object::Namespace(oid) => format!("schema {}", schema.namespace_name(oid)),
+        Object::Table(oid) => {
+            let table = schema.table(oid)?;
+            format!("table {}", relation(RelationId::Table(oid), table.namespace, &table.name))
+        }
+        Object::Sequence(oid) => {
+            let sequence = change.sequence(oid)?;
+            format!("sequence {}", relation(RelationId::Sequence(oid), sequence.namespace, &sequence.name))
+        }
+        Object::Type(oid) => format!("type {}", change.state.type_name(BaseType::Enum(oid).into())),
+        Object::Column(table, position) => {
+            let column = &schema.table(table)?.columns[position];
+            format!("column {} of {}", column.name, describe(change, Object::Table(table))?)
+        }
+        Object::Default(table, position) => {
+            format!("default value for {}", describe(change, Object::Column(table, position))?)
+        }
+        Object::Index(table, index) => {
+            let definition = schema.table(table)?;
+            let name = part_name(definition, index);
+            format!("index {}", relation(RelationId::Index { table, index }, definition.namespace, name))
+        }
+        Object::Constraint(table, oid) => {
+            let name = part_name(schema.table(table)?, oid);
+            format!("constraint {name} on {}", describe(change, Object::Table(table))?)
+        }
+    })
+}
+
+/// Returns the name of the table's index, check or foreign key with this OID.
+fn part_name(table: &Table, oid: u32) -> &str {
+    let check = || table.checks.iter().find(|check| check.oid == oid).map(|check| &*check.name);
+    let key = || table.foreign_keys.iter().find(|key| key.oid == oid).map(|key| &*key.name);
+    table.index(oid).map(|index| &*index.name).or_else(check).or_else(key).unwrap_or_default()
+}

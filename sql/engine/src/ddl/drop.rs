@@ -1,0 +1,151 @@
+//! Drops namespaces, relations and parts of tables, together with the objects that depend on them.
+
+use sql_syntax::ast::{ObjectName, RelationKind};
+use sql_types::{SqlError, SqlResult, SqlState};
+
+use super::{
+    change::{Change, RelationId, kind_with_article, undefined_namespace, wrong_kind},
+    dependencies::{Object, describe, objects_to_drop},
+    sequences::identity_column,
+    table_rows::{read_rows, rewrite},
+};
+use crate::{
+    interruption::RunResult,
+    schema::{ColumnDefault, INFORMATION_SCHEMA, IndexKind, PG_CATALOG},
+};
+
+pub(super) fn drop_namespaces(
+    change: &mut Change<'_, '_>,
+    names: &[String],
+    if_exists: bool,
+    cascade: bool,
+) -> RunResult<()> {
+    let mut targets = Vec::new();
+    for name in names {
+        match change.schema.namespace_oid(name) {
+            None => change.skip_or_fail(if_exists, undefined_namespace(name))?,
+            Some(PG_CATALOG | INFORMATION_SCHEMA) => {
+                let message =
+                    format!("cannot drop schema {name} because it is required by the database system");
+                return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message).into());
+            }
+            Some(oid) => targets.push(Object::Namespace(oid)),
+        }
+    }
+    drop_objects(change, &targets, cascade)
+}
+
+pub(super) fn drop_relations(
+    change: &mut Change<'_, '_>,
+    kind: RelationKind,
+    names: &[ObjectName],
+    if_exists: bool,
+    cascade: bool,
+) -> RunResult<()> {
+    let mut targets = Vec::new();
+    for name in names {
+        match change.find(name)? {
+            Some(relation) if relation.kind() == kind => targets.push(droppable(change, relation)?),
+            Some(other) => {
+                let (keyword, noun) = (noun(other.kind()).to_uppercase(), kind_with_article(other.kind()));
+                return Err(wrong_kind(name, kind)
+                    .with_hint(format!("Use DROP {keyword} to remove {noun}."))
+                    .into());
+            }
+            None => {
+                let is_index = kind == RelationKind::Index;
+                let code = if is_index { SqlState::UNDEFINED_OBJECT } else { SqlState::UNDEFINED_TABLE };
+                let missing = SqlError::new(code, format!("{} \"{}\" does not exist", noun(kind), name.name));
+                change.skip_or_fail(if_exists, change.missing_namespace(name).unwrap_or(missing))?;
+            }
+        }
+    }
+    drop_objects(change, &targets, cascade)
+}
+
+fn noun(kind: RelationKind) -> &'static str {
+    match kind {
+        RelationKind::Table => "table",
+        RelationKind::Index => "index",
+        RelationKind::Sequence => "sequence",
+    }
+}
+
+/// Returns the relation as an object to drop. It fails for the index of a constraint and the sequence of an
+/// identity.
+fn droppable(change: &Change<'_, '_>, relation: RelationId) -> SqlResult<Object> {
+    let (object, owner) = match relation {
+        RelationId::Table(oid) => (Object::Table(oid), None),
+        RelationId::Index { table, index } => {
+            let kind = change.schema.table(table)?.index(index).map(|index| index.kind);
+            let is_constraint =
+                matches!(kind, Some(IndexKind::PrimaryKey(_) | IndexKind::UniqueConstraint(_)));
+            (Object::Index(table, index), is_constraint.then_some(Object::Constraint(table, index)))
+        }
+        RelationId::Sequence(oid) => {
+            let column = identity_column(&change.schema, &*change.sequence(oid)?);
+            (Object::Sequence(oid), column.map(|(table, position)| Object::Column(table.oid, position)))
+        }
+    };
+    let Some(owner) = owner else { return Ok(object) };
+    let (object, owner) = (describe(change, object)?, describe(change, owner)?);
+    let message = format!("cannot drop {object} because {owner} requires it");
+    Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message)
+        .with_hint(format!("You can drop {owner} instead.")))
+}
+
+/// Drops objects and their dependents. A table that loses its primary key is rewritten, because its rows need
+/// new keys.
+pub(super) fn drop_objects(change: &mut Change<'_, '_>, targets: &[Object], cascade: bool) -> RunResult<()> {
+    let objects = objects_to_drop(change, targets, cascade)?;
+    let mut without_key = Vec::new();
+    for object in &objects {
+        match *object {
+            Object::Namespace(oid) => {
+                change.schema.namespaces.remove(&oid);
+            }
+            Object::Table(oid) => {
+                change.schema.tables.remove(&oid);
+            }
+            Object::Type(oid) => {
+                change.schema.enums.remove(&oid);
+            }
+            Object::Sequence(oid) => {
+                change.schema.sequences.remove(&oid);
+            }
+            Object::Column(table, _)
+            | Object::Default(table, _)
+            | Object::Index(table, _)
+            | Object::Constraint(table, _)
+                if objects.contains(&Object::Table(table)) => {}
+            Object::Column(table, position) => {
+                let column = change.column_mut(table, position)?;
+                column.name = format!("........pg.dropped.{}........", position + 1);
+                column.is_dropped = true;
+                column.is_not_null = false;
+                column.missing_value = None;
+                column.comment = None;
+            }
+            Object::Default(table, position) => {
+                change.column_mut(table, position)?.default = ColumnDefault::Null
+            }
+            Object::Index(table, oid) => {
+                let before = change.table(table)?;
+                if before.primary_key().is_some_and(|key| key.oid == oid) {
+                    without_key.push(before);
+                }
+                change.table_mut(table)?.indexes.retain(|index| index.oid != oid);
+            }
+            Object::Constraint(table, oid) => {
+                let table = change.table_mut(table)?;
+                table.checks.retain(|check| check.oid != oid);
+                table.foreign_keys.retain(|key| key.oid != oid);
+            }
+        }
+    }
+    for table in without_key {
+        let rows = read_rows(change, &table)?;
+        rewrite(change, table.oid, rows, &[])?;
+    }
+    Ok(())
+}

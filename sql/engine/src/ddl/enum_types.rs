@@ -1,0 +1,174 @@
+//! Creates, extends, renames and drops enum types.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use sql_syntax::ast::ObjectName;
+use sql_types::{SqlError, SqlResult, SqlState, SqlType, quote_identifier};
+
+use super::{
+    change::{Change, duplicate_type},
+    dependencies::{Object, describe, expressions_with_type},
+    drop::drop_objects,
+    expressions::enum_casts,
+};
+use crate::{
+    interruption::RunResult,
+    schema::{ColumnDefault, EnumLabel, EnumType, Relation, Table},
+};
+
+const MAX_LABEL_BYTES: usize = 63;
+/// Limits the labels of one type, because looking one up compares it with all of them.
+const MAX_LABELS: usize = 10_000;
+/// The distance between the ranks of labels that are added at an end. A label between two others halves it.
+const RANK_STEP: i64 = 1 << 48;
+
+pub(super) fn create_enum(change: &mut Change<'_, '_>, name: &ObjectName, texts: &[String]) -> SqlResult<()> {
+    let namespace = change.creation_namespace(name)?;
+    check_name(change, namespace, &name.name)?;
+    if change.schema.next_oid % 2 == 1 {
+        change.new_oid()?;
+    }
+    let (oid, _array_oid) = (change.new_oid()?, change.new_oid()?);
+    let (mut labels, mut seen) = (Vec::new(), BTreeSet::new());
+    for (text, number) in texts.iter().zip(0..) {
+        check_label(text, labels.len())?;
+        if !seen.insert(text) {
+            return Err(SqlError::new(SqlState::UNIQUE_VIOLATION, duplicate_label(text)));
+        }
+        labels.push(EnumLabel { oid: change.new_oid()?, text: text.clone(), rank: number * RANK_STEP });
+    }
+    change.schema.enums.insert(oid, Arc::new(EnumType { oid, namespace, name: name.name.clone(), labels }));
+    Ok(())
+}
+
+/// Adds a label before or after `neighbor`, or else at the end.
+pub(super) fn add_label(
+    change: &mut Change<'_, '_>,
+    name: &ObjectName,
+    text: &str,
+    if_not_exists: bool,
+    neighbor: Option<&str>,
+    is_before: bool,
+) -> SqlResult<()> {
+    let mut enum_type = require(change, name)?.clone();
+    let labels = &mut enum_type.labels;
+    let find = |text: &str| labels.iter().position(|label| label.text == text);
+    if find(text).is_some() {
+        return change
+            .skip_or_fail(if_not_exists, SqlError::new(SqlState::DUPLICATE_OBJECT, duplicate_label(text)));
+    }
+    check_label(text, labels.len())?;
+    let place = match neighbor {
+        None => labels.len(),
+        Some(neighbor) => {
+            let message = format!("\"{neighbor}\" is not an existing enum label");
+            let found =
+                find(neighbor).ok_or_else(|| SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
+            found? + usize::from(!is_before)
+        }
+    };
+    let rank = match (labels[..place].last(), labels.get(place)) {
+        (None, None) => 0,
+        (Some(last), None) => last.rank + RANK_STEP,
+        (None, Some(first)) => first.rank - RANK_STEP,
+        (Some(lower), Some(upper)) if upper.rank - lower.rank > 1 => lower.rank.midpoint(upper.rank),
+        _ => return Err(SqlError::unsupported("adding so many enum labels at the same place")),
+    };
+    labels.insert(place, EnumLabel { oid: change.new_oid()?, text: text.into(), rank });
+    change.schema.enums.insert(enum_type.oid, Arc::new(enum_type));
+    Ok(())
+}
+
+pub(super) fn rename_type(change: &mut Change<'_, '_>, name: &ObjectName, new_name: &str) -> SqlResult<()> {
+    let renamed = EnumType { name: new_name.into(), ..require(change, name)?.clone() };
+    check_name(change, renamed.namespace, new_name)?;
+    if let Some(user) = expressions_with_type(change, renamed.oid)?.first() {
+        let detail = format!("The {} has a cast to the type.", describe(change, *user)?);
+        return Err(SqlError::unsupported("renaming a type that an expression names").with_detail(detail));
+    }
+    change.schema.enums.insert(renamed.oid, Arc::new(renamed));
+    Ok(())
+}
+
+pub(super) fn drop_types(
+    change: &mut Change<'_, '_>,
+    names: &[ObjectName],
+    if_exists: bool,
+    cascade: bool,
+) -> RunResult<()> {
+    let mut targets = Vec::new();
+    for name in names {
+        match require(change, name) {
+            Ok(found) => targets.push(Object::Type(found.oid)),
+            Err(error) => {
+                change.skip_or_fail(if_exists && error.code != SqlState::WRONG_OBJECT_TYPE, error)?
+            }
+        }
+    }
+    drop_objects(change, &targets, cascade)
+}
+
+/// Adds the namespace to each enum type that the expressions of the changed tables name. These expressions are
+/// stored as text, and must find their types with any search path.
+pub(super) fn qualify_stored_types(change: &mut Change<'_, '_>) -> SqlResult<()> {
+    if change.schema.enums.is_empty() {
+        return Ok(());
+    }
+    let old = &change.state.schema.tables;
+    let is_changed = |table: &&Arc<Table>| !old.get(&table.oid).is_some_and(|old| Arc::ptr_eq(old, table));
+    let changed: Vec<_> = change.schema.tables.values().filter(is_changed).cloned().collect();
+    for mut table in changed.into_iter().map(Arc::unwrap_or_clone) {
+        let defaults = table.columns.iter_mut().filter_map(|column| match &mut column.default {
+            ColumnDefault::Expression(text) | ColumnDefault::Generated(text) => Some(text),
+            _ => None,
+        });
+        for text in defaults.chain(table.checks.iter_mut().map(|check| &mut check.expression)) {
+            for (name, found) in enum_casts(change, text)?.into_iter().rev() {
+                if name.name == found.name {
+                    let namespace = quote_identifier(change.schema.namespace_name(found.namespace));
+                    text.insert_str(name.position, &format!("{namespace}."));
+                }
+            }
+        }
+        change.schema.tables.insert(table.oid, Arc::new(table));
+    }
+    Ok(())
+}
+
+fn require<'a>(change: &'a Change<'_, '_>, name: &ObjectName) -> SqlResult<&'a EnumType> {
+    let is_built_in = name.schema.as_ref().is_none_or(|schema| schema == "pg_catalog")
+        && SqlType::from_name(&name.name).is_some();
+    if is_built_in {
+        return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("{} is not an enum", name.name)));
+    }
+    change.schema.find_enum(name, change.state.search_path()).ok_or_else(|| {
+        let missing =
+            SqlError::new(SqlState::UNDEFINED_OBJECT, format!("type \"{}\" does not exist", name.name));
+        change.missing_namespace(name).unwrap_or(missing)
+    })
+}
+
+/// Fails if the name is in use. In PostgreSQL, each table is also a type.
+fn check_name(change: &Change<'_, '_>, namespace: u32, name: &str) -> SqlResult<()> {
+    if matches!(change.schema.relation_in(namespace, name), Some(Relation::Table(_))) {
+        return Err(duplicate_type(name));
+    }
+    change.check_type_name(namespace, name)
+}
+
+/// Checks a new label of a type that has `count` labels.
+fn check_label(text: &str, count: usize) -> SqlResult<()> {
+    if text.len() > MAX_LABEL_BYTES {
+        return Err(SqlError::new(SqlState::INVALID_NAME, format!("invalid enum label \"{text}\""))
+            .with_detail(format!("Labels must be {MAX_LABEL_BYTES} bytes or less.")));
+    }
+    if count >= MAX_LABELS {
+        let message = format!("an enum type can have at most {MAX_LABELS} labels");
+        return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
+    }
+    Ok(())
+}
+
+fn duplicate_label(text: &str) -> String {
+    format!("enum label \"{text}\" already exists")
+}

@@ -1,0 +1,163 @@
+//! Adds foreign keys, and validates their types and the rows that exist.
+
+use sql_syntax::ast::{ForeignKeyClause, ReferentialAction};
+use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType};
+
+use super::{
+    change::{Change, RelationId},
+    indexes::MAX_KEY_COLUMNS,
+    names::{NamedObject, check_constraint_name, default_name},
+    table_rows::read_rows,
+};
+use crate::{
+    interruption::RunResult,
+    schema::{ColumnDefault, ForeignKey, ForeignKeyAction, Index, Table},
+};
+
+pub(super) fn add_foreign_key(
+    change: &mut Change<'_, '_>,
+    oid: u32,
+    name: Option<&str>,
+    clause: &ForeignKeyClause,
+) -> RunResult<()> {
+    let table = change.table(oid)?;
+    if let Some(name) = name {
+        check_constraint_name(&table, name)?;
+    }
+    let RelationId::Table(parent) = change.require(&clause.table)? else {
+        let message = format!("referenced relation \"{}\" is not a table", clause.table.name);
+        return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message).into());
+    };
+    let parent = change.table(parent)?;
+    let columns = positions(&table, &clause.columns)?;
+    let (parent_index, parent_columns) = referenced_key(&parent, &clause.referenced_columns)?;
+    if columns.iter().any(|position| matches!(table.columns[*position].default, ColumnDefault::Generated(_)))
+    {
+        check_actions_write_nothing(clause)?;
+    }
+    if columns.len() != parent_columns.len() {
+        let message = "number of referencing and referenced columns for foreign key disagree";
+        return Err(SqlError::new(SqlState::INVALID_FOREIGN_KEY, message).into());
+    }
+    let names: Vec<&str> = clause.columns.iter().map(String::as_str).collect();
+    let default = || default_name(&change.schema, &table, &names, NamedObject::ForeignKey);
+    let key = ForeignKey {
+        name: name.map_or_else(default, str::to_owned),
+        oid: change.new_oid()?,
+        columns,
+        parent: parent.oid,
+        parent_columns,
+        parent_index,
+        on_delete: action(clause.on_delete),
+        on_update: action(clause.on_update),
+        comment: None,
+    };
+    check_types(&table, &key, &parent)?;
+    check_parents_exist(change, &table, &key)?;
+    change.table_mut(oid)?.foreign_keys.push(key);
+    Ok(())
+}
+
+fn action(action: ReferentialAction) -> ForeignKeyAction {
+    match action {
+        ReferentialAction::NoAction => ForeignKeyAction::NoAction,
+        ReferentialAction::Restrict => ForeignKeyAction::Restrict,
+        ReferentialAction::Cascade => ForeignKeyAction::Cascade,
+        ReferentialAction::SetNull => ForeignKeyAction::SetNull,
+        ReferentialAction::SetDefault => ForeignKeyAction::SetDefault,
+    }
+}
+
+fn positions(table: &Table, names: &[String]) -> SqlResult<Vec<usize>> {
+    if names.len() > MAX_KEY_COLUMNS {
+        let message = format!("cannot have more than {MAX_KEY_COLUMNS} keys in a foreign key");
+        return Err(SqlError::new(SqlState::TOO_MANY_COLUMNS, message));
+    }
+    let position = |name: &String| {
+        table.column(name).map_err(|error| {
+            let message = format!("column \"{name}\" referenced in foreign key constraint does not exist");
+            SqlError::new(error.code, message)
+        })
+    };
+    names.iter().map(position).collect()
+}
+
+/// Returns the OID of the unique index on the named columns, and their positions. No names mean the primary
+/// key.
+fn referenced_key(parent: &Table, names: &[String]) -> SqlResult<(u32, Vec<usize>)> {
+    if names.is_empty() {
+        let key = parent.primary_key().ok_or_else(|| {
+            let message = format!("there is no primary key for referenced table \"{}\"", parent.name);
+            SqlError::new(SqlState::UNDEFINED_OBJECT, message)
+        })?;
+        return Ok((key.oid, key.positions().collect()));
+    }
+    let columns = positions(parent, names)?;
+    if (1..columns.len()).any(|place| columns[..place].contains(&columns[place])) {
+        let message = "foreign key referenced-columns list must not contain duplicates";
+        return Err(SqlError::new(SqlState::INVALID_FOREIGN_KEY, message));
+    }
+    let matches = |index: &&Index| {
+        index.is_unique()
+            && !index.is_building
+            && index.columns.len() == columns.len()
+            && columns.iter().all(|column| index.positions().any(|position| position == *column))
+    };
+    let index = parent.indexes.iter().find(matches).ok_or_else(|| {
+        let message = format!(
+            "there is no unique constraint matching given keys for referenced table \"{}\"",
+            parent.name
+        );
+        SqlError::new(SqlState::INVALID_FOREIGN_KEY, message)
+    })?;
+    Ok((index.oid, columns))
+}
+
+/// Fails if an action would set the referencing columns, one of which is generated.
+fn check_actions_write_nothing(clause: &ForeignKeyClause) -> SqlResult<()> {
+    use ReferentialAction::{Cascade, SetDefault, SetNull};
+    let event = match (clause.on_update, clause.on_delete) {
+        (Cascade | SetNull | SetDefault, _) => "ON UPDATE",
+        (_, SetNull | SetDefault) => "ON DELETE",
+        _ => return Ok(()),
+    };
+    let message = format!("invalid {event} action for foreign key constraint containing generated column");
+    Err(SqlError::new(SqlState::SYNTAX_ERROR, message))
+}
+
+/// Returns true if equal values of the two types have the same bytes in a key.
+fn have_same_keys(left: SqlType, right: SqlType) -> bool {
+    let is_float = |base| matches!(base, BaseType::Float4 | BaseType::Float8);
+    let is_oid = |base: BaseType| base == BaseType::Oid || base.is_oid_alias();
+    let families: [fn(BaseType) -> bool; 4] = [BaseType::is_integer, BaseType::is_string, is_float, is_oid];
+    left == right
+        || !left.is_array
+            && !right.is_array
+            && families.iter().any(|is_member| is_member(left.base) && is_member(right.base))
+}
+
+pub(super) fn check_types(table: &Table, key: &ForeignKey, parent: &Table) -> SqlResult<()> {
+    for (position, parent_position) in key.columns.iter().zip(&key.parent_columns) {
+        let (column, referenced) = (&table.columns[*position], &parent.columns[*parent_position]);
+        if !have_same_keys(column.sql_type, referenced.sql_type) {
+            let message = format!("foreign key constraint \"{}\" cannot be implemented", key.name);
+            return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message).with_detail(format!(
+                "Key columns \"{}\" and \"{}\" are of incompatible types: {} and {}.",
+                column.name, referenced.name, column.sql_type, referenced.sql_type
+            )));
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn check_parents_exist(
+    change: &mut Change<'_, '_>,
+    table: &Table,
+    key: &ForeignKey,
+) -> RunResult<()> {
+    let parent = change.table(key.parent)?;
+    for row in read_rows(change, table)? {
+        change.executor.check_parent(table, key, &parent, &row)?;
+    }
+    Ok(())
+}

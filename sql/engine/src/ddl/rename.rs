@@ -1,0 +1,114 @@
+//! Renames relations, columns and constraints, also in the stored expressions that name them.
+
+use sql_syntax::ast::{ObjectName, RelationKind};
+use sql_types::{SqlError, SqlResult};
+
+use super::{
+    change::{Change, RelationId, wrong_kind},
+    columns::{check_column_name, duplicate_column, find_sequence, qualified_literal},
+    dependencies::uses_sequence,
+    expressions::{self, nextval_argument, replace_parts},
+    names::{ConstraintPlace, check_constraint_name, require_constraint},
+};
+use crate::schema::{ColumnDefault, IndexKind};
+
+/// Renames a relation. As in PostgreSQL, `ALTER TABLE` and `ALTER INDEX` rename relations of any kind.
+pub(super) fn rename_relation(
+    change: &mut Change<'_, '_>,
+    kind: RelationKind,
+    name: &ObjectName,
+    if_exists: bool,
+    new_name: &str,
+) -> SqlResult<()> {
+    match change.find_altered(name, if_exists)? {
+        None => Ok(()),
+        Some(RelationId::Sequence(oid)) => rename_sequence(change, oid, new_name),
+        Some(_) if kind == RelationKind::Sequence => Err(wrong_kind(name, kind)),
+        Some(RelationId::Index { table, index }) => rename_index(change, table, index, new_name),
+        Some(RelationId::Table(oid)) => {
+            change.is_name_free(change.table(oid)?.namespace, new_name, false)?;
+            change.check_type_name(change.table(oid)?.namespace, new_name)?;
+            change.table_mut(oid)?.name = new_name.into();
+            Ok(())
+        }
+    }
+}
+
+fn rename_index(change: &mut Change<'_, '_>, oid: u32, index: u32, new_name: &str) -> SqlResult<()> {
+    let table = change.table(oid)?;
+    change.is_name_free(table.namespace, new_name, false)?;
+    let index = change.index_mut(oid, index)?;
+    if matches!(index.kind, IndexKind::PrimaryKey(_) | IndexKind::UniqueConstraint(_)) {
+        check_constraint_name(&table, new_name)?;
+    }
+    index.name = new_name.into();
+    Ok(())
+}
+
+fn rename_sequence(change: &mut Change<'_, '_>, oid: u32, new_name: &str) -> SqlResult<()> {
+    let namespace = change.sequence(oid)?.namespace;
+    change.is_name_free(namespace, new_name, false)?;
+    let literal = qualified_literal(change, namespace, new_name);
+    let mut edits = Vec::new();
+    for table in change.schema.tables.values() {
+        for (position, column) in table.live_columns() {
+            if let ColumnDefault::Expression(text) = &column.default
+                && uses_sequence(change, &column.default, oid)?
+            {
+                let edited = replace_parts(text, |part| {
+                    let (argument, name) = nextval_argument(part)?;
+                    (find_sequence(change, name) == Some(oid)).then(|| (argument, literal.clone()))
+                })?;
+                edits.push((table.oid, position, edited));
+            }
+        }
+    }
+    for (table, position, text) in edits {
+        change.column_mut(table, position)?.default = ColumnDefault::Expression(text);
+    }
+    change.sequence_mut(oid)?.name = new_name.into();
+    Ok(())
+}
+
+pub(super) fn rename_column(
+    change: &mut Change<'_, '_>,
+    oid: u32,
+    name: &str,
+    new_name: &str,
+) -> SqlResult<()> {
+    let table = change.table_mut(oid)?;
+    let position = table
+        .column(name)
+        .map_err(|error| SqlError::new(error.code, format!("column \"{name}\" does not exist")))?;
+    check_column_name(new_name)?;
+    if table.column(new_name).is_ok() {
+        return Err(duplicate_column(table, new_name));
+    }
+    table.columns[position].name = new_name.into();
+    for check in table.checks.iter_mut().filter(|check| check.columns.contains(&position)) {
+        check.expression = expressions::rename_column(&check.expression, name, new_name)?;
+    }
+    for column in &mut table.columns {
+        if let ColumnDefault::Generated(text) = &mut column.default {
+            *text = expressions::rename_column(text, name, new_name)?;
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn rename_constraint(
+    change: &mut Change<'_, '_>,
+    oid: u32,
+    name: &str,
+    new_name: &str,
+) -> SqlResult<()> {
+    let table = change.table(oid)?;
+    let stored_name = match require_constraint(&table, name)? {
+        ConstraintPlace::Key(place) => return rename_index(change, oid, table.indexes[place].oid, new_name),
+        ConstraintPlace::Check(place) => &mut change.table_mut(oid)?.checks[place].name,
+        ConstraintPlace::ForeignKey(place) => &mut change.table_mut(oid)?.foreign_keys[place].name,
+    };
+    check_constraint_name(&table, new_name)?;
+    *stored_name = new_name.into();
+    Ok(())
+}

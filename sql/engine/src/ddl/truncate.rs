@@ -1,0 +1,54 @@
+//! Runs `TRUNCATE`, which gives tables new storage.
+
+use std::collections::BTreeSet;
+
+use sql_syntax::ast::ObjectName;
+use sql_types::{SqlError, SqlResult, SqlState};
+
+use super::{change::Change, sequences::restart, table_rows::replace_storage};
+
+pub(super) fn truncate(
+    change: &mut Change<'_, '_>,
+    names: &[ObjectName],
+    restart_identity: bool,
+    cascade: bool,
+) -> SqlResult<()> {
+    let mut tables = BTreeSet::new();
+    let mut pending = Vec::new();
+    for name in names {
+        let table = change.require_table(name)?;
+        if tables.insert(table.oid) {
+            pending.push(table);
+        }
+    }
+    while !pending.is_empty() {
+        for parent in std::mem::take(&mut pending) {
+            for (child, _) in change.schema.references_to(parent.oid) {
+                if !tables.insert(child.oid) {
+                    continue;
+                }
+                if !cascade {
+                    return Err(still_referenced(&parent.name, &child.name));
+                }
+                change.inform(format!("truncate cascades to table \"{}\"", child.name));
+                pending.push(child.clone());
+            }
+        }
+    }
+    for oid in &tables {
+        replace_storage(change, *oid)?;
+    }
+    for sequence in change.state.schema.sequences.values() {
+        if restart_identity && sequence.owner.is_some_and(|(table, _)| tables.contains(&table)) {
+            restart(change, sequence.oid, None)?;
+        }
+    }
+    Ok(())
+}
+
+fn still_referenced(parent: &str, child: &str) -> SqlError {
+    let message = "cannot truncate a table referenced in a foreign key constraint";
+    SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message)
+        .with_detail(format!("Table \"{child}\" references \"{parent}\"."))
+        .with_hint(format!("Truncate table \"{child}\" at the same time, or use TRUNCATE ... CASCADE."))
+}

@@ -1,0 +1,93 @@
+//! The engine of one node: its replica of all rows, and what its sessions share.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex, PoisonError},
+};
+
+use api::{KeyInterval, StateMachine, Store};
+use core_types::GroupId;
+use kv::{KvClient, KvStore};
+use replicated_state::GroupClient;
+use runtime::{Clock, Entropy};
+use tokio::sync::Semaphore;
+
+use crate::{limits::MemoryPool, privileges::resource, schema::DatabaseSchema, sequences::Sequences};
+
+/// Number of statements that may run on threads of their own at the same time. Further ones wait.
+const MAX_THREADS: usize = 32;
+
+/// Number of databases whose schema a node keeps in memory while no session uses it.
+const MAX_CACHED_SCHEMAS: usize = 64;
+
+/// Settings of the engine.
+#[derive(Clone, Debug)]
+pub struct Settings {
+    /// Memory that all statements and open transactions of a node may use together, in bytes. Default 1 GiB.
+    pub query_memory_bytes: usize,
+    /// Time for which replaced versions of rows are kept for older snapshots, in milliseconds. Default 600,000.
+    pub history_ms: u64,
+}
+
+impl Default for Settings {
+    fn default() -> Settings {
+        Settings { query_memory_bytes: 1 << 30, history_ms: 600_000 }
+    }
+}
+
+/// The SQL engine of a node. Clones share everything.
+#[derive(Clone)]
+pub struct SqlEngine {
+    store: KvStore,
+    pub(crate) clock: Clock,
+    pub(crate) entropy: Entropy,
+    pub(crate) memory: MemoryPool,
+    pub(crate) sequences: Arc<Sequences>,
+    pub(crate) threads: Arc<Semaphore>,
+    /// The schema that was loaded last, by the OID of its database.
+    schemas: Arc<Mutex<BTreeMap<u32, Arc<DatabaseSchema>>>>,
+}
+
+impl SqlEngine {
+    /// Creates an engine. It can open sessions once a Raft group runs its [state machine](Self::state_machine).
+    pub fn new(clock: Clock, entropy: Entropy, settings: Settings) -> SqlEngine {
+        let kv_settings = kv::Settings { history_ms: settings.history_ms, ..kv::Settings::default() };
+        SqlEngine {
+            store: KvStore::new(clock.clone(), entropy.clone(), kv_settings),
+            clock,
+            entropy,
+            memory: MemoryPool::new(settings.query_memory_bytes),
+            sequences: Arc::default(),
+            threads: Arc::new(Semaphore::new(MAX_THREADS)),
+            schemas: Arc::default(),
+        }
+    }
+
+    /// Returns the state machine that holds all databases.
+    pub fn state_machine(&self) -> Box<dyn StateMachine> {
+        self.store.state_machine()
+    }
+
+    /// Renews row locks and removes old versions of rows, until `is_stopped` returns `true`. Every node must run it.
+    pub async fn run_background(&self, store: &Store, group: GroupId, is_stopped: impl Fn() -> bool + Send) {
+        self.client(store, group).run_background(is_stopped).await;
+    }
+
+    pub(crate) fn client(&self, store: &Store, group: GroupId) -> KvClient {
+        let all_tables = || resource(KeyInterval::all());
+        self.store.client(GroupClient::new(store, group, all_tables))
+    }
+
+    pub(crate) fn cached_schema(&self, database: u32, version: u64) -> Option<Arc<DatabaseSchema>> {
+        let schemas = self.schemas.lock().unwrap_or_else(PoisonError::into_inner);
+        schemas.get(&database).filter(|schema| schema.version == version).cloned()
+    }
+
+    pub(crate) fn cache_schema(&self, schema: Arc<DatabaseSchema>) {
+        let mut schemas = self.schemas.lock().unwrap_or_else(PoisonError::into_inner);
+        if schemas.len() >= MAX_CACHED_SCHEMAS {
+            schemas.clear();
+        }
+        schemas.insert(schema.database.oid, schema);
+    }
+}

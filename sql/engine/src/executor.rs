@@ -1,0 +1,296 @@
+//! Runs a plan once on a transaction's snapshot, without waiting for other transactions.
+//!
+//! Each step passes its rows to a callback. Changes go to the transaction's memory. Everything else that a statement
+//! causes, such as locks, is only collected as [`Effects`], because the session may run the statement again.
+
+mod frame;
+mod group;
+mod index_build;
+mod join;
+mod modify;
+mod references;
+mod scalar;
+mod scan;
+mod sequence_calls;
+mod steps;
+mod store;
+mod window;
+
+use std::{
+    cell::{Cell, RefCell},
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use core_types::ReadTier;
+use kv::{KvTransaction, RowLockMode};
+use sql_types::{Datum, SqlError, SqlResult, SqlType, resolve_labels};
+
+use self::frame::{Frame, RowBuffer};
+pub(crate) use self::index_build::{BuildStage, IndexBuild};
+pub(crate) use self::{references::referenced_key, sequence_calls::read_only_error};
+use crate::{
+    interruption::{Interruption, RunResult},
+    limits::{Canceller, MemoryPool, Reservation, StackLimit, cancelled_error, timeout_error},
+    plan::{Action, Layout, Plan, PlannedQuery, Scalar},
+    privileges::Protected,
+    rows::StoredRow,
+    schema::{Sequence, StorageId},
+    sequences::Sequences,
+    system::SessionState,
+};
+
+/// Number of rows that a statement may handle on the thread of its connection, which other clients share.
+const INLINE_ROWS: usize = 4096;
+
+/// Number of rows after which a statement checks whether it must stop.
+const ROWS_PER_CHECK: usize = 256;
+
+/// What all statements of a session need besides its variables.
+pub(crate) struct Services {
+    pub(crate) memory: MemoryPool,
+    pub(crate) sequences: Arc<Sequences>,
+    pub(crate) canceller: Canceller,
+}
+
+/// What the statements of one transaction share.
+pub(crate) struct WriterState {
+    /// A random number, which makes the transaction's row ids and reference keys unique.
+    id: u64,
+    next_row_id: u64,
+    /// The storage that this transaction has created. Nobody else can see its rows, so they need no locks.
+    created: BTreeSet<StorageId>,
+    /// Accounts for the transaction's changes.
+    memory: Reservation,
+}
+
+impl WriterState {
+    pub(crate) fn new(state: &SessionState, memory: &MemoryPool) -> WriterState {
+        WriterState {
+            id: state.entropy.u64(),
+            next_row_id: 0,
+            created: BTreeSet::new(),
+            memory: memory.reservation(),
+        }
+    }
+}
+
+/// The numbers that a session has got from sequences, for `currval` and `lastval`.
+#[derive(Clone, Default)]
+pub(crate) struct SequenceValues {
+    by_oid: BTreeMap<u32, i64>,
+    last_oid: Option<u32>,
+}
+
+/// The input of a statement, and what it keeps from one run to the next.
+#[derive(Default)]
+pub(crate) struct Attempts {
+    pub(crate) parameters: Vec<Datum>,
+    /// The rows of `COPY FROM`.
+    pub(crate) input: Vec<Vec<Datum>>,
+    /// The step of `CREATE INDEX CONCURRENTLY` that runs instead of the statement.
+    pub(crate) index_build: Option<IndexBuild>,
+    /// The time since boot at which the statement must stop.
+    pub(crate) deadline: Option<Duration>,
+    /// Rows that `SKIP LOCKED` leaves out, because other transactions have locked them.
+    pub(crate) skipped: BTreeSet<Vec<u8>>,
+    pub(crate) sequence_values: Arc<SequenceValues>,
+    /// The numbers that earlier runs have taken from each sequence. The next run uses them again.
+    drawn: RefCell<BTreeMap<StorageId, Vec<i64>>>,
+}
+
+impl Attempts {
+    /// Looks up the labels in parameters of enum types, which arrive as text.
+    pub(crate) fn resolve_labels(&mut self, types: &[SqlType], state: &SessionState) -> SqlResult<()> {
+        for (value, sql_type) in self.parameters.iter_mut().zip(types) {
+            *value = resolve_labels(std::mem::take(value), *sql_type, state)?;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn with(parameters: Vec<Datum>, input: Vec<Vec<Datum>>) -> Attempts {
+        Attempts { parameters, input, ..Attempts::default() }
+    }
+}
+
+/// A demand that something is still true when the transaction commits.
+enum ReadCheck {
+    Key(Vec<u8>),
+    Range(Vec<u8>, Vec<u8>),
+    NotDeleted(Vec<u8>),
+}
+
+/// What the session must do after a run.
+#[derive(Default)]
+pub(crate) struct Effects {
+    pub(crate) locks: Vec<(Vec<u8>, RowLockMode)>,
+    /// Locks of `NOWAIT`, which fail if they are not free.
+    pub(crate) immediate_locks: Vec<(Vec<u8>, RowLockMode)>,
+    /// Locks of `SKIP LOCKED`.
+    pub(crate) optional_locks: Vec<(Vec<u8>, RowLockMode)>,
+    pub(crate) notices: Vec<SqlError>,
+    pub(crate) sleep: Duration,
+    /// The calls of `setval`: the sequence, the number, and whether this number counts as used.
+    pub(crate) set_values: Vec<(Arc<Sequence>, i64, bool)>,
+    pub(crate) sequence_values: Option<SequenceValues>,
+    checks: Vec<ReadCheck>,
+    /// How many of [`Attempts::drawn`] this run has used.
+    used_numbers: BTreeMap<StorageId, usize>,
+}
+
+impl Effects {
+    pub(crate) fn needs_locks(&self) -> bool {
+        !(self.locks.is_empty() && self.immediate_locks.is_empty() && self.optional_locks.is_empty())
+    }
+}
+
+/// The result of a plan.
+pub(crate) struct PlanOutput {
+    pub(crate) rows: Vec<Vec<Datum>>,
+    pub(crate) memory: Reservation,
+    /// Number of rows that were inserted, updated or deleted.
+    pub(crate) changed: u64,
+}
+
+/// One run of one statement.
+pub(crate) struct Executor<'a> {
+    pub(crate) transaction: &'a mut KvTransaction,
+    pub(crate) state: &'a SessionState,
+    pub(crate) tier: ReadTier,
+    services: &'a Services,
+    writer: &'a mut WriterState,
+    attempts: &'a Attempts,
+    effects: RefCell<Effects>,
+    /// Accounts for the effects, and for the rows that a schema change holds.
+    memory: RefCell<Reservation>,
+    handled_rows: Cell<usize>,
+    stack: StackLimit,
+}
+
+impl<'a> Executor<'a> {
+    pub(crate) fn new(
+        transaction: &'a mut KvTransaction,
+        writer: &'a mut WriterState,
+        state: &'a SessionState,
+        services: &'a Services,
+        attempts: &'a Attempts,
+        tier: ReadTier,
+    ) -> Executor<'a> {
+        let (effects, memory) = (RefCell::default(), RefCell::new(services.memory.reservation()));
+        let (handled_rows, stack) = (Cell::new(0), StackLimit::here());
+        Executor {
+            transaction,
+            state,
+            tier,
+            services,
+            writer,
+            attempts,
+            effects,
+            memory,
+            handled_rows,
+            stack,
+        }
+    }
+
+    /// Ends the run, also a failed one: its error has told the client something about the rows that it read.
+    pub(crate) fn finish(self) -> Effects {
+        let mut effects = self.effects.into_inner();
+        for check in effects.checks.drain(..) {
+            match check {
+                ReadCheck::Key(key) => self.transaction.check_key(&key),
+                ReadCheck::Range(from, to) => self.transaction.check_range(&from, &to),
+                ReadCheck::NotDeleted(key) => self.transaction.check_not_deleted(&key),
+            }
+        }
+        effects
+    }
+
+    pub(crate) fn run_plan(&mut self, plan: &Plan) -> RunResult<PlanOutput> {
+        self.begin_accesses(&plan.layout)?;
+        let frame = &mut Frame::new(&plan.layout);
+        let (RowBuffer { rows, memory }, changed) = match &plan.action {
+            Action::Select(rows) => (self.collect(rows, frame)?, 0),
+            Action::Insert(insert) => self.insert(insert, frame)?,
+            Action::Change(change) => self.change(change, frame)?,
+        };
+        Ok(PlanOutput { rows, memory, changed })
+    }
+
+    /// Returns the rows of a query that is part of a schema change.
+    pub(crate) fn query_rows(&self, query: &PlannedQuery) -> RunResult<Vec<Vec<Datum>>> {
+        self.begin_accesses(&query.layout)?;
+        let rows = self.collect(&query.rows, &mut Frame::new(&query.layout))?.rows;
+        rows.iter().try_for_each(|row| self.memory.borrow_mut().add_row(row))?;
+        Ok(rows)
+    }
+
+    /// Evaluates an expression of a table's definition.
+    pub(crate) fn evaluate(&self, expression: &Scalar, row: &[Datum]) -> RunResult<Datum> {
+        self.value_for_row(expression, &mut row.to_vec())
+    }
+
+    /// Checks the permissions, and protects the definitions of the tables against concurrent schema changes.
+    fn begin_accesses(&self, layout: &Layout) -> RunResult<()> {
+        for (table, privilege) in &layout.accesses {
+            self.state.rights.require(&self.state.schema, Protected::table(table), *privilege)?;
+            if self.is_serializable() {
+                self.check(ReadCheck::Key(self.definition_key(table.oid)))?;
+            }
+        }
+        Ok(layout.rules.keys().try_for_each(|oid| self.protect_definition(*oid))?)
+    }
+
+    /// Lets schema changes of a table wait until this transaction has ended.
+    fn protect_definition(&self, table: u32) -> SqlResult<()> {
+        self.lock(self.definition_key(table), RowLockMode::KeyShare);
+        self.check(ReadCheck::Key(self.definition_key(table)))
+    }
+
+    fn definition_key(&self, oid: u32) -> Vec<u8> {
+        crate::keys::definition_key(self.state.schema.database.oid, oid)
+    }
+
+    /// Lets the session take a lock after this run.
+    pub(crate) fn lock(&self, key: Vec<u8>, mode: RowLockMode) {
+        self.effects.borrow_mut().locks.push((key, mode));
+    }
+
+    pub(crate) fn notice(&self, notice: SqlError) {
+        self.effects.borrow_mut().notices.push(notice);
+    }
+
+    fn check(&self, check: ReadCheck) -> SqlResult<()> {
+        let (ReadCheck::Key(key) | ReadCheck::Range(key, _) | ReadCheck::NotDeleted(key)) = &check;
+        self.memory.borrow_mut().add(128 + 2 * key.len())?;
+        self.effects.borrow_mut().checks.push(check);
+        Ok(())
+    }
+
+    fn is_serializable(&self) -> bool {
+        self.state.variables.isolation() == crate::variables::Isolation::Serializable
+    }
+
+    fn keep(&self, row: &StoredRow) -> SqlResult<()> {
+        self.memory.borrow_mut().add_row(&row.values)
+    }
+
+    /// Counts one row of work. Fails if the statement must stop, or must move to another thread.
+    fn count_row(&self) -> RunResult<()> {
+        let count = self.handled_rows.get() + 1;
+        self.handled_rows.set(count);
+        if !count.is_multiple_of(ROWS_PER_CHECK) {
+            return Ok(());
+        }
+        if self.services.canceller.is_cancelled() {
+            return Err(cancelled_error().into());
+        }
+        if self.attempts.deadline.is_some_and(|deadline| self.state.clock.time_since_boot() >= deadline) {
+            return Err(timeout_error().into());
+        }
+        if self.tier == ReadTier::Memory && count >= INLINE_ROWS {
+            return Err(Interruption::NeedsThread);
+        }
+        Ok(())
+    }
+}

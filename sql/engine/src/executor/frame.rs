@@ -1,0 +1,108 @@
+//! The values of a running statement: its slots, and the results of subqueries that are computed only once.
+
+use std::{collections::BTreeMap, ops::Range, rc::Rc};
+
+use sql_types::{Datum, SqlResult};
+
+use crate::{
+    interruption::RunResult,
+    limits::{MemoryPool, Reservation},
+    plan::{Layout, TableSlots},
+};
+
+/// Tells a step whether its consumer wants more rows.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Flow {
+    Continue,
+    Stop,
+}
+
+/// Consumes the row that is in the slots.
+pub(super) type Consumer<'c, 'p> = &'c mut dyn FnMut(&mut Frame<'p>) -> RunResult<Flow>;
+
+pub(super) struct Frame<'p> {
+    pub(super) layout: &'p Layout,
+    pub(super) slots: Vec<Datum>,
+    /// The value of [`Scalar::Operand`](crate::plan::Scalar::Operand).
+    pub(super) operand: Datum,
+    /// The values of subqueries that are not correlated, by subplan.
+    pub(super) values: BTreeMap<usize, (Datum, Reservation)>,
+    /// The rows of common tables that are not correlated, by subplan.
+    pub(super) common_rows: BTreeMap<usize, Rc<RowBuffer>>,
+    /// The rows of the last round of each recursive query, by marker.
+    pub(super) working_rows: BTreeMap<usize, Rc<RowBuffer>>,
+    /// The rows of system relations, by OID.
+    pub(super) system_rows: BTreeMap<u32, Rc<RowBuffer>>,
+}
+
+impl<'p> Frame<'p> {
+    pub(super) fn new(layout: &'p Layout) -> Frame<'p> {
+        Frame {
+            layout,
+            slots: vec![Datum::Null; layout.is_used.len()],
+            operand: Datum::Null,
+            values: BTreeMap::new(),
+            common_rows: BTreeMap::new(),
+            working_rows: BTreeMap::new(),
+            system_rows: BTreeMap::new(),
+        }
+    }
+
+    /// Returns the values of those `slots` that are used.
+    pub(super) fn save(&self, slots: &Range<usize>) -> Vec<Datum> {
+        slots.clone().filter(|slot| self.layout.is_used[*slot]).map(|slot| self.slots[slot].clone()).collect()
+    }
+
+    /// Puts back what [`Frame::save`] has returned.
+    pub(super) fn restore(&mut self, slots: &Range<usize>, saved: &[Datum]) {
+        for (slot, value) in slots.clone().filter(|slot| self.layout.is_used[*slot]).zip(saved) {
+            self.slots[slot] = value.clone();
+        }
+    }
+
+    pub(super) fn set_row(&mut self, first_slot: usize, row: &[Datum]) {
+        for (slot, value) in (first_slot..).zip(row).filter(|(slot, _)| self.layout.is_used[*slot]) {
+            self.slots[slot] = value.clone();
+        }
+    }
+
+    /// Returns the key of the current row of a table.
+    pub(super) fn row_key(&self, target: &TableSlots) -> &[u8] {
+        if let Datum::Bytes(key) = &self.slots[target.key_slot()] { key } else { &[] }
+    }
+
+    pub(super) fn set_null(&mut self, slots: &Range<usize>) {
+        self.slots[slots.clone()].fill(Datum::Null);
+    }
+}
+
+/// Rows that count towards the memory of the node's statements.
+pub(super) struct RowBuffer {
+    pub(super) rows: Vec<Vec<Datum>>,
+    pub(super) memory: Reservation,
+}
+
+impl RowBuffer {
+    pub(super) fn new(pool: &MemoryPool) -> RowBuffer {
+        RowBuffer { rows: Vec::new(), memory: pool.reservation() }
+    }
+
+    pub(super) fn push(&mut self, row: Vec<Datum>) -> SqlResult<()> {
+        self.memory.add_row(&row)?;
+        self.rows.push(row);
+        Ok(())
+    }
+}
+
+/// Calls `body` for each item, until it fails or asks to stop.
+pub(super) fn for_each<T>(
+    items: impl IntoIterator<Item = T>,
+    mut body: impl FnMut(T) -> RunResult<Flow>,
+) -> RunResult<Flow> {
+    for item in items {
+        if body(item)? == Flow::Stop {
+            return Ok(Flow::Stop);
+        }
+    }
+    Ok(Flow::Continue)
+}

@@ -1,0 +1,136 @@
+//! Forms groups of rows, and computes their aggregates.
+
+use std::collections::{BTreeMap, btree_map::Entry};
+
+use sql_functions::{Accumulator, FunctionBody};
+use sql_types::{Datum, SqlError, SqlResult};
+
+use super::{
+    Executor,
+    frame::{Consumer, Flow, Frame, for_each},
+    steps::compare_keys,
+};
+use crate::{
+    interruption::RunResult,
+    limits::Reservation,
+    plan::{Aggregate, Call, Group},
+};
+
+struct GroupState {
+    first_row: Vec<Datum>,
+    aggregates: Vec<AggregateState>,
+}
+
+struct AggregateState {
+    accumulator: Box<dyn Accumulator>,
+    /// The sort keys and arguments of each row, if they must be sorted or made distinct before they are added.
+    waiting: Vec<Vec<Datum>>,
+}
+
+impl GroupState {
+    fn new(group: &Group, first_row: Vec<Datum>) -> SqlResult<GroupState> {
+        let begin = |aggregate: &Aggregate| match aggregate.call.function.body {
+            FunctionBody::Aggregate(create) => {
+                Ok(AggregateState { accumulator: create(), waiting: Vec::new() })
+            }
+            _ => Err(SqlError::internal(format!("{} is not an aggregate", aggregate.call.function.name))),
+        };
+        Ok(GroupState {
+            first_row,
+            aggregates: group.aggregates.iter().map(begin).collect::<SqlResult<_>>()?,
+        })
+    }
+}
+
+impl Executor<'_> {
+    pub(super) fn group<'p>(
+        &self,
+        group: &Group,
+        frame: &mut Frame<'p>,
+        consume: Consumer<'_, 'p>,
+    ) -> RunResult<Flow> {
+        let (mut groups, mut memory) = (BTreeMap::new(), self.services.memory.reservation());
+        self.run(&group.input, frame, &mut |frame| {
+            let state = match groups.entry(self.values(&group.keys, frame)?) {
+                Entry::Occupied(known) => known.into_mut(),
+                Entry::Vacant(new) => {
+                    let first_row = frame.save(&group.input_slots);
+                    memory.add_row(new.key())?;
+                    memory.add_row(&first_row)?;
+                    memory.add(128 * group.aggregates.len())?;
+                    new.insert(GroupState::new(group, first_row)?)
+                }
+            };
+            for (aggregate, state) in group.aggregates.iter().zip(&mut state.aggregates) {
+                self.add_row(aggregate, state, &mut memory, frame)?;
+            }
+            Ok(Flow::Continue)
+        })?;
+        if groups.is_empty() && group.keys.is_empty() {
+            groups.insert(Vec::new(), GroupState::new(group, Vec::new())?);
+        }
+        for_each(groups.into_values(), |state| {
+            self.count_row()?;
+            frame.restore(&group.input_slots, &state.first_row);
+            for (aggregate, state) in group.aggregates.iter().zip(state.aggregates) {
+                frame.slots[aggregate.slot] = self.finish_aggregate(aggregate, state, &mut memory)?;
+            }
+            consume(frame)
+        })
+    }
+
+    fn add_row(
+        &self,
+        aggregate: &Aggregate,
+        state: &mut AggregateState,
+        memory: &mut Reservation,
+        frame: &mut Frame<'_>,
+    ) -> RunResult<()> {
+        if !self.holds(aggregate.filter.as_slice(), frame)? {
+            return Ok(());
+        }
+        let mut arguments = self.values(&aggregate.call.arguments, frame)?;
+        if aggregate.call.function.is_strict && arguments.iter().any(Datum::is_null) {
+            return Ok(());
+        }
+        if !aggregate.is_distinct && aggregate.order.is_empty() {
+            return Ok(self.accumulate(&aggregate.call, &mut *state.accumulator, &arguments, memory)?);
+        }
+        let mut row: Vec<_> =
+            aggregate.order.iter().map(|key| self.value(&key.value, frame)).collect::<RunResult<_>>()?;
+        row.append(&mut arguments);
+        memory.add_row(&row)?;
+        state.waiting.push(row);
+        Ok(())
+    }
+
+    pub(super) fn accumulate(
+        &self,
+        call: &Call,
+        accumulator: &mut dyn Accumulator,
+        arguments: &[Datum],
+        memory: &mut Reservation,
+    ) -> SqlResult<()> {
+        let before = accumulator.memory_bytes();
+        accumulator.add(&self.function_call(&call.function, arguments))?;
+        memory.add(accumulator.memory_bytes().saturating_sub(before))
+    }
+
+    fn finish_aggregate(
+        &self,
+        aggregate: &Aggregate,
+        state: AggregateState,
+        memory: &mut Reservation,
+    ) -> SqlResult<Datum> {
+        let (AggregateState { mut accumulator, mut waiting }, keys) = (state, aggregate.order.len());
+        if aggregate.is_distinct {
+            waiting.sort_by(|left, right| left[keys..].cmp(&right[keys..]));
+            waiting.dedup_by(|left, right| left[keys..] == right[keys..]);
+        }
+        waiting.sort_by(|left, right| compare_keys(&aggregate.order, left, right));
+        for row in waiting {
+            self.accumulate(&aggregate.call, &mut *accumulator, &row[keys..], memory)?;
+        }
+        accumulator.finish(&self.function_call(&aggregate.call.function, &[]))
+    }
+}

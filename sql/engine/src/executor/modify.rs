@@ -1,0 +1,201 @@
+//! Runs `INSERT`, `UPDATE` and `DELETE`. A statement finds all its rows first, so it never reads its own changes.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use kv::RowLockMode;
+use sql_types::{Datum, SqlError, SqlResult, SqlState};
+
+use super::{
+    Executor, ReadCheck,
+    frame::{Flow, Frame, RowBuffer},
+    references::ReferenceQueue,
+};
+use crate::{
+    interruption::RunResult,
+    keys::unique_key,
+    plan::{ChangePlan, ConflictPlan, ConflictUpdate, InsertPlan, Layout, Scalar, TableRules, TableSlots},
+    rows::StoredRow,
+    schema::Table,
+};
+
+pub(super) fn rules_of(layout: &Layout, table: u32) -> SqlResult<&TableRules> {
+    layout
+        .rules
+        .get(&table)
+        .ok_or_else(|| SqlError::internal(format!("the plan lacks the rules of table {table}")))
+}
+
+impl Executor<'_> {
+    /// Returns the rows of `RETURNING`, and the number of changed rows.
+    pub(super) fn insert(&mut self, plan: &InsertPlan, frame: &mut Frame<'_>) -> RunResult<(RowBuffer, u64)> {
+        let layout = frame.layout;
+        let rules = rules_of(layout, plan.target.table.oid)?;
+        let RowBuffer { rows, memory: _memory } = self.collect(&plan.source, frame)?;
+        if plan.reads_target && rows.len() > 1 {
+            // The subquery would see the earlier rows of this statement, which it must not.
+            let feature = "an INSERT of several rows that reads its table in ON CONFLICT or RETURNING";
+            return Err(SqlError::unsupported(feature).into());
+        }
+        let (mut returned, mut queue, mut count) =
+            (RowBuffer::new(&self.services.memory), ReferenceQueue::new(), 0);
+        let mut written = BTreeSet::new();
+        for mut row in rows {
+            self.complete_row(rules, &mut row)?;
+            let conflict = plan.on_conflict.as_ref();
+            let old = conflict
+                .map(|conflict| self.find_conflict(&rules.table, conflict, &row))
+                .transpose()?
+                .flatten();
+            let update = conflict.and_then(|conflict| conflict.update.as_ref());
+            if let Some(old) = &old {
+                let Some(update) = update else { continue };
+                if written.contains(&old.key) {
+                    let message = "ON CONFLICT DO UPDATE command cannot affect row a second time";
+                    return Err(SqlError::new(SqlState::CARDINALITY_VIOLATION, message).into());
+                }
+                let Some(updated) = self.resolve_conflict(&plan.target, update, old, &row, frame)? else {
+                    continue;
+                };
+                row = updated;
+            }
+            self.add_returned(plan.returning.as_deref(), &plan.target, &mut row, frame, &mut returned)?;
+            let key = self.write_row(rules, old, row, &mut queue)?;
+            if update.is_some() {
+                written.insert(key);
+            }
+            count += 1;
+        }
+        self.follow_references(layout, queue)?;
+        Ok((returned, count))
+    }
+
+    fn find_conflict(
+        &self,
+        table: &Table,
+        conflict: &ConflictPlan,
+        row: &[Datum],
+    ) -> RunResult<Option<StoredRow>> {
+        for index in conflict.indexes.iter().map(|position| &table.indexes[*position]) {
+            let Some(key) = unique_key(table, index, row) else { continue };
+            if let Some((key, stored)) = self.find_unique(table, index, key)? {
+                return Ok(Some(StoredRow::decode(table, key, &stored)?));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns the row that `DO UPDATE` makes of `old`, or `None` if its condition does not hold.
+    fn resolve_conflict(
+        &self,
+        target: &TableSlots,
+        update: &ConflictUpdate,
+        old: &StoredRow,
+        excluded: &[Datum],
+        frame: &mut Frame<'_>,
+    ) -> RunResult<Option<Vec<Datum>>> {
+        frame.set_row(target.first_slot, &old.values);
+        frame.set_row(update.excluded.start, excluded);
+        if self.holds(update.condition.as_slice(), frame)? {
+            return self.assigned_row(target, &update.assignments, frame).map(Some);
+        }
+        self.lock_in(&target.table, &old.key, RowLockMode::NoKeyUpdate)?;
+        self.check(ReadCheck::Key(old.key.to_vec()))?;
+        Ok(None)
+    }
+
+    /// Returns the current row of `target` after the assignments.
+    fn assigned_row(
+        &self,
+        target: &TableSlots,
+        assignments: &[(usize, Scalar)],
+        frame: &mut Frame<'_>,
+    ) -> RunResult<Vec<Datum>> {
+        let mut row = frame.slots[target.columns()].to_vec();
+        for (position, scalar) in assignments {
+            row[*position] = self.value(scalar, frame)?;
+        }
+        self.complete_row(rules_of(frame.layout, target.table.oid)?, &mut row)?;
+        Ok(row)
+    }
+
+    /// Evaluates `RETURNING` for `row`. The slots are afterwards as before, because a join may still use them.
+    fn add_returned(
+        &self,
+        returning: Option<&[Scalar]>,
+        target: &TableSlots,
+        row: &mut [Datum],
+        frame: &mut Frame<'_>,
+        returned: &mut RowBuffer,
+    ) -> RunResult<()> {
+        let Some(returning) = returning else { return Ok(()) };
+        frame.slots[target.columns()].swap_with_slice(row);
+        let values = self.values(returning, frame);
+        frame.slots[target.columns()].swap_with_slice(row);
+        Ok(returned.push(values?)?)
+    }
+
+    /// Returns the rows of `RETURNING`, and the number of changed rows.
+    pub(super) fn change(&mut self, plan: &ChangePlan, frame: &mut Frame<'_>) -> RunResult<(RowBuffer, u64)> {
+        let (layout, target) = (frame.layout, &plan.target);
+        let (mut returned, mut changes, mut seen) =
+            (RowBuffer::new(&self.services.memory), Vec::new(), BTreeSet::new());
+        self.run(&plan.source, frame, &mut |frame| {
+            let key = Bytes::copy_from_slice(frame.row_key(target));
+            // A join can find a row several times.
+            if seen.insert(key.clone()) {
+                let mut old = StoredRow { key, values: frame.slots[target.columns()].to_vec() };
+                let mut new = plan
+                    .assignments
+                    .as_ref()
+                    .map(|list| self.assigned_row(target, list, frame))
+                    .transpose()?;
+                let shown = new.as_mut().unwrap_or(&mut old.values);
+                self.add_returned(plan.returning.as_deref(), target, shown, frame, &mut returned)?;
+                self.keep(&old)?;
+                new.iter().try_for_each(|new| self.memory.borrow_mut().add_row(new))?;
+                changes.push((old, new));
+            }
+            Ok(Flow::Continue)
+        })?;
+        let (rules, mut queue, count) =
+            (rules_of(layout, target.table.oid)?, ReferenceQueue::new(), changes.len());
+        for (old, new) in changes {
+            match new {
+                Some(new) => self.write_row(rules, Some(old), new, &mut queue).map(drop)?,
+                None => self.delete_row(rules, old, &mut queue)?,
+            }
+        }
+        self.follow_references(layout, queue)?;
+        Ok((returned, count as u64))
+    }
+
+    /// Computes the generated columns of a row, and checks the constraints that concern only this row.
+    pub(super) fn complete_row(&self, rules: &TableRules, row: &mut Vec<Datum>) -> RunResult<()> {
+        let table = &*rules.table;
+        for (position, scalar) in &rules.generated {
+            row[*position] = self.value_for_row(scalar, row)?;
+        }
+        let violation = |code, message, row: &[Datum]| {
+            let values = self.describe_values(table, table.live_columns().map(|(position, _)| position), row);
+            self.violation(code, message, table).with_detail(format!("Failing row contains {values}."))
+        };
+        if let Some((_, column)) =
+            table.live_columns().find(|(at, column)| column.is_not_null && row[*at].is_null())
+        {
+            let (column, table) = (&column.name, &table.name);
+            let message = format!(
+                "null value in column \"{column}\" of relation \"{table}\" violates not-null constraint"
+            );
+            return Err(violation(SqlState::NOT_NULL_VIOLATION, message, row).with_column(column).into());
+        }
+        for (name, condition) in &rules.checks {
+            if self.value_for_row(condition, row)?.as_bool() == Some(false) {
+                let message =
+                    format!("new row for relation \"{}\" violates check constraint \"{name}\"", table.name);
+                return Err(violation(SqlState::CHECK_VIOLATION, message, row).with_constraint(name).into());
+            }
+        }
+        Ok(())
+    }
+}

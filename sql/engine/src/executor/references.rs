@@ -1,0 +1,296 @@
+//! Enforces foreign keys. Their checks and actions wait in a queue until the statement has changed all its own rows.
+//!
+//! A transaction that adds a reference locks the parent's key against removal, and deletes a [`reference_key`]. A
+//! transaction that removes the parent checks these keys. So one of the two sees the other, at every isolation level.
+
+use std::collections::VecDeque;
+
+use bytes::Bytes;
+use kv::RowLockMode;
+use sql_types::{Datum, SqlError, SqlResult, SqlState};
+
+use super::{Executor, ReadCheck, frame::Flow, modify::rules_of};
+use crate::{
+    interruption::RunResult,
+    keys::{index_prefix, prefix_range, reference_key, storage_prefix},
+    plan::{Layout, TableRules},
+    rows::StoredRow,
+    schema::{ForeignKey, ForeignKeyAction, Index, Table},
+};
+
+pub(super) type ReferenceQueue<'p> = VecDeque<ReferenceTask<'p>>;
+
+pub(super) struct ReferenceTask<'p> {
+    child: &'p Table,
+    key: &'p ForeignKey,
+    /// The child's row that needs a parent, or the parent's old row.
+    row: StoredRow,
+    event: Event,
+}
+
+enum Event {
+    ReferenceAdded,
+    ParentDeleted,
+    /// Has the parent's new row.
+    ParentUpdated(Vec<Datum>),
+}
+
+fn differ(columns: &[usize], old: &[Datum], new: &[Datum]) -> bool {
+    columns.iter().any(|position| old[*position] != new[*position])
+}
+
+fn has_null(columns: &[usize], row: &[Datum]) -> bool {
+    columns.iter().any(|position| row[*position].is_null())
+}
+
+/// Returns the prefix of `index` for a row of the other table. `own` and `other` are the columns of the foreign key in
+/// the two tables. Returns `None` unless the index begins with the columns `own`, in any order.
+fn key_for(table: &Table, index: &Index, own: &[usize], other: &[usize], row: &[Datum]) -> Option<Vec<u8>> {
+    let value = |column| own.iter().position(|position| *position == column).map(|at| &row[other[at]]);
+    let values: Vec<&Datum> = index.positions().take(own.len()).map(value).collect::<Option<_>>()?;
+    (values.len() == own.len()).then(|| index_prefix(table, index, values))
+}
+
+/// Returns the parent's unique key that has the values of `columns` in `row`.
+fn parent_key(parent: &Table, key: &ForeignKey, columns: &[usize], row: &[Datum]) -> SqlResult<Vec<u8>> {
+    let found = parent
+        .index(key.parent_index)
+        .and_then(|index| key_for(parent, index, &key.parent_columns, columns, row));
+    found.ok_or_else(|| SqlError::internal(format!("foreign key \"{}\" lacks its index", key.name)))
+}
+
+/// Returns the parent's unique key that a row of the child refers to. A row with a NULL refers to none.
+pub(crate) fn referenced_key(parent: &Table, key: &ForeignKey, row: &[Datum]) -> SqlResult<Option<Vec<u8>>> {
+    (!has_null(&key.columns, row)).then(|| parent_key(parent, key, &key.columns, row)).transpose()
+}
+
+impl Executor<'_> {
+    /// Writes a row in place of `old`, queues what its foreign keys demand, and returns its key.
+    pub(super) fn write_row<'p>(
+        &mut self,
+        rules: &'p TableRules,
+        old: Option<StoredRow>,
+        values: Vec<Datum>,
+        queue: &mut ReferenceQueue<'p>,
+    ) -> RunResult<Bytes> {
+        let table = &*rules.table;
+        let new = StoredRow { key: self.replace_row(table, old.as_ref(), &values)?, values };
+        for (child, position) in &rules.children {
+            let key = &child.foreign_keys[*position];
+            if let Some(old) =
+                old.as_ref().filter(|old| differ(&key.parent_columns, &old.values, &new.values))
+            {
+                self.enqueue(
+                    ReferenceTask {
+                        child,
+                        key,
+                        row: old.clone(),
+                        event: Event::ParentUpdated(new.values.clone()),
+                    },
+                    queue,
+                )?;
+            }
+        }
+        for key in table.foreign_keys.iter().filter(|key| !has_null(&key.columns, &new.values)) {
+            // A task finds its row by key. So a row whose key changes needs a new task.
+            if old
+                .as_ref()
+                .is_none_or(|old| old.key != new.key || differ(&key.columns, &old.values, &new.values))
+            {
+                self.enqueue(
+                    ReferenceTask { child: table, key, row: new.clone(), event: Event::ReferenceAdded },
+                    queue,
+                )?;
+            }
+        }
+        Ok(new.key)
+    }
+
+    pub(super) fn delete_row<'p>(
+        &mut self,
+        rules: &'p TableRules,
+        row: StoredRow,
+        queue: &mut ReferenceQueue<'p>,
+    ) -> RunResult<()> {
+        self.remove_row(&rules.table, &row)?;
+        for (child, position) in &rules.children {
+            let key = &child.foreign_keys[*position];
+            self.enqueue(ReferenceTask { child, key, row: row.clone(), event: Event::ParentDeleted }, queue)?;
+        }
+        Ok(())
+    }
+
+    fn enqueue<'p>(&self, task: ReferenceTask<'p>, queue: &mut ReferenceQueue<'p>) -> RunResult<()> {
+        self.keep(&task.row)?;
+        queue.push_back(task);
+        Ok(())
+    }
+
+    pub(super) fn follow_references<'p>(
+        &mut self,
+        layout: &'p Layout,
+        mut queue: ReferenceQueue<'p>,
+    ) -> RunResult<()> {
+        while let Some(task) = queue.pop_front() {
+            let state = self.state;
+            let parent = state.schema.table(task.key.parent)?;
+            match task.event {
+                Event::ReferenceAdded => self.add_reference(&task, parent)?,
+                _ if has_null(&task.key.parent_columns, &task.row.values) => {}
+                _ => self.remove_parent(layout, &task, parent, &mut queue)?,
+            }
+        }
+        Ok(())
+    }
+
+    fn add_reference(&mut self, task: &ReferenceTask<'_>, parent: &Table) -> RunResult<()> {
+        let ReferenceTask { child, key, row, .. } = task;
+        let referenced = parent_key(parent, key, &key.columns, &row.values)?;
+        if self.read_key(&referenced)?.is_none() {
+            // An action of another foreign key may have changed the row since.
+            let current =
+                self.read_key(&row.key)?.map(|stored| StoredRow::decode(child, Bytes::new(), &stored));
+            let still_refers =
+                current.transpose()?.is_some_and(|now| !differ(&key.columns, &row.values, &now.values));
+            return if still_refers {
+                Err(self.missing_parent(child, key, parent, row).into())
+            } else {
+                Ok(())
+            };
+        }
+        let marker = reference_key(&referenced, &self.writer.id.to_be_bytes());
+        if self.writer.created.contains(&parent.storage) {
+            return Ok(());
+        }
+        self.lock_in(parent, &referenced, RowLockMode::KeyShare)?;
+        self.check(ReadCheck::NotDeleted(referenced))?;
+        self.write(marker, None)
+    }
+
+    /// Checks a row for a schema change that adds a foreign key. That change keeps writers of both tables out.
+    pub(crate) fn check_parent(
+        &mut self,
+        table: &Table,
+        key: &ForeignKey,
+        parent: &Table,
+        row: &StoredRow,
+    ) -> RunResult<()> {
+        let Some(referenced) = referenced_key(parent, key, &row.values)? else { return Ok(()) };
+        if self.read_key(&referenced)?.is_none() {
+            return Err(self.missing_parent(table, key, parent, row).into());
+        }
+        Ok(self.check(ReadCheck::NotDeleted(referenced))?)
+    }
+
+    fn missing_parent(&self, child: &Table, key: &ForeignKey, parent: &Table, row: &StoredRow) -> SqlError {
+        let message = format!(
+            "insert or update on table \"{}\" violates foreign key constraint \"{}\"",
+            child.name, key.name
+        );
+        let values = self.describe_key(child, key.columns.iter().copied(), &row.values);
+        let detail = format!("{values} is not present in table \"{}\".", parent.name);
+        self.violation(SqlState::FOREIGN_KEY_VIOLATION, message, child)
+            .with_detail(detail)
+            .with_constraint(&key.name)
+    }
+
+    /// Applies the action of a foreign key to the children of a parent that was deleted or has a new key.
+    fn remove_parent<'p>(
+        &mut self,
+        layout: &'p Layout,
+        task: &ReferenceTask<'p>,
+        parent: &Table,
+        queue: &mut ReferenceQueue<'p>,
+    ) -> RunResult<()> {
+        let ReferenceTask { child, key, row, event } = task;
+        let action = if matches!(event, Event::ParentDeleted) { key.on_delete } else { key.on_update };
+        let removed = parent_key(parent, key, &key.parent_columns, &row.values)?;
+        let (from, to) = prefix_range(reference_key(&removed, &[]));
+        self.check(ReadCheck::Range(from, to))?;
+        let is_replaced = self.read_key(&removed)?.is_some();
+        if action == ForeignKeyAction::NoAction && is_replaced {
+            return Ok(());
+        }
+        let only_checks = matches!(action, ForeignKeyAction::NoAction | ForeignKeyAction::Restrict);
+        for old in self.children(task, only_checks)? {
+            if only_checks {
+                return Err(self.still_referenced(task, parent).into());
+            }
+            let rules = rules_of(layout, child.oid)?;
+            if action == ForeignKeyAction::Cascade && matches!(event, Event::ParentDeleted) {
+                self.delete_row(rules, old, queue)?;
+                continue;
+            }
+            let mut new = old.values.clone();
+            for (position, source) in key.columns.iter().zip(&key.parent_columns) {
+                new[*position] = match (action, event) {
+                    (ForeignKeyAction::Cascade, Event::ParentUpdated(values)) => {
+                        self.copy_key(child, *position, parent, *source, values)?
+                    }
+                    (ForeignKeyAction::SetDefault, _) => {
+                        self.value_for_row(&rules.defaults[*position], &mut new)?
+                    }
+                    _ => Datum::Null,
+                };
+            }
+            if !is_replaced && !differ(&key.columns, &old.values, &new) {
+                return Err(self.still_referenced(task, parent).into());
+            }
+            self.complete_row(rules, &mut new)?;
+            self.write_row(rules, Some(old), new, queue)?;
+        }
+        Ok(())
+    }
+
+    /// Converts a value of the parent's column `source` for the child's column `position`, which may be narrower.
+    fn copy_key(
+        &self,
+        child: &Table,
+        position: usize,
+        parent: &Table,
+        source: usize,
+        row: &[Datum],
+    ) -> SqlResult<Datum> {
+        let (from, column) = (parent.columns[source].sql_type, &child.columns[position]);
+        let value = sql_types::cast(row[source].clone(), from, column.sql_type, self.state)?;
+        sql_types::apply_modifier(value, column.sql_type, column.modifier, false)
+    }
+
+    /// Returns the rows that refer to the parent's old row. Without an index for the foreign key, it reads all rows.
+    fn children(&self, task: &ReferenceTask<'_>, needs_only_one: bool) -> RunResult<Vec<StoredRow>> {
+        let ReferenceTask { child, key, row: parent, .. } = task;
+        let usable =
+            |index| Some((index, key_for(child, index, &key.columns, &key.parent_columns, &parent.values)?));
+        let (index, prefix) =
+            child.indexes.iter().filter(|index| !index.is_building).find_map(usable).unzip();
+        let mut children = Vec::new();
+        let range = prefix_range(prefix.unwrap_or_else(|| storage_prefix(child.storage)));
+        self.visit_rows(child, index, range, &mut |row_key, stored| {
+            let row = StoredRow::decode(child, row_key, &stored)?;
+            if key
+                .columns
+                .iter()
+                .zip(&key.parent_columns)
+                .all(|(own, other)| row.values[*own] == parent.values[*other])
+            {
+                self.keep(&row)?;
+                children.push(row);
+            }
+            Ok(if needs_only_one && !children.is_empty() { Flow::Stop } else { Flow::Continue })
+        })?;
+        Ok(children)
+    }
+
+    fn still_referenced(&self, task: &ReferenceTask<'_>, parent: &Table) -> SqlError {
+        let ReferenceTask { child, key, row, .. } = task;
+        let message = format!(
+            "update or delete on table \"{}\" violates foreign key constraint \"{}\" on table \"{}\"",
+            parent.name, key.name, child.name
+        );
+        let values = self.describe_key(parent, key.parent_columns.iter().copied(), &row.values);
+        let detail = format!("{values} is still referenced from table \"{}\".", child.name);
+        self.violation(SqlState::FOREIGN_KEY_VIOLATION, message, child)
+            .with_detail(detail)
+            .with_constraint(&key.name)
+    }
+}

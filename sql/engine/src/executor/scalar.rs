@@ -1,0 +1,274 @@
+//! Evaluates expressions. A NULL boolean means "unknown", as SQL's three-valued logic demands.
+
+use std::time::Duration;
+
+use sql_functions::{FunctionBody, FunctionCall, ResolvedFunction};
+use sql_types::{Datum, SqlError, SqlState, apply_modifier, cast};
+
+use super::{
+    Executor,
+    frame::{Flow, Frame},
+};
+use crate::{
+    interruption::RunResult,
+    plan::{Comparison, ElementTest, Layout, Quantified, Scalar, SpecialFunction, Subquery, SubqueryKind},
+};
+
+fn compare(comparison: Comparison, left: &Datum, right: &Datum) -> Option<bool> {
+    (!left.is_null() && !right.is_null()).then(|| comparison.holds(left.cmp(right)))
+}
+
+/// Combines truth values as `OR` does if `decisive` is `true`, and otherwise as `AND` does.
+fn combine(decisive: bool, values: impl Iterator<Item = RunResult<Option<bool>>>) -> RunResult<Datum> {
+    let mut result = Some(!decisive);
+    for value in values {
+        match value? {
+            Some(value) if value == decisive => return Ok(Datum::Bool(decisive)),
+            Some(_) => {}
+            None => result = None,
+        }
+    }
+    Ok(result.into())
+}
+
+impl Executor<'_> {
+    pub(super) fn value(&self, scalar: &Scalar, frame: &mut Frame<'_>) -> RunResult<Datum> {
+        match scalar {
+            Scalar::Constant(value) => Ok(value.clone()),
+            Scalar::Slot(slot) => Ok(frame.slots[*slot].clone()),
+            Scalar::Parameter(number) => {
+                Ok(self.attempts.parameters.get(*number).cloned().unwrap_or_default())
+            }
+            Scalar::Operand => Ok(frame.operand.clone()),
+            Scalar::Compare(comparison, pair) => {
+                Ok(compare(*comparison, &self.value(&pair[0], frame)?, &self.value(&pair[1], frame)?).into())
+            }
+            Scalar::Call(call) => self.call(&call.function, &self.values(&call.arguments, frame)?),
+            _ => self.stack.check().map_err(Into::into).and_then(|()| self.composite_value(scalar, frame)),
+        }
+    }
+
+    fn composite_value(&self, scalar: &Scalar, frame: &mut Frame<'_>) -> RunResult<Datum> {
+        match scalar {
+            Scalar::Let(pair) => {
+                let operand = self.value(&pair[0], frame)?;
+                let outer = std::mem::replace(&mut frame.operand, operand);
+                let result = self.value(&pair[1], frame);
+                frame.operand = outer;
+                result
+            }
+            Scalar::System(function, arguments) => {
+                let values = self.values(arguments, frame)?;
+                let is_null = function.0.is_strict && values.iter().any(Datum::is_null);
+                Ok(if is_null { Datum::Null } else { (function.0.body)(self.state, &values)? })
+            }
+            Scalar::Special(function, arguments) => self.special(*function, self.values(arguments, frame)?),
+            Scalar::NextValue(sequence) => self.next_value(sequence).map(Datum::Int),
+            Scalar::Cast { operand, from, to } => {
+                Ok(cast(self.value(operand, frame)?, *from, *to, self.state)?)
+            }
+            Scalar::Fit { operand, sql_type, modifier, is_explicit } => {
+                Ok(apply_modifier(self.value(operand, frame)?, *sql_type, *modifier, *is_explicit)?)
+            }
+            Scalar::CompareRows(comparison, pairs) => self.compare_rows(*comparison, pairs, frame),
+            Scalar::IsDistinct(pair) => {
+                Ok((self.value(&pair[0], frame)? != self.value(&pair[1], frame)?).into())
+            }
+            Scalar::IsNull(operand) => Ok(self.value(operand, frame)?.is_null().into()),
+            Scalar::Not(operand) => Ok(self.truth(operand, frame)?.map(|value| !value).into()),
+            Scalar::And(list) => combine(false, list.iter().map(|operand| self.truth(operand, frame))),
+            Scalar::Or(list) => combine(true, list.iter().map(|operand| self.truth(operand, frame))),
+            Scalar::Case(branches, otherwise) => self.case(branches, otherwise, frame),
+            Scalar::Coalesce(list) => {
+                let mut values = list.iter().map(|operand| self.value(operand, frame));
+                values.find(|value| !matches!(value, Ok(Datum::Null))).unwrap_or(Ok(Datum::Null))
+            }
+            Scalar::Quantified(quantified) => self.quantified(quantified, frame),
+            Scalar::Subquery(subquery) => self.subquery(subquery, frame),
+            simple => self.value(simple, frame),
+        }
+    }
+
+    pub(super) fn values(&self, list: &[Scalar], frame: &mut Frame<'_>) -> RunResult<Vec<Datum>> {
+        let mut values = Vec::with_capacity(list.len());
+        // Many arguments can each be a large value.
+        let mut memory = None;
+        for scalar in list {
+            let value = self.value(scalar, frame)?;
+            if !scalar.is_simple() && value.memory_bytes() > 1 << 16 {
+                memory.get_or_insert_with(|| self.services.memory.reservation()).add(value.memory_bytes())?;
+            }
+            values.push(value);
+        }
+        Ok(values)
+    }
+
+    fn truth(&self, condition: &Scalar, frame: &mut Frame<'_>) -> RunResult<Option<bool>> {
+        Ok(self.value(condition, frame)?.as_bool())
+    }
+
+    /// Returns whether all conditions are true.
+    pub(super) fn holds(&self, conditions: &[Scalar], frame: &mut Frame<'_>) -> RunResult<bool> {
+        for condition in conditions {
+            if self.truth(condition, frame)? != Some(true) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Evaluates an expression of a table's definition, whose slots are the values of `row`.
+    pub(super) fn value_for_row(&self, scalar: &Scalar, row: &mut Vec<Datum>) -> RunResult<Datum> {
+        let layout = Layout::default();
+        let mut frame = Frame { slots: std::mem::take(row), ..Frame::new(&layout) };
+        let value = self.value(scalar, &mut frame);
+        *row = frame.slots;
+        value
+    }
+
+    pub(super) fn function_call<'c>(
+        &'c self,
+        function: &'c ResolvedFunction,
+        values: &'c [Datum],
+    ) -> FunctionCall<'c> {
+        FunctionCall { values, types: &function.arguments, result: function.result, environment: self.state }
+    }
+
+    fn call(&self, function: &ResolvedFunction, values: &[Datum]) -> RunResult<Datum> {
+        let FunctionBody::Scalar(body) = function.body else {
+            return Err(SqlError::internal(format!("{} returns no single value", function.name)).into());
+        };
+        if function.is_strict && values.iter().any(Datum::is_null) {
+            return Ok(Datum::Null);
+        }
+        Ok(body(&self.function_call(function, values))?)
+    }
+
+    fn case(&self, branches: &[[Scalar; 2]], otherwise: &Scalar, frame: &mut Frame<'_>) -> RunResult<Datum> {
+        for [condition, result] in branches {
+            if self.truth(condition, frame)? == Some(true) {
+                return self.value(result, frame);
+            }
+        }
+        self.value(otherwise, frame)
+    }
+
+    fn compare_rows(
+        &self,
+        comparison: Comparison,
+        pairs: &[[Scalar; 2]],
+        frame: &mut Frame<'_>,
+    ) -> RunResult<Datum> {
+        for [left, right] in pairs {
+            let (left, right) = (self.value(left, frame)?, self.value(right, frame)?);
+            if compare(Comparison::Equal, &left, &right) != Some(true) {
+                return Ok(compare(comparison, &left, &right).into());
+            }
+        }
+        Ok(comparison.holds(std::cmp::Ordering::Equal).into())
+    }
+
+    fn quantified(&self, quantified: &Quantified, frame: &mut Frame<'_>) -> RunResult<Datum> {
+        let (left, array) = (self.value(&quantified.left, frame)?, self.value(&quantified.array, frame)?);
+        let Some(elements) = array.as_array() else { return Ok(Datum::Null) };
+        let decisive = !quantified.is_all;
+        match &quantified.test {
+            ElementTest::Search if !left.is_null() && elements.binary_search(&left).is_ok() => {
+                Ok(true.into())
+            }
+            ElementTest::Search => {
+                let is_unknown = elements.last().is_some_and(|last| last.is_null() || left.is_null());
+                Ok((!is_unknown).then_some(false).into())
+            }
+            ElementTest::Compare(comparison) => {
+                let test = |element| self.count_row().map(|()| compare(*comparison, &left, element));
+                combine(decisive, elements.iter().map(test))
+            }
+            ElementTest::Operator(call) => {
+                let test = |element: &Datum| {
+                    self.count_row()?;
+                    Ok(self.call(&call.function, &[left.clone(), element.clone()])?.as_bool())
+                };
+                combine(decisive, elements.iter().map(test))
+            }
+        }
+    }
+
+    fn subquery(&self, subquery: &Subquery, frame: &mut Frame<'_>) -> RunResult<Datum> {
+        if let Some((value, _)) = frame.values.get(&subquery.subplan) {
+            return Ok(value.clone());
+        }
+        let subplan = &frame.layout.subplans[subquery.subplan];
+        let (rows, mut memory) = (&subplan.rows, self.services.memory.reservation());
+        let value = match &subquery.kind {
+            SubqueryKind::Exists => {
+                (self.run(&rows.node, frame, &mut |_| Ok(Flow::Stop))? == Flow::Stop).into()
+            }
+            SubqueryKind::Any(condition) => {
+                let mut result = Some(false);
+                self.run(&rows.node, frame, &mut |frame| {
+                    result = self
+                        .truth(condition, frame)?
+                        .and_then(|is_true| if is_true { Some(true) } else { result });
+                    Ok(if result == Some(true) { Flow::Stop } else { Flow::Continue })
+                })?;
+                // The condition reads the outer row, so the result is not kept.
+                return Ok(result.into());
+            }
+            kind => {
+                let mut elements = Vec::new();
+                self.run(&rows.node, frame, &mut |frame| {
+                    if *kind == SubqueryKind::Value && !elements.is_empty() {
+                        let message = "more than one row returned by a subquery used as an expression";
+                        return Err(SqlError::new(SqlState::CARDINALITY_VIOLATION, message).into());
+                    }
+                    let value = self.value(&rows.outputs[0], frame)?;
+                    memory.add(size_of::<Datum>() + value.memory_bytes())?;
+                    elements.push(value);
+                    Ok(Flow::Continue)
+                })?;
+                if *kind == SubqueryKind::SortedArray {
+                    elements.sort_unstable();
+                }
+                if *kind == SubqueryKind::Value {
+                    elements.pop().unwrap_or_default()
+                } else {
+                    Datum::array(elements)
+                }
+            }
+        };
+        if !subplan.is_correlated {
+            frame.values.insert(subquery.subplan, (value.clone(), memory));
+        }
+        Ok(value)
+    }
+
+    fn special(&self, function: SpecialFunction, values: Vec<Datum>) -> RunResult<Datum> {
+        let known = |values: Vec<Datum>| values.into_iter().filter(|value| !value.is_null());
+        Ok(match function {
+            SpecialFunction::Greatest => known(values).max().unwrap_or_default(),
+            SpecialFunction::Least => known(values).min().unwrap_or_default(),
+            SpecialFunction::Array => Datum::array(values),
+            _ if values.iter().any(Datum::is_null) => Datum::Null,
+            SpecialFunction::Subscript => {
+                slice(&values[0], &values[1], &values[1]).first().cloned().unwrap_or_default()
+            }
+            SpecialFunction::Slice => Datum::array(slice(&values[0], &values[1], &values[2]).to_vec()),
+            SpecialFunction::Sleep => {
+                let seconds = if let Datum::Float(seconds) = values[0] { seconds.min(1e8) } else { 0.0 };
+                let sleep = &mut self.effects.borrow_mut().sleep;
+                *sleep = sleep.saturating_add(Duration::try_from_secs_f64(seconds).unwrap_or_default());
+                Datum::from("")
+            }
+            sequence_function => Datum::Int(self.call_sequence(sequence_function, &values)?),
+        })
+    }
+}
+
+/// Returns the elements of an array from the subscript `first` to the subscript `last`, as far as they exist.
+fn slice<'a>(array: &'a Datum, first: &Datum, last: &Datum) -> &'a [Datum] {
+    let elements = array.as_array().unwrap_or_default();
+    let offset = |subscript: &Datum| subscript.as_int().unwrap_or_default() - array.lower_bound();
+    let within = |offset: i64| usize::try_from(offset).unwrap_or(0).min(elements.len());
+    elements.get(within(offset(first))..within(offset(last) + 1)).unwrap_or_default()
+}

@@ -1,0 +1,117 @@
+//! Computes `nextval`, `currval`, `lastval` and `setval`.
+
+use std::sync::Arc;
+
+use sql_types::{Datum, SqlError, SqlState};
+
+use super::{Executor, SequenceValues};
+use crate::{
+    interruption::{Interruption, RunResult},
+    keys::storage_prefix,
+    plan::SpecialFunction,
+    privileges::Protected,
+    schema::{Privilege, Sequence},
+    sequences::generation_of,
+};
+
+impl Executor<'_> {
+    pub(super) fn next_value(&self, sequence: &Arc<Sequence>) -> RunResult<i64> {
+        if self.state.variables.is_read_only() {
+            return Err(read_only_error("nextval()").into());
+        }
+        let mut effects = self.effects.borrow_mut();
+        if effects.set_values.iter().any(|(other, ..)| other.oid == sequence.oid) {
+            return Err(SqlError::unsupported("nextval after setval in one statement").into());
+        }
+        let used = effects.used_numbers.entry(sequence.storage).or_default();
+        let mut all_drawn = self.attempts.drawn.borrow_mut();
+        let drawn = all_drawn.entry(sequence.storage).or_default();
+        if *used == drawn.len() {
+            let sequences = &self.services.sequences;
+            if drawn.is_empty() {
+                let stored = self.transaction.get(&storage_prefix(sequence.storage), self.tier)?;
+                sequences.drop_older(sequence, generation_of(stored.as_deref())?);
+            }
+            self.memory.borrow_mut().add(16)?;
+            // Asking for as many again keeps the number of runs logarithmic.
+            drawn.push(
+                sequences
+                    .take(sequence)
+                    .ok_or_else(|| Interruption::NeedsNumbers(sequence.clone(), *used))?,
+            );
+        }
+        let number = drawn[*used];
+        *used += 1;
+        drop(effects);
+        self.with_sequence_values(|values| {
+            values.by_oid.insert(sequence.oid, number);
+            values.last_oid = Some(sequence.oid);
+        });
+        Ok(number)
+    }
+
+    fn with_sequence_values<T>(&self, body: impl FnOnce(&mut SequenceValues) -> T) -> T {
+        let values = &mut self.effects.borrow_mut().sequence_values;
+        body(values.get_or_insert_with(|| SequenceValues::clone(&self.attempts.sequence_values)))
+    }
+
+    /// Calls a function of sequences. No argument is NULL.
+    pub(super) fn call_sequence(&self, function: SpecialFunction, arguments: &[Datum]) -> RunResult<i64> {
+        let undefined = |what: String| {
+            let message = format!("{what} is not yet defined in this session");
+            SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message).into()
+        };
+        let Some(oid) = arguments.first().and_then(Datum::as_int) else {
+            let last = self.with_sequence_values(|values| values.by_oid.get(&values.last_oid?).copied());
+            return last.ok_or_else(|| undefined("lastval".into()));
+        };
+        let sequence = u32::try_from(oid).ok().and_then(|oid| self.state.schema.sequences.get(&oid));
+        let sequence = sequence.ok_or_else(|| {
+            SqlError::new(
+                SqlState::WRONG_OBJECT_TYPE,
+                format!("the relation with OID {oid} is not a sequence"),
+            )
+        })?;
+        if function == SpecialFunction::CurrentValue {
+            let current = self.with_sequence_values(|values| values.by_oid.get(&sequence.oid).copied());
+            return current.ok_or_else(|| undefined(format!("currval of sequence \"{}\"", sequence.name)));
+        }
+        let (rights, schema, object) =
+            (&self.state.rights, &self.state.schema, Protected::sequence(sequence));
+        if function != SpecialFunction::NextValue || !rights.has(schema, object, Privilege::Usage) {
+            rights.require(schema, object, Privilege::Update)?;
+        }
+        match arguments.get(1).and_then(Datum::as_int) {
+            Some(number) => {
+                self.set_value(sequence, number, arguments.get(2).and_then(Datum::as_bool).unwrap_or(true))
+            }
+            None => self.next_value(sequence),
+        }
+    }
+
+    fn set_value(&self, sequence: &Arc<Sequence>, number: i64, is_used: bool) -> RunResult<i64> {
+        if self.state.variables.is_read_only() {
+            return Err(read_only_error("setval()").into());
+        }
+        let Sequence { name, min, max, .. } = &**sequence;
+        if !(*min..=*max).contains(&number) {
+            let message =
+                format!("setval: value {number} is out of bounds for sequence \"{name}\" ({min}..{max})");
+            return Err(SqlError::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, message).into());
+        }
+        if is_used {
+            self.with_sequence_values(|values| values.by_oid.insert(sequence.oid, number));
+        }
+        let calls = &mut self.effects.borrow_mut().set_values;
+        calls.retain(|(other, ..)| other.oid != sequence.oid);
+        calls.push((sequence.clone(), number, is_used));
+        Ok(number)
+    }
+}
+
+pub(crate) fn read_only_error(command: &str) -> SqlError {
+    SqlError::new(
+        SqlState::READ_ONLY_SQL_TRANSACTION,
+        format!("cannot execute {command} in a read-only transaction"),
+    )
+}

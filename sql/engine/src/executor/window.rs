@@ -1,0 +1,192 @@
+//! Computes window functions.
+//!
+//! The frame only grows within a partition, so each aggregate sees each row once.
+
+use std::ops::Range;
+
+use sql_functions::{Accumulator, FunctionBody};
+use sql_types::{Datum, SqlError, SqlResult, SqlState};
+
+use super::{
+    Executor,
+    frame::{Consumer, Flow, Frame, RowBuffer, for_each},
+    steps::compare_keys,
+};
+use crate::{
+    interruption::RunResult,
+    limits::Reservation,
+    plan::{Call, Window, WindowCall, WindowFunction},
+};
+
+/// The state of one call within a partition.
+struct CallState {
+    /// The positions of the call's inputs in each row.
+    inputs: Range<usize>,
+    accumulator: Option<Box<dyn Accumulator>>,
+    /// The aggregate of the current frame.
+    aggregate: Datum,
+}
+
+/// The place of a row in its partition. All numbers count from 0.
+struct Place<'a> {
+    partition: &'a [Vec<Datum>],
+    row: usize,
+    peers: Range<usize>,
+    peer_group: usize,
+}
+
+impl Executor<'_> {
+    /// Keeps each row as its keys, the inputs of all calls, and its slots.
+    pub(super) fn window<'p>(
+        &self,
+        window: &Window,
+        frame: &mut Frame<'p>,
+        consume: Consumer<'_, 'p>,
+    ) -> RunResult<Flow> {
+        let (keys, partition_keys) = (&window.order.keys, window.order.partition_keys);
+        let inputs = window.calls.iter().flat_map(|(call, _)| call.inputs());
+        let scalars: Vec<_> = keys.iter().map(|key| &key.value).chain(inputs).collect();
+        let mut buffer = RowBuffer::new(&self.services.memory);
+        self.run(&window.input, frame, &mut |frame| {
+            let (mut row, mut memory) = (Vec::new(), self.services.memory.reservation());
+            for scalar in &scalars {
+                let value = self.value(scalar, frame)?;
+                memory.add(value.memory_bytes())?;
+                row.push(value);
+            }
+            drop(memory);
+            row.append(&mut frame.save(&window.slots));
+            buffer.push(row)?;
+            Ok(Flow::Continue)
+        })?;
+        buffer.rows.sort_by(|left, right| compare_keys(keys, left, right));
+        let partitions =
+            buffer.rows.chunk_by(|left, right| left[..partition_keys] == right[..partition_keys]);
+        for_each(partitions, |partition| {
+            self.window_partition(window, partition, scalars.len(), frame, consume)
+        })
+    }
+
+    /// Produces the rows of one partition. The saved slots of each row begin at `first_saved`.
+    fn window_partition<'p>(
+        &self,
+        window: &Window,
+        partition: &[Vec<Datum>],
+        first_saved: usize,
+        frame: &mut Frame<'p>,
+        consume: Consumer<'_, 'p>,
+    ) -> RunResult<Flow> {
+        let (keys, mut states) = (window.order.keys.len(), call_states(window));
+        let (mut memory, mut result_memory) =
+            (self.services.memory.reservation(), self.services.memory.reservation());
+        let mut peers = 0..0;
+        let groups = partition.chunk_by(|left, right| left[..keys] == right[..keys]);
+        for_each(groups.enumerate(), |(peer_group, rows)| {
+            peers = peers.end..peers.end + rows.len();
+            result_memory.shrink(0);
+            for ((call, _), state) in window.calls.iter().zip(&mut states) {
+                if let WindowCall::Aggregate { call, .. } = call {
+                    self.extend_aggregate(call, state, rows, &mut memory)?;
+                    result_memory.add(state.aggregate.memory_bytes())?;
+                }
+            }
+            for_each(peers.clone(), |row| {
+                self.count_row()?;
+                frame.restore(&window.slots, &partition[row][first_saved..]);
+                let place = Place { partition, row, peers: peers.clone(), peer_group };
+                for ((call, slot), state) in window.calls.iter().zip(&states) {
+                    frame.slots[*slot] = match call {
+                        WindowCall::Function(function, _) => place.value(*function, &state.inputs)?,
+                        WindowCall::Aggregate { .. } => state.aggregate.clone(),
+                    };
+                }
+                consume(frame)
+            })
+        })
+    }
+
+    /// Adds rows to the frame of an aggregate.
+    fn extend_aggregate(
+        &self,
+        call: &Call,
+        state: &mut CallState,
+        rows: &[Vec<Datum>],
+        memory: &mut Reservation,
+    ) -> RunResult<()> {
+        let FunctionBody::Aggregate(create) = call.function.body else {
+            return Err(SqlError::internal(format!("{} is not an aggregate", call.function.name)).into());
+        };
+        let accumulator = state.accumulator.get_or_insert_with(create);
+        for row in rows {
+            self.count_row()?;
+            let (arguments, filter) = row[state.inputs.clone()].split_at(call.arguments.len());
+            let is_skipped = call.function.is_strict && arguments.iter().any(Datum::is_null);
+            if !is_skipped && filter.iter().all(|holds| holds.as_bool() == Some(true)) {
+                self.accumulate(call, &mut **accumulator, arguments, memory)?;
+            }
+        }
+        state.aggregate = accumulator.finish(&self.function_call(&call.function, &[]))?;
+        Ok(())
+    }
+}
+
+fn call_states(window: &Window) -> Vec<CallState> {
+    let mut inputs = 0..window.order.keys.len();
+    let begin = |(call, _): &(WindowCall, usize)| {
+        inputs = inputs.end..inputs.end + call.inputs().count();
+        CallState { inputs: inputs.clone(), accumulator: None, aggregate: Datum::Null }
+    };
+    window.calls.iter().map(begin).collect()
+}
+
+impl Place<'_> {
+    /// Computes a function whose arguments are at the positions `inputs` of each row.
+    fn value(&self, function: WindowFunction, inputs: &Range<usize>) -> SqlResult<Datum> {
+        let arguments = &self.partition[self.row][inputs.clone()];
+        let value_at = |row: usize| self.partition.get(row).map(|values| values[inputs.start].clone());
+        let number = |from_zero: usize| Datum::Int(from_zero as i64 + 1);
+        let count = self.partition.len();
+        Ok(match function {
+            WindowFunction::RowNumber => number(self.row),
+            WindowFunction::Rank => number(self.peers.start),
+            WindowFunction::DenseRank => number(self.peer_group),
+            WindowFunction::PercentRank => Datum::Float(self.peers.start as f64 / (count - 1).max(1) as f64),
+            WindowFunction::CumeDist => Datum::Float(self.peers.end as f64 / count as f64),
+            WindowFunction::Ntile => {
+                // The first row decides the number of buckets.
+                let buckets = &self.partition[0][inputs.start];
+                let buckets = positive(buckets, "ntile", SqlState::INVALID_ARGUMENT_FOR_NTILE_FUNCTION)?;
+                buckets.map_or(Datum::Null, |buckets| number(bucket(self.row, count, buckets)))
+            }
+            WindowFunction::Lag | WindowFunction::Lead => {
+                let Some(offset) = arguments.get(1).map_or(Some(1), Datum::as_int) else {
+                    return Ok(Datum::Null);
+                };
+                let offset = if function == WindowFunction::Lag { -offset } else { offset };
+                let found = usize::try_from(self.row as i64 + offset).ok().and_then(value_at);
+                found.or_else(|| arguments.get(2).cloned()).into()
+            }
+            WindowFunction::FirstValue => value_at(0).into(),
+            WindowFunction::LastValue => value_at(self.peers.end - 1).into(),
+            WindowFunction::NthValue => {
+                let nth =
+                    positive(&arguments[1], "nth_value", SqlState::INVALID_ARGUMENT_FOR_NTH_VALUE_FUNCTION)?;
+                nth.filter(|nth| *nth <= self.peers.end).and_then(|nth| value_at(nth - 1)).into()
+            }
+        })
+    }
+}
+
+/// Returns an argument that must be NULL or greater than zero.
+fn positive(argument: &Datum, function: &str, code: SqlState) -> SqlResult<Option<usize>> {
+    match argument.as_int() {
+        Some(..=0) => Err(SqlError::new(code, format!("argument of {function} must be greater than zero"))),
+        number => Ok(number.map(|number| number as usize)),
+    }
+}
+
+/// Returns the bucket of one of `count` rows. If they do not divide evenly, the first buckets have one more row.
+fn bucket(row: usize, count: usize, buckets: usize) -> usize {
+    let (size, larger) = (count / buckets, count % buckets);
+    if row < larger * (size + 1) { row / (size + 1) } else { (row - larger) / size }
+}

@@ -1,0 +1,89 @@
+//! The reasons for which one run of a statement ends early.
+
+use std::sync::Arc;
+
+use core_types::ReadTier;
+use kv::{KvError, KvTransaction};
+use sql_types::{SqlError, SqlResult, SqlState};
+
+use crate::schema::Sequence;
+
+/// Ends a run of a statement. Except after an error, the session provides what is needed and runs the statement again.
+#[derive(Debug)]
+pub(crate) enum Interruption {
+    Error(SqlError),
+    /// The statement must read from the disk, or takes too long for a connection's thread.
+    NeedsThread,
+    /// This node has no more numbers of the sequence, and should reserve this many.
+    NeedsNumbers(Arc<Sequence>, usize),
+}
+
+pub(crate) type RunResult<T> = Result<T, Interruption>;
+
+impl From<SqlError> for Interruption {
+    fn from(error: SqlError) -> Interruption {
+        Interruption::Error(error)
+    }
+}
+
+impl From<KvError> for Interruption {
+    fn from(error: KvError) -> Interruption {
+        match error {
+            KvError::WouldBlock => Interruption::NeedsThread,
+            other => Interruption::Error(sql_error(other)),
+        }
+    }
+}
+
+impl Interruption {
+    /// Returns the error for the client, for callers that cannot provide what is needed.
+    pub(crate) fn into_error(self) -> SqlError {
+        match self {
+            Interruption::Error(error) => error,
+            other => SqlError::internal(format!("unexpected interruption: {other:?}")),
+        }
+    }
+}
+
+/// Returns the error that a client gets for a failure of `kv`.
+pub(crate) fn sql_error(error: KvError) -> SqlError {
+    match error {
+        KvError::Conflict => SqlError::new(
+            SqlState::SERIALIZATION_FAILURE,
+            "could not serialize access due to concurrent update",
+        )
+        .with_hint("The transaction might succeed if retried."),
+        KvError::Deadlock => SqlError::new(SqlState::DEADLOCK_DETECTED, "deadlock detected"),
+        KvError::SnapshotTooOld => SqlError::new(SqlState::SNAPSHOT_TOO_OLD, "snapshot too old"),
+        KvError::TooLarge(reason) => SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, reason),
+        KvError::Unavailable(reason) => SqlError::new(SqlState::CANNOT_CONNECT_NOW, reason),
+        KvError::OutcomeUnknown(reason) => {
+            SqlError::new(SqlState::TRANSACTION_RESOLUTION_UNKNOWN, "the outcome of the commit is unknown")
+                .with_detail(reason)
+        }
+        KvError::Failed(cause) => SqlError::new(SqlState::DATA_CORRUPTED, cause.to_string()),
+        KvError::WouldBlock => SqlError::internal("a read would have to wait for the disk"),
+    }
+}
+
+/// Runs `read` from memory, or else on a thread that may wait for the disk. Returns the transaction with the result.
+pub(crate) async fn read_with<T: Send + 'static>(
+    transaction: KvTransaction,
+    read: impl Fn(&KvTransaction, ReadTier) -> RunResult<T> + Send + 'static,
+) -> SqlResult<(KvTransaction, SqlResult<T>)> {
+    match read(&transaction, ReadTier::Memory) {
+        Err(Interruption::NeedsThread) => {}
+        result => return Ok((transaction, result.map_err(Interruption::into_error))),
+    }
+    on_thread(move || {
+        let result = read(&transaction, ReadTier::Disk).map_err(Interruption::into_error);
+        (transaction, result)
+    })
+    .await
+}
+
+pub(crate) async fn on_thread<T: Send + 'static>(body: impl FnOnce() -> T + Send + 'static) -> SqlResult<T> {
+    runtime::task::spawn_blocking(body)
+        .await
+        .map_err(|_| SqlError::internal("the statement's thread has ended"))
+}

@@ -1,0 +1,90 @@
+//! Defines which keys of `kv` hold definitions, rows, index entries and sequences.
+//!
+//! ```text
+//! 0 name                               a database
+//! 1 database                           the version of its schema
+//! 1 database OID                       the definition of a namespace, table, sequence or enum type
+//! 2 storage  primary key or row id     a row: all its values
+//! 2 storage  values [row's key]        an index entry: the row's key without its prefix
+//! 2 storage                            the current number of a sequence
+//! 3 referenced key, writer             never has a value; see `reference_key`
+//! 4                                    the OID of the next database
+//! ```
+
+use core_types::key_encoding::after_prefix;
+use sql_types::{Datum, write_key};
+
+use crate::schema::{Index, StorageId, Table};
+
+/// Prefix of the keys of all databases.
+pub(crate) const DATABASES: [u8; 1] = [0];
+const SCHEMA: u8 = 1;
+const STORAGE: u8 = 2;
+const REFERENCE: u8 = 3;
+pub(crate) const NEXT_DATABASE_OID: [u8; 1] = [4];
+
+/// Length of a [`storage_prefix`].
+pub(crate) const STORAGE_PREFIX_BYTES: usize = 9;
+
+pub(crate) fn database_key(name: &str) -> Vec<u8> {
+    [&DATABASES, name.as_bytes()].concat()
+}
+
+/// Returns the key of a schema's version, which is also the prefix of its definitions.
+pub(crate) fn schema_key(database: u32) -> Vec<u8> {
+    [&[SCHEMA][..], &database.to_be_bytes()].concat()
+}
+
+pub(crate) fn definition_key(database: u32, oid: u32) -> Vec<u8> {
+    [&[SCHEMA][..], &database.to_be_bytes(), &oid.to_be_bytes()].concat()
+}
+
+pub(crate) fn storage_prefix(storage: StorageId) -> Vec<u8> {
+    let mut key = Vec::with_capacity(32);
+    key.push(STORAGE);
+    key.extend_from_slice(&storage.0.to_be_bytes());
+    key
+}
+
+/// Returns the first key with this prefix, and the first key after all of them.
+pub(crate) fn prefix_range(prefix: Vec<u8>) -> (Vec<u8>, Vec<u8>) {
+    let end = after_prefix(&prefix);
+    (prefix, end)
+}
+
+/// Returns the prefix of the entries of `index` that begin with `values`. With all values of a unique index, it is the
+/// entry's key. The entries of a primary key are the rows.
+pub(crate) fn index_prefix<'a>(
+    table: &Table,
+    index: &Index,
+    values: impl IntoIterator<Item = &'a Datum>,
+) -> Vec<u8> {
+    let mut key = storage_prefix(index.storage.unwrap_or(table.storage));
+    for value in values {
+        write_key(value, &mut key);
+    }
+    key
+}
+
+/// Returns the key that only one row may have in `index`. A row with a NULL among its indexed values has none.
+pub(crate) fn unique_key(table: &Table, index: &Index, row: &[Datum]) -> Option<Vec<u8>> {
+    let values = index.positions().map(|position| &row[position]);
+    (index.is_unique() && !values.clone().any(Datum::is_null)).then(|| index_prefix(table, index, values))
+}
+
+/// Returns the key of a row's entry in a secondary index.
+pub(crate) fn entry_key(table: &Table, index: &Index, row: &[Datum], row_key: &[u8]) -> Vec<u8> {
+    unique_key(table, index, row).unwrap_or_else(|| {
+        let mut key = index_prefix(table, index, index.positions().map(|position| &row[position]));
+        key.extend_from_slice(&row_key[STORAGE_PREFIX_BYTES..]);
+        key
+    })
+}
+
+/// Returns the key that the transaction `writer` deletes when one of its rows begins to refer to the unique key `parent`.
+///
+/// A transaction that removes `parent` checks all these keys, so that only one of the two commits. Checking the child's
+/// table instead would conflict with every change of that table, unless it has an index for the foreign key.
+pub(crate) fn reference_key(parent: &[u8], writer: &[u8]) -> Vec<u8> {
+    [&[REFERENCE], parent, writer].concat()
+}

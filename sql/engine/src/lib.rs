@@ -1,0 +1,42 @@
+//! The SQL engine: schema, planner, executor and sessions, on the transactions of the crate `kv`.
+//!
+//! A statement takes this way:
+//! 1. `session` parses it, and takes a snapshot.
+//! 2. `planner` resolves its names and types against the `schema` of that snapshot, and chooses indexes and joins.
+//! 3. `executor` runs the `plan` without waiting for anybody. Its changes stay in the transaction's memory.
+//! 4. `session` locks the rows that the statement has changed. If one of them has a newer version by then, the session
+//!    undoes the statement and repeats it on a newer snapshot (ADR 38).
+//!
+//! Schema changes take the same way, through `ddl` instead of planner and executor.
+
+#![warn(missing_docs)]
+#![cfg_attr(test, allow(clippy::disallowed_methods, clippy::disallowed_types, clippy::unwrap_used))]
+
+mod consistency;
+mod ddl;
+mod engine;
+mod executor;
+mod interruption;
+mod keys;
+mod limits;
+mod plan;
+mod planner;
+mod privileges;
+mod results;
+mod rows;
+mod schema;
+mod schema_store;
+mod sequences;
+mod session;
+mod system;
+#[cfg(test)]
+mod tests;
+mod variables;
+
+pub use consistency::CheckedSqlTable;
+pub use engine::{Settings, SqlEngine};
+pub use limits::Canceller;
+pub use results::{Notice, ResultColumn, ResultRows};
+pub use session::{
+    CopyTarget, ParsedStatement, PreparedSql, SessionStart, SqlSession, StatementOutcome, TransactionStatus,
+};

@@ -1,0 +1,136 @@
+//! Limits the memory, the stack and the time that statements use.
+
+use std::{
+    pin::pin,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicUsize, Ordering},
+    },
+};
+
+use sql_types::{Datum, SqlError, SqlResult, SqlState};
+use tokio::sync::Notify;
+
+/// Unit in which a reservation takes memory from the pool. The first unit of each reservation is not counted, so small
+/// statements still run while a large one has emptied the pool.
+const UNIT_BYTES: usize = 64 << 10;
+
+/// Stack that planning or running a statement may use. Threads have 2 MiB.
+const MAX_STACK_BYTES: usize = 1 << 20;
+
+/// The memory that all statements and transactions of a node share, as the number of free bytes.
+#[derive(Clone, Debug)]
+pub(crate) struct MemoryPool(Arc<AtomicUsize>);
+
+impl MemoryPool {
+    pub(crate) fn new(bytes: usize) -> MemoryPool {
+        MemoryPool(Arc::new(AtomicUsize::new(bytes)))
+    }
+
+    pub(crate) fn reservation(&self) -> Reservation {
+        Reservation { pool: self.clone(), used_bytes: 0, taken_bytes: 0 }
+    }
+}
+
+/// A share of a [`MemoryPool`], which is returned when it is dropped.
+#[derive(Debug)]
+pub(crate) struct Reservation {
+    pool: MemoryPool,
+    used_bytes: usize,
+    taken_bytes: usize,
+}
+
+impl Reservation {
+    pub(crate) fn add(&mut self, bytes: usize) -> SqlResult<()> {
+        self.resize(self.used_bytes.saturating_add(bytes))
+    }
+
+    /// Adds the memory of a row that is kept in a collection.
+    pub(crate) fn add_row(&mut self, row: &[Datum]) -> SqlResult<()> {
+        self.add(64 + row.iter().map(|value| size_of::<Datum>() + value.memory_bytes()).sum::<usize>())
+    }
+
+    pub(crate) fn resize(&mut self, bytes: usize) -> SqlResult<()> {
+        let needed = bytes - bytes % UNIT_BYTES;
+        if needed > self.taken_bytes {
+            let take = |free: usize| free.checked_sub(needed - self.taken_bytes);
+            self.pool.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take).map_err(|_| {
+                SqlError::new(SqlState::OUT_OF_MEMORY, "out of memory")
+                    .with_hint("All statements of a node share the setting postgresql.query_memory_bytes.")
+            })?;
+            self.taken_bytes = needed;
+        }
+        self.shrink(bytes);
+        Ok(())
+    }
+
+    /// Returns to the pool what is not needed for `bytes`.
+    pub(crate) fn shrink(&mut self, bytes: usize) {
+        let needed = self.taken_bytes.min(bytes - bytes % UNIT_BYTES);
+        if needed < self.taken_bytes {
+            self.pool.0.fetch_add(self.taken_bytes - needed, Ordering::Relaxed);
+        }
+        (self.used_bytes, self.taken_bytes) = (bytes, needed);
+    }
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        self.shrink(0);
+    }
+}
+
+/// Measures how much stack was used since its creation. The parser limits the height of a statement, but the steps of
+/// a plan call each other in a chain that can be much longer.
+#[derive(Clone, Copy)]
+pub(crate) struct StackLimit(usize);
+
+impl StackLimit {
+    pub(crate) fn here() -> StackLimit {
+        let marker = 0u8;
+        StackLimit(std::ptr::from_ref(std::hint::black_box(&marker)).addr())
+    }
+
+    pub(crate) fn check(self) -> SqlResult<()> {
+        if self.0.abs_diff(StackLimit::here().0) > MAX_STACK_BYTES {
+            return Err(SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded"));
+        }
+        Ok(())
+    }
+}
+
+/// Ends the running statement of one session with the error 57014.
+#[derive(Clone, Debug, Default)]
+pub struct Canceller(Arc<(AtomicBool, Notify)>);
+
+impl Canceller {
+    /// Cancels the running statement. Without one, the call has no effect.
+    pub fn cancel(&self) {
+        self.0.0.store(true, Ordering::SeqCst);
+        self.0.1.notify_waiters();
+    }
+
+    pub(crate) fn reset(&self) {
+        self.0.0.store(false, Ordering::SeqCst);
+    }
+
+    pub(crate) fn is_cancelled(&self) -> bool {
+        self.0.0.load(Ordering::SeqCst)
+    }
+
+    pub(crate) async fn cancelled(&self) {
+        let mut notified = pin!(self.0.1.notified());
+        notified.as_mut().enable();
+        if !self.is_cancelled() {
+            notified.await;
+        }
+    }
+}
+
+pub(crate) fn cancelled_error() -> SqlError {
+    SqlError::new(SqlState::QUERY_CANCELED, "canceling statement due to user request")
+}
+
+pub(crate) fn timeout_error() -> SqlError {
+    SqlError::new(SqlState::QUERY_CANCELED, "canceling statement due to statement timeout")
+}

@@ -1,0 +1,126 @@
+//! Plans: statements whose names and types are resolved, and whose indexes and joins are chosen.
+//!
+//! A running statement has one array of values, its *slots*. Every column that it reads or computes has a slot of its
+//! own. A step of the plan produces a row by filling its slots. An expression therefore means the same wherever it is
+//! evaluated, and a subquery reads the columns of the outer query like its own.
+
+mod explain;
+mod node;
+mod scalar;
+
+use std::{collections::BTreeMap, ops::Range, sync::Arc};
+
+use sql_types::SqlType;
+
+pub(crate) use self::{explain::explain, node::*, scalar::*};
+use crate::{
+    results::ResultColumn,
+    schema::{Privilege, Table},
+};
+
+/// The plan of one statement. It is valid only for the version of the schema that it was made for.
+#[derive(Debug)]
+pub(crate) struct Plan {
+    pub(crate) action: Action,
+    pub(crate) layout: Layout,
+    pub(crate) parameter_types: Vec<SqlType>,
+    /// `None` if the statement returns no rows.
+    pub(crate) columns: Option<Arc<[ResultColumn]>>,
+}
+
+/// The plan of a query that is part of a schema change.
+#[derive(Debug)]
+pub(crate) struct PlannedQuery {
+    pub(crate) rows: Rows,
+    pub(crate) layout: Layout,
+    pub(crate) columns: Vec<ResultColumn>,
+}
+
+/// What all parts of a plan share.
+#[derive(Debug, Default)]
+pub(crate) struct Layout {
+    /// For each slot, whether anything reads it. Scans do not decode the other columns.
+    pub(crate) is_used: Vec<bool>,
+    /// Subqueries and common tables. Expressions and steps name them by position.
+    pub(crate) subplans: Vec<Subplan>,
+    /// The tables that the statement names, each with a privilege that it needs.
+    pub(crate) accesses: Vec<(Arc<Table>, Privilege)>,
+    /// The rules of each table that the statement may change, by OID.
+    pub(crate) rules: BTreeMap<u32, TableRules>,
+    /// `true` if the statement has a clause such as `FOR UPDATE`.
+    pub(crate) locks_rows: bool,
+}
+
+#[derive(Debug)]
+pub(crate) struct Subplan {
+    pub(crate) rows: Rows,
+    /// `true` if the rows depend on an outer query. Otherwise they are computed only once.
+    pub(crate) is_correlated: bool,
+}
+
+/// The expressions in a table's definition. Their slots are the positions of the table's columns.
+#[derive(Debug)]
+pub(crate) struct TableRules {
+    pub(crate) table: Arc<Table>,
+    pub(crate) defaults: Vec<Scalar>,
+    pub(crate) generated: Vec<(usize, Scalar)>,
+    /// The condition of each of the table's checks, with the name of the check.
+    pub(crate) checks: Vec<(String, Scalar)>,
+    /// The foreign keys that refer to the table, each as its own table and its position there.
+    pub(crate) children: Vec<(Arc<Table>, usize)>,
+}
+
+#[derive(Debug)]
+pub(crate) enum Action {
+    Select(Rows),
+    Insert(InsertPlan),
+    /// `UPDATE`, or `DELETE` if there are no assignments.
+    Change(ChangePlan),
+}
+
+#[derive(Debug)]
+pub(crate) struct InsertPlan {
+    pub(crate) target: TableSlots,
+    /// Has one output for each column of the table.
+    pub(crate) source: Rows,
+    pub(crate) on_conflict: Option<ConflictPlan>,
+    /// `true` if a subquery in `ON CONFLICT` or `RETURNING` may read the table.
+    pub(crate) reads_target: bool,
+    pub(crate) returning: Option<Vec<Scalar>>,
+}
+
+#[derive(Debug)]
+pub(crate) struct ConflictPlan {
+    /// Positions of the unique indexes in which a conflict is handled.
+    pub(crate) indexes: Vec<usize>,
+    /// `None` stands for `DO NOTHING`.
+    pub(crate) update: Option<ConflictUpdate>,
+}
+
+#[derive(Debug)]
+pub(crate) struct ConflictUpdate {
+    /// The slots of the row that could not be inserted.
+    pub(crate) excluded: Range<usize>,
+    pub(crate) assignments: Vec<(usize, Scalar)>,
+    pub(crate) condition: Option<Scalar>,
+}
+
+#[derive(Debug)]
+pub(crate) struct ChangePlan {
+    pub(crate) target: TableSlots,
+    pub(crate) source: Node,
+    pub(crate) assignments: Option<Vec<(usize, Scalar)>>,
+    pub(crate) returning: Option<Vec<Scalar>>,
+}
+
+impl Plan {
+    /// Returns the name of the command.
+    pub(crate) fn command(&self) -> &'static str {
+        match &self.action {
+            Action::Select(_) => "SELECT",
+            Action::Insert(_) => "INSERT",
+            Action::Change(ChangePlan { assignments: Some(_), .. }) => "UPDATE",
+            Action::Change(_) => "DELETE",
+        }
+    }
+}

@@ -1,0 +1,302 @@
+//! Plans calls of functions, aggregates and set-returning functions.
+
+use sql_functions::{
+    FunctionBody, ResolvedFunction, comparison_type, is_aggregate, is_set_returning, resolve_function,
+};
+use sql_syntax::ast::CallExpr;
+use sql_types::{BaseType, CastContext, Datum, Environment, SqlError, SqlResult, SqlState, SqlType};
+
+use super::{
+    Planner, Typed,
+    coercion::{is_allowed, require_comparable},
+    error_at,
+    window::{AGGREGATE_ARGUMENTS, is_window_call},
+};
+use crate::{
+    plan::{Aggregate, Call, CatalogFunction, Scalar, SortKey, SpecialFunction},
+    system::find_function,
+};
+
+/// Name, arguments and result of the functions that have effects on the session.
+const SESSION_FUNCTIONS: [(&str, SpecialFunction, &[SqlType], SqlType); 6] = [
+    ("nextval", SpecialFunction::NextValue, &[SqlType::REGCLASS], SqlType::INT8),
+    ("currval", SpecialFunction::CurrentValue, &[SqlType::REGCLASS], SqlType::INT8),
+    ("lastval", SpecialFunction::LastValue, &[], SqlType::INT8),
+    ("setval", SpecialFunction::SetValue, &[SqlType::REGCLASS, SqlType::INT8], SqlType::INT8),
+    ("setval", SpecialFunction::SetValue, &[SqlType::REGCLASS, SqlType::INT8, SqlType::BOOL], SqlType::INT8),
+    ("pg_sleep", SpecialFunction::Sleep, &[SqlType::FLOAT8], SqlType::VOID),
+];
+
+/// The functions that see the trailing spaces of a `char(n)`.
+const SEE_PADDING: [&str; 10] = [
+    "concat",
+    "concat_ws",
+    "format",
+    "octet_length",
+    "to_json",
+    "to_jsonb",
+    "json_build_array",
+    "jsonb_build_array",
+    "json_build_object",
+    "jsonb_build_object",
+];
+
+fn types_of(values: &[Typed]) -> Vec<SqlType> {
+    values.iter().map(|value| value.sql_type).collect()
+}
+
+impl Planner<'_> {
+    pub(super) fn call(&mut self, call: &CallExpr, at: usize) -> SqlResult<Typed> {
+        let name = call.name.name.as_str();
+        check_form(call, at)?;
+        if is_window_call(call) {
+            return self.window_call(call, at);
+        }
+        if is_aggregate(name) {
+            return self.aggregate(call, at);
+        }
+        if is_set_returning(name) {
+            return self.set_call_in_select(call, at);
+        }
+        let arguments = self.expressions(&call.arguments)?;
+        match (name, arguments.len()) {
+            ("coalesce" | "greatest" | "least", 1..) => self.choice(name, arguments, at),
+            ("enum_range" | "enum_first" | "enum_last", 1) if arguments[0].sql_type.category() == b'E' => {
+                self.enum_labels(name, arguments[0].sql_type, at)
+            }
+            ("nullif", 2) => self.null_if(arguments, at),
+            ("pg_typeof", 1) => {
+                Ok(Typed::new(Scalar::Constant(arguments[0].sql_type.oid().into()), SqlType::REGTYPE, at))
+            }
+            _ if SEE_PADDING.contains(&name) => {
+                let padded =
+                    arguments.into_iter().map(|value| self.padded(value)).collect::<SqlResult<_>>()?;
+                self.function(name, padded, at)
+            }
+            _ => self.function(name, arguments, at),
+        }
+    }
+
+    /// Converts a `char(n)`, which is kept without trailing spaces, to a text of n characters. Other values stay.
+    pub(super) fn padded(&mut self, value: Typed) -> SqlResult<Typed> {
+        // The modifier of `char(n)` is n + 4.
+        let (SqlType::BPCHAR, modifier @ 5.., at) = (value.sql_type, value.modifier, value.position) else {
+            return Ok(value);
+        };
+        let length = Typed::new(Scalar::Constant((modifier - 4).into()), SqlType::INT4, at);
+        self.function("rpad", vec![value, length], at)
+    }
+
+    fn function(&mut self, name: &str, arguments: Vec<Typed>, at: usize) -> SqlResult<Typed> {
+        let types = types_of(&arguments);
+        let accepts = |needed: &[SqlType]| {
+            needed.len() == types.len()
+                && types.iter().zip(needed).all(|(from, to)| is_allowed(*from, *to, CastContext::Implicit))
+        };
+        if let Some((_, function, needed, result)) =
+            SESSION_FUNCTIONS.iter().find(|f| f.0 == name && accepts(f.2))
+        {
+            let arguments = self.convert_all(arguments, needed)?;
+            let scalar = match self.named_sequence(*function, &arguments) {
+                Some(next_value) => next_value,
+                None => Scalar::Special(*function, arguments),
+            };
+            return Ok(Typed::new(scalar, *result, at));
+        }
+        if let Some(function) = find_function(name, &types) {
+            let arguments = self.convert_all(arguments, function.arguments)?;
+            return Ok(Typed::new(Scalar::System(CatalogFunction(function), arguments), function.result, at));
+        }
+        let function = resolve_function(name, &types).map_err(|error| error.at(at))?;
+        let result = function.result;
+        Ok(Typed::new(Scalar::Call(Box::new(self.bind_arguments(function, arguments)?)), result, at))
+    }
+
+    /// Plans `enum_range`, `enum_first` or `enum_last`, which depend only on the type of their argument.
+    fn enum_labels(&self, name: &str, sql_type: SqlType, at: usize) -> SqlResult<Typed> {
+        let labels = self.state.schema.enum_of(sql_type).into_iter().flat_map(|found| &found.labels);
+        let mut values = labels.map(|label| Datum::enum_value(label.rank, &label.text));
+        let (value, result) = match name {
+            "enum_range" => (Some(Datum::array(values.collect())), sql_type.array()),
+            "enum_first" => (values.next(), sql_type),
+            _ => (values.next_back(), sql_type),
+        };
+        let message = format!("enum {sql_type} contains no values");
+        let value =
+            value.ok_or_else(|| SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message))?;
+        Ok(Typed::new(Scalar::Constant(value), result, at))
+    }
+
+    /// Resolves the sequence of `nextval('name')` in a definition, which must not depend on later search paths.
+    fn named_sequence(&self, function: SpecialFunction, arguments: &[Scalar]) -> Option<Scalar> {
+        self.without_subqueries?;
+        let (SpecialFunction::NextValue, [Scalar::Cast { operand, .. }]) = (function, arguments) else {
+            return None;
+        };
+        let Scalar::Constant(Datum::Text(name)) = &**operand else { return None };
+        let oid = self.state.object_oid(BaseType::RegClass, name).ok()?;
+        self.state.schema.sequences.get(&oid).cloned().map(Scalar::NextValue)
+    }
+
+    pub(super) fn convert_all(&mut self, values: Vec<Typed>, types: &[SqlType]) -> SqlResult<Vec<Scalar>> {
+        values.into_iter().zip(types).map(|(value, to)| self.convert(value, *to)).collect()
+    }
+
+    pub(super) fn bind_arguments(
+        &mut self,
+        function: ResolvedFunction,
+        values: Vec<Typed>,
+    ) -> SqlResult<Call> {
+        Ok(Call { arguments: self.convert_all(values, &function.arguments)?, function })
+    }
+
+    /// Plans a call of a function of the crate `sql-functions`.
+    pub(super) fn resolve_call(&mut self, call: &CallExpr, at: usize) -> SqlResult<Call> {
+        let arguments = self.expressions(&call.arguments)?;
+        let function =
+            resolve_function(&call.name.name, &types_of(&arguments)).map_err(|error| error.at(at))?;
+        self.bind_arguments(function, arguments)
+    }
+
+    /// Plans `COALESCE`, `GREATEST` or `LEAST`.
+    fn choice(&mut self, name: &str, arguments: Vec<Typed>, at: usize) -> SqlResult<Typed> {
+        if name != "coalesce" {
+            arguments.iter().try_for_each(require_comparable)?;
+        }
+        let (arguments, (sql_type, modifier)) = self.unify(arguments, &name.to_uppercase())?;
+        let scalar = match name {
+            "coalesce" => Scalar::Coalesce(arguments),
+            "greatest" => Scalar::Special(SpecialFunction::Greatest, arguments),
+            _ => Scalar::Special(SpecialFunction::Least, arguments),
+        };
+        Ok(Typed { scalar, sql_type, modifier, position: at })
+    }
+
+    fn null_if(&mut self, mut arguments: Vec<Typed>, at: usize) -> SqlResult<Typed> {
+        let (mut first, second) = (arguments.remove(0), arguments.remove(0));
+        if first.sql_type == SqlType::UNKNOWN {
+            let to = if second.sql_type == SqlType::UNKNOWN { SqlType::TEXT } else { second.sql_type };
+            first = self.cast(first, (to, -1), at)?;
+        }
+        // The result has the type that PostgreSQL's `=` takes on its left. Some types have `=` for mixed operands.
+        let compared = comparison_type("=", first.sql_type, second.sql_type).map_err(|error| error.at(at))?;
+        let has_mixed_operator = matches!(first.sql_type, SqlType::FLOAT4 | SqlType::NAME)
+            || matches!(compared, SqlType::INT4 | SqlType::INT8 | SqlType::TIMESTAMP | SqlType::TIMESTAMPTZ);
+        if !has_mixed_operator && compared != first.sql_type {
+            first = self.cast(first, (compared, -1), at)?;
+        }
+        let (sql_type, modifier) = (first.sql_type, first.modifier);
+        let scalar = self.sharing(first, |planner, first| {
+            let equal = planner.compare("=", first.clone(), second, at)?;
+            Ok(Scalar::Case(vec![[equal, Scalar::NULL]], Box::new(first.scalar.clone())))
+        })?;
+        Ok(Typed { scalar, sql_type, modifier, position: at })
+    }
+
+    fn aggregate(&mut self, call: &CallExpr, at: usize) -> SqlResult<Typed> {
+        let level = self.level();
+        let Some(mut aggregates) = level.aggregates.take() else {
+            let message = format!("aggregate functions are not allowed in {}", level.clause);
+            return Err(error_at(SqlState::GROUPING_ERROR, message, at));
+        };
+        let outer = (std::mem::replace(&mut level.clause, AGGREGATE_ARGUMENTS), level.set_calls.take());
+        let windows = level.windows.take();
+        let mut aggregate = self.aggregate_parts(call, at)?;
+        let result = aggregate.call.function.result;
+        let is_same = |other: &&Aggregate| {
+            (&other.call, other.is_distinct, &other.order, &other.filter)
+                == (&aggregate.call, aggregate.is_distinct, &aggregate.order, &aggregate.filter)
+        };
+        let slot = match aggregates.iter().find(is_same) {
+            Some(same) => same.slot,
+            None => {
+                let slot = self.allocate(1)?.start;
+                aggregate.slot = slot;
+                aggregates.push(aggregate);
+                slot
+            }
+        };
+        let level = self.level();
+        (level.clause, level.set_calls) = outer;
+        (level.aggregates, level.windows) = (Some(aggregates), windows);
+        Ok(Typed::new(Scalar::Slot(slot), result, at))
+    }
+
+    /// Plans an aggregate, except for its slot.
+    fn aggregate_parts(&mut self, call: &CallExpr, at: usize) -> SqlResult<Aggregate> {
+        let (bound, slots) = self.with_outer_slots(|planner| planner.resolve_call(call, at))?;
+        if slots.last().is_some_and(|slot| *slot < self.level().first_slot) {
+            return Err(SqlError::unsupported("an aggregate of only an outer query's columns").at(at));
+        }
+        if call.is_distinct {
+            let mut types = bound.function.arguments.iter();
+            types.try_for_each(|sql_type| require_comparable(&Typed::new(Scalar::NULL, *sql_type, at)))?;
+        }
+        let mut order = Vec::new();
+        for item in &call.order_by {
+            let value = self.expression(&item.expr).and_then(|value| self.comparable(value))?;
+            let is_argument = |argument: &Scalar| match argument {
+                Scalar::Cast { operand, .. } if **operand == value => true,
+                _ => *argument == value,
+            };
+            if call.is_distinct && !bound.arguments.iter().any(is_argument) {
+                let message =
+                    "in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list";
+                return Err(error_at(SqlState::INVALID_COLUMN_REFERENCE, message, item.expr.position));
+            }
+            order.push(SortKey { value, is_descending: item.is_descending, nulls_first: item.nulls_first });
+        }
+        let filter = call.filter.as_ref().map(|filter| self.condition("FILTER", filter)).transpose()?;
+        Ok(Aggregate { call: bound, is_distinct: call.is_distinct, order, filter, slot: 0 })
+    }
+
+    fn set_call_in_select(&mut self, call: &CallExpr, at: usize) -> SqlResult<Typed> {
+        let level = self.level();
+        let Some(mut calls) = level.set_calls.take() else {
+            let message = format!("set-returning functions are not allowed in {}", level.clause);
+            return Err(error_at(SqlState::FEATURE_NOT_SUPPORTED, message, at));
+        };
+        let clause = std::mem::replace(&mut level.clause, "the arguments of a set-returning function");
+        let bound = self.resolve_call(call, at)?;
+        if bound.function.columns.len() > 1 || !matches!(bound.function.body, FunctionBody::Set(_)) {
+            return Err(SqlError::unsupported("a whole row as a value").at(at));
+        }
+        let result = bound.function.result;
+        let slot = match calls.iter().find(|(other, _)| *other == bound) {
+            Some((_, slots)) => slots.start,
+            None => {
+                calls.push((bound, self.allocate(1)?));
+                self.next_slot() - 1
+            }
+        };
+        let level = self.level();
+        (level.clause, level.set_calls) = (clause, Some(calls));
+        Ok(Typed::new(Scalar::Slot(slot), result, at))
+    }
+}
+
+/// Rejects a namespace that has no functions, and clauses that the function cannot have.
+pub(super) fn check_form(call: &CallExpr, at: usize) -> SqlResult<()> {
+    let name = &call.name.name;
+    if let Some(namespace) = call.name.schema.as_ref().filter(|namespace| *namespace != "pg_catalog") {
+        return Err(error_at(
+            SqlState::UNDEFINED_FUNCTION,
+            format!("function {namespace}.{name} does not exist"),
+            at,
+        ));
+    }
+
+    let has_clauses = call.is_star || call.is_distinct || !call.order_by.is_empty() || call.filter.is_some();
+    if has_clauses && call.over.is_none() && !is_aggregate(name) {
+        return Err(error_at(
+            SqlState::WRONG_OBJECT_TYPE,
+            format!("{name} is not an aggregate function"),
+            at,
+        ));
+    }
+    if name == "count" && call.arguments.is_empty() && !call.is_star {
+        let message = "count(*) must be used to call a parameterless aggregate function";
+        return Err(error_at(SqlState::WRONG_OBJECT_TYPE, message, at));
+    }
+    Ok(())
+}

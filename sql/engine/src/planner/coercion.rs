@@ -1,0 +1,144 @@
+//! Converts expressions between types, and infers the types of literals and parameters.
+
+use sql_types::{
+    BaseType, CastContext, SqlResult, SqlState, SqlType, cast, cast_context, cast_keeps_value, common_type,
+};
+
+use super::{Planner, Typed, error_at};
+use crate::plan::Scalar;
+
+/// Returns whether a conversion to this type may depend on the session, the time or the schema.
+fn depends_on_session(sql_type: SqlType) -> bool {
+    use BaseType::{Date, RegClass, RegNamespace, RegProc, RegType, Time, Timestamp, TimestampTz};
+    matches!(
+        sql_type.base,
+        Date | Time | Timestamp | TimestampTz | RegClass | RegNamespace | RegProc | RegType
+    )
+}
+
+impl Planner<'_> {
+    /// Converts a value with a cast that the caller knows to be allowed. A parameter without a type gets this type.
+    pub(super) fn convert(&mut self, value: Typed, to: SqlType) -> SqlResult<Scalar> {
+        let Typed { scalar, sql_type: mut from, position, .. } = value;
+        if let (Scalar::Parameter(number), SqlType::UNKNOWN, Some(types)) =
+            (&scalar, from, &mut self.parameters)
+        {
+            from = *types[*number].get_or_insert(to);
+            if from != to && cast_context(from, to).is_none() {
+                let message = format!("inconsistent types deduced for parameter ${}", number + 1);
+                return Err(error_at(SqlState::AMBIGUOUS_PARAMETER, message, position));
+            }
+        }
+        if from == to || cast_keeps_value(from, to) {
+            return Ok(scalar);
+        }
+        if let Scalar::Constant(constant) = &scalar {
+            let converted = cast(constant.clone(), from, to, self.state);
+            match converted {
+                // The plan may be cached, so only conversions that always give the same value are done now.
+                Ok(value) if value.is_null() || !depends_on_session(to) => {
+                    return Ok(Scalar::Constant(value));
+                }
+                Err(error) if from == SqlType::UNKNOWN => return Err(error.at(position)),
+                _ => {}
+            }
+        }
+        Ok(Scalar::Cast { operand: Box::new(scalar), from, to })
+    }
+
+    /// Gives a literal or a parameter without a type the type `text`.
+    pub(super) fn known(&mut self, value: Typed) -> SqlResult<Typed> {
+        if value.sql_type != SqlType::UNKNOWN {
+            return Ok(value);
+        }
+        let position = value.position;
+        Ok(Typed::new(self.convert(value, SqlType::TEXT)?, SqlType::TEXT, position))
+    }
+
+    /// Converts a value for storing. `destination` names the column in the error.
+    pub(super) fn assign(
+        &mut self,
+        value: Typed,
+        target: (SqlType, i32),
+        destination: &str,
+    ) -> SqlResult<Scalar> {
+        let (from, to) = (value.sql_type, target.0);
+        if !is_allowed(from, to, CastContext::Assignment) {
+            let message = format!("{destination} is of type {to} but expression is of type {from}");
+            let error = error_at(SqlState::DATATYPE_MISMATCH, message, value.position);
+            return Err(error.with_hint("You will need to rewrite or cast the expression."));
+        }
+        self.convert_and_fit(value, target, false)
+    }
+
+    /// Converts a value as `CAST` does.
+    pub(super) fn cast(&mut self, value: Typed, target: (SqlType, i32), position: usize) -> SqlResult<Typed> {
+        let (from, (sql_type, modifier)) = (value.sql_type, target);
+        if !is_allowed(from, sql_type, CastContext::Explicit) {
+            return Err(error_at(
+                SqlState::CANNOT_COERCE,
+                format!("cannot cast type {from} to {sql_type}"),
+                position,
+            ));
+        }
+        Ok(Typed { scalar: self.convert_and_fit(value, target, true)?, sql_type, modifier, position })
+    }
+
+    fn convert_and_fit(
+        &mut self,
+        value: Typed,
+        target: (SqlType, i32),
+        is_explicit: bool,
+    ) -> SqlResult<Scalar> {
+        let (sql_type, modifier) = target;
+        let fits = modifier < 0 || (value.sql_type, value.modifier) == target;
+        let scalar = self.convert(value, sql_type)?;
+        Ok(if fits {
+            scalar
+        } else {
+            Scalar::Fit { operand: Box::new(scalar), sql_type, modifier, is_explicit }
+        })
+    }
+
+    /// Converts the argument of a clause or an operator that needs the type `to`.
+    pub(super) fn argument_of(&mut self, construct: &str, value: Typed, to: SqlType) -> SqlResult<Scalar> {
+        if !is_allowed(value.sql_type, to, CastContext::Assignment) {
+            let message = format!("argument of {construct} must be type {to}, not type {}", value.sql_type);
+            return Err(error_at(SqlState::DATATYPE_MISMATCH, message, value.position));
+        }
+        self.convert(value, to)
+    }
+
+    /// Converts values to their common type. Returns them with this type, and with the modifier if all have the same.
+    pub(super) fn unify(
+        &mut self,
+        values: Vec<Typed>,
+        construct: &str,
+    ) -> SqlResult<(Vec<Scalar>, (SqlType, i32))> {
+        let types: Vec<SqlType> = values.iter().map(|value| value.sql_type).collect();
+        let position = values.last().map_or(0, |value| value.position);
+        let to = common_type(&types, construct).map_err(|error| error.at(position))?;
+        let modifier = values.first().map_or(-1, |first| first.modifier);
+        let has_modifier = values.iter().all(|value| (value.sql_type, value.modifier) == (to, modifier));
+        let scalars = values.into_iter().map(|value| self.convert(value, to)).collect::<SqlResult<_>>()?;
+        Ok((scalars, (to, if has_modifier { modifier } else { -1 })))
+    }
+
+    /// Returns the expression of a value that is sorted or grouped.
+    pub(super) fn comparable(&mut self, value: Typed) -> SqlResult<Scalar> {
+        require_comparable(&value)?;
+        Ok(self.known(value)?.scalar)
+    }
+}
+
+pub(super) fn require_comparable(value: &Typed) -> SqlResult<()> {
+    if value.sql_type == SqlType::UNKNOWN || value.sql_type.is_comparable() {
+        return Ok(());
+    }
+    let message = format!("could not identify an equality operator for type {}", value.sql_type);
+    Err(error_at(SqlState::UNDEFINED_FUNCTION, message, value.position))
+}
+
+pub(super) fn is_allowed(from: SqlType, to: SqlType, context: CastContext) -> bool {
+    from == to || cast_context(from, to).is_some_and(|needed| needed <= context)
+}

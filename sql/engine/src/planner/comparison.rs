@@ -1,0 +1,275 @@
+//! Plans operators and the constructs that compare: `BETWEEN`, `IN`, `ANY`, `ALL` and `IS DISTINCT FROM`.
+
+use sql_functions::{comparison_type, resolve_operator};
+use sql_syntax::ast::{Expr, ExprKind, Quantifier, Query};
+use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType, common_type};
+
+use super::{Planner, Typed, error_at, query::BoundQuery};
+use crate::plan::{Call, Comparison, ElementTest, Quantified, Rows, Scalar, SpecialFunction, SubqueryKind};
+
+/// Returns the values of a row constructor, or else the expression alone.
+fn row_values(expr: &Expr) -> &[Expr] {
+    match &expr.kind {
+        ExprKind::Row(values) => values,
+        _ => std::slice::from_ref(expr),
+    }
+}
+
+fn comparison(symbol: &str, at: usize) -> SqlResult<Comparison> {
+    let unsupported = || SqlError::unsupported(format_args!("the operator {symbol} on rows")).at(at);
+    Comparison::from_symbol(symbol).ok_or_else(unsupported)
+}
+
+impl Planner<'_> {
+    pub(super) fn operator(
+        &mut self,
+        symbol: &str,
+        left: Option<&Expr>,
+        right: &Expr,
+        at: usize,
+    ) -> SqlResult<Typed> {
+        if let Some(left) = left.filter(|_| Comparison::from_symbol(symbol).is_some()) {
+            if row_values(left).len() > 1 && matches!(right.kind, ExprKind::Subquery(_)) {
+                return Err(SqlError::unsupported("a comparison of a row with a subquery").at(at));
+            }
+            let (left, right) = (self.expressions(row_values(left))?, self.expressions(row_values(right))?);
+            return Ok(Typed::new(self.compare_rows(symbol, left, right, at)?, SqlType::BOOL, at));
+        }
+        let mut left = left.map(|left| self.expression(left)).transpose()?;
+        // Patterns see the trailing spaces of a `char(n)`.
+        if matches!(symbol.trim_start_matches('!'), "~~" | "~~*" | "~" | "~*") {
+            left = left.map(|left| self.padded(left)).transpose()?;
+        }
+        let right = self.expression(right)?;
+        let function = resolve_operator(symbol, left.as_ref().map(|left| left.sql_type), right.sql_type)
+            .map_err(|error| error.at(at))?;
+        let result = function.result;
+        let call = self.bind_arguments(function, left.into_iter().chain([right]).collect())?;
+        Ok(Typed::new(Scalar::Call(Box::new(call)), result, at))
+    }
+
+    /// Converts both sides of a comparison to one type.
+    fn comparable_pair(
+        &mut self,
+        symbol: &str,
+        left: Typed,
+        right: Typed,
+        at: usize,
+    ) -> SqlResult<[Scalar; 2]> {
+        let to = comparison_type(symbol, left.sql_type, right.sql_type).map_err(|error| error.at(at))?;
+        Ok([self.convert(left, to)?, self.convert(right, to)?])
+    }
+
+    pub(super) fn compare(
+        &mut self,
+        symbol: &str,
+        left: Typed,
+        right: Typed,
+        at: usize,
+    ) -> SqlResult<Scalar> {
+        Ok(Scalar::Compare(comparison(symbol, at)?, Box::new(self.comparable_pair(symbol, left, right, at)?)))
+    }
+
+    fn comparable_pairs(
+        &mut self,
+        symbol: &str,
+        left: Vec<Typed>,
+        right: Vec<Typed>,
+        at: usize,
+    ) -> SqlResult<Vec<[Scalar; 2]>> {
+        if left.len() != right.len() {
+            return Err(error_at(SqlState::SYNTAX_ERROR, "unequal number of entries in row expressions", at));
+        }
+        left.into_iter()
+            .zip(right)
+            .map(|(left, right)| self.comparable_pair(symbol, left, right, at))
+            .collect()
+    }
+
+    fn compare_rows(
+        &mut self,
+        symbol: &str,
+        left: Vec<Typed>,
+        right: Vec<Typed>,
+        at: usize,
+    ) -> SqlResult<Scalar> {
+        let comparison = comparison(symbol, at)?;
+        let mut pairs = self.comparable_pairs(symbol, left, right, at)?;
+        let compare = |pair| Scalar::Compare(comparison, Box::new(pair));
+        Ok(match comparison {
+            _ if pairs.len() == 1 => compare(pairs.remove(0)),
+            Comparison::Equal => Scalar::And(pairs.into_iter().map(compare).collect()),
+            Comparison::NotEqual => Scalar::Or(pairs.into_iter().map(compare).collect()),
+            _ => Scalar::CompareRows(comparison, pairs),
+        })
+    }
+
+    pub(super) fn is_distinct(&mut self, left: &Expr, right: &Expr, at: usize) -> SqlResult<Scalar> {
+        let (left, right) = (self.expressions(row_values(left))?, self.expressions(row_values(right))?);
+        let pairs = self.comparable_pairs("=", left, right, at)?;
+        Ok(Scalar::Or(pairs.into_iter().map(|pair| Scalar::IsDistinct(Box::new(pair))).collect()))
+    }
+
+    pub(super) fn between(
+        &mut self,
+        operand: &Expr,
+        bounds: [&Expr; 2],
+        is_symmetric: bool,
+        at: usize,
+    ) -> SqlResult<Scalar> {
+        let operand = self.expression(operand)?;
+        let (low, high) = (self.expression(bounds[0])?, self.expression(bounds[1])?);
+        // The symmetric form copies its bounds. Nested copies would grow exponentially.
+        if is_symmetric
+            && [&low, &high].iter().any(|bound| bound.scalar.children().iter().any(|c| !c.is_simple()))
+        {
+            return Err(SqlError::unsupported("BETWEEN SYMMETRIC with nested expressions as bounds").at(at));
+        }
+        self.sharing(operand, |planner, operand| {
+            let mut within = |low, high| -> SqlResult<Scalar> {
+                let above = planner.compare(">=", operand.clone(), low, at)?;
+                Ok(Scalar::And(vec![above, planner.compare("<=", operand.clone(), high, at)?]))
+            };
+            match is_symmetric {
+                true => Ok(Scalar::Or(vec![within(low.clone(), high.clone())?, within(high, low)?])),
+                false => within(low, high),
+            }
+        })
+    }
+
+    pub(super) fn in_list(&mut self, operand: &Expr, list: &[Expr], at: usize) -> SqlResult<Scalar> {
+        if let ExprKind::Row(values) = &operand.kind {
+            return self.row_in_list(values, list, at);
+        }
+        let (left, values) = (self.expression(operand)?, self.expressions(list)?);
+        let types: Vec<SqlType> = [&left].into_iter().chain(&values).map(|value| value.sql_type).collect();
+        let common = common_type(&types, "IN").and_then(|common| comparison_type("=", left.sql_type, common));
+        let Some(to) = common.ok().filter(|_| values.len() > 1) else {
+            return self.sharing(left, |planner, left| {
+                let each = values.into_iter().map(|value| planner.compare("=", left.clone(), value, at));
+                let mut each = each.collect::<SqlResult<Vec<_>>>()?;
+                Ok(if each.len() == 1 { each.remove(0) } else { Scalar::Or(each) })
+            });
+        };
+        let elements: Vec<_> =
+            values.into_iter().map(|value| self.convert(value, to)).collect::<SqlResult<_>>()?;
+        let constant =
+            |element: &Scalar| if let Scalar::Constant(value) = element { Some(value.clone()) } else { None };
+        let (test, array) = match elements.iter().map(constant).collect::<Option<Vec<Datum>>>() {
+            Some(mut constants) => {
+                constants.sort();
+                (ElementTest::Search, Scalar::Constant(Datum::array(constants)))
+            }
+            None => {
+                (ElementTest::Compare(Comparison::Equal), Scalar::Special(SpecialFunction::Array, elements))
+            }
+        };
+        Ok(Scalar::Quantified(Box::new(Quantified {
+            left: self.convert(left, to)?,
+            test,
+            array,
+            is_all: false,
+        })))
+    }
+
+    fn row_in_list(&mut self, values: &[Expr], list: &[Expr], at: usize) -> SqlResult<Scalar> {
+        let left = self.expressions(values)?;
+        // The row is copied for each element of the list. Nested copies would grow exponentially.
+        if left.iter().any(|value| value.scalar.children().iter().any(|child| !child.is_simple())) {
+            return Err(SqlError::unsupported("a row of nested expressions before IN").at(at));
+        }
+        let equals = |element| {
+            let right = self.expressions(row_values(element))?;
+            self.compare_rows("=", left.clone(), right, at)
+        };
+        Ok(Scalar::Or(list.iter().map(equals).collect::<SqlResult<_>>()?))
+    }
+
+    /// Returns how a value is tested against an element, and the types that value and element need for the test.
+    fn element_test(
+        symbol: &str,
+        left: SqlType,
+        element: SqlType,
+    ) -> SqlResult<(ElementTest, SqlType, SqlType)> {
+        if let Some(comparison) = Comparison::from_symbol(symbol) {
+            let to = comparison_type(symbol, left, element)?;
+            return Ok((ElementTest::Compare(comparison), to, to));
+        }
+        let function = resolve_operator(symbol, Some(left), element)?;
+        let (SqlType::BOOL, &[left, element]) = (function.result, &function.arguments[..]) else {
+            let message = "op ANY/ALL (array) requires operator to yield boolean";
+            return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
+        };
+        Ok((ElementTest::Operator(Call { function, arguments: Vec::new() }), left, element))
+    }
+
+    pub(super) fn quantified_array(
+        &mut self,
+        left: &Expr,
+        symbol: &str,
+        quantifier: Quantifier,
+        array: &Expr,
+        at: usize,
+    ) -> SqlResult<Scalar> {
+        let (left, array) = (self.expression(left)?, self.expression(array)?);
+        let element =
+            if array.sql_type == SqlType::UNKNOWN { Some(array.sql_type) } else { array.sql_type.element() };
+        let Some(element) = element else {
+            return Err(error_at(
+                SqlState::WRONG_OBJECT_TYPE,
+                "op ANY/ALL (array) requires array on right side",
+                at,
+            ));
+        };
+        let (test, left_type, element_type) =
+            Self::element_test(symbol, left.sql_type, element).map_err(|error| error.at(at))?;
+        if element_type.is_array {
+            return Err(SqlError::unsupported("an array with more than one dimension").at(at));
+        }
+        // The two vector types have the values of arrays.
+        let sql_type = if element == SqlType::UNKNOWN { element } else { element.array() };
+        let array = self.convert(Typed { sql_type, ..array }, element_type.array())?;
+        let (left, is_all) = (self.convert(left, left_type)?, quantifier == Quantifier::All);
+        Ok(Scalar::Quantified(Box::new(Quantified { left, test, array, is_all })))
+    }
+
+    pub(super) fn quantified_query(
+        &mut self,
+        left: &Expr,
+        symbol: &str,
+        quantifier: Quantifier,
+        query: &Query,
+        at: usize,
+    ) -> SqlResult<Scalar> {
+        let is_all = quantifier == Quantifier::All;
+        let mut left = self.expressions(row_values(left))?;
+        let (BoundQuery { node, outputs }, outer_slots) = self.inner_query(query, at)?;
+        if outputs.len() != left.len() {
+            let amount = if outputs.len() > left.len() { "many" } else { "few" };
+            return Err(error_at(SqlState::SYNTAX_ERROR, format!("subquery has too {amount} columns"), at));
+        }
+        let mut right: Vec<_> =
+            outputs.into_iter().map(|output| self.known(output.value)).collect::<SqlResult<_>>()?;
+        if left.len() != 1 {
+            let test = self.compare_rows(symbol, left, right, at)?;
+            let kind = SubqueryKind::Any(if is_all { test.negated() } else { test });
+            let any = self.add_subquery(Rows { node, outputs: Vec::new() }, outer_slots, kind);
+            return Ok(if is_all { any.negated() } else { any });
+        }
+        let (left, right) = (left.remove(0), right.remove(0));
+        let (mut test, left_type, element_type) =
+            Self::element_test(symbol, left.sql_type, right.sql_type).map_err(|error| error.at(at))?;
+        if !is_all && test == ElementTest::Compare(Comparison::Equal) {
+            test = ElementTest::Search;
+        }
+        let kind = if test == ElementTest::Search { SubqueryKind::SortedArray } else { SubqueryKind::Array };
+        let rows = Rows { node, outputs: vec![self.convert(right, element_type)?] };
+        let array = self.add_subquery(rows, outer_slots, kind);
+        Ok(Scalar::Quantified(Box::new(Quantified {
+            left: self.convert(left, left_type)?,
+            test,
+            array,
+            is_all,
+        })))
+    }
+}

@@ -1,0 +1,302 @@
+//! Plans expressions. Comparisons and calls have files of their own.
+
+use sql_syntax::ast::{Expr, ExprKind, IsTest, Literal, Query, QueryBody, TypeName};
+use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType, parse_text};
+
+use super::{Output, Planner, Typed, error_at, query::BoundQuery, resolve_type};
+use crate::plan::{Rows, Scalar, SpecialFunction, Subplan, Subquery, SubqueryKind};
+
+impl Planner<'_> {
+    pub(super) fn expression(&mut self, expr: &Expr) -> SqlResult<Typed> {
+        self.stack.check()?;
+        let at = expr.position;
+        match &expr.kind {
+            ExprKind::Literal(literal) => self.literal(literal, at),
+            ExprKind::Parameter(number) => self.parameter(*number, at),
+            ExprKind::Column(path) => self.column(path, at).map(|column| column.value),
+            ExprKind::Star(_) | ExprKind::Row(_) => {
+                Err(SqlError::unsupported("a whole row as a value").at(at))
+            }
+            ExprKind::Default => {
+                Err(error_at(SqlState::SYNTAX_ERROR, "DEFAULT is not allowed in this context", at))
+            }
+            ExprKind::Operator { symbol, left, right } => self.operator(symbol, left.as_deref(), right, at),
+            ExprKind::Case { operand, branches, otherwise } => {
+                self.case(operand.as_deref(), branches, otherwise.as_deref(), at)
+            }
+            ExprKind::Cast { operand, type_name } => self.cast_expression(operand, type_name, at),
+            ExprKind::Array(elements) => self.array(elements, None, at),
+            ExprKind::Subscript { array, index } => self.subscript(array, &[Some(index)], at),
+            ExprKind::Slice { array, lower, upper } => {
+                self.subscript(array, &[lower.as_deref(), upper.as_deref()], at)
+            }
+            ExprKind::Subquery(query) => self.subquery_value(query, SubqueryKind::Value, at),
+            ExprKind::ArrayQuery(query) => self.subquery_value(query, SubqueryKind::Array, at),
+            ExprKind::Call(call) => self.call(call, at),
+            _ => self.predicate(expr).map(|scalar| Typed::new(scalar, SqlType::BOOL, at)),
+        }
+    }
+
+    /// Plans the kinds of expressions whose type is always `boolean`.
+    fn predicate(&mut self, expr: &Expr) -> SqlResult<Scalar> {
+        let at = expr.position;
+        let (scalar, is_negated) = match &expr.kind {
+            ExprKind::And(list) => (self.conditions("AND", list).map(Scalar::And), false),
+            ExprKind::Or(list) => (self.conditions("OR", list).map(Scalar::Or), false),
+            ExprKind::Not(operand) => (self.condition("NOT", operand), true),
+            ExprKind::Is { operand, test, is_negated } => (self.is_test(operand, *test), *is_negated),
+            ExprKind::IsDistinct { left, right, is_negated } => {
+                (self.is_distinct(left, right, at), *is_negated)
+            }
+            ExprKind::Between { operand, low, high, is_negated, is_symmetric } => {
+                (self.between(operand, [low, high], *is_symmetric, at), *is_negated)
+            }
+            ExprKind::InList { operand, list, is_negated } => (self.in_list(operand, list, at), *is_negated),
+            ExprKind::QuantifiedArray { left, symbol, quantifier, array } => {
+                (self.quantified_array(left, symbol, *quantifier, array, at), false)
+            }
+            ExprKind::QuantifiedQuery { left, symbol, quantifier, query } => {
+                (self.quantified_query(left, symbol, *quantifier, query, at), false)
+            }
+            ExprKind::Exists(query) => (self.exists(query, at), false),
+            _ => return Err(SqlError::internal("the expression is not a predicate")),
+        };
+        if is_negated { scalar.map(Scalar::negated) } else { scalar }
+    }
+
+    pub(super) fn expressions(&mut self, list: &[Expr]) -> SqlResult<Vec<Typed>> {
+        list.iter().map(|expr| self.expression(expr)).collect()
+    }
+
+    /// Plans an expression that must be a boolean. `construct` names its place in errors.
+    pub(super) fn condition(&mut self, construct: &str, expr: &Expr) -> SqlResult<Scalar> {
+        let value = self.expression(expr)?;
+        self.argument_of(construct, value, SqlType::BOOL)
+    }
+
+    fn conditions(&mut self, construct: &str, list: &[Expr]) -> SqlResult<Vec<Scalar>> {
+        list.iter().map(|expr| self.condition(construct, expr)).collect()
+    }
+
+    fn literal(&self, literal: &Literal, at: usize) -> SqlResult<Typed> {
+        let numeric = |text| parse_text(SqlType::NUMERIC, text, self.state).map_err(|error| error.at(at));
+        let (value, sql_type) = match literal {
+            Literal::Null => (Datum::Null, SqlType::UNKNOWN),
+            Literal::Bool(value) => (Datum::Bool(*value), SqlType::BOOL),
+            Literal::String(text) => (Datum::from(text.as_str()), SqlType::UNKNOWN),
+            Literal::Decimal(text) => (numeric(text)?, SqlType::NUMERIC),
+            Literal::Integer(text) => match text.parse::<i64>() {
+                Ok(number) if i32::try_from(number).is_ok() => (Datum::Int(number), SqlType::INT4),
+                Ok(number) => (Datum::Int(number), SqlType::INT8),
+                Err(_) => (numeric(text)?, SqlType::NUMERIC),
+            },
+        };
+        Ok(Typed::new(Scalar::Constant(value), sql_type, at))
+    }
+
+    fn parameter(&mut self, number: usize, at: usize) -> SqlResult<Typed> {
+        let Some(types) = self.parameters.as_mut().filter(|_| number > 0) else {
+            return Err(error_at(
+                SqlState::UNDEFINED_PARAMETER,
+                format!("there is no parameter ${number}"),
+                at,
+            ));
+        };
+        types.resize(types.len().max(number), None);
+        Ok(Typed::new(Scalar::Parameter(number - 1), types[number - 1].unwrap_or(SqlType::UNKNOWN), at))
+    }
+
+    fn is_test(&mut self, operand: &Expr, test: IsTest) -> SqlResult<Scalar> {
+        let equals = |scalar, value| {
+            Scalar::IsDistinct(Box::new([scalar, Scalar::Constant(Datum::Bool(value))])).negated()
+        };
+        Ok(match test {
+            IsTest::Null => Scalar::IsNull(Box::new(self.expression(operand)?.scalar)),
+            IsTest::Unknown => Scalar::IsNull(Box::new(self.condition("IS UNKNOWN", operand)?)),
+            IsTest::True => equals(self.condition("IS TRUE", operand)?, true),
+            IsTest::False => equals(self.condition("IS FALSE", operand)?, false),
+        })
+    }
+
+    /// Lets `body` use a value several times, although the value is evaluated once.
+    pub(super) fn sharing(
+        &mut self,
+        value: Typed,
+        body: impl FnOnce(&mut Self, &Typed) -> SqlResult<Scalar>,
+    ) -> SqlResult<Scalar> {
+        if value.scalar.is_simple() {
+            return body(self, &value);
+        }
+        let body = body(self, &Typed { scalar: Scalar::Operand, ..value })?;
+        Ok(Scalar::Let(Box::new([value.scalar, body])))
+    }
+
+    fn case(
+        &mut self,
+        operand: Option<&Expr>,
+        branches: &[(Expr, Expr)],
+        otherwise: Option<&Expr>,
+        at: usize,
+    ) -> SqlResult<Typed> {
+        let mut results = vec![match otherwise {
+            Some(expr) => self.expression(expr)?,
+            None => Typed::new(Scalar::NULL, SqlType::UNKNOWN, at),
+        }];
+        for (_, result) in branches {
+            results.push(self.expression(result)?);
+        }
+        let (mut results, (sql_type, modifier)) = self.unify(results, "CASE")?;
+        let otherwise = Box::new(results.remove(0));
+        let build = |planner: &mut Self, operand: Option<&Typed>| {
+            let branch = |((when, _), result): (&(Expr, Expr), Scalar)| {
+                let Some(operand) = operand else {
+                    return Ok([planner.condition("CASE/WHEN", when)?, result]);
+                };
+                let value = planner.expression(when)?;
+                Ok([planner.compare("=", operand.clone(), value, when.position)?, result])
+            };
+            Ok(Scalar::Case(branches.iter().zip(results).map(branch).collect::<SqlResult<_>>()?, otherwise))
+        };
+        let scalar = match operand {
+            Some(operand) => {
+                let operand = self.expression(operand).and_then(|value| self.known(value))?;
+                self.sharing(operand, |planner, operand| build(planner, Some(operand)))?
+            }
+            None => build(self, None)?,
+        };
+        Ok(Typed { scalar, sql_type, modifier, position: at })
+    }
+
+    fn cast_expression(&mut self, operand: &Expr, type_name: &TypeName, at: usize) -> SqlResult<Typed> {
+        let target = resolve_type(self.state, type_name)?;
+        let value = match &operand.kind {
+            ExprKind::Array(elements) if target.0.is_array => self.array(elements, target.0.element(), at)?,
+            _ => self.expression(operand)?,
+        };
+        self.cast(value, target, at)
+    }
+
+    /// Plans `ARRAY[..]`. `element_type` is that of a cast around it.
+    fn array(&mut self, elements: &[Expr], element_type: Option<SqlType>, at: usize) -> SqlResult<Typed> {
+        let mut values = self.expressions(elements)?;
+        if let Some(to) = element_type {
+            values =
+                values.into_iter().map(|value| self.cast(value, (to, -1), at)).collect::<SqlResult<_>>()?;
+        }
+        let (elements, element_type) = match element_type {
+            Some(to) if values.is_empty() => (Vec::new(), to),
+            None if values.is_empty() => {
+                return Err(error_at(
+                    SqlState::INDETERMINATE_DATATYPE,
+                    "cannot determine type of empty array",
+                    at,
+                ));
+            }
+            _ => self.unify(values, "ARRAY").map(|(elements, (sql_type, _))| (elements, sql_type))?,
+        };
+        Ok(Typed::new(Scalar::Special(SpecialFunction::Array, elements), array_of(element_type, at)?, at))
+    }
+
+    /// Plans a subscript if there is one bound, and a slice if there are two.
+    fn subscript(&mut self, array: &Expr, bounds: &[Option<&Expr>], at: usize) -> SqlResult<Typed> {
+        let Typed { scalar, sql_type, modifier, .. } = self.expression(array)?;
+        let Some(element) = sql_type.element() else {
+            if sql_type == SqlType::JSONB {
+                return Err(SqlError::unsupported("a subscript of jsonb").at(at));
+            }
+            let message =
+                format!("cannot subscript type {sql_type} because it does not support subscripting");
+            return Err(error_at(SqlState::DATATYPE_MISMATCH, message, at));
+        };
+        let mut arguments = vec![scalar];
+        for (bound, omitted) in bounds.iter().zip([i32::MIN, i32::MAX]) {
+            arguments.push(match bound {
+                Some(expr) => {
+                    self.expression(expr).and_then(|i| self.argument_of("a subscript", i, SqlType::INT4))?
+                }
+                None => Scalar::Constant(omitted.into()),
+            });
+        }
+        let (function, sql_type) = match bounds.len() {
+            1 => (SpecialFunction::Subscript, element),
+            _ => (SpecialFunction::Slice, element.array()),
+        };
+        Ok(Typed { scalar: Scalar::Special(function, arguments), sql_type, modifier, position: at })
+    }
+
+    /// Plans a query inside an expression, and returns the outer slots that it reads.
+    pub(super) fn inner_query(&mut self, query: &Query, at: usize) -> SqlResult<(BoundQuery, Vec<usize>)> {
+        if let Some(clause) = self.without_subqueries {
+            return Err(error_at(
+                SqlState::FEATURE_NOT_SUPPORTED,
+                format!("cannot use subquery in {clause}"),
+                at,
+            ));
+        }
+        self.with_outer_slots(|planner| planner.query(query))
+    }
+
+    pub(super) fn add_subquery(&mut self, rows: Rows, outer_slots: Vec<usize>, kind: SubqueryKind) -> Scalar {
+        self.layout.subplans.push(Subplan { rows, is_correlated: !outer_slots.is_empty() });
+        Scalar::Subquery(Box::new(Subquery { subplan: self.layout.subplans.len() - 1, kind, outer_slots }))
+    }
+
+    fn exists(&mut self, query: &Query, at: usize) -> SqlResult<Scalar> {
+        let (BoundQuery { node, .. }, outer_slots) = self.inner_query(query, at)?;
+        Ok(self.add_subquery(Rows { node, outputs: Vec::new() }, outer_slots, SubqueryKind::Exists))
+    }
+
+    fn subquery_value(&mut self, query: &Query, kind: SubqueryKind, at: usize) -> SqlResult<Typed> {
+        let (BoundQuery { node, outputs }, outer_slots) = self.inner_query(query, at)?;
+        let Ok([Output { value, .. }]) = <[Output; 1]>::try_from(outputs) else {
+            return Err(error_at(SqlState::SYNTAX_ERROR, "subquery must return only one column", at));
+        };
+        let Typed { scalar, sql_type, modifier, .. } = self.known(value)?;
+        let sql_type = if kind == SubqueryKind::Array { array_of(sql_type, at)? } else { sql_type };
+        let scalar = self.add_subquery(Rows { node, outputs: vec![scalar] }, outer_slots, kind);
+        Ok(Typed { scalar, sql_type, modifier, position: at })
+    }
+}
+
+fn array_of(element: SqlType, at: usize) -> SqlResult<SqlType> {
+    match element.element() {
+        Some(_) => Err(SqlError::unsupported("an array with more than one dimension").at(at)),
+        None => Ok(element.array()),
+    }
+}
+
+/// Returns the name that PostgreSQL gives to a result column without an alias.
+pub(super) fn column_name(expr: &Expr) -> &str {
+    own_name(expr).unwrap_or_else(|| match &expr.kind {
+        ExprKind::Cast { type_name, .. } => type_name.name.rsplit('.').next().unwrap_or_default(),
+        ExprKind::Case { .. } => "case",
+        ExprKind::Subscript { array, .. } | ExprKind::Slice { array, .. } => column_name(array),
+        _ => "?column?",
+    })
+}
+
+/// Returns the name of an expression if a cast around the expression keeps it.
+fn own_name(expr: &Expr) -> Option<&str> {
+    match &expr.kind {
+        ExprKind::Column(path) => path.last().map(String::as_str),
+        ExprKind::Call(call) => Some(&call.name.name),
+        ExprKind::Cast { operand: inner, .. }
+        | ExprKind::Subscript { array: inner, .. }
+        | ExprKind::Slice { array: inner, .. }
+        | ExprKind::Case { otherwise: Some(inner), .. } => own_name(inner),
+        ExprKind::Array(_) | ExprKind::ArrayQuery(_) => Some("array"),
+        ExprKind::Exists(_) => Some("exists"),
+        ExprKind::Subquery(query) => first_column_name(query),
+        _ => None,
+    }
+}
+
+fn first_column_name(query: &Query) -> Option<&str> {
+    match &query.body {
+        QueryBody::Select(select) => {
+            select.items.first().map(|item| item.alias.as_deref().unwrap_or_else(|| column_name(&item.expr)))
+        }
+        QueryBody::Values(_) => Some("column1"),
+        QueryBody::SetOperation { left, .. } => first_column_name(left),
+    }
+}

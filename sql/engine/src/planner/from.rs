@@ -1,0 +1,277 @@
+//! Resolves the items of a `FROM` clause, and makes their columns visible.
+
+use std::sync::Arc;
+
+use sql_functions::is_set_returning;
+use sql_syntax::ast::{CallExpr, FromItem, Join, JoinCondition, JoinKind, ObjectName, Query, TableAlias};
+use sql_types::{SqlError, SqlResult, SqlState, SqlType};
+
+use super::{
+    Output, Planner, Typed,
+    call::check_form,
+    error_at,
+    joins::{Source, SourceKind, conjuncts},
+    query::BoundQuery,
+    scope::{CommonSource, NamedRelation, find_column, in_slots, rename_columns, table_relation},
+};
+use crate::{
+    plan::{Expand, Node, Scalar, TableSlots},
+    schema::{Privilege, Relation, Table, undefined_relation},
+    system::{SystemRelation, find_relation},
+};
+
+/// A relation that has rows.
+pub(super) enum Readable {
+    Table(Arc<Table>),
+    System(&'static SystemRelation),
+}
+
+fn column_in_slot(name: &str, sql_type: SqlType, slot: usize) -> Output {
+    Output { name: name.to_owned(), value: Typed::new(Scalar::Slot(slot), sql_type, 0), origin: (0, 0) }
+}
+
+impl Planner<'_> {
+    pub(super) fn source(&mut self, item: &FromItem) -> SqlResult<Source> {
+        self.stack.check()?;
+        let first_slot = self.next_slot();
+        let (kind, outer_slots) = self.with_outer_slots(|planner| match item {
+            FromItem::Table { name, alias } => planner.named_source(name, alias.as_ref()),
+            FromItem::Subquery { query, alias, is_lateral } => {
+                planner.subquery_source(query, alias, *is_lateral)
+            }
+            FromItem::Function { call, alias, with_ordinality } => {
+                planner.function_source(call, alias.as_ref(), *with_ordinality)
+            }
+            FromItem::Join(join) => planner.join_source(join),
+        })?;
+        Ok(Source { kind, slots: first_slot..self.next_slot(), outer_slots })
+    }
+
+    pub(super) fn readable(&self, name: &ObjectName) -> SqlResult<Readable> {
+        let schema = &self.state.schema;
+        for namespace in schema.namespaces_for(name, self.state.search_path()) {
+            if let Some(relation) = find_relation(namespace, &name.name) {
+                return Ok(Readable::System(relation));
+            }
+            match schema.relation_in(namespace, &name.name) {
+                Some(Relation::Table(table)) => return Ok(Readable::Table(table.clone())),
+                Some(Relation::Index(..)) => {
+                    let message = format!("\"{}\" is an index", name.name);
+                    return Err(error_at(SqlState::WRONG_OBJECT_TYPE, message, name.position));
+                }
+                Some(Relation::Sequence(_)) => {
+                    return Err(SqlError::unsupported("a sequence as a table").at(name.position));
+                }
+                None => {}
+            }
+        }
+        Err(undefined_relation(name))
+    }
+
+    /// Allocates the slots of a table, and returns its columns under the name `alias`.
+    pub(super) fn table_slots(
+        &mut self,
+        table: Arc<Table>,
+        alias: &str,
+    ) -> SqlResult<(TableSlots, NamedRelation)> {
+        let first_slot = self.allocate_unused(table.columns.len() + 1)?.start;
+        let relation = table_relation(self.state, &table, alias, first_slot);
+        let target = TableSlots { table, first_slot };
+        Ok((target.clone(), NamedRelation { table: Some(target), ..relation }))
+    }
+
+    fn add_aliased(&mut self, mut relation: NamedRelation, alias: Option<&TableAlias>) -> SqlResult<()> {
+        if let Some(alias) = alias {
+            rename_columns(&mut relation.columns, &alias.name, &alias.columns)?;
+            (relation.name, relation.namespace) = (alias.name.clone(), None);
+        }
+        self.add_relation(relation)
+    }
+
+    fn named_source(&mut self, name: &ObjectName, alias: Option<&TableAlias>) -> SqlResult<SourceKind> {
+        let first_slot = self.next_slot();
+        if let Some(common) = self.common_table(&name.name).filter(|_| name.schema.is_none()) {
+            let (columns, outer_slots) = (in_slots(&common.columns, first_slot), common.outer_slots.clone());
+            let node = match common.source {
+                CommonSource::Subplan(subplan) => Node::Common { subplan, first_slot },
+                CommonSource::Working(marker) => Node::Working { marker, first_slot },
+            };
+            self.references.extend(outer_slots);
+            self.allocate(columns.len())?;
+            self.add_aliased(NamedRelation::new(&name.name, columns), alias)?;
+            return Ok(SourceKind::Planned(node));
+        }
+        let (kind, relation) = match self.readable(name)? {
+            Readable::Table(table) => {
+                self.layout.accesses.push((table.clone(), Privilege::Select));
+                self.read_tables.push(table.oid);
+                let (target, relation) = self.table_slots(table, &name.name)?;
+                (SourceKind::Table(target), relation)
+            }
+            Readable::System(relation) => {
+                let slots = self.allocate_unused(relation.columns.len())?;
+                let columns = relation.columns.iter().zip(slots);
+                let columns = columns.map(|((name, sql_type), slot)| column_in_slot(name, *sql_type, slot));
+                let namespace = Some(self.state.schema.namespace_name(relation.namespace).to_owned());
+                let named = NamedRelation { namespace, ..NamedRelation::new(&name.name, columns.collect()) };
+                (SourceKind::Planned(Node::System { relation, first_slot }), named)
+            }
+        };
+        self.add_aliased(relation, alias)?;
+        Ok(kind)
+    }
+
+    fn subquery_source(
+        &mut self,
+        query: &Query,
+        alias: &TableAlias,
+        is_lateral: bool,
+    ) -> SqlResult<SourceKind> {
+        self.level().is_hidden = !is_lateral;
+        let BoundQuery { node, outputs } =
+            self.query(query).and_then(|bound| self.with_known_types(bound))?;
+        self.level().is_hidden = false;
+        let slots = self.allocate(outputs.len())?;
+        self.add_aliased(NamedRelation::new(&alias.name, in_slots(&outputs, slots.start)), Some(alias))?;
+        let values = slots.zip(outputs.into_iter().map(|output| output.value.scalar));
+        Ok(SourceKind::Planned(node.computing(values.collect())))
+    }
+
+    fn function_source(
+        &mut self,
+        call: &CallExpr,
+        alias: Option<&TableAlias>,
+        has_ordinality: bool,
+    ) -> SqlResult<SourceKind> {
+        let (name, at) = (alias.map_or(&call.name.name, |alias| &alias.name), call.name.position);
+        self.level().clause = "functions in FROM";
+        let (mut columns, node) = if is_set_returning(&call.name.name) {
+            check_form(call, at)?;
+            if call.over.is_some() {
+                let message = "window functions are not allowed in functions in FROM";
+                return Err(SqlError::new(SqlState::WINDOWING_ERROR, message).at(at));
+            }
+            // Only in FROM, `unnest(a, b)` stands for `unnest(a)` beside `unnest(b)`.
+            let (parts, name) = if call.name.name == "unnest" && call.arguments.len() > 1 {
+                let bare = CallExpr { arguments: Vec::new(), ..call.clone() };
+                let part = |array| CallExpr { arguments: vec![array], ..bare.clone() };
+                (call.arguments.iter().cloned().map(part).collect(), &call.name.name)
+            } else {
+                (vec![call.clone()], name)
+            };
+            let calls: Vec<_> =
+                parts.iter().map(|part| self.resolve_call(part, at)).collect::<SqlResult<_>>()?;
+            let (mut columns, mut expand) =
+                (Vec::new(), Expand { input: Node::OneRow, calls: Vec::new(), ordinality: None });
+            for call in calls {
+                let mut described: Vec<(&str, SqlType)> = call.function.columns.clone();
+                if described.is_empty() {
+                    described.push((name, call.function.result));
+                }
+                let slots = self.allocate(described.len())?;
+                let placed = described.iter().zip(slots.clone());
+                columns.extend(placed.map(|((name, sql_type), slot)| column_in_slot(name, *sql_type, slot)));
+                expand.calls.push((call, slots));
+            }
+            expand.ordinality = has_ordinality.then_some(self.next_slot());
+            (columns, Node::Expand(Box::new(expand)))
+        } else {
+            let value = self.call(call, at)?;
+            let first_slot = self.allocate(1)?.start;
+            let row =
+                [value.scalar].into_iter().chain(has_ordinality.then_some(Scalar::Constant(1i64.into())));
+            (
+                vec![column_in_slot(name, value.sql_type, first_slot)],
+                Node::Values { rows: vec![row.collect()], first_slot },
+            )
+        };
+        if has_ordinality {
+            columns.push(column_in_slot("ordinality", SqlType::INT8, self.allocate(1)?.start));
+        }
+        self.add_aliased(NamedRelation::new(name, columns), alias)?;
+        Ok(SourceKind::Planned(node))
+    }
+
+    fn join_source(&mut self, join: &Join) -> SqlResult<SourceKind> {
+        let counts =
+            |planner: &mut Self| (planner.level().names.relations.len(), planner.level().names.columns.len());
+        let before = counts(self);
+        let left = self.source(&join.left)?;
+        let middle = counts(self);
+        let right = self.source(&join.right)?;
+        let (keeps_left, keeps_right) = match join.kind {
+            JoinKind::Inner => (false, false),
+            JoinKind::Left => (true, false),
+            JoinKind::Right => (false, true),
+            JoinKind::Full => (true, true),
+        };
+        if keeps_right && right.outer_slots.iter().any(|slot| left.slots.contains(slot)) {
+            let message = "the combining JOIN type must be INNER or LEFT for a LATERAL reference";
+            return Err(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message));
+        }
+        for (position, relation) in self.level().names.relations.iter_mut().enumerate().skip(before.0) {
+            relation.is_nullable |= if position < middle.0 { keeps_right } else { keeps_left };
+        }
+        // The condition sees only the relations of this join.
+        let names = &mut self.level().names;
+        let earlier: (Vec<_>, Vec<_>) =
+            (names.relations.drain(..before.0).collect(), names.columns.drain(..before.1).collect());
+        self.level().clause = "JOIN conditions";
+        let left_count = middle.1 - before.1;
+        let conditions = match &join.condition {
+            JoinCondition::Cross => Vec::new(),
+            JoinCondition::On(condition) => conjuncts(self.condition("JOIN/ON", condition)?),
+            JoinCondition::Using(names) => self.merge_columns(names, left_count, join.kind)?,
+            JoinCondition::Natural => {
+                let (left, right) = self.level().names.columns.split_at(left_count);
+                let common = left.iter().filter(|column| right.iter().any(|other| other.name == column.name));
+                let names: Vec<String> = common.map(|column| column.name.clone()).collect();
+                self.merge_columns(&names, left_count, join.kind)?
+            }
+        };
+        let names = &mut self.level().names;
+        names.relations.splice(..0, earlier.0);
+        names.columns.splice(..0, earlier.1);
+        Ok(SourceKind::Join { kind: join.kind, sides: Box::new([left, right]), conditions })
+    }
+
+    /// Replaces each pair of columns of `USING` with one column, and returns the conditions of the join.
+    fn merge_columns(
+        &mut self,
+        names: &[String],
+        left_count: usize,
+        kind: JoinKind,
+    ) -> SqlResult<Vec<Scalar>> {
+        let mut columns = std::mem::take(&mut self.level().names.columns);
+        let (mut merged, mut conditions) = (Vec::new(), Vec::new());
+        for name in names {
+            let mut find = |columns: &[Output], side: &str| match find_column(columns, name, 0)? {
+                Some(column) => Ok(self.refer_to(column.clone(), 0).value),
+                None => {
+                    let message =
+                        format!("column \"{name}\" specified in USING clause does not exist in {side} table");
+                    Err(SqlError::new(SqlState::UNDEFINED_COLUMN, message))
+                }
+            };
+            let (left, right) =
+                (find(&columns[..left_count], "left")?, find(&columns[left_count..], "right")?);
+            let (mut both, (sql_type, modifier)) =
+                self.unify(vec![left.clone(), right.clone()], "JOIN/USING")?;
+            conditions.push(self.compare("=", left, right, 0)?);
+            let scalar = match kind {
+                JoinKind::Inner | JoinKind::Left => both.remove(0),
+                JoinKind::Right => both.remove(1),
+                JoinKind::Full => Scalar::Coalesce(both),
+            };
+            merged.push(Output {
+                name: name.clone(),
+                value: Typed { scalar, sql_type, modifier, position: 0 },
+                origin: (0, 0),
+            });
+        }
+        columns.retain(|column| !names.contains(&column.name));
+        merged.append(&mut columns);
+        self.level().names.columns = merged;
+        Ok(conditions)
+    }
+}

@@ -1,0 +1,342 @@
+//! Plans `INSERT`, `UPDATE`, `DELETE` and `COPY FROM`.
+
+use std::sync::Arc;
+
+use sql_syntax::ast::{
+    Assignment, ColumnName, ConflictAction, ConflictTarget, Delete, Expr, ExprKind, FromItem, Insert,
+    ObjectName, OnConflict, Overriding, Query, QueryBody, SelectItem, Update,
+};
+use sql_types::{SqlError, SqlResult, SqlState};
+
+use super::{
+    Planner, Typed, error_at,
+    from::Readable,
+    joins::{Source, join_plan},
+    query::{BoundQuery, values_width},
+    scope::table_relation,
+};
+use crate::{
+    plan::{Action, ChangePlan, ConflictPlan, ConflictUpdate, InsertPlan, Node, Rows, Scalar, TableSlots},
+    results::ResultColumn,
+    schema::{ColumnDefault, Index, IndexKind, Privilege, Table},
+};
+
+/// The values and the columns of `RETURNING`, if the statement has this clause.
+type Returning = (Option<Vec<Scalar>>, Option<Vec<ResultColumn>>);
+
+/// A statement's action, and the columns of its result if it has one.
+type Planned = (Action, Option<Vec<ResultColumn>>);
+
+impl Planner<'_> {
+    fn writable(&mut self, name: &ObjectName, privileges: &[Privilege]) -> SqlResult<Arc<Table>> {
+        let Readable::Table(table) = self.readable(name)? else {
+            let message = format!("permission denied: \"{}\" is a system catalog", name.name);
+            return Err(error_at(SqlState::INSUFFICIENT_PRIVILEGE, message, name.position));
+        };
+        self.layout.accesses.extend(privileges.iter().map(|privilege| (table.clone(), *privilege)));
+        self.add_rules(&table, privileges != [Privilege::Insert])?;
+        Ok(table)
+    }
+
+    /// Makes the columns of the table that the statement changes visible.
+    fn add_target(&mut self, table: Arc<Table>, alias: Option<&str>) -> SqlResult<TableSlots> {
+        let (target, relation) = self.table_slots(table.clone(), alias.unwrap_or(&table.name))?;
+        self.add_relation(relation)?;
+        Ok(target)
+    }
+
+    /// Plans `RETURNING`, which is the last clause. From now on, scans decode the whole row of the target.
+    fn returning(&mut self, items: &[SelectItem], target: &TableSlots) -> SqlResult<Returning> {
+        self.level().clause = "RETURNING";
+        let outputs = self.outputs(items)?;
+        if self.layout.is_used[target.columns()].contains(&true) {
+            self.layout.accesses.push((target.table.clone(), Privilege::Select));
+        }
+        for (position, _) in target.table.live_columns() {
+            self.layout.is_used[target.first_slot + position] = true;
+        }
+        self.layout.is_used[target.key_slot()] = true;
+        Ok(Some(self.result_columns(outputs)?).filter(|_| !items.is_empty()).unzip())
+    }
+
+    fn assign_column(&mut self, table: &Table, position: usize, value: Typed) -> SqlResult<Scalar> {
+        let column = &table.columns[position];
+        self.assign(value, (column.sql_type, column.modifier), &format!("column \"{}\"", column.name))
+    }
+
+    pub(super) fn insert(&mut self, insert: &Insert) -> SqlResult<Planned> {
+        self.push_level("VALUES");
+        self.with_clause(insert.with.as_ref())?;
+        let common_reads = self.read_tables.len();
+        let action = insert.on_conflict.as_ref().map(|on_conflict| &on_conflict.action);
+        let table = match action {
+            Some(ConflictAction::Update { .. }) => {
+                self.writable(&insert.table, &[Privilege::Insert, Privilege::Update])?
+            }
+            _ => self.writable(&insert.table, &[Privilege::Insert])?,
+        };
+        let mut positions = target_positions(&table, &insert.columns)?;
+        let mut outputs: Vec<Scalar> =
+            (0..table.columns.len()).map(|at| self.default_of(&table, at)).collect();
+        let node = match insert.source.as_deref() {
+            None => Node::OneRow,
+            Some(Query {
+                with: None,
+                body: QueryBody::Values(rows),
+                order_by,
+                limit: None,
+                offset: None,
+                locking,
+            }) if order_by.is_empty() && locking.is_empty() => {
+                fit_positions(&mut positions, values_width(rows)?, insert)?;
+                let slots = self.allocate(positions.len())?;
+                let first_slot = slots.start;
+                positions
+                    .iter()
+                    .zip(slots)
+                    .for_each(|(position, slot)| outputs[*position] = Scalar::Slot(slot));
+                let row = |row: &Vec<Expr>| self.inserted_row(&table, &positions, row, insert.overriding);
+                Node::Values { rows: rows.iter().map(row).collect::<SqlResult<_>>()?, first_slot }
+            }
+            Some(query) => {
+                let BoundQuery { node, outputs: given } = self.query(query)?;
+                fit_positions(&mut positions, given.len(), insert)?;
+                for (position, output) in positions.iter().zip(given) {
+                    if accepts_value(&table, *position, insert.overriding)? {
+                        outputs[*position] = self.assign_column(&table, *position, output.value)?;
+                    }
+                }
+                node
+            }
+        };
+        let target = self.add_target(table, insert.alias.as_deref())?;
+        self.read_tables.truncate(common_reads);
+        let subplans = self.layout.subplans.len();
+        let on_conflict =
+            insert.on_conflict.as_ref().map(|clause| self.on_conflict(clause, &target)).transpose()?;
+        let (returning, columns) = self.returning(&insert.returning, &target)?;
+        let reads_target =
+            self.layout.subplans.len() > subplans && self.read_tables.contains(&target.table.oid);
+        let source = Rows { node, outputs };
+        Ok((Action::Insert(InsertPlan { target, source, on_conflict, reads_target, returning }), columns))
+    }
+
+    fn inserted_row(
+        &mut self,
+        table: &Table,
+        positions: &[usize],
+        row: &[Expr],
+        overriding: Option<Overriding>,
+    ) -> SqlResult<Vec<Scalar>> {
+        let value = |(position, expr): (&usize, &Expr)| {
+            if expr.kind == ExprKind::Default || !accepts_value(table, *position, overriding)? {
+                return Ok(self.default_of(table, *position));
+            }
+            self.expression(expr).and_then(|value| self.assign_column(table, *position, value))
+        };
+        positions.iter().zip(row).map(value).collect()
+    }
+
+    fn on_conflict(&mut self, clause: &OnConflict, target: &TableSlots) -> SqlResult<ConflictPlan> {
+        let table = &target.table;
+        let indexes = conflict_indexes(table, clause.target.as_ref())?;
+        let ConflictAction::Update { assignments, filter } = &clause.action else {
+            return Ok(ConflictPlan { indexes, update: None });
+        };
+        let excluded = self.allocate(table.columns.len())?;
+        let column_count = self.level().names.columns.len();
+        self.add_relation(table_relation(self.state, table, "excluded", excluded.start))?;
+        let assignments = self.assignments(table, assignments)?;
+        let condition = filter.as_ref().map(|filter| self.condition("WHERE", filter)).transpose()?;
+        let names = &mut self.level().names;
+        names.relations.pop();
+        names.columns.truncate(column_count);
+        Ok(ConflictPlan { indexes, update: Some(ConflictUpdate { excluded, assignments, condition }) })
+    }
+
+    fn assignments(&mut self, table: &Table, list: &[Assignment]) -> SqlResult<Vec<(usize, Scalar)>> {
+        self.level().clause = "UPDATE";
+        let mut assignments: Vec<(usize, Scalar)> = Vec::new();
+        for Assignment { column: ColumnName { name, position: at }, value } in list {
+            let position = table.column(name).map_err(|error| error.at(*at))?;
+            if assignments.iter().any(|(other, _)| *other == position) {
+                return Err(error_at(
+                    SqlState::SYNTAX_ERROR,
+                    format!("multiple assignments to same column \"{name}\""),
+                    *at,
+                ));
+            }
+            let value = if value.kind == ExprKind::Default {
+                self.default_of(table, position)
+            } else if accepts_value(table, position, None).is_err() {
+                let message = format!("column \"{name}\" can only be updated to DEFAULT");
+                return Err(SqlError::new(SqlState::GENERATED_ALWAYS, message));
+            } else {
+                self.expression(value).and_then(|value| self.assign_column(table, position, value))?
+            };
+            assignments.push((position, value));
+        }
+        Ok(assignments)
+    }
+
+    /// Plans the step that finds the rows of an `UPDATE` or a `DELETE`.
+    fn changed_rows(
+        &mut self,
+        name: &ObjectName,
+        privilege: Privilege,
+        alias: Option<&str>,
+        others: &[FromItem],
+        filter: Option<&Expr>,
+    ) -> SqlResult<(TableSlots, Node)> {
+        let table = self.writable(name, &[privilege])?;
+        let target = self.add_target(table, alias)?;
+        let mut sources = vec![Source::table(target.clone())];
+        for item in others {
+            sources.push(self.source(item)?);
+        }
+        Ok((target, join_plan(sources, self.where_clause(filter)?)))
+    }
+
+    pub(super) fn update(&mut self, update: &Update) -> SqlResult<Planned> {
+        self.push_level("FROM");
+        self.with_clause(update.with.as_ref())?;
+        let (target, source) = self.changed_rows(
+            &update.table,
+            Privilege::Update,
+            update.alias.as_deref(),
+            &update.from,
+            update.filter.as_ref(),
+        )?;
+        let assignments = Some(self.assignments(&target.table, &update.assignments)?);
+        let (returning, columns) = self.returning(&update.returning, &target)?;
+        Ok((Action::Change(ChangePlan { target, source, assignments, returning }), columns))
+    }
+
+    pub(super) fn delete(&mut self, delete: &Delete) -> SqlResult<Planned> {
+        self.push_level("FROM");
+        self.with_clause(delete.with.as_ref())?;
+        let (target, source) = self.changed_rows(
+            &delete.table,
+            Privilege::Delete,
+            delete.alias.as_deref(),
+            &delete.using,
+            delete.filter.as_ref(),
+        )?;
+        let (returning, columns) = self.returning(&delete.returning, &target)?;
+        Ok((Action::Change(ChangePlan { target, source, assignments: None, returning }), columns))
+    }
+
+    /// Plans `COPY FROM` as an `INSERT`. The plan's columns are those that the client sends.
+    pub(super) fn copy_from(&mut self, name: &ObjectName, columns: &[String]) -> SqlResult<Planned> {
+        self.push_level("COPY");
+        let table = self.writable(name, &[Privilege::Insert])?;
+        let names: Vec<_> = columns
+            .iter()
+            .map(|column| ColumnName { name: column.clone(), position: name.position })
+            .collect();
+        let mut positions = target_positions(&table, &names)?;
+        if columns.is_empty() {
+            positions
+                .retain(|position| !matches!(table.columns[*position].default, ColumnDefault::Generated(_)));
+        }
+        let mut outputs: Vec<Scalar> =
+            (0..table.columns.len()).map(|at| self.default_of(&table, at)).collect();
+        let slots = self.allocate(positions.len())?;
+        let mut described = Vec::new();
+        for (position, slot) in positions.into_iter().zip(slots.clone()) {
+            accepts_value(&table, position, Some(Overriding::SystemValue))?;
+            let column = &table.columns[position];
+            outputs[position] =
+                self.assign_column(&table, position, Typed::new(Scalar::Slot(slot), column.sql_type, 0))?;
+            let (sql_type, modifier) = (column.sql_type, column.modifier);
+            described.push(ResultColumn { sql_type, modifier, ..ResultColumn::text(&column.name) });
+        }
+        let source = Rows { node: Node::Input { first_slot: slots.start }, outputs };
+        let target = self.add_target(table, None)?;
+        Ok((
+            Action::Insert(InsertPlan {
+                target,
+                source,
+                on_conflict: None,
+                reads_target: false,
+                returning: None,
+            }),
+            Some(described),
+        ))
+    }
+}
+
+/// Returns the positions of the named columns, or of all columns if none is named.
+fn target_positions(table: &Table, columns: &[ColumnName]) -> SqlResult<Vec<usize>> {
+    if columns.is_empty() {
+        return Ok(table.live_columns().map(|(position, _)| position).collect());
+    }
+    let mut positions = Vec::new();
+    for ColumnName { name, position: at } in columns {
+        let position = table.column(name).map_err(|error| error.at(*at))?;
+        if positions.contains(&position) {
+            return Err(error_at(
+                SqlState::DUPLICATE_COLUMN,
+                format!("column \"{name}\" specified more than once"),
+                *at,
+            ));
+        }
+        positions.push(position);
+    }
+    Ok(positions)
+}
+
+/// Keeps as many target columns as there are values. Only an `INSERT` without a column list may have fewer values.
+fn fit_positions(positions: &mut Vec<usize>, values: usize, insert: &Insert) -> SqlResult<()> {
+    let message = if values > positions.len() {
+        "INSERT has more expressions than target columns"
+    } else if values < insert.columns.len() {
+        "INSERT has more target columns than expressions"
+    } else {
+        positions.truncate(values);
+        return Ok(());
+    };
+    Err(SqlError::new(SqlState::SYNTAX_ERROR, message))
+}
+
+/// Returns whether a given value is stored in the column, or replaced with the default.
+fn accepts_value(table: &Table, position: usize, overriding: Option<Overriding>) -> SqlResult<bool> {
+    let column = &table.columns[position];
+    match (&column.default, overriding) {
+        (ColumnDefault::Identity { .. }, Some(Overriding::UserValue)) => Ok(false),
+        (ColumnDefault::Identity { is_always: true, .. }, None) | (ColumnDefault::Generated(_), _) => {
+            let message = format!("cannot insert a non-DEFAULT value into column \"{}\"", column.name);
+            Err(SqlError::new(SqlState::GENERATED_ALWAYS, message))
+        }
+        _ => Ok(true),
+    }
+}
+
+/// Returns the positions of the unique indexes that `ON CONFLICT` names.
+fn conflict_indexes(table: &Table, target: Option<&ConflictTarget>) -> SqlResult<Vec<usize>> {
+    let is_usable = |index: &Index| index.is_unique() && !index.is_building;
+    let matching = |test: &dyn Fn(&Index) -> bool| -> Vec<usize> {
+        (0..table.indexes.len())
+            .filter(|at| is_usable(&table.indexes[*at]) && test(&table.indexes[*at]))
+            .collect()
+    };
+    let (found, code, message) = match target {
+        None => return Ok(matching(&|_| true)),
+        Some(ConflictTarget::Constraint(name)) => (
+            matching(&|index| index.name == *name && index.kind != IndexKind::Unique),
+            SqlState::UNDEFINED_OBJECT,
+            format!("constraint \"{name}\" for table \"{}\" does not exist", table.name),
+        ),
+        Some(ConflictTarget::Columns(names)) => {
+            let columns: Vec<usize> =
+                names.iter().map(|column| table.column(&column.name)).collect::<SqlResult<_>>()?;
+            let has_columns = |index: &Index| {
+                index.positions().all(|position| columns.contains(&position))
+                    && columns.iter().all(|column| index.positions().any(|position| position == *column))
+            };
+            let message = "there is no unique or exclusion constraint matching the ON CONFLICT specification";
+            (matching(&has_columns), SqlState::INVALID_COLUMN_REFERENCE, message.to_owned())
+        }
+    };
+    if found.is_empty() { Err(SqlError::new(code, message)) } else { Ok(found) }
+}

@@ -1,0 +1,257 @@
+//! Plans queries: `WITH`, `VALUES`, set operations, `ORDER BY` and `LIMIT`.
+
+use sql_syntax::ast::{self, Expr, ExprKind, Literal, Query, QueryBody, SetOperator, WithClause};
+use sql_types::{SqlError, SqlResult, SqlState, SqlType};
+
+use super::{
+    Output, Planner, Typed,
+    coercion::require_comparable,
+    error_at,
+    scope::{CommonSource, CommonTable, in_slots, rename_columns},
+};
+use crate::plan::{Combine, Node, Recursive, Rows, Scalar, Sort, SortKey, Subplan};
+
+/// A query whose outputs may still have the type `unknown`, so that the context can decide their types.
+pub(super) struct BoundQuery {
+    pub(super) node: Node,
+    pub(super) outputs: Vec<Output>,
+}
+
+impl BoundQuery {
+    fn into_rows(self) -> Rows {
+        Rows {
+            node: self.node,
+            outputs: self.outputs.into_iter().map(|output| output.value.scalar).collect(),
+        }
+    }
+}
+
+impl Planner<'_> {
+    pub(super) fn query(&mut self, query: &Query) -> SqlResult<BoundQuery> {
+        self.stack.check()?;
+        self.push_level("FROM");
+        self.with_clause(query.with.as_ref())?;
+        let bound = match &query.body {
+            QueryBody::Select(select) => self.select(select, query)?,
+            QueryBody::Values(rows) => {
+                self.values(rows).and_then(|bound| self.order_outputs(bound, query))?
+            }
+            QueryBody::SetOperation { operator, is_all, left, right } => {
+                let bound = self.set_operation(*operator, *is_all, left, right)?;
+                self.order_outputs(bound, query)?
+            }
+        };
+        let bound = self.limit(bound, query)?;
+        self.levels.pop();
+        Ok(bound)
+    }
+
+    fn limit(&mut self, bound: BoundQuery, query: &Query) -> SqlResult<BoundQuery> {
+        if query.limit.is_none() && query.offset.is_none() {
+            return Ok(bound);
+        }
+        self.level().is_hidden = true;
+        let mut number = |clause, expr: &Expr| {
+            self.level().clause = clause;
+            self.expression(expr).and_then(|value| self.argument_of(clause, value, SqlType::INT8))
+        };
+        let offset = query.offset.as_ref().map(|expr| number("OFFSET", expr)).transpose()?;
+        let count = query.limit.as_ref().map(|expr| number("LIMIT", expr)).transpose()?;
+        Ok(BoundQuery { node: Node::Limit { input: Box::new(bound.node), offset, count }, ..bound })
+    }
+
+    /// Sorts the result of `VALUES` or of a set operation.
+    fn order_outputs(&mut self, bound: BoundQuery, query: &Query) -> SqlResult<BoundQuery> {
+        if !query.locking.is_empty() {
+            return Err(SqlError::unsupported("FOR UPDATE with VALUES, UNION, INTERSECT or EXCEPT"));
+        }
+        if query.order_by.is_empty() {
+            return Ok(bound);
+        }
+        self.level().names.columns.clone_from(&bound.outputs);
+        let mut keys = Vec::new();
+        for item in &query.order_by {
+            let value = match output_position(&bound.outputs, &item.expr, "ORDER BY")? {
+                Some(position) => bound.outputs[position].value.clone(),
+                None => self.expression(&item.expr)?,
+            };
+            let value = self.comparable(value)?;
+            keys.push(SortKey { value, is_descending: item.is_descending, nulls_first: item.nulls_first });
+        }
+        let slots = self.level().first_slot..self.next_slot();
+        Ok(BoundQuery { node: Node::Sort(Box::new(Sort { input: bound.node, slots, keys })), ..bound })
+    }
+
+    fn values(&mut self, rows: &[Vec<Expr>]) -> SqlResult<BoundQuery> {
+        self.level().clause = "VALUES";
+        let width = values_width(rows)?;
+        let first_slot = self.allocate(width)?.start;
+        let mut planned: Vec<Vec<Scalar>> = rows.iter().map(|_| Vec::with_capacity(width)).collect();
+        let mut outputs = Vec::new();
+        for column in 0..width {
+            let values = rows.iter().map(|row| self.expression(&row[column])).collect::<SqlResult<_>>()?;
+            let (values, (sql_type, modifier)) = self.unify(values, "VALUES")?;
+            planned.iter_mut().zip(values).for_each(|(row, value)| row.push(value));
+            let position = rows[0][column].position;
+            let value = Typed { scalar: Scalar::Slot(first_slot + column), sql_type, modifier, position };
+            outputs.push(Output { name: format!("column{}", column + 1), value, origin: (0, 0) });
+        }
+        Ok(BoundQuery { node: Node::Values { rows: planned, first_slot }, outputs })
+    }
+
+    fn set_operation(
+        &mut self,
+        operator: SetOperator,
+        is_all: bool,
+        left: &Query,
+        right: &Query,
+    ) -> SqlResult<BoundQuery> {
+        let (left, right) = (self.query(left)?, self.query(right)?);
+        self.combine(operator, is_all, left, right)
+    }
+
+    fn combine(
+        &mut self,
+        operator: SetOperator,
+        is_all: bool,
+        left: BoundQuery,
+        right: BoundQuery,
+    ) -> SqlResult<BoundQuery> {
+        let construct = format!("{operator:?}").to_uppercase();
+        if left.outputs.len() != right.outputs.len() {
+            let message = format!("each {construct} query must have the same number of columns");
+            return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
+        }
+        let first_slot = self.allocate(left.outputs.len())?.start;
+        let mut sides = [left.node, right.node].map(|node| Rows { node, outputs: Vec::new() });
+        let mut outputs = Vec::new();
+        for ((left, right), slot) in left.outputs.into_iter().zip(right.outputs).zip(first_slot..) {
+            let position = left.value.position;
+            let (values, (sql_type, modifier)) = self.unify(vec![left.value, right.value], &construct)?;
+            sides.iter_mut().zip(values).for_each(|(side, value)| side.outputs.push(value));
+            let value = Typed { scalar: Scalar::Slot(slot), sql_type, modifier, position };
+            if !(is_all && operator == SetOperator::Union) {
+                require_comparable(&value)?;
+            }
+            outputs.push(Output { name: left.name, value, origin: (0, 0) });
+        }
+        let [left, right] = sides;
+        Ok(BoundQuery {
+            node: Node::Combine(Box::new(Combine { operator, is_all, left, right, first_slot })),
+            outputs,
+        })
+    }
+
+    /// Gives the outputs without a type the type `text`.
+    pub(super) fn with_known_types(&mut self, bound: BoundQuery) -> SqlResult<BoundQuery> {
+        let known = |output: Output| Ok(Output { value: self.known(output.value)?, ..output });
+        Ok(BoundQuery { outputs: bound.outputs.into_iter().map(known).collect::<SqlResult<_>>()?, ..bound })
+    }
+
+    pub(super) fn with_clause(&mut self, with: Option<&WithClause>) -> SqlResult<()> {
+        let Some(with) = with else { return Ok(()) };
+        for table in &with.tables {
+            if self.level().common_tables.iter().any(|other| other.name == table.name) {
+                let message = format!("WITH query name \"{}\" specified more than once", table.name);
+                return Err(error_at(SqlState::DUPLICATE_ALIAS, message, table.position));
+            }
+            let (mut bound, outer_slots) = self.with_outer_slots(|planner| {
+                let bound = if with.is_recursive {
+                    planner.recursive(table)?
+                } else {
+                    planner.query(&table.query)?
+                };
+                planner.with_known_types(bound)
+            })?;
+            rename_columns(&mut bound.outputs, &table.name, &table.columns)?;
+            let (columns, source) =
+                (in_slots(&bound.outputs, 0), CommonSource::Subplan(self.layout.subplans.len()));
+            self.layout
+                .subplans
+                .push(Subplan { rows: bound.into_rows(), is_correlated: !outer_slots.is_empty() });
+            self.level().common_tables.push(CommonTable {
+                name: table.name.clone(),
+                columns,
+                source,
+                outer_slots,
+            });
+        }
+        Ok(())
+    }
+
+    /// Plans a table of `WITH RECURSIVE`, which may refer to itself after `UNION`.
+    fn recursive(&mut self, table: &ast::CommonTable) -> SqlResult<BoundQuery> {
+        let query = &*table.query;
+        let has_clauses = !query.order_by.is_empty() || query.limit.is_some() || query.offset.is_some();
+        let (QueryBody::SetOperation { operator: SetOperator::Union, is_all, left, right }, false, true) =
+            (&query.body, has_clauses, query.locking.is_empty())
+        else {
+            return self.query(query);
+        };
+        self.push_level("FROM");
+        self.with_clause(query.with.as_ref())?;
+        let mut initial = self.query(left).and_then(|bound| self.with_known_types(bound))?;
+        rename_columns(&mut initial.outputs, &table.name, &table.columns)?;
+        let (marker, columns) = (self.allocate(1)?.start, in_slots(&initial.outputs, 0));
+        let (name, source) = (table.name.clone(), CommonSource::Working(marker));
+        self.level().common_tables.push(CommonTable { name, columns, source, outer_slots: vec![marker] });
+        let (step, slots) = self.with_outer_slots(|planner| planner.query(right))?;
+        self.levels.pop();
+        let initial_types: Vec<SqlType> =
+            initial.outputs.iter().map(|output| output.value.sql_type).collect();
+        let BoundQuery { node, outputs } = self.combine(SetOperator::Union, *is_all, initial, step)?;
+        let node = match node {
+            Node::Combine(union) if slots.contains(&marker) => {
+                check_recursive_types(table, &initial_types, &outputs)?;
+                let Combine { left: initial, right: step, is_all, first_slot, .. } = *union;
+                Node::Recursive(Box::new(Recursive { marker, initial, step, is_all, first_slot }))
+            }
+            not_recursive => not_recursive,
+        };
+        Ok(BoundQuery { node, outputs })
+    }
+}
+
+fn check_recursive_types(table: &ast::CommonTable, initial: &[SqlType], outputs: &[Output]) -> SqlResult<()> {
+    let differing =
+        initial.iter().zip(outputs).enumerate().find(|(_, (one, all))| **one != all.value.sql_type);
+    let Some((column, (initial, overall))) = differing else { return Ok(()) };
+    let (name, number, overall) = (&table.name, column + 1, overall.value.sql_type);
+    let message = format!(
+        "recursive query \"{name}\" column {number} has type {initial} in non-recursive term but type {overall} overall"
+    );
+    Err(error_at(SqlState::DATATYPE_MISMATCH, message, table.position))
+}
+
+/// Returns the length that all rows of `VALUES` must have.
+pub(super) fn values_width(rows: &[Vec<Expr>]) -> SqlResult<usize> {
+    let width = rows.first().map_or(0, Vec::len);
+    if rows.iter().any(|row| row.len() != width) {
+        return Err(SqlError::new(SqlState::SYNTAX_ERROR, "VALUES lists must all be the same length"));
+    }
+    Ok(width)
+}
+
+/// Returns the position of the output that `expr` names by its number or by its name.
+pub(super) fn output_position(outputs: &[Output], expr: &Expr, clause: &str) -> SqlResult<Option<usize>> {
+    let error = |code, message: String| Err(error_at(code, message, expr.position));
+    match &expr.kind {
+        ExprKind::Literal(Literal::Integer(text)) => match text.parse::<usize>() {
+            Ok(number) if (1..=outputs.len()).contains(&number) => Ok(Some(number - 1)),
+            _ => error(
+                SqlState::INVALID_COLUMN_REFERENCE,
+                format!("{clause} position {text} is not in select list"),
+            ),
+        },
+        ExprKind::Literal(_) => error(SqlState::SYNTAX_ERROR, format!("non-integer constant in {clause}")),
+        ExprKind::Column(path) if path.len() == 1 => {
+            let mut named = outputs.iter().enumerate().filter(|(_, output)| output.name == path[0]);
+            let Some((position, first)) = named.next() else { return Ok(None) };
+            if named.any(|(_, other)| other.value.scalar != first.value.scalar) {
+                return error(SqlState::AMBIGUOUS_COLUMN, format!("{clause} \"{}\" is ambiguous", path[0]));
+            }
+            Ok(Some(position))
+        }
+        _ => Ok(None),
+    }
+}

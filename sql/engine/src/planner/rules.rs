@@ -1,0 +1,85 @@
+//! Plans the defaults, generated columns and checks of the tables that a statement may change.
+
+use std::sync::Arc;
+
+use sql_syntax::parse_expression;
+use sql_types::{SqlError, SqlResult, SqlType};
+
+use super::{Planner, plan_row_expression};
+use crate::{
+    plan::{Scalar, TableRules},
+    schema::{Column, ColumnDefault, ForeignKeyAction, Table},
+    system::SessionState,
+};
+
+impl Planner<'_> {
+    /// Adds the rules of `table`. With `changes_rows`, also adds those of the tables that its foreign keys may change.
+    pub(super) fn add_rules(&mut self, table: &Arc<Table>, changes_rows: bool) -> SqlResult<()> {
+        let mut pending = vec![table.clone()];
+        while let Some(table) = pending.pop() {
+            if self.layout.rules.contains_key(&table.oid) {
+                continue;
+            }
+            let rules = table_rules(self.state, table)?;
+            for (child, position) in rules.children.iter().filter(|_| changes_rows) {
+                let key = &child.foreign_keys[*position];
+                let only_checks =
+                    |action| matches!(action, ForeignKeyAction::NoAction | ForeignKeyAction::Restrict);
+                if !only_checks(key.on_delete) || !only_checks(key.on_update) {
+                    pending.push(child.clone());
+                }
+            }
+            self.layout.rules.insert(rules.table.oid, rules);
+        }
+        Ok(())
+    }
+
+    /// Returns the default of a column of a table whose rules were added.
+    pub(super) fn default_of(&self, table: &Table, position: usize) -> Scalar {
+        self.layout.rules.get(&table.oid).map_or(Scalar::NULL, |rules| rules.defaults[position].clone())
+    }
+}
+
+fn table_rules(state: &SessionState, table: Arc<Table>) -> SqlResult<TableRules> {
+    let stored = |text: &str, target| {
+        plan_row_expression(
+            state,
+            Some(&table),
+            &parse_expression(text)?,
+            target,
+            "the definition of a table",
+        )
+    };
+    let default = |column: &Column| match &column.default {
+        ColumnDefault::Null | ColumnDefault::Generated(_) => Ok(Scalar::NULL),
+        ColumnDefault::Expression(text) => stored(text, (column.sql_type, column.modifier)),
+        ColumnDefault::Sequence(oid) | ColumnDefault::Identity { sequence: oid, .. } => {
+            next_value(state, *oid, column)
+        }
+    };
+    let defaults = table.columns.iter().map(default).collect::<SqlResult<_>>()?;
+    let mut generated = Vec::new();
+    for (position, column) in table.live_columns() {
+        if let ColumnDefault::Generated(text) = &column.default {
+            generated.push((position, stored(text, (column.sql_type, column.modifier))?));
+        }
+    }
+    let mut checks = Vec::new();
+    for check in &table.checks {
+        checks.push((check.name.clone(), stored(&check.expression, (SqlType::BOOL, -1))?));
+    }
+    checks.sort_by(|one, other| one.0.cmp(&other.0));
+    let mut children = Vec::new();
+    for child in state.schema.tables.values() {
+        let keys = child.foreign_keys.iter().enumerate().filter(|(_, key)| key.parent == table.oid);
+        children.extend(keys.map(|(position, _)| (child.clone(), position)));
+    }
+    Ok(TableRules { table, defaults, generated, checks, children })
+}
+
+fn next_value(state: &SessionState, oid: u32, column: &Column) -> SqlResult<Scalar> {
+    let missing = || SqlError::internal(format!("the schema lacks sequence {oid}"));
+    let next = Scalar::NextValue(state.schema.sequences.get(&oid).ok_or_else(missing)?.clone());
+    let value = super::Typed::new(next, SqlType::INT8, 0);
+    Planner::new(state).assign(value, (column.sql_type, column.modifier), "the column")
+}

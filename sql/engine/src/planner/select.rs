@@ -1,0 +1,211 @@
+//! Plans `SELECT`. Its steps are, in this order: joins, groups, windows, set-returning functions, sorting,
+//! `DISTINCT`, locks.
+
+use kv::RowLockMode;
+use sql_syntax::ast::{Distinct, Expr, ExprKind, LockStrength, Query, Select, SelectItem};
+use sql_types::{SqlError, SqlResult, SqlState};
+
+use super::{
+    Output, Planner,
+    access_path::provides_order,
+    coercion::require_comparable,
+    error_at,
+    expression::column_name,
+    joins::{conjuncts, join_plan},
+    query::{BoundQuery, output_position},
+};
+use crate::{
+    plan::{Expand, Group, Node, RowLock, Scalar, Sort, SortKey},
+    schema::Privilege,
+};
+
+/// Maximum number of columns of a result, as in PostgreSQL.
+const MAX_OUTPUTS: usize = 1664;
+
+/// The planned clauses of a `SELECT` after `WHERE`.
+pub(super) struct Clauses {
+    pub(super) outputs: Vec<Output>,
+    pub(super) order: Vec<SortKey>,
+    /// The keys of `DISTINCT ON`.
+    pub(super) distinct_on: Vec<Scalar>,
+    pub(super) having: Option<Scalar>,
+}
+
+impl Planner<'_> {
+    pub(super) fn select(&mut self, select: &Select, query: &Query) -> SqlResult<BoundQuery> {
+        let first_slot = self.next_slot();
+        let sources = select.from.iter().map(|item| self.source(item)).collect::<SqlResult<_>>()?;
+        let input_slots = first_slot..self.next_slot();
+        let mut node = join_plan(sources, self.where_clause(select.filter.as_ref())?);
+
+        let level = self.level();
+        (level.aggregates, level.set_calls) = (Some(Vec::new()), Some(Vec::new()));
+        level.windows = Some(Vec::new());
+        let mut clauses = self.clauses(select, query)?;
+        let windows = self.level().windows.take().unwrap_or_default();
+        let calls = self.level().set_calls.take().unwrap_or_default();
+        self.level().clause = "HAVING";
+        clauses.having = select.having.as_ref().map(|having| self.condition("HAVING", having)).transpose()?;
+        let aggregates = self.level().aggregates.take().unwrap_or_default();
+
+        let is_grouped = !aggregates.is_empty() || !select.group_by.is_empty() || clauses.having.is_some();
+        if is_grouped {
+            let keys = self.group_keys(&select.group_by, &clauses.outputs, input_slots.end)?;
+            self.check_grouping(&keys, &input_slots, &clauses, &calls, &windows)?;
+            node = Node::Group(Box::new(Group { input: node, input_slots, keys, aggregates }));
+            node = node.filtered(clauses.having.take().into_iter().collect());
+        }
+        let is_plain =
+            !is_grouped && windows.is_empty() && calls.is_empty() && select.distinct == Distinct::No;
+        node = self.add_windows(node, windows);
+        if !calls.is_empty() {
+            node = Node::Expand(Box::new(Expand { input: node, calls, ordinality: None }));
+        }
+        let locks = self.row_locks(query, is_plain)?;
+        let mut bound = self.sort_and_distinct(node, clauses, select.distinct == Distinct::Rows)?;
+        if !locks.is_empty() {
+            bound.node = Node::Lock { input: Box::new(bound.node), locks };
+        }
+        Ok(bound)
+    }
+
+    /// Returns the conditions of a `WHERE` clause, all of which must hold.
+    pub(super) fn where_clause(&mut self, filter: Option<&Expr>) -> SqlResult<Vec<Scalar>> {
+        self.level().clause = "WHERE";
+        Ok(filter.map(|filter| self.condition("WHERE", filter)).transpose()?.map_or(Vec::new(), conjuncts))
+    }
+
+    /// Plans the items of a select list or of `RETURNING`.
+    pub(super) fn outputs(&mut self, items: &[SelectItem]) -> SqlResult<Vec<Output>> {
+        let mut outputs = Vec::with_capacity(items.len());
+        for SelectItem { expr, alias } in items {
+            let name = || alias.as_deref().unwrap_or_else(|| column_name(expr)).to_owned();
+            match &expr.kind {
+                ExprKind::Star(qualifier) => outputs.extend(self.star(qualifier, expr.position)?),
+                ExprKind::Column(path) => {
+                    outputs.push(Output { name: name(), ..self.column(path, expr.position)? })
+                }
+                _ => outputs.push(Output { name: name(), value: self.expression(expr)?, origin: (0, 0) }),
+            }
+            if outputs.len() > MAX_OUTPUTS {
+                let message = format!("target lists can have at most {MAX_OUTPUTS} entries");
+                return Err(SqlError::new(SqlState::TOO_MANY_COLUMNS, message));
+            }
+        }
+        Ok(outputs)
+    }
+
+    fn clauses(&mut self, select: &Select, query: &Query) -> SqlResult<Clauses> {
+        let outputs = self.outputs(&select.items)?;
+        let mut key = |expr: &Expr, clause| {
+            let value = match output_position(&outputs, expr, clause)? {
+                Some(position) => outputs[position].value.clone(),
+                None => self.expression(expr)?,
+            };
+            self.comparable(value)
+        };
+        let mut order = Vec::new();
+        for item in &query.order_by {
+            let value = key(&item.expr, "ORDER BY")?;
+            if select.distinct == Distinct::Rows && !outputs.iter().any(|output| output.value.scalar == value)
+            {
+                let message = "for SELECT DISTINCT, ORDER BY expressions must appear in select list";
+                return Err(error_at(SqlState::INVALID_COLUMN_REFERENCE, message, item.expr.position));
+            }
+            order.push(SortKey { value, is_descending: item.is_descending, nulls_first: item.nulls_first });
+        }
+        let mut distinct_on = Vec::new();
+        if let Distinct::On(list) = &select.distinct {
+            distinct_on = list.iter().map(|expr| key(expr, "DISTINCT ON")).collect::<SqlResult<_>>()?;
+            let leading = order.iter().take_while(|key| distinct_on.contains(&key.value)).count();
+            let is_leading = |value: &Scalar| order[..leading].iter().any(|key| key.value == *value);
+            if leading < order.len() && !distinct_on.iter().all(is_leading) {
+                let message = "SELECT DISTINCT ON expressions must match initial ORDER BY expressions";
+                return Err(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message));
+            }
+        }
+        Ok(Clauses { outputs, order, distinct_on, having: None })
+    }
+
+    fn sort_and_distinct(
+        &mut self,
+        mut node: Node,
+        clauses: Clauses,
+        is_distinct: bool,
+    ) -> SqlResult<BoundQuery> {
+        let Clauses { mut outputs, mut order, distinct_on: mut keys, .. } = clauses;
+        if is_distinct {
+            outputs.iter().try_for_each(|output| require_comparable(&output.value))?;
+            keys = outputs.iter().map(|output| output.value.scalar.clone()).collect();
+        }
+        if provides_order(&node, &order) {
+            order.clear();
+        }
+        // An output that is also a key is computed once, because it may be volatile.
+        let mut values = Vec::new();
+        for output in outputs.iter_mut().filter(|output| !output.value.scalar.is_simple()) {
+            let all_keys = order.iter_mut().map(|key| &mut key.value).chain(&mut keys);
+            let same: Vec<&mut Scalar> = all_keys.filter(|key| **key == output.value.scalar).collect();
+            if !same.is_empty() {
+                let slot = self.allocate(1)?.start;
+                same.into_iter().for_each(|key| *key = Scalar::Slot(slot));
+                values.push((slot, std::mem::replace(&mut output.value.scalar, Scalar::Slot(slot))));
+            }
+        }
+        node = node.computing(values);
+        if !order.is_empty() {
+            let slots = self.level().first_slot..self.next_slot();
+            node = Node::Sort(Box::new(Sort { input: node, slots, keys: order }));
+        }
+        if is_distinct || !keys.is_empty() {
+            node = Node::Distinct { input: Box::new(node), keys };
+        }
+        Ok(BoundQuery { node, outputs })
+    }
+
+    /// Returns the locks of `FOR UPDATE` and its relatives. `is_plain` says that each result row is one joined row.
+    fn row_locks(&mut self, query: &Query, is_plain: bool) -> SqlResult<Vec<RowLock>> {
+        let mut locks = Vec::new();
+        for clause in &query.locking {
+            if !is_plain {
+                return Err(SqlError::unsupported(
+                    "FOR UPDATE with DISTINCT, groups, windows or set-returning functions",
+                ));
+            }
+            let relations = &self.level().names.relations;
+            if let Some(name) =
+                clause.tables.iter().find(|name| relations.iter().all(|other| other.name != **name))
+            {
+                let message = format!("relation \"{name}\" in FOR UPDATE clause not found in FROM clause");
+                return Err(SqlError::new(SqlState::UNDEFINED_TABLE, message));
+            }
+            let mode = match clause.strength {
+                LockStrength::KeyShare => RowLockMode::KeyShare,
+                LockStrength::Share => RowLockMode::Share,
+                LockStrength::NoKeyUpdate => RowLockMode::NoKeyUpdate,
+                LockStrength::Update => RowLockMode::Update,
+            };
+            for relation in
+                relations.iter().filter(|r| clause.tables.is_empty() || clause.tables.contains(&r.name))
+            {
+                let Some(target) = relation.table.clone() else {
+                    let feature = format!("FOR UPDATE of \"{}\", which is not a table,", relation.name);
+                    return Err(
+                        SqlError::unsupported(feature).with_hint("Name the tables with FOR UPDATE OF.")
+                    );
+                };
+                if relation.is_nullable {
+                    let message = "FOR UPDATE cannot be applied to the nullable side of an outer join";
+                    return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+                }
+                locks.push(RowLock { target, mode, wait: clause.wait });
+            }
+        }
+        for lock in &locks {
+            self.layout.is_used[lock.target.key_slot()] = true;
+            self.layout.accesses.push((lock.target.table.clone(), Privilege::Update));
+            self.layout.locks_rows = true;
+        }
+        Ok(locks)
+    }
+}

@@ -1,0 +1,150 @@
+//! Plans calls of window functions, and of aggregates with `OVER`.
+
+use sql_functions::{is_aggregate, resolve_function};
+use sql_syntax::ast::{CallExpr, WindowSpec};
+use sql_types::{CastContext, SqlError, SqlResult, SqlState, SqlType};
+
+use super::{Planner, Typed, coercion::is_allowed, error_at};
+use crate::plan::{Node, Scalar, SortKey, Window, WindowCall, WindowFunction, WindowOrder};
+
+/// The name of the clause in which a window function is a grouping error.
+pub(super) const AGGREGATE_ARGUMENTS: &str = "the arguments of an aggregate";
+
+/// Maximum number of different `OVER` clauses in one `SELECT`. Each is a step that keeps all rows.
+const MAX_WINDOWS: usize = 64;
+
+fn window_function(name: &str) -> Option<WindowFunction> {
+    Some(match name {
+        "row_number" => WindowFunction::RowNumber,
+        "rank" => WindowFunction::Rank,
+        "dense_rank" => WindowFunction::DenseRank,
+        "percent_rank" => WindowFunction::PercentRank,
+        "cume_dist" => WindowFunction::CumeDist,
+        "ntile" => WindowFunction::Ntile,
+        "lag" => WindowFunction::Lag,
+        "lead" => WindowFunction::Lead,
+        "first_value" => WindowFunction::FirstValue,
+        "last_value" => WindowFunction::LastValue,
+        "nth_value" => WindowFunction::NthValue,
+        _ => return None,
+    })
+}
+
+/// Returns whether the call has `OVER`, or must have it.
+pub(super) fn is_window_call(call: &CallExpr) -> bool {
+    call.over.is_some() || window_function(&call.name.name).is_some()
+}
+
+impl Planner<'_> {
+    pub(super) fn window_call(&mut self, call: &CallExpr, at: usize) -> SqlResult<Typed> {
+        let Some(spec) = &call.over else {
+            let message = format!("window function {} requires an OVER clause", call.name.name);
+            return Err(error_at(SqlState::WRONG_OBJECT_TYPE, message, at));
+        };
+        let level = self.level();
+        let Some(mut windows) = level.windows.take() else {
+            let message = format!("window functions are not allowed in {}", level.clause);
+            let is_in_aggregate = level.clause == AGGREGATE_ARGUMENTS;
+            let code = if is_in_aggregate { SqlState::GROUPING_ERROR } else { SqlState::WINDOWING_ERROR };
+            return Err(error_at(code, message, at));
+        };
+        let outer =
+            (std::mem::replace(&mut level.clause, "a call of a window function"), level.set_calls.take());
+        let (bound, result) = self.bind_window_call(call, at)?;
+        let order = self.window_order(spec)?;
+        let place = windows.iter().position(|window| window.order == order).unwrap_or_else(|| {
+            windows.push(Window { input: Node::OneRow, slots: 0..0, order, calls: Vec::new() });
+            windows.len() - 1
+        });
+        if place >= MAX_WINDOWS {
+            let message = format!("a query can have at most {MAX_WINDOWS} different windows");
+            return Err(error_at(SqlState::PROGRAM_LIMIT_EXCEEDED, message, at));
+        }
+        let calls = &mut windows[place].calls;
+        let slot = match calls.iter().find(|(other, _)| *other == bound) {
+            Some((_, slot)) => *slot,
+            None => {
+                calls.push((bound, self.allocate(1)?.start));
+                self.next_slot() - 1
+            }
+        };
+        let level = self.level();
+        (level.clause, level.set_calls) = outer;
+        level.windows = Some(windows);
+        Ok(Typed::new(Scalar::Slot(slot), result, at))
+    }
+
+    /// Puts the steps of `windows`, which have no input yet, on top of `input`.
+    pub(super) fn add_windows(&mut self, input: Node, windows: Vec<Window>) -> Node {
+        let slots = self.level().first_slot..self.next_slot();
+        let add = |input, window| Node::Window(Box::new(Window { input, slots: slots.clone(), ..window }));
+        windows.into_iter().fold(input, add)
+    }
+
+    fn window_order(&mut self, spec: &WindowSpec) -> SqlResult<WindowOrder> {
+        let partition = spec.partition_by.iter().map(|expr| (expr, false, false));
+        let order = spec.order_by.iter().map(|item| (&item.expr, item.is_descending, item.nulls_first));
+        let mut keys = Vec::new();
+        for (expr, is_descending, nulls_first) in partition.chain(order) {
+            let value = self.expression(expr).and_then(|value| self.comparable(value))?;
+            keys.push(SortKey { value, is_descending, nulls_first });
+        }
+        Ok(WindowOrder { keys, partition_keys: spec.partition_by.len() })
+    }
+
+    /// Returns the call and the type of its result.
+    fn bind_window_call(&mut self, call: &CallExpr, at: usize) -> SqlResult<(WindowCall, SqlType)> {
+        let name = call.name.name.as_str();
+        if call.is_distinct || !call.order_by.is_empty() {
+            return Err(
+                SqlError::unsupported("DISTINCT or ORDER BY in the arguments of a window function").at(at)
+            );
+        }
+        if is_aggregate(name) {
+            let bound = self.resolve_call(call, at)?;
+            let filter = call.filter.as_ref().map(|filter| self.condition("FILTER", filter)).transpose()?;
+            let result = bound.function.result;
+            return Ok((WindowCall::Aggregate { call: bound, filter }, result));
+        }
+        let values = self.expressions(&call.arguments)?;
+        let types: Vec<_> = values.iter().map(|value| value.sql_type).collect();
+        let Some(function) = window_function(name) else {
+            resolve_function(name, &types).map_err(|error| error.at(at))?;
+            let message =
+                format!("OVER specified, but {name} is not a window function nor an aggregate function");
+            return Err(error_at(SqlState::WRONG_OBJECT_TYPE, message, at));
+        };
+        if call.filter.is_some() {
+            return Err(SqlError::unsupported("FILTER for a window function that is no aggregate").at(at));
+        }
+        let Some((needed, result)) = signature(function, &types) else {
+            let types: Vec<_> = types.iter().map(SqlType::to_string).collect();
+            let message = format!("function {name}({}) does not exist", types.join(", "));
+            return Err(error_at(SqlState::UNDEFINED_FUNCTION, message, at));
+        };
+        if result == SqlType::UNKNOWN {
+            let message = "could not determine polymorphic type because input has type unknown";
+            return Err(error_at(SqlState::DATATYPE_MISMATCH, message, at));
+        }
+        Ok((WindowCall::Function(function, self.convert_all(values, &needed)?), result))
+    }
+}
+
+/// Returns the types of the arguments and of the result, if the function accepts arguments of the types `given`.
+fn signature(function: WindowFunction, given: &[SqlType]) -> Option<(Vec<SqlType>, SqlType)> {
+    use WindowFunction::*;
+    let (needed, result) = match (function, given) {
+        (RowNumber | Rank | DenseRank, []) => (vec![], SqlType::INT8),
+        (PercentRank | CumeDist, []) => (vec![], SqlType::FLOAT8),
+        (Ntile, [_]) => (vec![SqlType::INT4], SqlType::INT4),
+        (Lag | Lead | FirstValue | LastValue, &[value]) => (vec![value], value),
+        (Lag | Lead | NthValue, &[value, _]) => (vec![value, SqlType::INT4], value),
+        (Lag | Lead, &[value, _, default]) => {
+            let common = sql_types::common_type(&[value, default], "lag").ok()?;
+            (vec![common, SqlType::INT4, common], common)
+        }
+        _ => return None,
+    };
+    let fits = given.iter().zip(&needed).all(|(from, to)| is_allowed(*from, *to, CastContext::Implicit));
+    fits.then_some((needed, result))
+}

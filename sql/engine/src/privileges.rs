@@ -1,0 +1,163 @@
+//! Decides what the client of a session may do.
+//!
+//! There are two sources of privileges, and one is enough. `GRANT` stores them in the definition of a table or a
+//! sequence. An operator grants the store's permissions on names: `data:postgresql:DATABASE/SCHEMA/TABLE`.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use api::{AccessRules, Authorizer, Catalog, KeyInterval, Permission, Principal, ResourceName, Role, Store};
+use sql_types::{SqlError, SqlResult, SqlState};
+
+use crate::schema::{DatabaseSchema, Grant, Privilege, Sequence, Table};
+
+/// Returns the resource on which operators grant permissions for these names.
+pub(crate) fn resource(names: KeyInterval) -> ResourceName {
+    ResourceName::Data("postgresql".to_owned(), names)
+}
+
+impl Privilege {
+    pub(crate) const OF_TABLES: &[Privilege] =
+        &[Privilege::Insert, Privilege::Select, Privilege::Update, Privilege::Delete];
+    pub(crate) const OF_SEQUENCES: &[Privilege] = &[Privilege::Select, Privilege::Update, Privilege::Usage];
+
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Privilege::Insert => "INSERT",
+            Privilege::Select => "SELECT",
+            Privilege::Update => "UPDATE",
+            Privilege::Delete => "DELETE",
+            Privilege::Usage => "USAGE",
+        }
+    }
+
+    /// Finds the privilege with this name among `known`, in upper or lower case.
+    pub(crate) fn named(name: &str, known: &[Privilege]) -> SqlResult<Option<Privilege>> {
+        let name = name.to_ascii_uppercase();
+        if ["TRUNCATE", "REFERENCES", "TRIGGER"].contains(&name.as_str()) || name.ends_with(" GRANT OPTION") {
+            return Err(SqlError::unsupported(format_args!("the privilege {name}")));
+        }
+        Ok(known.iter().copied().find(|privilege| privilege.name() == name))
+    }
+
+    /// Returns the store's permission that includes this privilege.
+    fn permission(self) -> Permission {
+        if self == Privilege::Select { Permission::Read } else { Permission::Write }
+    }
+}
+
+/// A table or a sequence, as far as privileges concern it.
+#[derive(Clone, Copy)]
+pub(crate) struct Protected<'a> {
+    kind: &'static str,
+    namespace: u32,
+    name: &'a str,
+    grants: &'a BTreeSet<Grant>,
+}
+
+impl<'a> Protected<'a> {
+    pub(crate) fn table(table: &'a Table) -> Self {
+        Protected { kind: "table", namespace: table.namespace, name: &table.name, grants: &table.grants }
+    }
+
+    pub(crate) fn sequence(sequence: &'a Sequence) -> Self {
+        let Sequence { namespace, name, grants, .. } = sequence;
+        Protected { kind: "sequence", namespace: *namespace, name, grants }
+    }
+
+    fn resource(self, schema: &DatabaseSchema) -> ResourceName {
+        let name =
+            format!("{}/{}/{}", schema.database.name, schema.namespace_name(self.namespace), self.name);
+        resource(KeyInterval::single(name.as_bytes()))
+    }
+}
+
+/// The client of a session. Every question is answered from the roles as they are now.
+pub(crate) struct Rights {
+    authorizer: Arc<Authorizer>,
+    catalog: Arc<dyn Catalog>,
+    pub(crate) principal: Principal,
+}
+
+impl Rights {
+    pub(crate) fn new(store: &Store, principal: Principal) -> Rights {
+        Rights { authorizer: store.authorizer.clone(), catalog: store.catalog.clone(), principal }
+    }
+
+    pub(crate) fn roles(&self) -> Arc<AccessRules> {
+        self.catalog.schema().access.clone()
+    }
+
+    pub(crate) fn is_valid(&self) -> bool {
+        self.authorizer.is_valid(&self.principal)
+    }
+
+    pub(crate) fn is_superuser(&self) -> bool {
+        self.authorizer.is_superuser(&self.principal)
+    }
+
+    /// Returns the name of the client's role, if its login is still valid.
+    fn own_name(&self, roles: &AccessRules) -> Option<&str> {
+        let Principal::User(login) = &self.principal else { return None };
+        roles.roles.get(&login.name).filter(|role| role.id == login.role && role.can_login)?;
+        Some(&login.name)
+    }
+
+    /// Returns whether the client has a privilege. A refusal does not reach the audit log.
+    pub(crate) fn has(&self, schema: &DatabaseSchema, object: Protected<'_>, privilege: Privilege) -> bool {
+        if self.is_superuser() {
+            return true;
+        }
+        let roles = self.roles();
+        let Some(name) = self.own_name(&roles) else { return false };
+        let is_granted = |role| object.grants.contains(&Grant { role, privilege });
+        is_granted(None)
+            || roles.with_memberships(name).iter().any(|role| is_granted(Some(role.id)))
+            || roles.permissions(name, &object.resource(schema)).contains(privilege.permission())
+    }
+
+    pub(crate) fn require(
+        &self,
+        schema: &DatabaseSchema,
+        object: Protected<'_>,
+        privilege: Privilege,
+    ) -> SqlResult<()> {
+        if self.has(schema, object, privilege) {
+            return Ok(());
+        }
+        self.check(privilege.permission(), &object.resource(schema), object.kind, object.name)
+    }
+
+    pub(crate) fn require_schema_change(&self, schema: &DatabaseSchema) -> SqlResult<()> {
+        let database = &schema.database.name;
+        let everything = resource(KeyInterval::prefix(format!("{database}/").as_bytes()));
+        self.check(Permission::Write, &everything, "database", database)
+    }
+
+    /// Asks the authorizer, which records a refusal in the audit log.
+    fn check(
+        &self,
+        permission: Permission,
+        resource: &ResourceName,
+        kind: &str,
+        name: &str,
+    ) -> SqlResult<()> {
+        self.authorizer.check(&self.principal, permission, resource).map_err(|cause| {
+            let message = format!("permission denied for {kind} {name}");
+            SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message).with_detail(cause.to_string())
+        })
+    }
+
+    /// Returns the roles that the catalog may show: the client's own, and those that it may describe.
+    pub(crate) fn visible_roles(&self) -> Vec<Arc<Role>> {
+        let (roles, is_superuser) = (self.roles(), self.is_superuser());
+        let name = self.own_name(&roles);
+        let own = name.map(|name| roles.with_memberships(name)).unwrap_or_default();
+        let may_describe = |role: &Role| {
+            let resource = ResourceName::Role(role.name.clone());
+            name.is_some_and(|name| roles.permissions(name, &resource).contains(Permission::Describe))
+        };
+        let is_visible =
+            |role: &&Arc<Role>| is_superuser || own.iter().any(|own| own.id == role.id) || may_describe(role);
+        roles.roles.values().filter(is_visible).cloned().collect()
+    }
+}

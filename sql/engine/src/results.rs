@@ -1,0 +1,99 @@
+//! What a statement returns to its client: columns, rows and notices.
+
+use std::{collections::VecDeque, sync::Arc};
+
+use sql_types::{Datum, SqlError, SqlType};
+
+use crate::limits::Reservation;
+
+/// Describes a column of a result.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ResultColumn {
+    /// Name of the column. Several columns may have the same name.
+    pub name: String,
+    /// Type of the values.
+    pub sql_type: SqlType,
+    /// Length or precision, as PostgreSQL encodes it; -1 if there is none.
+    pub modifier: i32,
+    /// OID of the table if the values are those of one of its columns, otherwise 0.
+    pub table_oid: u32,
+    /// Number of the column in that table, from 1; otherwise 0.
+    pub column_number: i16,
+}
+
+impl ResultColumn {
+    pub(crate) fn text(name: &str) -> ResultColumn {
+        ResultColumn {
+            name: name.into(),
+            sql_type: SqlType::TEXT,
+            modifier: -1,
+            table_oid: 0,
+            column_number: 0,
+        }
+    }
+}
+
+/// A message that is sent to the client although its statement succeeds.
+#[derive(Clone, Debug)]
+pub struct Notice {
+    /// `NOTICE` or `WARNING`.
+    pub severity: &'static str,
+    /// Code and text of the message.
+    pub error: SqlError,
+}
+
+/// The name of a command in the message that ends its result.
+#[derive(Clone, Debug)]
+pub(crate) enum CommandTag {
+    /// The name is followed by the number of rows that were sent.
+    Counted(&'static str),
+    Fixed(String),
+}
+
+/// The rows of a result. They count towards the memory of the node's statements until this value is dropped.
+#[derive(Debug)]
+pub struct ResultRows {
+    pub(crate) columns: Arc<[ResultColumn]>,
+    pub(crate) rows: VecDeque<Vec<Datum>>,
+    pub(crate) tag: CommandTag,
+    pub(crate) has_committed: bool,
+    /// Shared by a cursor and the rows that were fetched from it.
+    pub(crate) memory: Option<Arc<Reservation>>,
+}
+
+impl ResultRows {
+    /// Returns the columns of each row.
+    pub fn columns(&self) -> &Arc<[ResultColumn]> {
+        &self.columns
+    }
+
+    /// Removes and returns the next row.
+    pub fn next_row(&mut self) -> Option<Vec<Datum>> {
+        self.rows.pop_front()
+    }
+
+    /// Returns whether all rows were taken.
+    pub fn is_finished(&self) -> bool {
+        self.rows.is_empty()
+    }
+
+    /// Returns whether the statement has changed rows and has already committed, so that no error can undo it.
+    pub fn has_committed(&self) -> bool {
+        self.has_committed
+    }
+
+    /// Returns the text that ends the result, such as `SELECT 3`.
+    pub fn tag(&self, rows_sent: u64) -> String {
+        match &self.tag {
+            CommandTag::Counted(name) => format!("{name} {rows_sent}"),
+            CommandTag::Fixed(text) => text.clone(),
+        }
+    }
+
+    /// Removes up to `count` rows, and returns them as the result of `FETCH`.
+    pub(crate) fn fetch(&mut self, count: usize) -> ResultRows {
+        let rows = self.rows.drain(..count.min(self.rows.len())).collect();
+        let (columns, memory) = (self.columns.clone(), self.memory.clone());
+        ResultRows { columns, rows, tag: CommandTag::Counted("FETCH"), has_committed: false, memory }
+    }
+}

@@ -1,0 +1,420 @@
+//! The schema of one database: its namespaces, tables, indexes, sequences and enum types.
+//!
+//! A [`DatabaseSchema`] is an immutable copy of the definitions at one version. A schema change copies it, replaces
+//! some definitions, and stores those in its transaction (`schema_store.rs`). SQL calls a namespace a "schema".
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use core_types::RoleId;
+use serde::{Deserialize, Serialize};
+use sql_syntax::ast::ObjectName;
+use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType};
+
+/// OID of the namespace `pg_catalog`, as in PostgreSQL.
+pub(crate) const PG_CATALOG: u32 = 11;
+/// OID of the namespace `information_schema`.
+pub(crate) const INFORMATION_SCHEMA: u32 = 13_000;
+/// OID of the namespace `public` of a new database, as in PostgreSQL.
+pub(crate) const PUBLIC: u32 = 2200;
+/// First OID of objects that users create, as in PostgreSQL.
+pub(crate) const FIRST_USER_OID: u32 = 16_384;
+
+/// Identifies the keys of one table, index or sequence. It is a random number, so that it is never used again, even
+/// after a rollback. Truncating or rewriting a table gives it a new one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct StorageId(pub(crate) u64);
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Database {
+    pub(crate) oid: u32,
+    pub(crate) name: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Namespace {
+    pub(crate) oid: u32,
+    pub(crate) name: String,
+    pub(crate) comment: Option<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Table {
+    pub(crate) oid: u32,
+    pub(crate) namespace: u32,
+    pub(crate) name: String,
+    pub(crate) storage: StorageId,
+    /// All columns, also dropped ones. A row has one value for each, and other definitions name them by position.
+    pub(crate) columns: Vec<Column>,
+    /// All indexes, also those of the primary key and of unique constraints.
+    pub(crate) indexes: Vec<Index>,
+    pub(crate) checks: Vec<Check>,
+    pub(crate) foreign_keys: Vec<ForeignKey>,
+    pub(crate) comment: Option<String>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) grants: BTreeSet<Grant>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Column {
+    pub(crate) name: String,
+    pub(crate) sql_type: SqlType,
+    pub(crate) modifier: i32,
+    /// The name after `COLLATE`. Only the catalog shows it, because all collations sort by bytes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) collation: Option<String>,
+    pub(crate) is_not_null: bool,
+    pub(crate) is_dropped: bool,
+    pub(crate) default: ColumnDefault,
+    /// The stored form of the value in rows that are older than the column. `None` means NULL.
+    pub(crate) missing_value: Option<Vec<u8>>,
+    pub(crate) comment: Option<String>,
+}
+
+/// The source of a column's value if a statement gives none.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) enum ColumnDefault {
+    Null,
+    /// The text of an expression.
+    Expression(String),
+    /// The next number of the sequence with this OID: a serial column, or `DEFAULT nextval('name')`.
+    Sequence(u32),
+    /// The next number of a sequence. With `is_always`, statements must not give a value.
+    Identity {
+        sequence: u32,
+        is_always: bool,
+    },
+    /// The text of an expression that computes the value from the other columns.
+    Generated(String),
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Index {
+    pub(crate) oid: u32,
+    /// Name of the index, and of its constraint.
+    pub(crate) name: String,
+    pub(crate) kind: IndexKind,
+    pub(crate) columns: Vec<IndexedColumn>,
+    /// `None` for the primary key, whose values are the keys of the rows themselves.
+    pub(crate) storage: Option<StorageId>,
+    /// `true` while `CREATE INDEX CONCURRENTLY` adds the entries of older rows. Writers keep such an index current, but
+    /// nobody reads it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_building: bool,
+    pub(crate) comment: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) enum IndexKind {
+    Plain,
+    Unique,
+    /// A unique constraint, with its OID.
+    UniqueConstraint(u32),
+    /// The primary key, with the OID of its constraint.
+    PrimaryKey(u32),
+}
+
+/// A column of an index. The catalog shows the order that was asked for, but entries are always stored ascending.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct IndexedColumn {
+    pub(crate) position: usize,
+    pub(crate) is_descending: bool,
+    pub(crate) nulls_first: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Check {
+    pub(crate) oid: u32,
+    pub(crate) name: String,
+    /// The text of the condition.
+    pub(crate) expression: String,
+    /// Positions of the columns that the condition uses.
+    pub(crate) columns: Vec<usize>,
+    pub(crate) comment: Option<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct ForeignKey {
+    pub(crate) oid: u32,
+    pub(crate) name: String,
+    pub(crate) columns: Vec<usize>,
+    /// OID of the referenced table.
+    pub(crate) parent: u32,
+    /// The parent's column for each of `columns`. Equal values of both columns have the same key encoding.
+    pub(crate) parent_columns: Vec<usize>,
+    /// OID of the parent's unique index on `parent_columns`, whose order may differ.
+    pub(crate) parent_index: u32,
+    pub(crate) on_delete: ForeignKeyAction,
+    pub(crate) on_update: ForeignKeyAction,
+    pub(crate) comment: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) enum ForeignKeyAction {
+    NoAction,
+    Restrict,
+    Cascade,
+    SetNull,
+    SetDefault,
+}
+
+/// The definition of a sequence. Its current number is stored apart, because that number never rolls back.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Sequence {
+    pub(crate) oid: u32,
+    pub(crate) namespace: u32,
+    pub(crate) name: String,
+    /// A restart gives the sequence a new storage id.
+    pub(crate) storage: StorageId,
+    pub(crate) sql_type: SqlType,
+    pub(crate) start: i64,
+    /// The first number with this storage id: `start`, or the number of `RESTART WITH`.
+    pub(crate) first: i64,
+    pub(crate) increment: i64,
+    pub(crate) min: i64,
+    pub(crate) max: i64,
+    pub(crate) cycles: bool,
+    /// The number of `CACHE`, which only the catalog shows.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) cache: Option<i64>,
+    /// The table's OID and the column's position, if the sequence is dropped with a column.
+    pub(crate) owner: Option<(u32, usize)>,
+    pub(crate) comment: Option<String>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) grants: BTreeSet<Grant>,
+}
+
+/// An enum type. Its OID is even, and the next one belongs to its array type.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct EnumType {
+    pub(crate) oid: u32,
+    pub(crate) namespace: u32,
+    pub(crate) name: String,
+    /// In the order of their ranks.
+    pub(crate) labels: Vec<EnumLabel>,
+}
+
+/// A label of an enum type. Rows hold its text and its rank, and keys hold its rank, so neither may change.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct EnumLabel {
+    pub(crate) oid: u32,
+    pub(crate) text: String,
+    pub(crate) rank: i64,
+}
+
+impl EnumType {
+    pub(crate) fn sql_type(&self) -> SqlType {
+        BaseType::Enum(self.oid).into()
+    }
+}
+
+/// A privilege that `GRANT` has given on a table or a sequence. Ids of roles are never used again, so the grants of a
+/// dropped role have no effect.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Grant {
+    /// `None` stands for `PUBLIC`.
+    pub(crate) role: Option<RoleId>,
+    pub(crate) privilege: Privilege,
+}
+
+/// The variants have the order in which `relacl` lists them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum Privilege {
+    Insert,
+    Select,
+    Update,
+    Delete,
+    Usage,
+}
+
+impl Table {
+    /// Returns the columns that are not dropped, with their positions.
+    pub(crate) fn live_columns(&self) -> impl Iterator<Item = (usize, &Column)> {
+        self.columns.iter().enumerate().filter(|(_, column)| !column.is_dropped)
+    }
+
+    /// Returns the position of a column.
+    pub(crate) fn column(&self, name: &str) -> SqlResult<usize> {
+        let found = self.live_columns().find(|(_, column)| column.name == name);
+        found.map(|(position, _)| position).ok_or_else(|| {
+            let message = format!("column \"{name}\" of relation \"{}\" does not exist", self.name);
+            SqlError::new(SqlState::UNDEFINED_COLUMN, message)
+        })
+    }
+
+    pub(crate) fn primary_key(&self) -> Option<&Index> {
+        self.indexes.iter().find(|index| matches!(index.kind, IndexKind::PrimaryKey(_)))
+    }
+
+    pub(crate) fn index(&self, oid: u32) -> Option<&Index> {
+        self.indexes.iter().find(|index| index.oid == oid)
+    }
+}
+
+impl Index {
+    pub(crate) fn is_unique(&self) -> bool {
+        self.kind != IndexKind::Plain
+    }
+
+    pub(crate) fn positions(&self) -> impl Iterator<Item = usize> + Clone {
+        self.columns.iter().map(|column| column.position)
+    }
+}
+
+/// A table, an index or a sequence. All three share the names of a namespace.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Relation<'a> {
+    Table(&'a Arc<Table>),
+    Index(&'a Arc<Table>, &'a Index),
+    Sequence(&'a Arc<Sequence>),
+}
+
+/// All definitions of a database at one version, by OID.
+#[derive(Clone, Debug)]
+pub(crate) struct DatabaseSchema {
+    pub(crate) database: Database,
+    /// A random number that every schema change replaces. It is 0 before the first change.
+    pub(crate) version: u64,
+    pub(crate) next_oid: u32,
+    pub(crate) namespaces: BTreeMap<u32, Arc<Namespace>>,
+    pub(crate) tables: BTreeMap<u32, Arc<Table>>,
+    pub(crate) sequences: BTreeMap<u32, Arc<Sequence>>,
+    pub(crate) enums: BTreeMap<u32, Arc<EnumType>>,
+}
+
+impl DatabaseSchema {
+    /// Creates the schema of a new database, which has only the namespace `public`.
+    pub(crate) fn new(database: Database) -> DatabaseSchema {
+        let comment = Some("standard public schema".to_owned());
+        let public = Namespace { oid: PUBLIC, name: "public".into(), comment };
+        DatabaseSchema {
+            database,
+            version: 0,
+            next_oid: FIRST_USER_OID,
+            namespaces: BTreeMap::from([(PUBLIC, Arc::new(public))]),
+            tables: BTreeMap::new(),
+            sequences: BTreeMap::new(),
+            enums: BTreeMap::new(),
+        }
+    }
+
+    /// Returns the OID of a namespace, also of a system namespace.
+    pub(crate) fn namespace_oid(&self, name: &str) -> Option<u32> {
+        match name {
+            "pg_catalog" => Some(PG_CATALOG),
+            "information_schema" => Some(INFORMATION_SCHEMA),
+            _ => self.namespaces.values().find(|namespace| namespace.name == name).map(|found| found.oid),
+        }
+    }
+
+    /// Returns the name of a namespace, which is empty if none has this OID.
+    pub(crate) fn namespace_name(&self, oid: u32) -> &str {
+        match oid {
+            PG_CATALOG => "pg_catalog",
+            INFORMATION_SCHEMA => "information_schema",
+            _ => self.namespaces.get(&oid).map_or("", |namespace| &namespace.name),
+        }
+    }
+
+    /// Returns the namespaces in which `name` is searched, in order. Those that do not exist are left out.
+    pub(crate) fn namespaces_for(&self, name: &ObjectName, search_path: &[String]) -> Vec<u32> {
+        match &name.schema {
+            Some(namespace) => self.namespace_oid(namespace).into_iter().collect(),
+            None => {
+                let mut path: Vec<u32> =
+                    search_path.iter().filter_map(|name| self.namespace_oid(name)).collect();
+                if !path.contains(&PG_CATALOG) {
+                    path.insert(0, PG_CATALOG);
+                }
+                path
+            }
+        }
+    }
+
+    /// Returns the relation with this name in one namespace. It finds no system relations.
+    pub(crate) fn relation_in(&self, namespace: u32, name: &str) -> Option<Relation<'_>> {
+        let tables = || self.tables.values().filter(|table| table.namespace == namespace);
+        let index = || {
+            tables().find_map(|table| {
+                table
+                    .indexes
+                    .iter()
+                    .find(|index| index.name == name)
+                    .map(|index| Relation::Index(table, index))
+            })
+        };
+        let is_named = |sequence: &&Arc<Sequence>| sequence.namespace == namespace && sequence.name == name;
+        let sequence = || self.sequences.values().find(is_named).map(Relation::Sequence);
+        tables().find(|table| table.name == name).map(Relation::Table).or_else(sequence).or_else(index)
+    }
+
+    /// Returns the first relation with this name along the search path. It finds no system relations.
+    pub(crate) fn relation(&self, name: &ObjectName, search_path: &[String]) -> Option<Relation<'_>> {
+        let namespaces = self.namespaces_for(name, search_path);
+        namespaces.into_iter().find_map(|namespace| self.relation_in(namespace, &name.name))
+    }
+
+    /// Returns the first enum type with this name along the search path.
+    pub(crate) fn find_enum(&self, name: &ObjectName, search_path: &[String]) -> Option<&EnumType> {
+        self.namespaces_for(name, search_path).into_iter().find_map(|namespace| {
+            let mut all = self.enums.values().map(Arc::as_ref);
+            all.find(|found| found.namespace == namespace && found.name == name.name)
+        })
+    }
+
+    /// Finds a type by the name that a [`TypeName`](sql_syntax::ast::TypeName) has. Built-in types come first.
+    pub(crate) fn find_type(&self, name: &str, search_path: &[String]) -> Option<SqlType> {
+        let find = |schema: Option<&str>, name: &str| {
+            let name = ObjectName { schema: schema.map(str::to_owned), name: name.into(), position: 0 };
+            self.find_enum(&name, search_path).map(EnumType::sql_type)
+        };
+        let qualified =
+            || name.match_indices('.').find_map(|(at, _)| find(Some(&name[..at]), &name[at + 1..]));
+        SqlType::from_name(name).or_else(qualified).or_else(|| find(None, name))
+    }
+
+    /// Returns the definition of an enum type, also for the type of its arrays.
+    pub(crate) fn enum_of(&self, sql_type: SqlType) -> Option<&EnumType> {
+        self.enums.get(&sql_type.enum_oid()?).map(Arc::as_ref)
+    }
+
+    /// Returns the built-in type or the enum type with this OID.
+    pub(crate) fn type_with_oid(&self, oid: u32) -> Option<SqlType> {
+        SqlType::try_from(oid)
+            .ok()
+            .filter(|found| found.enum_oid().is_none() || self.enum_of(*found).is_some())
+    }
+
+    /// Puts the names of enum types into an error. A [`SqlType`] alone can show only the OID of such a type.
+    pub(crate) fn name_types(&self, mut error: SqlError) -> SqlError {
+        let fields = &mut *error;
+        let texts = [&mut fields.message].into_iter().chain(&mut fields.detail).chain(&mut fields.hint);
+        for text in texts.filter(|text| text.contains(SqlType::from(BaseType::Enum(0)).name())) {
+            for found in self.enums.values() {
+                *text = text.replace(&found.sql_type().to_string(), &found.name);
+            }
+        }
+        error
+    }
+
+    /// Returns the table with this OID, which another definition names.
+    pub(crate) fn table(&self, oid: u32) -> SqlResult<&Arc<Table>> {
+        self.tables.get(&oid).ok_or_else(|| SqlError::internal(format!("the schema lacks table {oid}")))
+    }
+
+    /// Returns the foreign keys that refer to the table `parent`, each with its own table.
+    pub(crate) fn references_to(&self, parent: u32) -> impl Iterator<Item = (&Arc<Table>, &ForeignKey)> {
+        let all =
+            self.tables.values().flat_map(|table| table.foreign_keys.iter().map(move |key| (table, key)));
+        all.filter(move |(_, key)| key.parent == parent)
+    }
+}
+
+/// Returns the error for a relation that does not exist.
+pub(crate) fn undefined_relation(name: &ObjectName) -> SqlError {
+    let prefix = name.schema.as_ref().map_or(String::new(), |namespace| format!("{namespace}."));
+    let message = format!("relation \"{prefix}{}\" does not exist", name.name);
+    SqlError::new(SqlState::UNDEFINED_TABLE, message).at(name.position)
+}

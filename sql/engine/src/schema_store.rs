@@ -1,0 +1,207 @@
+//! Reads and writes databases and their definitions as keys of a transaction.
+//!
+//! Values are MessagePack with field names, so that later versions can add fields.
+
+use std::{borrow::Cow, collections::BTreeMap, sync::Arc};
+
+use core_types::ReadTier;
+use kv::KvTransaction;
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use sql_types::{SqlError, SqlResult, SqlState};
+
+use crate::{
+    interruption::RunResult,
+    keys::{DATABASES, NEXT_DATABASE_OID, database_key, definition_key, prefix_range, schema_key},
+    schema::{Database, DatabaseSchema, EnumType, FIRST_USER_OID, Namespace, Sequence, Table},
+};
+
+/// OID of the database `postgres`, as in PostgreSQL. This database exists without any key.
+pub(crate) const DEFAULT_DATABASE_OID: u32 = 5;
+const DEFAULT_DATABASE_NAME: &str = "postgres";
+
+/// The value of a [`schema_key`]. At version 0 no definitions are stored: the schema is that of a new
+/// database.
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+struct Header {
+    version: u64,
+    next_oid: u32,
+}
+
+const NEW_HEADER: Header = Header { version: 0, next_oid: FIRST_USER_OID };
+
+/// The value of a [`definition_key`].
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+enum Definition<'a> {
+    Namespace(Cow<'a, Namespace>),
+    Table(Cow<'a, Table>),
+    Sequence(Cow<'a, Sequence>),
+    Enum(Cow<'a, EnumType>),
+}
+
+fn encode(value: &impl Serialize) -> SqlResult<Vec<u8>> {
+    rmp_serde::to_vec_named(value)
+        .map_err(|error| SqlError::internal(format!("could not encode a definition: {error}")))
+}
+
+fn decode<T: DeserializeOwned>(bytes: &[u8]) -> SqlResult<T> {
+    rmp_serde::from_slice(bytes).map_err(|error| {
+        SqlError::new(SqlState::DATA_CORRUPTED, format!("could not decode a stored definition: {error}"))
+    })
+}
+
+fn read<T: DeserializeOwned>(
+    transaction: &KvTransaction,
+    key: &[u8],
+    tier: ReadTier,
+) -> RunResult<Option<T>> {
+    Ok(transaction.get(key, tier)?.map(|bytes| decode(&bytes)).transpose()?)
+}
+
+fn default_database() -> Database {
+    Database { oid: DEFAULT_DATABASE_OID, name: DEFAULT_DATABASE_NAME.into() }
+}
+
+/// Returns the error for a database that does not exist.
+pub(crate) fn undefined_database(name: &str) -> SqlError {
+    SqlError::new(SqlState::INVALID_CATALOG_NAME, format!("database \"{name}\" does not exist"))
+}
+
+pub(crate) fn find_database(
+    transaction: &KvTransaction,
+    name: &str,
+    tier: ReadTier,
+) -> RunResult<Option<Database>> {
+    if name == DEFAULT_DATABASE_NAME {
+        return Ok(Some(default_database()));
+    }
+    read(transaction, &database_key(name), tier)
+}
+
+/// Returns `postgres`, and then the other databases in the order of their names.
+pub(crate) fn databases(transaction: &KvTransaction, tier: ReadTier) -> RunResult<Vec<Database>> {
+    let (from, to) = prefix_range(DATABASES.to_vec());
+    let mut databases = vec![default_database()];
+    for entry in transaction.scan(&from, &to, tier)? {
+        databases.push(decode(&entry?.1)?);
+    }
+    Ok(databases)
+}
+
+/// Stores an empty database under a name that is free, with an OID that no database has had.
+pub(crate) fn add_database(transaction: &mut KvTransaction, name: &str, tier: ReadTier) -> RunResult<()> {
+    let oid = read(transaction, &NEXT_DATABASE_OID, tier)?.unwrap_or(FIRST_USER_OID);
+    transaction.put(NEXT_DATABASE_OID.to_vec(), encode(&oid_after(oid)?)?)?;
+    transaction.put(database_key(name), encode(&Database { oid, name: name.into() })?)?;
+    transaction.put(schema_key(oid), encode(&NEW_HEADER)?)?;
+    Ok(())
+}
+
+/// Deletes a database and its definitions, but not its rows. Returns the deleted keys.
+pub(crate) fn remove_database(
+    transaction: &mut KvTransaction,
+    schema: &DatabaseSchema,
+) -> RunResult<Vec<Vec<u8>>> {
+    let Database { oid, name } = &schema.database;
+    let mut keys = vec![database_key(name), schema_key(*oid)];
+    let objects = schema.namespaces.keys().chain(schema.tables.keys()).chain(schema.sequences.keys());
+    keys.extend(objects.chain(schema.enums.keys()).map(|object| definition_key(*oid, *object)));
+    for key in &keys {
+        transaction.delete(key.clone())?;
+    }
+    Ok(keys)
+}
+
+pub(crate) fn oid_after(oid: u32) -> SqlResult<u32> {
+    oid.checked_add(1).ok_or_else(|| SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "all OIDs are used up"))
+}
+
+fn read_header(transaction: &KvTransaction, database: &Database, tier: ReadTier) -> RunResult<Header> {
+    match read(transaction, &schema_key(database.oid), tier)? {
+        Some(header) => Ok(header),
+        None if database.oid == DEFAULT_DATABASE_OID => Ok(NEW_HEADER),
+        None => Err(undefined_database(&database.name).into()),
+    }
+}
+
+/// Returns the version of the schema that the transaction sees. Fails if the database was dropped.
+pub(crate) fn schema_version(
+    transaction: &KvTransaction,
+    database: &Database,
+    tier: ReadTier,
+) -> RunResult<u64> {
+    Ok(read_header(transaction, database, tier)?.version)
+}
+
+pub(crate) fn load_schema(
+    transaction: &KvTransaction,
+    database: &Database,
+    tier: ReadTier,
+) -> RunResult<DatabaseSchema> {
+    let Header { version, next_oid } = read_header(transaction, database, tier)?;
+    let mut schema = DatabaseSchema { version, next_oid, ..DatabaseSchema::new(database.clone()) };
+    if version == 0 {
+        return Ok(schema);
+    }
+    schema.namespaces.clear();
+    let (_, to) = prefix_range(schema_key(database.oid));
+    for entry in transaction.scan(&definition_key(database.oid, 0), &to, tier)? {
+        match decode(&entry?.1)? {
+            Definition::Namespace(namespace) => {
+                schema.namespaces.insert(namespace.oid, Arc::new(namespace.into_owned()));
+            }
+            Definition::Table(table) => {
+                schema.tables.insert(table.oid, Arc::new(table.into_owned()));
+            }
+            Definition::Enum(enum_type) => {
+                schema.enums.insert(enum_type.oid, Arc::new(enum_type.into_owned()));
+            }
+            Definition::Sequence(sequence) => {
+                schema.sequences.insert(sequence.oid, Arc::new(sequence.into_owned()));
+            }
+        }
+    }
+    Ok(schema)
+}
+
+/// Stores the version of `new`, which must not be 0, and the definitions that it does not share with `old`. A
+/// copy of a definition counts as a change. Returns the keys of the definitions that were written or deleted.
+pub(crate) fn save_schema(
+    transaction: &mut KvTransaction,
+    old: &DatabaseSchema,
+    new: &DatabaseSchema,
+) -> RunResult<Vec<Vec<u8>>> {
+    let none = BTreeMap::new();
+    let stored_namespaces = if old.version == 0 { &none } else { &old.namespaces };
+    let changes = differences(stored_namespaces, &new.namespaces, Definition::Namespace)
+        .chain(differences(&old.tables, &new.tables, Definition::Table))
+        .chain(differences(&old.sequences, &new.sequences, Definition::Sequence))
+        .chain(differences(&old.enums, &new.enums, Definition::Enum));
+    let mut keys = Vec::new();
+    for (oid, definition) in changes {
+        let key = definition_key(new.database.oid, oid);
+        match definition {
+            Some(definition) => transaction.put(key.clone(), encode(&definition)?)?,
+            None => transaction.delete(key.clone())?,
+        }
+        keys.push(key);
+    }
+    let header = Header { version: new.version, next_oid: new.next_oid };
+    transaction.put(schema_key(new.database.oid), encode(&header)?)?;
+    Ok(keys)
+}
+
+/// Lists the OIDs of new and replaced objects with their definitions, and those of removed objects with
+/// `None`.
+fn differences<'a, T: Clone>(
+    old: &'a BTreeMap<u32, Arc<T>>,
+    new: &'a BTreeMap<u32, Arc<T>>,
+    wrap: fn(Cow<'a, T>) -> Definition<'a>,
+) -> impl Iterator<Item = (u32, Option<Definition<'a>>)> {
+    let written =
+        new.iter().filter(|(oid, object)| !old.get(oid).is_some_and(|old| Arc::ptr_eq(old, object)));
+    let removed = old.keys().filter(|oid| !new.contains_key(oid)).map(|oid| (*oid, None));
+    written.map(move |(oid, object)| (*oid, Some(wrap(Cow::Borrowed(object))))).chain(removed)
+}
+
+#[cfg(test)]
+mod tests;

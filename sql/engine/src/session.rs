@@ -1,0 +1,302 @@
+//! A session: the statements of one client, one after the other.
+//!
+//! `prepared` caches statements and plans, `control` begins and ends transactions, `run` runs statements that read or
+//! change data, and `commands` answers the others.
+
+mod commands;
+mod control;
+mod index_build;
+mod prepared;
+mod run;
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use api::{Principal, Store};
+use core_types::GroupId;
+use kv::KvClient;
+use sql_syntax::ast::{CopyOptions, RoleAction, Statement};
+use sql_types::{Datum, Environment, SqlError, SqlResult, SqlState};
+
+pub use self::prepared::{ParsedStatement, PreparedSql};
+use self::{control::Block, prepared::StatementCache};
+use crate::{
+    engine::SqlEngine,
+    executor::{Attempts, SequenceValues, Services},
+    interruption::{read_with, sql_error},
+    limits::Canceller,
+    privileges::Rights,
+    results::{Notice, ResultColumn, ResultRows},
+    schema::DatabaseSchema,
+    schema_store::{find_database, undefined_database},
+    system::SessionState,
+    variables::Variables,
+};
+
+/// Describes the client of a new session.
+#[derive(Clone, Debug)]
+pub struct SessionStart {
+    /// The client, as the authorizer knows it.
+    pub principal: Principal,
+    /// The name that `current_user` returns.
+    pub user: String,
+    /// Name of the database.
+    pub database: String,
+    /// Names and values of the variables that the client sets at the start.
+    pub parameters: Vec<(String, String)>,
+    /// The number that `pg_backend_pid` returns.
+    pub process_id: i32,
+}
+
+/// Says whether a session is inside `BEGIN`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TransactionStatus {
+    /// Outside of `BEGIN`.
+    Idle,
+    /// After `BEGIN`.
+    InTransaction,
+    /// After `BEGIN` and an error. Only a rollback is accepted.
+    Failed,
+}
+
+/// The result of a statement.
+#[derive(Debug)]
+pub enum StatementOutcome {
+    /// The statement was empty.
+    Empty,
+    /// The statement returns no rows.
+    Done {
+        /// The text that ends the result, such as `UPDATE 3`.
+        tag: String,
+    },
+    /// The statement returns rows.
+    Rows(ResultRows),
+    /// The client must now send rows, for [`SqlSession::copy_rows`].
+    CopyIn(CopyTarget),
+    /// The rows must be sent in the format of `COPY`.
+    CopyOut(ResultRows, CopyOptions),
+    /// The caller must change a role of the store, because only it can hash a password.
+    ChangeRole {
+        /// The client, whose permission is not checked yet.
+        principal: Principal,
+        /// Name of the role.
+        name: String,
+        /// The change.
+        action: RoleAction,
+    },
+}
+
+impl StatementOutcome {
+    fn done(tag: &str) -> StatementOutcome {
+        StatementOutcome::Done { tag: tag.to_owned() }
+    }
+}
+
+/// A running `COPY FROM STDIN`.
+#[derive(Debug)]
+pub struct CopyTarget {
+    /// The columns that each row must have.
+    pub columns: Arc<[ResultColumn]>,
+    /// The format of the rows.
+    pub options: CopyOptions,
+    statement: PreparedSql,
+}
+
+/// An open cursor. Its rows were all computed by `DECLARE`.
+struct Cursor {
+    rows: ResultRows,
+    /// `true` once the transaction that declared the cursor has committed.
+    is_committed: bool,
+    /// `true` if the cursor stays open after the commit.
+    is_held: bool,
+}
+
+/// The session of one client. Dropping it rolls its transaction back.
+///
+/// After every error, the caller must call [`SqlSession::fail`]. If a future of the session is dropped before it is
+/// complete, the session must be dropped too.
+pub struct SqlSession {
+    engine: SqlEngine,
+    client: KvClient,
+    services: Arc<Services>,
+    state: SessionState,
+    /// The current transaction, explicit or implicit.
+    block: Option<Block>,
+    transaction_number: u64,
+    /// The time since boot at which the current statement must stop.
+    deadline: Option<Duration>,
+    statements: StatementCache,
+    cursors: BTreeMap<String, Cursor>,
+    sequence_values: Arc<SequenceValues>,
+    notices: Vec<Notice>,
+    /// The variables as the client knows them.
+    reported: Option<Variables>,
+}
+
+impl SqlEngine {
+    /// Opens a session.
+    ///
+    /// # Errors
+    /// 3D000 if the database does not exist, 57P03 without a majority, and the errors of `SET` for the parameters.
+    pub async fn open_session(
+        &self,
+        store: &Store,
+        group: GroupId,
+        start: SessionStart,
+    ) -> SqlResult<SqlSession> {
+        let SessionStart { principal, user, database: name, parameters, process_id } = start;
+        let variables = Variables::new(&user, store.authorizer.is_superuser(&principal), &parameters)?;
+        let client = self.client(store, group);
+        let find = move |transaction: &_, tier| {
+            find_database(transaction, &name, tier)?.ok_or_else(|| undefined_database(&name).into())
+        };
+        let database = read_with(client.begin().await.map_err(sql_error)?, find).await?.1?;
+        let state = SessionState {
+            schema: Arc::new(DatabaseSchema::new(database)),
+            variables,
+            user,
+            rights: Arc::new(Rights::new(store, principal)),
+            process_id,
+            transaction_time: 0,
+            statement_time: 0,
+            clock: self.clock.clone(),
+            entropy: self.entropy.clone(),
+            deferred_settings: Default::default(),
+        };
+        let canceller = Canceller::default();
+        let (memory, sequences) = (self.memory.clone(), self.sequences.clone());
+        Ok(SqlSession {
+            engine: self.clone(),
+            client,
+            services: Arc::new(Services { memory, sequences, canceller }),
+            state,
+            block: None,
+            transaction_number: 0,
+            deadline: None,
+            statements: StatementCache::new(&self.memory),
+            cursors: BTreeMap::new(),
+            sequence_values: Arc::default(),
+            notices: Vec::new(),
+            reported: None,
+        })
+    }
+}
+
+impl SqlSession {
+    /// Executes a prepared statement.
+    ///
+    /// `is_last` says that the next call is [`SqlSession::sync`]. Outside of `BEGIN`, the session then commits at once,
+    /// and repeats the statement after a conflict.
+    pub async fn execute(
+        &mut self,
+        prepared: &Arc<PreparedSql>,
+        parameters: Vec<Datum>,
+        is_last: bool,
+    ) -> SqlResult<StatementOutcome> {
+        self.execute_statement(prepared, parameters, is_last).await
+    }
+
+    /// Executes a statement without parameters. See [`SqlSession::execute`].
+    pub async fn execute_parsed(
+        &mut self,
+        statement: ParsedStatement,
+        is_last: bool,
+    ) -> SqlResult<StatementOutcome> {
+        self.execute_statement(&PreparedSql::undescribed(statement), Vec::new(), is_last).await
+    }
+
+    async fn execute_statement(
+        &mut self,
+        prepared: &PreparedSql,
+        parameters: Vec<Datum>,
+        is_last: bool,
+    ) -> SqlResult<StatementOutcome> {
+        let Some(statement) = prepared.statement() else { return Ok(StatementOutcome::Empty) };
+        self.begin_statement(statement)?;
+        let outcome = match statement {
+            Statement::Query(_) | Statement::Insert(_) | Statement::Update(_) | Statement::Delete(_) => {
+                self.run_statement(prepared, Attempts::with(parameters, Vec::new()), is_last).await
+            }
+            // The future is large, and most statements do not need it.
+            _ => Box::pin(self.run_command(prepared, statement, parameters, is_last)).await,
+        };
+        if let Some(block) = &mut self.block {
+            block.has_statements = true;
+        }
+        outcome
+    }
+
+    /// Inserts a batch of the rows of `COPY FROM STDIN`.
+    pub async fn copy_rows(&mut self, copy: &CopyTarget, rows: Vec<Vec<Datum>>) -> SqlResult<()> {
+        self.run_statement(&copy.statement, Attempts::with(Vec::new(), rows), false).await.map(drop)
+    }
+
+    /// Starts the clock of a statement, and begins an implicit transaction if there is none.
+    fn begin_statement(&mut self, statement: &Statement) -> SqlResult<()> {
+        let ends_failure =
+            matches!(statement, Statement::Commit | Statement::Rollback | Statement::RollbackTo(_));
+        if self.status() == TransactionStatus::Failed && !ends_failure {
+            let message = "current transaction is aborted, commands ignored until end of transaction block";
+            return Err(SqlError::new(SqlState::IN_FAILED_SQL_TRANSACTION, message));
+        }
+        if !self.state.rights.is_valid() {
+            let message = format!("role \"{}\" is no longer permitted to log in", self.state.user);
+            return Err(SqlError::new(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, message));
+        }
+        self.services.canceller.reset();
+        self.state.statement_time = self.state.now();
+        let timeout = self.state.variables.statement_timeout();
+        self.deadline = timeout.map(|timeout| self.state.clock.time_since_boot() + timeout);
+        self.block();
+        Ok(())
+    }
+
+    /// Returns the time zone and the other facts that the text formats of values need.
+    pub fn environment(&self) -> &dyn Environment {
+        &self.state
+    }
+
+    /// Returns a handle with which another task can cancel this session's statements.
+    pub fn canceller(&self) -> Canceller {
+        self.services.canceller.clone()
+    }
+
+    /// Removes and returns the notices that the client has not got yet.
+    pub fn take_notices(&mut self) -> Vec<Notice> {
+        std::mem::take(&mut self.notices)
+    }
+
+    /// Returns the reported variables that have changed since the last call. The first call returns all of them.
+    pub fn take_changed_parameters(&mut self) -> Vec<(&'static str, String)> {
+        let earlier = self.reported.replace(self.state.variables.clone());
+        self.state.variables.reported_changes(earlier.as_ref())
+    }
+
+    /// Returns how long the client may now be silent before its connection is closed.
+    pub fn idle_timeout(&self) -> Option<Duration> {
+        self.state
+            .variables
+            .idle_in_transaction_timeout()
+            .filter(|_| self.status() != TransactionStatus::Idle)
+    }
+
+    /// Returns the columns of an open cursor.
+    pub fn cursor_columns(&self, name: &str) -> Option<Arc<[ResultColumn]>> {
+        self.cursors.get(name).map(|cursor| cursor.rows.columns.clone())
+    }
+
+    /// Closes a cursor if it is open.
+    pub fn close_cursor(&mut self, name: &str) {
+        self.cursors.remove(name);
+    }
+
+    fn warn(&mut self, code: SqlState, message: impl Into<String>) {
+        self.notices.push(Notice { severity: "WARNING", error: SqlError::new(code, message) });
+    }
+}
+
+impl Drop for SqlSession {
+    /// Stops a statement that is still running on another thread.
+    fn drop(&mut self) {
+        self.services.canceller.cancel();
+    }
+}

@@ -1,0 +1,332 @@
+//! Answers the statements that are not a query, an `INSERT`, an `UPDATE` or a `DELETE`.
+
+use std::sync::Arc;
+
+use core_types::ReadTier;
+use sql_syntax::ast::{DiscardTarget, Expr, ObjectName, SchemaStatement, Statement, TypeName};
+use sql_types::{Datum, SqlError, SqlResult, SqlState};
+
+use super::{
+    CopyTarget, Cursor, ParsedStatement, PreparedSql, SqlSession, StatementOutcome, TransactionStatus,
+};
+use crate::{
+    ddl::must_run_alone,
+    executor::{Attempts, Executor, read_only_error},
+    interruption::Interruption,
+    plan::explain,
+    planner::{plan_arguments, resolve_type},
+    privileges::Protected,
+    results::{CommandTag, ResultColumn, ResultRows},
+    schema::undefined_relation,
+};
+
+/// Maximum number of open cursors of a session.
+const MAX_CURSORS: usize = 1000;
+
+fn undefined_cursor(name: &str) -> SqlError {
+    SqlError::new(SqlState::INVALID_CURSOR_NAME, format!("cursor \"{name}\" does not exist"))
+}
+
+fn into_rows(outcome: StatementOutcome) -> SqlResult<ResultRows> {
+    match outcome {
+        StatementOutcome::Rows(rows) => Ok(rows),
+        _ => Err(SqlError::internal("the query has returned no rows")),
+    }
+}
+
+impl SqlSession {
+    pub(super) async fn run_command(
+        &mut self,
+        prepared: &PreparedSql,
+        statement: &Statement,
+        parameters: Vec<Datum>,
+        is_last: bool,
+    ) -> SqlResult<StatementOutcome> {
+        let attempts = Attempts::with(parameters, Vec::new());
+        match statement {
+            Statement::Commit => self.end(true).await,
+            Statement::Rollback => self.end(false).await,
+            Statement::Schema(change) => {
+                must_run_alone(change).map(|command| self.require_alone(command)).transpose()?;
+                match &**change {
+                    SchemaStatement::CreateIndex(create) if create.is_concurrent => {
+                        self.build_index(prepared).await
+                    }
+                    _ => self.run_statement(prepared, attempts, is_last).await,
+                }
+            }
+            Statement::Prepare { name, parameter_types, statement, text } => {
+                self.prepare_named(
+                    name,
+                    parameter_types,
+                    ParsedStatement::new(Statement::clone(statement), text.len()),
+                )
+                .await
+            }
+            Statement::Execute { name, arguments } => {
+                let named = self.prepared(name)?;
+                prepared.check_columns(named.columns())?;
+                let parameters = self.evaluate_arguments(name, &named, arguments).await?;
+                self.run_statement(&named, Attempts::with(parameters, Vec::new()), is_last).await
+            }
+            Statement::Declare { name, with_hold, .. } => {
+                self.declare(name, *with_hold, prepared, attempts).await
+            }
+            Statement::CopyTo { options, .. } => {
+                let mut rows = into_rows(self.run_statement(prepared, attempts, is_last).await?)?;
+                rows.tag = CommandTag::Counted("COPY");
+                Ok(StatementOutcome::CopyOut(rows, options.clone()))
+            }
+            Statement::CopyFrom { options, .. } => {
+                if self.state.variables.is_read_only() {
+                    return Err(read_only_error("COPY FROM"));
+                }
+                // A batch without rows checks the permission, and keeps the definition of the table as it is.
+                let columns = into_rows(self.run_statement(prepared, attempts, false).await?)?.columns;
+                let mut statement = prepared.clone();
+                statement.columns = Some(columns.clone());
+                Ok(StatementOutcome::CopyIn(CopyTarget { columns, options: options.clone(), statement }))
+            }
+            Statement::Explain(_) => {
+                self.take_snapshot().await?;
+                let plan = self.plan(prepared)?;
+                for (table, privilege) in &plan.layout.accesses {
+                    self.state.rights.require(&self.state.schema, Protected::table(table), *privilege)?;
+                }
+                let lines = explain(&plan).into_iter().map(|line| vec![line.into()]);
+                self.text_rows(statement, lines.collect(), "EXPLAIN")
+            }
+            Statement::Role { name, action } => {
+                // Roles belong to the store, so no rollback could undo their changes.
+                self.require_alone(action.command_name())?;
+                if self.state.variables.is_read_only() {
+                    return Err(read_only_error(action.command_name()));
+                }
+                let (principal, name) =
+                    (self.state.rights.principal.clone(), name.as_ref().unwrap_or(&self.state.user));
+                Ok(StatementOutcome::ChangeRole { principal, name: name.clone(), action: action.clone() })
+            }
+            Statement::Vacuum(tables) => {
+                self.require_alone("VACUUM")?;
+                self.check_tables(tables, "VACUUM").await
+            }
+            Statement::Analyze(tables) => self.check_tables(tables, "ANALYZE").await,
+            _ => {
+                prepared.check_columns(self.command_columns(statement)?.as_deref())?;
+                self.run_local_command(statement)
+            }
+        }
+    }
+
+    /// Answers a statement that concerns only the session.
+    fn run_local_command(&mut self, statement: &Statement) -> SqlResult<StatementOutcome> {
+        let done = |tag| move |()| StatementOutcome::done(tag);
+        match statement {
+            Statement::Begin { modes, is_start } => {
+                self.begin(*modes, if *is_start { "START TRANSACTION" } else { "BEGIN" })
+            }
+            Statement::Savepoint(name) => self.add_savepoint(name),
+            Statement::Release(name) => self.release(name),
+            Statement::RollbackTo(name) => self.roll_back_to(name),
+            Statement::Set { name, values, is_local } => {
+                if *is_local {
+                    self.warn_if_implicit("SET LOCAL");
+                }
+                let values = Some(values.as_slice()).filter(|values| !values.is_empty());
+                self.change_variables(|variables| variables.set(name, values, *is_local)).map(done("SET"))
+            }
+            Statement::SetTransaction(modes) => {
+                self.warn_if_implicit("SET TRANSACTION");
+                self.set_modes(*modes, "transaction").map(done("SET"))
+            }
+            Statement::SetSessionCharacteristics(modes) => {
+                self.set_modes(*modes, "default_transaction").map(done("SET"))
+            }
+            Statement::Reset(Some(name)) => {
+                self.change_variables(|variables| variables.set(name, None, false)).map(done("RESET"))
+            }
+            Statement::Reset(None) => {
+                self.state.variables.reset_all();
+                Ok(StatementOutcome::done("RESET"))
+            }
+            Statement::Show(Some(name)) => {
+                self.text_rows(statement, vec![vec![self.state.variables.show(name)?.1.into()]], "SHOW")
+            }
+            Statement::Show(None) => {
+                let all = self.state.variables.all().into_iter();
+                let rows =
+                    all.map(|(name, value, description)| vec![name.into(), value.into(), description.into()]);
+                self.text_rows(statement, rows.collect(), "SHOW")
+            }
+            Statement::Discard(target) => self.discard(*target),
+            Statement::Deallocate(Some(name)) => {
+                self.prepared(name).map(|_| self.remove_prepared(name)).map(done("DEALLOCATE"))
+            }
+            Statement::Deallocate(None) => {
+                self.remove_all_prepared();
+                Ok(StatementOutcome::done("DEALLOCATE ALL"))
+            }
+            Statement::Fetch { cursor, count, is_move } => {
+                let cursor = self.cursors.get_mut(cursor).ok_or_else(|| undefined_cursor(cursor))?;
+                let rows =
+                    cursor.rows.fetch(count.and_then(|count| count.try_into().ok()).unwrap_or(usize::MAX));
+                let moved = || StatementOutcome::Done { tag: format!("MOVE {}", rows.rows.len()) };
+                Ok(if *is_move { moved() } else { StatementOutcome::Rows(rows) })
+            }
+            Statement::Close(Some(name)) => self
+                .cursors
+                .remove(name)
+                .map(drop)
+                .ok_or_else(|| undefined_cursor(name))
+                .map(done("CLOSE CURSOR")),
+            Statement::Close(None) => {
+                self.cursors.clear();
+                Ok(StatementOutcome::done("CLOSE CURSOR ALL"))
+            }
+            // LISTEN is refused, so a session listens to nothing.
+            Statement::UnlistenAll => Ok(StatementOutcome::done("UNLISTEN")),
+            _ => Err(SqlError::internal("the statement needs a snapshot")),
+        }
+    }
+
+    /// Returns the result columns of a statement whose plan does not describe them.
+    pub(super) fn command_columns(&self, statement: &Statement) -> SqlResult<Option<Arc<[ResultColumn]>>> {
+        let texts = |names: &[&str]| Some(names.iter().map(|name| ResultColumn::text(name)).collect());
+        Ok(match statement {
+            Statement::Show(Some(name)) => texts(&[&self.state.variables.show(name)?.0]),
+            Statement::Show(None) => texts(&["name", "setting", "description"]),
+            Statement::Explain(_) => texts(&["QUERY PLAN"]),
+            Statement::Execute { name, .. } => self.prepared(name)?.columns.clone(),
+            Statement::Fetch { cursor, is_move: false, .. } => {
+                Some(self.cursor_columns(cursor).ok_or_else(|| undefined_cursor(cursor))?)
+            }
+            _ => None,
+        })
+    }
+
+    fn text_rows(
+        &self,
+        statement: &Statement,
+        rows: Vec<Vec<Datum>>,
+        tag: &str,
+    ) -> SqlResult<StatementOutcome> {
+        let (columns, tag) =
+            (self.command_columns(statement)?.unwrap_or_default(), CommandTag::Fixed(tag.to_owned()));
+        Ok(StatementOutcome::Rows(ResultRows {
+            columns,
+            rows: rows.into(),
+            tag,
+            has_committed: false,
+            memory: None,
+        }))
+    }
+
+    fn warn_if_implicit(&mut self, command: &str) {
+        if self.status() == TransactionStatus::Idle {
+            self.warn(
+                SqlState::NO_ACTIVE_SQL_TRANSACTION,
+                format!("{command} can only be used in transaction blocks"),
+            );
+        }
+    }
+
+    fn discard(&mut self, target: DiscardTarget) -> SqlResult<StatementOutcome> {
+        if target == DiscardTarget::All {
+            self.require_alone("DISCARD ALL")?;
+            self.cursors.clear();
+            self.remove_all_prepared();
+            self.state.variables.reset_all();
+        }
+        if matches!(target, DiscardTarget::All | DiscardTarget::Sequences) {
+            self.sequence_values = Arc::default();
+        }
+        Ok(StatementOutcome::done(match target {
+            DiscardTarget::All => "DISCARD ALL",
+            DiscardTarget::Plans => "DISCARD PLANS",
+            DiscardTarget::Sequences => "DISCARD SEQUENCES",
+            DiscardTarget::Temporary => "DISCARD TEMP",
+        }))
+    }
+
+    async fn prepare_named(
+        &mut self,
+        name: &str,
+        types: &[TypeName],
+        statement: ParsedStatement,
+    ) -> SqlResult<StatementOutcome> {
+        self.take_snapshot().await?;
+        let types: Vec<_> = types
+            .iter()
+            .map(|name| Ok(Some(resolve_type(&self.state, name)?.0)))
+            .collect::<SqlResult<_>>()?;
+        let prepared = self.prepare(statement, &types).await?;
+        self.add_prepared(name, prepared).map(|()| StatementOutcome::done("PREPARE"))
+    }
+
+    async fn evaluate_arguments(
+        &mut self,
+        name: &str,
+        prepared: &PreparedSql,
+        arguments: &[Expr],
+    ) -> SqlResult<Vec<Datum>> {
+        if arguments.len() != prepared.parameter_types().len() {
+            let message = format!("wrong number of parameters for prepared statement \"{name}\"");
+            return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
+        }
+        self.take_snapshot().await?;
+        let scalars = plan_arguments(&self.state, arguments, prepared.parameter_types())?;
+        if scalars.iter().any(|scalar| scalar.is_volatile()) {
+            return Err(SqlError::unsupported("a volatile function as an argument of EXECUTE"));
+        }
+        let open = self.block.as_mut().and_then(|block| block.open.as_mut());
+        let open = open.ok_or_else(|| SqlError::internal("the transaction has no snapshot"))?;
+        let (state, attempts) = (&self.state, Attempts::default());
+        let executor = Executor::new(
+            &mut open.transaction,
+            &mut open.writer,
+            state,
+            &self.services,
+            &attempts,
+            ReadTier::Disk,
+        );
+        scalars
+            .iter()
+            .map(|scalar| executor.evaluate(scalar, &[]).map_err(Interruption::into_error))
+            .collect()
+    }
+
+    async fn declare(
+        &mut self,
+        name: &str,
+        is_held: bool,
+        query: &PreparedSql,
+        attempts: Attempts,
+    ) -> SqlResult<StatementOutcome> {
+        if !is_held {
+            self.require_explicit("DECLARE CURSOR")?;
+        }
+        if self.cursors.contains_key(name) {
+            return Err(SqlError::new(
+                SqlState::DUPLICATE_CURSOR,
+                format!("cursor \"{name}\" already exists"),
+            ));
+        }
+        if self.cursors.len() >= MAX_CURSORS {
+            let message = format!("a session can have at most {MAX_CURSORS} open cursors");
+            return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
+        }
+        let rows = into_rows(self.run_statement(query, attempts, false).await?)?;
+        self.cursors.insert(name.to_owned(), Cursor { rows, is_committed: false, is_held });
+        Ok(StatementOutcome::done("DECLARE CURSOR"))
+    }
+
+    /// Answers `VACUUM` or `ANALYZE`. They have no work: old versions are removed anyway, and plans use no statistics.
+    async fn check_tables(&mut self, tables: &[ObjectName], tag: &str) -> SqlResult<StatementOutcome> {
+        self.take_snapshot().await?;
+        match tables.iter().find(|name| self.state.schema.relation(name, self.state.search_path()).is_none())
+        {
+            Some(name) => Err(undefined_relation(name)),
+            None => Ok(StatementOutcome::done(tag)),
+        }
+    }
+}

@@ -1,0 +1,251 @@
+//! Begins and ends transactions and savepoints.
+//!
+//! Every statement runs in a transaction. Without `BEGIN`, that transaction is implicit, and ends at the next sync.
+
+use kv::{KvSavepoint, KvTransaction};
+use sql_syntax::ast::{IsolationLevel, TransactionModes};
+use sql_types::{SqlError, SqlResult, SqlState};
+
+use super::{SqlSession, StatementOutcome, TransactionStatus};
+use crate::{
+    executor::WriterState,
+    interruption::sql_error,
+    variables::{Isolation, Variables},
+};
+
+/// Maximum number of savepoints that a transaction has at one time.
+const MAX_SAVEPOINTS: usize = 100_000;
+
+/// A transaction, as the session sees it.
+pub(super) struct Block {
+    pub(super) is_explicit: bool,
+    is_failed: bool,
+    /// `true` once a statement has ended.
+    pub(super) has_statements: bool,
+    /// `true` once the client may have learned something about the data. Until then, a newer snapshot does no harm.
+    pub(super) has_results: bool,
+    /// Exists from the first statement that needs a snapshot.
+    pub(super) open: Option<OpenTransaction>,
+    variables_at_start: Variables,
+    savepoints: Vec<Savepoint>,
+}
+
+pub(super) struct OpenTransaction {
+    pub(super) transaction: KvTransaction,
+    pub(super) writer: WriterState,
+    pub(super) start: KvSavepoint,
+}
+
+struct Savepoint {
+    name: String,
+    /// `None` if the transaction had no snapshot yet.
+    position: Option<KvSavepoint>,
+    variables: Variables,
+}
+
+impl SqlSession {
+    /// Returns the current transaction, and begins an implicit one if there is none.
+    pub(super) fn block(&mut self) -> &mut Block {
+        self.block.get_or_insert_with(|| {
+            self.state.transaction_time = self.state.statement_time;
+            Block {
+                is_explicit: false,
+                is_failed: false,
+                has_statements: false,
+                has_results: false,
+                open: None,
+                variables_at_start: self.state.variables.clone(),
+                savepoints: Vec::new(),
+            }
+        })
+    }
+
+    /// Returns whether the session is inside `BEGIN`.
+    pub fn status(&self) -> TransactionStatus {
+        match &self.block {
+            Some(block) if block.is_failed => TransactionStatus::Failed,
+            Some(block) if block.is_explicit => TransactionStatus::InTransaction,
+            _ => TransactionStatus::Idle,
+        }
+    }
+
+    /// Returns a number that changes whenever a transaction ends.
+    pub fn transaction_number(&self) -> u64 {
+        self.transaction_number
+    }
+
+    /// Commits the implicit transaction, if there is one.
+    ///
+    /// # Errors
+    /// 40001 after a conflict, 57P03 without a majority, and 08007 if the outcome is unknown.
+    pub async fn sync(&mut self) -> SqlResult<()> {
+        self.statements.last_text.shrink(0);
+        if self.status() == TransactionStatus::Idle { self.commit_block().await } else { Ok(()) }
+    }
+
+    /// Aborts the transaction after an error. Its locks are released at once, back to the last savepoint.
+    pub fn fail(&mut self) {
+        match &mut self.block {
+            Some(block) if block.is_explicit => {
+                block.is_failed = true;
+                match block.savepoints.len().checked_sub(1) {
+                    Some(last) => self.return_to(last),
+                    None => block.open = None,
+                }
+            }
+            _ => self.end_block(false),
+        }
+    }
+
+    pub(super) async fn commit_block(&mut self) -> SqlResult<()> {
+        let result = match self.block.as_mut().and_then(|block| block.open.take()) {
+            Some(open) => open.transaction.commit().await.map_err(sql_error),
+            None => Ok(()),
+        };
+        self.end_block(result.is_ok());
+        result
+    }
+
+    fn end_block(&mut self, has_committed: bool) {
+        let Some(block) = self.block.take() else { return };
+        if !has_committed {
+            self.state.variables = block.variables_at_start;
+        }
+        self.state.variables.end_transaction();
+        self.cursors.retain(|_, cursor| {
+            cursor.is_committed |= has_committed;
+            cursor.is_committed && cursor.is_held
+        });
+        self.transaction_number += 1;
+    }
+
+    pub(super) fn begin(&mut self, modes: TransactionModes, tag: &str) -> SqlResult<StatementOutcome> {
+        if std::mem::replace(&mut self.block().is_explicit, true) {
+            self.warn(SqlState::ACTIVE_SQL_TRANSACTION, "there is already a transaction in progress");
+        }
+        self.set_modes(modes, "transaction")?;
+        Ok(StatementOutcome::done(tag))
+    }
+
+    /// Ends the transaction for `COMMIT` or `ROLLBACK`.
+    pub(super) async fn end(&mut self, should_commit: bool) -> SqlResult<StatementOutcome> {
+        let status = self.status();
+        if status == TransactionStatus::Idle {
+            self.warn(SqlState::NO_ACTIVE_SQL_TRANSACTION, "there is no transaction in progress");
+        }
+        if should_commit && status != TransactionStatus::Failed {
+            return self.commit_block().await.map(|()| StatementOutcome::done("COMMIT"));
+        }
+        self.end_block(false);
+        Ok(StatementOutcome::done("ROLLBACK"))
+    }
+
+    /// Sets the variables of the modes whose names begin with `prefix`.
+    pub(super) fn set_modes(&mut self, modes: TransactionModes, prefix: &str) -> SqlResult<()> {
+        let isolation = modes.isolation.map(|level| match level {
+            IsolationLevel::ReadUncommitted => "read uncommitted",
+            IsolationLevel::ReadCommitted => "read committed",
+            IsolationLevel::RepeatableRead => "repeatable read",
+            IsolationLevel::Serializable => "serializable",
+        });
+        let switch = |value: Option<bool>| value.map(|is_on| if is_on { "on" } else { "off" });
+        let all = [
+            ("isolation", isolation),
+            ("read_only", switch(modes.is_read_only)),
+            ("deferrable", switch(modes.is_deferrable)),
+        ];
+        for (name, value) in all.into_iter().filter(|(_, value)| value.is_some()) {
+            self.change_variables(|variables| variables.set_text(&format!("{prefix}_{name}"), value, false))?;
+        }
+        Ok(())
+    }
+
+    /// Changes variables. Fails if the transaction's modes would change too late.
+    pub(super) fn change_variables(
+        &mut self,
+        change: impl FnOnce(&mut Variables) -> SqlResult<()>,
+    ) -> SqlResult<()> {
+        let mut changed = self.state.variables.clone();
+        change(&mut changed)?;
+        let old = &self.state.variables;
+        let is_late =
+            self.block.as_ref().is_some_and(|block| block.has_results || !block.savepoints.is_empty());
+        if is_late
+            && (changed.isolation() != old.isolation() || (old.is_read_only() && !changed.is_read_only()))
+        {
+            let message = "the mode of a transaction must be set before any query or savepoint";
+            return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, message));
+        }
+        self.state.variables = changed;
+        Ok(())
+    }
+
+    pub(super) fn require_explicit(&mut self, command: &str) -> SqlResult<&mut Block> {
+        let message = || format!("{command} can only be used in transaction blocks");
+        let explicit = self.block.as_mut().filter(|block| block.is_explicit);
+        explicit.ok_or_else(|| SqlError::new(SqlState::NO_ACTIVE_SQL_TRANSACTION, message()))
+    }
+
+    /// Fails unless this is the first statement of an implicit transaction.
+    pub(super) fn require_alone(&mut self, command: &str) -> SqlResult<()> {
+        let block = self.block();
+        if block.is_explicit || block.has_statements {
+            let message = format!("{command} cannot run inside a transaction block");
+            return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, message));
+        }
+        Ok(())
+    }
+
+    pub(super) fn add_savepoint(&mut self, name: &str) -> SqlResult<StatementOutcome> {
+        let variables = self.state.variables.clone();
+        let block = self.require_explicit("SAVEPOINT")?;
+        if block.savepoints.len() >= MAX_SAVEPOINTS {
+            let message = format!("a transaction can have at most {MAX_SAVEPOINTS} savepoints");
+            return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
+        }
+        let position = block.open.as_mut().map(|open| open.transaction.savepoint());
+        block.savepoints.push(Savepoint { name: name.to_owned(), position, variables });
+        Ok(StatementOutcome::done("SAVEPOINT"))
+    }
+
+    fn find_savepoint(&mut self, name: &str, command: &str) -> SqlResult<usize> {
+        let found =
+            self.require_explicit(command)?.savepoints.iter().rposition(|savepoint| savepoint.name == name);
+        let message = || format!("savepoint \"{name}\" does not exist");
+        found.ok_or_else(|| SqlError::new(SqlState::INVALID_SAVEPOINT_SPECIFICATION, message()))
+    }
+
+    pub(super) fn release(&mut self, name: &str) -> SqlResult<StatementOutcome> {
+        let position = self.find_savepoint(name, "RELEASE SAVEPOINT")?;
+        self.block().savepoints.truncate(position);
+        Ok(StatementOutcome::done("RELEASE"))
+    }
+
+    pub(super) fn roll_back_to(&mut self, name: &str) -> SqlResult<StatementOutcome> {
+        let position = self.find_savepoint(name, "ROLLBACK TO SAVEPOINT")?;
+        let block = self.block();
+        if block.has_results && block.open.is_none() {
+            return Err(SqlError::internal("the transaction was lost"));
+        }
+        block.is_failed = false;
+        self.return_to(position);
+        Ok(StatementOutcome::done("ROLLBACK"))
+    }
+
+    /// Undoes everything after a savepoint, which itself stays.
+    fn return_to(&mut self, position: usize) {
+        // What a serializable transaction has read must still hold at its commit, because the client has seen it.
+        let keeps_checks = self.state.variables.isolation() == Isolation::Serializable;
+        let Some(block) = &mut self.block else { return };
+        block.savepoints.truncate(position + 1);
+        let savepoint = &block.savepoints[position];
+        if let Some(open) = &mut block.open {
+            let position = savepoint.position.unwrap_or(open.start);
+            open.transaction.roll_back_to(position);
+            if !keeps_checks {
+                open.transaction.undo(position);
+            }
+        }
+        self.state.variables = savepoint.variables.clone();
+    }
+}

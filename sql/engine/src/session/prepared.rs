@@ -1,0 +1,291 @@
+//! Parses and prepares statements, and keeps their plans until the schema changes.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex, PoisonError},
+};
+
+use sql_syntax::ast::Statement;
+use sql_types::{SqlError, SqlResult, SqlState, SqlType};
+
+use super::SqlSession;
+use crate::{
+    limits::{MemoryPool, Reservation},
+    plan::Plan,
+    planner::plan_statement,
+    results::ResultColumn,
+    schema::FIRST_USER_OID,
+};
+
+/// Total length of the texts whose statements and plans a session remembers, for clients that name no statements.
+const MAX_RECENT_BYTES: usize = 16 << 10;
+
+/// Returns the estimated memory of the tree and the plan of a text. The parser limits the number of tokens.
+fn estimated_memory(text_bytes: usize) -> usize {
+    1024 + text_bytes + (128 * text_bytes).min(320 << 20)
+}
+
+/// A statement with correct syntax. Its clones share one cached plan.
+#[derive(Clone, Debug)]
+pub struct ParsedStatement(Option<Arc<Parsed>>);
+
+#[derive(Debug)]
+struct Parsed {
+    statement: Statement,
+    text_bytes: usize,
+    plan: Mutex<Option<CachedPlan>>,
+}
+
+/// A plan, with everything that it depends on.
+#[derive(Debug)]
+struct CachedPlan {
+    plan: Arc<Plan>,
+    schema_version: u64,
+    search_path: Arc<[String]>,
+    declared_types: Option<Vec<Option<SqlType>>>,
+}
+
+impl ParsedStatement {
+    /// Returns the statement of an empty text.
+    pub fn empty() -> ParsedStatement {
+        ParsedStatement(None)
+    }
+
+    /// Returns the cursor and the number of rows if the statement is `MOVE`. The name may be that of a portal, which
+    /// only the protocol knows.
+    pub fn moved_cursor(&self) -> Option<(&str, Option<u64>)> {
+        match &self.0.as_ref()?.statement {
+            Statement::Fetch { cursor, count, is_move: true } => Some((cursor, *count)),
+            _ => None,
+        }
+    }
+
+    pub(super) fn new(statement: Statement, text_bytes: usize) -> ParsedStatement {
+        ParsedStatement(Some(Arc::new(Parsed { statement, text_bytes, plan: Mutex::new(None) })))
+    }
+}
+
+/// A statement whose parameters and result columns are known.
+#[derive(Clone, Debug)]
+pub struct PreparedSql {
+    parsed: ParsedStatement,
+    /// The types that the client has declared. `None` if the statement cannot have parameters.
+    declared_types: Option<Vec<Option<SqlType>>>,
+    parameter_types: Vec<SqlType>,
+    pub(super) columns: Option<Arc<[ResultColumn]>>,
+}
+
+impl PreparedSql {
+    /// Returns a statement without parameters whose result has not been described to the client.
+    pub(super) fn undescribed(parsed: ParsedStatement) -> PreparedSql {
+        PreparedSql { parsed, declared_types: None, parameter_types: Vec::new(), columns: None }
+    }
+
+    /// Returns the type of each parameter.
+    pub fn parameter_types(&self) -> &[SqlType] {
+        &self.parameter_types
+    }
+
+    /// Returns the columns of the result, or `None` if the statement returns no rows.
+    pub fn columns(&self) -> Option<&[ResultColumn]> {
+        self.columns.as_deref()
+    }
+
+    pub(super) fn statement(&self) -> Option<&Statement> {
+        self.parsed.0.as_ref().map(|parsed| &parsed.statement)
+    }
+
+    fn memory_bytes(&self) -> usize {
+        let text_bytes = self.parsed.0.as_ref().map_or(0, |parsed| parsed.text_bytes);
+        estimated_memory(text_bytes) + 8 * self.parameter_types.len()
+    }
+
+    /// Fails unless the values of a result have the types that the client expects.
+    pub(super) fn check_columns(&self, columns: Option<&[ResultColumn]>) -> SqlResult<()> {
+        let Some(expected) = self.columns() else { return Ok(()) };
+        let key = |column: &ResultColumn| (column.sql_type, column.modifier);
+        if columns.is_some_and(|columns| columns.iter().map(key).eq(expected.iter().map(key))) {
+            return Ok(());
+        }
+        Err(result_type_changed())
+    }
+}
+
+/// Returns the error after which drivers prepare a statement again.
+fn result_type_changed() -> SqlError {
+    SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, "cached plan must not change result type")
+}
+
+/// The statements that a session remembers.
+pub(super) struct StatementCache {
+    named: BTreeMap<String, Arc<PreparedSql>>,
+    named_bytes: usize,
+    memory: Reservation,
+    recent: BTreeMap<String, Vec<ParsedStatement>>,
+    recent_bytes: usize,
+    /// Accounts for the statements of the last text, until the next text or sync.
+    pub(super) last_text: Reservation,
+}
+
+impl StatementCache {
+    pub(super) fn new(pool: &MemoryPool) -> StatementCache {
+        StatementCache {
+            named: BTreeMap::new(),
+            named_bytes: 0,
+            memory: pool.reservation(),
+            recent: BTreeMap::new(),
+            recent_bytes: 0,
+            last_text: pool.reservation(),
+        }
+    }
+}
+
+/// Returns whether [`plan_statement`] accepts the statement.
+fn has_plan(statement: &Statement) -> bool {
+    use Statement::{CopyTo, Declare, Delete, Explain, Insert, Query, Update};
+    matches!(
+        statement,
+        Query(_) | Insert(_) | Update(_) | Delete(_) | Declare { .. } | CopyTo { .. } | Explain(_)
+    )
+}
+
+impl SqlSession {
+    /// Splits a text into its statements.
+    ///
+    /// # Errors
+    /// 42601 for wrong syntax, 0A000 for syntax that is missing, and 54001 or 54000 if the text is too complex.
+    pub fn parse(&mut self, text: &str) -> SqlResult<Vec<ParsedStatement>> {
+        let cache = &mut self.statements;
+        if let Some(statements) = cache.recent.get(text) {
+            return Ok(statements.clone());
+        }
+        cache.last_text.resize(estimated_memory(text.len()))?;
+        let statements = sql_syntax::parse(text)?;
+        let statements: Vec<_> =
+            statements.into_iter().map(|one| ParsedStatement::new(one, text.len())).collect();
+        // A text without parameters has its values inside, and rarely comes again.
+        if text.len() <= MAX_RECENT_BYTES / 4 && text.contains('$') {
+            if cache.recent_bytes + text.len() > MAX_RECENT_BYTES {
+                (cache.recent, cache.recent_bytes) = (BTreeMap::new(), 0);
+            }
+            cache.recent_bytes += text.len();
+            cache.recent.insert(text.to_owned(), statements.clone());
+        }
+        Ok(statements)
+    }
+
+    /// Finds the types of a statement's parameters and of its result. The use of a parameter decides its type if that
+    /// is missing in `parameter_types`.
+    pub async fn prepare(
+        &mut self,
+        statement: ParsedStatement,
+        parameter_types: &[Option<SqlType>],
+    ) -> SqlResult<Arc<PreparedSql>> {
+        let declared: Vec<_> =
+            parameter_types.iter().map(|given| given.filter(|t| *t != SqlType::UNKNOWN)).collect();
+        let parameter_types = declared.iter().map(|given| given.unwrap_or(SqlType::TEXT)).collect();
+        let mut prepared =
+            PreparedSql { parsed: statement, declared_types: Some(declared), parameter_types, columns: None };
+        let parsed = prepared.parsed.clone();
+        let Some(statement) = parsed.0.as_ref().map(|parsed| &parsed.statement) else {
+            return Ok(Arc::new(prepared));
+        };
+        self.begin_statement(statement)?;
+        prepared.columns = self.command_columns(statement)?;
+        if has_plan(statement) {
+            self.take_snapshot().await?;
+            let mut oids = prepared.parameter_types.iter().map(|declared| declared.oid());
+            if let Some(oid) =
+                oids.find(|oid| *oid >= FIRST_USER_OID && self.state.schema.type_with_oid(*oid).is_none())
+            {
+                return Err(SqlError::new(
+                    SqlState::UNDEFINED_OBJECT,
+                    format!("type with OID {oid} does not exist"),
+                ));
+            }
+            let plan = self.cached_plan(&prepared)?;
+            prepared.parameter_types.clone_from(&plan.parameter_types);
+            if !matches!(
+                statement,
+                Statement::Declare { .. } | Statement::CopyTo { .. } | Statement::Explain(_)
+            ) {
+                prepared.columns.clone_from(&plan.columns);
+            }
+        }
+        Ok(Arc::new(prepared))
+    }
+
+    /// Returns the plan for the schema of the current snapshot, with the types that the client was told.
+    pub(super) fn plan(&self, prepared: &PreparedSql) -> SqlResult<Arc<Plan>> {
+        let mut plan = self.cached_plan(prepared)?;
+        if plan.parameter_types != prepared.parameter_types {
+            let declared_types = Some(prepared.parameter_types.iter().copied().map(Some).collect());
+            plan = self.cached_plan(&PreparedSql { declared_types, ..prepared.clone() })?;
+        }
+        if !matches!(prepared.statement(), Some(Statement::Explain(_))) {
+            prepared.check_columns(plan.columns.as_deref())?;
+        }
+        Ok(plan)
+    }
+
+    fn cached_plan(&self, prepared: &PreparedSql) -> SqlResult<Arc<Plan>> {
+        let parsed =
+            prepared.parsed.0.as_ref().ok_or_else(|| SqlError::internal("an empty statement has no plan"))?;
+        let (schema_version, search_path) = (self.state.schema.version, self.state.variables.search_path());
+        let mut cached = parsed.plan.lock().unwrap_or_else(PoisonError::into_inner);
+        let key = (schema_version, search_path, &prepared.declared_types);
+        if let Some(known) =
+            cached.as_ref().filter(|c| (c.schema_version, &c.search_path, &c.declared_types) == key)
+        {
+            return Ok(known.plan.clone());
+        }
+        let plan = plan_statement(&self.state, &parsed.statement, prepared.declared_types.as_deref());
+        let plan = Arc::new(plan.map_err(|error| self.state.schema.name_types(error))?);
+        let (search_path, declared_types) = (search_path.clone(), prepared.declared_types.clone());
+        *cached = Some(CachedPlan { plan: plan.clone(), schema_version, search_path, declared_types });
+        Ok(plan)
+    }
+
+    /// Remembers a statement under a name. The statement with the empty name is replaced.
+    ///
+    /// # Errors
+    /// 42P05 if the name is in use, and 53200 if memory is short.
+    pub fn add_prepared(&mut self, name: &str, prepared: Arc<PreparedSql>) -> SqlResult<()> {
+        if name.is_empty() {
+            self.remove_prepared(name);
+        }
+        let cache = &mut self.statements;
+        if cache.named.contains_key(name) {
+            let message = format!("prepared statement \"{name}\" already exists");
+            return Err(SqlError::new(SqlState::DUPLICATE_PREPARED_STATEMENT, message));
+        }
+        let bytes = cache.named_bytes + name.len() + prepared.memory_bytes();
+        cache.memory.resize(bytes)?;
+        cache.named_bytes = bytes;
+        cache.named.insert(name.to_owned(), prepared);
+        Ok(())
+    }
+
+    /// Returns the statement with this name, or the error 26000.
+    pub fn prepared(&self, name: &str) -> SqlResult<Arc<PreparedSql>> {
+        self.statements.named.get(name).cloned().ok_or_else(|| {
+            SqlError::new(
+                SqlState::INVALID_SQL_STATEMENT_NAME,
+                format!("prepared statement \"{name}\" does not exist"),
+            )
+        })
+    }
+
+    /// Forgets the statement with this name, if there is one.
+    pub fn remove_prepared(&mut self, name: &str) {
+        let cache = &mut self.statements;
+        if let Some(removed) = cache.named.remove(name) {
+            cache.named_bytes -= name.len() + removed.memory_bytes();
+            cache.memory.shrink(cache.named_bytes);
+        }
+    }
+
+    pub(super) fn remove_all_prepared(&mut self) {
+        self.statements = StatementCache::new(&self.engine.memory);
+    }
+}

@@ -1,0 +1,390 @@
+//! Runs a statement that reads or changes data, as often as it takes (ADR 38).
+//!
+//! 1. The executor runs the statement on a snapshot, and collects the locks that it needs.
+//! 2. The session takes these locks, and waits for them if necessary.
+//! 3. If no other transaction has changed the locked rows since the snapshot, the statement is complete.
+//! 4. Otherwise the session undoes the statement and goes back to step 1 with a newer snapshot. It keeps the locks, so
+//!    the same rows cannot change again. REPEATABLE READ must keep its snapshot, and fails instead. SERIALIZABLE fails
+//!    only if something has changed that an earlier statement has read.
+
+use std::{
+    future::Future,
+    sync::{Arc, PoisonError},
+    time::Duration,
+};
+
+use core_types::ReadTier;
+use kv::{KvError, KvTransaction, RowLockMode};
+use sql_syntax::ast::{SchemaStatement, Statement};
+use sql_types::{BaseType, Datum, SqlError, SqlResult, SqlState, pad};
+
+use super::{PreparedSql, SqlSession, StatementOutcome, control::OpenTransaction};
+use crate::{
+    ddl::{self, SchemaChangeOutcome},
+    executor::{
+        Attempts, BuildStage, Effects, Executor, IndexBuild, PlanOutput, Services, WriterState,
+        read_only_error,
+    },
+    interruption::{Interruption, RunResult, on_thread, read_with, sql_error},
+    keys::schema_key,
+    limits::{cancelled_error, timeout_error},
+    plan::{Action, Plan},
+    results::{CommandTag, Notice, ResultRows},
+    schema_store::{load_schema, schema_version},
+    system::SessionState,
+    variables::Isolation,
+};
+
+/// What one run executes.
+enum Job {
+    Plan(Arc<Plan>),
+    SchemaChange(PreparedSql),
+    IndexBuild(IndexBuild),
+}
+
+pub(super) enum JobOutput {
+    /// Has the next step.
+    IndexBuild(IndexBuild),
+    Plan(Arc<Plan>, PlanOutput),
+    SchemaChange(SchemaChangeOutcome),
+}
+
+fn run_once(
+    job: &Job,
+    open: &mut OpenTransaction,
+    state: &SessionState,
+    services: &Services,
+    attempts: &Attempts,
+    tier: ReadTier,
+) -> (RunResult<JobOutput>, Effects) {
+    let mut executor =
+        Executor::new(&mut open.transaction, &mut open.writer, state, services, attempts, tier);
+    let output = match job {
+        Job::Plan(plan) => executor.run_plan(plan).map(|output| JobOutput::Plan(plan.clone(), output)),
+        Job::IndexBuild(build) => match build.stage {
+            BuildStage::Fill { .. } => {
+                ddl::continue_index_build(&mut executor, build).map(JobOutput::IndexBuild)
+            }
+            BuildStage::End { is_complete } => {
+                ddl::end_index_build(&mut executor, build, is_complete).map(JobOutput::SchemaChange)
+            }
+        },
+        Job::SchemaChange(prepared) => match prepared.statement() {
+            Some(Statement::Schema(change)) => ddl::run(&mut executor, change).map(JobOutput::SchemaChange),
+            _ => Err(SqlError::internal("the statement is no schema change").into()),
+        },
+    };
+    (output, executor.finish())
+}
+
+impl SqlSession {
+    pub(super) async fn run_statement(
+        &mut self,
+        prepared: &PreparedSql,
+        attempts: Attempts,
+        is_last: bool,
+    ) -> SqlResult<StatementOutcome> {
+        Ok(match self.run_job(prepared, attempts, is_last).await? {
+            JobOutput::Plan(plan, output) => plan_outcome(&plan, output, self.block.is_none()),
+            JobOutput::SchemaChange(SchemaChangeOutcome { tag, .. }) => StatementOutcome::Done { tag },
+            JobOutput::IndexBuild(_) => return Err(SqlError::internal("the index is not complete")),
+        })
+    }
+
+    /// Runs a statement or a step of it. With `is_last`, it also commits an implicit transaction.
+    pub(super) async fn run_job(
+        &mut self,
+        prepared: &PreparedSql,
+        mut attempts: Attempts,
+        is_last: bool,
+    ) -> SqlResult<JobOutput> {
+        (attempts.deadline, attempts.sequence_values) = (self.deadline, self.sequence_values.clone());
+        let commits = is_last && !self.block().is_explicit;
+        let is_repeatable = commits && !self.block().has_statements;
+        loop {
+            let result = self.run_until_valid(prepared, &mut attempts).await;
+            let block = self.block();
+            block.has_results |= block.open.is_some();
+            let (output, effects) = result?;
+            if let JobOutput::SchemaChange(SchemaChangeOutcome { schema: Some(schema), .. }) = &output {
+                self.state.schema = Arc::new(schema.clone());
+            }
+            self.apply(effects).await?;
+            match if commits { self.commit_block().await } else { Ok(()) } {
+                Err(error) if error.code == SqlState::SERIALIZATION_FAILURE && is_repeatable => {
+                    self.notices.clear()
+                }
+                result => return result.map(|()| output),
+            }
+        }
+    }
+
+    async fn run_until_valid(
+        &mut self,
+        prepared: &PreparedSql,
+        attempts: &mut Attempts,
+    ) -> SqlResult<(JobOutput, Effects)> {
+        self.take_snapshot().await?;
+        attempts.resolve_labels(prepared.parameter_types(), &self.state)?;
+        let mut tier = ReadTier::Memory;
+        let fills_index =
+            matches!(attempts.index_build, Some(IndexBuild { stage: BuildStage::Fill { .. }, .. }));
+        if let Some(Statement::Schema(change)) = prepared.statement().filter(|_| !fills_index) {
+            self.lock_schema(change).await?;
+            tier = ReadTier::Disk;
+        }
+        let start = self.transaction()?.savepoint();
+        loop {
+            let job = attempts
+                .index_build
+                .clone()
+                .map_or_else(|| self.job(prepared), |step| Ok(Job::IndexBuild(step)))?;
+            self.state.deferred_settings.get_mut().unwrap_or_else(PoisonError::into_inner).clear();
+            let (output, effects) = match tier {
+                ReadTier::Memory => {
+                    let open =
+                        self.block.as_mut().and_then(|block| block.open.as_mut()).ok_or_else(lost_error)?;
+                    run_once(&job, open, &self.state, &self.services, attempts, tier)
+                }
+                ReadTier::Disk => Box::pin(self.run_on_thread(job, attempts)).await?,
+            };
+            let has_conflict = match output {
+                Err(Interruption::Error(error)) => return Err(self.state.schema.name_types(error)),
+                Err(Interruption::NeedsThread) => {
+                    tier = ReadTier::Disk;
+                    false
+                }
+                Err(Interruption::NeedsNumbers(sequence, wanted)) => {
+                    Box::pin(self.engine.sequences.reserve(&self.client, sequence, wanted)).await?;
+                    false
+                }
+                Ok(_) if effects.needs_locks() && !self.take_locks(&effects, attempts).await? => false,
+                Ok(output) if !effects.needs_locks() || self.is_valid().await? => {
+                    return Ok((output, effects));
+                }
+                Ok(_) => true,
+            };
+            self.transaction()?.undo(start);
+            self.check_stop()?;
+            if has_conflict {
+                if !self.may_refresh() {
+                    return Err(sql_error(KvError::Conflict));
+                }
+                self.refresh().await?;
+            }
+        }
+    }
+
+    fn job(&self, prepared: &PreparedSql) -> SqlResult<Job> {
+        if matches!(prepared.statement(), Some(Statement::Schema(_))) {
+            return Ok(Job::SchemaChange(prepared.clone()));
+        }
+        let plan = self.plan(prepared)?;
+        match plan.action {
+            _ if !self.state.variables.is_read_only() => Ok(Job::Plan(plan)),
+            Action::Select(_) if plan.layout.locks_rows => Err(read_only_error("SELECT FOR UPDATE")),
+            Action::Select(_) => Ok(Job::Plan(plan)),
+            _ => Err(read_only_error(plan.command())),
+        }
+    }
+
+    async fn run_on_thread(
+        &mut self,
+        job: Job,
+        attempts: &mut Attempts,
+    ) -> SqlResult<(RunResult<JobOutput>, Effects)> {
+        let permit = self.waiting(None).wait_for(self.engine.threads.clone().acquire_owned()).await?;
+        let mut open = self.block().open.take().ok_or_else(lost_error)?;
+        let (state, services, moved) = (self.state.copy(), self.services.clone(), std::mem::take(attempts));
+        let (result, open, state, moved) = on_thread(move || {
+            let _permit = permit;
+            (run_once(&job, &mut open, &state, &services, &moved, ReadTier::Disk), open, state, moved)
+        })
+        .await?;
+        (self.block().open, self.state, *attempts) = (Some(open), state, moved);
+        Ok(result)
+    }
+
+    fn transaction(&mut self) -> SqlResult<&mut KvTransaction> {
+        Ok(&mut self.block().open.as_mut().ok_or_else(lost_error)?.transaction)
+    }
+
+    /// Gives the transaction the snapshot for its next statement, and the session the schema of that snapshot.
+    pub(super) async fn take_snapshot(&mut self) -> SqlResult<()> {
+        let waiting = self.waiting(None);
+        if self.block().open.is_none() {
+            let mut transaction = waiting.wait_for(self.client.begin()).await?.map_err(sql_error)?;
+            let (start, writer) =
+                (transaction.savepoint(), WriterState::new(&self.state, &self.engine.memory));
+            self.block().open = Some(OpenTransaction { transaction, writer, start });
+        } else if self.state.variables.isolation() == Isolation::ReadCommitted || !self.block().has_results {
+            waiting.wait_for(self.transaction()?.barrier()).await?.map_err(sql_error)?;
+            return self.refresh().await;
+        }
+        self.load_schema().await
+    }
+
+    fn may_refresh(&mut self) -> bool {
+        self.state.variables.isolation() != Isolation::RepeatableRead || !self.block().has_results
+    }
+
+    async fn refresh(&mut self) -> SqlResult<()> {
+        self.transaction()?.refresh().await.map_err(sql_error)?;
+        self.load_schema().await
+    }
+
+    async fn load_schema(&mut self) -> SqlResult<()> {
+        let known = self.state.schema.clone();
+        if schema_version(self.transaction()?, &known.database, ReadTier::Memory)
+            .is_ok_and(|v| v == known.version)
+        {
+            return Ok(());
+        }
+        let (engine, open) = (self.engine.clone(), self.block().open.take().ok_or_else(lost_error)?);
+        let load = move |transaction: &KvTransaction, tier| {
+            let version = schema_version(transaction, &known.database, tier)?;
+            if let Some(schema) = engine.cached_schema(known.database.oid, version) {
+                return Ok(schema);
+            }
+            let schema = Arc::new(load_schema(transaction, &known.database, tier)?);
+            engine.cache_schema(schema.clone());
+            Ok(schema)
+        };
+        let (transaction, schema) = Box::pin(read_with(open.transaction, load)).await?;
+        self.block().open = Some(OpenTransaction { transaction, ..open });
+        self.state.schema = schema?;
+        Ok(())
+    }
+
+    /// Waits until no other transaction changes the schema of this database.
+    async fn lock_schema(&mut self, change: &SchemaStatement) -> SqlResult<()> {
+        if self.state.variables.is_read_only() {
+            return Err(read_only_error(ddl::command_name(change)));
+        }
+        // A client that may not change the schema must not make others wait.
+        ddl::authorize(&self.state, change)?;
+        self.lock(&[(schema_key(self.state.schema.database.oid), RowLockMode::Update)], true).await?;
+        if self.may_refresh() { self.refresh().await } else { Ok(()) }
+    }
+
+    async fn lock(&mut self, locks: &[(Vec<u8>, RowLockMode)], should_wait: bool) -> SqlResult<Vec<Vec<u8>>> {
+        if locks.is_empty() {
+            return Ok(Vec::new());
+        }
+        let waiting = self.waiting(self.state.variables.lock_timeout().filter(|_| should_wait));
+        waiting.wait_for(self.transaction()?.lock(locks, should_wait)).await?.map_err(sql_error)
+    }
+
+    /// Takes the locks of a run. Returns `false` if the statement must run again, to skip rows that others have locked.
+    async fn take_locks(&mut self, effects: &Effects, attempts: &mut Attempts) -> SqlResult<bool> {
+        let taken_by_others = self.lock(&effects.optional_locks, false).await?;
+        if !taken_by_others.is_empty() {
+            attempts.skipped.extend(taken_by_others);
+            return Ok(false);
+        }
+        if !self.lock(&effects.immediate_locks, false).await?.is_empty() {
+            return Err(SqlError::new(SqlState::LOCK_NOT_AVAILABLE, "could not obtain lock on row"));
+        }
+        self.lock(&effects.locks, true).await.map(|_| true)
+    }
+
+    async fn is_valid(&mut self) -> SqlResult<bool> {
+        match self.transaction()?.validate().await {
+            Err(KvError::Conflict) => Ok(false),
+            other => other.map(|()| true).map_err(sql_error),
+        }
+    }
+
+    /// Does what a complete statement has asked for.
+    async fn apply(&mut self, effects: Effects) -> SqlResult<()> {
+        if self.state.variables.shows_notices() {
+            self.notices
+                .extend(effects.notices.into_iter().map(|error| Notice { severity: "NOTICE", error }));
+        }
+        if let Some(values) = effects.sequence_values {
+            self.sequence_values = Arc::new(values);
+        }
+        for (sequence, number, is_used) in effects.set_values {
+            Box::pin(self.engine.sequences.set(&self.client, &sequence, number, is_used)).await?;
+        }
+        let settings =
+            std::mem::take(self.state.deferred_settings.get_mut().unwrap_or_else(PoisonError::into_inner));
+        for (name, value, is_local) in settings {
+            self.change_variables(|variables| variables.set_text(&name, Some(&value), is_local))?;
+        }
+        if !effects.sleep.is_zero() {
+            self.waiting(None).wait_for(runtime::time::sleep(effects.sleep)).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn check_stop(&self) -> SqlResult<()> {
+        if self.services.canceller.is_cancelled() {
+            return Err(cancelled_error());
+        }
+        let is_late = self.deadline.is_some_and(|deadline| self.state.clock.time_since_boot() >= deadline);
+        if is_late { Err(timeout_error()) } else { Ok(()) }
+    }
+
+    fn waiting(&self, lock_timeout: Option<Duration>) -> Waiting {
+        let time_left = self.deadline.map(|deadline| self.state.clock.time_until(deadline));
+        Waiting { services: self.services.clone(), time_left, lock_timeout }
+    }
+}
+
+/// The limits of one wait of a statement.
+struct Waiting {
+    services: Arc<Services>,
+    time_left: Option<Duration>,
+    lock_timeout: Option<Duration>,
+}
+
+impl Waiting {
+    async fn wait_for<T>(self, future: impl Future<Output = T>) -> SqlResult<T> {
+        let after = |time: Option<Duration>| async move {
+            match time {
+                Some(time) => runtime::time::sleep(time).await,
+                None => std::future::pending().await,
+            }
+        };
+        runtime::select! {
+            output = future => Ok(output),
+            () = self.services.canceller.cancelled() => Err(cancelled_error()),
+            () = after(self.time_left) => Err(timeout_error()),
+            () = after(self.lock_timeout) => {
+                Err(SqlError::new(SqlState::LOCK_NOT_AVAILABLE, "canceling statement due to lock timeout"))
+            }
+        }
+    }
+}
+
+fn lost_error() -> SqlError {
+    SqlError::internal("the transaction has no snapshot")
+}
+
+fn plan_outcome(plan: &Plan, output: PlanOutput, has_ended: bool) -> StatementOutcome {
+    let PlanOutput { mut rows, memory, changed } = output;
+    let tag = match plan.action {
+        Action::Select(_) => CommandTag::Counted("SELECT"),
+        Action::Insert(_) => CommandTag::Fixed(format!("INSERT 0 {changed}")),
+        Action::Change(_) => CommandTag::Fixed(format!("{} {changed}", plan.command())),
+    };
+    let columns = match (plan.columns.clone(), &tag) {
+        (None, CommandTag::Fixed(tag)) => return StatementOutcome::done(tag),
+        (columns, _) => columns.unwrap_or_default(),
+    };
+    for (position, column) in
+        columns.iter().enumerate().filter(|(_, column)| column.sql_type.base == BaseType::Bpchar)
+    {
+        for value in rows.iter_mut().map(|row: &mut Vec<Datum>| &mut row[position]) {
+            *value = pad(std::mem::take(value), column.modifier);
+        }
+    }
+    StatementOutcome::Rows(ResultRows {
+        columns,
+        rows: rows.into(),
+        tag,
+        has_committed: has_ended && changed > 0,
+        memory: Some(Arc::new(memory)),
+    })
+}

@@ -1,0 +1,24 @@
+//! Provides `pg_catalog`, `information_schema`, and the functions that read the catalog or the session.
+//!
+//! The relations are computed from the session's schema on each scan, so they show uncommitted changes too.
+
+mod comments;
+mod definitions;
+mod functions;
+mod information_schema;
+mod layouts;
+mod names;
+mod relations;
+mod roles;
+mod schema_rows;
+mod server_rows;
+mod session_state;
+mod type_facts;
+
+#[cfg(test)]
+pub(crate) use self::{functions::FUNCTIONS, relations::relation_names};
+pub(crate) use self::{
+    functions::{SystemFunction, find_function},
+    relations::{CatalogView, SystemRelation, find_relation},
+    session_state::SessionState,
+};

@@ -1,0 +1,36 @@
+//! Lists the comments that `COMMENT ON` has attached to the objects of a schema.
+
+use super::{
+    definitions::constraints,
+    layouts::{PG_CLASS, PG_CONSTRAINT, PG_NAMESPACE},
+    names::Names,
+};
+
+/// A comment with the key that it has in `pg_description`.
+pub(super) struct Comment<'a> {
+    /// OID of the system relation that lists the object.
+    pub(super) class: u32,
+    pub(super) oid: u32,
+    /// The number of a column, or 0 for the object itself.
+    pub(super) column_number: i64,
+    pub(super) text: &'a str,
+}
+
+pub(super) fn comments(names: Names<'_>) -> impl Iterator<Item = Comment<'_>> {
+    let schema = names.schema;
+    let namespaces =
+        schema.namespaces.values().map(|found| (PG_NAMESPACE, found.oid, 0, found.comment.as_deref()));
+    let tables = schema.tables.values().map(|table| (PG_CLASS, table.oid, 0, table.comment.as_deref()));
+    let sequences = schema.sequences.values().map(|found| (PG_CLASS, found.oid, 0, found.comment.as_deref()));
+    let indexes = names.indexes().map(|(_, index)| (PG_CLASS, index.oid, 0, index.comment.as_deref()));
+    let constraints = constraints(names).map(|found| (PG_CONSTRAINT, found.oid, 0, found.comment));
+    let columns = schema.tables.values().flat_map(|table| {
+        let columns = table.live_columns();
+        columns
+            .map(|(position, column)| (PG_CLASS, table.oid, position as i64 + 1, column.comment.as_deref()))
+    });
+    let all = namespaces.chain(tables).chain(sequences).chain(indexes).chain(constraints).chain(columns);
+    all.filter_map(|(class, oid, column_number, text)| {
+        Some(Comment { class, oid, column_number, text: text? })
+    })
+}

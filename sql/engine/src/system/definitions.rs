@@ -1,0 +1,151 @@
+//! Spells defaults, indexes and constraints as SQL.
+//!
+//! An expression appears as its author wrote it, whereas PostgreSQL adds casts and parentheses.
+
+use sql_types::{SqlType, quote_identifier, quote_literal};
+
+use super::names::Names;
+use crate::schema::{Check, Column, ColumnDefault, ForeignKey, ForeignKeyAction, Index, IndexKind, Table};
+
+/// A constraint of a table.
+#[derive(Clone, Copy)]
+pub(super) struct Constraint<'a> {
+    pub(super) oid: u32,
+    pub(super) name: &'a str,
+    pub(super) comment: Option<&'a str>,
+    pub(super) table: &'a Table,
+    pub(super) rule: Rule<'a>,
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum Rule<'a> {
+    PrimaryKey(&'a Index),
+    Unique(&'a Index),
+    Check(&'a Check),
+    ForeignKey(&'a ForeignKey),
+}
+
+impl Rule<'_> {
+    pub(super) fn keyword(self) -> &'static str {
+        match self {
+            Rule::PrimaryKey(_) => "PRIMARY KEY",
+            Rule::Unique(_) => "UNIQUE",
+            Rule::Check(_) => "CHECK",
+            Rule::ForeignKey(_) => "FOREIGN KEY",
+        }
+    }
+
+    /// Returns the positions of the constrained columns.
+    pub(super) fn positions(self) -> Vec<usize> {
+        match self {
+            Rule::PrimaryKey(index) | Rule::Unique(index) => index.positions().collect(),
+            Rule::Check(check) => check.columns.clone(),
+            Rule::ForeignKey(key) => key.columns.clone(),
+        }
+    }
+}
+
+/// Lists the constraints of all tables.
+pub(super) fn constraints(names: Names<'_>) -> impl Iterator<Item = Constraint<'_>> {
+    names.schema.tables.values().flat_map(|table| {
+        let keys = table.indexes.iter().filter_map(|index| match index.kind {
+            IndexKind::PrimaryKey(oid) => Some((oid, &index.name, &index.comment, Rule::PrimaryKey(index))),
+            IndexKind::UniqueConstraint(oid) => Some((oid, &index.name, &index.comment, Rule::Unique(index))),
+            IndexKind::Plain | IndexKind::Unique => None,
+        });
+        let checks =
+            table.checks.iter().map(|check| (check.oid, &check.name, &check.comment, Rule::Check(check)));
+        let references =
+            table.foreign_keys.iter().map(|key| (key.oid, &key.name, &key.comment, Rule::ForeignKey(key)));
+        keys.chain(checks).chain(references).map(move |(oid, name, comment, rule)| Constraint {
+            oid,
+            name,
+            comment: comment.as_deref(),
+            table,
+            rule,
+        })
+    })
+}
+
+/// Returns the letter of an action in `pg_constraint`, and its keywords.
+pub(super) fn action_names(action: ForeignKeyAction) -> (&'static str, &'static str) {
+    match action {
+        ForeignKeyAction::NoAction => ("a", "NO ACTION"),
+        ForeignKeyAction::Restrict => ("r", "RESTRICT"),
+        ForeignKeyAction::Cascade => ("c", "CASCADE"),
+        ForeignKeyAction::SetNull => ("n", "SET NULL"),
+        ForeignKeyAction::SetDefault => ("d", "SET DEFAULT"),
+    }
+}
+
+fn column_list(table: &Table, positions: &[usize]) -> String {
+    let names = positions.iter().map(|position| quote_identifier(&table.columns[*position].name));
+    names.collect::<Vec<_>>().join(", ")
+}
+
+pub(super) fn constraint_text(names: Names<'_>, constraint: Constraint<'_>, is_pretty: bool) -> String {
+    let Constraint { table, rule, .. } = constraint;
+    let argument = match rule {
+        Rule::Check(check) if is_pretty => check.expression.clone(),
+        Rule::Check(check) => format!("({})", check.expression),
+        _ => column_list(table, &rule.positions()),
+    };
+    let mut text = format!("{} ({argument})", rule.keyword());
+    if let Rule::ForeignKey(key) = rule
+        && let Some(parent) = names.schema.tables.get(&key.parent)
+    {
+        let parent_name = names.shortest(parent.namespace, &parent.name);
+        text += &format!(" REFERENCES {parent_name}({})", column_list(parent, &key.parent_columns));
+        for (event, action) in [("UPDATE", key.on_update), ("DELETE", key.on_delete)] {
+            if action != ForeignKeyAction::NoAction {
+                text += &format!(" ON {event} {}", action_names(action).1);
+            }
+        }
+    }
+    text
+}
+
+pub(super) fn index_text(names: Names<'_>, table: &Table, index: &Index, is_pretty: bool) -> String {
+    let columns = index.columns.iter().map(|column| {
+        let order = match (column.is_descending, column.nulls_first) {
+            (false, false) => "",
+            (false, true) => " NULLS FIRST",
+            (true, false) => " DESC NULLS LAST",
+            (true, true) => " DESC",
+        };
+        quote_identifier(&table.columns[column.position].name) + order
+    });
+    let spell = if is_pretty { Names::shortest } else { Names::qualified };
+    format!(
+        "CREATE {}INDEX {} ON {} USING btree ({})",
+        if index.is_unique() { "UNIQUE " } else { "" },
+        quote_identifier(&index.name),
+        spell(names, table.namespace, &table.name),
+        columns.collect::<Vec<_>>().join(", ")
+    )
+}
+
+/// Spells the default of a column, or the expression of a generated column.
+pub(super) fn default_text(names: Names<'_>, column: &Column) -> Option<String> {
+    match &column.default {
+        ColumnDefault::Null | ColumnDefault::Identity { .. } => None,
+        // Tools that compare schemas expect the cast that PostgreSQL shows after a string.
+        ColumnDefault::Expression(text) if column.sql_type.category() == b'S' && is_string_literal(text) => {
+            let is_bpchar = column.sql_type == SqlType::BPCHAR;
+            Some(if is_bpchar { format!("{text}::bpchar") } else { format!("{text}::{}", column.sql_type) })
+        }
+        ColumnDefault::Expression(text) | ColumnDefault::Generated(text) => Some(text.clone()),
+        ColumnDefault::Sequence(oid) => {
+            let sequence = names.schema.sequences.get(oid)?;
+            Some(format!(
+                "nextval({}::regclass)",
+                quote_literal(&names.shortest(sequence.namespace, &sequence.name))
+            ))
+        }
+    }
+}
+
+fn is_string_literal(text: &str) -> bool {
+    let inner = text.strip_prefix('\'').and_then(|rest| rest.strip_suffix('\''));
+    inner.is_some_and(|inner| inner.split("''").all(|part| !part.contains('\'')))
+}

@@ -1,0 +1,289 @@
+//! The functions that read the catalog or the session.
+
+use sql_types::{
+    BaseType, CastContext, Datum, SqlError, SqlResult, SqlState, SqlType, cast_context, quote_identifier,
+};
+
+use super::{
+    comments::comments,
+    definitions::{constraint_text, constraints, index_text},
+    layouts::{LAYOUTS, OWNER, PG_CLASS, find_layout},
+    roles::{VisibleRoles, has_table_privilege},
+    session_state::SessionState,
+    type_facts::{COLLATIONS, procedures},
+};
+use crate::schema::PG_CATALOG;
+
+/// PostgreSQL's number for the encoding UTF8.
+const UTF8: i64 = 6;
+
+/// A function whose result depends on the session.
+#[derive(Debug)]
+pub(crate) struct SystemFunction {
+    pub(crate) name: &'static str,
+    pub(crate) arguments: &'static [SqlType],
+    pub(crate) result: SqlType,
+    /// Is true if a NULL argument gives NULL without a call.
+    pub(crate) is_strict: bool,
+    pub(crate) body: fn(&SessionState, &[Datum]) -> SqlResult<Datum>,
+}
+
+/// Finds the first function that accepts the arguments through implicit casts.
+pub(crate) fn find_function(name: &str, arguments: &[SqlType]) -> Option<&'static SystemFunction> {
+    let is_implicit = |(from, to): (&SqlType, &SqlType)| {
+        from == to || cast_context(*from, *to) == Some(CastContext::Implicit)
+    };
+    FUNCTIONS.iter().find(|function| {
+        function.name == name
+            && function.arguments.len() == arguments.len()
+            && arguments.iter().zip(function.arguments).all(is_implicit)
+    })
+}
+
+const NAMES: SqlType = SqlType::NAME.array();
+
+macro_rules! functions {
+    ($($name:ident($($argument:ident),*) -> $result:ident $(, strict $strict:literal)? = $body:expr;)*) => {
+        &[$(SystemFunction {
+            name: stringify!($name),
+            arguments: &[$(SqlType::$argument),*],
+            result: functions!(@type $result),
+            is_strict: true $(&& $strict)?,
+            body: $body,
+        },)*]
+    };
+    (@type NAMES) => { NAMES };
+    (@type $result:ident) => { SqlType::$result };
+}
+
+pub(crate) static FUNCTIONS: &[SystemFunction] = functions! {
+    current_database() -> NAME = |state, _| Ok(state.schema.database.name.as_str().into());
+    current_schema() -> NAME = |state, _| Ok(path_names(state, false).into_iter().next().into());
+    current_schemas(BOOL) -> NAMES = |state, values| Ok(Datum::array(path_names(state, is_true(values, 0))));
+    current_user() -> NAME = |state, _| Ok(state.user.as_str().into());
+    session_user() -> NAME = |state, _| Ok(state.user.as_str().into());
+    pg_backend_pid() -> INT4 = |state, _| Ok(state.process_id.into());
+    pg_is_in_recovery() -> BOOL = |_, _| Ok(false.into());
+    pg_my_temp_schema() -> OID = |_, _| Ok(0.into());
+    pg_is_other_temp_schema(OID) -> BOOL = |_, _| Ok(false.into());
+    pg_relation_is_publishable(REGCLASS) -> BOOL = |_, _| Ok(false.into());
+    version() -> TEXT = version;
+    // Pools call this function. It has nothing to release, because advisory locks cannot be taken.
+    pg_advisory_unlock_all() -> VOID = |_, _| Ok("".into());
+
+    current_setting(TEXT) -> TEXT = current_setting;
+    current_setting(TEXT, BOOL) -> TEXT = current_setting;
+    set_config(TEXT, TEXT, BOOL) -> TEXT, strict false = set_config;
+    getdatabaseencoding() -> NAME = |_, _| Ok("UTF8".into());
+    pg_client_encoding() -> NAME = |state, _| Ok(state.variables.show("client_encoding")?.1.into());
+    pg_encoding_to_char(INT4) -> NAME = encoding_name;
+
+    to_regclass(TEXT) -> REGCLASS = |state, values| find_object(state, BaseType::RegClass, values);
+    to_regnamespace(TEXT) -> REGNAMESPACE =
+        |state, values| find_object(state, BaseType::RegNamespace, values);
+    to_regtype(TEXT) -> REGTYPE = |state, values| find_object(state, BaseType::RegType, values);
+    pg_table_is_visible(OID) -> BOOL = is_table_visible;
+    pg_type_is_visible(OID) -> BOOL = is_type_visible;
+    pg_function_is_visible(OID) -> BOOL = |_, values| built_in(procedures().any(|own| own.0 == oid(values)));
+    pg_collation_is_visible(OID) -> BOOL =
+        |_, values| built_in(COLLATIONS.iter().any(|own| own.0 == oid(values)));
+
+    format_type(OID, INT4) -> TEXT, strict false = format_type;
+    pg_get_expr(TEXT, OID) -> TEXT = |_, values| Ok(values[0].clone());
+    pg_get_expr(TEXT, OID, BOOL) -> TEXT = |_, values| Ok(values[0].clone());
+    pg_get_constraintdef(OID) -> TEXT = constraint_definition;
+    pg_get_constraintdef(OID, BOOL) -> TEXT = constraint_definition;
+    pg_get_indexdef(OID) -> TEXT = index_definition;
+    pg_get_indexdef(OID, INT4, BOOL) -> TEXT = index_definition;
+    pg_get_serial_sequence(TEXT, TEXT) -> TEXT = serial_sequence;
+    pg_get_userbyid(OID) -> NAME = user_name;
+    has_table_privilege(REGCLASS, TEXT) -> BOOL =
+        |state, values| has_table_privilege(state, oid(values), text(values, 1));
+    pg_tablespace_location(OID) -> TEXT = |_, _| Ok("".into());
+    obj_description(OID) -> TEXT = |state, values| Ok(comment(state, None, oid(values), 0));
+    obj_description(OID, NAME) -> TEXT = object_comment;
+    col_description(OID, INT4) -> TEXT = column_comment;
+
+    // No such objects or comments exist here. PostgreSQL also returns NULL for an unknown OID.
+    shobj_description(OID, NAME) -> TEXT = |_, _| Ok(Datum::Null);
+    pg_get_partkeydef(OID) -> TEXT = |_, _| Ok(Datum::Null);
+    pg_get_ruledef(OID) -> TEXT = |_, _| Ok(Datum::Null);
+    pg_get_ruledef(OID, BOOL) -> TEXT = |_, _| Ok(Datum::Null);
+    pg_get_statisticsobjdef_columns(OID) -> TEXT = |_, _| Ok(Datum::Null);
+    pg_get_triggerdef(OID) -> TEXT = |_, _| Ok(Datum::Null);
+    pg_get_triggerdef(OID, BOOL) -> TEXT = |_, _| Ok(Datum::Null);
+    pg_get_viewdef(OID) -> TEXT = view_definition;
+    pg_get_viewdef(OID, BOOL) -> TEXT = view_definition;
+
+    // Clients name these in queries that often never call them, so only a call is refused.
+    pg_get_function_arguments(OID) -> TEXT = |_, _| refuse("describing a function");
+    pg_get_function_identity_arguments(OID) -> TEXT = |_, _| refuse("describing a function");
+    pg_get_function_result(OID) -> TEXT = |_, _| refuse("describing a function");
+    pg_database_size(NAME) -> INT8 = |_, _| refuse("measuring a database");
+    pg_database_size(OID) -> INT8 = |_, _| refuse("measuring a database");
+    pg_indexes_size(REGCLASS) -> INT8 = |_, _| refuse("measuring a relation");
+    pg_relation_size(REGCLASS) -> INT8 = |_, _| refuse("measuring a relation");
+    pg_table_size(REGCLASS) -> INT8 = |_, _| refuse("measuring a relation");
+    pg_total_relation_size(REGCLASS) -> INT8 = |_, _| refuse("measuring a relation");
+    has_database_privilege(TEXT, TEXT) -> BOOL = |_, _| refuse("asking for a privilege");
+    has_database_privilege(OID, TEXT) -> BOOL = |_, _| refuse("asking for a privilege");
+    has_schema_privilege(TEXT, TEXT) -> BOOL = |_, _| refuse("asking for a privilege");
+    has_schema_privilege(OID, TEXT) -> BOOL = |_, _| refuse("asking for a privilege");
+    has_table_privilege(NAME, REGCLASS, TEXT) -> BOOL = |_, _| refuse("asking for a privilege of a named role");
+};
+
+/// Returns the first argument, which is an OID.
+fn oid(values: &[Datum]) -> u32 {
+    integer(values, 0) as u32
+}
+
+fn integer(values: &[Datum], position: usize) -> i64 {
+    values.get(position).and_then(Datum::as_int).unwrap_or_default()
+}
+
+fn text(values: &[Datum], position: usize) -> &str {
+    values.get(position).and_then(Datum::as_str).unwrap_or_default()
+}
+
+/// Returns an argument that is false if it is missing or NULL.
+fn is_true(values: &[Datum], position: usize) -> bool {
+    values.get(position).and_then(Datum::as_bool).unwrap_or_default()
+}
+
+fn refuse(feature: &str) -> SqlResult<Datum> {
+    Err(SqlError::unsupported(feature))
+}
+
+/// Answers whether a built-in object is visible: it always is, and an unknown object gives NULL.
+fn built_in(exists: bool) -> SqlResult<Datum> {
+    Ok(exists.then_some(true).into())
+}
+
+fn path_names(state: &SessionState, includes_implicit: bool) -> Vec<Datum> {
+    let path = state.names().path(includes_implicit);
+    path.into_iter().map(|namespace| state.schema.namespace_name(namespace).into()).collect()
+}
+
+fn version(state: &SessionState, _: &[Datum]) -> SqlResult<Datum> {
+    let (_, version) = state.variables.show("server_version")?;
+    Ok(format!("PostgreSQL {version} (Holdfast {})", env!("CARGO_PKG_VERSION")).into())
+}
+
+fn current_setting(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
+    match state.pending_variables()?.show(text(values, 0)) {
+        Ok((_, value)) => Ok(value.into()),
+        Err(_) if is_true(values, 1) => Ok(Datum::Null),
+        Err(error) => Err(error),
+    }
+}
+
+fn set_config(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
+    let no_name = || SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, "SET requires parameter name");
+    let name = values[0].as_str().ok_or_else(no_name)?;
+    Ok(state.defer_setting(name, values[1].as_str(), is_true(values, 2))?.into())
+}
+
+fn encoding_name(_: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
+    match integer(values, 0) {
+        0 => Ok("SQL_ASCII".into()),
+        UTF8 => Ok("UTF8".into()),
+        other => refuse(&format!("encoding {other}")),
+    }
+}
+
+/// Looks up a name, and returns NULL if no object has it.
+fn find_object(state: &SessionState, kind: BaseType, values: &[Datum]) -> SqlResult<Datum> {
+    const MISSING: [SqlState; 3] =
+        [SqlState::UNDEFINED_TABLE, SqlState::UNDEFINED_OBJECT, SqlState::INVALID_SCHEMA_NAME];
+    match state.names().object_oid(kind, text(values, 0)) {
+        Err(error) if MISSING.contains(&error.code) => Ok(Datum::Null),
+        found => found.map(Datum::from),
+    }
+}
+
+fn is_table_visible(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
+    let names = state.names();
+    Ok(names.relation(oid(values)).map(|(namespace, name)| names.is_visible(namespace, name)).into())
+}
+
+fn is_type_visible(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
+    Ok(state.schema.type_with_oid(oid(values)).map(|found| state.names().is_type_visible(found)).into())
+}
+
+fn format_type(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
+    let modifier = values[1].as_int().map(|modifier| modifier as i32);
+    Ok(match state.schema.type_with_oid(oid(values)) {
+        _ if values[0].is_null() => Datum::Null,
+        // Without a length, `character` would mean `character(1)`.
+        Some(found) if found.base == BaseType::Bpchar && modifier == Some(-1) => {
+            if found.is_array { "bpchar[]" } else { "bpchar" }.into()
+        }
+        Some(found) => state.names().type_name(found, modifier.unwrap_or(-1)).into(),
+        None => if oid(values) == 0 { "-" } else { "???" }.into(),
+    })
+}
+
+fn constraint_definition(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
+    let found = constraints(state.names()).find(|constraint| constraint.oid == oid(values));
+    Ok(found.map(|constraint| constraint_text(state.names(), constraint, is_true(values, 1))).into())
+}
+
+/// Spells a whole index, or only the column with the number in the second argument.
+fn index_definition(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
+    let found = state.names().indexes().find(|(_, index)| index.oid == oid(values));
+    let text = found.map(|(table, index)| match integer(values, 1) {
+        0 => index_text(state.names(), table, index, is_true(values, 2)),
+        number => {
+            let position = usize::try_from(number - 1).ok().and_then(|place| index.positions().nth(place));
+            position.map_or(String::new(), |position| quote_identifier(&table.columns[position].name))
+        }
+    });
+    Ok(text.into())
+}
+
+fn view_definition(_: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
+    if LAYOUTS.iter().any(|layout| layout.is_view && layout.oid == oid(values)) {
+        return refuse("showing the query of a system view");
+    }
+    Ok(Datum::Null)
+}
+
+fn serial_sequence(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
+    let oid = state.names().object_oid(BaseType::RegClass, text(values, 0))?;
+    let Some(table) = state.schema.tables.get(&oid) else { return Ok(Datum::Null) };
+    let owner = Some((oid, table.column(text(values, 1))?));
+    let found = state.schema.sequences.values().find(|sequence| sequence.owner == owner);
+    Ok(found.map(|sequence| state.names().qualified(sequence.namespace, &sequence.name)).into())
+}
+
+fn user_name(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
+    Ok(match oid(values) {
+        OWNER => state.user.as_str().into(),
+        other => match VisibleRoles::new(state).summaries().find(|role| role.0 == other) {
+            Some((_, name, ..)) => name.into(),
+            None => format!("unknown (OID={other})").into(),
+        },
+    })
+}
+
+fn comment(state: &SessionState, class: Option<u32>, oid: u32, column_number: i64) -> Datum {
+    let found = comments(state.names()).find(|comment| {
+        (comment.oid, comment.column_number) == (oid, column_number)
+            && class.is_none_or(|class| class == comment.class)
+    });
+    found.map(|comment| comment.text).into()
+}
+
+fn object_comment(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
+    let class = find_layout(PG_CATALOG, text(values, 1));
+    Ok(class.map(|class| comment(state, Some(class.oid), oid(values), 0)).into())
+}
+
+/// Reads the table directly, because clients call this for every column of the database.
+fn column_comment(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
+    let Ok(position) = usize::try_from(integer(values, 1) - 1) else {
+        return Ok(comment(state, Some(PG_CLASS), oid(values), integer(values, 1)));
+    };
+    let column = state.schema.tables.get(&oid(values)).and_then(|table| table.columns.get(position));
+    Ok(column.filter(|column| !column.is_dropped).and_then(|column| column.comment.as_deref()).into())
+}

@@ -1,0 +1,110 @@
+//! The names, OIDs and columns of the system relations, and a builder for their rows.
+
+use std::sync::LazyLock;
+
+use sql_types::{Datum, SqlType};
+
+use crate::schema::{INFORMATION_SCHEMA, PG_CATALOG};
+
+/// OID of the role that owns every object. Objects have no owners here, so it stands for the session's user.
+pub(super) const OWNER: u32 = 10;
+/// OIDs of the relations by which `pg_description` and `pg_depend` name the kind of an object.
+pub(super) const PG_CLASS: u32 = 1259;
+pub(super) const PG_CONSTRAINT: u32 = 2606;
+pub(super) const PG_NAMESPACE: u32 = 2615;
+
+/// A system relation without its rows.
+#[derive(Debug)]
+pub(super) struct Layout {
+    pub(super) oid: u32,
+    pub(super) namespace: u32,
+    pub(super) name: &'static str,
+    pub(super) is_view: bool,
+    pub(super) columns: Vec<(&'static str, SqlType)>,
+    /// The value of each column in rows that give none.
+    defaults: Vec<Datum>,
+}
+
+pub(super) static LAYOUTS: LazyLock<Vec<Layout>> =
+    LazyLock::new(|| paragraphs().filter_map(parse_layout).collect());
+
+fn paragraphs() -> impl Iterator<Item = &'static str> {
+    include_str!("layouts.txt").split("\n\n").filter(|paragraph| !paragraph.starts_with('#'))
+}
+
+fn parse_layout(paragraph: &'static str) -> Option<Layout> {
+    let mut words = paragraph.split_ascii_whitespace();
+    let namespace = if words.next()? == "pg_catalog" { PG_CATALOG } else { INFORMATION_SCHEMA };
+    let (name, oid, is_view) = (words.next()?, words.next()?.parse().ok()?, words.next()? == "view");
+    let (columns, defaults) = words.map(parse_column).collect::<Option<_>>()?;
+    Some(Layout { oid, namespace, name, is_view, columns, defaults })
+}
+
+fn parse_column(word: &'static str) -> Option<((&'static str, SqlType), Datum)> {
+    let mut parts = word.split([':', '=']);
+    let (name, sql_type) = (parts.next()?, SqlType::from_name(parts.next()?)?);
+    let default = match parts.next() {
+        None => Datum::Null,
+        Some(text) if sql_type == SqlType::BOOL => Datum::Bool(text == "t"),
+        Some(text) if sql_type == SqlType::FLOAT4 => Datum::Float(text.parse().ok()?),
+        Some(text) if sql_type.category() == b'N' => Datum::Int(text.parse().ok()?),
+        Some(text) => text.into(),
+    };
+    Some(((name, sql_type), default))
+}
+
+pub(super) fn find_layout(namespace: u32, name: &str) -> Option<&'static Layout> {
+    LAYOUTS.iter().find(|layout| layout.namespace == namespace && layout.name == name)
+}
+
+/// Collects the rows of one system relation.
+pub(super) struct Rows {
+    layout: &'static Layout,
+    pub(super) rows: Vec<Vec<Datum>>,
+}
+
+impl Rows {
+    pub(super) fn new(layout: &'static Layout) -> Rows {
+        Rows { layout, rows: Vec::new() }
+    }
+
+    /// Adds a row that has the default values, and returns it so that the caller sets the others.
+    pub(super) fn add(&mut self) -> Row<'_> {
+        let position = self.rows.len();
+        self.rows.push(self.layout.defaults.clone());
+        Row { layout: self.layout, values: &mut self.rows[position] }
+    }
+}
+
+pub(super) struct Row<'a> {
+    layout: &'static Layout,
+    values: &'a mut [Datum],
+}
+
+impl Row<'_> {
+    pub(super) fn set(&mut self, column: &str, value: impl Into<Datum>) -> &mut Self {
+        let position = self.layout.columns.iter().position(|(name, _)| *name == column);
+        debug_assert!(position.is_some(), "{} has no column {column}", self.layout.name);
+        if let Some(position) = position {
+            self.values[position] = value.into();
+        }
+        self
+    }
+}
+
+/// Returns the number by which the catalog names the column at a position.
+pub(super) fn column_number(position: usize) -> Datum {
+    Datum::Int(position as i64 + 1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_paragraph_is_a_layout() {
+        for paragraph in paragraphs() {
+            assert!(parse_layout(paragraph).is_some(), "{paragraph}");
+        }
+    }
+}

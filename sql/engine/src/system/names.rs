@@ -1,0 +1,189 @@
+//! Converts between the OIDs and the names of relations, types, functions and namespaces.
+
+use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType, quote_identifier};
+
+use super::{
+    layouts::{LAYOUTS, find_layout},
+    type_facts::procedures,
+};
+use crate::{
+    schema::{DatabaseSchema, Index, PG_CATALOG, Relation, Table},
+    variables::split_identifiers,
+};
+
+/// A schema as one session names its objects.
+#[derive(Clone, Copy)]
+pub(super) struct Names<'a> {
+    pub(super) schema: &'a DatabaseSchema,
+    pub(super) search_path: &'a [String],
+}
+
+impl<'a> Names<'a> {
+    /// Returns the namespaces of the search path that exist, each once.
+    pub(super) fn path(self, includes_implicit: bool) -> Vec<u32> {
+        let mut path = Vec::new();
+        for oid in self.search_path.iter().filter_map(|name| self.schema.namespace_oid(name)) {
+            if !path.contains(&oid) {
+                path.push(oid);
+            }
+        }
+        if includes_implicit && !path.contains(&PG_CATALOG) {
+            path.insert(0, PG_CATALOG);
+        }
+        path
+    }
+
+    pub(super) fn indexes(self) -> impl Iterator<Item = (&'a Table, &'a Index)> {
+        self.schema.tables.values().flat_map(|table| table.indexes.iter().map(move |index| (&**table, index)))
+    }
+
+    /// Returns the namespace and name of any relation.
+    pub(super) fn relation(self, oid: u32) -> Option<(u32, &'a str)> {
+        if let Some(table) = self.schema.tables.get(&oid) {
+            Some((table.namespace, &table.name))
+        } else if let Some(sequence) = self.schema.sequences.get(&oid) {
+            Some((sequence.namespace, &sequence.name))
+        } else if let Some(layout) = LAYOUTS.iter().find(|layout| layout.oid == oid) {
+            Some((layout.namespace, layout.name))
+        } else {
+            let (table, index) = self.indexes().find(|(_, index)| index.oid == oid)?;
+            Some((table.namespace, &index.name))
+        }
+    }
+
+    fn relation_in(self, namespace: u32, name: &str) -> Option<u32> {
+        if !self.schema.namespaces.contains_key(&namespace) {
+            return find_layout(namespace, name).map(|layout| layout.oid);
+        }
+        Some(match self.schema.relation_in(namespace, name)? {
+            Relation::Table(table) => table.oid,
+            Relation::Index(_, index) => index.oid,
+            Relation::Sequence(sequence) => sequence.oid,
+        })
+    }
+
+    /// Returns true if a relation's name finds it without its namespace.
+    pub(super) fn is_visible(self, namespace: u32, name: &str) -> bool {
+        let mut path = self.path(true).into_iter();
+        path.find(|oid| *oid == namespace || self.relation_in(*oid, name).is_some()) == Some(namespace)
+    }
+
+    pub(super) fn qualified(self, namespace: u32, name: &str) -> String {
+        format!("{}.{}", quote_identifier(self.schema.namespace_name(namespace)), quote_identifier(name))
+    }
+
+    /// Spells a relation's name, with its namespace only if that is needed.
+    pub(super) fn shortest(self, namespace: u32, name: &str) -> String {
+        if self.is_visible(namespace, name) {
+            quote_identifier(name)
+        } else {
+            self.qualified(namespace, name)
+        }
+    }
+
+    /// Returns true if a type's name finds it without its namespace.
+    pub(super) fn is_type_visible(self, sql_type: SqlType) -> bool {
+        let is_found = |name| self.schema.find_type(name, self.search_path) == Some(sql_type.base.into());
+        self.schema.enum_of(sql_type).is_none_or(|found| is_found(&found.name))
+    }
+
+    /// Spells a type as `format_type` does.
+    pub(super) fn type_name(self, sql_type: SqlType, modifier: i32) -> String {
+        let name = match self.schema.enum_of(sql_type) {
+            None => return sql_type.display(modifier),
+            Some(found) if self.is_type_visible(sql_type) => quote_identifier(&found.name),
+            Some(found) => self.qualified(found.namespace, &found.name),
+        };
+        if sql_type.is_array { format!("{name}[]") } else { name }
+    }
+
+    /// Returns the namespace and the name that a type has in `pg_type`.
+    pub(super) fn type_entry(self, sql_type: SqlType) -> (u32, String) {
+        match self.schema.enum_of(sql_type) {
+            None => (PG_CATALOG, sql_type.name().into()),
+            Some(found) if sql_type.is_array => (found.namespace, format!("_{}", found.name)),
+            Some(found) => (found.namespace, found.name.clone()),
+        }
+    }
+
+    /// Returns the text of a `regclass`, `regtype`, `regproc` or `regnamespace`.
+    pub(super) fn object_name(self, kind: BaseType, oid: u32) -> Option<String> {
+        match kind {
+            BaseType::RegClass => self.relation(oid).map(|(namespace, name)| self.shortest(namespace, name)),
+            BaseType::RegType => self.schema.type_with_oid(oid).map(|sql_type| self.type_name(sql_type, -1)),
+            BaseType::RegProc => procedures().find(|(own, _)| *own == oid).map(|(_, name)| name),
+            _ => Some(self.schema.namespace_name(oid)).filter(|name| !name.is_empty()).map(quote_identifier),
+        }
+    }
+
+    /// Finds the object that the text of a `regclass`, `regtype`, `regproc` or `regnamespace` names.
+    pub(super) fn object_oid(self, kind: BaseType, text: &str) -> SqlResult<u32> {
+        match kind {
+            BaseType::RegClass => self.relation_oid(text),
+            BaseType::RegType => type_oid(self, text),
+            BaseType::RegProc => {
+                let (namespace, name) = self.split_name(text)?;
+                let is_built_in = namespace.is_none_or(|namespace| namespace == "pg_catalog");
+                let found = procedures().find(|(_, own)| is_built_in && *own == name);
+                found.map(|(oid, _)| oid).ok_or_else(|| {
+                    SqlError::new(SqlState::UNDEFINED_FUNCTION, format!("function \"{text}\" does not exist"))
+                })
+            }
+            _ => match self.split_name(text)? {
+                (None, name) => self.namespace_oid(&name),
+                _ => Err(invalid_name()),
+            },
+        }
+    }
+
+    fn namespace_oid(self, name: &str) -> SqlResult<u32> {
+        let missing =
+            || SqlError::new(SqlState::INVALID_SCHEMA_NAME, format!("schema \"{name}\" does not exist"));
+        self.schema.namespace_oid(name).ok_or_else(missing)
+    }
+
+    fn relation_oid(self, text: &str) -> SqlResult<u32> {
+        let (namespace, name) = self.split_name(text)?;
+        let (path, prefix) = match namespace {
+            Some(namespace) => (vec![self.namespace_oid(&namespace)?], format!("{namespace}.")),
+            None => (self.path(true), String::new()),
+        };
+        path.into_iter().find_map(|namespace| self.relation_in(namespace, &name)).ok_or_else(|| {
+            SqlError::new(SqlState::UNDEFINED_TABLE, format!("relation \"{prefix}{name}\" does not exist"))
+        })
+    }
+
+    /// Splits a name into its optional namespace and its last part.
+    fn split_name(self, text: &str) -> SqlResult<(Option<String>, String)> {
+        let mut parts = split_identifiers(text, '.').unwrap_or_default();
+        let name = parts.pop().ok_or_else(invalid_name)?;
+        let namespace = parts.pop();
+        match &parts[..] {
+            [] => Ok((namespace, name)),
+            [database] if *database == self.schema.database.name => Ok((namespace, name)),
+            [_] => Err(SqlError::unsupported("a reference to another database")),
+            _ => {
+                let message = format!("improper relation name (too many dotted names): {text}");
+                Err(SqlError::new(SqlState::SYNTAX_ERROR, message))
+            }
+        }
+    }
+}
+
+fn type_oid(names: Names<'_>, text: &str) -> SqlResult<u32> {
+    let name = sql_syntax::parse_type_name(text).map_err(|mut error| {
+        // The position would point into the value, and not into the statement.
+        error.position = None;
+        error
+    })?;
+    let found = names.schema.find_type(&name.name, names.search_path);
+    let found = found.map(|found| if name.is_array { found.array() } else { found });
+    found.map(SqlType::oid).filter(|oid| *oid != 0).ok_or_else(|| {
+        let brackets = if name.is_array { "[]" } else { "" };
+        SqlError::new(SqlState::UNDEFINED_OBJECT, format!("type \"{}{brackets}\" does not exist", name.name))
+    })
+}
+
+fn invalid_name() -> SqlError {
+    SqlError::new(SqlState::INVALID_NAME, "invalid name syntax")
+}

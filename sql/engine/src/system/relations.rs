@@ -1,0 +1,105 @@
+//! Gives each system relation the function that computes its rows.
+
+use std::sync::LazyLock;
+
+use sql_types::{Datum, SqlType};
+
+use super::{
+    information_schema,
+    layouts::{LAYOUTS, Layout, Rows},
+    roles, schema_rows, server_rows,
+    session_state::SessionState,
+};
+use crate::{interruption::RunResult, schema::Database};
+
+/// The sources of the rows of system relations.
+pub(crate) struct CatalogView<'a> {
+    pub(crate) state: &'a SessionState,
+    pub(crate) databases: &'a dyn Fn() -> RunResult<Vec<Database>>,
+}
+
+/// A relation of `pg_catalog` or `information_schema`, whose rows are computed for each scan.
+#[derive(Debug)]
+pub(crate) struct SystemRelation {
+    pub(crate) oid: u32,
+    pub(crate) namespace: u32,
+    pub(crate) name: &'static str,
+    pub(crate) columns: &'static [(&'static str, SqlType)],
+    layout: &'static Layout,
+}
+
+static RELATIONS: LazyLock<Vec<SystemRelation>> = LazyLock::new(|| {
+    let relation = |layout: &'static Layout| SystemRelation {
+        oid: layout.oid,
+        namespace: layout.namespace,
+        name: layout.name,
+        columns: &layout.columns,
+        layout,
+    };
+    LAYOUTS.iter().map(relation).collect()
+});
+
+pub(crate) fn find_relation(namespace: u32, name: &str) -> Option<&'static SystemRelation> {
+    RELATIONS.iter().find(|relation| relation.namespace == namespace && relation.name == name)
+}
+
+/// Lists the relations of a namespace that can have rows, or those that are always empty.
+#[cfg(test)]
+pub(crate) fn relation_names(namespace: u32, has_rows: bool) -> impl Iterator<Item = &'static str> {
+    let names = LAYOUTS.iter().filter(move |layout| layout.namespace == namespace).map(|layout| layout.name);
+    names.filter(move |name| (*name == "pg_database" || row_source(name).is_some()) == has_rows)
+}
+
+impl SystemRelation {
+    pub(crate) fn rows(&self, view: &CatalogView<'_>) -> RunResult<Vec<Vec<Datum>>> {
+        let mut rows = Rows::new(self.layout);
+        if self.name == "pg_database" {
+            for database in (view.databases)()? {
+                rows.add().set("oid", database.oid).set("datname", database.name);
+            }
+        } else if let Some(add_rows) = row_source(self.name) {
+            add_rows(view.state, &mut rows);
+        }
+        Ok(rows.rows)
+    }
+}
+
+/// Returns the function that adds a relation's rows, or `None` if the relation is always empty.
+fn row_source(name: &str) -> Option<fn(&SessionState, &mut Rows)> {
+    Some(match name {
+        "pg_am" => server_rows::pg_am,
+        "pg_attrdef" => schema_rows::pg_attrdef,
+        "pg_attribute" => schema_rows::pg_attribute,
+        "pg_auth_members" => roles::pg_auth_members,
+        "pg_class" => schema_rows::pg_class,
+        "pg_collation" => server_rows::pg_collation,
+        "pg_constraint" => schema_rows::pg_constraint,
+        "pg_depend" => schema_rows::pg_depend,
+        "pg_description" => schema_rows::pg_description,
+        "pg_enum" => server_rows::pg_enum,
+        "pg_index" => schema_rows::pg_index,
+        "pg_indexes" => schema_rows::pg_indexes,
+        "pg_namespace" => schema_rows::pg_namespace,
+        "pg_opclass" => server_rows::pg_opclass,
+        "pg_proc" => server_rows::pg_proc,
+        "pg_roles" => roles::pg_roles,
+        "pg_sequence" => schema_rows::pg_sequence,
+        "pg_sequences" => schema_rows::pg_sequences,
+        "pg_settings" => server_rows::pg_settings,
+        "pg_tables" => schema_rows::pg_tables,
+        "pg_tablespace" => server_rows::pg_tablespace,
+        "pg_type" => server_rows::pg_type,
+        "pg_user" => roles::pg_user,
+        "check_constraints" => information_schema::check_constraints,
+        "columns" => information_schema::columns,
+        "constraint_column_usage" => information_schema::constraint_column_usage,
+        "key_column_usage" => information_schema::key_column_usage,
+        "referential_constraints" => information_schema::referential_constraints,
+        "schemata" => information_schema::schemata,
+        "sequences" => information_schema::sequences,
+        "table_constraints" => information_schema::table_constraints,
+        "table_privileges" => roles::table_privileges,
+        "tables" => information_schema::tables,
+        _ => return None,
+    })
+}

@@ -1,0 +1,287 @@
+//! Computes the relations of `pg_catalog` that describe the objects of the database.
+
+use std::collections::BTreeSet;
+
+use sql_types::{Datum, SqlType};
+
+use super::{
+    comments::comments,
+    definitions::{Rule, action_names, constraints, default_text, index_text},
+    layouts::{LAYOUTS, PG_CLASS, Row, Rows, column_number},
+    roles::VisibleRoles,
+    session_state::SessionState,
+    type_facts::{collation, collation_of_column, operator_class, storage},
+};
+use crate::schema::{
+    Column, ColumnDefault, DatabaseSchema, INFORMATION_SCHEMA, IndexKind, PG_CATALOG, Sequence,
+};
+
+/// OIDs of the access methods.
+pub(super) const HEAP: u32 = 2;
+pub(super) const BTREE: u32 = 403;
+
+/// Lists the OIDs of all namespaces.
+pub(super) fn namespaces(schema: &DatabaseSchema) -> impl Iterator<Item = u32> {
+    [PG_CATALOG, INFORMATION_SCHEMA].into_iter().chain(schema.namespaces.keys().copied())
+}
+
+/// Returns the tables at either end of a foreign key. PostgreSQL gives them triggers, and psql looks for
+/// foreign keys only in tables with triggers.
+fn tables_with_triggers(schema: &DatabaseSchema) -> BTreeSet<u32> {
+    let tables = schema.tables.values();
+    tables.flat_map(|table| table.foreign_keys.iter().flat_map(|key| [table.oid, key.parent])).collect()
+}
+
+fn column_numbers(positions: &[usize]) -> Datum {
+    Datum::array(positions.iter().copied().map(column_number).collect())
+}
+
+pub(super) fn pg_namespace(state: &SessionState, rows: &mut Rows) {
+    for oid in namespaces(&state.schema) {
+        rows.add().set("oid", oid).set("nspname", state.schema.namespace_name(oid));
+    }
+}
+
+fn add_class<'a>(
+    rows: &'a mut Rows,
+    oid: u32,
+    namespace: u32,
+    name: &str,
+    kind: &str,
+    columns: usize,
+) -> Row<'a> {
+    let mut row = rows.add();
+    row.set("oid", oid).set("relname", name).set("relnamespace", namespace);
+    row.set("relkind", kind).set("relnatts", columns as i64);
+    row
+}
+
+pub(super) fn pg_class(state: &SessionState, rows: &mut Rows) {
+    let roles = VisibleRoles::new(state);
+    let with_triggers = tables_with_triggers(&state.schema);
+    for table in state.schema.tables.values() {
+        add_class(rows, table.oid, table.namespace, &table.name, "r", table.columns.len())
+            .set("relam", HEAP)
+            .set("relhasindex", !table.indexes.is_empty())
+            .set("relchecks", table.checks.len() as i64)
+            .set("relhastriggers", with_triggers.contains(&table.oid))
+            .set("relacl", roles.access_list(&table.grants))
+            .set("relreplident", "d");
+        for index in &table.indexes {
+            add_class(rows, index.oid, table.namespace, &index.name, "i", index.columns.len())
+                .set("relam", BTREE);
+        }
+    }
+    for sequence in state.schema.sequences.values() {
+        add_class(rows, sequence.oid, sequence.namespace, &sequence.name, "S", 0)
+            .set("relacl", roles.access_list(&sequence.grants));
+    }
+    for layout in LAYOUTS.iter() {
+        let (kind, method) = if layout.is_view { ("v", 0) } else { ("r", HEAP) };
+        add_class(rows, layout.oid, layout.namespace, layout.name, kind, layout.columns.len())
+            .set("relam", method);
+    }
+}
+
+fn add_attribute<'a>(
+    rows: &'a mut Rows,
+    relation: u32,
+    position: usize,
+    name: &str,
+    sql_type: SqlType,
+) -> Row<'a> {
+    let (is_by_value, alignment, strategy) = storage(sql_type);
+    let mut row = rows.add();
+    row.set("attrelid", relation).set("attname", name).set("attnum", column_number(position));
+    row.set("atttypid", sql_type.oid())
+        .set("attlen", sql_type.length())
+        .set("attcollation", collation(sql_type));
+    row.set("attndims", i32::from(sql_type.is_array));
+    row.set("attbyval", is_by_value).set("attalign", alignment).set("attstorage", strategy);
+    row
+}
+
+pub(super) fn pg_attribute(state: &SessionState, rows: &mut Rows) {
+    for table in state.schema.tables.values() {
+        for (position, column) in table.columns.iter().enumerate() {
+            let mut row = add_attribute(rows, table.oid, position, &column.name, column.sql_type);
+            row.set("atttypmod", column.modifier).set("attcollation", collation_of_column(column));
+            if column.is_dropped {
+                row.set("attname", format!("........pg.dropped.{}........", position + 1));
+                row.set("atttypid", 0).set("attstattarget", 0).set("attisdropped", true);
+                continue;
+            }
+            row.set("attnotnull", column.is_not_null).set("atthasmissing", column.missing_value.is_some());
+            match column.default {
+                ColumnDefault::Null => &mut row,
+                ColumnDefault::Expression(_) | ColumnDefault::Sequence(_) => row.set("atthasdef", true),
+                ColumnDefault::Generated(_) => row.set("atthasdef", true).set("attgenerated", "s"),
+                ColumnDefault::Identity { is_always, .. } => {
+                    row.set("attidentity", if is_always { "a" } else { "d" })
+                }
+            };
+        }
+        for index in &table.indexes {
+            for (position, column) in index.positions().map(|position| &table.columns[position]).enumerate() {
+                add_attribute(rows, index.oid, position, &column.name, column.sql_type)
+                    .set("atttypmod", column.modifier)
+                    .set("attcollation", collation_of_column(column));
+            }
+        }
+    }
+    for layout in LAYOUTS.iter() {
+        for (position, (name, sql_type)) in layout.columns.iter().enumerate() {
+            add_attribute(rows, layout.oid, position, name, *sql_type);
+        }
+    }
+}
+
+pub(super) fn pg_attrdef(state: &SessionState, rows: &mut Rows) {
+    for table in state.schema.tables.values() {
+        for (position, column) in table.live_columns() {
+            if let Some(text) = default_text(state.names(), column) {
+                rows.add().set("adrelid", table.oid).set("adnum", column_number(position)).set("adbin", text);
+            }
+        }
+    }
+}
+
+pub(super) fn pg_index(state: &SessionState, rows: &mut Rows) {
+    for (table, index) in state.names().indexes() {
+        let by_column = |fact: fn(&Column) -> u32| {
+            Datum::vector(index.positions().map(|position| fact(&table.columns[position]).into()).collect())
+        };
+        let options = index
+            .columns
+            .iter()
+            .map(|column| i64::from(column.is_descending) + 2 * i64::from(column.nulls_first));
+        rows.add()
+            .set("indexrelid", index.oid)
+            .set("indrelid", table.oid)
+            .set("indnatts", index.columns.len() as i64)
+            .set("indnkeyatts", index.columns.len() as i64)
+            .set("indisunique", index.is_unique())
+            .set("indisvalid", !index.is_building)
+            .set("indisprimary", matches!(index.kind, IndexKind::PrimaryKey(_)))
+            .set("indkey", Datum::vector(index.positions().map(column_number).collect()))
+            .set("indcollation", by_column(collation_of_column))
+            .set("indclass", by_column(|column| operator_class(column.sql_type)))
+            .set("indoption", Datum::vector(options.map(Datum::Int).collect()));
+    }
+}
+
+pub(super) fn pg_constraint(state: &SessionState, rows: &mut Rows) {
+    for constraint in constraints(state.names()) {
+        let positions = constraint.rule.positions();
+        let mut row = rows.add();
+        row.set("oid", constraint.oid).set("conname", constraint.name);
+        row.set("connamespace", constraint.table.namespace).set("conrelid", constraint.table.oid);
+        row.set("conkey", (!positions.is_empty()).then(|| column_numbers(&positions)));
+        row.set("confupdtype", " ").set("confdeltype", " ").set("confmatchtype", " ");
+        match constraint.rule {
+            Rule::PrimaryKey(index) => row.set("contype", "p").set("conindid", index.oid),
+            Rule::Unique(index) => row.set("contype", "u").set("conindid", index.oid),
+            Rule::Check(check) => row
+                .set("contype", "c")
+                .set("connoinherit", false)
+                .set("conbin", format!("({})", check.expression)),
+            Rule::ForeignKey(key) => row
+                .set("contype", "f")
+                .set("conindid", key.parent_index)
+                .set("confrelid", key.parent)
+                .set("confkey", column_numbers(&key.parent_columns))
+                .set("confupdtype", action_names(key.on_update).0)
+                .set("confdeltype", action_names(key.on_delete).0)
+                .set("confmatchtype", "s"),
+        };
+    }
+}
+
+pub(super) fn pg_sequence(state: &SessionState, rows: &mut Rows) {
+    for sequence in state.schema.sequences.values() {
+        rows.add()
+            .set("seqrelid", sequence.oid)
+            .set("seqtypid", sequence.sql_type.oid())
+            .set("seqstart", sequence.start)
+            .set("seqincrement", sequence.increment)
+            .set("seqmax", sequence.max)
+            .set("seqmin", sequence.min)
+            .set("seqcache", sequence.cache.unwrap_or(1))
+            .set("seqcycle", sequence.cycles);
+    }
+}
+
+/// Lists only the dependencies of sequences on the columns that own them.
+pub(super) fn pg_depend(state: &SessionState, rows: &mut Rows) {
+    for sequence in state.schema.sequences.values() {
+        if let Some((table, position)) = sequence.owner {
+            rows.add()
+                .set("classid", PG_CLASS)
+                .set("objid", sequence.oid)
+                .set("refclassid", PG_CLASS)
+                .set("refobjid", table)
+                .set("refobjsubid", column_number(position))
+                .set("deptype", if is_identity(&state.schema, sequence) { "i" } else { "a" });
+        }
+    }
+}
+
+/// Returns true for the sequence of an identity column.
+pub(super) fn is_identity(schema: &DatabaseSchema, sequence: &Sequence) -> bool {
+    let column =
+        sequence.owner.and_then(|(table, position)| schema.tables.get(&table)?.columns.get(position));
+    let default = column.map(|column| &column.default);
+    matches!(default, Some(ColumnDefault::Identity { sequence: oid, .. }) if *oid == sequence.oid)
+}
+
+pub(super) fn pg_description(state: &SessionState, rows: &mut Rows) {
+    for comment in comments(state.names()) {
+        let mut row = rows.add();
+        row.set("objoid", comment.oid).set("classoid", comment.class);
+        row.set("objsubid", comment.column_number).set("description", comment.text);
+    }
+}
+
+pub(super) fn pg_tables(state: &SessionState, rows: &mut Rows) {
+    let with_triggers = tables_with_triggers(&state.schema);
+    let tables = state.schema.tables.values();
+    let tables =
+        tables.map(|table| (table.oid, table.namespace, table.name.as_str(), !table.indexes.is_empty()));
+    let layouts = LAYOUTS.iter().filter(|layout| !layout.is_view);
+    for (oid, namespace, name, has_indexes) in
+        tables.chain(layouts.map(|layout| (layout.oid, layout.namespace, layout.name, false)))
+    {
+        rows.add()
+            .set("schemaname", state.schema.namespace_name(namespace))
+            .set("tablename", name)
+            .set("tableowner", state.user.as_str())
+            .set("hasindexes", has_indexes)
+            .set("hastriggers", with_triggers.contains(&oid));
+    }
+}
+
+pub(super) fn pg_indexes(state: &SessionState, rows: &mut Rows) {
+    for (table, index) in state.names().indexes() {
+        rows.add()
+            .set("schemaname", state.schema.namespace_name(table.namespace))
+            .set("tablename", table.name.as_str())
+            .set("indexname", index.name.as_str())
+            .set("indexdef", index_text(state.names(), table, index, false));
+    }
+}
+
+pub(super) fn pg_sequences(state: &SessionState, rows: &mut Rows) {
+    for sequence in state.schema.sequences.values() {
+        rows.add()
+            .set("schemaname", state.schema.namespace_name(sequence.namespace))
+            .set("sequencename", sequence.name.as_str())
+            .set("sequenceowner", state.user.as_str())
+            .set("data_type", sequence.sql_type.oid())
+            .set("start_value", sequence.start)
+            .set("min_value", sequence.min)
+            .set("max_value", sequence.max)
+            .set("increment_by", sequence.increment)
+            .set("cache_size", sequence.cache.unwrap_or(1))
+            .set("cycle", sequence.cycles);
+    }
+}

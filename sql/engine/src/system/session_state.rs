@@ -1,0 +1,126 @@
+//! The state of a session that statements read while they are planned and executed.
+
+use std::sync::{Arc, Mutex, PoisonError};
+
+use runtime::{Clock, Entropy};
+use sql_types::{BaseType, Datum, Environment, SessionZone, SqlError, SqlResult, SqlState, SqlType};
+
+use super::names::Names;
+use crate::{privileges::Rights, schema::DatabaseSchema, variables::Variables};
+
+/// The start of the year 2000, from which SQL's times count, in microseconds since 1970.
+const EPOCH_MICROS: i64 = 946_684_800_000_000;
+
+/// The parts of a session that expressions depend on. Times are microseconds since 2000.
+pub(crate) struct SessionState {
+    pub(crate) schema: Arc<DatabaseSchema>,
+    pub(crate) variables: Variables,
+    pub(crate) user: String,
+    pub(crate) rights: Arc<Rights>,
+    pub(crate) process_id: i32,
+    pub(crate) transaction_time: i64,
+    pub(crate) statement_time: i64,
+    pub(crate) clock: Clock,
+    pub(crate) entropy: Entropy,
+    /// The name, value and `is_local` of the running statement's calls of `set_config`. A statement may be
+    /// run several times, so the session passes them to `Variables::set_text` only after the last run.
+    pub(crate) deferred_settings: Mutex<Vec<(String, String, bool)>>,
+}
+
+impl SessionState {
+    /// Returns a copy for a statement that runs on another thread. It has no deferred settings.
+    pub(crate) fn copy(&self) -> SessionState {
+        SessionState {
+            schema: self.schema.clone(),
+            variables: self.variables.clone(),
+            user: self.user.clone(),
+            rights: self.rights.clone(),
+            clock: self.clock.clone(),
+            entropy: self.entropy.clone(),
+            deferred_settings: Mutex::default(),
+            ..*self
+        }
+    }
+
+    pub(crate) fn search_path(&self) -> &[String] {
+        self.variables.search_path()
+    }
+
+    pub(crate) fn now(&self) -> i64 {
+        i64::try_from(self.clock.wall_micros()).unwrap_or(i64::MAX) - EPOCH_MICROS
+    }
+
+    /// Spells a type without a modifier, so that this session finds the type by that text.
+    pub(crate) fn type_name(&self, sql_type: SqlType) -> String {
+        self.names().type_name(sql_type, -1)
+    }
+
+    pub(super) fn names(&self) -> Names<'_> {
+        Names { schema: &self.schema, search_path: self.search_path() }
+    }
+
+    /// Returns the variables as they will be after the running statement.
+    pub(super) fn pending_variables(&self) -> SqlResult<Variables> {
+        let mut variables = self.variables.clone();
+        for (name, value, is_local) in &*self.deferred_settings.lock().unwrap_or_else(PoisonError::into_inner)
+        {
+            variables.set_text(name, Some(value), *is_local)?;
+        }
+        Ok(variables)
+    }
+
+    /// Checks a value, records it for the end of the statement, and returns it as `SHOW` will.
+    pub(super) fn defer_setting(&self, name: &str, value: Option<&str>, is_local: bool) -> SqlResult<String> {
+        let mut variables = self.pending_variables()?;
+        variables.set_text(name, value, is_local)?;
+        let (name, value) = variables.show(name)?;
+        let mut deferred = self.deferred_settings.lock().unwrap_or_else(PoisonError::into_inner);
+        // Dropping the calls that this one overrides bounds the list, even if each row makes a call.
+        deferred.retain(|(earlier, _, was_local)| *earlier != name || (is_local && !was_local));
+        deferred.push((name, value.clone(), is_local));
+        Ok(value)
+    }
+}
+
+impl Environment for SessionState {
+    fn time_zone(&self) -> &SessionZone {
+        self.variables.time_zone()
+    }
+
+    fn transaction_time(&self) -> i64 {
+        self.transaction_time
+    }
+
+    fn statement_time(&self) -> i64 {
+        self.statement_time
+    }
+
+    fn current_time(&self) -> i64 {
+        self.now()
+    }
+
+    fn fill_random(&self, bytes: &mut [u8]) {
+        self.entropy.fill(bytes);
+    }
+
+    fn enum_value(&self, type_oid: u32, text: &str) -> SqlResult<Datum> {
+        let Some(enum_type) = self.schema.enums.get(&type_oid) else {
+            let message = format!("type with OID {type_oid} does not exist");
+            return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, message));
+        };
+        let found = enum_type.labels.iter().find(|label| label.text == text);
+        found.map(|label| Datum::enum_value(label.rank, text)).ok_or_else(|| {
+            let name = self.type_name(enum_type.sql_type());
+            let message = format!("invalid input value for enum {name}: \"{text}\"");
+            SqlError::new(SqlState::INVALID_TEXT_REPRESENTATION, message)
+        })
+    }
+
+    fn object_name(&self, kind: BaseType, oid: u32) -> Option<String> {
+        self.names().object_name(kind, oid)
+    }
+
+    fn object_oid(&self, kind: BaseType, name: &str) -> SqlResult<u32> {
+        self.names().object_oid(kind, name)
+    }
+}

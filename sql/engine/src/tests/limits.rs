@@ -1,0 +1,75 @@
+//! Tests of statements that need too much memory or stack.
+
+use super::{TestEngine, ask, run};
+use crate::Settings;
+
+#[tokio::test]
+async fn a_statement_that_needs_too_much_memory_fails_and_returns_what_it_took() {
+    let engine = TestEngine::new(Settings { query_memory_bytes: 4 << 20, ..Settings::default() });
+    let mut session = engine.session().await;
+    run(&mut session, "CREATE TABLE t (line text)").await;
+    for statement in [
+        "SELECT x FROM many",
+        "SELECT count(*) FROM (SELECT x FROM many ORDER BY -x) s",
+        "SELECT count(*) FROM (SELECT DISTINCT x FROM many) s",
+        "SELECT count(*) FROM (SELECT x FROM many GROUP BY x) s",
+        "SELECT length(string_agg(repeat('a', 100), '')) FROM many",
+        "SELECT count(*) FROM (VALUES (1)) one (x) LEFT JOIN many USING (x)",
+        "SELECT 0 IN (SELECT x FROM many)",
+        "WITH RECURSIVE r (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM r) SELECT count(*) FROM r",
+        "INSERT INTO t SELECT 'a' FROM many",
+    ] {
+        let statement = statement.replace("many", "generate_series(1, 100000000) x");
+        assert_eq!(ask(&mut session, &statement).await, "53200", "{statement}");
+    }
+    assert_eq!(
+        ask(&mut session, "SELECT count(*) FROM (SELECT DISTINCT x FROM generate_series(1, 30000) x) s")
+            .await,
+        "30000"
+    );
+    assert_eq!(
+        ask(&mut session, "SELECT x FROM generate_series(1, 100000) x ORDER BY -x LIMIT 1").await,
+        "100000"
+    );
+}
+
+#[tokio::test]
+async fn only_tables_that_a_transaction_has_created_take_more_than_16_mib() {
+    let engine = TestEngine::new(Settings::default());
+    let mut session = engine.session().await;
+    let insert = "INSERT INTO t SELECT repeat('a', 100000) FROM generate_series(1, 200)";
+    assert_eq!(ask(&mut session, &format!("CREATE TABLE t (line text); {insert}")).await, "INSERT 0 200");
+    assert_eq!(ask(&mut session, insert).await, "54000");
+    assert_eq!(ask(&mut session, "SELECT count(*) FROM t").await, "200");
+}
+
+#[tokio::test]
+async fn deep_statements_run_or_fail_without_exhausting_the_stack() {
+    let engine = TestEngine::new(Settings::default());
+    let mut session = engine.session().await;
+    run(&mut session, "CREATE TABLE t (x int PRIMARY KEY); INSERT INTO t VALUES (1)").await;
+    let shapes = [
+        ("SELECT ", "abs(", "x", ")", " FROM t"),
+        ("SELECT ", "", "x", " + x", " FROM t GROUP BY x"),
+        ("SELECT ", "CASE abs(x) WHEN 1 THEN ", "1", " END", " FROM t"),
+        ("SELECT 1 FROM t WHERE ", "NOT (x = 1 AND ", "true", ")", ""),
+        ("SELECT ", "(SELECT ", "1", " FROM t)", ""),
+        ("", "SELECT DISTINCT * FROM (", "SELECT * FROM t", ") s ORDER BY 1 LIMIT 1", ""),
+        ("", "", "SELECT 1", " UNION SELECT 1", ""),
+        ("SELECT 1 FROM t", "", "", " FULL JOIN t t# USING (x)", ""),
+        ("SELECT 1 FROM t", "", "", " LEFT JOIN t t# ON t#.x = t.x", ""),
+        ("WITH w0 AS (SELECT 1)", "", "", ", w# AS (SELECT * FROM w@)", " SELECT * FROM w#"),
+    ];
+    for (start, open, middle, close, end) in shapes {
+        for depth in [8, 20, 45, 90, 3000] {
+            let numbered =
+                |text: &str, n: usize| text.replace('#', &n.to_string()).replace('@', &(n - 1).to_string());
+            let closing: String = (1..=depth).map(|n| numbered(close, n)).collect();
+            let text = format!("{start}{}{middle}{closing}{}", open.repeat(depth), numbered(end, depth));
+            let answer = ask(&mut session, &text).await;
+            let is_allowed = ["1", "", &(depth + 1).to_string()].contains(&answer.as_str())
+                || (depth > 8 && answer == "54001");
+            assert!(is_allowed, "{open}{close} at depth {depth}: {answer}");
+        }
+    }
+}

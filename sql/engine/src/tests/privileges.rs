@@ -1,0 +1,254 @@
+//! Tests `GRANT`, `REVOKE`, and what clients without privileges can do.
+
+use std::sync::{Arc, Mutex};
+
+use api::{
+    AccessRules, Authorizer, Catalog, Cluster, Completion, Login, Permission, Permit, Principal, Role,
+    Schema, SchemaChange, SchemaEvent,
+};
+use core_types::{Error, ErrorKind, GroupId, RoleId};
+use tokio::sync::broadcast;
+
+use super::{TestEngine, ask, execute, run};
+use crate::{Settings, SqlSession};
+
+const DENIED: &str = "42501";
+
+/// A catalog that has only roles.
+#[derive(Default)]
+struct Roles(Mutex<Arc<AccessRules>>);
+
+impl Catalog for Roles {
+    fn schema(&self) -> Arc<Schema> {
+        Arc::new(Schema { access: self.0.lock().unwrap().clone(), ..Schema::default() })
+    }
+
+    fn cluster(&self) -> Arc<Cluster> {
+        Arc::default()
+    }
+
+    fn change_schema(&self, _: Permit, _: SchemaChange, _: &Schema, done: Completion<Arc<Schema>>) {
+        done.complete(Err(Error::unsupported("this catalog has only roles")));
+    }
+
+    fn events(&self) -> broadcast::Receiver<SchemaEvent> {
+        broadcast::channel(1).1
+    }
+
+    fn cluster_changes(&self) -> broadcast::Receiver<Arc<Cluster>> {
+        broadcast::channel(1).1
+    }
+}
+
+fn role(id: u64, name: &str) -> Role {
+    let (verifiers, member_of, grants) = Default::default();
+    let (is_superuser, can_login) = (name == "admin", name != "staff");
+    Role { id: RoleId(id), name: name.to_owned(), is_superuser, can_login, verifiers, member_of, grants }
+}
+
+struct Setup {
+    test: TestEngine,
+    roles: Arc<Roles>,
+}
+
+impl Setup {
+    /// Returns the setup, and sessions of `admin` and `ann`.
+    async fn new() -> (Setup, SqlSession, SqlSession) {
+        let (mut test, roles) = (TestEngine::new(Settings::default()), Arc::new(Roles::default()));
+        let catalog = roles.clone();
+        test.store.catalog = roles.clone();
+        test.store.authorizer = Arc::new(Authorizer::with_roles(move || catalog.schema()));
+        let setup = Setup { test, roles };
+        (1..).zip(["admin", "ann", "bob", "staff"]).for_each(|(id, name)| setup.put(role(id, name)));
+        let (mut admin, ann) = (setup.log_in("admin").await, setup.log_in("ann").await);
+        run(&mut admin, "CREATE TABLE t (id serial PRIMARY KEY, a int); CREATE SEQUENCE s").await;
+        (setup, admin, ann)
+    }
+
+    fn put(&self, role: Role) {
+        Arc::make_mut(&mut self.roles.0.lock().unwrap()).roles.insert(role.name.clone(), Arc::new(role));
+    }
+
+    fn principal(&self, name: &str) -> Principal {
+        let (role, address) = (self.roles.schema().access.roles[name].id, [127, 0, 0, 1].into());
+        Principal::User(Arc::new(Login { role, name: name.to_owned(), protocol: "postgresql", address }))
+    }
+
+    async fn log_in(&self, name: &str) -> SqlSession {
+        self.test.session_of(self.principal(name), name, "postgres").await
+    }
+}
+
+#[tokio::test]
+async fn each_statement_needs_exactly_its_privileges() {
+    let (_setup, mut admin, mut ann) = Setup::new().await;
+    for (statement, needed) in [
+        ("SELECT count(*) FROM t", "SELECT"),
+        ("COPY t TO STDOUT", "SELECT"),
+        ("EXPLAIN SELECT * FROM t", "SELECT"),
+        ("SELECT 1 WHERE EXISTS (SELECT FROM t)", "SELECT"),
+        ("SELECT * FROM t FOR KEY SHARE", "SELECT, UPDATE"),
+        ("INSERT INTO t (a) VALUES (1)", "INSERT"),
+        ("INSERT INTO t (a) VALUES (1) RETURNING id", "INSERT, SELECT"),
+        ("INSERT INTO t VALUES (1) ON CONFLICT DO NOTHING", "INSERT"),
+        ("INSERT INTO t VALUES (1) ON CONFLICT (id) DO UPDATE SET a = 2", "INSERT, UPDATE"),
+        ("INSERT INTO t VALUES (1) ON CONFLICT (id) DO UPDATE SET a = t.a", "INSERT, UPDATE, SELECT"),
+        ("COPY t FROM STDIN", "INSERT"),
+        ("UPDATE t SET a = 1", "UPDATE"),
+        ("UPDATE t SET a = a + 1", "UPDATE, SELECT"),
+        ("UPDATE t SET a = 1 WHERE id = 1", "UPDATE, SELECT"),
+        ("UPDATE t SET a = (SELECT t.id)", "UPDATE, SELECT"),
+        ("DELETE FROM t RETURNING *", "DELETE, SELECT"),
+        ("DELETE FROM t", "DELETE"),
+    ] {
+        for lacking in needed.split(", ") {
+            run(&mut admin, &format!("GRANT ALL ON t TO ann; REVOKE {lacking} ON TABLE t FROM ann")).await;
+            assert_eq!(ask(&mut ann, statement).await, DENIED, "{statement} without {lacking}");
+        }
+        run(&mut admin, &format!("REVOKE ALL PRIVILEGES ON t FROM ann; GRANT {needed} ON t TO ann")).await;
+        run(&mut ann, statement).await;
+    }
+}
+
+#[tokio::test]
+async fn grants_belong_to_the_table_and_to_the_role() {
+    let (setup, mut admin, mut ann) = Setup::new().await;
+    for (change, expected) in [
+        ("BEGIN; GRANT SELECT ON t TO ann; ROLLBACK; ALTER TABLE t RENAME TO u", DENIED),
+        ("ALTER TABLE u RENAME TO t; GRANT SELECT ON t TO ann; ALTER TABLE t RENAME TO u", "0"),
+        ("TRUNCATE u; ALTER TABLE u ALTER a TYPE text", "0"),
+        ("DROP TABLE u; CREATE TABLE u (a int)", DENIED),
+        ("GRANT SELECT ON ALL TABLES IN SCHEMA public TO PUBLIC", "0"),
+        ("REVOKE SELECT ON u FROM ann", "0"),
+        ("REVOKE SELECT ON u FROM PUBLIC CASCADE; GRANT SELECT ON u TO staff, bob", DENIED),
+    ] {
+        run(&mut admin, change).await;
+        assert_eq!(ask(&mut ann, "SELECT count(*) FROM u").await, expected, "{change}");
+    }
+    setup.put(Role { member_of: ["staff".to_owned()].into(), ..role(2, "ann") });
+    assert_eq!(ask(&mut ann, "SELECT count(*) FROM u").await, "0");
+    setup.put(role(9, "bob"));
+    assert_eq!(ask(&mut setup.log_in("bob").await, "SELECT count(*) FROM u").await, DENIED);
+    run(&mut admin, "GRANT SELECT ON u TO PUBLIC").await;
+    assert_eq!(ask(&mut setup.test.session().await, "SELECT count(*) FROM u").await, DENIED);
+}
+
+#[tokio::test]
+async fn an_old_snapshot_cannot_change_rows_after_a_revoke() {
+    let (_setup, mut admin, mut ann) = Setup::new().await;
+    run(&mut admin, "GRANT ALL ON t TO ann").await;
+    run(&mut ann, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT * FROM t").await;
+    run(&mut admin, "REVOKE ALL ON t FROM ann").await;
+    assert_eq!(ask(&mut ann, "INSERT INTO t VALUES (1)").await, "40001");
+}
+
+#[tokio::test]
+async fn sequences_have_privileges_of_their_own() {
+    let (_setup, mut admin, mut ann) = Setup::new().await;
+    for (change, next, set) in [
+        ("GRANT ALL ON ALL TABLES IN SCHEMA public TO ann; GRANT SELECT ON s TO ann", DENIED, DENIED),
+        ("GRANT USAGE, SELECT ON ALL SEQUENCES IN SCHEMA public TO ann", "1", DENIED),
+        ("REVOKE ALL ON s FROM ann; GRANT UPDATE ON SEQUENCE s TO ann", "2", "7"),
+    ] {
+        run(&mut admin, change).await;
+        assert_eq!(ask(&mut ann, "SELECT nextval('s')").await, next, "{change}");
+        assert_eq!(ask(&mut ann, "SELECT setval('s', 7)").await, set, "{change}");
+    }
+}
+
+#[tokio::test]
+async fn a_client_without_the_permission_neither_changes_nor_locks_the_schema() {
+    let (setup, mut admin, mut ann) = Setup::new().await;
+    run(&mut admin, "GRANT ALL ON t TO ann").await;
+    // A client that asked for the lock would get a timeout.
+    run(&mut admin, "BEGIN; CREATE TABLE u (a int)").await;
+    run(&mut ann, "SET lock_timeout = 10").await;
+    for statement in [
+        "GRANT SELECT ON t TO bob",
+        "REVOKE SELECT ON t FROM ann",
+        "TRUNCATE t",
+        "CREATE TABLE v AS SELECT * FROM t",
+        "CREATE INDEX CONCURRENTLY ON t (a)",
+        "CREATE DATABASE d",
+        "DROP DATABASE IF EXISTS d",
+    ] {
+        assert_eq!(ask(&mut ann, statement).await, DENIED, "{statement}");
+    }
+    run(&mut admin, "COMMIT").await;
+    let grants = [("data:postgresql:postgres/*".parse().unwrap(), [Permission::Write].into_iter().collect())];
+    setup.put(Role { grants: grants.into(), ..role(2, "ann") });
+    assert_eq!(ask(&mut ann, "CREATE TABLE v AS SELECT * FROM u").await, DENIED);
+    assert_eq!(ask(&mut ann, "GRANT SELECT ON u TO CURRENT_USER; SELECT count(*) FROM u").await, "0");
+    let refused =
+        setup.test.engine.check_tables(&setup.test.store, GroupId(9), &setup.principal("ann")).await;
+    assert_eq!(refused.unwrap_err().kind, ErrorKind::PermissionDenied);
+}
+
+#[tokio::test]
+async fn errors_show_no_values_to_a_client_that_may_not_read() {
+    let (_setup, mut admin, mut ann) = Setup::new().await;
+    run(
+        &mut admin,
+        "ALTER TABLE t ADD CHECK (a > 0); INSERT INTO t VALUES (77, 1); GRANT UPDATE ON t TO ann",
+    )
+    .await;
+    for statement in ["UPDATE t SET a = 0", "UPDATE t SET id = NULL"] {
+        let detail = execute(&mut ann, statement).await.unwrap_err().detail.clone();
+        assert_eq!(detail.as_deref(), Some("Failing row contains (?, ?)."));
+    }
+}
+
+#[tokio::test]
+async fn wrong_grants_are_rejected() {
+    let (_setup, mut admin, _) = Setup::new().await;
+    for (statement, code) in [
+        ("GRANT SELECT ON t TO nobody", "42704"),
+        ("GRANT SELECT ON nothing TO ann", "42P01"),
+        ("GRANT SELECT ON ALL TABLES IN SCHEMA nowhere TO ann", "3F000"),
+        ("GRANT SELECT ON t_pkey TO ann", "42809"),
+        ("GRANT SELECT ON SEQUENCE t TO ann", "42809"),
+        ("GRANT USAGE ON t TO ann", "0LP01"),
+        ("GRANT INSERT ON SEQUENCE s TO ann", "0LP01"),
+        ("GRANT TRUNCATE ON t TO ann", "0A000"),
+        ("GRANT REFERENCES ON t TO ann", "0A000"),
+        ("REVOKE SELECT ON pg_class FROM PUBLIC", DENIED),
+        ("CREATE DATABASE \"postgres/x\"", "0A000"),
+    ] {
+        assert_eq!(ask(&mut admin, statement).await, code, "{statement}");
+    }
+}
+
+#[tokio::test]
+async fn the_catalog_shows_the_roles_that_the_client_may_see() {
+    let (setup, mut admin, mut ann) = Setup::new().await;
+    setup.put(Role { member_of: ["staff".to_owned()].into(), ..role(2, "ann") });
+    run(&mut admin, "GRANT ALL ON t TO bob; GRANT UPDATE ON t TO staff; GRANT SELECT ON t TO PUBLIC").await;
+    let members = "SELECT pg_get_userbyid(member), pg_get_userbyid(roleid) FROM pg_auth_members";
+    let grants = "SELECT grantee FROM information_schema.table_privileges WHERE privilege_type = 'UPDATE'";
+    for (query, for_admin, for_ann) in [
+        ("SELECT rolname, rolsuper FROM pg_roles WHERE rolcanlogin", "admin|t,ann|f,bob|f", "ann|f"),
+        (
+            "SELECT relacl FROM pg_class WHERE relname = 't'",
+            "{=r/admin,bob=arwd/admin,staff=w/admin}",
+            "{=r/ann,staff=w/ann}",
+        ),
+        (members, "ann|staff", "ann|staff"),
+        (grants, "bob,staff", "staff"),
+        (
+            "SELECT has_table_privilege('t', 'insert'), has_table_privilege('t', 'DELETE, UPDATE')",
+            "t|t",
+            "f|t",
+        ),
+        (
+            "SELECT has_table_privilege('pg_class', 'SELECT'), has_table_privilege(1::oid, 'SELECT')",
+            "t|NULL",
+            "t|NULL",
+        ),
+    ] {
+        assert_eq!(
+            [ask(&mut admin, query).await, ask(&mut ann, query).await],
+            [for_admin, for_ann],
+            "{query}"
+        );
+    }
+}

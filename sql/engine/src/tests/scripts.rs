@@ -1,0 +1,88 @@
+//! Runs the scripts in `tests/golden`, and compares each answer with the one that PostgreSQL has given.
+//!
+//! A statement ends with a line that ends with `;`. The lines after it that begin with `>` are PostgreSQL's answer,
+//! which `cargo xtask diff postgresql --record` writes. Lines that begin with `~` replace that answer where Holdfast
+//! differs on purpose; a comment must give the reason. Rows are sorted unless the statement contains `ORDER BY`.
+
+use std::fmt::Write;
+
+use super::{TestEngine, execute, row_texts};
+use crate::{Settings, SqlSession, StatementOutcome};
+
+#[derive(Default)]
+struct Case {
+    line: usize,
+    statement: String,
+    recorded: Vec<String>,
+    replaced: Vec<String>,
+}
+
+fn cases(script: &str) -> Vec<Case> {
+    let mut cases: Vec<Case> = Vec::new();
+    let mut is_complete = true;
+    for (number, line) in script.lines().enumerate() {
+        let answer = || line.get(2..).unwrap_or_default().to_owned();
+        match cases.last_mut() {
+            Some(case) if !is_complete => write!(case.statement, "\n{line}").unwrap(),
+            Some(case) if line.starts_with('>') => case.recorded.push(answer()),
+            Some(case) if line.starts_with('~') => case.replaced.push(answer()),
+            _ if line.is_empty() || line.starts_with("--") => {}
+            _ => cases.push(Case { line: number + 1, statement: line.to_owned(), ..Case::default() }),
+        }
+        is_complete = cases.last().is_none_or(|case| case.statement.ends_with(';'));
+    }
+    cases
+}
+
+/// Returns the answer as a script has it, and the message if it is an error.
+async fn answer(session: &mut SqlSession, statement: &str) -> (Vec<String>, String) {
+    let lines = match execute(session, statement).await {
+        Err(error) => return (vec![format!("ERROR {}", error.code)], error.message.clone()),
+        Ok(StatementOutcome::Done { tag }) => vec![tag],
+        Ok(StatementOutcome::Rows(rows)) => {
+            let columns = rows.columns().iter().map(|column| {
+                format!(
+                    "{} {}",
+                    column.name,
+                    column.sql_type.enum_oid().map_or(column.sql_type.name(), |_| "enum")
+                )
+            });
+            let header = format!("[{}]", columns.collect::<Vec<_>>().join(", "));
+            let mut texts = row_texts(session, rows);
+            if !statement.to_uppercase().contains("ORDER BY") {
+                texts.sort();
+            }
+            [header].into_iter().chain(texts).collect()
+        }
+        Ok(other) => vec![format!("{other:?}")],
+    };
+    (lines.iter().map(|line| line.trim_end().to_owned()).collect(), String::new())
+}
+
+#[tokio::test]
+async fn scripts_get_the_answers_of_postgresql() {
+    let only = std::env::var("HOLDFAST_SCRIPT").unwrap_or_default();
+    let (mut differences, mut count) = (String::new(), 0);
+    for entry in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden")).unwrap() {
+        let path = entry.unwrap().path();
+        let name = path.file_name().unwrap().to_string_lossy();
+        if !name.ends_with(".sql") || !name.starts_with(&only) {
+            continue;
+        }
+        let engine = TestEngine::new(Settings::default());
+        let mut session = engine.session().await;
+        for Case { line, statement, recorded, replaced } in cases(&std::fs::read_to_string(&path).unwrap()) {
+            let expected = if replaced.is_empty() { recorded } else { replaced };
+            let (lines, message) = answer(&mut session, &statement).await;
+            if lines != expected {
+                writeln!(
+                    differences,
+                    "{name}:{line}: {statement}\n  expected {expected:?}\n  got      {lines:?} {message}"
+                )
+                .unwrap();
+            }
+            count += 1;
+        }
+    }
+    assert!(count > 0 && differences.is_empty(), "{count} statements\n{differences}");
+}

@@ -1,0 +1,292 @@
+//! The variables of a session, which `SET` changes and `SHOW` reads. PostgreSQL calls them parameters.
+
+mod definitions;
+mod parsing;
+#[cfg(test)]
+mod tests;
+
+use std::{borrow::Cow, collections::BTreeMap, sync::Arc, time::Duration};
+
+use sql_types::{SessionZone, SqlError, SqlResult, SqlState, quote_identifier};
+
+use self::{
+    definitions::{DEFINITIONS, PER_TRANSACTION, REPORTED, find_definition},
+    parsing::invalid_parameter,
+};
+pub(crate) use self::{
+    definitions::{Definition, Domain},
+    parsing::split_identifiers,
+};
+
+/// Limits the variables with a dot in their name, which clients may invent.
+const MAX_CUSTOM_VARIABLES: usize = 256;
+/// Limits the name and the value of one variable together.
+const MAX_VARIABLE_BYTES: usize = 16 << 10;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Isolation {
+    ReadCommitted,
+    RepeatableRead,
+    Serializable,
+}
+
+/// One value for each variable. Those that statements read are also kept in parsed form.
+#[derive(Clone)]
+struct Values {
+    /// The values that were set, by the name in the definition or by the lowercase custom name.
+    texts: BTreeMap<Arc<str>, Arc<str>>,
+    isolation: Isolation,
+    is_read_only: bool,
+    statement_timeout: Option<Duration>,
+    lock_timeout: Option<Duration>,
+    idle_in_transaction_timeout: Option<Duration>,
+    time_zone: SessionZone,
+    search_path: Arc<[String]>,
+    shows_notices: bool,
+}
+
+impl Values {
+    fn get(&self, name: &str) -> Option<&str> {
+        let stored = self.texts.get(name).map(|text| &**text);
+        stored.or_else(|| find_definition(name).map(|definition| definition.default))
+    }
+
+    fn text(&self, name: &str) -> &str {
+        self.get(name).unwrap_or_default()
+    }
+
+    /// Stores a value that has been checked.
+    fn store(&mut self, name: &str, value: &str) {
+        let timeout = || value.parse().ok().filter(|ms| *ms > 0).map(Duration::from_millis);
+        match name {
+            "transaction_isolation" => {
+                self.isolation = match value {
+                    "serializable" => Isolation::Serializable,
+                    "repeatable read" => Isolation::RepeatableRead,
+                    _ => Isolation::ReadCommitted,
+                }
+            }
+            "transaction_read_only" => self.is_read_only = value == "on",
+            "statement_timeout" => self.statement_timeout = timeout(),
+            "lock_timeout" => self.lock_timeout = timeout(),
+            "idle_in_transaction_session_timeout" => self.idle_in_transaction_timeout = timeout(),
+            "TimeZone" => self.time_zone = SessionZone::parse(value).unwrap_or_else(|_| SessionZone::utc()),
+            "search_path" => {
+                let user = self.text("session_authorization");
+                let names = split_identifiers(value, ',').into_iter().flatten();
+                self.search_path =
+                    names.map(|name| if name == "$user" { user.to_owned() } else { name }).collect();
+            }
+            "client_min_messages" => self.shows_notices = !matches!(value, "warning" | "error"),
+            _ => {}
+        }
+        self.texts.insert(name.into(), value.into());
+    }
+}
+
+/// The variables of a session. A clone is cheap, and serves to restore them after a rollback.
+#[derive(Clone)]
+pub(crate) struct Variables {
+    current: Arc<Values>,
+    /// The values that apply once the transaction has ended, if they differ from the current ones.
+    after_transaction: Option<Arc<Values>>,
+    /// The values that `RESET` restores.
+    initial: Arc<Values>,
+}
+
+impl Variables {
+    /// Creates the variables of a new session, with the values from the client's first message.
+    pub(crate) fn new(user: &str, is_superuser: bool, startup: &[(String, String)]) -> SqlResult<Variables> {
+        let mut values = Values {
+            texts: BTreeMap::new(),
+            isolation: Isolation::ReadCommitted,
+            is_read_only: false,
+            statement_timeout: None,
+            lock_timeout: None,
+            idle_in_transaction_timeout: None,
+            time_zone: SessionZone::utc(),
+            search_path: Arc::new([user.to_owned(), "public".to_owned()]),
+            shows_notices: true,
+        };
+        values.store("session_authorization", user);
+        values.store("is_superuser", if is_superuser { "on" } else { "off" });
+        let initial = Arc::new(values);
+        let mut variables = Variables { current: initial.clone(), after_transaction: None, initial };
+        for (name, value) in startup {
+            variables.set_text(name, Some(value), false)?;
+        }
+        variables.end_transaction();
+        variables.initial = variables.current.clone();
+        Ok(variables)
+    }
+
+    /// Executes `SET` with its list of values, or `RESET` if there is none.
+    pub(crate) fn set(&mut self, name: &str, values: Option<&[String]>, is_local: bool) -> SqlResult<()> {
+        let text = match (values, find_definition(name).map(|definition| definition.domain)) {
+            (None, _) => None,
+            (Some(names), Some(Domain::Path)) => {
+                Some(names.iter().map(|name| quote_identifier(name)).collect::<Vec<_>>().join(", "))
+            }
+            (Some(words), Some(Domain::DateStyle)) | (Some(words @ [_]), _) => Some(words.join(", ")),
+            (Some(_), _) => return Err(invalid_parameter(format!("SET {name} takes only one argument"))),
+        };
+        self.set_text(name, text.as_deref(), is_local)
+    }
+
+    /// Sets a variable as `set_config` does: a list is one text, as `SHOW` returns it. `None` resets it.
+    pub(crate) fn set_text(&mut self, name: &str, value: Option<&str>, is_local: bool) -> SqlResult<()> {
+        if name.len() + value.map_or(0, str::len) > MAX_VARIABLE_BYTES {
+            let message = format!("a parameter and its value may have at most {MAX_VARIABLE_BYTES} bytes");
+            return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
+        }
+        let Some(definition) = find_definition(name) else {
+            return self.set_custom(name, value, is_local);
+        };
+        let name = definition.name;
+        let default_name = PER_TRANSACTION.iter().find(|(own, _)| *own == name).map(|(_, default)| *default);
+        let initial = default_name.map_or(self.initial.text(name), |default| self.current.text(default));
+        let value = definition.normalize(value.unwrap_or(initial), initial)?;
+        self.assign(name, &value, is_local || default_name.is_some());
+        if !is_local && let Some((own, _)) = PER_TRANSACTION.iter().find(|(_, default)| *default == name) {
+            self.later_values().store(own, &value);
+        }
+        Ok(())
+    }
+
+    fn set_custom(&mut self, name: &str, value: Option<&str>, is_local: bool) -> SqlResult<()> {
+        if !name.contains('.') {
+            return Err(unrecognized(name));
+        }
+        let is_letter = |next: char| next.is_ascii_alphabetic() || next == '_' || !next.is_ascii();
+        let is_inner = |next: char| is_letter(next) || next.is_ascii_digit() || next == '$';
+        if !name.split('.').all(|part| part.starts_with(is_letter) && part.chars().all(is_inner)) {
+            let message = format!("invalid configuration parameter name \"{name}\"");
+            return Err(SqlError::new(SqlState::INVALID_NAME, message));
+        }
+        let name = name.to_ascii_lowercase();
+        if self.current.get(&name).is_none() {
+            if self.custom_names().count() >= MAX_CUSTOM_VARIABLES {
+                let message = format!("a session may have at most {MAX_CUSTOM_VARIABLES} custom parameters");
+                return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
+            }
+            // As in PostgreSQL, the variable still exists after its local value has ended.
+            self.assign(&name, "", false);
+        }
+        let value = value.unwrap_or(self.initial.text(&name)).to_owned();
+        self.assign(&name, &value, is_local);
+        Ok(())
+    }
+
+    fn custom_names(&self) -> impl Iterator<Item = &str> {
+        self.current.texts.keys().map(|name| &**name).filter(|name| name.contains('.'))
+    }
+
+    fn assign(&mut self, name: &str, value: &str, is_local: bool) {
+        if !is_local && let Some(later) = &mut self.after_transaction {
+            Arc::make_mut(later).store(name, value);
+        }
+        if self.current.get(name) != Some(value) {
+            if is_local {
+                self.after_transaction.get_or_insert_with(|| self.current.clone());
+            }
+            Arc::make_mut(&mut self.current).store(name, value);
+        }
+    }
+
+    fn later_values(&mut self) -> &mut Values {
+        Arc::make_mut(self.after_transaction.get_or_insert_with(|| self.current.clone()))
+    }
+
+    /// Executes `RESET ALL`, which leaves the modes of the running transaction as they are.
+    pub(crate) fn reset_all(&mut self) {
+        let mut values = self.initial.clone();
+        for name in self.custom_names().filter(|name| self.initial.get(name).is_none()) {
+            Arc::make_mut(&mut values).store(name, "");
+        }
+        let earlier = std::mem::replace(&mut self.current, values);
+        self.after_transaction = None;
+        for (name, _) in PER_TRANSACTION {
+            self.assign(name, earlier.text(name), true);
+        }
+    }
+
+    /// Drops the local values, and gives the next transaction the default modes.
+    pub(crate) fn end_transaction(&mut self) {
+        if let Some(later) = self.after_transaction.take() {
+            self.current = later;
+        }
+    }
+
+    /// Returns the usual spelling of a variable's name, and its value.
+    pub(crate) fn show(&self, name: &str) -> SqlResult<(String, String)> {
+        let definition = find_definition(name);
+        let key = definition.map_or_else(|| Cow::Owned(name.to_ascii_lowercase()), |found| found.name.into());
+        let value = self.current.get(&key).ok_or_else(|| unrecognized(name))?;
+        Ok((key.into_owned(), definition.map_or_else(|| value.to_owned(), |found| found.display(value))))
+    }
+
+    /// Returns the name, value and description of each built-in variable, for `SHOW ALL`.
+    pub(crate) fn all(&self) -> Vec<(String, String, String)> {
+        let rows = self.stored_values().map(|(definition, value, _)| {
+            (definition.name.to_owned(), definition.display(value), definition.description.to_owned())
+        });
+        rows.collect()
+    }
+
+    /// Returns each built-in variable with its current and its initial value, both without a unit.
+    pub(crate) fn stored_values(&self) -> impl Iterator<Item = (&'static Definition, &str, &str)> {
+        DEFINITIONS.iter().map(|found| (found, self.current.text(found.name), self.initial.text(found.name)))
+    }
+
+    /// Returns the values that the client must be told, given that it knows those of `earlier`.
+    pub(crate) fn reported_changes(&self, earlier: Option<&Variables>) -> Vec<(&'static str, String)> {
+        if earlier.is_some_and(|earlier| Arc::ptr_eq(&earlier.current, &self.current)) {
+            return Vec::new();
+        }
+        let has_changed = |name: &&str| {
+            earlier.is_none_or(|earlier| earlier.current.texts.get(*name) != self.current.texts.get(*name))
+        };
+        REPORTED
+            .into_iter()
+            .filter(has_changed)
+            .map(|name| (name, self.current.text(name).to_owned()))
+            .collect()
+    }
+
+    pub(crate) fn isolation(&self) -> Isolation {
+        self.current.isolation
+    }
+
+    pub(crate) fn is_read_only(&self) -> bool {
+        self.current.is_read_only
+    }
+
+    pub(crate) fn statement_timeout(&self) -> Option<Duration> {
+        self.current.statement_timeout
+    }
+
+    pub(crate) fn lock_timeout(&self) -> Option<Duration> {
+        self.current.lock_timeout
+    }
+
+    pub(crate) fn idle_in_transaction_timeout(&self) -> Option<Duration> {
+        self.current.idle_in_transaction_timeout
+    }
+
+    pub(crate) fn time_zone(&self) -> &SessionZone {
+        &self.current.time_zone
+    }
+
+    /// Returns the names in `search_path`, with the user's name in place of `$user`.
+    pub(crate) fn search_path(&self) -> &Arc<[String]> {
+        &self.current.search_path
+    }
+
+    pub(crate) fn shows_notices(&self) -> bool {
+        self.current.shows_notices
+    }
+}
+
+fn unrecognized(name: &str) -> SqlError {
+    SqlError::new(SqlState::UNDEFINED_OBJECT, format!("unrecognized configuration parameter \"{name}\""))
+}

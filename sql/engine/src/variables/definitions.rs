@@ -1,0 +1,146 @@
+//! Lists the built-in variables, each with its default and the values that it accepts.
+
+/// The values that a variable accepts.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Domain {
+    /// Describes the server, and cannot be set.
+    Constant,
+    Bool,
+    /// A boolean whose other value is not supported.
+    DefaultBool,
+    /// Has words that are supported, and words that only PostgreSQL supports.
+    Words(&'static [&'static str], &'static [&'static str]),
+    /// Any text other than the default is not supported.
+    DefaultText,
+    Text,
+    Milliseconds,
+    Kilobytes,
+    FloatDigits,
+    Encoding,
+    DateStyle,
+    TimeZone,
+    /// A list of namespaces.
+    Path,
+}
+
+#[derive(Debug)]
+pub(crate) struct Definition {
+    pub(crate) name: &'static str,
+    pub(crate) default: &'static str,
+    pub(crate) domain: Domain,
+    pub(crate) description: &'static str,
+}
+
+/// The variables whose changes are sent to the client.
+pub(super) const REPORTED: [&str; 13] = [
+    "application_name",
+    "client_encoding",
+    "DateStyle",
+    "default_transaction_read_only",
+    "in_hot_standby",
+    "integer_datetimes",
+    "IntervalStyle",
+    "is_superuser",
+    "server_encoding",
+    "server_version",
+    "session_authorization",
+    "standard_conforming_strings",
+    "TimeZone",
+];
+
+/// The variables that last for one transaction, each with the variable that holds its default.
+pub(super) const PER_TRANSACTION: [(&str, &str); 3] = [
+    ("transaction_deferrable", "default_transaction_deferrable"),
+    ("transaction_isolation", "default_transaction_isolation"),
+    ("transaction_read_only", "default_transaction_read_only"),
+];
+
+const ISOLATION: Domain =
+    Domain::Words(&["serializable", "repeatable read", "read committed", "read uncommitted"], &[]);
+const SEVERITY: Domain = Domain::Words(
+    &["debug5", "debug4", "debug3", "debug2", "debug1", "debug", "log", "notice", "warning", "error"],
+    &[],
+);
+const COMMIT_LEVEL: Domain = Domain::Words(&["local", "remote_write", "remote_apply", "on", "off"], &[]);
+const PLAN_CACHE: Domain = Domain::Words(&["auto", "force_generic_plan", "force_custom_plan"], &[]);
+const INTERVAL_STYLE: Domain =
+    Domain::Words(&["postgres"], &["postgres_verbose", "sql_standard", "iso_8601"]);
+
+/// Describes the variables that only tune PostgreSQL, and never change a result.
+const NO_EFFECT: &str = "Has no effect.";
+
+macro_rules! definitions {
+    ($($name:literal = $default:literal, $domain:expr, $description:expr;)*) => {{
+        use Domain::*;
+        &[$(Definition { name: $name, default: $default, domain: $domain, description: $description },)*]
+    }};
+}
+
+/// All built-in variables, sorted by name without regard to case.
+pub(super) static DEFINITIONS: &[Definition] = definitions! {
+    "application_name" = "", Text, "Names the client's program.";
+    "array_nulls" = "on", DefaultBool, "Reads NULL in an array as a null value.";
+    "bytea_output" = "hex", Words(&["hex"], &["escape"]), "Selects the text format of bytea.";
+    "check_function_bodies" = "on", Bool, NO_EFFECT;
+    "client_encoding" = "UTF8", Encoding, "Names the client's character set.";
+    "client_min_messages" = "notice", SEVERITY, "Hides messages of a lower severity.";
+    "DateStyle" = "ISO, MDY", DateStyle, "Selects the text format of dates.";
+    "default_table_access_method" = "heap", DefaultText, "Names the access method of new tables.";
+    "default_tablespace" = "", DefaultText, "Names the tablespace of new tables.";
+    "default_transaction_deferrable" = "off", Bool, NO_EFFECT;
+    "default_transaction_isolation" = "read committed", ISOLATION, "Selects the level of new transactions.";
+    "default_transaction_read_only" = "off", Bool, "Forbids changes in new transactions.";
+    "default_with_oids" = "off", DefaultBool, "Gives rows an OID.";
+    "enable_bitmapscan" = "on", Bool, NO_EFFECT;
+    "enable_hashjoin" = "on", Bool, NO_EFFECT;
+    "enable_indexonlyscan" = "on", Bool, NO_EFFECT;
+    "enable_indexscan" = "on", Bool, NO_EFFECT;
+    "enable_mergejoin" = "on", Bool, NO_EFFECT;
+    "enable_nestloop" = "on", Bool, NO_EFFECT;
+    "enable_seqscan" = "on", Bool, NO_EFFECT;
+    "enable_sort" = "on", Bool, NO_EFFECT;
+    "escape_string_warning" = "on", Bool, NO_EFFECT;
+    "extra_float_digits" = "1", FloatDigits, "Selects the shortest exact text for floating-point numbers.";
+    "idle_in_transaction_session_timeout" = "0", Milliseconds, "Ends a session that idles in a transaction.";
+    "idle_session_timeout" = "0", DefaultText, "Ends a session that idles outside a transaction.";
+    "in_hot_standby" = "off", Constant, "Is off, because every node accepts changes.";
+    "integer_datetimes" = "on", Constant, "Is on, because times are whole microseconds.";
+    "IntervalStyle" = "postgres", INTERVAL_STYLE, "Selects the text format of intervals.";
+    "is_superuser" = "off", Constant, "Is on if the session's user may do everything.";
+    "jit" = "off", Bool, NO_EFFECT;
+    "lc_collate" = "C", Constant, "Names the locale that sorts text.";
+    "lc_ctype" = "C", Constant, "Names the locale that classifies characters.";
+    "lc_messages" = "C", DefaultText, "Names the locale of messages.";
+    "lc_monetary" = "C", DefaultText, "Names the locale that formats amounts of money.";
+    "lc_numeric" = "C", DefaultText, "Names the locale that formats numbers.";
+    "lc_time" = "C", DefaultText, "Names the locale that formats dates.";
+    "lock_timeout" = "0", Milliseconds, "Limits the wait for a lock.";
+    "maintenance_work_mem" = "65536", Kilobytes, NO_EFFECT;
+    "max_identifier_length" = "63", Constant, "Limits the bytes of a name.";
+    "max_index_keys" = "32", Constant, "Limits the columns of an index.";
+    "max_prepared_transactions" = "0", Constant, "Is zero, because two-phase commit is not supported.";
+    "password_encryption" = "scram-sha-256", Words(&["scram-sha-256"], &["md5"]), "Hashes passwords.";
+    "plan_cache_mode" = "auto", PLAN_CACHE, NO_EFFECT;
+    "role" = "none", DefaultText, "Names the role that replaces the session's user.";
+    "row_security" = "on", Bool, NO_EFFECT;
+    "search_path" = "\"$user\", public", Path, "Lists the schemas in which names are searched.";
+    "server_encoding" = "UTF8", Constant, "Names the character set of stored text.";
+    "server_version" = "15.0", Constant, "Names the version of PostgreSQL that the server follows.";
+    "server_version_num" = "150000", Constant, "Gives server_version as a number.";
+    "session_authorization" = "", DefaultText, "Names the session's user.";
+    "session_replication_role" = "origin", Words(&["origin"], &["replica", "local"]), "Enables foreign keys.";
+    "standard_conforming_strings" = "on", DefaultBool, "Reads a backslash in a string as itself.";
+    "statement_timeout" = "0", Milliseconds, "Limits the duration of a statement.";
+    "synchronize_seqscans" = "on", Bool, NO_EFFECT;
+    "synchronous_commit" = "on", COMMIT_LEVEL, "Has no effect: every commit is durable.";
+    "TimeZone" = "UTC", TimeZone, "Selects the zone in which times are read and shown.";
+    "transaction_deferrable" = "off", Bool, NO_EFFECT;
+    "transaction_isolation" = "read committed", ISOLATION, "Selects the level of this transaction.";
+    "transaction_read_only" = "off", Bool, "Forbids changes in this transaction.";
+    "work_mem" = "4096", Kilobytes, NO_EFFECT;
+    "xmloption" = "content", Words(&["content", "document"], &[]), NO_EFFECT;
+};
+
+pub(super) fn find_definition(name: &str) -> Option<&'static Definition> {
+    DEFINITIONS.iter().find(|definition| definition.name.eq_ignore_ascii_case(name))
+}

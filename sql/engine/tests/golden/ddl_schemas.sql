@@ -1,0 +1,231 @@
+-- Schemas.
+CREATE SCHEMA s;
+> CREATE SCHEMA
+CREATE SCHEMA s;
+> ERROR 42P06
+CREATE SCHEMA IF NOT EXISTS s;
+> CREATE SCHEMA
+CREATE SCHEMA pg_mine;
+> ERROR 42939
+CREATE SCHEMA information_schema;
+> ERROR 42P06
+CREATE TABLE s.t (id serial PRIMARY KEY);
+> CREATE TABLE
+CREATE TABLE t (id int PRIMARY KEY REFERENCES s.t);
+> CREATE TABLE
+CREATE SEQUENCE s.numbers OWNED BY t.id;
+> ERROR 55000
+SET search_path = nowhere, s, public;
+> SET
+CREATE TABLE u (a int);
+> CREATE TABLE
+INSERT INTO t DEFAULT VALUES RETURNING id;
+> [id int4]
+> 1
+SET search_path = nowhere;
+> SET
+CREATE TABLE u (a int);
+> ERROR 3F000
+RESET search_path;
+> RESET
+INSERT INTO s.t DEFAULT VALUES RETURNING id;
+> [id int4]
+> 2
+SELECT schemaname, tablename FROM pg_tables WHERE schemaname IN ('s', 'public') ORDER BY 1, 2;
+> [schemaname name, tablename name]
+> public|t
+> s|t
+> s|u
+DROP TABLE u;
+> ERROR 42P01
+DROP TABLE nowhere.u;
+> ERROR 3F000
+DROP TABLE IF EXISTS u, nowhere.u;
+> DROP TABLE
+DROP TABLE pg_class;
+> ERROR 42501
+DROP TABLE s.t;
+> ERROR 2BP01
+DROP SCHEMA nowhere;
+> ERROR 3F000
+DROP SCHEMA IF EXISTS nowhere;
+> DROP SCHEMA
+DROP SCHEMA pg_catalog;
+> ERROR 2BP01
+DROP SCHEMA s;
+> ERROR 2BP01
+DROP SCHEMA s CASCADE;
+> DROP SCHEMA
+INSERT INTO t VALUES (9);
+> INSERT 0 1
+DROP SCHEMA public CASCADE;
+> DROP SCHEMA
+CREATE TABLE t (a int);
+> ERROR 3F000
+CREATE SCHEMA public;
+> CREATE SCHEMA
+-- Comments.
+CREATE TABLE t (a serial CONSTRAINT positive CHECK (a > 0), b text);
+> CREATE TABLE
+CREATE INDEX i ON t (b);
+> CREATE INDEX
+COMMENT ON SCHEMA public IS 'schema';
+> COMMENT
+COMMENT ON TABLE t IS 'table';
+> COMMENT
+COMMENT ON COLUMN t.b IS 'column';
+> COMMENT
+COMMENT ON INDEX i IS 'index';
+> COMMENT
+COMMENT ON SEQUENCE t_a_seq IS 'sequence';
+> COMMENT
+COMMENT ON CONSTRAINT positive ON t IS 'constraint';
+> COMMENT
+SELECT description, objsubid FROM pg_description WHERE objoid >= 16384 ORDER BY 1;
+> [description text, objsubid int4]
+> column|2
+> constraint|0
+> index|0
+> schema|0
+> sequence|0
+> table|0
+COMMENT ON TABLE t IS NULL;
+> COMMENT
+COMMENT ON INDEX i IS '';
+> COMMENT
+ALTER TABLE t DROP a;
+> ALTER TABLE
+SELECT description FROM pg_description WHERE objoid >= 16384 ORDER BY 1;
+> [description text]
+> column
+> schema
+COMMENT ON TABLE nothing IS 'x';
+> ERROR 42P01
+COMMENT ON TABLE i IS 'x';
+> ERROR 42809
+COMMENT ON COLUMN t.nothing IS 'x';
+> ERROR 42703
+COMMENT ON CONSTRAINT nothing ON t IS 'x';
+> ERROR 42704
+COMMENT ON SCHEMA nowhere IS 'x';
+> ERROR 3F000
+-- Schema changes are part of their transaction.
+INSERT INTO t VALUES ('kept');
+> INSERT 0 1
+BEGIN;
+> BEGIN
+CREATE TABLE fresh (id serial PRIMARY KEY, a text UNIQUE);
+> CREATE TABLE
+INSERT INTO fresh (a) VALUES ('x'), ('y');
+> INSERT 0 2
+ALTER TABLE fresh ADD n serial;
+> ALTER TABLE
+SELECT * FROM fresh ORDER BY id;
+> [id int4, a text, n int4]
+> 1|x|1
+> 2|y|2
+INSERT INTO t VALUES ('lost');
+> INSERT 0 1
+ALTER TABLE t ADD PRIMARY KEY (b);
+> ALTER TABLE
+SELECT * FROM t ORDER BY b;
+> [b text]
+> kept
+> lost
+DROP TABLE t;
+> DROP TABLE
+ROLLBACK;
+> ROLLBACK
+SELECT * FROM fresh;
+> ERROR 42P01
+SELECT * FROM t;
+> [b text]
+> kept
+BEGIN;
+> BEGIN
+INSERT INTO t VALUES ('before');
+> INSERT 0 1
+SAVEPOINT s;
+> SAVEPOINT
+TRUNCATE t;
+> TRUNCATE TABLE
+INSERT INTO t VALUES ('lost');
+> INSERT 0 1
+ALTER TABLE t RENAME b TO c;
+> ALTER TABLE
+ROLLBACK TO s;
+> ROLLBACK
+CREATE UNIQUE INDEX once ON t (b);
+> CREATE INDEX
+SAVEPOINT s;
+> SAVEPOINT
+DROP TABLE t;
+> DROP TABLE
+CREATE TABLE t (z int);
+> CREATE TABLE
+INSERT INTO t VALUES ('text');
+> ERROR 22P02
+ROLLBACK TO s;
+> ROLLBACK
+INSERT INTO t VALUES ('after');
+> INSERT 0 1
+COMMIT;
+> COMMIT
+SELECT * FROM t ORDER BY b;
+> [b text]
+> after
+> before
+> kept
+INSERT INTO t VALUES ('before');
+> ERROR 23505
+BEGIN;
+> BEGIN
+CREATE TABLE brief AS SELECT * FROM t;
+> SELECT 3
+DROP TABLE t;
+> DROP TABLE
+ALTER TABLE brief RENAME TO t;
+> ALTER TABLE
+TRUNCATE t;
+> TRUNCATE TABLE
+INSERT INTO t VALUES ('only');
+> INSERT 0 1
+COMMIT;
+> COMMIT
+SELECT * FROM t;
+> [b text]
+> only
+ALTER TABLE t ADD c int, ADD d int NOT NULL;
+> ERROR 23502
+SELECT * FROM t;
+> [b text]
+> only
+BEGIN READ ONLY;
+> BEGIN
+CREATE TABLE e (a int);
+> ERROR 25006
+ROLLBACK;
+> ROLLBACK
+-- Databases.
+CREATE DATABASE ddl_other;
+> CREATE DATABASE
+CREATE DATABASE ddl_other;
+> ERROR 42P04
+CREATE DATABASE postgres;
+> ERROR 42P04
+SELECT datname FROM pg_database WHERE datname IN ('ddl_other', 'postgres') ORDER BY 1;
+> [datname name]
+> ddl_other
+> postgres
+BEGIN;
+> BEGIN
+DROP DATABASE ddl_other;
+> ERROR 25001
+ROLLBACK;
+> ROLLBACK
+DROP DATABASE ddl_other;
+> DROP DATABASE
+DROP DATABASE ddl_other;
+> ERROR 3D000
+DROP DATABASE IF EXISTS ddl_other;
+> DROP DATABASE

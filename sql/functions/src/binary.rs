@@ -1,0 +1,193 @@
+//! Functions on `bytea`: cutting and searching, hashes, and conversions from and to text.
+
+use base64ct::{Base64, Encoding};
+use md5::Md5;
+use sha2::{Digest, Sha224, Sha256, Sha384, Sha512};
+use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType, check_value_size, parse_binary, parse_text};
+
+use crate::call::FunctionCall;
+use crate::errors::invalid_parameter;
+use crate::integers::fit;
+use crate::limits::{Steps, checked_text};
+use crate::signature::{BYTEA, INT4, NAME, Signatures, TEXT};
+use crate::strings::substring_range;
+
+/// Base64 has a line break after this many bytes of input.
+const BASE64_LINE_BYTES: usize = 57;
+
+pub(crate) fn declare(table: &mut Signatures) {
+    table.scalar("||", &[BYTEA, BYTEA], BYTEA, |call| {
+        let parts = [call.bytes(0)?, call.bytes(1)?];
+        check_value_size(parts[0].len() + parts[1].len())?;
+        Ok(bytea(&parts.concat()))
+    });
+    for name in ["length", "octet_length"] {
+        table.scalar(name, &[BYTEA], INT4, |call| Ok(Datum::Int(call.bytes(0)?.len() as i64)));
+    }
+    table
+        .scalar("bit_length", &[BYTEA], INT4, |call| fit(Some(call.bytes(0)?.len() as i64 * 8), call.result));
+    for parameters in [&[BYTEA, INT4][..], &[BYTEA, INT4, INT4]] {
+        table.scalar("substring", parameters, BYTEA, substring);
+        table.scalar("substr", parameters, BYTEA, substring);
+    }
+    table.scalar("position", &[BYTEA, BYTEA], INT4, position);
+    table.scalar("get_byte", &[BYTEA, INT4], INT4, |call| {
+        Ok(Datum::Int(call.bytes(0)?[byte_index(call)?].into()))
+    });
+    table.scalar("set_byte", &[BYTEA, INT4, INT4], BYTEA, |call| {
+        let mut bytes = call.bytes(0)?.to_vec();
+        bytes[byte_index(call)?] = call.int(2)? as u8;
+        Ok(bytea(&bytes))
+    });
+    table.scalar("md5", &[TEXT], TEXT, |call| Ok(hex(&Md5::digest(call.text(0)?)).into()));
+    table.scalar("md5", &[BYTEA], TEXT, |call| Ok(hex(&Md5::digest(call.bytes(0)?)).into()));
+    table.scalar("sha224", &[BYTEA], BYTEA, hash::<Sha224>);
+    table.scalar("sha256", &[BYTEA], BYTEA, hash::<Sha256>);
+    table.scalar("sha384", &[BYTEA], BYTEA, hash::<Sha384>);
+    table.scalar("sha512", &[BYTEA], BYTEA, hash::<Sha512>);
+    table.scalar("encode", &[BYTEA, TEXT], TEXT, encode);
+    table.scalar("decode", &[TEXT, TEXT], BYTEA, decode);
+    table.scalar("convert_to", &[TEXT, NAME], BYTEA, convert_to).stable();
+    table.scalar("convert_from", &[BYTEA, NAME], TEXT, convert_from).stable();
+}
+
+fn bytea(bytes: &[u8]) -> Datum {
+    Datum::Bytes(bytes.into())
+}
+
+fn substring(call: &FunctionCall<'_>) -> SqlResult<Datum> {
+    let (bytes, range) = (call.bytes(0)?, substring_range(call)?);
+    let end = bytes.len().min(range.end as usize);
+    Ok(bytea(bytes.get(range.start as usize..end).unwrap_or_default()))
+}
+
+fn position(call: &FunctionCall<'_>) -> SqlResult<Datum> {
+    let (bytes, wanted) = (call.bytes(0)?, call.bytes(1)?);
+    let mut steps = Steps::default();
+    for offset in 0..=bytes.len() {
+        let common = bytes[offset..].iter().zip(wanted).take_while(|(byte, wanted)| byte == wanted).count();
+        if common == wanted.len() {
+            return Ok(Datum::Int(offset as i64 + 1));
+        }
+        steps.count(common)?;
+    }
+    Ok(Datum::Int(0))
+}
+
+fn byte_index(call: &FunctionCall<'_>) -> SqlResult<usize> {
+    let (last, index) = (call.bytes(0)?.len() as i64 - 1, call.int(1)?);
+    if !(0..=last).contains(&index) {
+        let message = format!("index {index} out of valid range, 0..{last}");
+        return Err(SqlError::new(SqlState::ARRAY_SUBSCRIPT_ERROR, message));
+    }
+    Ok(index as usize)
+}
+
+fn hash<D: Digest>(call: &FunctionCall<'_>) -> SqlResult<Datum> {
+    Ok(bytea(&D::digest(call.bytes(0)?)))
+}
+
+fn hex(bytes: &[u8]) -> String {
+    let digit = |value: u8| char::from(b"0123456789abcdef"[usize::from(value)]);
+    bytes.iter().flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]).collect()
+}
+
+fn unknown_format(name: &str) -> SqlError {
+    invalid_parameter(format!("unrecognized encoding: \"{name}\""))
+}
+
+fn encode(call: &FunctionCall<'_>) -> SqlResult<Datum> {
+    let (bytes, format) = (call.bytes(0)?, call.text(1)?);
+    let mut text = String::new();
+    match format.to_ascii_lowercase().as_str() {
+        "hex" => {
+            check_value_size(bytes.len() * 2)?;
+            text = hex(bytes);
+        }
+        "base64" => {
+            for line in bytes.chunks(BASE64_LINE_BYTES) {
+                text += &Base64::encode_string(line);
+                text.extend((line.len() == BASE64_LINE_BYTES).then_some('\n'));
+            }
+        }
+        "escape" => {
+            for &byte in bytes {
+                match byte {
+                    b'\\' => text += "\\\\",
+                    1..0x80 => text.push(byte.into()),
+                    _ => text += &format!("\\{byte:03o}"),
+                }
+                check_value_size(text.len())?;
+            }
+        }
+        _ => return Err(unknown_format(format)),
+    }
+    checked_text(text)
+}
+
+fn decode(call: &FunctionCall<'_>) -> SqlResult<Datum> {
+    let (text, format) = (call.text(0)?, call.text(1)?);
+    match format.to_ascii_lowercase().as_str() {
+        "hex" => parse_text(SqlType::BYTEA, &format!("\\x{text}"), call.environment),
+        "base64" => decode_base64(text),
+        "escape" if text.starts_with("\\x") => {
+            Err(SqlError::new(SqlState::INVALID_TEXT_REPRESENTATION, "invalid input syntax for type bytea"))
+        }
+        "escape" => parse_text(SqlType::BYTEA, text, call.environment),
+        _ => Err(unknown_format(format)),
+    }
+}
+
+fn decode_base64(text: &str) -> SqlResult<Datum> {
+    let text = text.replace([' ', '\t', '\n', '\r'], "");
+    if let Some(symbol) =
+        text.chars().find(|&symbol| !symbol.is_ascii_alphanumeric() && !"+/=".contains(symbol))
+    {
+        return Err(invalid_parameter(format!(
+            "invalid symbol \"{symbol}\" found while decoding base64 sequence"
+        )));
+    }
+    // PostgreSQL ignores the unused bits before the padding, but the library requires them to be zero.
+    let unpadded = text.strip_suffix("==").or(text.strip_suffix('=')).unwrap_or(&text);
+    let padding = text.len() - unpadded.len();
+    let bytes = Base64::decode_vec(&(unpadded.to_owned() + &"A".repeat(padding)));
+    let bytes = bytes.map_err(|_| invalid_parameter("invalid base64 end sequence"))?;
+    Ok(bytea(&bytes[..bytes.len().saturating_sub(padding)]))
+}
+
+/// Tells whether the name of an encoding means Latin-1, rather than UTF-8.
+fn is_latin1(name: &str) -> SqlResult<bool> {
+    match name.to_ascii_lowercase().replace(['-', '_'], "").as_str() {
+        "utf8" | "unicode" | "sqlascii" => Ok(false),
+        "latin1" | "iso88591" => Ok(true),
+        _ => Err(SqlError::unsupported(format!("encoding \"{name}\""))),
+    }
+}
+
+fn convert_to(call: &FunctionCall<'_>) -> SqlResult<Datum> {
+    let text = call.text(0)?;
+    if !is_latin1(call.text(1)?)? {
+        return Ok(bytea(text.as_bytes()));
+    }
+    let convert = |character: char| {
+        u8::try_from(character).map_err(|_| {
+            let bytes: String = character.to_string().bytes().map(|byte| format!(" 0x{byte:02x}")).collect();
+            let message = format!(
+                "character with byte sequence{bytes} in encoding \"UTF8\" has no equivalent in encoding \
+                 \"LATIN1\""
+            );
+            SqlError::new(SqlState::UNTRANSLATABLE_CHARACTER, message)
+        })
+    };
+    Ok(bytea(&text.chars().map(convert).collect::<SqlResult<Vec<u8>>>()?))
+}
+
+fn convert_from(call: &FunctionCall<'_>) -> SqlResult<Datum> {
+    let bytes = call.bytes(0)?;
+    if !is_latin1(call.text(1)?)? {
+        return parse_binary(SqlType::TEXT, bytes);
+    }
+    let text: String = bytes.iter().copied().map(char::from).collect();
+    check_value_size(text.len())?;
+    parse_binary(SqlType::TEXT, text.as_bytes())
+}

@@ -1,0 +1,251 @@
+//! Operators and functions that read parts of a `json` or `jsonb` document.
+
+use std::sync::Arc;
+
+use sql_types::{Datum, JsonText, Jsonb, SqlResult, SqlType};
+
+use crate::call::{FunctionCall, Rows, single_column};
+use crate::errors::invalid_parameter;
+use crate::signature::{INT4, JSON, JSONB, Signatures, TEXT, TEXT_ARRAY};
+
+/// Declares the functions of one of the two types, whose name is their prefix.
+macro_rules! declare_for {
+    ($table:ident, $prefix:literal, $document:expr, $sql_type:expr) => {
+        $table.scalar(concat!($prefix, "_typeof"), &[$document], TEXT, type_name);
+        $table.scalar(concat!($prefix, "_array_length"), &[$document], INT4, array_length);
+        $table
+            .scalar(concat!($prefix, "_extract_path"), &[$document, TEXT], $document, follow_arguments)
+            .variadic();
+        $table
+            .scalar(concat!($prefix, "_extract_path_text"), &[$document, TEXT], TEXT, follow_arguments)
+            .variadic();
+        $table.set(concat!($prefix, "_object_keys"), &[$document], TEXT, keys);
+        $table
+            .set(concat!($prefix, "_array_elements"), &[$document], $document, elements)
+            .columns(&[("value", $sql_type)]);
+        $table
+            .set(concat!($prefix, "_array_elements_text"), &[$document], TEXT, elements)
+            .columns(&[("value", SqlType::TEXT)]);
+        // There is no type for records, so these two declare the type of their last column as their result.
+        $table
+            .set(concat!($prefix, "_each"), &[$document], $document, members)
+            .columns(&[KEY, ("value", $sql_type)]);
+        $table
+            .set(concat!($prefix, "_each_text"), &[$document], TEXT, members)
+            .columns(&[KEY, ("value", SqlType::TEXT)]);
+    };
+}
+
+const KEY: (&str, SqlType) = ("key", SqlType::TEXT);
+
+pub(crate) fn declare(table: &mut Signatures) {
+    declare_for!(table, "json", JSON, SqlType::JSON);
+    declare_for!(table, "jsonb", JSONB, SqlType::JSONB);
+    for document in [JSON, JSONB] {
+        for (step, path, result) in [("->", "#>", document), ("->>", "#>>", TEXT)] {
+            table.scalar(step, &[document, TEXT], result, |call| follow(call, [Step::Key(call.text(1)?)]));
+            table.scalar(step, &[document, INT4], result, |call| follow(call, [Step::Index(call.int(1)?)]));
+            table.scalar(path, &[document, TEXT_ARRAY], result, |call| follow_path(call, call.array(1)?));
+        }
+    }
+}
+
+/// A document or a part of it. A `json` value stays text, because its parts keep their spelling.
+#[derive(Clone, Copy)]
+enum Node<'a> {
+    Text(&'a str),
+    Tree(&'a Jsonb),
+}
+
+enum Level<'a> {
+    Scalar,
+    Array(Vec<Node<'a>>),
+    Object(Vec<(Arc<str>, Node<'a>)>),
+}
+
+#[derive(Clone, Copy)]
+enum Step<'a> {
+    Key(&'a str),
+    Index(i64),
+    /// A key in an object, or an index in an array.
+    Either(&'a str),
+}
+
+impl<'a> Step<'a> {
+    fn key(self) -> Option<&'a str> {
+        match self {
+            Self::Key(key) | Self::Either(key) => Some(key),
+            Self::Index(_) => None,
+        }
+    }
+
+    fn element<T>(self, elements: &[T]) -> Option<&T> {
+        let index = match self {
+            Self::Key(_) => return None,
+            Self::Index(index) => index,
+            Self::Either(text) => parse_index(text)?,
+        };
+        elements.get(position(index, elements.len())?)
+    }
+}
+
+pub(crate) fn parse_index(text: &str) -> Option<i64> {
+    text.trim_ascii_start().parse::<i32>().ok().map(i64::from)
+}
+
+/// Finds an element in an array of a length. A negative index counts from the end.
+pub(crate) fn position(index: i64, length: usize) -> Option<usize> {
+    usize::try_from(if index < 0 { index + length as i64 } else { index })
+        .ok()
+        .filter(|&found| found < length)
+}
+
+impl<'a> Node<'a> {
+    fn root(call: &FunctionCall<'a>) -> SqlResult<Self> {
+        match call.optional_text(0) {
+            Some(text) => Ok(Self::Text(text.trim_ascii())),
+            None => call.jsonb(0).map(Self::Tree),
+        }
+    }
+
+    fn child(self, step: Step<'_>) -> SqlResult<Option<Self>> {
+        Ok(match self {
+            Self::Tree(Jsonb::Object(members)) => {
+                step.key().and_then(|key| members.value(key)).map(Self::Tree)
+            }
+            Self::Tree(Jsonb::Array(elements)) => step.element(elements).map(Self::Tree),
+            // PostgreSQL stores a scalar document as an array of one element, and `->` finds that element.
+            Self::Tree(_) => matches!(step, Step::Index(0 | -1)).then_some(self),
+            Self::Text(text) => match JsonText::parse(text)? {
+                JsonText::Object(members) => {
+                    let last = members.iter().rfind(|(key, _)| Some(key.as_str()) == step.key());
+                    last.map(|&(_, value)| Self::Text(value))
+                }
+                JsonText::Array(elements) => step.element(&elements).copied().map(Self::Text),
+                _ => None,
+            },
+        })
+    }
+
+    fn level(self) -> SqlResult<Level<'a>> {
+        Ok(match self {
+            Self::Tree(Jsonb::Object(members)) => Level::Object(
+                members.iter().map(|(key, value)| (Arc::clone(key), Self::Tree(value))).collect(),
+            ),
+            Self::Tree(Jsonb::Array(elements)) => Level::Array(elements.iter().map(Self::Tree).collect()),
+            Self::Tree(_) => Level::Scalar,
+            Self::Text(text) => match JsonText::parse(text)? {
+                JsonText::Object(members) => Level::Object(
+                    members.into_iter().map(|(key, value)| (key.into(), Self::Text(value))).collect(),
+                ),
+                JsonText::Array(elements) => Level::Array(elements.into_iter().map(Self::Text).collect()),
+                _ => Level::Scalar,
+            },
+        })
+    }
+
+    /// Returns the node as a document, or as `text`, in which a string loses its quotes and `null` is NULL.
+    fn to_datum(self, result: SqlType) -> SqlResult<Datum> {
+        let is_text = result == SqlType::TEXT;
+        match self {
+            Self::Text("null") | Self::Tree(Jsonb::Null) if is_text => Ok(Datum::Null),
+            Self::Text(text) if is_text && text.starts_with('"') => {
+                Node::Tree(&Jsonb::parse(text)?).to_datum(result)
+            }
+            Self::Text(text) => Ok(text.into()),
+            Self::Tree(Jsonb::String(text)) if is_text => Ok(Datum::Text(Arc::clone(text))),
+            Self::Tree(tree) if is_text => crate::limits::checked_text(tree.to_string()),
+            Self::Tree(tree) => Datum::jsonb(tree.clone()),
+        }
+    }
+}
+
+fn follow<'a>(call: &FunctionCall<'_>, steps: impl IntoIterator<Item = Step<'a>>) -> SqlResult<Datum> {
+    let mut node = Node::root(call)?;
+    for step in steps {
+        let Some(child) = node.child(step)? else { return Ok(Datum::Null) };
+        node = child;
+    }
+    node.to_datum(call.result)
+}
+
+fn follow_path(call: &FunctionCall<'_>, path: &[Datum]) -> SqlResult<Datum> {
+    if path.iter().any(Datum::is_null) {
+        return Ok(Datum::Null);
+    }
+    follow(call, path.iter().filter_map(Datum::as_str).map(Step::Either))
+}
+
+fn follow_arguments(call: &FunctionCall<'_>) -> SqlResult<Datum> {
+    follow_path(call, call.values.get(1..).unwrap_or_default())
+}
+
+fn type_name(call: &FunctionCall<'_>) -> SqlResult<Datum> {
+    Ok(Datum::text(match Node::root(call)? {
+        Node::Tree(tree) => tree.type_name(),
+        Node::Text(text) => match text.bytes().next() {
+            Some(b'{') => "object",
+            Some(b'[') => "array",
+            Some(b'"') => "string",
+            Some(b't' | b'f') => "boolean",
+            Some(b'n') => "null",
+            _ => "number",
+        },
+    }))
+}
+
+fn array_length(call: &FunctionCall<'_>) -> SqlResult<Datum> {
+    match Node::root(call)?.level()? {
+        Level::Array(elements) => Ok(Datum::Int(elements.len() as i64)),
+        Level::Object(_) => Err(invalid_parameter("cannot get array length of a non-array")),
+        Level::Scalar => Err(invalid_parameter("cannot get array length of a scalar")),
+    }
+}
+
+/// Returns the suffix that the name of the called function has if it returns `text`.
+fn text_suffix(call: &FunctionCall<'_>) -> &'static str {
+    if call.result == SqlType::TEXT { "_text" } else { "" }
+}
+
+fn keys(call: &FunctionCall<'_>) -> SqlResult<Rows> {
+    let found = match Node::root(call)?.level()? {
+        Level::Object(members) => {
+            let keys: Vec<Datum> = members.into_iter().map(|(key, _)| Datum::Text(key)).collect();
+            return Ok(single_column(keys.into_iter()));
+        }
+        Level::Array(_) => "an array",
+        Level::Scalar => "a scalar",
+    };
+    Err(invalid_parameter(format!("cannot call {}_object_keys on {found}", call.argument_type(0)?)))
+}
+
+fn elements(call: &FunctionCall<'_>) -> SqlResult<Rows> {
+    let root = Node::root(call)?;
+    Err(invalid_parameter(match (root.level()?, root) {
+        (Level::Array(elements), _) => {
+            let values = elements.into_iter().map(|element| element.to_datum(call.result));
+            return Ok(single_column(values.collect::<SqlResult<Vec<_>>>()?.into_iter()));
+        }
+        (Level::Object(_), Node::Tree(_)) => "cannot extract elements from an object".into(),
+        (Level::Scalar, Node::Tree(_)) => "cannot extract elements from a scalar".into(),
+        (Level::Object(_), _) => {
+            format!("cannot call json_array_elements{} on a non-array", text_suffix(call))
+        }
+        (Level::Scalar, _) => format!("cannot call json_array_elements{} on a scalar", text_suffix(call)),
+    }))
+}
+
+fn members(call: &FunctionCall<'_>) -> SqlResult<Rows> {
+    let root = Node::root(call)?;
+    Err(invalid_parameter(match (root.level()?, root) {
+        (Level::Object(members), _) => {
+            let rows = members
+                .into_iter()
+                .map(|(key, value)| Ok(vec![Datum::Text(key), value.to_datum(call.result)?]));
+            return Ok(Box::new(rows.collect::<SqlResult<Vec<_>>>()?.into_iter()));
+        }
+        (_, Node::Tree(_)) => format!("cannot call jsonb_each{} on a non-object", text_suffix(call)),
+        (Level::Array(_), _) => "cannot deconstruct an array as an object".into(),
+        (Level::Scalar, _) => "cannot deconstruct a scalar".into(),
+    }))
+}

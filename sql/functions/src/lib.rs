@@ -1,0 +1,43 @@
+//! The built-in functions, operators and aggregates of SQL, as PostgreSQL 15 has them.
+//!
+//! The engine resolves a name and the types of its arguments to a [`ResolvedFunction`] once, and then calls
+//! its body for each row. Each module declares its own overloads in a function `declare`.
+
+mod aggregates;
+mod arrays;
+mod binary;
+mod call;
+mod comparison;
+mod date_builders;
+mod date_fields;
+mod date_patterns;
+mod date_units;
+mod datetimes;
+mod errors;
+mod floats;
+mod formatting;
+mod integers;
+mod json_access;
+mod json_builders;
+mod jsonb;
+mod like;
+mod limits;
+mod numerics;
+mod overloads;
+mod random;
+mod regex_matcher;
+mod regex_syntax;
+mod regexes;
+mod resolve;
+mod series;
+mod signature;
+mod statistics;
+mod strings;
+#[cfg(test)]
+mod tests;
+
+pub use call::{Accumulator, FunctionBody, FunctionCall, ResolvedFunction};
+pub use comparison::comparison_type;
+pub use resolve::{
+    function_names, is_aggregate, is_set_returning, operator_symbols, resolve_function, resolve_operator,
+};

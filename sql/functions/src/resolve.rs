@@ -1,0 +1,162 @@
+//! Looks up functions and operators by name and by the types of their arguments.
+
+use std::sync::LazyLock;
+
+use sql_types::{SqlError, SqlResult, SqlState, SqlType, cast, cast_context};
+
+use crate::call::{FunctionBody, ResolvedFunction};
+use crate::overloads::{Choice, choose, find_exact, instantiate};
+use crate::signature::{Signature, Signatures};
+
+/// PostgreSQL's limit for the arguments of one call.
+const MAX_ARGUMENTS: usize = 100;
+
+/// Well-known functions of PostgreSQL that are refused as unsupported, rather than as undefined.
+const MISSING_FUNCTIONS: &str = "\
+    array_fill convert corr covar_pop covar_samp current_time factorial get_bit json_object \
+    json_populate_record json_populate_recordset json_strip_nulls json_to_record json_to_recordset \
+    jsonb_object jsonb_path_exists jsonb_path_match jsonb_path_query jsonb_path_query_array \
+    jsonb_path_query_first jsonb_populate_record jsonb_populate_recordset jsonb_set_lax jsonb_to_record \
+    jsonb_to_recordset mode normalize parse_ident percentile_cont percentile_disc pg_advisory_lock \
+    pg_advisory_unlock pg_advisory_xact_lock pg_current_xact_id pg_notify pg_try_advisory_lock \
+    pg_try_advisory_xact_lock phraseto_tsquery plainto_tsquery regexp_instr row_to_json set_bit setseed \
+    timeofday to_ascii to_date to_number to_tsquery to_tsvector trim_array ts_rank txid_current unistr \
+    websearch_to_tsquery";
+
+pub(crate) static SIGNATURES: LazyLock<Signatures> = LazyLock::new(|| {
+    let mut table = Signatures::default();
+    crate::integers::declare(&mut table);
+    crate::floats::declare(&mut table);
+    crate::numerics::declare(&mut table);
+    crate::strings::declare(&mut table);
+    crate::formatting::declare(&mut table);
+    crate::binary::declare(&mut table);
+    crate::like::declare(&mut table);
+    crate::regexes::declare(&mut table);
+    crate::arrays::declare(&mut table);
+    crate::datetimes::declare(&mut table);
+    crate::date_builders::declare(&mut table);
+    crate::date_fields::declare(&mut table);
+    crate::date_patterns::declare(&mut table);
+    crate::json_access::declare(&mut table);
+    crate::json_builders::declare(&mut table);
+    crate::jsonb::declare(&mut table);
+    crate::statistics::declare(&mut table);
+    crate::series::declare(&mut table);
+    crate::random::declare(&mut table);
+    crate::aggregates::declare(&mut table);
+    table
+});
+
+fn function_overloads(name: &str) -> &'static [Signature] {
+    SIGNATURES.functions.get(name).map_or(&[], Vec::as_slice)
+}
+
+/// Finds the function for a call. `count(*)` is `count` without arguments.
+pub fn resolve_function(name: &str, arguments: &[SqlType]) -> SqlResult<ResolvedFunction> {
+    if arguments.len() > MAX_ARGUMENTS {
+        let message = format!("cannot pass more than {MAX_ARGUMENTS} arguments to a function");
+        return Err(SqlError::new(SqlState::TOO_MANY_ARGUMENTS, message));
+    }
+    let overloads = function_overloads(name);
+    let choice = find_exact(overloads, arguments).map_or_else(|| choose(overloads, arguments), Choice::One);
+    let call = || {
+        let types: Vec<String> = arguments.iter().map(SqlType::to_string).collect();
+        format!("function {name}({})", types.join(", "))
+    };
+    match choice {
+        Choice::One(overload) => instantiate(overload, arguments),
+        Choice::None => match (name, arguments) {
+            _ if MISSING_FUNCTIONS.split(' ').any(|missing| missing == name) => {
+                Err(SqlError::unsupported(format!("function {name}")))
+            }
+            ("array_agg", [array]) if array.element().is_some() => {
+                Err(SqlError::unsupported("an array with more than one dimension"))
+            }
+            _ => cast_function(name, arguments).ok_or_else(|| {
+                SqlError::new(SqlState::UNDEFINED_FUNCTION, format!("{} does not exist", call()))
+                    .with_hint("No function has this name and these argument types. A cast may help.")
+            }),
+        },
+        Choice::Ambiguous => {
+            Err(SqlError::new(SqlState::AMBIGUOUS_FUNCTION, format!("{} is not unique", call()))
+                .with_hint("Several functions fit equally well. Cast the arguments to choose one."))
+        }
+    }
+}
+
+/// Treats the name of a type as a cast to that type, as in `date(created_at)`.
+fn cast_function(name: &str, arguments: &[SqlType]) -> Option<ResolvedFunction> {
+    let (&[from], result) = (arguments, SqlType::from_name(name)?) else { return None };
+    if result == SqlType::UNKNOWN {
+        return None;
+    }
+    cast_context(from, result)?;
+    let is_independent =
+        |of: SqlType| !of.is_array && of != SqlType::TIMESTAMPTZ && !of.name().starts_with("reg");
+    // Text such as 'today' means another date on every day.
+    let parses_date = result.category() == b'D' && from.category() != b'D';
+    Some(ResolvedFunction {
+        name: result.name(),
+        arguments: vec![if from == SqlType::UNKNOWN { result } else { from }],
+        result,
+        is_strict: true,
+        is_volatile: false,
+        is_immutable: is_independent(from) && is_independent(result) && !parses_date,
+        columns: Vec::new(),
+        body: FunctionBody::Scalar(|call| {
+            cast(call.value(0).clone(), call.argument_type(0)?, call.result, call.environment)
+        }),
+    })
+}
+
+/// Finds an operator other than the six comparisons. A prefix operator has no left operand.
+pub fn resolve_operator(symbol: &str, left: Option<SqlType>, right: SqlType) -> SqlResult<ResolvedFunction> {
+    let overloads = SIGNATURES.operators.get(symbol).map_or(&[][..], Vec::as_slice);
+    let both = [left.unwrap_or(right), right];
+    let arguments = if left.is_some() { &both[..] } else { &both[1..] };
+    let exact = match *arguments {
+        [SqlType::UNKNOWN, known] | [known, SqlType::UNKNOWN] => find_exact(overloads, &[known, known]),
+        _ => find_exact(overloads, arguments),
+    };
+    match exact.map_or_else(|| choose(overloads, arguments), Choice::One) {
+        Choice::One(overload) => instantiate(overload, arguments),
+        Choice::None => Err(undefined_operator(symbol, left, right)),
+        Choice::Ambiguous => {
+            let message = format!("operator is not unique: {}", describe_operator(symbol, left, right));
+            Err(SqlError::new(SqlState::AMBIGUOUS_FUNCTION, message)
+                .with_hint("Several operators fit equally well. Cast the operands to choose one."))
+        }
+    }
+}
+
+pub(crate) fn undefined_operator(symbol: &str, left: Option<SqlType>, right: SqlType) -> SqlError {
+    let message = format!("operator does not exist: {}", describe_operator(symbol, left, right));
+    SqlError::new(SqlState::UNDEFINED_FUNCTION, message)
+        .with_hint("No operator has this symbol and these operand types. A cast may help.")
+}
+
+fn describe_operator(symbol: &str, left: Option<SqlType>, right: SqlType) -> String {
+    match left {
+        Some(left) => format!("{left} {symbol} {right}"),
+        None => format!("{symbol} {right}"),
+    }
+}
+
+pub fn is_aggregate(name: &str) -> bool {
+    function_overloads(name).first().is_some_and(|first| matches!(first.body, FunctionBody::Aggregate(_)))
+}
+
+pub fn is_set_returning(name: &str) -> bool {
+    function_overloads(name).first().is_some_and(|first| matches!(first.body, FunctionBody::Set(_)))
+}
+
+/// Lists the names of all functions and aggregates in alphabetical order.
+pub fn function_names() -> impl Iterator<Item = &'static str> {
+    SIGNATURES.functions.keys().copied()
+}
+
+/// Lists the symbols of all operators other than the six comparisons.
+pub fn operator_symbols() -> impl Iterator<Item = &'static str> {
+    SIGNATURES.operators.keys().copied()
+}

@@ -1,0 +1,394 @@
+//! Expressions, queries and the statements that change rows. They contain each other.
+
+/// Names a table, an index, a sequence or a function. A leading database name is refused by the parser.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ObjectName {
+    pub schema: Option<String>,
+    pub name: String,
+    pub position: usize,
+}
+
+/// Names a type.
+#[derive(Clone, Debug, PartialEq)]
+pub struct TypeName {
+    /// Is spelled as in `pg_type.typname`, or is `smallserial`, `serial` or `bigserial`. The qualifier
+    /// `pg_catalog` is dropped, and any other stays in front with its dot. The type may not exist.
+    pub name: String,
+    pub modifiers: Vec<i64>,
+    pub is_array: bool,
+    pub position: usize,
+}
+
+/// An expression. Parentheses leave no trace.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Expr {
+    pub kind: ExprKind,
+    /// Points at the operator if there is one, else at the start. Note that `==` compares positions too.
+    pub position: usize,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum ExprKind {
+    Literal(Literal),
+    /// `$n`, from 1 to 65535.
+    Parameter(usize),
+    /// `column`, `table.column` or `schema.table.column`.
+    Column(Vec<String>),
+    /// `*`, `table.*` or `schema.table.*`, with the names before the star.
+    Star(Vec<String>),
+    /// `DEFAULT`. The parser accepts it in any expression, as PostgreSQL's does.
+    Default,
+    /// A prefix or binary operator, comparisons included. `!=` is spelled `<>`.
+    Operator {
+        symbol: String,
+        left: Option<Box<Expr>>,
+        right: Box<Expr>,
+    },
+    And(Vec<Expr>),
+    Or(Vec<Expr>),
+    Not(Box<Expr>),
+    Is {
+        operand: Box<Expr>,
+        test: IsTest,
+        is_negated: bool,
+    },
+    /// `IS [NOT] DISTINCT FROM`.
+    IsDistinct {
+        left: Box<Expr>,
+        right: Box<Expr>,
+        is_negated: bool,
+    },
+    Between {
+        operand: Box<Expr>,
+        low: Box<Expr>,
+        high: Box<Expr>,
+        is_negated: bool,
+        is_symmetric: bool,
+    },
+    InList {
+        operand: Box<Expr>,
+        list: Vec<Expr>,
+        is_negated: bool,
+    },
+    /// `left symbol ANY|ALL (array)`.
+    QuantifiedArray {
+        left: Box<Expr>,
+        symbol: String,
+        quantifier: Quantifier,
+        array: Box<Expr>,
+    },
+    /// `left symbol ANY|ALL (query)`. `IN (query)` is `= ANY`, and `NOT IN` is `Not` around that.
+    QuantifiedQuery {
+        left: Box<Expr>,
+        symbol: String,
+        quantifier: Quantifier,
+        query: Box<Query>,
+    },
+    Exists(Box<Query>),
+    /// A subquery that yields one value.
+    Subquery(Box<Query>),
+    /// `ARRAY(query)`.
+    ArrayQuery(Box<Query>),
+    /// `ARRAY[a, b]`, with one dimension.
+    Array(Vec<Expr>),
+    /// `ROW(a, b)` or `(a, b)`.
+    Row(Vec<Expr>),
+    /// `CASE`, whose branches are pairs of `WHEN` and `THEN`.
+    Case {
+        operand: Option<Box<Expr>>,
+        branches: Vec<(Expr, Expr)>,
+        otherwise: Option<Box<Expr>>,
+    },
+    /// `CAST(x AS t)`, `x::t` or `t 'text'`.
+    Cast {
+        operand: Box<Expr>,
+        type_name: Box<TypeName>,
+    },
+    Subscript {
+        array: Box<Expr>,
+        index: Box<Expr>,
+    },
+    Slice {
+        array: Box<Expr>,
+        lower: Option<Box<Expr>>,
+        upper: Option<Box<Expr>>,
+    },
+    /// A call. `COALESCE`, `NULLIF`, `GREATEST`, `LEAST` and special forms such as `EXTRACT` are calls too.
+    Call(Box<CallExpr>),
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum Literal {
+    Null,
+    Bool(bool),
+    /// Digits with an optional minus. The value may exceed 64 bits.
+    Integer(String),
+    /// A number with a point or an exponent, and an optional minus.
+    Decimal(String),
+    String(String),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum IsTest {
+    Null,
+    True,
+    False,
+    Unknown,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Quantifier {
+    Any,
+    All,
+}
+
+/// Calls a function, an aggregate or a window function.
+#[derive(Clone, Debug, PartialEq)]
+pub struct CallExpr {
+    pub name: ObjectName,
+    pub arguments: Vec<Expr>,
+    /// Marks `name(*)`, which has no arguments.
+    pub is_star: bool,
+    pub is_distinct: bool,
+    pub order_by: Vec<OrderItem>,
+    pub filter: Option<Expr>,
+    pub over: Option<WindowSpec>,
+}
+
+/// The content of `OVER (..)`. The frame is always the default one.
+#[derive(Clone, Debug, PartialEq)]
+pub struct WindowSpec {
+    pub partition_by: Vec<Expr>,
+    pub order_by: Vec<OrderItem>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct OrderItem {
+    pub expr: Expr,
+    pub is_descending: bool,
+    /// Has the default filled in, which equals `is_descending`.
+    pub nulls_first: bool,
+}
+
+/// A query with the clauses that apply to its whole result.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Query {
+    pub with: Option<WithClause>,
+    pub body: QueryBody,
+    pub order_by: Vec<OrderItem>,
+    /// `LIMIT ALL` is the literal NULL.
+    pub limit: Option<Expr>,
+    pub offset: Option<Expr>,
+    pub locking: Vec<LockingClause>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum QueryBody {
+    /// Also stands for `TABLE t`, as `SELECT * FROM t`.
+    Select(Box<Select>),
+    /// Has at least one row. The rows may differ in length.
+    Values(Vec<Vec<Expr>>),
+    SetOperation {
+        operator: SetOperator,
+        is_all: bool,
+        left: Box<Query>,
+        right: Box<Query>,
+    },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SetOperator {
+    Union,
+    Intersect,
+    Except,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct WithClause {
+    pub is_recursive: bool,
+    pub tables: Vec<CommonTable>,
+}
+
+/// One named query of a `WITH` clause.
+#[derive(Clone, Debug, PartialEq)]
+pub struct CommonTable {
+    pub name: String,
+    pub columns: Vec<String>,
+    pub query: Box<Query>,
+    pub position: usize,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Select {
+    pub distinct: Distinct,
+    /// May be empty.
+    pub items: Vec<SelectItem>,
+    /// Each entry after the first counts as a join towards `MAX_DEPTH`.
+    pub from: Vec<FromItem>,
+    /// The `WHERE` clause.
+    pub filter: Option<Expr>,
+    pub group_by: Vec<Expr>,
+    pub having: Option<Expr>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum Distinct {
+    No,
+    Rows,
+    On(Vec<Expr>),
+}
+
+/// One entry of a select list or of `RETURNING`.
+#[derive(Clone, Debug, PartialEq)]
+pub struct SelectItem {
+    pub expr: Expr,
+    pub alias: Option<String>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum FromItem {
+    Table {
+        name: ObjectName,
+        alias: Option<TableAlias>,
+    },
+    Subquery {
+        query: Box<Query>,
+        alias: TableAlias,
+        is_lateral: bool,
+    },
+    /// A function, which is always lateral.
+    Function {
+        call: Box<CallExpr>,
+        alias: Option<TableAlias>,
+        with_ordinality: bool,
+    },
+    Join(Box<Join>),
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct TableAlias {
+    pub name: String,
+    pub columns: Vec<String>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Join {
+    pub kind: JoinKind,
+    pub left: FromItem,
+    pub right: FromItem,
+    pub condition: JoinCondition,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum JoinKind {
+    Inner,
+    Left,
+    Right,
+    Full,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum JoinCondition {
+    /// `CROSS JOIN`, whose kind is `Inner`.
+    Cross,
+    On(Expr),
+    Using(Vec<String>),
+    Natural,
+}
+
+/// `FOR UPDATE` or one of its weaker forms.
+#[derive(Clone, Debug, PartialEq)]
+pub struct LockingClause {
+    pub strength: LockStrength,
+    /// Lists the names after `OF`. Empty means all tables.
+    pub tables: Vec<String>,
+    pub wait: LockWait,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LockStrength {
+    KeyShare,
+    Share,
+    NoKeyUpdate,
+    Update,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LockWait {
+    Wait,
+    SkipLocked,
+    NoWait,
+}
+
+/// Names a column that a statement writes.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ColumnName {
+    pub name: String,
+    pub position: usize,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Insert {
+    pub with: Option<WithClause>,
+    pub table: ObjectName,
+    pub alias: Option<String>,
+    pub columns: Vec<ColumnName>,
+    pub overriding: Option<Overriding>,
+    /// `None` stands for `DEFAULT VALUES`.
+    pub source: Option<Box<Query>>,
+    pub on_conflict: Option<OnConflict>,
+    pub returning: Vec<SelectItem>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Overriding {
+    SystemValue,
+    UserValue,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct OnConflict {
+    /// Is present whenever the action is `Update`.
+    pub target: Option<ConflictTarget>,
+    pub action: ConflictAction,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum ConflictTarget {
+    Columns(Vec<ColumnName>),
+    Constraint(String),
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum ConflictAction {
+    Nothing,
+    Update { assignments: Vec<Assignment>, filter: Option<Expr> },
+}
+
+/// `column = value` after `SET`. The form `(a, b) = (x, y)` becomes several of these.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Assignment {
+    pub column: ColumnName,
+    pub value: Expr,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Update {
+    pub with: Option<WithClause>,
+    pub table: ObjectName,
+    pub alias: Option<String>,
+    pub assignments: Vec<Assignment>,
+    pub from: Vec<FromItem>,
+    pub filter: Option<Expr>,
+    pub returning: Vec<SelectItem>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Delete {
+    pub with: Option<WithClause>,
+    pub table: ObjectName,
+    pub alias: Option<String>,
+    pub using: Vec<FromItem>,
+    pub filter: Option<Expr>,
+    pub returning: Vec<SelectItem>,
+}

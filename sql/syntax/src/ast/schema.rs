@@ -1,0 +1,297 @@
+//! Statements that change the schema.
+
+use super::query::{Expr, ObjectName, Query, TypeName};
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum SchemaStatement {
+    CreateDatabase {
+        name: String,
+    },
+    DropDatabase {
+        name: String,
+        if_exists: bool,
+    },
+    CreateSchema {
+        name: String,
+        if_not_exists: bool,
+    },
+    DropSchema {
+        names: Vec<String>,
+        if_exists: bool,
+        cascade: bool,
+    },
+    CreateTable(CreateTable),
+    CreateTableAs(CreateTableAs),
+    CreateIndex(CreateIndex),
+    CreateSequence {
+        name: ObjectName,
+        if_not_exists: bool,
+        options: SequenceOptions,
+    },
+    AlterSequence {
+        name: ObjectName,
+        if_exists: bool,
+        options: SequenceOptions,
+    },
+    /// `CREATE TYPE .. AS ENUM`.
+    CreateEnum {
+        name: ObjectName,
+        labels: Vec<String>,
+    },
+    /// `ALTER TYPE .. ADD VALUE`.
+    AddEnumLabel {
+        name: ObjectName,
+        label: String,
+        if_not_exists: bool,
+        /// The label after `BEFORE` or `AFTER`.
+        neighbor: Option<String>,
+        is_before: bool,
+    },
+    /// `ALTER TYPE .. RENAME TO`.
+    RenameType {
+        name: ObjectName,
+        new_name: String,
+    },
+    DropType {
+        names: Vec<ObjectName>,
+        if_exists: bool,
+        cascade: bool,
+    },
+    AlterTable {
+        name: ObjectName,
+        if_exists: bool,
+        actions: Vec<AlterTableAction>,
+    },
+    /// `ALTER TABLE | INDEX | SEQUENCE .. RENAME TO`.
+    Rename {
+        kind: RelationKind,
+        name: ObjectName,
+        if_exists: bool,
+        new_name: String,
+    },
+    /// `DROP TABLE | INDEX | SEQUENCE`.
+    Drop {
+        kind: RelationKind,
+        names: Vec<ObjectName>,
+        if_exists: bool,
+        cascade: bool,
+    },
+    Truncate {
+        tables: Vec<ObjectName>,
+        restart_identity: bool,
+        cascade: bool,
+    },
+    Grant(GrantStatement),
+    /// `COMMENT ON`. A text of `None` removes the comment.
+    Comment {
+        target: CommentTarget,
+        text: Option<String>,
+    },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RelationKind {
+    Table,
+    Index,
+    Sequence,
+}
+
+/// An expression that the schema stores as text. `parse_expression` turns the text into the tree again.
+#[derive(Clone, Debug, PartialEq)]
+pub struct SourcedExpr {
+    pub expr: Expr,
+    /// Leaves out the parentheses that `CHECK` and `GENERATED` require.
+    pub text: String,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct CreateTable {
+    pub name: ObjectName,
+    pub if_not_exists: bool,
+    pub columns: Vec<ColumnDefinition>,
+    /// Holds the constraints of the columns and of the table, in the order of the text.
+    pub constraints: Vec<TableConstraint>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct CreateTableAs {
+    pub name: ObjectName,
+    pub if_not_exists: bool,
+    pub columns: Vec<String>,
+    pub query: Box<Query>,
+    pub with_data: bool,
+}
+
+/// Defines a column. Its keys, checks and references become table constraints.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ColumnDefinition {
+    pub name: String,
+    pub type_name: TypeName,
+    pub collation: Option<String>,
+    /// Is set by an explicit `NOT NULL` only, and not by a primary key, an identity or a serial type.
+    pub is_not_null: bool,
+    pub default: Option<DefaultClause>,
+}
+
+/// Says where a column's value comes from when a statement gives none.
+#[derive(Clone, Debug, PartialEq)]
+pub enum DefaultClause {
+    Expression(SourcedExpr),
+    Identity {
+        is_always: bool,
+        options: SequenceOptions,
+    },
+    /// `GENERATED ALWAYS AS (..) STORED`.
+    Generated(SourcedExpr),
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct TableConstraint {
+    pub name: Option<String>,
+    pub kind: TableConstraintKind,
+    pub position: usize,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum TableConstraintKind {
+    PrimaryKey(Vec<String>),
+    Unique(Vec<String>),
+    Check(SourcedExpr),
+    ForeignKey(ForeignKeyClause),
+}
+
+/// A foreign key with `MATCH SIMPLE`.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ForeignKeyClause {
+    pub columns: Vec<String>,
+    pub table: ObjectName,
+    /// Empty means the primary key.
+    pub referenced_columns: Vec<String>,
+    pub on_delete: ReferentialAction,
+    pub on_update: ReferentialAction,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReferentialAction {
+    NoAction,
+    Restrict,
+    Cascade,
+    SetNull,
+    SetDefault,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct CreateIndex {
+    pub name: Option<String>,
+    pub table: ObjectName,
+    pub is_unique: bool,
+    pub is_concurrent: bool,
+    pub if_not_exists: bool,
+    pub columns: Vec<IndexedColumn>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct IndexedColumn {
+    pub name: String,
+    pub is_descending: bool,
+    /// Has the default filled in, which equals `is_descending`.
+    pub nulls_first: bool,
+}
+
+/// The options of a sequence. The outer `None` means that the statement does not mention the option.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct SequenceOptions {
+    pub type_name: Option<TypeName>,
+    pub increment: Option<i64>,
+    /// `Some(None)` is `NO MINVALUE`.
+    pub min_value: Option<Option<i64>>,
+    /// `Some(None)` is `NO MAXVALUE`.
+    pub max_value: Option<Option<i64>>,
+    pub start: Option<i64>,
+    /// `Some(None)` is `RESTART` without a value.
+    pub restart: Option<Option<i64>>,
+    pub cache: Option<i64>,
+    pub cycle: Option<bool>,
+    /// Names a table and its column. `Some(None)` is `OWNED BY NONE`.
+    pub owned_by: Option<Option<(ObjectName, String)>>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+#[expect(clippy::large_enum_variant, reason = "a statement has few actions")]
+pub enum AlterTableAction {
+    AddColumn {
+        column: ColumnDefinition,
+        constraints: Vec<TableConstraint>,
+        if_not_exists: bool,
+    },
+    DropColumn {
+        name: String,
+        if_exists: bool,
+        cascade: bool,
+    },
+    RenameColumn {
+        name: String,
+        new_name: String,
+    },
+    /// `SET DEFAULT`, or `DROP DEFAULT` with `None`.
+    SetDefault {
+        column: String,
+        default: Option<SourcedExpr>,
+    },
+    /// `SET NOT NULL` or `DROP NOT NULL`.
+    SetNotNull {
+        column: String,
+        is_not_null: bool,
+    },
+    SetType {
+        column: String,
+        type_name: TypeName,
+        collation: Option<String>,
+        using: Option<Expr>,
+    },
+    AddConstraint(TableConstraint),
+    DropConstraint {
+        name: String,
+        if_exists: bool,
+        cascade: bool,
+    },
+    RenameConstraint {
+        name: String,
+        new_name: String,
+    },
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum CommentTarget {
+    Database(String),
+    Schema(String),
+    Relation(RelationKind, ObjectName),
+    Column { table: ObjectName, column: String },
+    Constraint { table: ObjectName, constraint: String },
+}
+
+/// `GRANT` or `REVOKE` of privileges on tables or sequences.
+#[derive(Clone, Debug, PartialEq)]
+pub struct GrantStatement {
+    pub is_revoke: bool,
+    /// The names of the privileges. None mean `ALL`.
+    pub privileges: Vec<String>,
+    /// `Table` also admits sequences that are named one by one.
+    pub kind: RelationKind,
+    pub target: GrantTarget,
+    pub grantees: Vec<Grantee>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum GrantTarget {
+    Named(Vec<ObjectName>),
+    /// `ALL TABLES | SEQUENCES IN SCHEMA`.
+    AllIn(Vec<String>),
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum Grantee {
+    Public,
+    CurrentUser,
+    Role(String),
+}

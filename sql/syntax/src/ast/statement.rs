@@ -1,0 +1,158 @@
+//! Statements, and the parts of those that control the session.
+
+use super::query::{Delete, Expr, Insert, ObjectName, Query, TypeName, Update};
+use super::schema::SchemaStatement;
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum Statement {
+    Query(Box<Query>),
+    Insert(Box<Insert>),
+    Update(Box<Update>),
+    Delete(Box<Delete>),
+    Schema(Box<SchemaStatement>),
+    /// `CREATE`, `ALTER` or `DROP` of a role or a user. A name of `None` stands for `CURRENT_USER`.
+    Role {
+        name: Option<String>,
+        action: RoleAction,
+    },
+    /// `BEGIN`, or `START TRANSACTION`, which has its own command tag.
+    Begin {
+        modes: TransactionModes,
+        is_start: bool,
+    },
+    /// `COMMIT` or `END`.
+    Commit,
+    /// `ROLLBACK` or `ABORT`.
+    Rollback,
+    Savepoint(String),
+    Release(String),
+    RollbackTo(String),
+    /// `SET`. The name is in lower case, and no values mean `DEFAULT`.
+    Set {
+        name: String,
+        values: Vec<String>,
+        is_local: bool,
+    },
+    SetTransaction(TransactionModes),
+    SetSessionCharacteristics(TransactionModes),
+    /// `RESET name`, or `RESET ALL` with `None`.
+    Reset(Option<String>),
+    /// `SHOW name`, or `SHOW ALL` with `None`.
+    Show(Option<String>),
+    Discard(DiscardTarget),
+    /// `PREPARE` of a query, an `INSERT`, an `UPDATE` or a `DELETE`. The text is the whole statement.
+    Prepare {
+        name: String,
+        parameter_types: Vec<TypeName>,
+        statement: Box<Statement>,
+        text: String,
+    },
+    Execute {
+        name: String,
+        arguments: Vec<Expr>,
+    },
+    /// `DEALLOCATE name`, or `DEALLOCATE ALL` with `None`.
+    Deallocate(Option<String>),
+    /// `DECLARE` of a cursor that only moves forward.
+    Declare {
+        name: String,
+        query: Box<Query>,
+        with_hold: bool,
+    },
+    /// `FETCH` or `MOVE` forward. The count is at least 1, and `None` means `ALL`.
+    Fetch {
+        cursor: String,
+        count: Option<u64>,
+        is_move: bool,
+    },
+    /// `CLOSE name`, or `CLOSE ALL` with `None`.
+    Close(Option<String>),
+    /// `COPY .. FROM STDIN`. No columns mean all.
+    CopyFrom {
+        table: ObjectName,
+        columns: Vec<String>,
+        options: CopyOptions,
+    },
+    /// `COPY .. TO STDOUT`. A table becomes the query `SELECT columns FROM table`.
+    CopyTo {
+        query: Box<Query>,
+        options: CopyOptions,
+        /// Marks a table without a list of columns. Its generated columns are then left out of the `*`.
+        is_whole_table: bool,
+    },
+    /// `EXPLAIN` of a query, an `INSERT`, an `UPDATE` or a `DELETE`.
+    Explain(Box<Statement>),
+    Vacuum(Vec<ObjectName>),
+    Analyze(Vec<ObjectName>),
+    /// `UNLISTEN *`, which connection pools send.
+    UnlistenAll,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum RoleAction {
+    Create(RoleOptions),
+    Alter(RoleOptions),
+    Drop { if_exists: bool },
+}
+
+impl RoleAction {
+    /// Returns the name by which command tags and errors call the statement.
+    pub fn command_name(&self) -> &'static str {
+        match self {
+            RoleAction::Create(_) => "CREATE ROLE",
+            RoleAction::Alter(_) => "ALTER ROLE",
+            RoleAction::Drop { .. } => "DROP ROLE",
+        }
+    }
+}
+
+/// The options of a role. `None` means that the statement does not mention the option.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RoleOptions {
+    pub is_superuser: Option<bool>,
+    pub can_login: Option<bool>,
+    /// An empty text removes the password.
+    pub password: Option<String>,
+}
+
+/// The modes of a transaction. `None` means that the statement does not mention the mode.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct TransactionModes {
+    pub isolation: Option<IsolationLevel>,
+    pub is_read_only: Option<bool>,
+    pub is_deferrable: Option<bool>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum IsolationLevel {
+    ReadUncommitted,
+    ReadCommitted,
+    RepeatableRead,
+    Serializable,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DiscardTarget {
+    All,
+    Plans,
+    Sequences,
+    Temporary,
+}
+
+/// The options of `COPY`, checked and with the defaults of the format filled in.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CopyOptions {
+    pub format: CopyFormat,
+    pub delimiter: u8,
+    pub null: String,
+    pub header: bool,
+    pub quote: u8,
+    pub escape: u8,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CopyFormat {
+    Text,
+    Csv,
+    Binary,
+}

@@ -1,0 +1,20 @@
+//! The rules of the grammar. Each module adds the methods for one part of the language to the parser.
+
+mod alter;
+mod build;
+mod call;
+mod change;
+mod copy;
+mod enum_type;
+mod from;
+mod grant;
+mod operand;
+mod operator;
+mod query;
+mod role;
+mod schema;
+mod sequence;
+mod session;
+mod statement;
+mod table;
+mod type_name;

@@ -1,0 +1,123 @@
+//! Parses `ALTER TABLE`, `ALTER INDEX` and `ALTER SEQUENCE`.
+
+use sql_types::SqlResult;
+
+use crate::ast::{AlterTableAction, RelationKind, SchemaStatement};
+use crate::parser::Parser;
+
+/// Lists the beginnings of the missing actions on a whole relation.
+#[rustfmt::skip]
+const MISSING_ACTIONS: &[&str] = &[
+    "alter constraint", "attach partition", "cluster on", "depends on", "detach partition", "disable",
+    "enable", "force row level security", "inherit", "no depends on", "no force row level security",
+    "no inherit", "not of", "of", "owner to", "replica identity", "reset", "set schema", "set tablespace",
+    "set", "validate constraint",
+];
+
+/// Lists the beginnings of the missing actions on a column.
+#[rustfmt::skip]
+const MISSING_COLUMN_ACTIONS: &[&str] = &[
+    "add generated", "drop expression", "drop identity", "options", "reset", "restart", "set cache",
+    "set compression", "set cycle", "set generated", "set increment", "set maxvalue", "set minvalue",
+    "set no", "set start", "set statistics", "set storage",
+];
+
+impl Parser<'_> {
+    pub(super) fn parse_alter(&mut self) -> SqlResult<SchemaStatement> {
+        self.refuse_any(
+            "ALTER ",
+            &["database", "schema", "table all in tablespace", "index all in tablespace"],
+        )?;
+        let Some(kind) = self.parse_relation_kind() else { return Err(self.unknown_object("ALTER ")) };
+        let if_exists = self.eat_phrase("if exists");
+        let name =
+            if kind == RelationKind::Table { self.parse_table_name() } else { self.parse_object_name() }?;
+        if self.eat_phrase("rename to") {
+            return Ok(SchemaStatement::Rename { kind, name, if_exists, new_name: self.parse_name()? });
+        }
+        match kind {
+            RelationKind::Table => {
+                let actions = if self.eat("rename") {
+                    vec![self.parse_rename_action()?]
+                } else {
+                    self.parse_list(|parser| parser.parse_table_action(&name.name))?
+                };
+                Ok(SchemaStatement::AlterTable { name, if_exists, actions })
+            }
+            RelationKind::Sequence => {
+                self.refuse_any("ALTER SEQUENCE with ", MISSING_ACTIONS)?;
+                Ok(SchemaStatement::AlterSequence {
+                    name,
+                    if_exists,
+                    options: self.parse_sequence_options(true)?,
+                })
+            }
+            RelationKind::Index => {
+                self.refuse_any("ALTER INDEX with ", MISSING_ACTIONS)?;
+                self.refuse("alter", "ALTER INDEX with ALTER COLUMN")?;
+                self.eat("rename");
+                Err(self.syntax_error())
+            }
+        }
+    }
+
+    fn parse_rename_action(&mut self) -> SqlResult<AlterTableAction> {
+        let is_constraint = !self.eat("column") && self.eat("constraint");
+        let name = self.parse_name()?;
+        self.expect("to")?;
+        let new_name = self.parse_name()?;
+        Ok(if is_constraint {
+            AlterTableAction::RenameConstraint { name, new_name }
+        } else {
+            AlterTableAction::RenameColumn { name, new_name }
+        })
+    }
+
+    fn parse_table_action(&mut self, table: &str) -> SqlResult<AlterTableAction> {
+        self.refuse_any("ALTER TABLE with ", MISSING_ACTIONS)?;
+        if self.eat("add") {
+            if self.is_at_table_constraint() {
+                return self.parse_table_constraint().map(AlterTableAction::AddConstraint);
+            }
+            self.eat("column");
+            let if_not_exists = self.parse_if_not_exists()?;
+            let mut constraints = Vec::new();
+            let column = self.parse_column(table, &mut constraints)?;
+            return Ok(AlterTableAction::AddColumn { column, constraints, if_not_exists });
+        }
+        if self.eat("drop") {
+            let is_constraint = !self.eat("column") && self.eat("constraint");
+            let if_exists = self.eat_phrase("if exists");
+            let name = self.parse_name()?;
+            let cascade = self.parse_cascade();
+            return Ok(if is_constraint {
+                AlterTableAction::DropConstraint { name, if_exists, cascade }
+            } else {
+                AlterTableAction::DropColumn { name, if_exists, cascade }
+            });
+        }
+        self.expect("alter")?;
+        self.eat("column");
+        let column = self.parse_name()?;
+        self.parse_column_action(column)
+    }
+
+    fn parse_column_action(&mut self, column: String) -> SqlResult<AlterTableAction> {
+        self.refuse("set (", "ALTER COLUMN with SET of options")?;
+        self.refuse_any("ALTER COLUMN with ", MISSING_COLUMN_ACTIONS)?;
+        if matches!(self.peek(), "set" | "drop") && !self.eat_phrase("set data") {
+            let is_set = self.advance() == "set";
+            if self.eat_clause("not", "null")? {
+                return Ok(AlterTableAction::SetNotNull { column, is_not_null: is_set });
+            }
+            self.expect("default")?;
+            let default = if is_set { Some(self.parse_sourced(Self::parse_expr)?) } else { None };
+            return Ok(AlterTableAction::SetDefault { column, default });
+        }
+        self.expect("type")?;
+        let type_name = self.parse_type()?;
+        let collation = if self.peek() == "collate" { Some(self.parse_collation()?) } else { None };
+        let using = self.parse_expr_after("using")?;
+        Ok(AlterTableAction::SetType { column, type_name, collation, using })
+    }
+}

@@ -1,0 +1,51 @@
+//! Builds the nodes that several rules need.
+
+use crate::ast::{
+    CallExpr, Distinct, Expr, ExprKind, FromItem, Literal, ObjectName, Query, QueryBody, Select, SelectItem,
+    TypeName,
+};
+
+pub(super) fn build_literal(literal: Literal, position: usize) -> Expr {
+    Expr { kind: ExprKind::Literal(literal), position }
+}
+
+pub(super) fn build_cast(operand: Expr, type_name: TypeName, position: usize) -> Expr {
+    Expr { kind: ExprKind::Cast { operand: Box::new(operand), type_name: Box::new(type_name) }, position }
+}
+
+pub(super) fn build_plain_call(name: ObjectName, arguments: Vec<Expr>) -> Box<CallExpr> {
+    let order_by = Vec::new();
+    Box::new(CallExpr {
+        name,
+        arguments,
+        is_star: false,
+        is_distinct: false,
+        order_by,
+        filter: None,
+        over: None,
+    })
+}
+
+/// Builds the call that a special syntax stands for.
+pub(super) fn build_call(name: &str, arguments: Vec<Expr>, position: usize) -> Expr {
+    let name = ObjectName { schema: None, name: name.to_owned(), position };
+    Expr { kind: ExprKind::Call(build_plain_call(name, arguments)), position }
+}
+
+pub(super) fn build_query(body: QueryBody) -> Box<Query> {
+    Box::new(Query { with: None, body, order_by: Vec::new(), limit: None, offset: None, locking: Vec::new() })
+}
+
+/// Builds `SELECT columns FROM table`. No columns mean `*`.
+pub(super) fn build_table_query(name: ObjectName, columns: Vec<String>) -> Box<Query> {
+    let item = |kind| SelectItem { expr: Expr { kind, position: name.position }, alias: None };
+    let items = if columns.is_empty() {
+        vec![item(ExprKind::Star(Vec::new()))]
+    } else {
+        columns.into_iter().map(|column| item(ExprKind::Column(vec![column]))).collect()
+    };
+    let from = vec![FromItem::Table { name, alias: None }];
+    let select =
+        Select { distinct: Distinct::No, items, from, filter: None, group_by: Vec::new(), having: None };
+    build_query(QueryBody::Select(Box::new(select)))
+}

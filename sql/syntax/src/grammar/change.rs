@@ -1,0 +1,160 @@
+//! Parses `INSERT`, `UPDATE` and `DELETE`.
+
+use sql_types::{SqlError, SqlResult};
+
+use crate::ast::{
+    Assignment, ColumnName, ConflictAction, ConflictTarget, Delete, Expr, ExprKind, Insert, OnConflict,
+    Overriding, SelectItem, Statement, Update, WithClause,
+};
+use crate::parser::{Parser, QUERY_LEVELS, invalid};
+
+impl Parser<'_> {
+    /// Parses a query, an `INSERT`, an `UPDATE` or a `DELETE`.
+    pub(super) fn parse_query_or_change(&mut self) -> SqlResult<Statement> {
+        self.nest(QUERY_LEVELS, |parser| {
+            let with = parser.parse_with()?;
+            match parser.peek() {
+                "insert" => parser.parse_insert(with),
+                "update" => parser.parse_update(with),
+                "delete" => parser.parse_delete(with),
+                "merge" => Err(parser.unsupported("MERGE")),
+                _ => parser.parse_query_after(with).map(Statement::Query),
+            }
+        })
+    }
+
+    fn parse_insert(&mut self, with: Option<WithClause>) -> SqlResult<Statement> {
+        self.expect("insert")?;
+        self.expect("into")?;
+        let table = self.parse_object_name()?;
+        let alias = if self.eat("as") { Some(self.parse_name()?) } else { None };
+        let has_columns = self.peek() == "(" && self.peek_at(1) != "(" && !self.is_query_keyword_at(1);
+        let columns = if has_columns { self.parse_enclosed_list(Self::parse_target)? } else { Vec::new() };
+        let overriding = if !self.eat("overriding") {
+            None
+        } else if self.eat_clause("user", "value")? {
+            Some(Overriding::UserValue)
+        } else {
+            self.expect_phrase("system value")?;
+            Some(Overriding::SystemValue)
+        };
+        let is_default = !has_columns && overriding.is_none() && self.eat_clause("default", "values")?;
+        let source = if is_default { None } else { Some(self.parse_query()?) };
+        let on_conflict = if self.peek() == "on" { Some(self.parse_on_conflict()?) } else { None };
+        let returning = self.parse_returning()?;
+        let insert = Insert { with, table, alias, columns, overriding, source, on_conflict, returning };
+        Ok(Statement::Insert(Box::new(insert)))
+    }
+
+    /// Parses a column that the statement writes.
+    fn parse_target(&mut self) -> SqlResult<ColumnName> {
+        let position = self.position();
+        let name = self.parse_name()?;
+        match self.peek() {
+            "[" => Err(self.unsupported("assigning to a part of an array")),
+            "." => {
+                Err(self.unsupported("assigning to a field").with_hint("Name the column without its table."))
+            }
+            _ => Ok(ColumnName { name, position }),
+        }
+    }
+
+    fn parse_on_conflict(&mut self) -> SqlResult<OnConflict> {
+        let position = self.position();
+        self.expect_phrase("on conflict")?;
+        let target = if self.eat_clause("on", "constraint")? {
+            Some(ConflictTarget::Constraint(self.parse_name()?))
+        } else if self.peek() == "(" {
+            let columns = self.parse_enclosed_list(Self::parse_index_key)?;
+            self.refuse("where", "a partial index")?;
+            Some(ConflictTarget::Columns(columns))
+        } else {
+            None
+        };
+        self.expect("do")?;
+        if self.eat("nothing") {
+            return Ok(OnConflict { target, action: ConflictAction::Nothing });
+        }
+        self.expect("update")?;
+        let assignments = self.parse_assignments()?;
+        let filter = self.parse_expr_after("where")?;
+        if target.is_none() {
+            let message = "ON CONFLICT DO UPDATE requires inference specification or constraint name";
+            return Err(invalid(message, position));
+        }
+        Ok(OnConflict { target, action: ConflictAction::Update { assignments, filter } })
+    }
+
+    fn parse_assignments(&mut self) -> SqlResult<Vec<Assignment>> {
+        self.expect("set")?;
+        let mut assignments = Vec::new();
+        self.parse_list(|parser| {
+            if parser.peek() == "(" {
+                return parser.parse_row_assignment(&mut assignments);
+            }
+            let column = parser.parse_target()?;
+            parser.expect("=")?;
+            assignments.push(Assignment { column, value: parser.parse_expr()? });
+            Ok(())
+        })?;
+        Ok(assignments)
+    }
+
+    fn parse_row_assignment(&mut self, assignments: &mut Vec<Assignment>) -> SqlResult<()> {
+        let columns = self.parse_enclosed_list(Self::parse_target)?;
+        self.expect("=")?;
+        let Expr { kind, position } = self.parse_expr()?;
+        let is_star = |value: &Expr| matches!(value.kind, ExprKind::Star(_));
+        let values = match kind {
+            ExprKind::Row(values) if !values.iter().any(is_star) => values,
+            _ => {
+                let feature = "assigning anything but a list of values to several columns";
+                return Err(SqlError::unsupported(feature).at(position));
+            }
+        };
+        if values.len() != columns.len() {
+            return Err(invalid("number of columns does not match number of values", position));
+        }
+        assignments
+            .extend(columns.into_iter().zip(values).map(|(column, value)| Assignment { column, value }));
+        Ok(())
+    }
+
+    fn parse_update(&mut self, with: Option<WithClause>) -> SqlResult<Statement> {
+        self.expect("update")?;
+        let table = self.parse_table_name()?;
+        let alias = self.parse_target_alias()?;
+        let assignments = self.parse_assignments()?;
+        let from = self.parse_from_list("from")?;
+        let filter = self.parse_target_filter()?;
+        let returning = self.parse_returning()?;
+        Ok(Statement::Update(Box::new(Update { with, table, alias, assignments, from, filter, returning })))
+    }
+
+    fn parse_delete(&mut self, with: Option<WithClause>) -> SqlResult<Statement> {
+        self.expect("delete")?;
+        self.expect("from")?;
+        let table = self.parse_table_name()?;
+        let alias = self.parse_target_alias()?;
+        let using = self.parse_from_list("using")?;
+        let filter = self.parse_target_filter()?;
+        let returning = self.parse_returning()?;
+        Ok(Statement::Delete(Box::new(Delete { with, table, alias, using, filter, returning })))
+    }
+
+    fn parse_target_alias(&mut self) -> SqlResult<Option<String>> {
+        let has_alias = self.eat("as") || (self.is_name_at(0) && self.peek() != "set");
+        if has_alias { self.parse_name().map(Some) } else { Ok(None) }
+    }
+
+    fn parse_target_filter(&mut self) -> SqlResult<Option<Expr>> {
+        if self.peek_at(1) == "current" {
+            self.refuse("where current of", "WHERE CURRENT OF")?;
+        }
+        self.parse_expr_after("where")
+    }
+
+    fn parse_returning(&mut self) -> SqlResult<Vec<SelectItem>> {
+        if self.eat("returning") { self.parse_list(Self::parse_select_item) } else { Ok(Vec::new()) }
+    }
+}

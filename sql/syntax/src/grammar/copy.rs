@@ -1,0 +1,191 @@
+//! Parses `COPY`, and checks that its options fit together.
+
+use sql_types::{SqlError, SqlResult, SqlState};
+
+use super::build::build_table_query;
+use crate::ast::{CopyFormat, CopyOptions, Statement};
+use crate::parser::{Parser, invalid, set_once};
+
+/// Holds the options as the statement gives them.
+#[derive(Default)]
+struct GivenOptions {
+    format: Option<CopyFormat>,
+    delimiter: Option<String>,
+    null: Option<String>,
+    header: Option<bool>,
+    quote: Option<String>,
+    escape: Option<String>,
+}
+
+fn invalid_value(message: impl Into<String>) -> SqlError {
+    SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
+}
+
+fn not_available(message: impl Into<String>) -> SqlError {
+    SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message)
+}
+
+fn read_byte(option: &str, value: Option<String>, default: u8) -> SqlResult<u8> {
+    match value.as_deref().map(str::as_bytes) {
+        None => Ok(default),
+        Some([byte]) => Ok(*byte),
+        Some(_) => Err(not_available(format!("COPY {option} must be a single one-byte character"))),
+    }
+}
+
+impl GivenOptions {
+    fn set(&mut self, name: &str, value: Option<String>, position: usize) -> SqlResult<()> {
+        let text = || value.clone().ok_or_else(|| invalid(format!("{name} requires a parameter"), position));
+        let flag = || match value.as_deref().map(str::to_ascii_lowercase).as_deref() {
+            None | Some("true" | "on" | "1") => Ok(true),
+            Some("false" | "off" | "0") => Ok(false),
+            Some("match") if name == "header" => Err(SqlError::unsupported("HEADER MATCH").at(position)),
+            Some(_) => Err(invalid(format!("{name} requires a Boolean value"), position)),
+        };
+        match name {
+            "format" => {
+                let format = match text()?.as_str() {
+                    "text" => CopyFormat::Text,
+                    "csv" => CopyFormat::Csv,
+                    "binary" => CopyFormat::Binary,
+                    other => {
+                        return Err(
+                            invalid_value(format!("COPY format \"{other}\" not recognized")).at(position)
+                        );
+                    }
+                };
+                set_once(&mut self.format, format, position)
+            }
+            "delimiter" => set_once(&mut self.delimiter, text()?, position),
+            "null" => set_once(&mut self.null, text()?, position),
+            "header" => set_once(&mut self.header, flag()?, position),
+            "quote" => set_once(&mut self.quote, text()?, position),
+            "escape" => set_once(&mut self.escape, text()?, position),
+            // `FREEZE` only saves PostgreSQL a later vacuum.
+            "freeze" => flag().map(drop),
+            "encoding" => Parser::check_encoding(&text()?, position),
+            _ => Err(invalid(format!("option \"{name}\" not recognized"), position)),
+        }
+    }
+
+    fn complete(self) -> SqlResult<CopyOptions> {
+        let format = self.format.unwrap_or(CopyFormat::Text);
+        let is_csv = format == CopyFormat::Csv;
+        let header = self.header.unwrap_or(false);
+        if format == CopyFormat::Binary {
+            if self.delimiter.is_some() || self.null.is_some() {
+                let option = if self.delimiter.is_some() { "DELIMITER" } else { "NULL" };
+                let message = format!("cannot specify {option} in BINARY mode");
+                return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
+            }
+            if header {
+                return Err(not_available("cannot specify HEADER in BINARY mode"));
+            }
+        }
+        if !is_csv && (self.quote.is_some() || self.escape.is_some()) {
+            let option = if self.quote.is_some() { "quote" } else { "escape" };
+            return Err(not_available(format!("COPY {option} available only in CSV mode")));
+        }
+        let delimiter = read_byte("delimiter", self.delimiter, if is_csv { b',' } else { b'\t' })?;
+        let quote = read_byte("quote", self.quote, b'"')?;
+        let escape = read_byte("escape", self.escape, quote)?;
+        let null = self.null.unwrap_or_else(|| if is_csv { "" } else { "\\N" }.to_owned());
+        let options = CopyOptions { format, delimiter, null, header, quote, escape };
+        check_unambiguous(&options)?;
+        Ok(options)
+    }
+}
+
+/// Rejects options with which a reader could not tell data from separators.
+fn check_unambiguous(options: &CopyOptions) -> SqlResult<()> {
+    let CopyOptions { delimiter, quote, ref null, .. } = *options;
+    let is_csv = options.format == CopyFormat::Csv;
+    Err(if matches!(delimiter, b'\r' | b'\n') {
+        invalid_value("COPY delimiter cannot be newline or carriage return")
+    } else if null.contains(['\r', '\n']) {
+        invalid_value("COPY null representation cannot use newline or carriage return")
+    } else if !is_csv && matches!(delimiter, b'\\' | b'.' | b'a'..=b'z' | b'0'..=b'9') {
+        invalid_value(format!("COPY delimiter cannot be \"{}\"", char::from(delimiter)))
+    } else if is_csv && delimiter == quote {
+        invalid_value("COPY delimiter and quote must be different")
+    } else if null.as_bytes().contains(&delimiter) {
+        not_available("COPY delimiter must not appear in the NULL specification")
+    } else if is_csv && null.as_bytes().contains(&quote) {
+        not_available("CSV quote character must not appear in the NULL specification")
+    } else {
+        return Ok(());
+    })
+}
+
+impl Parser<'_> {
+    pub(super) fn parse_copy(&mut self) -> SqlResult<Statement> {
+        self.expect("copy")?;
+        let mut given = GivenOptions::default();
+        if self.eat("(") {
+            self.refuse_any("COPY of ", &["insert", "update", "delete", "merge"])?;
+            let query = self.parse_query()?;
+            self.expect_phrase(") to")?;
+            let options = self.parse_copy_options(given)?;
+            return Ok(Statement::CopyTo { query, options, is_whole_table: false });
+        }
+        given.format = self.eat("binary").then_some(CopyFormat::Binary);
+        let table = self.parse_object_name()?;
+        let columns = self.parse_optional_names()?;
+        if self.eat("to") {
+            let options = self.parse_copy_options(given)?;
+            let is_whole_table = columns.is_empty();
+            return Ok(Statement::CopyTo {
+                query: build_table_query(table, columns),
+                options,
+                is_whole_table,
+            });
+        }
+        self.expect("from")?;
+        let options = self.parse_copy_options(given)?;
+        self.refuse("where", "COPY with WHERE")?;
+        Ok(Statement::CopyFrom { table, columns, options })
+    }
+
+    /// Parses what follows `FROM` or `TO`. As in PostgreSQL, `STDIN` and `STDOUT` both mean the client.
+    fn parse_copy_options(&mut self, mut given: GivenOptions) -> SqlResult<CopyOptions> {
+        if self.is_string_at(0) || self.peek() == "program" {
+            return Err(self.unsupported("COPY with a file or a program on the server"));
+        }
+        if !self.eat("stdin") {
+            self.expect("stdout")?;
+        }
+        if self.eat_clause("using", "delimiters")? || self.eat("delimiters") {
+            given.delimiter = Some(self.parse_string()?);
+        }
+        self.eat("with");
+        if self.peek() == "(" {
+            self.parse_enclosed_list(|parser| {
+                parser.refuse_any("COPY with ", &["force_quote", "force_not_null", "force_null"])?;
+                let position = parser.position();
+                let name = parser.parse_label()?;
+                let has_value = !matches!(parser.peek(), "," | ")");
+                given.set(&name, if has_value { Some(parser.parse_option_value()?) } else { None }, position)
+            })?;
+        } else {
+            self.parse_copy_keywords(&mut given)?;
+        }
+        given.complete()
+    }
+
+    /// Parses the older syntax of the options, which has no parentheses and no commas.
+    fn parse_copy_keywords(&mut self, given: &mut GivenOptions) -> SqlResult<()> {
+        loop {
+            let position = self.position();
+            match self.peek() {
+                "binary" | "csv" => given.set("format", Some(self.advance().to_owned()), position)?,
+                "header" | "freeze" => given.set(self.advance(), None, position)?,
+                "delimiter" | "null" | "quote" | "escape" | "encoding" => {
+                    let name = self.advance();
+                    self.eat("as");
+                    given.set(name, Some(self.parse_string()?), position)?;
+                }
+                _ => return self.refuse_any("COPY with ", &["force quote", "force not null", "force null"]),
+            }
+        }
+    }
+}

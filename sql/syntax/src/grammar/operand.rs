@@ -1,0 +1,205 @@
+//! Parses what stands between operators: constants, columns, parentheses, `CASE`, `ARRAY` and subscripts.
+
+use sql_types::{SqlError, SqlResult, SqlState};
+
+use super::build::{build_cast, build_literal};
+use crate::ast::{Expr, ExprKind, Literal};
+use crate::keywords::WordClass;
+use crate::lexer::TokenKind;
+use crate::parser::{Parser, build_object_name};
+
+impl Parser<'_> {
+    pub(super) fn parse_operand(&mut self) -> SqlResult<Expr> {
+        let position = self.position();
+        let literal = match self.kind() {
+            TokenKind::Word(WordClass::Plain) if self.is_at("double precision") => {
+                return self.parse_typed_literal();
+            }
+            TokenKind::Word(WordClass::Plain) | TokenKind::Quoted(_) => return self.parse_named(),
+            TokenKind::Word(_) => return self.parse_keyword_operand(),
+            TokenKind::Parameter => return self.parse_parameter(),
+            TokenKind::Integer => Literal::Integer(self.advance().to_owned()),
+            TokenKind::Decimal => Literal::Decimal(self.advance().to_owned()),
+            TokenKind::String(_) => Literal::String(self.parse_string()?),
+            _ => return self.parse_parenthesized(),
+        };
+        Ok(build_literal(literal, position))
+    }
+
+    fn parse_parameter(&mut self) -> SqlResult<Expr> {
+        let position = self.position();
+        let text = self.advance();
+        match text[1..].parse::<u16>() {
+            Ok(number @ 1..) => {
+                self.parse_subscript(Expr { kind: ExprKind::Parameter(number.into()), position })
+            }
+            _ => {
+                let message = format!("there is no parameter {text}");
+                Err(SqlError::new(SqlState::UNDEFINED_PARAMETER, message).at(position))
+            }
+        }
+    }
+
+    /// Parses a subquery, a row or an expression in parentheses.
+    fn parse_parenthesized(&mut self) -> SqlResult<Expr> {
+        let position = self.position();
+        if self.is_at_enclosed_query() {
+            let kind = ExprKind::Subquery(self.parse_enclosed_query()?);
+            return self.parse_subscript(Expr { kind, position });
+        }
+        self.expect("(")?;
+        let first = self.parse_expr()?;
+        if self.eat(",") {
+            let mut fields = self.parse_list(Self::parse_expr)?;
+            fields.insert(0, first);
+            return self.finish_row(fields).map(|kind| Expr { kind, position });
+        }
+        self.expect(")")?;
+        self.pull_up();
+        self.parse_subscript(first)
+    }
+
+    fn finish_row(&mut self, fields: Vec<Expr>) -> SqlResult<ExprKind> {
+        self.expect(")")?;
+        self.refuse("overlaps", "OVERLAPS")?;
+        Ok(ExprKind::Row(fields))
+    }
+
+    /// Parses `[index]` or `[lower:upper]` if a bracket is next.
+    fn parse_subscript(&mut self, operand: Expr) -> SqlResult<Expr> {
+        match self.peek() {
+            "[" => self.push_down(1)?,
+            "." => return Err(self.unsupported("selecting a field of a composite value")),
+            _ => return Ok(operand),
+        }
+        self.skip(1);
+        let (position, array) = (operand.position, Box::new(operand));
+        let kind = match self.parse_expr_unless(":")? {
+            Some(index) if self.peek() != ":" => ExprKind::Subscript { array, index },
+            lower => {
+                self.expect(":")?;
+                ExprKind::Slice { array, lower, upper: self.parse_expr_unless("]")? }
+            }
+        };
+        self.expect("]")?;
+        self.refuse("[", "more than one subscript")?;
+        self.refuse(".", "selecting a field of a composite value")?;
+        Ok(Expr { kind, position })
+    }
+
+    /// Parses an expression unless the token `end` is next.
+    fn parse_expr_unless(&mut self, end: &str) -> SqlResult<Option<Box<Expr>>> {
+        if self.peek() == end { Ok(None) } else { self.parse_expr().map(|expr| Some(Box::new(expr))) }
+    }
+
+    /// Parses what begins with a name: a column, `table.*`, a call, or a string with its type.
+    fn parse_named(&mut self) -> SqlResult<Expr> {
+        let position = self.position();
+        let mut parts = vec![self.parse_label()?];
+        let mut is_star = false;
+        while !is_star && self.eat(".") {
+            is_star = self.eat("*");
+            if !is_star {
+                parts.push(self.parse_label()?);
+            }
+        }
+        if !is_star && self.peek() == "(" {
+            return self.parse_call(build_object_name(parts, position)?);
+        }
+        self.finish_named(parts, is_star, position)
+    }
+
+    fn finish_named(&mut self, parts: Vec<String>, is_star: bool, position: usize) -> SqlResult<Expr> {
+        if !is_star && self.is_string_at(0) {
+            return self.parse_string_of_type(build_object_name(parts, position)?, Vec::new());
+        }
+        if parts.len() + usize::from(is_star) > 3 {
+            return Err(SqlError::unsupported("a name that includes the database").at(position));
+        }
+        if is_star {
+            return Ok(Expr { kind: ExprKind::Star(parts), position });
+        }
+        self.parse_subscript(Expr { kind: ExprKind::Column(parts), position })
+    }
+
+    fn parse_keyword_operand(&mut self) -> SqlResult<Expr> {
+        let position = self.position();
+        let kind = match (self.peek(), self.peek_at(1)) {
+            ("null" | "true" | "false" | "default", _) => Ok(match self.advance() {
+                "null" => ExprKind::Literal(Literal::Null),
+                "default" => ExprKind::Default,
+                word => ExprKind::Literal(Literal::Bool(word == "true")),
+            }),
+            ("case", _) => self.parse_case(),
+            ("cast", _) => self.parse_cast(),
+            ("array", _) => self.parse_array(),
+            ("row", "(") => self.parse_row(),
+            ("exists", "(") => {
+                self.skip(1);
+                self.parse_enclosed_query().map(ExprKind::Exists)
+            }
+            _ => return self.parse_keyword_name(),
+        };
+        kind.map(|kind| Expr { kind, position })
+    }
+
+    /// Parses what begins with a keyword that names a function, a type or a column.
+    fn parse_keyword_name(&mut self) -> SqlResult<Expr> {
+        if self.is_at_keyword_call() {
+            return self.parse_keyword_call();
+        }
+        if self.is_at_typed_literal() {
+            return self.parse_typed_literal();
+        }
+        let is_called = self.peek_at(1) == "(" || self.is_string_at(1);
+        match self.kind() {
+            TokenKind::Word(WordClass::ColumnName) if !is_called => return self.parse_named(),
+            TokenKind::Word(WordClass::FunctionName) if is_called => return self.parse_named(),
+            TokenKind::Word(WordClass::Reserved) => {}
+            _ => self.skip(1),
+        }
+        Err(self.syntax_error())
+    }
+
+    fn parse_case(&mut self) -> SqlResult<ExprKind> {
+        self.expect("case")?;
+        let operand = self.parse_expr_unless("when")?;
+        let mut branches = Vec::new();
+        while branches.is_empty() || self.peek() == "when" {
+            self.expect("when")?;
+            let condition = self.parse_expr()?;
+            self.expect("then")?;
+            branches.push((condition, self.parse_expr()?));
+        }
+        let otherwise = self.parse_expr_after("else")?.map(Box::new);
+        self.expect("end")?;
+        Ok(ExprKind::Case { operand, branches, otherwise })
+    }
+
+    fn parse_cast(&mut self) -> SqlResult<ExprKind> {
+        let position = self.position();
+        self.expect_phrase("cast (")?;
+        let operand = self.parse_expr()?;
+        self.expect("as")?;
+        let type_name = self.parse_type()?;
+        self.expect(")")?;
+        Ok(build_cast(operand, type_name, position).kind)
+    }
+
+    fn parse_array(&mut self) -> SqlResult<ExprKind> {
+        self.expect("array")?;
+        if !self.eat("[") {
+            return self.parse_enclosed_query().map(ExprKind::ArrayQuery);
+        }
+        self.refuse("[", "an array with more than one dimension")?;
+        let elements = if self.peek() == "]" { Vec::new() } else { self.parse_list(Self::parse_expr)? };
+        self.expect("]")?;
+        Ok(ExprKind::Array(elements))
+    }
+
+    fn parse_row(&mut self) -> SqlResult<ExprKind> {
+        self.expect_phrase("row (")?;
+        let fields = if self.peek() == ")" { Vec::new() } else { self.parse_list(Self::parse_expr)? };
+        self.finish_row(fields)
+    }
+}

@@ -1,0 +1,242 @@
+//! Parses the statements that create, drop and describe objects, except for the definitions of tables.
+
+use sql_types::{SqlError, SqlResult};
+
+use crate::ast::{ColumnName, CommentTarget, CreateIndex, IndexedColumn, RelationKind, SchemaStatement};
+use crate::parser::Parser;
+
+/// Lists the kinds of objects that are missing altogether.
+#[rustfmt::skip]
+const MISSING_OBJECTS: &[&str] = &[
+    "access method", "aggregate", "cast", "collation", "constraint trigger", "conversion",
+    "default conversion", "default privileges", "domain", "event trigger", "extension",
+    "foreign data wrapper", "foreign table", "function", "group", "language", "large object",
+    "materialized view", "operator", "owned", "policy", "procedural language", "procedure", "publication",
+    "recursive view", "role", "routine", "rule", "server", "statistics", "subscription", "system",
+    "tablespace", "text search", "transform", "trigger", "trusted", "type", "user mapping", "user", "view",
+];
+
+impl Parser<'_> {
+    pub(super) fn parse_schema_statement(&mut self) -> SqlResult<SchemaStatement> {
+        match self.advance() {
+            "create" => self.parse_create(),
+            "alter" if self.peek() == "type" => self.parse_alter_type(),
+            "alter" => self.parse_alter(),
+            "drop" => self.parse_drop(),
+            "truncate" => self.parse_truncate(),
+            _ => self.parse_comment(),
+        }
+    }
+
+    /// Reports the kind of object that is next as missing, or a syntax error if PostgreSQL has no such kind.
+    pub(super) fn unknown_object(&self, prefix: &str) -> SqlError {
+        self.refuse_any(prefix, MISSING_OBJECTS).err().unwrap_or_else(|| self.syntax_error())
+    }
+
+    pub(super) fn parse_if_not_exists(&mut self) -> SqlResult<bool> {
+        let is_present = self.eat_phrase("if not");
+        if is_present {
+            self.expect("exists")?;
+        }
+        Ok(is_present)
+    }
+
+    /// Parses an optional `CASCADE` or `RESTRICT`, and returns true for the first.
+    pub(super) fn parse_cascade(&mut self) -> bool {
+        !self.eat("restrict") && self.eat("cascade")
+    }
+
+    pub(super) fn parse_relation_kind(&mut self) -> Option<RelationKind> {
+        let kind = match self.peek() {
+            "table" => RelationKind::Table,
+            "index" => RelationKind::Index,
+            "sequence" => RelationKind::Sequence,
+            _ => return None,
+        };
+        self.skip(1);
+        Some(kind)
+    }
+
+    fn parse_create(&mut self) -> SqlResult<SchemaStatement> {
+        let is_replacing = self.eat_clause("or", "replace")?;
+        if matches!(self.peek(), "temp" | "temporary" | "local" | "global") {
+            self.skip(usize::from(matches!(self.peek(), "local" | "global")));
+            if !self.eat("temp") {
+                self.expect("temporary")?;
+            }
+            self.refuse_any("CREATE TEMPORARY ", &["table", "sequence"])?;
+            return Err(self.unknown_object("CREATE TEMPORARY "));
+        }
+        // `UNLOGGED` allows a loss of data and does not require one.
+        let is_unlogged = self.eat("unlogged");
+        match self.peek() {
+            _ if is_replacing => Err(self.unknown_object("CREATE ")),
+            "table" => self.parse_create_table(),
+            "sequence" => {
+                self.skip(1);
+                let if_not_exists = self.parse_if_not_exists()?;
+                let name = self.parse_object_name()?;
+                let options = self.parse_sequence_options(false)?;
+                Ok(SchemaStatement::CreateSequence { name, if_not_exists, options })
+            }
+            "index" | "unique" if !is_unlogged => self.parse_create_index(),
+            "type" if !is_unlogged => self.parse_create_type(),
+            "schema" if !is_unlogged => self.parse_create_schema(),
+            "database" if !is_unlogged => self.parse_create_database(),
+            _ => Err(self.unknown_object("CREATE ")),
+        }
+    }
+
+    fn parse_create_schema(&mut self) -> SqlResult<SchemaStatement> {
+        self.expect("schema")?;
+        let if_not_exists = self.parse_if_not_exists()?;
+        self.refuse_any("CREATE SCHEMA with ", &["authorization"])?;
+        let name = self.parse_name()?;
+        self.refuse_any("CREATE SCHEMA with ", &["authorization", "create", "grant"])?;
+        Ok(SchemaStatement::CreateSchema { name, if_not_exists })
+    }
+
+    /// Parses `CREATE DATABASE`. It accepts the options that describe an empty database as it is here.
+    fn parse_create_database(&mut self) -> SqlResult<SchemaStatement> {
+        self.expect("database")?;
+        let name = self.parse_name()?;
+        self.eat("with");
+        while !self.is_at_statement_end() {
+            let position = self.position();
+            self.refuse_any("CREATE DATABASE with ", &["connection limit"])?;
+            let option = self.parse_name()?;
+            self.eat("=");
+            if self.eat("default") {
+                continue;
+            }
+            match (option.as_str(), self.parse_option_value()?.as_str()) {
+                ("encoding", encoding) => Self::check_encoding(encoding, position)?,
+                ("template", "template0" | "template1")
+                | ("locale" | "lc_collate" | "lc_ctype", "C" | "POSIX") => {}
+                (option, value) => {
+                    let feature = format!("CREATE DATABASE with {} {value}", option.to_ascii_uppercase());
+                    return Err(SqlError::unsupported(feature).at(position));
+                }
+            }
+        }
+        Ok(SchemaStatement::CreateDatabase { name })
+    }
+
+    /// Refuses every encoding but UTF-8.
+    pub(super) fn check_encoding(name: &str, position: usize) -> SqlResult<()> {
+        match name.to_ascii_lowercase().replace(['-', '_'], "").as_str() {
+            "utf8" | "unicode" => Ok(()),
+            _ => Err(SqlError::unsupported(format_args!("encoding \"{name}\"")).at(position)),
+        }
+    }
+
+    fn parse_create_index(&mut self) -> SqlResult<SchemaStatement> {
+        let is_unique = self.eat("unique");
+        self.expect("index")?;
+        let is_concurrent = self.eat("concurrently");
+        let if_not_exists = self.parse_if_not_exists()?;
+        let name = if if_not_exists || self.peek() != "on" { Some(self.parse_name()?) } else { None };
+        self.expect("on")?;
+        let table = self.parse_table_name()?;
+        if self.eat("using") {
+            let position = self.position();
+            let method = self.parse_name()?;
+            if method != "btree" {
+                return Err(SqlError::unsupported(format_args!("index method \"{method}\"")).at(position));
+            }
+        }
+        let columns = self.parse_enclosed_list(|parser| {
+            let name = parser.parse_index_key()?.name;
+            let (is_descending, nulls_first) = parser.parse_direction();
+            Ok(IndexedColumn { name, is_descending, nulls_first })
+        })?;
+        self.refuse("include", "INCLUDE")?;
+        self.parse_nulls_distinct()?;
+        self.parse_storage_parameters()?;
+        self.refuse("tablespace", "TABLESPACE")?;
+        self.refuse("where", "a partial index")?;
+        let index = CreateIndex { name, table, is_unique, is_concurrent, if_not_exists, columns };
+        Ok(SchemaStatement::CreateIndex(index))
+    }
+
+    /// Parses a column of an index or of `ON CONFLICT`, without its direction.
+    pub(super) fn parse_index_key(&mut self) -> SqlResult<ColumnName> {
+        if self.peek() == "(" || matches!(self.peek_at(1), "(" | ".") {
+            return Err(self.unsupported("an index on an expression"));
+        }
+        let position = self.position();
+        let name = self.parse_name()?;
+        if self.peek() == "collate" {
+            self.parse_collation()?;
+        }
+        // These operator classes compare bytes, as every index here does. Django asks for them.
+        if matches!(self.peek(), "text_pattern_ops" | "varchar_pattern_ops" | "bpchar_pattern_ops") {
+            self.skip(1);
+        } else if self.is_name_at(0) && self.peek() != "nulls" {
+            return Err(self.unsupported("an operator class"));
+        }
+        Ok(ColumnName { name, position })
+    }
+
+    fn parse_drop(&mut self) -> SqlResult<SchemaStatement> {
+        if let Some(kind) = self.parse_relation_kind() {
+            if kind == RelationKind::Index {
+                self.eat("concurrently");
+            }
+            let if_exists = self.eat_phrase("if exists");
+            let names = self.parse_list(Self::parse_object_name)?;
+            Ok(SchemaStatement::Drop { kind, names, if_exists, cascade: self.parse_cascade() })
+        } else if self.eat("type") {
+            let if_exists = self.eat_phrase("if exists");
+            let names = self.parse_list(Self::parse_object_name)?;
+            Ok(SchemaStatement::DropType { names, if_exists, cascade: self.parse_cascade() })
+        } else if self.eat("schema") {
+            let if_exists = self.eat_phrase("if exists");
+            let names = self.parse_list(Self::parse_name)?;
+            Ok(SchemaStatement::DropSchema { names, if_exists, cascade: self.parse_cascade() })
+        } else if self.eat("database") {
+            let if_exists = self.eat_phrase("if exists");
+            let name = self.parse_name()?;
+            if self.is_at("with ( force") || self.is_at("( force") {
+                return Err(self.unsupported("DROP DATABASE with FORCE"));
+            }
+            Ok(SchemaStatement::DropDatabase { name, if_exists })
+        } else {
+            Err(self.unknown_object("DROP "))
+        }
+    }
+
+    fn parse_truncate(&mut self) -> SqlResult<SchemaStatement> {
+        self.eat("table");
+        let tables = self.parse_list(Self::parse_table_name)?;
+        let restart_identity =
+            !self.eat_clause("continue", "identity")? && self.eat_clause("restart", "identity")?;
+        Ok(SchemaStatement::Truncate { tables, restart_identity, cascade: self.parse_cascade() })
+    }
+
+    fn parse_comment(&mut self) -> SqlResult<SchemaStatement> {
+        self.expect("on")?;
+        let target = if let Some(kind) = self.parse_relation_kind() {
+            CommentTarget::Relation(kind, self.parse_object_name()?)
+        } else if self.eat("column") {
+            let (table, column) = self.parse_table_and_column()?;
+            CommentTarget::Column { table, column }
+        } else if self.eat("constraint") {
+            let constraint = self.parse_name()?;
+            self.expect("on")?;
+            if self.is_name_at(1) && self.peek() == "domain" {
+                return Err(self.unsupported("a domain"));
+            }
+            CommentTarget::Constraint { table: self.parse_object_name()?, constraint }
+        } else if self.eat("schema") {
+            CommentTarget::Schema(self.parse_name()?)
+        } else if self.eat("database") {
+            CommentTarget::Database(self.parse_name()?)
+        } else {
+            return Err(self.unknown_object("COMMENT ON "));
+        };
+        self.expect("is")?;
+        let text = if self.eat("null") { None } else { Some(self.parse_string()?) };
+        Ok(SchemaStatement::Comment { target, text: text.filter(|text| !text.is_empty()) })
+    }
+}

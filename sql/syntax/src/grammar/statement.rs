@@ -1,0 +1,185 @@
+//! Chooses the rule for a statement by its first word, and parses the statements that wrap or name others.
+
+use sql_types::SqlResult;
+
+use crate::ast::{ObjectName, Statement};
+use crate::lexer::TokenKind;
+use crate::parser::Parser;
+
+/// Lists the first words of the statements that are missing altogether.
+#[rustfmt::skip]
+const MISSING_STATEMENTS: &[&str] = &[
+    "call", "checkpoint", "cluster", "do", "import foreign schema", "listen", "load", "lock",
+    "notify", "reassign owned", "refresh materialized view", "reindex", "security label",
+];
+
+impl Parser<'_> {
+    pub(crate) fn parse_statements(&mut self) -> SqlResult<Vec<Statement>> {
+        let mut statements = Vec::new();
+        loop {
+            if !self.is_at_statement_end() {
+                statements.push(self.parse_statement().map_err(|error| self.prefer_lexer_error(error))?);
+            }
+            if !self.eat(";") {
+                return Ok(statements);
+            }
+        }
+    }
+
+    fn parse_statement(&mut self) -> SqlResult<Statement> {
+        match self.peek() {
+            "select" | "insert" | "update" | "delete" | "with" | "values" | "table" | "(" | "merge" => {
+                self.parse_query_or_change()
+            }
+            "begin" | "start" => self.parse_begin(),
+            "commit" | "end" | "rollback" | "abort" => self.parse_transaction_end(),
+            "savepoint" | "release" => self.parse_savepoint(),
+            "set" => self.parse_set(),
+            "reset" | "show" => self.parse_reset_or_show(),
+            "discard" => self.parse_discard(),
+            "create" | "alter" | "drop" if self.is_role_statement() => self.parse_role_statement(),
+            "create" | "alter" | "drop" | "truncate" | "comment" => {
+                self.parse_schema_statement().map(|statement| Statement::Schema(Box::new(statement)))
+            }
+            "grant" | "revoke" => self.parse_grant().map(|statement| Statement::Schema(Box::new(statement))),
+            "prepare" => self.parse_prepare(),
+            "execute" => self.parse_execute(),
+            "deallocate" | "close" => self.parse_deallocate_or_close(),
+            "declare" => self.parse_declare(),
+            "fetch" | "move" => self.parse_fetch(),
+            "copy" => self.parse_copy(),
+            "explain" => self.parse_explain(),
+            "vacuum" | "analyze" | "analyse" => self.parse_maintenance(),
+            "unlisten" if self.eat_phrase("unlisten *") => Ok(Statement::UnlistenAll),
+            "unlisten" => Err(self.unsupported("UNLISTEN of one channel")),
+            _ => {
+                self.refuse_any("", MISSING_STATEMENTS)?;
+                Err(self.syntax_error())
+            }
+        }
+    }
+
+    fn parse_prepare(&mut self) -> SqlResult<Statement> {
+        let start = self.position();
+        if self.is_string_at(2) {
+            self.refuse("prepare transaction", "PREPARE TRANSACTION")?;
+        }
+        self.expect("prepare")?;
+        let name = self.parse_name()?;
+        let parameter_types =
+            if self.peek() == "(" { self.parse_enclosed_list(Self::parse_type)? } else { Vec::new() };
+        self.expect("as")?;
+        let statement = Box::new(self.parse_query_or_change()?);
+        Ok(Statement::Prepare { name, parameter_types, statement, text: self.text_since(start) })
+    }
+
+    fn parse_execute(&mut self) -> SqlResult<Statement> {
+        self.expect("execute")?;
+        let name = self.parse_name()?;
+        let arguments =
+            if self.peek() == "(" { self.parse_enclosed_list(Self::parse_expr)? } else { Vec::new() };
+        Ok(Statement::Execute { name, arguments })
+    }
+
+    fn parse_deallocate_or_close(&mut self) -> SqlResult<Statement> {
+        let is_close = self.advance() == "close";
+        if !is_close && !matches!(self.peek_at(1), ";" | "") {
+            self.eat("prepare");
+        }
+        let name = if self.eat("all") { None } else { Some(self.parse_name()?) };
+        Ok(if is_close { Statement::Close(name) } else { Statement::Deallocate(name) })
+    }
+
+    fn parse_declare(&mut self) -> SqlResult<Statement> {
+        self.expect("declare")?;
+        let name = self.parse_name()?;
+        while self.eat_clause("no", "scroll")? || self.eat("insensitive") || self.eat("asensitive") {}
+        self.refuse_any("a cursor with ", &["binary", "scroll"])?;
+        self.expect("cursor")?;
+        let with_hold = !self.eat_clause("without", "hold")? && self.eat_clause("with", "hold")?;
+        self.expect("for")?;
+        Ok(Statement::Declare { name, query: self.parse_query()?, with_hold })
+    }
+
+    fn parse_fetch(&mut self) -> SqlResult<Statement> {
+        let is_move = self.advance() == "move";
+        let mut count = Some(1);
+        // A single word is the cursor's name, even if it is also a direction.
+        if !(self.is_name_at(0) && matches!(self.peek_at(1), ";" | "")) {
+            let prefix = if is_move { "MOVE " } else { "FETCH " };
+            self.refuse_any(prefix, &["prior", "first", "last", "absolute", "relative", "backward"])?;
+            if !self.eat("next") {
+                self.eat("forward");
+                count = self.parse_fetch_count()?;
+            }
+            if !self.eat("from") {
+                self.eat("in");
+            }
+        }
+        Ok(Statement::Fetch { cursor: self.parse_name()?, count, is_move })
+    }
+
+    fn parse_fetch_count(&mut self) -> SqlResult<Option<u64>> {
+        if self.eat("all") {
+            return Ok(None);
+        }
+        if !matches!(self.peek(), "+" | "-") && self.kind() != TokenKind::Integer {
+            return Ok(Some(1));
+        }
+        let is_negative = !self.eat("+") && self.eat("-");
+        match self.parse_small_integer()? {
+            count @ 1.. if !is_negative => Ok(Some(count.unsigned_abs())),
+            _ => Err(self.unsupported("fetching the current row or earlier rows")),
+        }
+    }
+
+    fn parse_explain(&mut self) -> SqlResult<Statement> {
+        self.expect("explain")?;
+        let missing = ["analyze", "analyse", "verbose", "create", "declare", "execute", "refresh"];
+        self.refuse_any("EXPLAIN ", &missing)?;
+        if self.peek() == "(" && self.peek_at(1) != "(" && !self.is_query_keyword_at(1) {
+            return Err(self.unsupported("EXPLAIN with options"));
+        }
+        Ok(Statement::Explain(Box::new(self.parse_query_or_change()?)))
+    }
+
+    /// Parses `VACUUM` or `ANALYZE`. The accepted options only say how thoroughly PostgreSQL would work.
+    fn parse_maintenance(&mut self) -> SqlResult<Statement> {
+        let is_vacuum = self.advance() == "vacuum";
+        let prefix = if is_vacuum { "VACUUM " } else { "ANALYZE " };
+        if self.peek() == "(" {
+            self.parse_enclosed_list(|parser| {
+                if !(is_vacuum && matches!(parser.peek(), "full" | "freeze" | "analyze" | "analyse")) {
+                    let option = parser.parse_label()?.to_ascii_uppercase();
+                    return Err(parser.unsupported(format_args!("{prefix}{option}")));
+                }
+                parser.skip(1);
+                if !matches!(parser.peek(), "," | ")") {
+                    parser.parse_option_value()?;
+                }
+                Ok(())
+            })?;
+        } else {
+            if is_vacuum {
+                self.eat("full");
+                self.eat("freeze");
+            }
+            self.refuse_any(prefix, &["verbose"])?;
+            if is_vacuum && !self.eat("analyze") {
+                self.eat("analyse");
+            }
+        }
+        let tables = if self.is_at_statement_end() {
+            Vec::new()
+        } else {
+            self.parse_list(Self::parse_maintained_table)?
+        };
+        Ok(if is_vacuum { Statement::Vacuum(tables) } else { Statement::Analyze(tables) })
+    }
+
+    fn parse_maintained_table(&mut self) -> SqlResult<ObjectName> {
+        let table = self.parse_object_name()?;
+        self.refuse("(", "ANALYZE of single columns")?;
+        Ok(table)
+    }
+}

@@ -1,0 +1,287 @@
+//! Parses `CREATE TABLE` with its columns and constraints.
+
+use sql_types::{SqlError, SqlResult};
+
+use crate::ast::{
+    ColumnDefinition, CreateTable, CreateTableAs, DefaultClause, Expr, ForeignKeyClause, ObjectName,
+    ReferentialAction, SchemaStatement, SequenceOptions, SourcedExpr, TableConstraint, TableConstraintKind,
+};
+use crate::parser::{Parser, invalid};
+
+/// Lists the beginnings of the storage parameters that tune how PostgreSQL lays out and cleans its files.
+#[rustfmt::skip]
+const TUNING_PARAMETERS: &[&str] = &[
+    "autovacuum_", "deduplicate_items", "fillfactor", "log_autovacuum_", "parallel_workers", "toast",
+    "vacuum_",
+];
+
+/// Describes the error of a column that has two sources of its default.
+fn describe_second_default(first: &DefaultClause, second: &DefaultClause) -> &'static str {
+    use DefaultClause::{Expression, Generated, Identity};
+    match (first, second) {
+        (Expression(_), Expression(_)) => "multiple default values specified",
+        (Identity { .. }, Identity { .. }) => "multiple identity specifications",
+        (Generated(_), Generated(_)) => "multiple generation clauses specified",
+        (Expression(_), Identity { .. }) | (Identity { .. }, Expression(_)) => {
+            "both default and identity specified"
+        }
+        (Expression(_), _) | (_, Expression(_)) => "both default and generation expression specified",
+        _ => "both identity and generation expression specified",
+    }
+}
+
+impl Parser<'_> {
+    pub(super) fn parse_create_table(&mut self) -> SqlResult<SchemaStatement> {
+        self.expect("table")?;
+        let if_not_exists = self.parse_if_not_exists()?;
+        let name = self.parse_object_name()?;
+        self.refuse_any("CREATE TABLE ", &["of", "partition of"])?;
+        if self.peek() != "(" || (self.is_name_at(1) && matches!(self.peek_at(2), "," | ")")) {
+            return self.parse_create_table_as(name, if_not_exists);
+        }
+        self.expect("(")?;
+        let (mut columns, mut constraints) = (Vec::new(), Vec::new());
+        if self.peek() != ")" {
+            self.parse_list(|parser| {
+                parser.refuse("like", "CREATE TABLE with LIKE")?;
+                if parser.is_at_table_constraint() {
+                    constraints.push(parser.parse_table_constraint()?);
+                } else {
+                    columns.push(parser.parse_column(&name.name, &mut constraints)?);
+                }
+                Ok(())
+            })?;
+        }
+        self.expect(")")?;
+        self.refuse_any("", &["inherits", "partition by"])?;
+        self.parse_table_storage()?;
+        Ok(SchemaStatement::CreateTable(CreateTable { name, if_not_exists, columns, constraints }))
+    }
+
+    fn parse_create_table_as(&mut self, name: ObjectName, if_not_exists: bool) -> SqlResult<SchemaStatement> {
+        let columns = self.parse_optional_names()?;
+        self.parse_table_storage()?;
+        self.expect("as")?;
+        self.refuse("execute", "CREATE TABLE AS EXECUTE")?;
+        let query = self.parse_query()?;
+        let mut with_data = true;
+        if self.eat("with") {
+            with_data = !self.eat("no");
+            self.expect("data")?;
+        }
+        Ok(SchemaStatement::CreateTableAs(CreateTableAs { name, if_not_exists, columns, query, with_data }))
+    }
+
+    fn parse_table_storage(&mut self) -> SqlResult<()> {
+        self.refuse("using", "a table access method")?;
+        if !self.eat_clause("without", "oids")? {
+            self.parse_storage_parameters()?;
+        }
+        self.refuse_any("", &["on commit", "tablespace"])
+    }
+
+    /// Parses an optional `WITH (name = value, ..)`. No accepted parameter changes a result.
+    pub(super) fn parse_storage_parameters(&mut self) -> SqlResult<()> {
+        if !self.eat("with") {
+            return Ok(());
+        }
+        let parameters = self.parse_enclosed_list(|parser| {
+            let position = parser.position();
+            let first = parser.parse_label()?;
+            let name = parser.parse_dotted_after(first)?.join(".");
+            let value = if parser.eat("=") { parser.parse_option_value()? } else { String::new() };
+            let is_without_oids = name == "oids" && matches!(value.as_str(), "false" | "off" | "0");
+            if is_without_oids || TUNING_PARAMETERS.iter().any(|start| name.starts_with(start)) {
+                return Ok(());
+            }
+            Err(SqlError::unsupported(format_args!("storage parameter \"{name}\"")).at(position))
+        });
+        parameters.map(drop)
+    }
+
+    /// Parses a column, and adds its keys, checks and references to `constraints`.
+    pub(super) fn parse_column(
+        &mut self,
+        table: &str,
+        constraints: &mut Vec<TableConstraint>,
+    ) -> SqlResult<ColumnDefinition> {
+        let name = self.parse_name()?;
+        let type_name = self.parse_type()?;
+        self.refuse_any("a column with ", &["compression", "options"])?;
+        let conflict = |problem: &str, position| {
+            invalid(format!("{problem} for column \"{name}\" of table \"{table}\""), position)
+        };
+        let (mut is_not_null, mut default, mut collation) = (None, None, None);
+        loop {
+            let position = self.position();
+            let constraint = if self.eat("constraint") { Some(self.parse_name()?) } else { None };
+            match self.peek() {
+                "not" | "null" => {
+                    let is_required = self.eat("not");
+                    self.expect("null")?;
+                    if is_not_null.replace(is_required) == Some(!is_required) {
+                        return Err(conflict("conflicting NULL/NOT NULL declarations", position));
+                    }
+                }
+                "default" | "generated" => {
+                    let clause = self.parse_default_clause()?;
+                    if let Some(first) = &default {
+                        return Err(conflict(describe_second_default(first, &clause), position));
+                    }
+                    default = Some(clause);
+                }
+                "primary" | "unique" | "check" | "references" => {
+                    let kind = self.parse_constraint_kind(Some(&name))?;
+                    constraints.push(TableConstraint { name: constraint, kind, position });
+                }
+                _ if constraint.is_some() => return Err(self.syntax_error()),
+                "collate" => collation = Some(self.parse_collation()?),
+                _ => break,
+            }
+            if is_not_null == Some(false) && matches!(default, Some(DefaultClause::Identity { .. })) {
+                return Err(conflict("conflicting NULL/NOT NULL declarations", position));
+            }
+        }
+        Ok(ColumnDefinition { name, type_name, collation, is_not_null: is_not_null == Some(true), default })
+    }
+
+    fn parse_default_clause(&mut self) -> SqlResult<DefaultClause> {
+        if self.advance() == "default" {
+            return self.parse_sourced(Self::parse_expr_before_keyword).map(DefaultClause::Expression);
+        }
+        let position = self.position();
+        let is_always = !self.eat_clause("by", "default")?;
+        if is_always {
+            self.expect("always")?;
+        }
+        self.expect("as")?;
+        if self.eat("identity") {
+            let mut options = SequenceOptions::default();
+            if self.eat("(") {
+                options = self.parse_sequence_options(true)?;
+                self.expect(")")?;
+            }
+            return Ok(DefaultClause::Identity { is_always, options });
+        }
+        let expression = self.parse_enclosed_sourced()?;
+        self.expect("stored")?;
+        if !is_always {
+            return Err(invalid("for a generated column, GENERATED ALWAYS must be specified", position));
+        }
+        Ok(DefaultClause::Generated(expression))
+    }
+
+    pub(super) fn parse_sourced(&mut self, rule: fn(&mut Self) -> SqlResult<Expr>) -> SqlResult<SourcedExpr> {
+        let start = self.position();
+        let expr = rule(self)?;
+        Ok(SourcedExpr { expr, text: self.text_since(start) })
+    }
+
+    fn parse_enclosed_sourced(&mut self) -> SqlResult<SourcedExpr> {
+        self.expect("(")?;
+        let expression = self.parse_sourced(Self::parse_expr)?;
+        self.expect(")")?;
+        Ok(expression)
+    }
+
+    pub(super) fn is_at_table_constraint(&self) -> bool {
+        match self.peek() {
+            "constraint" | "primary" | "unique" | "check" | "foreign" => true,
+            "exclude" => matches!(self.peek_at(1), "(" | "using"),
+            _ => false,
+        }
+    }
+
+    pub(super) fn parse_table_constraint(&mut self) -> SqlResult<TableConstraint> {
+        let position = self.position();
+        let name = if self.eat("constraint") { Some(self.parse_name()?) } else { None };
+        self.refuse("exclude", "an exclusion constraint")?;
+        Ok(TableConstraint { name, kind: self.parse_constraint_kind(None)?, position })
+    }
+
+    /// Parses a constraint after its name. The constraint of a column has no list of columns.
+    fn parse_constraint_kind(&mut self, column: Option<&str>) -> SqlResult<TableConstraintKind> {
+        let kind = if self.eat_clause("primary", "key")? {
+            TableConstraintKind::PrimaryKey(self.parse_key(column)?)
+        } else if self.eat("unique") {
+            self.parse_nulls_distinct()?;
+            TableConstraintKind::Unique(self.parse_key(column)?)
+        } else if self.eat("check") {
+            TableConstraintKind::Check(self.parse_enclosed_sourced()?)
+        } else {
+            if column.is_none() {
+                self.expect_phrase("foreign key")?;
+            }
+            let columns = self.parse_constrained_columns(column)?;
+            TableConstraintKind::ForeignKey(self.parse_references(columns)?)
+        };
+        while self.eat_phrase("not deferrable") || self.eat_phrase("initially immediate") {}
+        self.refuse_any(
+            "a constraint with ",
+            &["deferrable", "initially deferred", "not valid", "no inherit"],
+        )?;
+        Ok(kind)
+    }
+
+    fn parse_constrained_columns(&mut self, column: Option<&str>) -> SqlResult<Vec<String>> {
+        match column {
+            Some(column) => Ok(vec![column.to_owned()]),
+            None => self.parse_enclosed_list(Self::parse_name),
+        }
+    }
+
+    fn parse_key(&mut self, column: Option<&str>) -> SqlResult<Vec<String>> {
+        self.refuse("using index", "USING INDEX")?;
+        let columns = self.parse_constrained_columns(column)?;
+        self.refuse("include", "INCLUDE")?;
+        self.parse_storage_parameters()?;
+        self.refuse("using index tablespace", "TABLESPACE")?;
+        Ok(columns)
+    }
+
+    pub(super) fn parse_nulls_distinct(&mut self) -> SqlResult<()> {
+        self.refuse("nulls not distinct", "NULLS NOT DISTINCT")?;
+        self.eat_clause("nulls", "distinct").map(drop)
+    }
+
+    fn parse_references(&mut self, columns: Vec<String>) -> SqlResult<ForeignKeyClause> {
+        self.expect("references")?;
+        let table = self.parse_object_name()?;
+        let referenced_columns = self.parse_optional_names()?;
+        // With one column, `MATCH FULL` and `MATCH SIMPLE` accept the same rows.
+        if !(columns.len() == 1 && self.eat_phrase("match full")) {
+            self.refuse_any("", &["match full", "match partial"])?;
+            self.eat_clause("match", "simple")?;
+        }
+        let (mut on_delete, mut on_update) = (None, None);
+        while (on_delete.is_none() || on_update.is_none()) && self.eat("on") {
+            if on_delete.is_none() && self.eat("delete") {
+                on_delete = Some(self.parse_referential_action()?);
+            } else if on_update.is_none() && self.eat("update") {
+                on_update = Some(self.parse_referential_action()?);
+            } else {
+                return Err(self.syntax_error());
+            }
+        }
+        let [on_delete, on_update] =
+            [on_delete, on_update].map(|action| action.unwrap_or(ReferentialAction::NoAction));
+        Ok(ForeignKeyClause { columns, table, referenced_columns, on_delete, on_update })
+    }
+
+    fn parse_referential_action(&mut self) -> SqlResult<ReferentialAction> {
+        if self.eat_clause("no", "action")? {
+            return Ok(ReferentialAction::NoAction);
+        } else if self.eat("restrict") {
+            return Ok(ReferentialAction::Restrict);
+        } else if self.eat("cascade") {
+            return Ok(ReferentialAction::Cascade);
+        }
+        self.expect("set")?;
+        let is_null = self.eat("null");
+        if !is_null {
+            self.expect("default")?;
+        }
+        self.refuse("(", "a list of columns for SET NULL or SET DEFAULT")?;
+        Ok(if is_null { ReferentialAction::SetNull } else { ReferentialAction::SetDefault })
+    }
+}

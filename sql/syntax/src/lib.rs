@@ -1,0 +1,51 @@
+//! Parses the SQL of PostgreSQL 15 into a tree that holds only what the engine executes.
+//!
+//! Text that PostgreSQL rejects gets 42601 with a position. Syntax that PostgreSQL accepts and the tree
+//! cannot express gets 0A000 with the feature's name. The parser never backtracks.
+
+pub mod ast;
+mod grammar;
+mod keywords;
+mod lexer;
+mod parser;
+mod quoting;
+
+use sql_types::SqlResult;
+
+use crate::parser::Parser;
+pub use crate::{lexer::MAX_TOKENS, parser::MAX_DEPTH};
+
+/// Parses statements that are separated by semicolons. Empty statements are left out.
+pub fn parse(text: &str) -> SqlResult<Vec<ast::Statement>> {
+    parse_whole(text, |parser| parser.parse_statements())
+}
+
+/// Parses one expression, such as a stored default.
+pub fn parse_expression(text: &str) -> SqlResult<ast::Expr> {
+    parse_whole(text, |parser| parser.parse_expr())
+}
+
+/// Parses the name of a type, as the input of `regtype` spells it.
+pub fn parse_type_name(text: &str) -> SqlResult<ast::TypeName> {
+    parse_whole(text, |parser| parser.parse_any_type())
+}
+
+/// Parses `name` or `schema.name`, as the input of `regclass` spells it. Keywords need no quotes here.
+pub fn parse_object_name(text: &str) -> SqlResult<ast::ObjectName> {
+    parse_whole(text, |parser| {
+        let position = parser.position();
+        let first = parser.parse_label()?;
+        parser.parse_object_name_after(first, position)
+    })
+}
+
+fn parse_whole<T>(text: &str, rule: impl FnOnce(&mut Parser<'_>) -> SqlResult<T>) -> SqlResult<T> {
+    let folded = text.to_ascii_lowercase();
+    let mut parser = Parser::new(text, &folded);
+    let result = rule(&mut parser)?;
+    parser.expect_end()?;
+    Ok(result)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,87 @@
+//! Tests the codes, messages and positions of errors.
+
+use sql_types::SqlState;
+
+use super::parse_error;
+
+#[test]
+fn a_syntax_error_points_at_the_first_token_that_cannot_follow() {
+    // The sign § marks where PostgreSQL reports the error.
+    for (marked, message) in [
+        ("§SELEC 1", "syntax error at or near \"SELEC\""),
+        ("select 'é' from§", "syntax error at end of input"),
+        ("select 1 < 2 §< 3", "syntax error at or near \"<\""),
+        ("select a like b §like c", "syntax error at or near \"like\""),
+        ("select 'a' §'b'", "syntax error at or near \"'b'\""),
+        ("select 1 §day", "syntax error at or near \"day\""),
+        ("select top §1 a from t", "syntax error at or near \"1\""),
+        ("select a from t qualify §b", "syntax error at or near \"b\""),
+        ("select from (t§)", "syntax error at or near \")\""),
+        ("create table §user (a int)", "syntax error at or near \"user\""),
+        ("create table t (a int §auto_increment)", "syntax error at or near \"auto_increment\""),
+        ("select 1; select §, 'open", "syntax error at or near \",\""),
+        ("select §'open", "unterminated quoted string at or near \"'open\""),
+        ("select 1 §/* /* */", "unterminated /* comment at or near \"/* /* */\""),
+        ("select §\"\"", "zero-length delimited identifier at or near \"\"\"\""),
+        ("select §12ab", "trailing junk after numeric literal at or near \"12ab\""),
+        ("select from §(select 1)", "subquery in FROM must have an alias"),
+        ("(select 1 limit 1) limit §2", "multiple LIMIT clauses not allowed"),
+        ("create sequence s cycle §no cycle", "conflicting or redundant options"),
+    ] {
+        let error = parse_error(&marked.replace('§', ""));
+        assert_eq!(error.code, SqlState::SYNTAX_ERROR, "{marked}");
+        assert_eq!((error.message.as_str(), error.position), (message, marked.find('§')), "{marked}");
+    }
+}
+
+#[test]
+fn a_missing_feature_is_refused_by_name() {
+    for (text, feature) in [
+        ("create or replace view v as select 1", "CREATE VIEW"),
+        ("create temp table t (a int)", "CREATE TEMPORARY TABLE"),
+        ("drop materialized view v", "DROP MATERIALIZED VIEW"),
+        ("create user u createdb", "CREATE ROLE .. CREATEDB"),
+        ("alter role u set a = 1", "ALTER ROLE .. SET"),
+        ("grant staff to u", "GRANT of a role"),
+        ("grant usage on schema s to u", "GRANT ON SCHEMA"),
+        ("revoke connect on database d from u", "REVOKE ON DATABASE"),
+        ("grant select (a) on t to u", "a privilege on single columns"),
+        ("grant all on t to u with grant option", "GRANT .. WITH GRANT OPTION"),
+        ("revoke grant option for all on t from u", "REVOKE GRANT OPTION FOR"),
+        ("listen c", "LISTEN"),
+        ("create index on t (lower(a))", "an index on an expression"),
+        ("create index on t (a) where b", "a partial index"),
+        ("create table t (a int unique deferrable)", "a constraint with DEFERRABLE"),
+        ("create table t (a int) partition by hash (a)", "PARTITION BY"),
+        ("create table t (a inet)", "type inet"),
+        ("alter table t owner to u", "ALTER TABLE with OWNER TO"),
+        ("select sum(a) over (rows 1 preceding)", "a window frame"),
+        ("select 1 group by rollup (a)", "ROLLUP"),
+        ("select a collate \"de_DE\"", "collation \"de_DE\""),
+        ("select interval '1.5' day", "an interval type with fields"),
+        ("with w as (delete from t) select 1", "WITH containing DELETE"),
+        ("explain analyze select 1", "EXPLAIN ANALYZE"),
+        ("fetch prior from c", "FETCH PRIOR"),
+        ("copy t from '/file'", "COPY with a file or a program on the server"),
+    ] {
+        let error = parse_error(text);
+        assert_eq!(error.code, SqlState::FEATURE_NOT_SUPPORTED, "{text}");
+        assert_eq!(error.message, format!("{feature} is not supported"));
+    }
+}
+
+#[test]
+fn bad_values_get_their_own_codes() {
+    for (text, code) in [
+        (r"select E'\0'", SqlState::CHARACTER_NOT_IN_REPERTOIRE),
+        (r"select E'\xff'", SqlState::CHARACTER_NOT_IN_REPERTOIRE),
+        (r"select E'\u12'", SqlState::INVALID_ESCAPE_SEQUENCE),
+        ("select $0", SqlState::UNDEFINED_PARAMETER),
+        ("select $99999999999999999999", SqlState::UNDEFINED_PARAMETER),
+        ("select 1::float(54)", SqlState::INVALID_PARAMETER_VALUE),
+        ("create sequence s start 9223372036854775808", SqlState::NUMERIC_VALUE_OUT_OF_RANGE),
+        ("copy t from stdin (format csv, quote ',')", SqlState::INVALID_PARAMETER_VALUE),
+    ] {
+        assert_eq!(parse_error(text).code, code, "{text}");
+    }
+}

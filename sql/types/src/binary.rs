@@ -1,0 +1,197 @@
+//! The binary format of values in PostgreSQL's protocol and in `COPY`.
+
+use crate::calendar::{
+    Interval, MICROS_PER_DAY, check_date, check_timestamp, is_finite_date, is_finite_timestamp,
+};
+use crate::datum::Datum;
+use crate::error::{SqlError, SqlResult, check_value_size};
+use crate::json::{Jsonb, validate_json};
+use crate::numeric::Numeric;
+use crate::scan::{append, check_consumed, decode_utf8, take_array};
+use crate::sql_state::SqlState;
+use crate::sql_type::{BaseType, SqlType};
+use crate::text::{MAX_NAME_BYTES, byte_to_char, char_to_byte, string_value};
+
+const JSONB_VERSION: u8 = 1;
+const NULL_LENGTH: i32 = -1;
+
+/// Reads a value that is not NULL, without applying a modifier.
+///
+/// The labels of an enum type stay text until [`resolve_labels`](crate::resolve_labels) looks them up.
+pub fn parse_binary(sql_type: SqlType, bytes: &[u8]) -> SqlResult<Datum> {
+    let base = sql_type.base;
+    if sql_type.is_array {
+        return parse_array(base.into(), bytes);
+    }
+    Ok(match base {
+        BaseType::Name if bytes.len() > MAX_NAME_BYTES => {
+            return Err(SqlError::new(SqlState::NAME_TOO_LONG, "identifier too long"));
+        }
+        BaseType::Unknown | BaseType::Text | BaseType::Varchar | BaseType::Bpchar | BaseType::Name => {
+            string_value(base, decode_utf8(bytes)?)
+        }
+        BaseType::Enum(_) => Datum::text(decode_utf8(bytes)?),
+        BaseType::Void => check_consumed(bytes).map(|()| Datum::text(""))?,
+        BaseType::Char => byte_to_char(u8::from_be_bytes(exactly(bytes)?)),
+        BaseType::Bool => Datum::Bool(exactly(bytes)? != [0]),
+        BaseType::Int2 => i16::from_be_bytes(exactly(bytes)?).into(),
+        BaseType::Int4 => i32::from_be_bytes(exactly(bytes)?).into(),
+        BaseType::Int8 => i64::from_be_bytes(exactly(bytes)?).into(),
+        BaseType::Oid
+        | BaseType::RegClass
+        | BaseType::RegType
+        | BaseType::RegProc
+        | BaseType::RegNamespace => u32::from_be_bytes(exactly(bytes)?).into(),
+        BaseType::Float4 => Datum::Float(f32::from_be_bytes(exactly(bytes)?).into()),
+        BaseType::Float8 => Datum::Float(f64::from_be_bytes(exactly(bytes)?)),
+        BaseType::Numeric => Datum::Numeric(Numeric::parse_binary(bytes)?),
+        BaseType::Bytea => Datum::bytes(bytes),
+        BaseType::Date => {
+            let date = i32::from_be_bytes(exactly(bytes)?);
+            Datum::Date(if is_finite_date(date) { check_date(date.into())? } else { date })
+        }
+        BaseType::Time => match i64::from_be_bytes(exactly(bytes)?) {
+            time @ 0..=MICROS_PER_DAY => Datum::Time(time),
+            _ => return Err(SqlError::new(SqlState::DATETIME_FIELD_OVERFLOW, "time out of range")),
+        },
+        BaseType::Timestamp | BaseType::TimestampTz => {
+            let micros = i64::from_be_bytes(exactly(bytes)?);
+            Datum::Timestamp(if is_finite_timestamp(micros) {
+                check_timestamp(micros.into())?
+            } else {
+                micros
+            })
+        }
+        BaseType::Interval => {
+            let bits = i128::from_be_bytes(exactly(bytes)?);
+            Datum::Interval(Interval {
+                micros: (bits >> 64) as i64,
+                days: (bits >> 32) as i32,
+                months: bits as i32,
+            })
+        }
+        BaseType::Uuid => Datum::Uuid(exactly(bytes)?),
+        BaseType::Json => {
+            decode_utf8(bytes).and_then(|text| validate_json(text).map(|()| Datum::text(text)))?
+        }
+        BaseType::Jsonb => parse_jsonb(bytes)?,
+        BaseType::Int2Vector => parse_vector(SqlType::INT2, bytes)?,
+        BaseType::OidVector => parse_vector(SqlType::OID, bytes)?,
+    })
+}
+
+fn exactly<const N: usize>(mut bytes: &[u8]) -> SqlResult<[u8; N]> {
+    let array = take_array(&mut bytes)?;
+    check_consumed(bytes).map(|()| array)
+}
+
+fn invalid(message: impl Into<String>) -> SqlError {
+    SqlError::new(SqlState::INVALID_BINARY_REPRESENTATION, message)
+}
+
+fn parse_jsonb(mut bytes: &[u8]) -> SqlResult<Datum> {
+    match take_array(&mut bytes)? {
+        [JSONB_VERSION] => Ok(Datum::Jsonb(Jsonb::parse(decode_utf8(bytes)?)?.into())),
+        [version] => Err(invalid(format!("unsupported jsonb version number {version}"))),
+    }
+}
+
+fn parse_vector(element_type: SqlType, bytes: &[u8]) -> SqlResult<Datum> {
+    let vector = parse_array(element_type, bytes)?;
+    let elements = vector.as_array().unwrap_or_default();
+    if elements.contains(&Datum::Null) || (vector.lower_bound() != 0 && !elements.is_empty()) {
+        return Err(invalid(format!("invalid {}vector data", element_type.name())));
+    }
+    Ok(vector)
+}
+
+fn parse_array(element_type: SqlType, mut bytes: &[u8]) -> SqlResult<Datum> {
+    let word = |bytes: &mut &[u8]| take_array(bytes).map(i32::from_be_bytes);
+    let (dimensions, flags, oid) = (word(&mut bytes)?, word(&mut bytes)?, word(&mut bytes)?.cast_unsigned());
+    if !matches!(flags, 0 | 1) {
+        return Err(invalid("invalid array flags"));
+    }
+    if oid != element_type.oid() {
+        let name = SqlType::from_oid(oid).map_or("???".into(), |found| found.to_string());
+        let expected = format!("{} ({element_type})", element_type.oid());
+        let message =
+            format!("binary data has array element type {oid} ({name}) instead of expected {expected}");
+        return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message));
+    }
+    let (count, lower_bound) = match dimensions {
+        ..0 => return Err(invalid(format!("invalid number of dimensions: {dimensions}"))),
+        0 => (0, 1),
+        1 => (word(&mut bytes)?.cast_unsigned(), word(&mut bytes)?),
+        2.. => return Err(SqlError::unsupported("an array with more than one dimension")),
+    };
+    let (mut elements, mut total_bytes) = (Vec::new(), 0);
+    for _ in 0..count {
+        let element = match word(&mut bytes)? {
+            NULL_LENGTH => Datum::Null,
+            length => {
+                let element = bytes.split_off(..length.cast_unsigned() as usize);
+                parse_binary(
+                    element_type,
+                    element.ok_or_else(|| invalid("insufficient data left in message"))?,
+                )?
+            }
+        };
+        total_bytes += element.memory_bytes();
+        check_value_size(total_bytes)?;
+        elements.push(element);
+    }
+    check_consumed(bytes)?;
+    Datum::array_from(lower_bound, elements)
+}
+
+/// Appends a value without its length. NULL appends nothing.
+pub fn write_binary(datum: &Datum, sql_type: SqlType, out: &mut Vec<u8>) {
+    match (datum, sql_type.base) {
+        (Datum::Null, _) => {}
+        (Datum::Bool(value), _) => out.push((*value).into()),
+        (Datum::Int(integer), BaseType::Int2) => out.extend((*integer as i16).to_be_bytes()),
+        (Datum::Int(integer), BaseType::Int8) | (Datum::Time(integer) | Datum::Timestamp(integer), _) => {
+            out.extend(integer.to_be_bytes());
+        }
+        (Datum::Int(integer), _) => out.extend((*integer as i32).to_be_bytes()),
+        (Datum::Float(float), BaseType::Float4) => out.extend((*float as f32).to_be_bytes()),
+        (Datum::Float(float), _) => out.extend(float.to_be_bytes()),
+        (Datum::Numeric(number), _) => number.write_binary(out),
+        (Datum::Text(text), BaseType::Char) => out.push(char_to_byte(text)),
+        (Datum::Text(text), _) => out.extend_from_slice(text.as_bytes()),
+        (Datum::Enum(value), _) => out.extend_from_slice(value.label.as_bytes()),
+        (Datum::Bytes(bytes), _) => out.extend_from_slice(bytes),
+        (Datum::Date(date), _) => out.extend(date.to_be_bytes()),
+        (Datum::Interval(interval), _) => {
+            out.extend(interval.micros.to_be_bytes());
+            out.extend(interval.days.to_be_bytes());
+            out.extend(interval.months.to_be_bytes());
+        }
+        (Datum::Uuid(uuid), _) => out.extend_from_slice(uuid),
+        (Datum::Jsonb(tree), _) => {
+            out.push(JSONB_VERSION);
+            append(out, tree);
+        }
+        (Datum::Array(elements), _) => write_array(elements, datum.lower_bound(), sql_type, out),
+    }
+}
+
+fn write_array(elements: &[Datum], lower_bound: i64, sql_type: SqlType, out: &mut Vec<u8>) {
+    let element_type = sql_type.element().unwrap_or(sql_type);
+    // An empty array has no dimension, but an empty vector has one.
+    let has_dimension = !elements.is_empty() || !sql_type.is_array;
+    let lower_bound = if sql_type.is_array { lower_bound as u32 } else { 0 };
+    let has_null = elements.iter().any(Datum::is_null);
+    let header =
+        [has_dimension.into(), has_null.into(), element_type.oid(), elements.len() as u32, lower_bound];
+    out.extend(header[..if has_dimension { 5 } else { 3 }].iter().flat_map(|word| word.to_be_bytes()));
+    for element in elements {
+        out.extend(NULL_LENGTH.to_be_bytes());
+        if !element.is_null() {
+            let start = out.len();
+            write_binary(element, element_type, out);
+            let length = (out.len() - start) as u32;
+            out[start - 4..start].copy_from_slice(&length.to_be_bytes());
+        }
+    }
+}

@@ -1,0 +1,159 @@
+//! Time zones. The rules are part of the program, so all nodes of one version agree on them.
+
+use std::sync::Arc;
+
+use jiff::Timestamp;
+use jiff::tz::{AmbiguousOffset, Offset, TimeZone};
+
+use super::civil::{DAYS_PER_CYCLE, MICROS_PER_SECOND, UNIX_EPOCH, check_timestamp, is_finite_timestamp};
+use crate::error::{SqlError, SqlResult};
+use crate::scan::{split_sign, take_while};
+use crate::sql_state::SqlState;
+
+/// Common abbreviations, with their minutes east of UTC.
+#[rustfmt::skip]
+const ABBREVIATIONS: &[(&str, i32)] = &[
+    ("acdt", 630), ("acst", 570), ("adt", -180), ("aedt", 660), ("aest", 600), ("akdt", -480), ("akst", -540),
+    ("ast", -240), ("awst", 480), ("brst", -120), ("brt", -180), ("bst", 60), ("cdt", -300), ("cest", 120),
+    ("cet", 60), ("cst", -360), ("eat", 180), ("edt", -240), ("eest", 180), ("eet", 120), ("est", -300),
+    ("gmt", 0), ("hkt", 480), ("hst", -600), ("idt", 180), ("ist", 120), ("jst", 540), ("kst", 540),
+    ("mdt", -360), ("mest", 120), ("mesz", 120), ("met", 60), ("mez", 60), ("msk", 180), ("mst", -420),
+    ("ndt", -150), ("nst", -210), ("nzdt", 780), ("nzst", 720), ("pdt", -420), ("pht", 480), ("pkt", 300),
+    ("pst", -480), ("sast", 120), ("sgt", 480), ("uct", 0), ("ut", 0), ("utc", 0), ("wat", 60), ("wet", 0),
+    ("z", 0), ("zulu", 0),
+];
+const MAX_NAME_BYTES: usize = 255;
+
+/// A time zone gives each instant its offset from UTC.
+#[derive(Clone, Debug)]
+pub struct SessionZone {
+    name: Arc<str>,
+    rules: TimeZone,
+}
+
+impl SessionZone {
+    pub fn utc() -> Self {
+        Self { name: "UTC".into(), rules: TimeZone::UTC }
+    }
+
+    /// Builds a zone with a constant offset east of UTC.
+    pub fn fixed(offset_seconds: i32) -> SqlResult<Self> {
+        let offset = Offset::from_seconds(offset_seconds).map_err(|_| {
+            SqlError::new(SqlState::INVALID_PARAMETER_VALUE, "UTC timezone offset is out of range")
+        })?;
+        let name = format!("<{}>{}", format_offset(offset_seconds), format_offset(-offset_seconds));
+        let name = if offset_seconds == 0 { "<+00>-00".into() } else { name.into() };
+        Ok(Self { name, rules: TimeZone::fixed(offset) })
+    }
+
+    /// Reads a value of the setting `TimeZone`: hours east of UTC, a zone's name, or a POSIX rule.
+    pub fn parse(text: &str) -> SqlResult<Self> {
+        if let Some(hours) = text.parse::<f64>().ok().filter(|hours| hours.is_finite()) {
+            return Self::fixed((hours * 3600.0) as i32);
+        }
+        Self::from_name(text).ok_or_else(|| {
+            let message = format!("invalid value for parameter \"TimeZone\": \"{text}\"");
+            SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
+        })
+    }
+
+    /// Finds the zone of `AT TIME ZONE` or of a literal: an abbreviation, a zone's name, or a POSIX rule.
+    pub fn lookup(text: &str) -> SqlResult<Self> {
+        match ABBREVIATIONS.iter().find(|(name, _)| name.eq_ignore_ascii_case(text)) {
+            Some((_, minutes)) => Self::fixed(minutes * 60),
+            None => Self::from_name(text).ok_or_else(|| {
+                SqlError::new(
+                    SqlState::INVALID_PARAMETER_VALUE,
+                    format!("time zone \"{text}\" not recognized"),
+                )
+            }),
+        }
+    }
+
+    fn from_name(text: &str) -> Option<Self> {
+        if text.len() > MAX_NAME_BYTES {
+            return None;
+        }
+        if let Some(rules) = TimeZone::get(text).ok().filter(|rules| !rules.is_unknown()) {
+            return Some(Self { name: rules.iana_name().unwrap_or(text).into(), rules });
+        }
+        let name = text.to_ascii_uppercase();
+        let rules = posix_offset(&name).map(TimeZone::fixed).or_else(|| TimeZone::posix(&name).ok())?;
+        Some(Self { name: name.into(), rules })
+    }
+
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Returns the seconds east of UTC at an instant.
+    pub fn offset_seconds(&self, utc: i64) -> i32 {
+        self.rules.to_offset(equivalent_instant(utc)).seconds()
+    }
+
+    /// Returns the zone's abbreviation at an instant, such as `CEST`.
+    pub fn abbreviation(&self, utc: i64) -> String {
+        self.rules.to_offset_info(equivalent_instant(utc)).abbreviation().to_owned()
+    }
+
+    /// Returns what the zone's clocks show at an instant. Infinities stay infinite.
+    pub fn to_local(&self, utc: i64) -> SqlResult<i64> {
+        shift(utc, self.offset_seconds(utc))
+    }
+
+    /// Returns the instant at which the zone's clocks show a time. Infinities stay infinite.
+    pub fn to_utc(&self, local: i64) -> SqlResult<i64> {
+        shift(local, -self.local_offset_seconds(local))
+    }
+
+    /// Returns the offset for a local time. A time that is skipped or repeated gives the later instant.
+    pub(crate) fn local_offset_seconds(&self, local: i64) -> i32 {
+        let civil = Offset::UTC.to_datetime(equivalent_instant(local));
+        match self.rules.to_ambiguous_timestamp(civil).offset() {
+            AmbiguousOffset::Unambiguous { offset, .. }
+            | AmbiguousOffset::Gap { before: offset, .. }
+            | AmbiguousOffset::Fold { after: offset, .. } => offset.seconds(),
+        }
+    }
+}
+
+fn shift(timestamp: i64, seconds: i32) -> SqlResult<i64> {
+    if !is_finite_timestamp(timestamp) {
+        return Ok(timestamp);
+    }
+    check_timestamp(i128::from(timestamp) + i128::from(i64::from(seconds) * MICROS_PER_SECOND))
+}
+
+/// Finds an instant with the same offsets within the years that `jiff` supports.
+fn equivalent_instant(timestamp: i64) -> Timestamp {
+    const CYCLE_SECONDS: i64 = DAYS_PER_CYCLE * 86_400;
+    // No zone has changes before the year 0, and from the year 2800 on all rules repeat with the calendar.
+    let seconds = timestamp.div_euclid(MICROS_PER_SECOND).max(-5 * CYCLE_SECONDS);
+    let seconds = seconds.min(2 * CYCLE_SECONDS + seconds.rem_euclid(CYCLE_SECONDS));
+    Timestamp::from_second(seconds - UNIX_EPOCH / MICROS_PER_SECOND).unwrap_or(Timestamp::UNIX_EPOCH)
+}
+
+/// Reads a POSIX rule without daylight saving time, such as `GMT-05:30`. Its offset counts west of UTC.
+fn posix_offset(mut text: &str) -> Option<Offset> {
+    match text.strip_prefix('<') {
+        Some(quoted) => text = quoted.split_once('>')?.1,
+        None => drop(take_while(&mut text, |character| character.is_ascii_alphabetic())),
+    }
+    let (is_east, text) = split_sign(text);
+    let mut seconds = 0;
+    for (part, unit) in text.splitn(3, ':').zip([3600, 60, 1]) {
+        let number = part.parse::<u8>().ok().filter(|number| *number < 60 && !part.starts_with('+'))?;
+        seconds += i32::from(number) * unit;
+    }
+    Offset::from_seconds(if is_east { seconds } else { -seconds }).ok()
+}
+
+/// Spells an offset as `+02`, `-03:30` or `+00:53:28`.
+pub fn format_offset(offset_seconds: i32) -> String {
+    let (sign, total) = (if offset_seconds < 0 { '-' } else { '+' }, offset_seconds.unsigned_abs());
+    match (total / 3600, total / 60 % 60, total % 60) {
+        (hours, 0, 0) => format!("{sign}{hours:02}"),
+        (hours, minutes, 0) => format!("{sign}{hours:02}:{minutes:02}"),
+        (hours, minutes, seconds) => format!("{sign}{hours:02}:{minutes:02}:{seconds:02}"),
+    }
+}

@@ -1,0 +1,148 @@
+//! Converts values from one type to another.
+
+use crate::calendar::{
+    Interval, add_to_time, date_to_timestamp, is_finite_timestamp, split_timestamp, timestamp_to_date,
+};
+use crate::coercion::{cast_context, cast_keeps_value, is_oid};
+use crate::datum::Datum;
+use crate::environment::Environment;
+use crate::error::{SqlError, SqlResult, check_value_size};
+use crate::json::Jsonb;
+use crate::numeric::Numeric;
+use crate::sql_state::SqlState;
+use crate::sql_type::{BaseType, SqlType};
+use crate::text::{byte_to_char, char_to_byte, parse_float, parse_text, string_value, to_text};
+
+/// Converts a value as an explicit cast does, without applying a modifier. NULL stays NULL.
+pub fn cast(datum: Datum, from: SqlType, to: SqlType, environment: &dyn Environment) -> SqlResult<Datum> {
+    if datum.is_null() || cast_keeps_value(from, to) {
+        return Ok(datum);
+    }
+    let impossible = || SqlError::new(SqlState::CANNOT_COERCE, format!("cannot cast type {from} to {to}"));
+    cast_context(from, to).ok_or_else(impossible)?;
+    if let (Some(element), true) = (from.element(), to.is_array) {
+        return datum.map_elements(|datum| cast(datum, element, to.base.into(), environment));
+    }
+    match (datum, to.base) {
+        (Datum::Text(text), BaseType::Int4) if from == SqlType::CHAR => {
+            Ok(Datum::Int(char_to_byte(&text).cast_signed().into()))
+        }
+        (Datum::Text(text), _) => parse_text(to, &text, environment),
+        (Datum::Bool(value), BaseType::Int4) => Ok(Datum::Int(value.into())),
+        (Datum::Bool(value), BaseType::Text | BaseType::Varchar | BaseType::Bpchar) => {
+            Ok(value.to_string().into())
+        }
+        (datum, base) if base.is_string() || base == BaseType::Json => {
+            let text = to_text(&datum, from, environment);
+            check_value_size(text.len()).map(|()| string_value(base, &text))
+        }
+        (Datum::Int(integer), base) => cast_integer(integer, from.base, base),
+        (Datum::Float(float), base) => cast_float(float, from.base, base),
+        (Datum::Numeric(number), base) => cast_numeric(&number, base),
+        (Datum::Date(date), base) => cast_timestamp(date_to_timestamp(date)?, base, environment),
+        (Datum::Timestamp(utc), base) if from == SqlType::TIMESTAMPTZ => {
+            cast_timestamp(environment.time_zone().to_local(utc)?, base, environment)
+        }
+        (Datum::Timestamp(local), base) => cast_timestamp(local, base, environment),
+        (Datum::Time(micros), _) => Ok(Datum::Interval(Interval { micros, ..Interval::default() })),
+        (Datum::Interval(interval), _) => Ok(Datum::Time(add_to_time(0, interval.micros))),
+        (Datum::Jsonb(tree), base) => cast_jsonb(&tree, base),
+        _ => Err(impossible()),
+    }
+}
+
+/// Turns the labels in a value of an enum type, or in an array of one, into that type's values.
+pub fn resolve_labels(datum: Datum, sql_type: SqlType, environment: &dyn Environment) -> SqlResult<Datum> {
+    let Some(oid) = sql_type.enum_oid() else { return Ok(datum) };
+    match datum {
+        Datum::Text(label) => environment.enum_value(oid, &label),
+        other => other.map_elements(|element| resolve_labels(element, sql_type, environment)),
+    }
+}
+
+fn out_of_range(base: BaseType) -> SqlError {
+    let name = if is_oid(base) { "OID".into() } else { SqlType::from(base).to_string() };
+    SqlError::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, format!("{name} out of range"))
+}
+
+/// Fails unless there is an integer, and it fits into the type.
+fn fit_integer(integer: Option<i64>, base: BaseType) -> SqlResult<Datum> {
+    let fits = |integer: &i64| match base {
+        BaseType::Int2 => i16::try_from(*integer).is_ok(),
+        BaseType::Int4 => i32::try_from(*integer).is_ok(),
+        BaseType::Int8 => true,
+        _ => u32::try_from(*integer).is_ok(),
+    };
+    integer.filter(fits).map(Datum::Int).ok_or_else(|| out_of_range(base))
+}
+
+fn cast_integer(integer: i64, from: BaseType, to: BaseType) -> SqlResult<Datum> {
+    Ok(match to {
+        BaseType::Bool => Datum::Bool(integer != 0),
+        BaseType::Char => byte_to_char(i8::try_from(integer).map_err(|_| out_of_range(to))?.cast_unsigned()),
+        BaseType::Float4 => Datum::Float((integer as f32).into()),
+        BaseType::Float8 => Datum::Float(integer as f64),
+        BaseType::Numeric => Datum::Numeric(integer.into()),
+        // Between `integer` and an OID, the 32 bits stay the same.
+        BaseType::Int4 if is_oid(from) => (integer as i32).into(),
+        _ if is_oid(to) && from != BaseType::Int8 => (integer as u32).into(),
+        _ => fit_integer(Some(integer), to)?,
+    })
+}
+
+fn cast_float(float: f64, from: BaseType, to: BaseType) -> SqlResult<Datum> {
+    match to {
+        BaseType::Float4 => {
+            let narrow = float as f32;
+            let problem = match narrow {
+                _ if narrow.is_infinite() && float.is_finite() => "overflow",
+                0.0 if float != 0.0 => "underflow",
+                _ => return Ok(Datum::Float(narrow.into())),
+            };
+            Err(SqlError::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, format!("value out of range: {problem}")))
+        }
+        BaseType::Numeric => {
+            let digits = if from == BaseType::Float4 { f32::DIGITS } else { f64::DIGITS };
+            Ok(Datum::Numeric(Numeric::from_float(float, digits as usize)))
+        }
+        _ => fit_integer(i64::try_from(float.round_ties_even() as i128).ok().filter(|_| !float.is_nan()), to),
+    }
+}
+
+fn cast_numeric(number: &Numeric, to: BaseType) -> SqlResult<Datum> {
+    match to {
+        BaseType::Numeric => Ok(Datum::Numeric(number.clone())),
+        BaseType::Float8 if number.small_coefficient().is_some() && number.scale() < 300 => {
+            Ok(Datum::Float(number.to_f64()))
+        }
+        BaseType::Float4 | BaseType::Float8 => parse_float(to, &number.to_string()).map(Datum::Float),
+        _ if number.is_finite() => fit_integer(number.to_i64(), to),
+        _ => {
+            let value = if number.is_nan() { "NaN" } else { "infinity" };
+            let message = format!("cannot convert {value} to {}", SqlType::from(to));
+            Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message))
+        }
+    }
+}
+
+/// Converts what the session's clock shows.
+fn cast_timestamp(local: i64, to: BaseType, environment: &dyn Environment) -> SqlResult<Datum> {
+    Ok(match to {
+        BaseType::Date => Datum::Date(timestamp_to_date(local)),
+        BaseType::Time if is_finite_timestamp(local) => Datum::Time(split_timestamp(local).1),
+        BaseType::Time => Datum::Null,
+        BaseType::TimestampTz => Datum::Timestamp(environment.time_zone().to_utc(local)?),
+        _ => Datum::Timestamp(local),
+    })
+}
+
+fn cast_jsonb(tree: &Jsonb, to: BaseType) -> SqlResult<Datum> {
+    let kind = match (tree, to == BaseType::Bool) {
+        (Jsonb::Bool(value), true) => return Ok(Datum::Bool(*value)),
+        (Jsonb::Number(number), false) => return cast_numeric(number, to),
+        (Jsonb::Number(_), true) => "numeric",
+        _ => tree.type_name(),
+    };
+    let message = format!("cannot cast jsonb {kind} to type {}", SqlType::from(to));
+    Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message))
+}

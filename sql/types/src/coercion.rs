@@ -1,0 +1,109 @@
+//! The rules that say which types convert to which, without looking at values.
+
+use crate::error::{SqlError, SqlResult};
+use crate::sql_state::SqlState;
+use crate::sql_type::{BaseType, SqlType};
+
+/// The place of a conversion. Each context allows the conversions of those before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum CastContext {
+    /// In any expression.
+    Implicit,
+    /// When a value is stored in a column.
+    Assignment,
+    /// With `CAST` or `::`.
+    Explicit,
+}
+
+/// Returns the weakest context that allows a conversion.
+pub fn cast_context(from: SqlType, to: SqlType) -> Option<CastContext> {
+    if from == to || from == SqlType::UNKNOWN {
+        return Some(CastContext::Implicit);
+    }
+    let direct = match (from.element(), to.is_array) {
+        (Some(element), true) => cast_context(element, to.base.into()),
+        (None, false) => direct_context(from.base, to.base),
+        _ => None,
+    };
+    // Without a direct cast, a value converts through its text.
+    direct
+        .or((to.category() == b'S').then_some(CastContext::Assignment))
+        .or((from.category() == b'S').then_some(CastContext::Explicit))
+}
+
+/// Orders the types of numbers, so that each converts implicitly to the later ones.
+fn number_rank(base: BaseType) -> Option<usize> {
+    use BaseType::*;
+    [Int2, Int4, Int8, Numeric, Float4, Float8].iter().position(|number| *number == base)
+}
+
+pub(crate) fn is_oid(base: BaseType) -> bool {
+    base == BaseType::Oid || base.is_oid_alias()
+}
+
+/// Looks a conversion up as in PostgreSQL's `pg_cast`.
+fn direct_context(from: BaseType, to: BaseType) -> Option<CastContext> {
+    use BaseType::*;
+    use CastContext::*;
+    if let (Some(from), Some(to)) = (number_rank(from), number_rank(to)) {
+        return Some(if from < to { Implicit } else { Assignment });
+    }
+    Some(match (from, to) {
+        (Int2 | Int4 | Int8 | Oid, _) if is_oid(to) => Implicit,
+        (_, Oid) if is_oid(from) => Implicit,
+        (_, Int4 | Int8) if is_oid(from) => Assignment,
+        (Text | Varchar | Bpchar, Text | Varchar | Bpchar | Name)
+        | (Name | Char, Text)
+        | (Text | Varchar, RegClass)
+        | (Date, Timestamp | TimestampTz)
+        | (Timestamp, TimestampTz)
+        | (Time, Interval) => Implicit,
+        (Text | Varchar | Bpchar, Char)
+        | (Timestamp | TimestampTz, Date | Time | Timestamp)
+        | (Interval, Time)
+        | (Json, Jsonb)
+        | (Jsonb, Json) => Assignment,
+        (Bool | Char, Int4) | (Int4, Bool | Char) => Explicit,
+        (Jsonb, Bool | Int2 | Int4 | Int8 | Numeric | Float4 | Float8) => Explicit,
+        _ => return None,
+    })
+}
+
+/// Returns true if a conversion cannot fail and leaves every datum as it is.
+pub fn cast_keeps_value(from: SqlType, to: SqlType) -> bool {
+    use BaseType::*;
+    match (from.element(), to.is_array) {
+        _ if from == to => true,
+        (Some(element), true) => cast_keeps_value(element, to.base.into()),
+        (None, false) => match (from.base, to.base) {
+            (Int2, Int4 | Int8) | (Int4, Int8) | (Float4, Float8) => true,
+            (Unknown | Text | Varchar | Bpchar | Name | Char | Json, Text | Varchar) => true,
+            (Oid, other) | (other, Oid | Int8) => is_oid(other) || (from.base, to.base) == (Oid, Int8),
+            _ => false,
+        },
+        _ => false,
+    }
+}
+
+/// Chooses the type of a construct such as `UNION`, `CASE` or `COALESCE` from the types of its branches.
+pub fn common_type(types: &[SqlType], construct: &str) -> SqlResult<SqlType> {
+    let is_implicit = |from, to| cast_context(from, to) == Some(CastContext::Implicit);
+    let mut known = types.iter().copied().filter(|sql_type| *sql_type != SqlType::UNKNOWN);
+    let mut chosen = known.clone().next().unwrap_or(SqlType::TEXT);
+    for next in known.clone() {
+        if next.category() != chosen.category() {
+            let message = format!("{construct} types {chosen} and {next} cannot be matched");
+            return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message));
+        }
+        if !chosen.is_preferred() && is_implicit(chosen, next) && !is_implicit(next, chosen) {
+            chosen = next;
+        }
+    }
+    match known.find(|sql_type| !is_implicit(*sql_type, chosen)) {
+        Some(other) => {
+            let message = format!("{construct} could not convert type {other} to {chosen}");
+            Err(SqlError::new(SqlState::CANNOT_COERCE, message))
+        }
+        None => Ok(chosen),
+    }
+}

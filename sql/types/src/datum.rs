@@ -1,0 +1,248 @@
+//! Values of all types, and their order.
+
+use std::cmp::Ordering;
+use std::ops::Deref;
+use std::sync::Arc;
+
+use crate::calendar::Interval;
+use crate::error::{SqlError, SqlResult, check_value_size};
+use crate::json::Jsonb;
+use crate::numeric::Numeric;
+
+/// A value of SQL. Several types share a variant, so code that needs the type gets it separately.
+///
+/// The order is SQL's sort order among values of one type. NULL is last and equals NULL, NaN is the greatest
+/// number, and text is ordered by its bytes. Clones share their content.
+#[derive(Clone, Debug, Default)]
+pub enum Datum {
+    #[default]
+    Null,
+    Bool(bool),
+    /// An integer of any size, or an OID.
+    Int(i64),
+    /// A `double precision`, or a `real` converted without loss.
+    Float(f64),
+    Numeric(Numeric),
+    /// A value of a text type, `unknown` or `json`. A `char(n)` lacks its trailing spaces.
+    Text(Arc<str>),
+    Bytes(Arc<[u8]>),
+    /// Days since 2000-01-01.
+    Date(i32),
+    /// Microseconds since midnight.
+    Time(i64),
+    /// Microseconds since 2000-01-01, which are in UTC for a timestamp with time zone.
+    Timestamp(i64),
+    Interval(Interval),
+    Uuid([u8; 16]),
+    /// Build it with [`Datum::jsonb`], which checks the limits.
+    Jsonb(Arc<Jsonb>),
+    Array(SqlArray),
+    Enum(Arc<EnumValue>),
+}
+
+const _: () = assert!(size_of::<Datum>() <= 24);
+
+/// A value of an enum type. It has all that sorting and showing it need, so neither depends on the schema.
+#[derive(Debug)]
+pub struct EnumValue {
+    /// Orders the values of one type, and never changes.
+    pub rank: i64,
+    pub label: Box<str>,
+}
+
+/// The elements of an array with one dimension, of an `int2vector` or of an `oidvector`.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct SqlArray {
+    elements: Arc<[Datum]>,
+    /// False if the first subscript is 0, which needs at least one element.
+    starts_at_one: bool,
+}
+
+impl Deref for SqlArray {
+    type Target = [Datum];
+
+    fn deref(&self) -> &[Datum] {
+        &self.elements
+    }
+}
+
+impl Datum {
+    pub fn text(text: impl Into<Arc<str>>) -> Self {
+        Self::Text(text.into())
+    }
+
+    pub fn bytes(bytes: impl Into<Arc<[u8]>>) -> Self {
+        Self::Bytes(bytes.into())
+    }
+
+    pub fn enum_value(rank: i64, label: &str) -> Self {
+        Self::Enum(Arc::new(EnumValue { rank, label: label.into() }))
+    }
+
+    /// Wraps a document, and fails if it is too deep or too large.
+    pub fn jsonb(tree: Jsonb) -> SqlResult<Self> {
+        tree.check_limits()?;
+        Ok(Self::Jsonb(Arc::new(tree)))
+    }
+
+    /// Builds an array whose first subscript is 1.
+    pub fn array(elements: Vec<Self>) -> Self {
+        Self::Array(SqlArray { elements: elements.into(), starts_at_one: true })
+    }
+
+    /// Builds an array whose first subscript is 0, such as an `int2vector`.
+    pub fn vector(elements: Vec<Self>) -> Self {
+        Self::Array(SqlArray { starts_at_one: elements.is_empty(), elements: elements.into() })
+    }
+
+    /// Builds an array from a client, who may choose the first subscript.
+    pub(crate) fn array_from(lower_bound: i32, elements: Vec<Self>) -> SqlResult<Self> {
+        match lower_bound {
+            0 => Ok(Self::vector(elements)),
+            _ if lower_bound == 1 || elements.is_empty() => Ok(Self::array(elements)),
+            _ => Err(SqlError::unsupported("an array whose first subscript is neither 0 nor 1")),
+        }
+    }
+
+    pub fn is_null(&self) -> bool {
+        matches!(self, Self::Null)
+    }
+
+    pub fn as_bool(&self) -> Option<bool> {
+        if let Self::Bool(value) = self { Some(*value) } else { None }
+    }
+
+    pub fn as_int(&self) -> Option<i64> {
+        if let Self::Int(value) = self { Some(*value) } else { None }
+    }
+
+    pub fn as_str(&self) -> Option<&str> {
+        if let Self::Text(text) = self { Some(text) } else { None }
+    }
+
+    pub fn as_array(&self) -> Option<&[Self]> {
+        if let Self::Array(array) = self { Some(array) } else { None }
+    }
+
+    /// Returns the first subscript of an array.
+    pub fn lower_bound(&self) -> i64 {
+        if let Self::Array(array) = self { array.starts_at_one.into() } else { 1 }
+    }
+
+    /// Estimates the size in memory, including the datum itself and content that it shares.
+    pub fn memory_bytes(&self) -> usize {
+        const COUNTER_BYTES: usize = 2 * size_of::<usize>();
+        size_of::<Self>()
+            + match self {
+                Self::Numeric(number) => number.memory_bytes(),
+                Self::Text(text) => COUNTER_BYTES + text.len(),
+                Self::Bytes(bytes) => COUNTER_BYTES + bytes.len(),
+                Self::Enum(value) => COUNTER_BYTES + size_of::<EnumValue>() + value.label.len(),
+                Self::Jsonb(tree) => COUNTER_BYTES + tree.memory_bytes(),
+                Self::Array(array) => COUNTER_BYTES + array.iter().map(Self::memory_bytes).sum::<usize>(),
+                _ => 0,
+            }
+    }
+
+    /// Replaces each element of an array that is not NULL. Other values stay as they are.
+    pub(crate) fn map_elements(self, mut change: impl FnMut(Self) -> SqlResult<Self>) -> SqlResult<Self> {
+        let Self::Array(array) = self else { return Ok(self) };
+        let mut total_bytes = 0;
+        let elements = array.iter().map(|element| {
+            let changed = if element.is_null() { Self::Null } else { change(element.clone())? };
+            total_bytes += changed.memory_bytes();
+            check_value_size(total_bytes).map(|()| changed)
+        });
+        Ok(Self::Array(SqlArray { elements: elements.collect::<SqlResult<_>>()?, ..array }))
+    }
+
+    /// Orders the variants, which keeps the order total even among values of different types.
+    ///
+    /// Keys on disk begin with this number.
+    pub(crate) fn rank(&self) -> u8 {
+        match self {
+            Self::Bool(_) => 0x08,
+            Self::Int(_) => 0x20,
+            Self::Float(_) => 0x30,
+            Self::Numeric(_) => 0x38,
+            Self::Text(_) => 0x40,
+            Self::Bytes(_) => 0x48,
+            Self::Date(_) => 0x50,
+            Self::Time(_) => 0x58,
+            Self::Timestamp(_) => 0x60,
+            Self::Interval(_) => 0x68,
+            Self::Uuid(_) => 0x70,
+            Self::Jsonb(_) => 0x78,
+            Self::Array(_) => 0x80,
+            Self::Enum(_) => 0x88,
+            Self::Null => 0xf0,
+        }
+    }
+}
+
+impl Ord for Datum {
+    fn cmp(&self, other: &Self) -> Ordering {
+        match (self, other) {
+            (Self::Bool(left), Self::Bool(right)) => left.cmp(right),
+            (Self::Int(left), Self::Int(right))
+            | (Self::Time(left), Self::Time(right))
+            | (Self::Timestamp(left), Self::Timestamp(right)) => left.cmp(right),
+            (Self::Float(left), Self::Float(right)) => {
+                left.partial_cmp(right).unwrap_or_else(|| left.is_nan().cmp(&right.is_nan()))
+            }
+            (Self::Numeric(left), Self::Numeric(right)) => left.cmp(right),
+            (Self::Text(left), Self::Text(right)) => left.cmp(right),
+            (Self::Bytes(left), Self::Bytes(right)) => left.cmp(right),
+            (Self::Date(left), Self::Date(right)) => left.cmp(right),
+            (Self::Interval(left), Self::Interval(right)) => left.cmp(right),
+            (Self::Uuid(left), Self::Uuid(right)) => left.cmp(right),
+            (Self::Jsonb(left), Self::Jsonb(right)) => left.cmp(right),
+            (Self::Array(left), Self::Array(right)) => left.cmp(right),
+            (Self::Enum(left), Self::Enum(right)) => left.rank.cmp(&right.rank),
+            _ => self.rank().cmp(&other.rank()),
+        }
+    }
+}
+
+impl PartialOrd for Datum {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for Datum {
+    fn eq(&self, other: &Self) -> bool {
+        self.cmp(other).is_eq()
+    }
+}
+
+impl Eq for Datum {}
+
+macro_rules! conversions {
+    ($($source:ty => $variant:ident,)*) => {$(
+        impl From<$source> for Datum {
+            fn from(value: $source) -> Self {
+                Self::$variant(value.into())
+            }
+        }
+    )*};
+}
+
+conversions! {
+    bool => Bool,
+    i16 => Int,
+    i32 => Int,
+    i64 => Int,
+    u32 => Int,
+    f64 => Float,
+    Numeric => Numeric,
+    &str => Text,
+    String => Text,
+    Interval => Interval,
+}
+
+impl<T: Into<Datum>> From<Option<T>> for Datum {
+    fn from(value: Option<T>) -> Self {
+        value.map_or(Self::Null, Into::into)
+    }
+}

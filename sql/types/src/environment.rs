@@ -1,0 +1,26 @@
+//! The session, as types and functions see it.
+
+use crate::calendar::SessionZone;
+use crate::datum::Datum;
+use crate::error::{SqlError, SqlResult};
+use crate::sql_state::SqlState;
+use crate::sql_type::BaseType;
+
+/// Gives conversions and functions the session's zone, time, random numbers and names of objects.
+///
+/// Times are microseconds since 2000-01-01 in UTC.
+pub trait Environment: Send + Sync {
+    fn time_zone(&self) -> &SessionZone;
+    fn transaction_time(&self) -> i64;
+    fn statement_time(&self) -> i64;
+    fn current_time(&self) -> i64;
+    fn fill_random(&self, bytes: &mut [u8]);
+    /// Returns the name by which a type such as `regclass` shows an OID.
+    fn object_name(&self, kind: BaseType, oid: u32) -> Option<String>;
+    /// Finds the OID for the text of a type such as `regclass`.
+    fn object_oid(&self, kind: BaseType, name: &str) -> SqlResult<u32>;
+    /// Finds the value with this label in an enum type. An environment without a schema has no such types.
+    fn enum_value(&self, type_oid: u32, _label: &str) -> SqlResult<Datum> {
+        Err(SqlError::new(SqlState::UNDEFINED_OBJECT, format!("type with OID {type_oid} does not exist")))
+    }
+}

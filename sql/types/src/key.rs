@@ -1,0 +1,97 @@
+//! Encodes values as parts of keys, whose bytes have the order of the values. This format is on disk.
+//!
+//! A key begins with the rank of its datum's variant, so its first byte is never 0x00 or 0xff.
+
+use core_types::key_encoding::{invert, put_escaped};
+
+use crate::datum::Datum;
+use crate::json::Jsonb;
+use crate::numeric::Numeric;
+
+/// The first byte of the integer zero. Other integers add or subtract their number of bytes.
+const ZERO: u8 = 0x20;
+/// Ends a list of elements or digits, and sorts before all of them.
+const END: u8 = 0;
+
+/// Appends bytes that are equal for equal values, and that are no prefix of another value's bytes.
+pub fn write_key(datum: &Datum, out: &mut Vec<u8>) {
+    if !matches!(datum, Datum::Int(_)) {
+        out.push(datum.rank());
+    }
+    match datum {
+        Datum::Null => {}
+        Datum::Bool(value) => out.push((*value).into()),
+        Datum::Int(integer) | Datum::Time(integer) | Datum::Timestamp(integer) => {
+            write_integer(*integer, out)
+        }
+        Datum::Enum(value) => write_integer(value.rank, out),
+        Datum::Float(float) => out.extend(ordered_bits(*float).to_be_bytes()),
+        Datum::Numeric(number) => write_numeric(number, out),
+        Datum::Text(text) => put_escaped(out, text.as_bytes()),
+        Datum::Bytes(bytes) => put_escaped(out, bytes),
+        Datum::Date(date) => write_integer((*date).into(), out),
+        Datum::Interval(interval) => out.extend((interval.total_micros() ^ i128::MIN).to_be_bytes()),
+        Datum::Uuid(uuid) => out.extend_from_slice(uuid),
+        Datum::Jsonb(tree) if tree.is_empty_array() => out.push(END),
+        Datum::Jsonb(tree) => write_jsonb(tree, out),
+        Datum::Array(elements) => {
+            elements.iter().for_each(|element| write_key(element, out));
+            out.extend([END, datum.lower_bound() as u8]);
+        }
+    }
+}
+
+/// Writes only the bytes that differ from the sign, after a byte that orders signs and lengths.
+fn write_integer(integer: i64, out: &mut Vec<u8>) {
+    let sign_bits = if integer < 0 { integer.leading_ones() } else { integer.leading_zeros() };
+    let length = 8 - (sign_bits / 8) as u8;
+    out.push(if integer < 0 { ZERO - 1 - length } else { ZERO + length });
+    out.extend_from_slice(&integer.to_be_bytes()[usize::from(8 - length)..]);
+}
+
+fn ordered_bits(float: f64) -> u64 {
+    match float {
+        _ if float.is_nan() => u64::MAX,
+        _ if float < 0.0 => !float.to_bits(),
+        // Minus zero has this bit already, so both zeros get the same key.
+        _ => float.to_bits() | 1 << 63,
+    }
+}
+
+/// Writes the kind of number, the position of the first digit, and pairs of digits without trailing zeros.
+fn write_numeric(number: &Numeric, out: &mut Vec<u8>) {
+    out.push((number.rank() + 2) as u8);
+    if !number.is_finite() || number.is_zero() {
+        return;
+    }
+    let (start, digits) = (out.len(), number.digits());
+    write_integer(digits.len() as i64 - i64::from(number.scale()), out);
+    for pair in digits.trim_end_matches('0').as_bytes().chunks(2) {
+        out.push(1 + 10 * (pair[0] - b'0') + pair.get(1).map_or(0, |second| second - b'0'));
+    }
+    out.push(END);
+    if number.is_negative() {
+        invert(out, start);
+    }
+}
+
+fn write_jsonb(tree: &Jsonb, out: &mut Vec<u8>) {
+    out.push(1 + tree.rank());
+    match tree {
+        Jsonb::Null => {}
+        Jsonb::String(text) => put_escaped(out, text.as_bytes()),
+        Jsonb::Number(number) => write_numeric(number, out),
+        Jsonb::Bool(value) => out.push((*value).into()),
+        Jsonb::Array(elements) => {
+            write_integer(elements.len() as i64, out);
+            elements.iter().for_each(|element| write_jsonb(element, out));
+        }
+        Jsonb::Object(members) => {
+            write_integer(members.len() as i64, out);
+            for (key, value) in members.iter() {
+                put_escaped(out, key.as_bytes());
+                write_jsonb(value, out);
+            }
+        }
+    }
+}

@@ -1,0 +1,39 @@
+//! The types and values of SQL, with their formats and casts, as PostgreSQL 15 has them.
+
+mod binary;
+pub mod calendar;
+mod cast;
+mod coercion;
+mod datum;
+mod environment;
+mod error;
+mod json;
+mod key;
+mod modifier;
+mod numeric;
+mod quote;
+mod scan;
+mod sql_state;
+mod sql_type;
+mod stored;
+#[cfg(test)]
+mod tests;
+mod text;
+
+pub use binary::{parse_binary, write_binary};
+pub use calendar::{Interval, SessionZone};
+pub use cast::{cast, resolve_labels};
+pub use coercion::{CastContext, cast_context, cast_keeps_value, common_type};
+pub use datum::{Datum, EnumValue, SqlArray};
+pub use environment::Environment;
+pub use error::{ErrorFields, MAX_VALUE_BYTES, SqlError, SqlResult, check_value_size};
+pub use json::{JsonText, Jsonb, JsonbObject, MAX_JSON_DEPTH, validate_json, write_json_string};
+pub use key::write_key;
+pub use modifier::{apply_modifier, pad};
+pub use numeric::Numeric;
+pub use quote::{quote_identifier, quote_literal};
+pub use scan::decode_utf8;
+pub use sql_state::SqlState;
+pub use sql_type::{BaseType, SqlType, precision_and_scale};
+pub use stored::{read_stored, skip_stored, write_stored};
+pub use text::{parse_text, to_text, write_text};

@@ -1,0 +1,64 @@
+//! Makes values fit the length or the precision in a type such as `varchar(10)` or `numeric(8, 2)`.
+
+use crate::calendar::{Interval, check_timestamp, is_finite_timestamp};
+use crate::datum::Datum;
+use crate::error::{SqlError, SqlResult};
+use crate::sql_state::SqlState;
+use crate::sql_type::{BaseType, MAX_TIME_PRECISION, MODIFIER_OFFSET, SqlType, precision_and_scale};
+use crate::text::string_value;
+
+/// Rounds or cuts a value for a modifier. Only an explicit cast may cut off characters other than spaces.
+pub fn apply_modifier(datum: Datum, sql_type: SqlType, modifier: i32, is_explicit: bool) -> SqlResult<Datum> {
+    let base = sql_type.base;
+    Ok(match &datum {
+        _ if modifier < 0 => datum,
+        Datum::Array(_) => {
+            datum.map_elements(|element| apply_modifier(element, base.into(), modifier, is_explicit))?
+        }
+        Datum::Text(text) if matches!(base, BaseType::Varchar | BaseType::Bpchar) => {
+            let Some((end, _)) = text.char_indices().nth(max_characters(modifier)) else { return Ok(datum) };
+            if !is_explicit && text[end..].bytes().any(|byte| byte != b' ') {
+                let message = format!("value too long for type {}", SqlType::from(base).display(modifier));
+                return Err(SqlError::new(SqlState::STRING_DATA_RIGHT_TRUNCATION, message));
+            }
+            string_value(base, &text[..end])
+        }
+        Datum::Numeric(number) => {
+            let (precision, scale) = precision_and_scale(modifier);
+            Datum::Numeric(number.fit(precision, scale)?)
+        }
+        Datum::Time(time) => Datum::Time(round_micros(*time, modifier) as i64),
+        Datum::Timestamp(timestamp) if is_finite_timestamp(*timestamp) => {
+            Datum::Timestamp(check_timestamp(round_micros(*timestamp, modifier))?)
+        }
+        Datum::Interval(Interval { months, days, micros }) => {
+            Interval::from_parts((*months).into(), (*days).into(), round_micros(*micros, modifier))?.into()
+        }
+        _ => datum,
+    })
+}
+
+fn max_characters(modifier: i32) -> usize {
+    usize::try_from(modifier - MODIFIER_OFFSET).unwrap_or(usize::MAX)
+}
+
+/// Rounds to the digits after the decimal point that the lower half of the modifier allows.
+fn round_micros(micros: i64, modifier: i32) -> i128 {
+    let unit = 10i128.pow((MAX_TIME_PRECISION - (modifier & 0xffff)).max(0) as u32);
+    (i128::from(micros) + i128::from(micros.signum()) * (unit / 2)) / unit * unit
+}
+
+/// Gives a `char(n)`, or each element of an array of them, its trailing spaces.
+///
+/// An array stays as it is if the spaces would make it too large for a value.
+pub fn pad(datum: Datum, modifier: i32) -> Datum {
+    match &datum {
+        _ if modifier < MODIFIER_OFFSET => datum,
+        Datum::Text(text) => match max_characters(modifier).saturating_sub(text.chars().count()) {
+            0 => datum,
+            missing => Datum::text(format!("{text}{}", " ".repeat(missing))),
+        },
+        Datum::Array(_) => datum.clone().map_elements(|element| Ok(pad(element, modifier))).unwrap_or(datum),
+        _ => datum,
+    }
+}

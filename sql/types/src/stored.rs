@@ -1,0 +1,253 @@
+//! Encodes values exactly, for the rows of tables. This format is on disk.
+//!
+//! A value is a tag and a body. The upper four bits of the tag give the size of the body, so a reader can
+//! skip a value without decoding it.
+
+use std::sync::Arc;
+
+use core_types::{DecodeError, Decoder};
+use num_bigint::BigInt;
+
+use crate::calendar::Interval;
+use crate::datum::Datum;
+use crate::error::{SqlError, SqlResult};
+use crate::json::{Jsonb, MAX_JSON_DEPTH};
+use crate::numeric::Numeric;
+use crate::sql_state::SqlState;
+
+// Tags without a body.
+const NULL: u8 = 0x00;
+const FALSE: u8 = 0x01;
+const TRUE: u8 = 0x02;
+const NOT_A_NUMBER: u8 = 0x03;
+const INFINITY: u8 = 0x04;
+const NEGATIVE_INFINITY: u8 = 0x05;
+// Tags before one varint.
+const INT: u8 = 0x10;
+const DATE: u8 = 0x11;
+const TIME: u8 = 0x12;
+const TIMESTAMP: u8 = 0x13;
+// Tags before two and three varints.
+const SMALL_NUMERIC: u8 = 0x20;
+const INTERVAL: u8 = 0x30;
+// Tags before 8 and 16 bytes.
+const FLOAT: u8 = 0x40;
+const UUID: u8 = 0x50;
+// Tags before a length and that many bytes.
+const TEXT: u8 = 0x60;
+const BYTES: u8 = 0x61;
+const LARGE_NUMERIC: u8 = 0x62;
+const JSONB: u8 = 0x63;
+const ARRAY: u8 = 0x64;
+const VECTOR: u8 = 0x65;
+const ENUM: u8 = 0x66;
+// Tags that occur only within a JSON document, before a number of items. Its scalars use the tags above.
+const JSON_ARRAY: u8 = 0x70;
+const JSON_OBJECT: u8 = 0x71;
+
+const WHAT: &str = "stored value";
+const MALFORMED: DecodeError = DecodeError(WHAT);
+
+pub fn write_stored(datum: &Datum, out: &mut Vec<u8>) {
+    match datum {
+        Datum::Null => out.push(NULL),
+        Datum::Bool(value) => out.push(if *value { TRUE } else { FALSE }),
+        Datum::Int(integer) => write_integers(INT, &[*integer], out),
+        Datum::Float(float) => {
+            out.push(FLOAT);
+            out.extend(float.to_be_bytes());
+        }
+        Datum::Numeric(number) => write_numeric(number, out),
+        Datum::Text(text) => write_bytes(TEXT, text.as_bytes(), out),
+        Datum::Bytes(bytes) => write_bytes(BYTES, bytes, out),
+        Datum::Date(date) => write_integers(DATE, &[(*date).into()], out),
+        Datum::Time(time) => write_integers(TIME, &[*time], out),
+        Datum::Timestamp(timestamp) => write_integers(TIMESTAMP, &[*timestamp], out),
+        Datum::Interval(Interval { months, days, micros }) => {
+            write_integers(INTERVAL, &[(*months).into(), (*days).into(), *micros], out);
+        }
+        Datum::Uuid(uuid) => {
+            out.push(UUID);
+            out.extend_from_slice(uuid);
+        }
+        Datum::Jsonb(tree) => {
+            let mut body = Vec::new();
+            write_jsonb(tree, &mut body);
+            write_bytes(JSONB, &body, out);
+        }
+        Datum::Enum(value) => {
+            write_bytes(ENUM, &[&value.rank.to_be_bytes(), value.label.as_bytes()].concat(), out);
+        }
+        Datum::Array(elements) => {
+            let mut body = Vec::new();
+            elements.iter().for_each(|element| write_stored(element, &mut body));
+            write_bytes(if datum.lower_bound() == 1 { ARRAY } else { VECTOR }, &body, out);
+        }
+    }
+}
+
+/// Writes seven bits in each byte, as [`Decoder::varint`] reads them.
+fn write_varint(mut number: u64, out: &mut Vec<u8>) {
+    while number >= 0x80 {
+        out.push(number as u8 | 0x80);
+        number >>= 7;
+    }
+    out.push(number as u8);
+}
+
+/// Moves each sign to the lowest bit, so that small negative numbers are short too.
+fn write_integers(tag: u8, integers: &[i64], out: &mut Vec<u8>) {
+    out.push(tag);
+    integers.iter().for_each(|integer| write_varint((integer << 1 ^ integer >> 63).cast_unsigned(), out));
+}
+
+fn write_bytes(tag: u8, bytes: &[u8], out: &mut Vec<u8>) {
+    out.push(tag);
+    write_varint(bytes.len() as u64, out);
+    out.extend_from_slice(bytes);
+}
+
+fn write_numeric(number: &Numeric, out: &mut Vec<u8>) {
+    match number.small_coefficient() {
+        Some(coefficient) => write_integers(SMALL_NUMERIC, &[number.scale().into(), coefficient], out),
+        None if number.is_finite() => {
+            let scale = (number.scale() as u16).to_be_bytes();
+            write_bytes(LARGE_NUMERIC, &[&scale, &*number.coefficient().to_signed_bytes_be()].concat(), out);
+        }
+        None if number.is_nan() => out.push(NOT_A_NUMBER),
+        None => out.push(if number.is_negative() { NEGATIVE_INFINITY } else { INFINITY }),
+    }
+}
+
+fn write_jsonb(tree: &Jsonb, out: &mut Vec<u8>) {
+    match tree {
+        Jsonb::Null => out.push(NULL),
+        Jsonb::String(text) => write_bytes(TEXT, text.as_bytes(), out),
+        Jsonb::Number(number) => write_numeric(number, out),
+        Jsonb::Bool(value) => out.push(if *value { TRUE } else { FALSE }),
+        Jsonb::Array(elements) => {
+            out.push(JSON_ARRAY);
+            write_varint(elements.len() as u64, out);
+            elements.iter().for_each(|element| write_jsonb(element, out));
+        }
+        Jsonb::Object(members) => {
+            out.push(JSON_OBJECT);
+            write_varint(members.len() as u64, out);
+            for (key, value) in members.iter() {
+                write_varint(key.len() as u64, out);
+                out.extend_from_slice(key.as_bytes());
+                write_jsonb(value, out);
+            }
+        }
+    }
+}
+
+/// Reads a value, and moves the slice past it.
+pub fn read_stored(bytes: &mut &[u8]) -> SqlResult<Datum> {
+    advance(bytes, |decoder| read_datum(decoder, 0))
+}
+
+/// Moves the slice past a value.
+pub fn skip_stored(bytes: &mut &[u8]) -> SqlResult<()> {
+    advance(bytes, |decoder| match decoder.u8(WHAT)? >> 4 {
+        varints @ 0..=3 => (0..varints).try_for_each(|_| decoder.varint(WHAT).map(drop)),
+        4 => decoder.take(8, WHAT).map(drop),
+        5 => decoder.take(16, WHAT).map(drop),
+        6 => decoder.bytes(WHAT).map(drop),
+        _ => Err(MALFORMED),
+    })
+}
+
+fn advance<T>(
+    bytes: &mut &[u8],
+    read: impl FnOnce(&mut Decoder<'_>) -> Result<T, DecodeError>,
+) -> SqlResult<T> {
+    let mut decoder = Decoder::new(bytes);
+    let result =
+        read(&mut decoder).map_err(|error| SqlError::new(SqlState::DATA_CORRUPTED, error.to_string()))?;
+    *bytes = decoder.rest();
+    Ok(result)
+}
+
+fn read_datum(decoder: &mut Decoder<'_>, depth: usize) -> Result<Datum, DecodeError> {
+    Ok(match decoder.u8(WHAT)? {
+        NULL => Datum::Null,
+        tag @ (FALSE | TRUE) => Datum::Bool(tag == TRUE),
+        INT => Datum::Int(read_integer(decoder)?),
+        DATE => Datum::Date(read_integer(decoder)?),
+        TIME => Datum::Time(read_integer(decoder)?),
+        TIMESTAMP => Datum::Timestamp(read_integer(decoder)?),
+        INTERVAL => {
+            let (months, days) = (read_integer(decoder)?, read_integer(decoder)?);
+            Datum::Interval(Interval { months, days, micros: read_integer(decoder)? })
+        }
+        FLOAT => Datum::Float(f64::from_be_bytes(read_array(decoder)?)),
+        UUID => Datum::Uuid(read_array(decoder)?),
+        TEXT => Datum::text(decoder.str(WHAT)?),
+        BYTES => Datum::bytes(decoder.bytes(WHAT)?),
+        JSONB => Datum::Jsonb(Arc::new(read_jsonb(&mut Decoder::new(decoder.bytes(WHAT)?), 0)?)),
+        ENUM => {
+            let (rank, label) = decoder.bytes(WHAT)?.split_first_chunk().ok_or(MALFORMED)?;
+            Datum::enum_value(i64::from_be_bytes(*rank), str::from_utf8(label).map_err(|_| MALFORMED)?)
+        }
+        // The only arrays within arrays are the elements of `int2vector[]` and `oidvector[]`.
+        tag @ (ARRAY | VECTOR) if depth < 2 => {
+            let (mut body, mut elements) = (Decoder::new(decoder.bytes(WHAT)?), Vec::new());
+            while !body.is_empty() {
+                elements.push(read_datum(&mut body, depth + 1)?);
+            }
+            if tag == ARRAY { Datum::array(elements) } else { Datum::vector(elements) }
+        }
+        tag => Datum::Numeric(read_numeric(tag, decoder)?),
+    })
+}
+
+fn read_integer<T: TryFrom<i64>>(decoder: &mut Decoder<'_>) -> Result<T, DecodeError> {
+    let bits = decoder.varint(WHAT)?;
+    T::try_from((bits >> 1).cast_signed() ^ -(bits & 1).cast_signed()).map_err(|_| MALFORMED)
+}
+
+fn read_array<const N: usize>(decoder: &mut Decoder<'_>) -> Result<[u8; N], DecodeError> {
+    decoder.take(N, WHAT)?.try_into().map_err(|_| MALFORMED)
+}
+
+fn read_numeric(tag: u8, decoder: &mut Decoder<'_>) -> Result<Numeric, DecodeError> {
+    match tag {
+        NOT_A_NUMBER => Ok(Numeric::NAN),
+        INFINITY => Ok(Numeric::INFINITY),
+        NEGATIVE_INFINITY => Ok(Numeric::NEGATIVE_INFINITY),
+        SMALL_NUMERIC => {
+            let scale = read_integer(decoder)?;
+            Ok(Numeric::from_scaled(read_integer(decoder)?, scale))
+        }
+        LARGE_NUMERIC => {
+            let (scale, coefficient) = decoder.bytes(WHAT)?.split_first_chunk().ok_or(MALFORMED)?;
+            let coefficient = BigInt::from_signed_bytes_be(coefficient);
+            Numeric::from_parts(coefficient, u16::from_be_bytes(*scale).into()).map_err(|_| MALFORMED)
+        }
+        _ => Err(MALFORMED),
+    }
+}
+
+fn read_jsonb(decoder: &mut Decoder<'_>, depth: usize) -> Result<Jsonb, DecodeError> {
+    Ok(match decoder.u8(WHAT)? {
+        NULL => Jsonb::Null,
+        tag @ (FALSE | TRUE) => Jsonb::Bool(tag == TRUE),
+        TEXT => Jsonb::String(decoder.str(WHAT)?.into()),
+        JSON_ARRAY if depth < MAX_JSON_DEPTH => {
+            let mut elements = Vec::new();
+            for _ in 0..decoder.varint(WHAT)? {
+                elements.push(read_jsonb(decoder, depth + 1)?);
+            }
+            Jsonb::array(elements)
+        }
+        JSON_OBJECT if depth < MAX_JSON_DEPTH => {
+            let mut members = Vec::new();
+            for _ in 0..decoder.varint(WHAT)? {
+                members.push((decoder.str(WHAT)?.into(), read_jsonb(decoder, depth + 1)?));
+            }
+            Jsonb::object(members)
+        }
+        tag => Jsonb::Number(read_numeric(tag, decoder)?),
+    })
+}

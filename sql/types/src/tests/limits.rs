@@ -1,0 +1,86 @@
+//! Tests of limits, and of behavior that a comparison with PostgreSQL does not cover.
+
+use super::session::{TestSession, named, value};
+use crate::*;
+
+fn code<T: std::fmt::Debug>(result: SqlResult<T>) -> String {
+    result.unwrap_err().code.to_string()
+}
+
+#[test]
+fn deep_json_is_refused() {
+    let nested = |depth| format!("{}1{}", "{\"a\":".repeat(depth), "}".repeat(depth));
+    let deepest = value("jsonb", &nested(MAX_JSON_DEPTH)).unwrap();
+    let mut bytes = Vec::new();
+    write_stored(&deepest, &mut bytes);
+    assert_eq!(read_stored(&mut &bytes[..]).unwrap(), deepest);
+    for type_name in ["json", "jsonb"] {
+        assert_eq!(code(value(type_name, &nested(MAX_JSON_DEPTH + 1))), "54001");
+        assert_eq!(code(value(type_name, &"[".repeat(100_000))), "54001");
+    }
+    let tree = Jsonb::parse(&nested(MAX_JSON_DEPTH)).unwrap();
+    assert!(Datum::jsonb(tree.clone()).is_ok());
+    assert_eq!(code(Datum::jsonb(Jsonb::array(vec![tree]))), "54001");
+}
+
+#[test]
+fn short_text_cannot_become_a_huge_value() {
+    let numbers = ["1e-16000"; 5000].join(",");
+    assert_eq!(code(value("jsonb", &format!("[{numbers}]"))), "54000");
+    assert_eq!(code(value("_numeric", &format!("{{{numbers}}}"))), "54000");
+    let shared = Jsonb::String("x".repeat(1 << 20).into());
+    assert_eq!(code(Datum::jsonb(Jsonb::array(vec![shared; 65]))), "54000");
+}
+
+#[test]
+fn other_shapes_of_arrays_are_refused() {
+    for text in ["{{1},{2}}", "[1:1][1:1]={{1}}", "[2:2]={1}"] {
+        assert_eq!(code(value("_int4", text)), "0A000");
+    }
+    assert_eq!(code(parse_binary(named("_int4"), &[0, 0, 0, 2, 0, 0, 0, 0, 0, 0, 0, 23])), "0A000");
+}
+
+#[test]
+fn text_must_be_utf8_without_nul() {
+    assert_eq!(code(value("text", "a\0b")), "22021");
+    let error = parse_binary(SqlType::TEXT, b"a\xc3(b").unwrap_err();
+    assert_eq!(error.to_string(), "22021: invalid byte sequence for encoding \"UTF8\": 0xc3 0x28");
+}
+
+#[test]
+fn assignments_cut_off_only_spaces() {
+    let modifier = SqlType::VARCHAR.modifier(&[2]).unwrap();
+    let assign = |text: &str| apply_modifier(text.into(), SqlType::VARCHAR, modifier, false);
+    assert_eq!(assign("ä   ").unwrap(), "ä ".into());
+    assert_eq!(assign("abc").unwrap_err().message, "value too long for type character varying(2)");
+    assert_eq!(
+        pad(value("_bpchar", "{ä,NULL}").unwrap(), modifier),
+        value("_text", "{\"ä \",NULL}").unwrap()
+    );
+}
+
+#[test]
+fn input_uses_the_session() {
+    for (type_name, text, expected) in [
+        ("timestamptz", "now", "2019-12-31 22:00:00-05"),
+        ("timestamp", "NOW", "2019-12-31 22:00:00"),
+        ("timestamptz", "tomorrow 10:00", "2020-01-01 10:00:00-05"),
+        ("date", "today", "2019-12-31"),
+        ("time", "now", "22:00:00"),
+        ("_regclass", "{thing,7,8,-}", "{thing,thing,8,-}"),
+    ] {
+        assert_eq!(
+            to_text(&value(type_name, text).unwrap(), named(type_name), &TestSession::new()),
+            expected
+        );
+    }
+}
+
+#[test]
+fn json_text_keeps_its_spelling() {
+    let members = vec![("a".into(), "[1,  2]"), ("a".into(), "1e1")];
+    assert_eq!(JsonText::parse(r#" {"a": [1,  2] , "\u0061":1e1}"#).unwrap(), JsonText::Object(members));
+    assert_eq!(JsonText::parse(r#"[ "x" ,{ }]"#).unwrap(), JsonText::Array(vec!["\"x\"", "{ }"]));
+    assert_eq!(JsonText::parse(r#""\n""#).unwrap(), JsonText::String("\n".into()));
+    assert_eq!(JsonText::parse(" 1.0 ").unwrap(), JsonText::Literal("1.0"));
+}

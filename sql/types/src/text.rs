@@ -1,0 +1,135 @@
+//! The text format of values, as in PostgreSQL with `DateStyle = ISO, MDY` and `IntervalStyle = postgres`.
+
+mod array;
+mod clock;
+mod datetime_input;
+mod datetime_output;
+mod float;
+mod interval_input;
+mod scalar;
+
+use core_types::hex_digits;
+
+pub(crate) use self::float::parse_float;
+pub(crate) use self::scalar::{byte_to_char, char_to_byte};
+use crate::datum::Datum;
+use crate::environment::Environment;
+use crate::error::{SqlError, SqlResult};
+use crate::json::{Jsonb, validate_json};
+use crate::numeric::Numeric;
+use crate::scan::{append, decode_utf8, is_space};
+use crate::sql_state::SqlState;
+use crate::sql_type::{BaseType, SqlType};
+
+pub(crate) const MAX_NAME_BYTES: usize = 63;
+
+/// Reads a value from its text, without applying a modifier.
+pub fn parse_text(sql_type: SqlType, text: &str, environment: &dyn Environment) -> SqlResult<Datum> {
+    parse_checked(sql_type, decode_utf8(text.as_bytes())?, environment)
+}
+
+fn parse_checked(sql_type: SqlType, text: &str, environment: &dyn Environment) -> SqlResult<Datum> {
+    let base = sql_type.base;
+    if sql_type.is_array {
+        return array::parse(text, |element| parse_checked(base.into(), element, environment));
+    }
+    Ok(match base {
+        BaseType::Unknown | BaseType::Text | BaseType::Varchar | BaseType::Bpchar | BaseType::Name => {
+            string_value(base, text)
+        }
+        BaseType::Void => Datum::text(""),
+        BaseType::Char => byte_to_char(char_to_byte(text)),
+        BaseType::Bool => Datum::Bool(scalar::parse_bool(text)?),
+        BaseType::Int2 | BaseType::Int4 | BaseType::Int8 | BaseType::Oid => {
+            Datum::Int(scalar::parse_integer(base, text)?)
+        }
+        BaseType::Float4 | BaseType::Float8 => Datum::Float(parse_float(base, text)?),
+        BaseType::Numeric => Datum::Numeric(Numeric::parse(text)?),
+        BaseType::Bytea => Datum::bytes(scalar::parse_bytea(text)?),
+        BaseType::Date | BaseType::Time | BaseType::Timestamp | BaseType::TimestampTz => {
+            datetime_input::parse(base, text, environment)?
+        }
+        BaseType::Interval => Datum::Interval(interval_input::parse(text)?),
+        BaseType::Uuid => Datum::Uuid(scalar::parse_uuid(text)?),
+        BaseType::Json => validate_json(text).map(|()| Datum::text(text))?,
+        BaseType::Jsonb => Datum::Jsonb(Jsonb::parse(text)?.into()),
+        BaseType::RegClass | BaseType::RegType | BaseType::RegProc | BaseType::RegNamespace => match text {
+            "-" => Datum::Int(0),
+            _ if scalar::is_digits(text) => Datum::Int(scalar::parse_integer(BaseType::Oid, text)?),
+            _ => environment.object_oid(base, text)?.into(),
+        },
+        BaseType::Enum(oid) => environment.enum_value(oid, text)?,
+        BaseType::Int2Vector => parse_vector(BaseType::Int2, text)?,
+        BaseType::OidVector => parse_vector(BaseType::Oid, text)?,
+    })
+}
+
+/// Builds a value of a string type: `char(n)` loses its trailing spaces, and `name` is cut to 63 bytes.
+pub(crate) fn string_value(base: BaseType, text: &str) -> Datum {
+    Datum::text(match base {
+        BaseType::Bpchar => text.trim_end_matches(' '),
+        BaseType::Name => &text[..text.floor_char_boundary(MAX_NAME_BYTES)],
+        _ => text,
+    })
+}
+
+fn parse_vector(element: BaseType, text: &str) -> SqlResult<Datum> {
+    const MAX_ELEMENTS: usize = 1 << 16;
+    let words = text.split(is_space).filter(|word| !word.is_empty());
+    if words.clone().count() > MAX_ELEMENTS {
+        return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "vector has too many elements"));
+    }
+    let elements = words.map(|word| scalar::parse_integer(element, word).map(Datum::Int));
+    elements.collect::<SqlResult<_>>().map(Datum::vector)
+}
+
+/// Appends the text of a value, which is always UTF-8. NULL has no text and appends nothing.
+pub fn write_text(datum: &Datum, sql_type: SqlType, environment: &dyn Environment, out: &mut Vec<u8>) {
+    let base = sql_type.base;
+    match datum {
+        Datum::Null => {}
+        Datum::Bool(value) => out.push(if *value { b't' } else { b'f' }),
+        Datum::Int(0) if base.is_oid_alias() => out.push(b'-'),
+        Datum::Int(oid) if base.is_oid_alias() => match environment.object_name(base, *oid as u32) {
+            Some(name) => out.extend_from_slice(name.as_bytes()),
+            None => append(out, oid),
+        },
+        Datum::Int(integer) => append(out, integer),
+        Datum::Float(value) => float::write(base, *value, out),
+        Datum::Numeric(number) => append(out, number),
+        Datum::Text(text) => out.extend_from_slice(text.as_bytes()),
+        Datum::Enum(value) => out.extend_from_slice(value.label.as_bytes()),
+        Datum::Bytes(bytes) => {
+            out.extend_from_slice(b"\\x");
+            out.extend(hex_digits(bytes).map(|digit| digit as u8));
+        }
+        Datum::Date(date) => datetime_output::write_date(*date, out),
+        Datum::Time(time) => datetime_output::write_time(time.unsigned_abs(), out),
+        Datum::Timestamp(timestamp) => {
+            let zone = (base == BaseType::TimestampTz).then(|| environment.time_zone());
+            datetime_output::write_timestamp(*timestamp, zone, out);
+        }
+        Datum::Interval(interval) => datetime_output::write_interval(*interval, out),
+        Datum::Uuid(uuid) => scalar::write_uuid(uuid, out),
+        Datum::Jsonb(tree) => append(out, tree),
+        Datum::Array(elements) => {
+            let write =
+                |element: &Datum, out: &mut Vec<u8>| write_text(element, base.into(), environment, out);
+            if sql_type.is_array {
+                array::write(elements, datum.lower_bound(), write, out);
+            } else {
+                for (index, element) in elements.iter().enumerate() {
+                    out.extend((index > 0).then_some(b' '));
+                    write(element, out);
+                }
+            }
+        }
+    }
+}
+
+/// Returns the text of a value, which is empty for NULL.
+pub fn to_text(datum: &Datum, sql_type: SqlType, environment: &dyn Environment) -> String {
+    let mut out = Vec::new();
+    write_text(datum, sql_type, environment, &mut out);
+    String::from_utf8(out).unwrap_or_default()
+}

@@ -1,0 +1,156 @@
+"""Records transactions at all isolation levels until its input ends, and then checks their history.
+
+The arguments are the addresses of the nodes. A transaction reads lists, and appends numbers that are unique. So the final
+lists show the order of all writes, and each read shows which of them it has seen (as in Jepsen's checker Elle).
+"""
+
+import graphlib
+import itertools
+import random
+import sys
+import threading
+import time
+from dataclasses import dataclass, field
+
+import psycopg
+from checks import expect, say
+
+LEVELS = {"committed": "READ COMMITTED", "repeatable": "REPEATABLE READ", "serial": "SERIALIZABLE"}
+KEYS = 6
+numbers, stop = itertools.count(1), threading.Event()
+
+
+@dataclass(eq=False)
+class Transaction:
+    began: float
+    ended: float = float("inf")
+    outcome: str = "failed"
+    appends: list = field(default_factory=list)
+    # Pairs of a key and the list that was read, without this transaction's own numbers.
+    reads: list = field(default_factory=list)
+
+
+def connect(address):
+    return psycopg.connect(f"postgresql://postgres@{address}?connect_timeout=2", autocommit=True)
+
+
+def attempt(db, table, transaction):
+    db.execute(f"BEGIN ISOLATION LEVEL {LEVELS[table]}")
+    for _ in range(random.randint(1, 4)):
+        key, own = random.randrange(KEYS), {number for _, number in transaction.appends}
+        if random.random() < 0.4:
+            transaction.appends.append((key, next(numbers)))
+            append = f"INSERT INTO {table} AS t VALUES (%s, %s, ARRAY[%s::int]) ON CONFLICT (id) DO UPDATE"
+            db.execute(f"{append} SET list = t.list || excluded.list", [key, key, transaction.appends[-1][1]])
+        else:
+            column = random.choice(["id", "indexed"])
+            found = dict(db.execute(f"SELECT id, list FROM {table} WHERE {column} BETWEEN %s AND %s", [key, key + 1]).fetchall())
+            for read in range(key, min(key + 2, KEYS)):
+                seen = found.get(read, [])
+                expect([n for n in seen if n in own], [n for k, n in transaction.appends if k == read], "own appends")
+                transaction.reads.append((read, [number for number in seen if number not in own]))
+    transaction.outcome = "unknown"
+    db.execute("COMMIT")
+    transaction.outcome, transaction.ended = "committed", time.monotonic()
+
+
+def client(address, table, history):
+    db = None
+    while not stop.is_set():
+        transaction = Transaction(time.monotonic())
+        history.append(transaction)
+        try:
+            db = db or connect(address)
+            attempt(db, table, transaction)
+            time.sleep(0.01)
+        except psycopg.OperationalError as error:
+            if error.sqlstate in ("40001", "40P01", "57P03"):
+                transaction.outcome = "failed"
+            db = db and db.close()
+            time.sleep(0.05)
+
+
+def check(table, history, final):
+    """Fails if the history has an anomaly that the level excludes."""
+    stored = {(key, number) for key, items in final.items() for number in items}
+    expect(len(stored), sum(map(len, final.values())), "no append takes effect twice")
+    committed = []
+    for transaction in history:
+        present = [append in stored for append in transaction.appends]
+        has_committed = transaction.outcome == "committed" or (transaction.outcome == "unknown" and any(present))
+        expect(present, [has_committed] * len(present), f"appends of {transaction}")
+        committed += [transaction] * has_committed
+    writer = {number: transaction for transaction in committed for _, number in transaction.appends}
+
+    # At REPEATABLE READ, a transaction reads at one moment and writes at a later one. Otherwise both are the same.
+    start, end = (lambda t: (t, "start")), (lambda t: (t, "end" if table == "repeatable" else "start"))
+    graph = graphlib.TopologicalSorter()
+    for transaction in committed:
+        if table == "repeatable":
+            graph.add(end(transaction), start(transaction))
+        for key, seen in transaction.reads:
+            items = final.get(key, [])
+            expect(seen, items[: len(seen)], f"read of key {key}")
+            if seen:
+                graph.add(start(transaction), end(writer[seen[-1]]))
+            following = writer[items[len(seen)]] if len(seen) < len(items) else transaction
+            if following is transaction:
+                continue
+            assert not seen or following is not writer[seen[-1]], "a read has seen a part of a transaction"
+            assert following.ended > transaction.began, "a read has missed an acknowledged commit"
+            if table != "committed":
+                graph.add(end(following), start(transaction))
+    for items in final.values():
+        for earlier, later in itertools.pairwise(items):
+            if writer[earlier] is not writer[later]:
+                graph.add(start(writer[later]), end(writer[earlier]))
+    # The moments of real time form a chain, which orders each commit before the transactions that began later.
+    for earlier, later in itertools.pairwise(sorted({t.began for t in committed} | {t.ended for t in committed})):
+        graph.add(later, earlier)
+    for transaction in committed:
+        graph.add(start(transaction), transaction.began)
+        graph.add(transaction.ended, end(transaction))
+    graph.prepare()
+    return len(committed)
+
+
+def check_the_checker():
+    skew = [Transaction(0, 1, "committed", [(key, key + 1)], [(1 - key, [])]) for key in (0, 1)]
+    lost_update = [Transaction(0, 1, "committed", [(0, number)], [(0, [])]) for number in (1, 2)]
+    for history, final, allowed, excluded in [
+        (skew, {0: [1], 1: [2]}, "repeatable", "serial"),
+        (lost_update, {0: [1, 2]}, "committed", "repeatable"),
+    ]:
+        check(allowed, history, final)
+        try:
+            check(excluded, history, final)
+        except graphlib.CycleError:
+            continue
+        sys.exit(f"the checker accepts an anomaly at the level {excluded}")
+
+
+check_the_checker()
+addresses, histories, crashes = sys.argv[1:], {table: [] for table in LEVELS}, []
+threading.excepthook = lambda crash: crashes.append(repr(crash.exc_value))
+with connect(addresses[0]) as db:
+    for table in LEVELS:
+        db.execute(f"CREATE TABLE {table} (id int PRIMARY KEY, indexed int, list int[]); CREATE INDEX ON {table} (indexed)")
+threads = [threading.Thread(target=client, args=(a, table, histories[table]), daemon=True) for a in addresses for table in LEVELS]
+for thread in threads:
+    thread.start()
+# Each line of the input asks for further commits at every level.
+for line in sys.stdin:
+    since = time.monotonic()
+    while not crashes and any(sum(t.outcome == "committed" and t.began > since for t in h[-500:]) < 15 for h in histories.values()):
+        time.sleep(0.05)
+    expect(crashes, [], "errors of the clients")
+    say("committed")
+stop.set()
+for thread in threads:
+    thread.join()
+expect(crashes, [], "errors of the clients")
+with connect(addresses[0]) as db:
+    for table, history in histories.items():
+        count = check(table, history, dict(db.execute(f"SELECT id, list FROM {table}").fetchall()))
+        say(f"{LEVELS[table]}: {count} of {len(history)} transactions have committed")
+say("done")

@@ -1,0 +1,84 @@
+"""No statement works without a login, without a permission, or after the user was dropped.
+
+Arguments: the name of a superuser, and the password of all users. The user `ann` has no permissions at first."""
+
+import asyncio
+import sys
+
+import asyncpg
+import psycopg
+from checks import expect, refused, say, wait_for_line
+from postgresql_checks import HOST, PORT, Wire, connect, message, rejects, rows, startup, value
+
+ADMIN, PASSWORD = sys.argv[1:]
+READS = ["SELECT * FROM {}", "SELECT (SELECT count(*) FROM {})", "WITH a AS (SELECT * FROM {}) SELECT * FROM a"]
+WRITES = ["INSERT INTO {} VALUES (2)", "UPDATE {} SET id = 3 WHERE id = 2", "DELETE FROM {}"]
+SCHEMA_CHANGES = ["CREATE TABLE other (id int)", "ALTER TABLE mine ADD name text", "CREATE INDEX ON mine (id)",
+                  "DROP TABLE mine", "CREATE SCHEMA other"]
+
+for user in [ADMIN, "nobody"]:
+    refused(lambda: connect(user=user, password="wrong"), psycopg.OperationalError,
+            f'password authentication failed for user "{user}"')
+refused(lambda: connect(user=ADMIN), psycopg.OperationalError, "no password supplied")
+for early in [message("Q", "SELECT 1"), message("p", "PLAIN", b"\0\0\0\0"), b"p\0\1\0\0"]:
+    expect(Wire(startup(user=ADMIN)).ask(early), "R 08P01 closed")
+
+admin = connect(user=ADMIN, password=PASSWORD, require_auth="scram-sha-256")
+for table in ["mine", "shared", "secret"]:
+    admin.execute(f"CREATE TABLE {table} (id int PRIMARY KEY); INSERT INTO {table} VALUES (1)")
+
+
+async def user_of_asyncpg():
+    db = await asyncpg.connect(host=HOST, port=int(PORT), user="ann", password=PASSWORD, database="postgres")
+    return await db.fetchval("SELECT current_user")
+
+
+expect(asyncio.run(user_of_asyncpg()), "ann")
+ann = connect(user="ann", password=PASSWORD)
+
+
+def check_rejected(statements, table=""):
+    for statement in statements:
+        rejects(ann, statement.format(table), "42501")
+
+
+check_rejected(READS + WRITES + SCHEMA_CHANGES, "mine")
+say("grant")
+wait_for_line("granted")
+for statement in READS + WRITES:
+    ann.execute(statement.format("mine"))
+expect(rows(ann, "SELECT * FROM shared", prepare=True), [(1,)])
+check_rejected(SCHEMA_CHANGES)
+check_rejected(WRITES + ["TRUNCATE {}", "COPY {} FROM STDIN"], "shared")
+check_rejected(READS + WRITES + ["COPY {} TO STDOUT", "INSERT INTO mine SELECT * FROM {}",
+                                 "DELETE FROM mine USING {} AS s WHERE mine.id = s.id"], "secret")
+
+admin.execute("GRANT SELECT, DELETE ON secret TO ann")
+expect(rows(ann, "SELECT * FROM secret"), [(1,)])
+check_rejected(WRITES[:2] + ["GRANT INSERT ON {} TO ann"], "secret")
+admin.execute("REVOKE ALL ON ALL TABLES IN SCHEMA public FROM ann")
+check_rejected(READS + WRITES, "secret")
+
+admin.execute("CREATE USER bob WITH PASSWORD 'first'")
+connect(user="bob", password="first").execute("ALTER ROLE CURRENT_USER PASSWORD 'second'")
+expect(rows(connect(user="bob", password="second"), "SELECT rolname FROM pg_roles"), [("bob",)])
+check_rejected(["CREATE ROLE eve", "ALTER USER bob PASSWORD 'x'", "ALTER USER ann SUPERUSER", "DROP USER bob"])
+for statement, code in [("CREATE ROLE bob", "42710"), ("ALTER ROLE eve LOGIN", "42704"), ("DROP ROLE eve", "42704"),
+                        ("CREATE ROLE public", "42939"), ("ALTER ROLE bob PASSWORD 'SCRAM-SHA-256$1'", "0A000"),
+                        ("SELECT 1; DROP ROLE bob", "25001")]:
+    rejects(admin, statement, code)
+for statement in ["ALTER ROLE bob PASSWORD NULL", "DROP ROLE bob", "DROP ROLE IF EXISTS bob",
+                  "CREATE ROLE bob PASSWORD 'second'"]:
+    admin.execute(statement)
+expect(value(admin, "SELECT rolcanlogin FROM pg_roles WHERE rolname = 'bob'"), False)
+refused(lambda: connect(user="bob", password="second"), psycopg.OperationalError, "authentication failed")
+
+say("revoke")
+wait_for_line("revoked")
+refused(lambda: rows(ann, "SELECT * FROM shared", prepare=True), psycopg.errors.InsufficientPrivilege)
+say("drop")
+wait_for_line("dropped")
+refused(lambda: rows(ann, "SELECT * FROM mine"), psycopg.Error)
+refused(lambda: connect(user="ann", password=PASSWORD), psycopg.OperationalError, "authentication failed")
+expect([value(admin, f"SELECT count(*) FROM {table}") for table in ["mine", "shared", "secret"]], [0, 1, 1])
+say("done")

@@ -1,0 +1,75 @@
+"""A pytest plugin that runs SQLAlchemy's suite for dialects with Holdfast instead of PostgreSQL.
+
+`cargo xtask suite` uses it, and starts the server. The tests themselves are unchanged. The plugin switches off the
+suite's flags for views and temporary tables, because fixtures that most tests share would create them."""
+
+import configparser
+import os
+import sys
+
+import psycopg
+import pytest
+
+# The tests are a part of the library, so the library comes from the repository too.
+sys.path.insert(0, os.path.abspath("lib"))
+pytest.register_assert_rewrite("sqlalchemy.testing.assertions", "sqlalchemy.testing.plugin.pytestplugin")
+
+import sqlalchemy.dialects.postgresql.provision  # Registers the steps that this file replaces.
+from sqlalchemy.testing import exclusions, provision
+from sqlalchemy.testing.plugin import plugin_base
+from test.requirements import DefaultRequirements
+
+pytest_plugins = ["suite_report", "suite_time_limit", "sqlalchemy.testing.plugin.pytestplugin"]
+
+SERVER = "postgres@" + os.environ["HOLDFAST_POSTGRESQL"]
+
+
+class MissingFlag(exclusions.compound):
+    """A flag that is off. It is also false, because one fixture tests the flag instead of its field `enabled`."""
+
+    def __init__(self, feature):
+        super().__init__()
+        self.skips = exclusions.skip_if(lambda: True, f"needs {feature}").skips
+
+    def __bool__(self):
+        return False
+
+
+def missing(feature):
+    """Returns a property that creates a flag for each use, because the suite changes the flags that it combines."""
+    return property(lambda _: MissingFlag(feature))
+
+
+class Requirements(DefaultRequirements):
+    """The features of PostgreSQL, without those that fixtures use and Holdfast refuses."""
+
+    views = view_reflection = view_column_reflection = materialized_views = temporary_views = missing("views")
+    temp_table_reflection = temp_table_reflect_indexes = missing("temporary tables")
+    temp_table_names = has_temp_table = missing("temporary tables")
+
+
+def read_config(_):
+    """Replaces the file `setup.cfg` of the repository."""
+    plugin_base.file_config = configparser.ConfigParser()
+    plugin_base.file_config.read_dict(
+        {
+            "db": {"default": f"postgresql+psycopg://{SERVER}/test"},
+            "sqla_testing": {"requirement_cls": f"{__name__}:Requirements", "profile_file": "test/profiles.txt"},
+        }
+    )
+
+
+def pytest_ignore_collect(collection_path):
+    return collection_path.name != "test_suite.py"
+
+
+plugin_base.read_config = read_config
+
+# The first step creates extensions, and the second one looks for idle sessions in `pg_stat_activity`.
+for step in provision.post_configure_engine, provision.prepare_for_drop_tables:
+    step.for_db("postgresql")(lambda *_: None)
+
+with psycopg.connect(f"postgresql://{SERVER}/postgres", autocommit=True) as connection:
+    connection.execute("CREATE DATABASE test")
+with psycopg.connect(f"postgresql://{SERVER}/test") as connection:
+    connection.execute("CREATE SCHEMA test_schema; CREATE SCHEMA test_schema_2")

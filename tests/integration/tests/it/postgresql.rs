@@ -1,0 +1,221 @@
+//! Tests clients of PostgreSQL: psycopg, asyncpg, SQLAlchemy, Alembic, `psql` and `pgbench`, and messages without a
+//! client. `tls.rs` tests them with TLS.
+
+use std::{process::Command, time::Duration};
+
+use crate::{
+    harness::{
+        Program, Server,
+        cluster::{Cluster, LIMIT, tool},
+        http,
+        server::verify,
+        signal, skip,
+        users::{ADMIN, PASSWORD, operate, text},
+    },
+    need_python,
+};
+
+/// Runs a Python program against a new server. The program must print `done`.
+fn passes(program: &str) {
+    need_python!();
+    assert_eq!(Program::run(&Server::start(program), program, &[]), ["done"]);
+}
+
+#[test]
+fn psycopg_works() {
+    passes("postgresql_psycopg.py");
+}
+
+#[test]
+fn asyncpg_works() {
+    passes("postgresql_asyncpg.py");
+}
+
+#[test]
+fn sqlalchemy_stores_objects_and_reflects_the_schema() {
+    passes("postgresql_sqlalchemy.py");
+}
+
+#[test]
+fn alembic_migrates_up_and_down() {
+    passes("postgresql_alembic.py");
+}
+
+#[test]
+fn row_locks_and_isolation_levels_behave_as_in_postgresql() {
+    passes("postgresql_locks.py");
+}
+
+#[test]
+fn rare_messages_are_answered_and_wrong_ones_do_no_harm() {
+    passes("postgresql_wire.py");
+}
+
+#[test]
+fn committed_rows_survive_a_kill_and_a_stop() {
+    need_python!();
+    let mut server = Server::start("postgresql-restarts");
+    let mut program = Program::start(&server, "postgresql_restarts.py", &[]);
+    program.expect("kill", LIMIT);
+    server.kill();
+    server.restart();
+    program.tell("restarted");
+    program.expect("stop", LIMIT);
+    assert!(server.stop("TERM").success());
+    assert_eq!(verify(server.data()).0, 0);
+    server.restart();
+    program.tell("restarted");
+    assert_eq!(program.finish().last().unwrap(), "done");
+}
+
+#[test]
+fn every_statement_needs_a_login_and_a_permission() {
+    need_python!();
+    let server = Server::start_with_users("postgresql-logins");
+    operate(&server, &["user", "add", "ann"]);
+    let mut program = Program::start(&server, "postgresql_logins.py", &[ADMIN, PASSWORD]);
+    program.expect("grant", LIMIT);
+    operate(&server, &["grant", "ann", "read,write", "data:postgresql:postgres/public/mine"]);
+    operate(&server, &["grant", "ann", "read", "data:postgresql:postgres/public/shared"]);
+    program.tell("granted");
+    program.expect("revoke", LIMIT);
+    operate(&server, &["revoke", "ann", "read", "data:postgresql:postgres/public/shared"]);
+    program.tell("revoked");
+    program.expect("drop", LIMIT);
+    let checked = operate(&server, &["check", "sql", "--json"]);
+    assert!(checked.contains(r#""table":"postgres/public/secret""#), "{checked}");
+    operate(&server, &["user", "drop", "ann"]);
+    program.tell("dropped");
+    assert_eq!(program.finish().last().unwrap(), "done");
+}
+
+/// Waits until `transfer.py` has made further transfers, and has checked all balances after them.
+fn expect_transfers(program: &mut Program) {
+    while !program.is_silent_for(Duration::ZERO) {}
+    for _ in 0..2 {
+        program.expect("total 1000 after", LIMIT);
+    }
+}
+
+#[test]
+fn no_transfer_is_lost_while_each_of_three_nodes_is_killed() {
+    need_python!();
+    let mut cluster = Cluster::start("postgresql-three", &["a", "b", "c"]);
+    let addresses: Vec<String> = cluster.nodes.iter().map(|node| node.postgresql().to_string()).collect();
+    let addresses: Vec<&str> = addresses.iter().map(String::as_str).collect();
+    let mut program = Program::start(&cluster.nodes[0], "transfer.py", &addresses);
+    expect_transfers(&mut program);
+    let leader = cluster.leader("sql");
+    for number in [leader, (leader + 1) % 3, (leader + 2) % 3] {
+        let node = &mut cluster.nodes[number];
+        node.kill();
+        expect_transfers(&mut program);
+        node.restart();
+        let (is_healthy, output) = tool(&["status", "--wait", "60"], node.http());
+        assert!(is_healthy, "{output}");
+    }
+    expect_transfers(&mut program);
+    for node in &cluster.nodes {
+        let (is_sound, output) = tool(&["check", "sql"], node.http());
+        assert!(is_sound && output.contains("/public/"), "{output}");
+    }
+    program.close_input();
+}
+
+#[test]
+fn histories_have_no_anomalies_while_leaders_are_killed_paused_and_cut_off() {
+    need_python!();
+    let mut cluster = Cluster::start("postgresql-histories", &["a", "b", "c"]);
+    let addresses: Vec<String> = cluster.nodes.iter().map(|node| node.postgresql().to_string()).collect();
+    let addresses: Vec<&str> = addresses.iter().map(String::as_str).collect();
+    let mut program = Program::start(&cluster.nodes[0], "postgresql_histories.py", &addresses);
+    let mut expect_commits = || {
+        program.tell("commit");
+        program.expect("committed", LIMIT);
+    };
+    for fault in ["kill", "pause", "partition"] {
+        expect_commits();
+        let leader = cluster.leader("sql");
+        match fault {
+            "kill" => cluster.nodes[leader].kill(),
+            "pause" => signal(cluster.nodes[leader].pid(), "STOP"),
+            _ => cluster.proxy_network.part(&[leader], &[(leader + 1) % 3, (leader + 2) % 3]),
+        }
+        expect_commits();
+        match fault {
+            "kill" => cluster.nodes[leader].restart(),
+            "pause" => signal(cluster.nodes[leader].pid(), "CONT"),
+            _ => cluster.proxy_network.heal(),
+        }
+        let (is_healthy, output) = tool(&["status", "--wait", "60"], cluster.nodes[leader].http());
+        assert!(is_healthy, "{output}");
+    }
+    expect_commits();
+    assert_eq!(program.close_input().last().unwrap(), "done");
+}
+
+/// Returns whether a program of PostgreSQL is installed. Otherwise marks the test as skipped.
+fn is_installed(program: &str) -> bool {
+    let is_installed =
+        Command::new(program).arg("--version").output().is_ok_and(|output| output.status.success());
+    if !is_installed {
+        skip(&format!("`{program}` is missing; on Debian, the package `postgresql` has it"));
+    }
+    is_installed
+}
+
+/// Runs a program of PostgreSQL, which must succeed. Returns its output.
+fn run(server: &Server, program: &str, arguments: &[&str]) -> String {
+    let (host, port) = (server.postgresql().ip().to_string(), server.postgresql().port().to_string());
+    let variables = [
+        ("PGHOST", &*host),
+        ("PGPORT", &*port),
+        ("PGUSER", "postgres"),
+        ("PGDATABASE", "postgres"),
+        ("LC_ALL", "C"),
+    ];
+    let output = Command::new(program).args(arguments).envs(variables).output().unwrap();
+    assert!(output.status.success(), "{program} {arguments:?}: {}", text(&output));
+    text(&output)
+}
+
+fn psql(server: &Server, command: &str) -> String {
+    run(server, "psql", &["--no-psqlrc", "--no-align", "--tuples-only", "--command", command])
+}
+
+#[test]
+fn psql_stores_rows_and_describes_tables() {
+    if !is_installed("psql") {
+        return;
+    }
+    let server = Server::start("psql");
+    psql(&server, "CREATE TABLE users (id serial PRIMARY KEY, name varchar(20) NOT NULL UNIQUE)");
+    assert_eq!(psql(&server, "INSERT INTO users (name) VALUES ('ann'), ('bob')"), "INSERT 0 2\n");
+    assert_eq!(psql(&server, "SELECT * FROM users ORDER BY id"), "1|ann\n2|bob\n");
+    assert!(psql(&server, r"\dt").starts_with("public|users|table|"));
+    assert!(psql(&server, r"\l").starts_with("postgres|"));
+    let description = run(&server, "psql", &["--no-psqlrc", "--command", r"\d users"]);
+    for part in ["character varying(20)", "nextval('users_id_seq'::regclass)", "PRIMARY KEY, btree (id)"] {
+        assert!(description.contains(part), "{description}");
+    }
+    let (_, metrics) = http::get(server.http(), "/metrics").unwrap();
+    assert!(metrics.contains(r#"requests_total{protocol="postgresql",op="StartupMessage"} 6"#), "{metrics}");
+}
+
+#[test]
+fn pgbench_initializes_its_tables_and_keeps_their_sums_equal() {
+    if !is_installed("pgbench") || !is_installed("psql") {
+        return;
+    }
+    let server = Server::start("pgbench");
+    run(&server, "pgbench", &["--initialize", "--quiet"]);
+    for mode in ["simple", "prepared"] {
+        let output =
+            run(&server, "pgbench", &["--no-vacuum", "--client=4", "--transactions=25", "--protocol", mode]);
+        assert!(output.contains("processed: 100/100"), "{output}");
+    }
+    let sum = psql(&server, "SELECT sum(delta) FROM pgbench_history");
+    for (column, table) in [("abalance", "accounts"), ("tbalance", "tellers"), ("bbalance", "branches")] {
+        assert_eq!(psql(&server, &format!("SELECT sum({column}) FROM pgbench_{table}")), sum, "{table}");
+    }
+}

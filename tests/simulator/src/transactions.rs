@@ -1,0 +1,266 @@
+//! Runs transactions of the crate `kv` on all nodes, and checks what the store promises about them.
+//!
+//! ```text
+//! tasks        async tasks of the hosts: the clients, and the background work of `kv`
+//! client       runs random transactions, with or without row locks
+//! statement    reads and writes rows and tables; checks sums, and that a snapshot shows whole commits
+//! machine      lets the safety checker compare the result of each entry on all replicas
+//! checker      checks that the history is strictly serializable
+//! ```
+//! Tasks run in the process of their node, so they pause and die with it. Their timers are those of
+//! [`runtime::simulation`], whose time the scheduler keeps equal to its own.
+
+mod checker;
+mod client;
+mod machine;
+mod statement;
+mod tasks;
+
+use std::{cell::RefCell, collections::BTreeMap, mem, rc::Rc, time::Duration};
+
+use api::{ReadTier, ResourceName, StateMachine};
+use bytes::Bytes;
+use kv::{KvError, KvStore};
+use replicated_state::GroupClient;
+use runtime::Entropy;
+
+use crate::{
+    coverage::CoveragePoint,
+    disk_faults::DiskHealth,
+    hosts::EPOCH_US,
+    injected_bugs::Bug,
+    run::{Event, Phase, Simulation},
+    simulated_node::{GROUP, SimulatedNode},
+};
+use checker::{Outcome, Transaction, TransactionNumber};
+use client::{Journal, Report, Session, Stage};
+use machine::{CheckedMachine, SharedState};
+use statement::{Failure, table_bytes};
+pub(crate) use tasks::TaskId;
+use tasks::Tasks;
+
+/// Maximum time until a task that was woken runs, in microseconds.
+const WAKE_US: u64 = 200;
+
+/// Time by which all wall clocks jump at the end of a run, so that all garbage is old enough, in microseconds.
+const FINAL_JUMP_US: u64 = 30 * 24 * 3_600_000_000;
+
+/// The part of a process that serves transactions.
+struct Process {
+    store: KvStore,
+    state: SharedState,
+    /// Number of keys in use, according to the last read of everything.
+    audited_keys: Option<usize>,
+}
+
+/// The clients of transactions, and their history.
+pub(crate) struct TransactionClients {
+    tasks: Tasks,
+    sessions: Vec<TaskId>,
+    processes: BTreeMap<usize, Process>,
+    journal: Rc<RefCell<Journal>>,
+    /// For each host, the last transaction that has committed changes there.
+    last_writers: BTreeMap<usize, TransactionNumber>,
+    /// The first transaction after the repair of the quorum.
+    first_after_repair: TransactionNumber,
+}
+
+impl TransactionClients {
+    pub(crate) fn new() -> TransactionClients {
+        let (tasks, sessions, processes, last_writers) = Default::default();
+        let journal: Rc<RefCell<Journal>> = Rc::default();
+        journal.borrow_mut().history.push(Transaction::default());
+        TransactionClients { tasks, sessions, processes, journal, last_writers, first_after_repair: 0 }
+    }
+
+    /// Returns the number of transactions so far.
+    pub(crate) fn count(&self) -> usize {
+        self.journal.borrow().history.len() - 1
+    }
+
+    /// Ends the tasks of a host whose process ends.
+    pub(crate) fn on_crash(&mut self, host: usize) {
+        self.tasks.kill_all_of(host);
+        self.processes.remove(&host);
+    }
+
+    pub(crate) fn on_quorum_repaired(&mut self) {
+        self.first_after_repair = self.count() + 1;
+    }
+
+    /// Returns true if a transaction has begun on `host` after the repair of the quorum, and has committed changes.
+    pub(crate) fn serves(&self, host: usize) -> bool {
+        self.last_writers.get(&host).is_some_and(|number| *number >= self.first_after_repair)
+    }
+}
+
+impl<N: SimulatedNode> Simulation<N> {
+    /// Handles all events, and lets the timers of the tasks expire between them.
+    pub(crate) async fn handle_events_and_timers(&mut self) {
+        let mut timers_us = 0;
+        while let Some(next_us) = self.next_event_us() {
+            // Timers have a resolution of one millisecond.
+            if timers_us + 1_000 <= next_us {
+                runtime::time::sleep(Duration::from_millis(1)).await;
+                timers_us += 1_000;
+                self.now_us = timers_us;
+            } else {
+                self.handle_next_event();
+            }
+            for task in self.transactions.tasks.take_woken() {
+                self.within(WAKE_US, Event::Poll { task });
+            }
+        }
+    }
+
+    /// Creates the store of a process that starts, and returns its state machine.
+    pub(crate) fn create_kv_machine(&mut self, host: usize) -> Box<dyn StateMachine> {
+        let settings = kv::Settings {
+            history_ms: self.plan.history_ms,
+            window_changes: self.plan.window_changes,
+            injected_bug: self.bug.and_then(Bug::as_injected_kv_bug),
+        };
+        let store =
+            KvStore::new(self.hosts[host].clock.clone(), Entropy::seeded(self.entropy.u64()), settings);
+        let (machine, state) = (store.state_machine(), SharedState::default());
+        self.transactions.processes.insert(host, Process { store, state: state.clone(), audited_keys: None });
+        let (node, safety_checker) = (self.hosts[host].id, self.safety_checker.clone());
+        Box::new(CheckedMachine { machine, node, state, safety_checker })
+    }
+
+    /// Starts the tasks of a host whose node has started, if the run has transactions.
+    pub(crate) fn start_tasks(&mut self, host: usize) {
+        let TransactionClients { tasks, sessions, processes, journal, .. } = &mut self.transactions;
+        let node = self.hosts[host].node.as_ref().and_then(N::as_manual);
+        let (Some(process), Some(node)) = (processes.get(&host), node) else { return };
+        let client = process.store.client(GroupClient::new(node.store(), GROUP, || ResourceName::Cluster));
+        let session = || Session {
+            client: client.clone(),
+            journal: journal.clone(),
+            entropy: Entropy::seeded(self.entropy.u64()),
+            accounts: self.plan.accounts(),
+            think_us: self.plan.think_us,
+            patience_us: self.plan.patience_us,
+        };
+        for _ in 0..u64::from(self.plan.clients).div_ceil(self.plan.nodes) {
+            sessions.push(tasks.spawn(host, session().run()));
+        }
+        tasks.spawn(host, session().audit());
+        tasks.spawn(host, async move { client.run_background(|| false).await });
+    }
+
+    pub(crate) fn poll_task(&mut self, task: TaskId) {
+        let Some(host) = self.transactions.tasks.host_of(task) else { return };
+        if let Some(left_us) = self.pause_left_us(host) {
+            let late_us = self.entropy.below(WAKE_US);
+            return self.after(left_us + late_us, Event::Poll { task });
+        }
+        self.touch(host);
+        self.transactions.tasks.poll(task);
+        self.trace.note(self.now_us, "poll", &[task], String::new);
+        let reports = mem::take(&mut self.transactions.journal.borrow_mut().reports);
+        for report in reports {
+            match report {
+                Report::Reached(point) => self.probes.sometimes(point, true),
+                Report::Ended(number, result) => self.on_transaction_end(host, number, result),
+                Report::Audited(keys) => {
+                    self.transactions.processes.entry(host).and_modify(|it| it.audited_keys = Some(keys));
+                }
+            }
+        }
+        self.schedule_event_loop(host);
+    }
+
+    fn on_transaction_end(&mut self, host: usize, number: TransactionNumber, result: Result<(), Failure>) {
+        let (id, transaction) =
+            (self.hosts[host].id, self.transactions.journal.borrow().history[number].clone());
+        self.trace.note(self.now_us, "transaction", &[id, number as u64, transaction.outcome as u64], || {
+            let error =
+                if let Err(Failure::Store(error)) = &result { error.to_string() } else { String::new() };
+            format!("transaction {number} ends on node {id}: {transaction:?} {error}")
+        });
+        let is_disk_intact =
+            self.hosts[host].health == DiskHealth::Sound && !self.hosts[host].has_disk_failed();
+        let point = match result {
+            Ok(()) if transaction.accesses.writes.is_empty() => return,
+            Ok(()) => {
+                self.transactions.last_writers.insert(host, number);
+                let was_replaced = self.transactions.processes[&host].state.lock().was_replaced;
+                self.probes.sometimes(CoveragePoint::CommittedAfterSnapshot, was_replaced);
+                for (_, table) in transaction.accesses.writes.range(self.plan.accounts()..) {
+                    let is_large =
+                        table_bytes(table.amount) as u64 > self.plan.settings().log.max_record_bytes;
+                    self.probes.sometimes(CoveragePoint::TableLoaded, is_large);
+                }
+                CoveragePoint::Committed
+            }
+            Err(Failure::Store(KvError::Conflict)) => CoveragePoint::Conflict,
+            Err(Failure::Store(KvError::Deadlock)) => CoveragePoint::Deadlock,
+            Err(Failure::Store(KvError::SnapshotTooOld)) => CoveragePoint::SnapshotTooOld,
+            Err(Failure::GaveUp | Failure::Store(KvError::Unavailable(_) | KvError::OutcomeUnknown(_))) => {
+                return;
+            }
+            Err(Failure::Store(KvError::Failed(_))) if !is_disk_intact => return,
+            Err(Failure::Store(error)) => {
+                return self.violated(format!("transaction {number} on node {id} has failed: {error:?}"));
+            }
+            Err(Failure::Violation(violation)) => {
+                return self.violated(format!("transaction {number} on node {id}: {violation}"));
+            }
+        };
+        self.probes.sometimes(point, true);
+    }
+
+    /// Stops the clients, and lets all garbage expire. Returns what has not happened yet, if there is anything.
+    pub(crate) fn unsettled_transactions(&mut self) -> Option<String> {
+        let TransactionClients { tasks, sessions, journal, .. } = &self.transactions;
+        if sessions.iter().any(|session| tasks.host_of(*session).is_some()) {
+            journal.borrow_mut().stage = Stage::Stopping;
+            return Some("a transaction has not ended".to_owned());
+        }
+        if mem::replace(&mut journal.borrow_mut().stage, Stage::Auditing) != Stage::Auditing {
+            for host in 0..self.hosts.len() {
+                self.touch(host);
+                self.hosts[host].clock.set_wall_time(EPOCH_US + FINAL_JUMP_US);
+            }
+        }
+        let mut first_records = None;
+        (0..self.hosts.len()).find_map(|host| {
+            let id = self.hosts[host].id;
+            let Some((keys, records)) = self.audited_records(host) else {
+                return Some(format!("node {id} has not read all rows"));
+            };
+            // The store has one record of its own.
+            if records.len() > keys + 1 {
+                return Some(format!("node {id} has {keys} keys in use, but stores {records:?}"));
+            }
+            let first = first_records.get_or_insert_with(|| records.clone());
+            (*first != records).then(|| format!("node {id} stores {records:?}, but another stores {first:?}"))
+        })
+    }
+
+    /// Returns the number of keys that a host has found in use, and all records that it stores.
+    fn audited_records(&self, host: usize) -> Option<(usize, Vec<(Bytes, Bytes)>)> {
+        let process = self.transactions.processes.get(&host)?;
+        let (keys, store) = (process.audited_keys?, process.state.lock().store.clone()?);
+        Some((keys, store.scan(&[], None, ReadTier::Disk).and_then(Iterator::collect).ok()?))
+    }
+
+    /// Checks the history, if the run has reached its end.
+    pub(crate) fn check_transactions(&mut self) {
+        if self.phase != Phase::Done {
+            return;
+        }
+        let journal = self.transactions.journal.clone();
+        let history = &journal.borrow().history;
+        match checker::check(history) {
+            Ok(took_effect) => {
+                for (transaction, took_effect) in history.iter().zip(took_effect) {
+                    let is_unknown = transaction.outcome == Outcome::Unknown;
+                    self.probes.sometimes(CoveragePoint::UnknownCommitTookEffect, is_unknown && took_effect);
+                }
+            }
+            Err(violation) => self.violated(violation),
+        }
+    }
+}

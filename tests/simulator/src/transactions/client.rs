@@ -1,0 +1,230 @@
+//! Simulates the sessions of a node, which run random transactions through `kv` as the SQL engine does.
+
+use std::{cell::RefCell, rc::Rc, time::Duration};
+
+use api::ReadTier;
+use kv::{KvClient, KvError, KvTransaction};
+use runtime::{Entropy, time};
+
+use super::{
+    checker::{Accesses, Outcome, Transaction, TransactionNumber},
+    statement::{Execution, Failure, Statement, TABLES},
+};
+use crate::coverage::CoveragePoint;
+
+/// Time between two reads of all rows at the end of a run.
+const AUDIT_INTERVAL: Duration = Duration::from_millis(500);
+
+/// A report of a client to the scheduler.
+pub(super) enum Report {
+    Reached(CoveragePoint),
+    Ended(TransactionNumber, Result<(), Failure>),
+    /// The client has read everything after all other clients had stopped. It has found this number of keys in use.
+    Audited(usize),
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Stage {
+    #[default]
+    Running,
+    /// Clients finish their transactions, and begin no others.
+    Stopping,
+    /// All clients have stopped, and each node reads all rows.
+    Auditing,
+}
+
+/// The data that all clients share with the scheduler.
+#[derive(Default)]
+pub(super) struct Journal {
+    pub(super) stage: Stage,
+    pub(super) history: Vec<Transaction>,
+    pub(super) reports: Vec<Report>,
+    last_table: i64,
+}
+
+pub(super) struct Session {
+    pub(super) client: KvClient,
+    pub(super) journal: Rc<RefCell<Journal>>,
+    pub(super) entropy: Entropy,
+    pub(super) accounts: u8,
+    pub(super) think_us: u64,
+    pub(super) patience_us: u64,
+}
+
+impl Session {
+    /// Runs one transaction after the other, until the clients must stop.
+    pub(super) async fn run(self) {
+        while self.journal.borrow().stage == Stage::Running {
+            let number = self.record_begin();
+            let result = self.transact(number).await;
+            self.record_end(number, result);
+            time::sleep(self.up_to(self.think_us)).await;
+        }
+    }
+
+    /// Reads everything again and again, once all clients have stopped.
+    pub(super) async fn audit(self) {
+        loop {
+            time::sleep(AUDIT_INTERVAL).await;
+            if self.journal.borrow().stage == Stage::Auditing {
+                let number = self.record_begin();
+                let result = self.read_all(number).await;
+                self.record_end(number, result);
+            }
+        }
+    }
+
+    async fn read_all(&self, number: TransactionNumber) -> Result<(), Failure> {
+        let mut transaction = self.client.begin().await?;
+        let mut execution = self.execution(&mut transaction, number, ReadTier::Disk, false);
+        let keys = execution.read_all().await?;
+        let mut journal = self.journal.borrow_mut();
+        journal.history[number].accesses = execution.accesses;
+        journal.reports.push(Report::Audited(keys));
+        Ok(())
+    }
+
+    fn record_begin(&self) -> TransactionNumber {
+        let history = &mut self.journal.borrow_mut().history;
+        history.push(Transaction::default());
+        history.len() - 1
+    }
+
+    fn record_end(&self, number: TransactionNumber, result: Result<(), Failure>) {
+        let Journal { history, reports, .. } = &mut *self.journal.borrow_mut();
+        history[number].ended_before = (history[number].outcome != Outcome::Unknown).then_some(history.len());
+        reports.push(Report::Ended(number, result));
+    }
+
+    fn record_outcome(&self, number: TransactionNumber, outcome: Outcome) {
+        self.journal.borrow_mut().history[number].outcome = outcome;
+    }
+
+    fn reach(&self, point: CoveragePoint) {
+        self.journal.borrow_mut().reports.push(Report::Reached(point));
+    }
+
+    fn one_in(&self, count: u64) -> bool {
+        self.entropy.below(count) == 0
+    }
+
+    fn up_to(&self, limit_us: u64) -> Duration {
+        Duration::from_micros(1 + self.entropy.below(limit_us))
+    }
+
+    /// Sometimes returns a pause. A few pauses are long enough for a restart of others, or for garbage collection.
+    fn random_pause(&self) -> Option<Duration> {
+        self.one_in(4).then(|| self.up_to(if self.one_in(30) { 3_000_000 } else { 10_000 }))
+    }
+
+    fn random_statement(&self) -> Statement {
+        let below = |bound: u8| self.entropy.below(bound.into()) as u8;
+        let (account, table) = (below(self.accounts), self.accounts + below(TABLES));
+        match below(24) {
+            0..4 => Statement::Get(account),
+            4..6 => Statement::Refer(account),
+            6..8 => Statement::Scan { rows: account..self.accounts.min(account + 2), pause: None },
+            8 => Statement::Scan { rows: 0..self.accounts, pause: self.random_pause() },
+            9 => Statement::ReadTable(table),
+            10 => {
+                let mut journal = self.journal.borrow_mut();
+                journal.last_table += 1;
+                Statement::ReplaceTable { row: table, number: journal.last_table }
+            }
+            _ => {
+                let amount = (!self.one_in(3)).then(|| 1 + i64::from(below(3)));
+                Statement::Transfer { from: account, to: below(self.accounts), amount }
+            }
+        }
+    }
+
+    async fn transact(&self, number: TransactionNumber) -> Result<(), Failure> {
+        let mut transaction = self.client.begin().await?;
+        let takes_locks = self.one_in(2);
+        for _ in 0..=self.entropy.below(3) {
+            if self.one_in(10) {
+                transaction.barrier().await?;
+                transaction.refresh().await?;
+            }
+            let (savepoint, rolls_back) = (transaction.savepoint(), self.one_in(12));
+            let mut accesses = self.execute(&mut transaction, number, takes_locks, rolls_back).await?;
+            if rolls_back {
+                transaction.roll_back_to(savepoint);
+                accesses.writes = self.journal.borrow().history[number].accesses.writes.clone();
+            }
+            self.journal.borrow_mut().history[number].accesses = accesses;
+            if let Some(pause) = self.random_pause() {
+                time::sleep(pause).await;
+            }
+        }
+        if self.one_in(30) {
+            return Err(Failure::GaveUp);
+        }
+        self.record_outcome(number, Outcome::Unknown);
+        let result = if self.one_in(30) {
+            time::timeout(self.up_to(50_000), transaction.commit()).await.ok_or(Failure::GaveUp)?
+        } else {
+            transaction.commit().await
+        };
+        match result {
+            Ok(()) => self.record_outcome(number, Outcome::Committed),
+            Err(KvError::OutcomeUnknown(_)) => {}
+            Err(_) => self.record_outcome(number, Outcome::Aborted),
+        }
+        Ok(result?)
+    }
+
+    fn execution<'a>(
+        &self,
+        transaction: &'a mut KvTransaction,
+        number: TransactionNumber,
+        tier: ReadTier,
+        checks_writes: bool,
+    ) -> Execution<'a> {
+        let accesses = self.journal.borrow().history[number].accesses.clone();
+        Execution {
+            transaction,
+            number,
+            accounts: self.accounts,
+            tier,
+            checks_writes,
+            accesses,
+            locks: Vec::new(),
+        }
+    }
+
+    /// Runs a random statement, takes its locks, and runs it again after a conflict.
+    async fn execute(
+        &self,
+        transaction: &mut KvTransaction,
+        number: TransactionNumber,
+        takes_locks: bool,
+        checks_writes: bool,
+    ) -> Result<Accesses, Failure> {
+        let (statement, start, mut tier) =
+            (self.random_statement(), transaction.savepoint(), ReadTier::Memory);
+        loop {
+            let mut execution = self.execution(transaction, number, tier, checks_writes);
+            let result = execution.run(&statement).await;
+            let Execution { accesses, locks, .. } = execution;
+            if tier == ReadTier::Memory && matches!(result, Err(Failure::Store(KvError::WouldBlock))) {
+                transaction.undo(start);
+                tier = ReadTier::Disk;
+                continue;
+            }
+            result?;
+            if !takes_locks || locks.is_empty() {
+                return Ok(accesses);
+            }
+            let locked =
+                time::timeout(self.up_to(2 * self.patience_us), transaction.lock(&locks, !self.one_in(8)));
+            locked.await.ok_or(Failure::GaveUp)??;
+            match transaction.validate().await {
+                Err(KvError::Conflict) => transaction.undo(start),
+                result => return Ok(result.map(|()| accesses)?),
+            }
+            transaction.refresh().await?;
+            self.reach(CoveragePoint::StatementRepeated);
+        }
+    }
+}
