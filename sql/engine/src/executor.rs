@@ -7,6 +7,7 @@ mod frame;
 mod group;
 mod index_build;
 mod join;
+mod large_values;
 mod modify;
 mod references;
 mod scalar;
@@ -25,10 +26,13 @@ use std::{
 
 use core_types::ReadTier;
 use kv::{KvTransaction, RowLockMode};
-use sql_types::{Datum, SqlError, SqlResult, SqlType, resolve_labels};
+use sql_types::{BaseType, Datum, SqlError, SqlResult, SqlType, pad, resolve_labels};
 
-use self::frame::{Frame, RowBuffer};
 pub(crate) use self::index_build::{BuildStage, IndexBuild};
+use self::{
+    frame::{Frame, RowBuffer},
+    large_values::{LARGE_BYTES, LargeValues},
+};
 pub(crate) use self::{references::referenced_key, sequence_calls::read_only_error};
 use crate::{
     interruption::{Interruption, RunResult},
@@ -43,6 +47,9 @@ use crate::{
 
 /// Number of rows that a statement may handle on the thread of its connection, which other clients share.
 const INLINE_ROWS: usize = 4096;
+
+/// Number of bytes of large values that count as the work of one row.
+const ROW_BYTES: usize = 256;
 
 /// Number of rows after which a statement checks whether it must stop.
 const ROWS_PER_CHECK: usize = 256;
@@ -164,6 +171,7 @@ pub(crate) struct Executor<'a> {
     effects: RefCell<Effects>,
     /// Accounts for the effects, and for the rows that a schema change holds.
     memory: RefCell<Reservation>,
+    large_values: RefCell<LargeValues>,
     handled_rows: Cell<usize>,
     stack: StackLimit,
 }
@@ -188,6 +196,7 @@ impl<'a> Executor<'a> {
             attempts,
             effects,
             memory,
+            large_values: RefCell::new(LargeValues::new(&services.memory)),
             handled_rows,
             stack,
         }
@@ -209,11 +218,22 @@ impl<'a> Executor<'a> {
     pub(crate) fn run_plan(&mut self, plan: &Plan) -> RunResult<PlanOutput> {
         self.begin_accesses(&plan.layout)?;
         let frame = &mut Frame::new(&plan.layout);
-        let (RowBuffer { rows, memory }, changed) = match &plan.action {
+        let (RowBuffer { mut rows, mut memory }, changed) = match &plan.action {
             Action::Select(rows) => (self.collect(rows, frame)?, 0),
             Action::Insert(insert) => self.insert(insert, frame)?,
             Action::Change(change) => self.change(change, frame)?,
         };
+        // Values of `char(n)` get their trailing spaces only in results.
+        let columns = plan.columns.iter().flat_map(|columns| columns.iter().enumerate());
+        for (position, column) in columns.filter(|(_, column)| column.sql_type.base == BaseType::Bpchar) {
+            for value in rows.iter_mut().map(|row| &mut row[position]) {
+                let elements = value.as_array().map_or(1, <[Datum]>::len);
+                let bytes = elements.saturating_mul(usize::try_from(column.modifier).unwrap_or(0));
+                memory.add(bytes)?;
+                self.count_rows(bytes / ROW_BYTES)?;
+                *value = pad(std::mem::take(value), column.modifier);
+            }
+        }
         Ok(PlanOutput { rows, memory, changed })
     }
 
@@ -277,9 +297,26 @@ impl<'a> Executor<'a> {
 
     /// Counts one row of work. Fails if the statement must stop, or must move to another thread.
     fn count_row(&self) -> RunResult<()> {
-        let count = self.handled_rows.get() + 1;
+        self.count_rows(1)
+    }
+
+    /// Counts the work and the memory of a value that was just computed or read.
+    fn count_value(&self, value: &Datum) -> RunResult<()> {
+        if !value.is_sole_owner() {
+            return Ok(());
+        }
+        let bytes = value.memory_bytes();
+        if bytes >= LARGE_BYTES {
+            self.large_values.borrow_mut().add(value, bytes)?;
+        }
+        self.count_rows(bytes / ROW_BYTES)
+    }
+
+    fn count_rows(&self, rows: usize) -> RunResult<()> {
+        let earlier = self.handled_rows.get();
+        let count = earlier.saturating_add(rows);
         self.handled_rows.set(count);
-        if !count.is_multiple_of(ROWS_PER_CHECK) {
+        if count / ROWS_PER_CHECK == earlier / ROWS_PER_CHECK {
             return Ok(());
         }
         if self.services.canceller.is_cancelled() {

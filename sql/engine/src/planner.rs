@@ -15,7 +15,7 @@ mod scope;
 mod select;
 mod window;
 
-use std::ops::Range;
+use std::{cell::Cell, ops::Range};
 
 use sql_syntax::ast::{self, Statement};
 use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType};
@@ -32,6 +32,9 @@ use crate::{
 /// Maximum number of columns that a statement reads and computes.
 const MAX_SLOTS: usize = 100_000;
 
+/// Maximum number of expressions that the planner copies or compares. A short text can otherwise cause very many.
+const MAX_WORK: usize = 2_000_000;
+
 /// Holds what is known while one statement is planned.
 struct Planner<'a> {
     state: &'a SessionState,
@@ -46,6 +49,8 @@ struct Planner<'a> {
     read_tables: Vec<u32>,
     /// The name of the clause, if it is one that cannot have subqueries.
     without_subqueries: Option<&'static str>,
+    /// The part of [`MAX_WORK`] that is used.
+    work: Cell<usize>,
     stack: StackLimit,
 }
 
@@ -205,6 +210,7 @@ impl<'a> Planner<'a> {
             references: Vec::new(),
             read_tables: Vec::new(),
             without_subqueries: None,
+            work: Cell::new(0),
             stack: StackLimit::here(),
         }
     }
@@ -216,6 +222,22 @@ impl<'a> Planner<'a> {
             Ok((scalar, ResultColumn { name, sql_type, modifier, table_oid, column_number }))
         };
         outputs.into_iter().map(describe).collect()
+    }
+
+    /// Counts expressions that are copied or compared.
+    fn count_work(&self, expressions: usize) -> SqlResult<()> {
+        self.work.set(self.work.get().saturating_add(expressions));
+        if self.work.get() > MAX_WORK {
+            return Err(SqlError::new(
+                SqlState::STATEMENT_TOO_COMPLEX,
+                "the statement is too complex to plan",
+            ));
+        }
+        Ok(())
+    }
+
+    fn copy(&self, value: &Typed) -> SqlResult<Typed> {
+        self.count_work(value.scalar.size()).map(|()| value.clone())
     }
 
     fn next_slot(&self) -> usize {

@@ -144,6 +144,17 @@ impl Datum {
             }
     }
 
+    /// Returns whether the value is a text, bytes, `jsonb` or an array of which no clone exists.
+    pub fn is_sole_owner(&self) -> bool {
+        match self {
+            Self::Text(text) => Arc::strong_count(text) == 1,
+            Self::Bytes(bytes) => Arc::strong_count(bytes) == 1,
+            Self::Jsonb(tree) => Arc::strong_count(tree) == 1,
+            Self::Array(array) => Arc::strong_count(&array.elements) == 1,
+            _ => false,
+        }
+    }
+
     /// Replaces each element of an array that is not NULL. Other values stay as they are.
     pub(crate) fn map_elements(self, mut change: impl FnMut(Self) -> SqlResult<Self>) -> SqlResult<Self> {
         let Self::Array(array) = self else { return Ok(self) };

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use sql_functions::{FunctionBody, FunctionCall, ResolvedFunction};
-use sql_types::{Datum, SqlError, SqlState, apply_modifier, cast};
+use sql_types::{Datum, SqlError, SqlState, apply_modifier, cast, check_value_size};
 
 use super::{
-    Executor,
+    Executor, ROW_BYTES,
     frame::{Flow, Frame},
 };
 use crate::{
@@ -44,7 +44,11 @@ impl Executor<'_> {
                 Ok(compare(*comparison, &self.value(&pair[0], frame)?, &self.value(&pair[1], frame)?).into())
             }
             Scalar::Call(call) => self.call(&call.function, &self.values(&call.arguments, frame)?),
-            _ => self.stack.check().map_err(Into::into).and_then(|()| self.composite_value(scalar, frame)),
+            _ => {
+                self.stack.check()?;
+                let value = self.composite_value(scalar, frame)?;
+                self.count_value(&value).map(|()| value)
+            }
         }
     }
 
@@ -91,14 +95,8 @@ impl Executor<'_> {
 
     pub(super) fn values(&self, list: &[Scalar], frame: &mut Frame<'_>) -> RunResult<Vec<Datum>> {
         let mut values = Vec::with_capacity(list.len());
-        // Many arguments can each be a large value.
-        let mut memory = None;
         for scalar in list {
-            let value = self.value(scalar, frame)?;
-            if !scalar.is_simple() && value.memory_bytes() > 1 << 16 {
-                memory.get_or_insert_with(|| self.services.memory.reservation()).add(value.memory_bytes())?;
-            }
-            values.push(value);
+            values.push(self.value(scalar, frame)?);
         }
         Ok(values)
     }
@@ -141,7 +139,9 @@ impl Executor<'_> {
         if function.is_strict && values.iter().any(Datum::is_null) {
             return Ok(Datum::Null);
         }
-        Ok(body(&self.function_call(function, values))?)
+        self.count_rows(values.iter().map(Datum::memory_bytes).sum::<usize>() / ROW_BYTES)?;
+        let value = body(&self.function_call(function, values))?;
+        self.count_value(&value).map(|()| value)
     }
 
     fn case(&self, branches: &[[Scalar; 2]], otherwise: &Scalar, frame: &mut Frame<'_>) -> RunResult<Datum> {
@@ -248,7 +248,10 @@ impl Executor<'_> {
         Ok(match function {
             SpecialFunction::Greatest => known(values).max().unwrap_or_default(),
             SpecialFunction::Least => known(values).min().unwrap_or_default(),
-            SpecialFunction::Array => Datum::array(values),
+            SpecialFunction::Array => {
+                check_value_size(values.iter().map(Datum::memory_bytes).sum())?;
+                Datum::array(values)
+            }
             _ if values.iter().any(Datum::is_null) => Datum::Null,
             SpecialFunction::Subscript => {
                 slice(&values[0], &values[1], &values[1]).first().cloned().unwrap_or_default()

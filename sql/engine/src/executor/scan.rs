@@ -7,6 +7,7 @@ use sql_types::{Datum, SqlError, SqlState, write_key};
 use super::{
     Executor, ReadCheck,
     frame::{Consumer, Flow, Frame, for_each},
+    large_values::LARGE_BYTES,
 };
 use crate::{
     interruption::RunResult,
@@ -131,6 +132,9 @@ impl Executor<'_> {
         let visit = &mut |key: Bytes, stored: Bytes| {
             let is_needed = |position| is_used[target.first_slot + position];
             decode_into(table, &stored, &mut frame.slots[target.columns()], is_needed)?;
+            if stored.len() >= LARGE_BYTES {
+                frame.slots[target.columns()].iter().try_for_each(|value| self.count_value(value))?;
+            }
             if is_used[target.key_slot()] {
                 frame.slots[target.key_slot()] = Datum::Bytes(key[..].into());
             }

@@ -63,10 +63,8 @@ impl Executor<'_> {
                 if self.holds(conditions, frame)? { consume(frame) } else { Ok(Flow::Continue) }
             }),
             Node::Compute { input, values } => self.run(input, frame, &mut |frame| {
-                let mut memory = self.services.memory.reservation();
                 for (slot, scalar) in values {
                     frame.slots[*slot] = self.value(scalar, frame)?;
-                    memory.add(frame.slots[*slot].memory_bytes())?;
                 }
                 consume(frame)
             }),
@@ -159,6 +157,7 @@ impl Executor<'_> {
             for (rows, slots) in &mut sets {
                 frame.set_null(slots);
                 if let Some(row) = rows.next() {
+                    row.iter().try_for_each(|value| self.count_value(value))?;
                     frame.set_row(slots.start, &row);
                     has_row = true;
                 }

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use kv::RowLockMode;
 use sql_types::{Datum, SqlError, SqlState, quote_identifier, to_text};
 
-use super::Executor;
+use super::{Executor, ReadCheck};
 use crate::{
     interruption::RunResult,
     keys::{STORAGE_PREFIX_BYTES, entry_key, storage_prefix, unique_key},
@@ -119,7 +119,9 @@ impl Executor<'_> {
         }
         // Until an index is complete, a row may lack its entry while a duplicate has that key.
         if index.is_building && !self.has_entry(&key, row)? {
-            return Ok(());
+            // The build may have added the entry since this snapshot.
+            self.lock_in(table, &key, RowLockMode::Update)?;
+            return Ok(self.check(ReadCheck::Key(key))?);
         }
         self.remove_key(table, key)
     }

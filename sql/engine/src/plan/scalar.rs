@@ -1,6 +1,6 @@
 //! Expressions whose names and types are resolved.
 
-use std::{cmp::Ordering, ops::Range, sync::Arc};
+use std::{cmp::Ordering, mem::discriminant, ops::Range, sync::Arc};
 
 use sql_functions::ResolvedFunction;
 use sql_types::{BaseType, Datum, SqlType};
@@ -8,7 +8,7 @@ use sql_types::{BaseType, Datum, SqlType};
 use crate::{schema::Sequence, system::SystemFunction};
 
 /// An expression that yields one value. Both sides of a comparison have the same type.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug)]
 pub(crate) enum Scalar {
     Constant(Datum),
     Slot(usize),
@@ -46,6 +46,39 @@ pub(crate) enum Scalar {
     Coalesce(Vec<Scalar>),
     Quantified(Box<Quantified>),
     Subquery(Box<Subquery>),
+}
+
+/// Equal expressions give the same value. Constants must have the same stored form, because `1 month` equals `30 days`
+/// in SQL.
+impl PartialEq for Scalar {
+    fn eq(&self, other: &Scalar) -> bool {
+        use Scalar::*;
+        let stored = |value| crate::rows::encode(std::slice::from_ref(value));
+        let is_same_kind = match (self, other) {
+            (Constant(one), Constant(other)) => {
+                discriminant(one) == discriminant(other) && stored(one) == stored(other)
+            }
+            (Slot(one), Slot(other)) | (Parameter(one), Parameter(other)) => one == other,
+            (Call(one), Call(other)) => return one == other,
+            (Quantified(one), Quantified(other)) => return one == other,
+            (Subquery(one), Subquery(other)) => return one == other,
+            (System(one, _), System(other, _)) => one == other,
+            (Special(one, _), Special(other, _)) => one == other,
+            (NextValue(one), NextValue(other)) => one == other,
+            (Cast { from, to, .. }, Cast { from: other_from, to: other_to, .. }) => {
+                (from, to) == (other_from, other_to)
+            }
+            (
+                Fit { modifier, is_explicit, .. },
+                Fit { modifier: other, is_explicit: other_is_explicit, .. },
+            ) => (modifier, is_explicit) == (other, other_is_explicit),
+            (Compare(one, _), Compare(other, _)) | (CompareRows(one, _), CompareRows(other, _)) => {
+                one == other
+            }
+            _ => discriminant(self) == discriminant(other),
+        };
+        is_same_kind && self.children() == other.children()
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -213,6 +246,11 @@ impl Scalar {
 
     fn any(&self, test: &mut impl FnMut(&Scalar) -> bool) -> bool {
         test(self) || self.children().into_iter().any(|child| child.any(test))
+    }
+
+    /// Returns the number of expressions that this one consists of.
+    pub(crate) fn size(&self) -> usize {
+        1 + self.own_slots().len() / 8 + self.children().into_iter().map(Scalar::size).sum::<usize>()
     }
 
     /// Returns whether the expression reads any of these slots.

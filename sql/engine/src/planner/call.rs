@@ -115,6 +115,7 @@ impl Planner<'_> {
     /// Plans `enum_range`, `enum_first` or `enum_last`, which depend only on the type of their argument.
     fn enum_labels(&self, name: &str, sql_type: SqlType, at: usize) -> SqlResult<Typed> {
         let labels = self.state.schema.enum_of(sql_type).into_iter().flat_map(|found| &found.labels);
+        self.count_work(labels.clone().count())?;
         let mut values = labels.map(|label| Datum::enum_value(label.rank, &label.text));
         let (value, result) = match name {
             "enum_range" => (Some(Datum::array(values.collect())), sql_type.array()),
@@ -201,7 +202,11 @@ impl Planner<'_> {
         };
         let outer = (std::mem::replace(&mut level.clause, AGGREGATE_ARGUMENTS), level.set_calls.take());
         let windows = level.windows.take();
-        let mut aggregate = self.aggregate_parts(call, at)?;
+        let (mut aggregate, slots) = self.with_outer_slots(|planner| planner.aggregate_parts(call, at))?;
+        if slots.last().is_some_and(|slot| *slot < self.level().first_slot) {
+            return Err(SqlError::unsupported("an aggregate of only an outer query's columns").at(at));
+        }
+        self.count_work(aggregates.len())?;
         let result = aggregate.call.function.result;
         let is_same = |other: &&Aggregate| {
             (&other.call, other.is_distinct, &other.order, &other.filter)
@@ -224,10 +229,7 @@ impl Planner<'_> {
 
     /// Plans an aggregate, except for its slot.
     fn aggregate_parts(&mut self, call: &CallExpr, at: usize) -> SqlResult<Aggregate> {
-        let (bound, slots) = self.with_outer_slots(|planner| planner.resolve_call(call, at))?;
-        if slots.last().is_some_and(|slot| *slot < self.level().first_slot) {
-            return Err(SqlError::unsupported("an aggregate of only an outer query's columns").at(at));
-        }
+        let bound = self.resolve_call(call, at)?;
         if call.is_distinct {
             let mut types = bound.function.arguments.iter();
             types.try_for_each(|sql_type| require_comparable(&Typed::new(Scalar::NULL, *sql_type, at)))?;
@@ -262,6 +264,7 @@ impl Planner<'_> {
             return Err(SqlError::unsupported("a whole row as a value").at(at));
         }
         let result = bound.function.result;
+        self.count_work(calls.len())?;
         let slot = match calls.iter().find(|(other, _)| *other == bound) {
             Some((_, slots)) => slots.start,
             None => {

@@ -119,20 +119,16 @@ impl Planner<'_> {
     ) -> SqlResult<Scalar> {
         let operand = self.expression(operand)?;
         let (low, high) = (self.expression(bounds[0])?, self.expression(bounds[1])?);
-        // The symmetric form copies its bounds. Nested copies would grow exponentially.
-        if is_symmetric
-            && [&low, &high].iter().any(|bound| bound.scalar.children().iter().any(|c| !c.is_simple()))
-        {
-            return Err(SqlError::unsupported("BETWEEN SYMMETRIC with nested expressions as bounds").at(at));
-        }
         self.sharing(operand, |planner, operand| {
-            let mut within = |low, high| -> SqlResult<Scalar> {
+            let exchanged =
+                if is_symmetric { Some((planner.copy(&high)?, planner.copy(&low)?)) } else { None };
+            let mut within = |(low, high)| -> SqlResult<Scalar> {
                 let above = planner.compare(">=", operand.clone(), low, at)?;
                 Ok(Scalar::And(vec![above, planner.compare("<=", operand.clone(), high, at)?]))
             };
-            match is_symmetric {
-                true => Ok(Scalar::Or(vec![within(low.clone(), high.clone())?, within(high, low)?])),
-                false => within(low, high),
+            match exchanged {
+                Some(bounds) => Ok(Scalar::Or(vec![within((low, high))?, within(bounds)?])),
+                None => within((low, high)),
             }
         })
     }
@@ -174,10 +170,11 @@ impl Planner<'_> {
 
     fn row_in_list(&mut self, values: &[Expr], list: &[Expr], at: usize) -> SqlResult<Scalar> {
         let left = self.expressions(values)?;
-        // The row is copied for each element of the list. Nested copies would grow exponentially.
-        if left.iter().any(|value| value.scalar.children().iter().any(|child| !child.is_simple())) {
-            return Err(SqlError::unsupported("a row of nested expressions before IN").at(at));
+        // The row is copied for each element of the list.
+        if left.iter().any(|value| value.scalar.is_volatile()) {
+            return Err(SqlError::unsupported("a volatile function in a row before IN").at(at));
         }
+        self.count_work(list.len().saturating_mul(left.iter().map(|value| value.scalar.size()).sum()))?;
         let equals = |element| {
             let right = self.expressions(row_values(element))?;
             self.compare_rows("=", left.clone(), right, at)

@@ -246,7 +246,7 @@ impl Planner<'_> {
         let (mut merged, mut conditions) = (Vec::new(), Vec::new());
         for name in names {
             let mut find = |columns: &[Output], side: &str| match find_column(columns, name, 0)? {
-                Some(column) => Ok(self.refer_to(column.clone(), 0).value),
+                Some(column) => Ok(self.refer_to(column.clone(), 0)?.value),
                 None => {
                     let message =
                         format!("column \"{name}\" specified in USING clause does not exist in {side} table");

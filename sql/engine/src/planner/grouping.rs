@@ -17,6 +17,7 @@ impl Planner<'_> {
         first_computed: usize,
     ) -> SqlResult<Vec<Scalar>> {
         self.level().clause = "GROUP BY";
+        self.count_work(list.len() * (list.len() + outputs.len()))?;
         let mut keys = Vec::new();
         for expr in list {
             let inputs = &self.level().names.columns;
@@ -27,7 +28,7 @@ impl Planner<'_> {
                     let message = "aggregate and window functions are not allowed in GROUP BY";
                     return Err(error_at(SqlState::GROUPING_ERROR, message, expr.position));
                 }
-                Some(position) => outputs[position].value.clone(),
+                Some(position) => self.copy(&outputs[position].value)?,
                 None => self.expression(expr)?,
             };
             if value.scalar.is_volatile() {

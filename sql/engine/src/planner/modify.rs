@@ -130,7 +130,8 @@ impl Planner<'_> {
     ) -> SqlResult<Vec<Scalar>> {
         let value = |(position, expr): (&usize, &Expr)| {
             if expr.kind == ExprKind::Default || !accepts_value(table, *position, overriding)? {
-                return Ok(self.default_of(table, *position));
+                let default = self.default_of(table, *position);
+                return self.count_work(default.size()).map(|()| default);
             }
             self.expression(expr).and_then(|value| self.assign_column(table, *position, value))
         };

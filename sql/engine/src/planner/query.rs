@@ -150,6 +150,7 @@ impl Planner<'_> {
 
     pub(super) fn with_clause(&mut self, with: Option<&WithClause>) -> SqlResult<()> {
         let Some(with) = with else { return Ok(()) };
+        self.count_work(with.tables.len().pow(2))?;
         for table in &with.tables {
             if self.level().common_tables.iter().any(|other| other.name == table.name) {
                 let message = format!("WITH query name \"{}\" specified more than once", table.name);

@@ -162,7 +162,7 @@ impl Planner<'_> {
             find_column(&self.relation(qualifier, position)?.columns, name, position)?
         };
         match found.cloned() {
-            Some(column) => Ok(self.refer_to(column, position)),
+            Some(column) => self.refer_to(column, position),
             None if qualifier.is_empty() && self.relation(path, position).is_ok() => {
                 Err(SqlError::unsupported("a whole row as a value").at(position))
             }
@@ -186,17 +186,18 @@ impl Planner<'_> {
         } else {
             self.level().names.columns.clone()
         };
-        Ok(columns.into_iter().map(|column| self.refer_to(column, position)).collect())
+        columns.into_iter().map(|column| self.refer_to(column, position)).collect()
     }
 
     /// Notes that the statement reads a column.
-    pub(super) fn refer_to(&mut self, mut column: Output, position: usize) -> Output {
+    pub(super) fn refer_to(&mut self, mut column: Output, position: usize) -> SqlResult<Output> {
+        self.count_work(column.value.scalar.size())?;
         for slot in column.value.scalar.columns() {
             self.layout.is_used[slot] = true;
             self.references.push(slot);
         }
         column.value.position = position;
-        column
+        Ok(column)
     }
 
     pub(super) fn common_table(&self, name: &str) -> Option<&CommonTable> {

@@ -97,9 +97,12 @@ impl Planner<'_> {
 
     fn clauses(&mut self, select: &Select, query: &Query) -> SqlResult<Clauses> {
         let outputs = self.outputs(&select.items)?;
+        // Each key is compared with the outputs, and with the keys of the other clauses.
+        let comparisons = outputs.len() + query.order_by.len() + select.group_by.len();
         let mut key = |expr: &Expr, clause| {
+            self.count_work(comparisons)?;
             let value = match output_position(&outputs, expr, clause)? {
-                Some(position) => outputs[position].value.clone(),
+                Some(position) => self.copy(&outputs[position].value)?,
                 None => self.expression(expr)?,
             };
             self.comparable(value)

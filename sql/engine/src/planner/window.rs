@@ -61,6 +61,7 @@ impl Planner<'_> {
             return Err(error_at(SqlState::PROGRAM_LIMIT_EXCEEDED, message, at));
         }
         let calls = &mut windows[place].calls;
+        self.count_work(calls.len())?;
         let slot = match calls.iter().find(|(other, _)| *other == bound) {
             Some((_, slot)) => *slot,
             None => {

@@ -16,7 +16,7 @@ use std::{
 use core_types::ReadTier;
 use kv::{KvError, KvTransaction, RowLockMode};
 use sql_syntax::ast::{SchemaStatement, Statement};
-use sql_types::{BaseType, Datum, SqlError, SqlResult, SqlState, pad};
+use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{PreparedSql, SqlSession, StatementOutcome, control::OpenTransaction};
 use crate::{
@@ -363,7 +363,7 @@ fn lost_error() -> SqlError {
 }
 
 fn plan_outcome(plan: &Plan, output: PlanOutput, has_ended: bool) -> StatementOutcome {
-    let PlanOutput { mut rows, memory, changed } = output;
+    let PlanOutput { rows, memory, changed } = output;
     let tag = match plan.action {
         Action::Select(_) => CommandTag::Counted("SELECT"),
         Action::Insert(_) => CommandTag::Fixed(format!("INSERT 0 {changed}")),
@@ -373,13 +373,6 @@ fn plan_outcome(plan: &Plan, output: PlanOutput, has_ended: bool) -> StatementOu
         (None, CommandTag::Fixed(tag)) => return StatementOutcome::done(tag),
         (columns, _) => columns.unwrap_or_default(),
     };
-    for (position, column) in
-        columns.iter().enumerate().filter(|(_, column)| column.sql_type.base == BaseType::Bpchar)
-    {
-        for value in rows.iter_mut().map(|row: &mut Vec<Datum>| &mut row[position]) {
-            *value = pad(std::mem::take(value), column.modifier);
-        }
-    }
     StatementOutcome::Rows(ResultRows {
         columns,
         rows: rows.into(),

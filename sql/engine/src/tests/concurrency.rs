@@ -227,3 +227,26 @@ async fn a_concurrent_build_that_finds_duplicates_leaves_no_index() {
     assert_eq!(ask(&mut session, "CREATE UNIQUE INDEX CONCURRENTLY by_n ON t (n)").await, "23505");
     assert_eq!(ask(&mut session, "SELECT to_regclass('by_n')").await, "NULL");
 }
+
+#[tokio::test]
+async fn a_writer_with_an_older_snapshot_leaves_no_entry_of_a_concurrent_build() {
+    let (engine, mut builder, mut writer) = two_sessions().await;
+    let (mut first, mut last) = (engine.session().await, engine.session().await);
+    run(&mut builder, "INSERT INTO t VALUES (3, 30)").await;
+    // These two locks stop the build before and after row 2. They do not lock the table's definition.
+    run(&mut first, "BEGIN; SELECT FROM t WHERE id = 1 FOR UPDATE").await;
+    run(&mut last, "BEGIN; SELECT FROM t WHERE id = 3 FOR UPDATE").await;
+    let mut build = Box::pin(run(&mut builder, "CREATE UNIQUE INDEX CONCURRENTLY ON t (n)"));
+    let pause = Duration::from_millis(300);
+    assert!(runtime::time::timeout(pause, &mut build).await.is_none());
+    begin(&mut writer, "REPEATABLE READ").await;
+    run(&mut first, "COMMIT").await;
+    assert!(runtime::time::timeout(pause, &mut build).await.is_none());
+    let deleted = async {
+        let answer = ask(&mut writer, "DELETE FROM t WHERE id = 2; COMMIT").await;
+        run(&mut last, "COMMIT").await;
+        answer
+    };
+    let expected = if tokio::join!(build, deleted).1 == "COMMIT" { "" } else { "2" };
+    assert_eq!(ask(&mut last, "SELECT id FROM t WHERE n = 20").await, expected);
+}

@@ -73,3 +73,42 @@ async fn deep_statements_run_or_fail_without_exhausting_the_stack() {
         }
     }
 }
+
+#[tokio::test]
+async fn large_values_count_wherever_they_are() {
+    let engine = TestEngine::new(Settings { query_memory_bytes: 16 << 20, ..Settings::default() });
+    let mut session = engine.session().await;
+    let list = |item: &str| vec![item; 40].join(", ");
+    for statement in [
+        "SELECT 'a'::char(1000000) FROM generate_series(1, 40)".to_owned(),
+        format!("SELECT {}", list("(SELECT octet_length(a) FROM (SELECT repeat('x', 1000000) a) s)")),
+        format!("SELECT count(*) FROM (SELECT 1 ORDER BY {}) s", list("repeat('x', 1000000)")),
+    ] {
+        assert_eq!(ask(&mut session, &statement).await, "53200", "{statement}");
+    }
+    let one_at_a_time =
+        "SELECT sum(octet_length(repeat('x', 1000000 + 0 * x))) FROM generate_series(1, 40) x";
+    assert_eq!(ask(&mut session, one_at_a_time).await, "40000000");
+    let slow = "SET statement_timeout = 1; SELECT md5(repeat('x', 1000000)) FROM generate_series(1, 200)";
+    assert_eq!(ask(&mut session, slow).await, "57014");
+}
+
+#[tokio::test]
+async fn a_short_statement_cannot_make_a_huge_plan() {
+    let engine = TestEngine::new(Settings::default());
+    let mut session = engine.session().await;
+    let list =
+        |item: &str| (0..2100).map(|n| item.replace('#', &n.to_string())).collect::<Vec<_>>().join(", ");
+    let ones = list("1");
+    run(&mut session, &format!("CREATE TABLE t (x int DEFAULT coalesce({ones}))")).await;
+    for statement in [
+        format!("SELECT ARRAY[{ones}] ORDER BY {ones}"),
+        format!("SELECT ARRAY[{ones}] GROUP BY {ones}"),
+        format!("SELECT (coalesce({ones}), 1) IN ({})", list("(1, 1)")),
+        format!("INSERT INTO t VALUES {}", list("(DEFAULT)")),
+        format!("SELECT coalesce({})", list("sum(#)")),
+        format!("SELECT {}true{}", "(true BETWEEN SYMMETRIC ".repeat(30), " AND true)".repeat(30)),
+    ] {
+        assert_eq!(ask(&mut session, &statement).await, "54001", "{}", &statement[..40]);
+    }
+}

@@ -64,3 +64,12 @@ SELECT (1, 2) = (SELECT 1, 2);
 > [?column? bool]
 > t
 ~ ERROR 0A000
+-- Constants that are equal in SQL may still give different results.
+SELECT max(d + interval '1 mon') AS a, max(d + interval '30 days') AS b, sum(1.0) AS c, sum(1.000) AS d FROM (VALUES (date '2026-01-01')) v (d);
+> [a timestamp, b timestamp, c numeric, d numeric]
+> 2026-02-01 00:00:00|2026-01-31 00:00:00|1.0|1.000
+-- An aggregate belongs to the query whose columns it reads, also in FILTER. Holdfast refuses one of an outer query.
+SELECT (SELECT count(*) FILTER (WHERE v.x > 0)) FROM (VALUES (1), (2)) v (x);
+> [count int8]
+> 2
+~ ERROR 0A000
