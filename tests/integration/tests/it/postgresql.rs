@@ -123,6 +123,17 @@ fn no_transfer_is_lost_while_each_of_three_nodes_is_killed() {
 }
 
 #[test]
+fn asyncpg_and_sqlalchemy_work_on_followers() {
+    need_python!();
+    let cluster = Cluster::start("postgresql-followers", &["a", "b", "c"]);
+    let leader = cluster.leader("sql");
+    // The first program expects that the database has no other tables.
+    for (distance, program) in [(1, "postgresql_sqlalchemy.py"), (2, "postgresql_asyncpg.py")] {
+        assert_eq!(Program::run(&cluster.nodes[(leader + distance) % 3], program, &[]), ["done"]);
+    }
+}
+
+#[test]
 fn histories_have_no_anomalies_while_leaders_are_killed_paused_and_cut_off() {
     need_python!();
     let mut cluster = Cluster::start("postgresql-histories", &["a", "b", "c"]);
