@@ -49,8 +49,6 @@ mod protocol;
 mod serve;
 mod settings_section;
 mod shutdown;
-#[cfg(any(test, feature = "testing"))]
-pub mod testing;
 mod tls_accept;
 mod tls_policy;
 

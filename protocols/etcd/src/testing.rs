@@ -14,12 +14,9 @@ use api::{
 };
 use prost::Message;
 use protocol_common::{
-    Authenticator, HttpClient, ProtocolHost, ProtocolServer, ShutdownTrigger,
-    grpc::Requests,
-    shutdown,
-    testing::{NoLogs, NoTables, RoleCatalog},
+    Authenticator, HttpClient, ProtocolHost, ProtocolServer, ShutdownTrigger, grpc::Requests, shutdown,
 };
-use replicated_state::testing::TestGroup;
+use replicated_state::testing::{NoLogs, NoTables, RoleCatalog, TestGroup};
 use runtime::{Clock, Entropy};
 
 pub(crate) use replicated_state::testing::MemoryState;

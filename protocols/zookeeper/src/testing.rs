@@ -24,11 +24,8 @@ use std::sync::Arc;
 
 use api::{Authorizer, Catalog, Store};
 use bytes::Bytes;
-use protocol_common::{
-    Authenticator,
-    testing::{NoLogs, NoTables, RoleCatalog},
-};
-use replicated_state::testing::TestGroup;
+use protocol_common::Authenticator;
+use replicated_state::testing::{NoLogs, NoTables, RoleCatalog, TestGroup};
 use runtime::{Clock, Entropy};
 
 pub(crate) use replicated_state::testing::MemoryState;

@@ -105,7 +105,7 @@ impl StubStore {
             catalog,
             tables,
             state_machines: machines,
-            logs: Arc::new(protocol_common::testing::NoLogs),
+            logs: Arc::new(replicated_state::testing::NoLogs),
         }
     }
 

@@ -1,44 +1,15 @@
 //! Tests `GRANT`, `REVOKE`, and what clients without privileges can do.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
-use api::{
-    AccessRules, Authorizer, Catalog, Cluster, Completion, Login, Permission, Permit, Principal, Role,
-    Schema, SchemaChange, SchemaEvent,
-};
-use core_types::{Error, ErrorKind, GroupId, RoleId};
-use tokio::sync::broadcast;
+use api::{AccessRules, Authorizer, Catalog, Login, Permission, Principal, Role};
+use core_types::{ErrorKind, GroupId, RoleId};
+use replicated_state::testing::RoleCatalog;
 
 use super::{TestEngine, ask, execute, run};
 use crate::{Settings, SqlSession};
 
 const DENIED: &str = "42501";
-
-/// A catalog that has only roles.
-#[derive(Default)]
-struct Roles(Mutex<Arc<AccessRules>>);
-
-impl Catalog for Roles {
-    fn schema(&self) -> Arc<Schema> {
-        Arc::new(Schema { access: self.0.lock().unwrap().clone(), ..Schema::default() })
-    }
-
-    fn cluster(&self) -> Arc<Cluster> {
-        Arc::default()
-    }
-
-    fn change_schema(&self, _: Permit, _: SchemaChange, _: &Schema, done: Completion<Arc<Schema>>) {
-        done.complete(Err(Error::unsupported("this catalog has only roles")));
-    }
-
-    fn events(&self) -> broadcast::Receiver<SchemaEvent> {
-        broadcast::channel(1).1
-    }
-
-    fn cluster_changes(&self) -> broadcast::Receiver<Arc<Cluster>> {
-        broadcast::channel(1).1
-    }
-}
 
 fn role(id: u64, name: &str) -> Role {
     let (verifiers, member_of, grants) = Default::default();
@@ -48,13 +19,13 @@ fn role(id: u64, name: &str) -> Role {
 
 struct Setup {
     test: TestEngine,
-    roles: Arc<Roles>,
+    roles: Arc<RoleCatalog>,
 }
 
 impl Setup {
     /// Returns the setup, and sessions of `admin` and `ann`.
     async fn new() -> (Setup, SqlSession, SqlSession) {
-        let (mut test, roles) = (TestEngine::new(Settings::default()), Arc::new(Roles::default()));
+        let (mut test, roles) = (TestEngine::new(Settings::default()), Arc::new(RoleCatalog::default()));
         let catalog = roles.clone();
         test.store.catalog = roles.clone();
         test.store.authorizer = Arc::new(Authorizer::with_roles(move || catalog.schema()));
@@ -66,7 +37,9 @@ impl Setup {
     }
 
     fn put(&self, role: Role) {
-        Arc::make_mut(&mut self.roles.0.lock().unwrap()).roles.insert(role.name.clone(), Arc::new(role));
+        let mut rules = AccessRules::clone(&self.roles.schema().access);
+        rules.roles.insert(role.name.clone(), Arc::new(role));
+        self.roles.set_roles(rules);
     }
 
     fn principal(&self, name: &str) -> Principal {

@@ -152,7 +152,7 @@ impl Model {
             catalog: model.clone(),
             tables: model.clone(),
             state_machines: model,
-            logs: Arc::new(protocol_common::testing::NoLogs),
+            logs: Arc::new(replicated_state::testing::NoLogs),
         }
     }
 
