@@ -15,7 +15,7 @@ use crate::{
 /// Time between two renewals, and between two searches for garbage.
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// Number of times in each interval that a node looks whether it must stop.
+/// Number of times in each interval that a node checks whether it must stop.
 const STOP_CHECKS: u32 = 4;
 
 /// Number of keys that one step of garbage collection removes from the history, and from prefixes.

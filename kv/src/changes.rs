@@ -16,7 +16,7 @@ use crate::{
 
 /// Maximum size of a transaction's changes outside new prefixes, in bytes. The rest of a log record of 16 MiB
 /// is for the checks. A node's setting `log.max_record_bytes` may lower the limit.
-pub const MAX_CHANGED_BYTES: usize = (16 << 20) - (256 << 10);
+const MAX_CHANGED_BYTES: usize = (16 << 20) - (256 << 10);
 
 /// Maximum size of the lengths that an entry stores with a change, in bytes.
 pub(crate) const FRAMING_BYTES: usize = 8;
@@ -41,7 +41,7 @@ fn entry_bytes(key: &[u8], value: &Value) -> usize {
 }
 
 impl WriteMap {
-    /// Sets or removes the change of `key`, and returns the change before.
+    /// Sets or removes the change of `key`, and returns its previous change.
     fn replace(&mut self, key: &Key, change: Option<Value>) -> Option<Value> {
         let previous = match change {
             Some(value) => {

@@ -16,7 +16,7 @@ const CHECK_BYTES: usize = 128;
 
 type Key = Arc<[u8]>;
 
-/// What a check demands of a key.
+/// The condition that a checked key must meet until the commit.
 #[derive(Clone, Copy)]
 pub(crate) enum Demand {
     Unchanged,

@@ -32,7 +32,7 @@ const MAX_DROP_BYTES: usize = 64 << 10;
 /// Number of times that a commit with merged checks is proposed again after a conflict that may be false.
 const MAX_FALSE_CONFLICTS: u32 = 8;
 
-/// All that a transaction has changed and checked.
+/// The write set and the checked read set of a transaction.
 #[derive(Clone, Default)]
 pub(crate) struct Footprint {
     pub(crate) changes: Changes,
@@ -55,8 +55,8 @@ impl Footprint {
     }
 }
 
-/// Fails if a commit after the timestamp `after` conflicts with `footprint`. Returns the newest timestamp, up
-/// to which it has looked.
+/// Fails if a commit after the timestamp `after` conflicts with `footprint`. Returns the timestamp up to which
+/// the history was searched.
 pub(crate) async fn validate(
     replica: &Arc<Replica>,
     footprint: &Arc<Footprint>,

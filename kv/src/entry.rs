@@ -231,7 +231,7 @@ fn take_new_keys<'a>(reader: &mut Decoder<'a>) -> Result<Pairs<'a>, DecodeError>
 /// Result of an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
-    /// The entry has taken effect, now or earlier. For `Outcome`: the commit has.
+    /// The entry has taken effect, now or earlier. For `Outcome`, the commit has taken effect.
     Done,
     /// A concurrent transaction or the garbage collection has interfered.
     Conflict,

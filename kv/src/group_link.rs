@@ -93,7 +93,7 @@ impl<'a> Patience<'a> {
     }
 }
 
-/// A node together with its way to reach the group.
+/// Sends the requests of the local node to the Raft group.
 pub(crate) struct GroupLink {
     pub(crate) node: Arc<LocalNode>,
     pub(crate) group: GroupClient,

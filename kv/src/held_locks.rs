@@ -54,8 +54,8 @@ impl HeldLocks {
         self.is_committed = true;
     }
 
-    /// Takes the locks that are not held yet. Returns the keys of those that were not free, unless it
-    /// `waits`.
+    /// Takes the locks that are not held yet. Without `waits`, skips the locks that are not free and returns
+    /// their keys.
     pub(crate) async fn acquire(
         &mut self,
         mut locks: Vec<(&[u8], RowLockMode)>,

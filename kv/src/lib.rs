@@ -53,7 +53,6 @@ mod transaction;
 mod unwritten;
 mod window;
 
-pub use changes::MAX_CHANGED_BYTES;
 pub use client::{KvClient, KvStore};
 pub use error::KvError;
 pub use lock_notes::RowLockMode;

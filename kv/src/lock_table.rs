@@ -1,4 +1,4 @@
-//! The leader's table of row locks: grants them, queues those who wait, and finds deadlocks.
+//! The leader's table of row locks: grants them, queues waiting transactions, and finds deadlocks.
 //!
 //! As in PostgreSQL, a request that conflicts with no holder is granted at once, even if others wait. So a
 //! transaction waits only for holders, and only a new wait can complete a cycle.
@@ -23,7 +23,7 @@ const LOCK_LIFETIME: Duration = Duration::from_secs(5);
 /// the commit still finds every conflict.
 const MAX_TABLE_BYTES: usize = 64 << 20;
 
-/// The same limit for one transaction, so that a large transaction leaves room for the others.
+/// Like [`MAX_TABLE_BYTES`], for one transaction, so that a large transaction leaves room for the others.
 const MAX_OWNER_BYTES: usize = 24 << 20;
 
 /// Approximate memory use of a lock without its key, and of a transaction, in bytes.
@@ -180,7 +180,7 @@ impl LockTable {
         Some(wait)
     }
 
-    /// Undoes the requests of `id` from the number `first` on, and passes their locks to those who wait.
+    /// Undoes the requests of `id` from the number `first` on, and passes their locks to waiting transactions.
     pub(crate) fn release(&mut self, id: TransactionId, first: u64) {
         let Some(owner) = self.owners.get(&id) else { return };
         if owner.wait.as_ref().is_some_and(|wait| wait.number >= first) {

@@ -128,7 +128,7 @@ impl NodeLocks {
         self.state().running.remove(&transaction);
     }
 
-    /// Renews the locks of this node's transactions. Returns the notification for that, if one is needed.
+    /// Renews the locks of this node's transactions. On a follower, returns the notification for the leader.
     pub(crate) fn renew(&self) -> Option<Bytes> {
         let (now, mut state) = (self.clock.time_since_boot(), self.state());
         let (running, ended) =
@@ -140,7 +140,7 @@ impl NodeLocks {
         (!running.is_empty() || !ended.is_empty()).then(|| LockNote::Renew { running, ended }.encode())
     }
 
-    /// Notifies `wakeup` when this node learns that `ahead` has ended, as long as the result exists.
+    /// Notifies `wakeup` when this node learns that `ahead` has ended, until the returned guard is dropped.
     pub(crate) fn watch(
         &self,
         ahead: TransactionId,

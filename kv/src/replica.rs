@@ -25,7 +25,7 @@ use crate::{
     window::ConflictWindow,
 };
 
-/// Number of changes after which a search of the window lets a waiting entry be applied.
+/// Number of changes after which a search of the window releases its read lock, so that entries can be applied.
 const CHANGES_PER_LOCK: usize = 1_024;
 
 /// The effect of one entry. Readers see all of it or none.
@@ -68,7 +68,7 @@ struct State {
 /// The records of this node, as they are after the last applied entry.
 pub(crate) struct Replica {
     state: RwLock<State>,
-    /// These two timestamps of [`Progress`] change only under the write lock.
+    /// `newest` and `horizon` (see [`Progress`]) change only under the write lock.
     newest: AtomicU64,
     horizon: AtomicU64,
     /// Wakes the tasks that wait for a newer timestamp.
@@ -252,8 +252,8 @@ impl Replica {
         Ok(())
     }
 
-    /// Returns the memory use of the window. The unwritten records count as the store's, which soon replaces
-    /// them.
+    /// Returns the memory use of the window. The unwritten records are left out, because the store soon holds
+    /// and counts them.
     pub(crate) fn memory_bytes(&self) -> usize {
         self.read().window.memory_bytes()
     }

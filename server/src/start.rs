@@ -170,7 +170,6 @@ pub(crate) struct NodeParts {
     peer_network: Option<Arc<PeerNetwork>>,
     /// Server of each client protocol, in the order of [`client_protocols`].
     servers: Vec<Arc<dyn ProtocolServer>>,
-    sql_checker: Option<SqlChecker>,
     http: protocol_common::ConnectionLimits,
     http_tls: protocol_common::TlsPolicy,
     /// Host names that clients may use for this node.
@@ -242,7 +241,6 @@ pub(crate) async fn prepare(
             folders: folders.clone(),
         })
     };
-    let sql_checker = component_settings.protocols.iter().find_map(|settings| SqlChecker::of(&**settings));
     let servers: Vec<_> = component_settings.protocols.into_iter().enumerate().map(create).collect();
     let state_machines = state_machines_of(&servers);
     let addresses = listeners::advertised_addresses(&open);
@@ -270,7 +268,6 @@ pub(crate) async fn prepare(
         env: Env { clock, entropy, disk },
         peer_network: peer_network.map(Arc::new),
         servers,
-        sql_checker,
         http: component_settings.http,
         http_tls,
         host_names,
@@ -337,7 +334,7 @@ pub(crate) async fn serve(
         cluster_status,
         clients: clients.clone(),
         key_rotation,
-        sql_checker: parts.sql_checker,
+        sql_checker: parts.servers.iter().find_map(|server| SqlChecker::of(&**server)),
         host_names: parts.host_names,
         run: parts.run,
     });

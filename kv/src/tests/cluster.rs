@@ -21,7 +21,7 @@ use crate::{KvClient, KvStore, KvTransaction, Settings, background::collect_garb
 
 pub(super) const NODES: usize = 3;
 
-/// What happens to a proposal.
+/// A fault that a test injects into one proposal.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Fault {
     None,
@@ -294,7 +294,7 @@ pub(super) fn set(transaction: &mut KvTransaction, key: &str, value: &str) {
         .unwrap();
 }
 
-/// Returns all that a transaction sees, as `key=value` with spaces between.
+/// Returns all keys that a transaction sees, as `key=value` with spaces between.
 pub(super) fn contents(transaction: &KvTransaction) -> String {
     let pair = |(key, value): (Bytes, Bytes)| format!("{}={}", key.escape_ascii(), value.escape_ascii());
     let all = transaction.scan(b"", &[0xff; 9], ReadTier::Disk).unwrap();

@@ -70,7 +70,7 @@ pub struct ProtocolSetup {
 }
 
 /// The server of a protocol on one node.
-pub trait ProtocolServer: Send + Sync {
+pub trait ProtocolServer: Any + Send + Sync {
     /// Returns the state machine of each of [`ProtocolSpec::groups`], in the same order. Called once.
     fn state_machines(&self) -> Vec<Box<dyn StateMachine>> {
         Vec::new()

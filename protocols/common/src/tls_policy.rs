@@ -6,8 +6,9 @@
 //! - ZooKeeper: as the first byte of a length, it would announce 352 MiB, far above the maximum of `jute.maxbuffer`.
 //! - ZooKeeper's four-letter words and HTTP: these begin with letters.
 //! - Cassandra: the first byte is the protocol version, which is 1 to 5, or 0x41 and above in DataStax's variant.
-//! - Kafka and PostgreSQL: it would announce a first message of 352 MiB. Most clients of PostgreSQL ask in plaintext
-//!   before they begin TLS ([`TlsUpgrade`]).
+//! - Kafka and PostgreSQL: a connection begins with a length too, and no first message may have 352 MiB.
+//!
+//! Most clients of PostgreSQL ask in plaintext before they begin TLS ([`TlsUpgrade`]).
 //!
 //! Detecting TLS costs a plaintext connection only one comparison. The crate `tls` implements TLS itself.
 

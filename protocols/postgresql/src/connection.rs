@@ -17,8 +17,9 @@ use crate::{
     service::Service,
 };
 
-/// Time that a running statement still gets when the node stops, and the time after which the task checks again.
+/// Time that a running statement still gets when the node stops.
 const SHUTDOWN_GRACE: Duration = Duration::from_secs(1);
+/// Time between two checks whether the session has become idle.
 const SHUTDOWN_CHECK: Duration = Duration::from_millis(5);
 
 /// Starts the task of a new connection.
@@ -52,7 +53,7 @@ async fn serve(
     }
 }
 
-/// Waits until the node stops, and the session has answered what it has received or has had its time for that.
+/// Waits until the node stops, and then until the session is idle or [`SHUTDOWN_GRACE`] has passed.
 async fn wait_for_shutdown(mut shutdown: Shutdown, backlog: &Backlog) -> Failure {
     shutdown.wait().await;
     let idle = async {

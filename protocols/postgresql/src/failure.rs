@@ -1,4 +1,4 @@
-//! Defines [`Failure`], an error together with what only the protocol knows about it.
+//! Defines [`Failure`], an SQL error with its severity, position and context.
 
 use sql_types::{SqlError, SqlState};
 

@@ -9,8 +9,9 @@ use runtime::deferred_wakeups::coalesce_wakeups;
 const SEND_BYTES: usize = 64 << 10;
 /// Capacity that the buffer keeps while the client is idle.
 const IDLE_BYTES: usize = 4 << 10;
-/// Size of the unsent messages above which the session waits for its client, and the time after which it checks again.
+/// Size of the unsent messages above which the session waits for its client.
 const MAX_UNSENT_BYTES: usize = 512 << 10;
+/// Time between two checks of the unsent size while the session waits.
 const UNSENT_CHECK: Duration = Duration::from_millis(2);
 
 pub(crate) struct Output {

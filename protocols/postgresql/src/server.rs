@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use api::StateMachine;
-use core_types::GroupId;
 use protocol_common::{
     BoxFuture, ConnectionLimits, ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup, ProtocolSpec,
     Shutdown, TlsPolicy, TlsUpgrade, serve_with_tls_upgrade,
@@ -12,16 +11,13 @@ use runtime::{Entropy, net::Listener};
 use sql::SqlEngine;
 
 use crate::{
-    NAME,
+    GROUP, NAME,
     cancellation::Cancellations,
     connection,
     frontend::{GSS_REQUEST, TLS_REQUEST},
     service::{Counters, Service},
     settings::Settings,
 };
-
-/// Raft group of all databases.
-pub(crate) const GROUP: GroupId = GroupId(4);
 
 /// The protocol, as the server sees it.
 pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
@@ -45,9 +41,8 @@ static TLS_UPGRADE: TlsUpgrade = TlsUpgrade {
 
 impl ProtocolSettings for Settings {
     fn create(self: Box<Self>, setup: ProtocolSetup) -> Arc<dyn ProtocolServer> {
-        let create = || SqlEngine::new(setup.clock, setup.entropy.clone(), self.engine.clone());
         Arc::new(PostgresqlServer {
-            engine: self.created_engine.get_or_init(create).clone(),
+            engine: SqlEngine::new(setup.clock, setup.entropy.clone(), self.engine),
             limits: ConnectionLimits { quota: setup.quota, ..self.connections },
             tls: setup.tls,
             entropy: setup.entropy,
@@ -55,8 +50,8 @@ impl ProtocolSettings for Settings {
     }
 }
 
-struct PostgresqlServer {
-    engine: SqlEngine,
+pub(crate) struct PostgresqlServer {
+    pub(crate) engine: SqlEngine,
     limits: ConnectionLimits,
     tls: TlsPolicy,
     entropy: Entropy,
@@ -81,7 +76,6 @@ impl ProtocolServer for PostgresqlServer {
         let service = Arc::new(Service {
             engine: self.engine.clone(),
             store: host.store,
-            group: GROUP,
             authenticator: host.authenticator,
             entropy: self.entropy.clone(),
             requires_tls: matches!(self.tls, TlsPolicy::Required(_)),

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use api::Store;
-use core_types::GroupId;
 use metrics::Counter;
 use protocol_common::{Authenticator, Shutdown, request_counter};
 use runtime::Entropy;
@@ -14,7 +13,6 @@ use crate::{NAME, cancellation::Cancellations, frontend::MESSAGE_KINDS};
 pub(crate) struct Service {
     pub(crate) engine: SqlEngine,
     pub(crate) store: Store,
-    pub(crate) group: GroupId,
     pub(crate) authenticator: Arc<Authenticator>,
     pub(crate) entropy: Entropy,
     pub(crate) requires_tls: bool,

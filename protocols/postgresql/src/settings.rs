@@ -1,15 +1,11 @@
 //! The settings of the protocol. `docs/settings.md` lists their ranges.
 
-use std::sync::{Arc, OnceLock};
-
 use core_types::Error;
 use protocol_common::{ConnectionLimits, SettingsSection, within};
 
 pub(crate) struct Settings {
     pub(crate) engine: sql::Settings,
     pub(crate) connections: ConnectionLimits,
-    /// Gets the engine when the server is created.
-    pub(crate) created_engine: Arc<OnceLock<sql::SqlEngine>>,
 }
 
 impl Settings {
@@ -25,6 +21,6 @@ impl Settings {
         section.read("query_memory_bytes", &mut engine.query_memory_bytes, within(16 << 20, 1 << 40))?;
         section.read("history_ms", &mut engine.history_ms, within(1_000, 7 * 86_400_000))?;
         section.read("connections", &mut connections.max_connections, within(1, 1_000_000))?;
-        Ok(Settings { engine, connections, created_engine: Arc::default() })
+        Ok(Settings { engine, connections })
     }
 }

@@ -36,7 +36,7 @@ use self::{
 pub(crate) use self::{references::referenced_key, sequence_calls::read_only_error};
 use crate::{
     interruption::{Interruption, RunResult},
-    limits::{Canceller, MemoryPool, Reservation, StackLimit, cancelled_error, timeout_error},
+    limits::{Canceller, MemoryPool, Reservation, StackLimit, check_stop},
     plan::{Action, Layout, Plan, PlannedQuery, Scalar},
     privileges::Protected,
     rows::StoredRow,
@@ -54,14 +54,14 @@ const ROW_BYTES: usize = 256;
 /// Number of rows after which a statement checks whether it must stop.
 const ROWS_PER_CHECK: usize = 256;
 
-/// What all statements of a session need besides its variables.
+/// Holds the handles that all statements of a session use, also on other threads.
 pub(crate) struct Services {
     pub(crate) memory: MemoryPool,
     pub(crate) sequences: Arc<Sequences>,
     pub(crate) canceller: Canceller,
 }
 
-/// What the statements of one transaction share.
+/// Holds the state that the writes of one transaction share.
 pub(crate) struct WriterState {
     /// A random number, which makes the transaction's row ids and reference keys unique.
     id: u64,
@@ -121,14 +121,14 @@ impl Attempts {
     }
 }
 
-/// A demand that something is still true when the transaction commits.
+/// A read that the commit validates against the changes of other transactions.
 enum ReadCheck {
     Key(Vec<u8>),
     Range(Vec<u8>, Vec<u8>),
     NotDeleted(Vec<u8>),
 }
 
-/// What the session must do after a run.
+/// Collects the side effects of a run, such as locks and notices. The session applies them after the run.
 #[derive(Default)]
 pub(crate) struct Effects {
     pub(crate) locks: Vec<(Vec<u8>, RowLockMode)>,
@@ -142,7 +142,7 @@ pub(crate) struct Effects {
     pub(crate) set_values: Vec<(Arc<Sequence>, i64, bool)>,
     pub(crate) sequence_values: Option<SequenceValues>,
     checks: Vec<ReadCheck>,
-    /// How many of [`Attempts::drawn`] this run has used.
+    /// For each sequence, the count of the numbers in [`Attempts::drawn`] that this run has used.
     used_numbers: BTreeMap<StorageId, usize>,
 }
 
@@ -202,7 +202,8 @@ impl<'a> Executor<'a> {
         }
     }
 
-    /// Ends the run, also a failed one: its error has told the client something about the rows that it read.
+    /// Ends the run, and passes its read checks to the transaction. A failed run needs them too, because its error
+    /// tells the client something about the rows.
     pub(crate) fn finish(self) -> Effects {
         let mut effects = self.effects.into_inner();
         for check in effects.checks.drain(..) {
@@ -319,12 +320,7 @@ impl<'a> Executor<'a> {
         if count / ROWS_PER_CHECK == earlier / ROWS_PER_CHECK {
             return Ok(());
         }
-        if self.services.canceller.is_cancelled() {
-            return Err(cancelled_error().into());
-        }
-        if self.attempts.deadline.is_some_and(|deadline| self.state.clock.time_since_boot() >= deadline) {
-            return Err(timeout_error().into());
-        }
+        check_stop(&self.services.canceller, &self.state.clock, self.attempts.deadline)?;
         if self.tier == ReadTier::Memory && count >= INLINE_ROWS {
             return Err(Interruption::NeedsThread);
         }

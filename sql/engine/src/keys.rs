@@ -66,10 +66,15 @@ pub(crate) fn index_prefix<'a>(
     key
 }
 
-/// Returns the key that only one row may have in `index`. A row with a NULL among its indexed values has none.
+/// Returns whether `index` is unique, and the row has no NULL among its indexed values.
+pub(crate) fn has_unique_key(index: &Index, row: &[Datum]) -> bool {
+    index.is_unique() && index.positions().all(|position| !row[position].is_null())
+}
+
+/// Returns the key that only one row may have in `index`, if the row [has such a key](has_unique_key).
 pub(crate) fn unique_key(table: &Table, index: &Index, row: &[Datum]) -> Option<Vec<u8>> {
     let values = index.positions().map(|position| &row[position]);
-    (index.is_unique() && !values.clone().any(Datum::is_null)).then(|| index_prefix(table, index, values))
+    has_unique_key(index, row).then(|| index_prefix(table, index, values))
 }
 
 /// Returns the key of a row's entry in a secondary index.

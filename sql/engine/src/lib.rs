@@ -1,13 +1,13 @@
 //! The SQL engine: schema, planner, executor and sessions, on the transactions of the crate `kv`.
 //!
-//! A statement takes this way:
+//! A statement passes through these stages:
 //! 1. `session` parses it, and takes a snapshot.
 //! 2. `planner` resolves its names and types against the `schema` of that snapshot, and chooses indexes and joins.
 //! 3. `executor` runs the `plan` without waiting for anybody. Its changes stay in the transaction's memory.
 //! 4. `session` locks the rows that the statement has changed. If one of them has a newer version by then, the session
 //!    undoes the statement and repeats it on a newer snapshot (ADR 38).
 //!
-//! Schema changes take the same way, through `ddl` instead of planner and executor.
+//! Schema changes pass through the same stages, with `ddl` instead of planner and executor.
 
 #![warn(missing_docs)]
 #![cfg_attr(test, allow(clippy::disallowed_methods, clippy::disallowed_types, clippy::unwrap_used))]

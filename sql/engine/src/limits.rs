@@ -6,8 +6,10 @@ use std::{
         Arc,
         atomic::{AtomicBool, AtomicUsize, Ordering},
     },
+    time::Duration,
 };
 
+use runtime::Clock;
 use sql_types::{Datum, SqlError, SqlResult, SqlState};
 use tokio::sync::Notify;
 
@@ -125,6 +127,17 @@ impl Canceller {
             notified.await;
         }
     }
+}
+
+/// Fails if the statement was cancelled, or if the time since boot has reached its `deadline`.
+pub(crate) fn check_stop(canceller: &Canceller, clock: &Clock, deadline: Option<Duration>) -> SqlResult<()> {
+    if canceller.is_cancelled() {
+        return Err(cancelled_error());
+    }
+    if deadline.is_some_and(|deadline| clock.time_since_boot() >= deadline) {
+        return Err(timeout_error());
+    }
+    Ok(())
 }
 
 pub(crate) fn cancelled_error() -> SqlError {

@@ -36,7 +36,7 @@ pub(crate) struct PlannedQuery {
     pub(crate) columns: Vec<ResultColumn>,
 }
 
-/// What all parts of a plan share.
+/// Describes the slots, subplans and tables that all steps of a plan share.
 #[derive(Debug, Default)]
 pub(crate) struct Layout {
     /// For each slot, whether anything reads it. Scans do not decode the other columns.
@@ -114,7 +114,7 @@ pub(crate) struct ChangePlan {
 }
 
 impl Plan {
-    /// Returns the name of the command.
+    /// Returns the command's keyword, such as `UPDATE`.
     pub(crate) fn command(&self) -> &'static str {
         match &self.action {
             Action::Select(_) => "SELECT",

@@ -70,6 +70,10 @@ impl Typed {
     }
 }
 
+fn types_of(values: &[Typed]) -> Vec<SqlType> {
+    values.iter().map(|value| value.sql_type).collect()
+}
+
 /// A named column of a relation or a result.
 #[derive(Clone, Debug)]
 struct Output {

@@ -1,4 +1,4 @@
-//! What a statement returns to its client: columns, rows and notices.
+//! The results that a statement returns to its client: columns, rows and notices.
 
 use std::{collections::VecDeque, sync::Arc};
 

@@ -160,6 +160,13 @@ pub(crate) enum ForeignKeyAction {
     SetDefault,
 }
 
+impl ForeignKeyAction {
+    /// Returns whether the action never changes the referring rows.
+    pub(crate) fn only_checks(self) -> bool {
+        matches!(self, ForeignKeyAction::NoAction | ForeignKeyAction::Restrict)
+    }
+}
+
 /// The definition of a sequence. Its current number is stored apart, because that number never rolls back.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Sequence {
@@ -219,7 +226,7 @@ pub(crate) struct Grant {
     pub(crate) privilege: Privilege,
 }
 
-/// The variants have the order in which `relacl` lists them.
+/// A privilege on a table or a sequence. The variants have the order in which `relacl` lists them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Privilege {
     Insert,

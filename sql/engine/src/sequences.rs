@@ -20,7 +20,8 @@ use crate::{
 /// Minimum number of numbers that a node reserves.
 const RESERVED_NUMBERS: usize = 32;
 
-/// Number of sequences of which a node keeps reserved numbers. Those of dropped sequences are forgotten only then.
+/// Maximum number of sequences whose reserved numbers a node keeps. At this limit, the node forgets all reservations.
+/// Nothing else removes the reservations of dropped sequences.
 const MAX_SEQUENCES: usize = 10_000;
 
 /// The stored state of a sequence.

@@ -182,29 +182,20 @@ impl SqlEngine {
 }
 
 impl SqlSession {
-    /// Executes a prepared statement.
-    ///
-    /// `is_last` says that the next call is [`SqlSession::sync`]. Outside of `BEGIN`, the session then commits at once,
-    /// and repeats the statement after a conflict.
-    pub async fn execute(
-        &mut self,
-        prepared: &Arc<PreparedSql>,
-        parameters: Vec<Datum>,
-        is_last: bool,
-    ) -> SqlResult<StatementOutcome> {
-        self.execute_statement(prepared, parameters, is_last).await
-    }
-
     /// Executes a statement without parameters. See [`SqlSession::execute`].
     pub async fn execute_parsed(
         &mut self,
         statement: ParsedStatement,
         is_last: bool,
     ) -> SqlResult<StatementOutcome> {
-        self.execute_statement(&PreparedSql::undescribed(statement), Vec::new(), is_last).await
+        self.execute(&PreparedSql::undescribed(statement), Vec::new(), is_last).await
     }
 
-    async fn execute_statement(
+    /// Executes a prepared statement.
+    ///
+    /// `is_last` says that the next call is [`SqlSession::sync`]. Outside of `BEGIN`, the session then commits at once,
+    /// and repeats the statement after a conflict.
+    pub async fn execute(
         &mut self,
         prepared: &PreparedSql,
         parameters: Vec<Datum>,

@@ -238,7 +238,7 @@ impl Variables {
         DEFINITIONS.iter().map(|found| (found, self.current.text(found.name), self.initial.text(found.name)))
     }
 
-    /// Returns the values that the client must be told, given that it knows those of `earlier`.
+    /// Returns the values for `ParameterStatus` messages: those that differ from `earlier`, or all without `earlier`.
     pub(crate) fn reported_changes(&self, earlier: Option<&Variables>) -> Vec<(&'static str, String)> {
         if earlier.is_some_and(|earlier| Arc::ptr_eq(&earlier.current, &self.current)) {
             return Vec::new();

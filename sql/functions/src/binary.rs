@@ -19,7 +19,7 @@ pub(crate) fn declare(table: &mut Signatures) {
     table.scalar("||", &[BYTEA, BYTEA], BYTEA, |call| {
         let parts = [call.bytes(0)?, call.bytes(1)?];
         check_value_size(parts[0].len() + parts[1].len())?;
-        Ok(bytea(&parts.concat()))
+        Ok(Datum::bytes(parts.concat()))
     });
     for name in ["length", "octet_length"] {
         table.scalar(name, &[BYTEA], INT4, |call| Ok(Datum::Int(call.bytes(0)?.len() as i64)));
@@ -37,7 +37,7 @@ pub(crate) fn declare(table: &mut Signatures) {
     table.scalar("set_byte", &[BYTEA, INT4, INT4], BYTEA, |call| {
         let mut bytes = call.bytes(0)?.to_vec();
         bytes[byte_index(call)?] = call.int(2)? as u8;
-        Ok(bytea(&bytes))
+        Ok(Datum::bytes(bytes))
     });
     table.scalar("md5", &[TEXT], TEXT, |call| Ok(hex(&Md5::digest(call.text(0)?)).into()));
     table.scalar("md5", &[BYTEA], TEXT, |call| Ok(hex(&Md5::digest(call.bytes(0)?)).into()));
@@ -51,14 +51,10 @@ pub(crate) fn declare(table: &mut Signatures) {
     table.scalar("convert_from", &[BYTEA, NAME], TEXT, convert_from).stable();
 }
 
-fn bytea(bytes: &[u8]) -> Datum {
-    Datum::Bytes(bytes.into())
-}
-
 fn substring(call: &FunctionCall<'_>) -> SqlResult<Datum> {
     let (bytes, range) = (call.bytes(0)?, substring_range(call)?);
     let end = bytes.len().min(range.end as usize);
-    Ok(bytea(bytes.get(range.start as usize..end).unwrap_or_default()))
+    Ok(Datum::bytes(bytes.get(range.start as usize..end).unwrap_or_default()))
 }
 
 fn position(call: &FunctionCall<'_>) -> SqlResult<Datum> {
@@ -84,7 +80,7 @@ fn byte_index(call: &FunctionCall<'_>) -> SqlResult<usize> {
 }
 
 fn hash<D: Digest>(call: &FunctionCall<'_>) -> SqlResult<Datum> {
-    Ok(bytea(&D::digest(call.bytes(0)?)))
+    Ok(Datum::bytes(&D::digest(call.bytes(0)?)[..]))
 }
 
 fn hex(bytes: &[u8]) -> String {
@@ -152,7 +148,7 @@ fn decode_base64(text: &str) -> SqlResult<Datum> {
     let padding = text.len() - unpadded.len();
     let bytes = Base64::decode_vec(&(unpadded.to_owned() + &"A".repeat(padding)));
     let bytes = bytes.map_err(|_| invalid_parameter("invalid base64 end sequence"))?;
-    Ok(bytea(&bytes[..bytes.len().saturating_sub(padding)]))
+    Ok(Datum::bytes(&bytes[..bytes.len().saturating_sub(padding)]))
 }
 
 /// Tells whether the name of an encoding means Latin-1, rather than UTF-8.
@@ -167,7 +163,7 @@ fn is_latin1(name: &str) -> SqlResult<bool> {
 fn convert_to(call: &FunctionCall<'_>) -> SqlResult<Datum> {
     let text = call.text(0)?;
     if !is_latin1(call.text(1)?)? {
-        return Ok(bytea(text.as_bytes()));
+        return Ok(Datum::bytes(text.as_bytes()));
     }
     let convert = |character: char| {
         u8::try_from(character).map_err(|_| {
@@ -179,7 +175,7 @@ fn convert_to(call: &FunctionCall<'_>) -> SqlResult<Datum> {
             SqlError::new(SqlState::UNTRANSLATABLE_CHARACTER, message)
         })
     };
-    Ok(bytea(&text.chars().map(convert).collect::<SqlResult<Vec<u8>>>()?))
+    Ok(Datum::bytes(text.chars().map(convert).collect::<SqlResult<Vec<u8>>>()?))
 }
 
 fn convert_from(call: &FunctionCall<'_>) -> SqlResult<Datum> {

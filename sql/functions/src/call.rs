@@ -96,7 +96,7 @@ impl<'a> FunctionCall<'a> {
         (self.types.get(index) == Some(&SqlType::TIMESTAMPTZ)).then(|| self.environment.time_zone())
     }
 
-    /// Returns a timestamp of either type as the session's clocks show it.
+    /// Returns a timestamp argument. A `timestamptz` is converted to the session's local time.
     pub(crate) fn local_timestamp(&self, index: usize) -> SqlResult<i64> {
         let timestamp = self.timestamp(index)?;
         self.zone_of(index).map_or(Ok(timestamp), |zone| zone.to_local(timestamp))

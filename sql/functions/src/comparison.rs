@@ -19,16 +19,12 @@ pub fn comparison_type(symbol: &str, left: SqlType, right: SqlType) -> SqlResult
 fn type_with_operators(given: SqlType) -> SqlType {
     match given {
         SqlType::UNKNOWN | SqlType::VARCHAR => SqlType::TEXT,
-        _ if !given.is_array && is_object_id(given.base) => SqlType::OID,
+        _ if !given.is_array && given.base.is_oid() => SqlType::OID,
         _ => given,
     }
 }
 
-fn is_object_id(base: BaseType) -> bool {
-    base == BaseType::Oid || base.is_oid_alias()
-}
-
-/// Knows each pair of different types in one of its two orders.
+/// Returns the type in which two different types are compared. The caller must try both orders.
 fn mixed_type(first: BaseType, second: BaseType) -> Option<SqlType> {
     use BaseType::*;
     Some(match (first, second) {
@@ -41,9 +37,7 @@ fn mixed_type(first: BaseType, second: BaseType) -> Option<SqlType> {
         (Timestamp, Date) => SqlType::TIMESTAMP,
         (TimestampTz, Date | Timestamp) => SqlType::TIMESTAMPTZ,
         (Interval, Time) => SqlType::INTERVAL,
-        _ if is_object_id(first) && (is_object_id(second) || matches!(second, Int2 | Int4 | Int8)) => {
-            SqlType::OID
-        }
+        _ if first.is_oid() && (second.is_oid() || matches!(second, Int2 | Int4 | Int8)) => SqlType::OID,
         _ => return None,
     })
 }

@@ -1,10 +1,9 @@
 //! The units of dates and times, and their values for a date, a time of day or an interval.
 
 use sql_types::Interval;
-use sql_types::calendar::{CivilDate, MICROS_PER_HOUR, MICROS_PER_MINUTE, MICROS_PER_SECOND, day_of_week};
-
-/// The Julian day of 2000-01-01.
-const JULIAN_EPOCH: i64 = 2_451_545;
+use sql_types::calendar::{
+    CivilDate, JULIAN_DAY_OF_2000, MICROS_PER_HOUR, MICROS_PER_MINUTE, MICROS_PER_SECOND, day_of_week,
+};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Unit {
@@ -63,7 +62,7 @@ impl Unit {
         })
     }
 
-    /// Returns the length of the units up to an hour.
+    /// Returns the length in microseconds, for a unit of at most an hour.
     pub(crate) fn micros(self) -> Option<i64> {
         Some(match self {
             Self::Microsecond => 1,
@@ -75,7 +74,7 @@ impl Unit {
         })
     }
 
-    /// Returns the length of the units from a month on.
+    /// Returns the length in months, for a unit of at least a month.
     pub(crate) fn months(self) -> Option<i32> {
         Some(match self {
             Self::Month => 1,
@@ -108,7 +107,7 @@ impl Unit {
             Self::IsoDayOfWeek => iso_day,
             Self::DayOfYear => day_of_year(date),
             Self::IsoYear => skip_zero(CivilDate::from_days(thursday).year),
-            Self::Julian => return Some(i64::from(date) + JULIAN_EPOCH),
+            Self::Julian => return Some(i64::from(date) + JULIAN_DAY_OF_2000),
             _ => return None,
         }))
     }
@@ -123,7 +122,7 @@ impl Unit {
         }))
     }
 
-    /// Returns the unit's value for a time, as a number and the count of its digits that are a fraction.
+    /// Returns the unit's value for a time, as the coefficient and the scale of a decimal number.
     pub(crate) fn of_time(self, micros: i64) -> Option<(i64, u16)> {
         Some(match self {
             Self::Microsecond => (micros % MICROS_PER_MINUTE, 0),

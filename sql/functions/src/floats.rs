@@ -76,7 +76,7 @@ pub(crate) fn declare(table: &mut Signatures) {
     table.scalar("width_bucket", &[FLOAT8, FLOAT8, FLOAT8, INT4], INT4, width_bucket);
 }
 
-/// Rounds a result to its type, and refuses an infinity or a zero that the arguments do not explain.
+/// Rounds a result to its type, and fails on overflow to infinity or underflow to zero.
 pub(crate) fn check(value: f64, result: SqlType, may_be_infinite: bool, may_be_zero: bool) -> SqlResult<f64> {
     let value = if result == SqlType::FLOAT4 { f64::from(value as f32) } else { value };
     if value.is_infinite() && !may_be_infinite {

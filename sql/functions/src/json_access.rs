@@ -8,7 +8,7 @@ use crate::call::{FunctionCall, Rows, single_column};
 use crate::errors::invalid_parameter;
 use crate::signature::{INT4, JSON, JSONB, Signatures, TEXT, TEXT_ARRAY};
 
-/// Declares the functions of one of the two types, whose name is their prefix.
+/// Declares the functions of `json` or of `jsonb`. Their names begin with the type's name.
 macro_rules! declare_for {
     ($table:ident, $prefix:literal, $document:expr, $sql_type:expr) => {
         $table.scalar(concat!($prefix, "_typeof"), &[$document], TEXT, type_name);
@@ -93,7 +93,7 @@ pub(crate) fn parse_index(text: &str) -> Option<i64> {
     text.trim_ascii_start().parse::<i32>().ok().map(i64::from)
 }
 
-/// Finds an element in an array of a length. A negative index counts from the end.
+/// Converts an index to a position within `length` elements. A negative index counts from the end.
 pub(crate) fn position(index: i64, length: usize) -> Option<usize> {
     usize::try_from(if index < 0 { index + length as i64 } else { index })
         .ok()

@@ -41,7 +41,7 @@ fn finish(text: String, result: SqlType) -> SqlResult<Datum> {
     }
 }
 
-/// Spells a scalar as it stands in JSON, but without quotes.
+/// Formats a scalar for JSON, but without quotes.
 fn scalar_text(value: &Datum, of: SqlType, environment: &dyn Environment) -> String {
     let text = output(value, of, environment).unwrap_or_default();
     match (value, text.split_once(' ')) {

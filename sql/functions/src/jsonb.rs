@@ -47,12 +47,12 @@ fn is_scalar(tree: &Jsonb) -> bool {
     !matches!(tree, Jsonb::Array(_) | Jsonb::Object(_))
 }
 
-/// Returns the elements of an array. Any other value is its own only element.
+/// Returns the elements of an array. Any other value counts as an array of one element.
 fn elements(tree: &Jsonb) -> &[Jsonb] {
     if let Jsonb::Array(elements) = tree { elements } else { slice::from_ref(tree) }
 }
 
-/// Only at the top does an array contain a scalar that is one of its elements.
+/// Implements `@>`. At the top level only, an array also contains each of its scalar elements.
 fn document_contains(whole: &Jsonb, part: &Jsonb) -> SqlResult<Datum> {
     if is_scalar(part) {
         return Ok(elements(whole).contains(part).into());
@@ -150,7 +150,7 @@ fn change_document(call: &FunctionCall<'_>, change: Change<'_>) -> SqlResult<Dat
 }
 
 impl<'a> Change<'a> {
-    /// Returns the value that the change adds if the last step of its path leads nowhere.
+    /// Returns the value that the change adds if the last key or index of its path does not exist.
     fn created(self) -> Option<&'a Jsonb> {
         match self {
             Self::Set { value, may_create: true } | Self::Insert { value, .. } => Some(value),

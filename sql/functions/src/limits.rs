@@ -7,7 +7,7 @@ use sql_types::{Datum, SqlError, SqlResult, SqlState, check_value_size};
 pub(crate) struct Steps(usize);
 
 impl Steps {
-    /// Takes a few seconds.
+    /// This many comparisons take a few seconds.
     const MAX: usize = 1 << 29;
 
     pub(crate) fn count(&mut self, steps: usize) -> SqlResult<()> {

@@ -54,10 +54,10 @@ fn accepts(overload: &Signature, arguments: &[SqlType]) -> bool {
 }
 
 fn is_implicit(from: SqlType, to: SqlType) -> bool {
-    from == to || from == SqlType::UNKNOWN || cast_context(from, to) == Some(CastContext::Implicit)
+    cast_context(from, to) == Some(CastContext::Implicit)
 }
 
-/// Keeps the candidates with the most arguments whose declared and given types are a good pair.
+/// Keeps the candidates that have the most arguments whose declared and given types pass `is_good`.
 fn keep_best(candidates: &mut Vec<&Signature>, arguments: &[SqlType], is_good: fn(SqlType, SqlType) -> bool) {
     if candidates.len() < 2 {
         return;

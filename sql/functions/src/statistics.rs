@@ -197,7 +197,7 @@ impl<const IS_SAMPLE: bool, const IS_ROOT: bool> Accumulator for ExactSpread<IS_
     }
 }
 
-/// Returns a root with the scale of its square. The extra digits avoid that the result is rounded twice.
+/// Returns the square root with the scale of `square`. The extra digits avoid errors from rounding twice.
 fn square_root(square: &Numeric) -> SqlResult<Numeric> {
     square.round(2 * square.scale() + 20)?.sqrt()?.round(square.scale())
 }

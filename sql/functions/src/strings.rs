@@ -147,7 +147,7 @@ fn trimmed(call: &FunctionCall<'_>) -> impl Fn(char) -> bool {
     move |character| characters.as_ref().map_or(character == ' ', |set| set.contains(&character))
 }
 
-/// Returns the text, cut to the wanted length, and the filling that it lacks.
+/// Returns the text, cut to the wanted length, and the padding that brings it to that length.
 fn pad<'a>(call: &FunctionCall<'a>) -> SqlResult<(&'a str, String)> {
     let wanted = call.int(1)?;
     let text = split_at(call.text(0)?, wanted).0;

@@ -1,15 +1,11 @@
 //! Splits a text into tokens.
 
-use sql_types::{SqlError, SqlResult, SqlState};
+use sql_types::{MAX_NAME_BYTES, SqlError, SqlResult, SqlState, WordClass, classify_word};
 
-use crate::keywords::{WordClass, classify};
 use crate::quoting::{self, error_near, find_line_end, is_space};
 
 /// Limits the tokens of one text, and with them the memory of its tree.
 pub const MAX_TOKENS: usize = 1_000_000;
-
-/// Identifiers are cut to this length, and longer operators are errors.
-pub(crate) const MAX_NAME_BYTES: usize = 63;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TokenKind {
@@ -155,7 +151,7 @@ impl Lexer<'_> {
             (b':', b':' | b'=') | (b'.', b'.') => self.push(TokenKind::Punctuation, at + 2),
             (byte, _) if is_word_start(byte) => {
                 let end = self.skip_while(at, is_word_part);
-                self.push(TokenKind::Word(classify(&self.folded[at..end])), end)
+                self.push(TokenKind::Word(classify_word(&self.folded[at..end])), end)
             }
             (byte, _) if is_operator_part(byte) => self.read_operator(),
             _ => self.push(TokenKind::Punctuation, at + 1),

@@ -25,12 +25,12 @@ pub fn parse_expression(text: &str) -> SqlResult<ast::Expr> {
     parse_whole(text, |parser| parser.parse_expr())
 }
 
-/// Parses the name of a type, as the input of `regtype` spells it.
+/// Parses a type name such as `varchar(10)[]`, for a cast from text to `regtype`.
 pub fn parse_type_name(text: &str) -> SqlResult<ast::TypeName> {
     parse_whole(text, |parser| parser.parse_any_type())
 }
 
-/// Parses `name` or `schema.name`, as the input of `regclass` spells it. Keywords need no quotes here.
+/// Parses `name` or `schema.name`, for a cast from text to `regclass`. Keywords need no quotes here.
 pub fn parse_object_name(text: &str) -> SqlResult<ast::ObjectName> {
     parse_whole(text, |parser| {
         let position = parser.position();

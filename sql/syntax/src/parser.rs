@@ -3,11 +3,10 @@
 use std::fmt::Display;
 use std::mem;
 
-use sql_types::{SqlError, SqlResult, SqlState};
+use sql_types::{MAX_NAME_BYTES, SqlError, SqlResult, SqlState, WordClass};
 
 use crate::ast::ObjectName;
-use crate::keywords::WordClass;
-use crate::lexer::{MAX_NAME_BYTES, Token, TokenKind, Tokens, tokenize};
+use crate::lexer::{Token, TokenKind, Tokens, tokenize};
 use crate::quoting::error_near;
 
 /// Limits the height of a tree, so that code which recurses over the tree cannot overflow its stack.
@@ -58,7 +57,7 @@ impl<'a> Parser<'a> {
         Self { text, tokens: tokenize(text, folded), next: 0, depth: 0, deepest: 0 }
     }
 
-    /// Returns the token that follows the next one by `ahead`, or the end.
+    /// Looks `ahead` tokens past the next token. Returns the `End` token beyond the end of the text.
     pub(crate) fn token(&self, ahead: usize) -> &Token<'a> {
         let list = &self.tokens.list;
         &list[(self.next + ahead).min(list.len() - 1)]
@@ -197,7 +196,7 @@ impl<'a> Parser<'a> {
         result
     }
 
-    /// Records that all which the innermost `nest` has parsed so far gets a new parent, as in `a + b + c`.
+    /// Adds levels above the subtree of the innermost `nest`, which gets a new parent, as in `a + b + c`.
     pub(crate) fn push_down(&mut self, levels: usize) -> SqlResult<()> {
         self.deepest += levels;
         if self.deepest <= MAX_DEPTH {

@@ -3,7 +3,7 @@
 use crate::calendar::{
     Interval, add_to_time, date_to_timestamp, is_finite_timestamp, split_timestamp, timestamp_to_date,
 };
-use crate::coercion::{cast_context, cast_keeps_value, is_oid};
+use crate::coercion::{cast_context, cast_keeps_value};
 use crate::datum::Datum;
 use crate::environment::Environment;
 use crate::error::{SqlError, SqlResult, check_value_size};
@@ -61,7 +61,7 @@ pub fn resolve_labels(datum: Datum, sql_type: SqlType, environment: &dyn Environ
 }
 
 fn out_of_range(base: BaseType) -> SqlError {
-    let name = if is_oid(base) { "OID".into() } else { SqlType::from(base).to_string() };
+    let name = if base.is_oid() { "OID".into() } else { SqlType::from(base).to_string() };
     SqlError::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, format!("{name} out of range"))
 }
 
@@ -84,8 +84,8 @@ fn cast_integer(integer: i64, from: BaseType, to: BaseType) -> SqlResult<Datum> 
         BaseType::Float8 => Datum::Float(integer as f64),
         BaseType::Numeric => Datum::Numeric(integer.into()),
         // Between `integer` and an OID, the 32 bits stay the same.
-        BaseType::Int4 if is_oid(from) => (integer as i32).into(),
-        _ if is_oid(to) && from != BaseType::Int8 => (integer as u32).into(),
+        BaseType::Int4 if from.is_oid() => (integer as i32).into(),
+        _ if to.is_oid() && from != BaseType::Int8 => (integer as u32).into(),
         _ => fit_integer(Some(integer), to)?,
     })
 }
@@ -125,7 +125,7 @@ fn cast_numeric(number: &Numeric, to: BaseType) -> SqlResult<Datum> {
     }
 }
 
-/// Converts what the session's clock shows.
+/// Converts a local timestamp. A `timestamptz` result takes it to be in the session's zone.
 fn cast_timestamp(local: i64, to: BaseType, environment: &dyn Environment) -> SqlResult<Datum> {
     Ok(match to {
         BaseType::Date => Datum::Date(timestamp_to_date(local)),

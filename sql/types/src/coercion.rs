@@ -4,7 +4,7 @@ use crate::error::{SqlError, SqlResult};
 use crate::sql_state::SqlState;
 use crate::sql_type::{BaseType, SqlType};
 
-/// The place of a conversion. Each context allows the conversions of those before it.
+/// The context in which a cast occurs. Each variant also allows the casts of the variants before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum CastContext {
     /// In any expression.
@@ -37,10 +37,6 @@ fn number_rank(base: BaseType) -> Option<usize> {
     [Int2, Int4, Int8, Numeric, Float4, Float8].iter().position(|number| *number == base)
 }
 
-pub(crate) fn is_oid(base: BaseType) -> bool {
-    base == BaseType::Oid || base.is_oid_alias()
-}
-
 /// Looks a conversion up as in PostgreSQL's `pg_cast`.
 fn direct_context(from: BaseType, to: BaseType) -> Option<CastContext> {
     use BaseType::*;
@@ -49,9 +45,9 @@ fn direct_context(from: BaseType, to: BaseType) -> Option<CastContext> {
         return Some(if from < to { Implicit } else { Assignment });
     }
     Some(match (from, to) {
-        (Int2 | Int4 | Int8 | Oid, _) if is_oid(to) => Implicit,
-        (_, Oid) if is_oid(from) => Implicit,
-        (_, Int4 | Int8) if is_oid(from) => Assignment,
+        (Int2 | Int4 | Int8 | Oid, _) if to.is_oid() => Implicit,
+        (_, Oid) if from.is_oid() => Implicit,
+        (_, Int4 | Int8) if from.is_oid() => Assignment,
         (Text | Varchar | Bpchar, Text | Varchar | Bpchar | Name)
         | (Name | Char, Text)
         | (Text | Varchar, RegClass)
@@ -78,7 +74,7 @@ pub fn cast_keeps_value(from: SqlType, to: SqlType) -> bool {
         (None, false) => match (from.base, to.base) {
             (Int2, Int4 | Int8) | (Int4, Int8) | (Float4, Float8) => true,
             (Unknown | Text | Varchar | Bpchar | Name | Char | Json, Text | Varchar) => true,
-            (Oid, other) | (other, Oid | Int8) => is_oid(other) || (from.base, to.base) == (Oid, Int8),
+            (Oid, other) | (other, Oid | Int8) => other.is_oid() || (from.base, to.base) == (Oid, Int8),
             _ => false,
         },
         _ => false,

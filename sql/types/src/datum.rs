@@ -34,7 +34,7 @@ pub enum Datum {
     Timestamp(i64),
     Interval(Interval),
     Uuid([u8; 16]),
-    /// Build it with [`Datum::jsonb`], which checks the limits.
+    /// A `jsonb` document. Build it with [`Datum::jsonb`], which checks the limits.
     Jsonb(Arc<Jsonb>),
     Array(SqlArray),
     Enum(Arc<EnumValue>),
@@ -42,7 +42,7 @@ pub enum Datum {
 
 const _: () = assert!(size_of::<Datum>() <= 24);
 
-/// A value of an enum type. It has all that sorting and showing it need, so neither depends on the schema.
+/// A value of an enum type. It holds its rank and label, so sorting and output do not need the schema.
 #[derive(Debug)]
 pub struct EnumValue {
     /// Orders the values of one type, and never changes.
@@ -54,7 +54,7 @@ pub struct EnumValue {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SqlArray {
     elements: Arc<[Datum]>,
-    /// False if the first subscript is 0, which needs at least one element.
+    /// False if the first subscript is 0. An empty array always starts at 1.
     starts_at_one: bool,
 }
 
@@ -95,7 +95,7 @@ impl Datum {
         Self::Array(SqlArray { starts_at_one: elements.is_empty(), elements: elements.into() })
     }
 
-    /// Builds an array from a client, who may choose the first subscript.
+    /// Builds an array with the first subscript that a client gave. Only 0 and 1 are supported.
     pub(crate) fn array_from(lower_bound: i32, elements: Vec<Self>) -> SqlResult<Self> {
         match lower_bound {
             0 => Ok(Self::vector(elements)),

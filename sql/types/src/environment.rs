@@ -1,4 +1,4 @@
-//! The session, as types and functions see it.
+//! The interface through which casts and functions read the state of the session.
 
 use crate::calendar::SessionZone;
 use crate::datum::Datum;

@@ -1,29 +1,16 @@
 //! Quotes names and strings for use in the text of a statement.
 
-/// The keywords that PostgreSQL reserves in at least one place.
-const KEYWORDS: &str = "\
-    all analyse analyze and any array as asc asymmetric authorization between bigint binary bit boolean \
-    both case cast char character check coalesce collate collation column concurrently constraint create \
-    cross current_catalog current_date current_role current_schema current_time current_timestamp \
-    current_user dec decimal default deferrable desc distinct do else end except exists extract false \
-    fetch float for foreign freeze from full grant greatest group grouping having ilike in initially inner \
-    inout int integer intersect interval into is isnull join lateral leading least left like limit \
-    localtime localtimestamp national natural nchar none normalize not notnull null nullif numeric offset \
-    on only or order out outer overlaps overlay placing position precision primary real references \
-    returning right row select session_user setof similar smallint some substring symmetric table \
-    tablesample then time timestamp to trailing treat trim true union unique user using values varchar \
-    variadic verbose when where window with xmlattributes xmlconcat xmlelement xmlexists xmlforest \
-    xmlnamespaces xmlparse xmlpi xmlroot xmlserialize xmltable";
+use crate::keywords::{WordClass, classify_word};
 
 /// Puts a name in double quotes, unless it means the same without them.
 pub fn quote_identifier(name: &str) -> String {
     let is_plain = name.starts_with(|first: char| !first.is_ascii_digit())
         && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_'))
-        && !KEYWORDS.split(' ').any(|keyword| keyword == name);
+        && classify_word(name) == WordClass::Plain;
     if is_plain { name.to_owned() } else { format!("\"{}\"", name.replace('"', "\"\"")) }
 }
 
-/// Spells a string as a literal.
+/// Quotes a string as an SQL literal.
 pub fn quote_literal(text: &str) -> String {
     let prefix = if text.contains('\\') { "E" } else { "" };
     format!("{prefix}'{}'", text.replace('\'', "''").replace('\\', "\\\\"))

@@ -1,4 +1,4 @@
-//! Small steps that the readers and writers of all formats share.
+//! Helpers that the parsers and writers of all formats share.
 
 use std::fmt;
 use std::io::Write;

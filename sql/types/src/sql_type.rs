@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::error::{SqlError, SqlResult};
 use crate::sql_state::SqlState;
 
-/// The modifiers of `char`, `varchar` and `numeric` exceed their content by this number.
+/// The modifiers of `char`, `varchar` and `numeric` are stored with this number added, as in PostgreSQL.
 pub(crate) const MODIFIER_OFFSET: i32 = 4;
 /// Times have at most this many digits after the decimal point.
 pub(crate) const MAX_TIME_PRECISION: i32 = 6;
@@ -17,13 +17,13 @@ const MAX_TEXT_LENGTH: i64 = 10_485_760;
 /// The OIDs of the types that users create begin here.
 const FIRST_ENUM_OID: u32 = 16_384;
 
-/// What `pg_type` says about a type and its array type.
+/// Describes a type and its array type, as their rows in `pg_type` do.
 struct Description {
     base: BaseType,
     oid: u32,
     /// Zero for a type without arrays.
     array_oid: u32,
-    /// The name of the array type, which is the name of the type after an underscore.
+    /// The name of the array type: an underscore, followed by the name of the type.
     array_name: &'static str,
     sql_name: &'static str,
     length: i16,
@@ -121,6 +121,11 @@ impl BaseType {
     /// Returns true for `text`, `varchar`, `char(n)` and `name`.
     pub fn is_string(self) -> bool {
         matches!(self, Self::Text | Self::Varchar | Self::Bpchar | Self::Name)
+    }
+
+    /// Returns true for `oid` and its aliases.
+    pub fn is_oid(self) -> bool {
+        self == Self::Oid || self.is_oid_alias()
     }
 
     /// Returns true for the types whose values are OIDs that are shown as names.
@@ -264,7 +269,7 @@ impl SqlType {
         matches!(self.base, BaseType::Time | BaseType::Timestamp | BaseType::TimestampTz | BaseType::Interval)
     }
 
-    /// Spells the type as PostgreSQL's `format_type` does.
+    /// Formats the type's name as PostgreSQL's `format_type` does.
     pub fn display(self, modifier: i32) -> String {
         let name = self.description().sql_name;
         let mut text = match self.base {

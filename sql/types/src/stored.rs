@@ -86,7 +86,7 @@ pub fn write_stored(datum: &Datum, out: &mut Vec<u8>) {
     }
 }
 
-/// Writes seven bits in each byte, as [`Decoder::varint`] reads them.
+/// Writes a LEB128 varint, which [`Decoder::varint`] reads.
 fn write_varint(mut number: u64, out: &mut Vec<u8>) {
     while number >= 0x80 {
         out.push(number as u8 | 0x80);
@@ -95,7 +95,7 @@ fn write_varint(mut number: u64, out: &mut Vec<u8>) {
     out.push(number as u8);
 }
 
-/// Moves each sign to the lowest bit, so that small negative numbers are short too.
+/// Writes a tag and varints in zigzag encoding, which keeps small negative numbers short.
 fn write_integers(tag: u8, integers: &[i64], out: &mut Vec<u8>) {
     out.push(tag);
     integers.iter().for_each(|integer| write_varint((integer << 1 ^ integer >> 63).cast_unsigned(), out));

@@ -21,7 +21,8 @@ use crate::scan::{append, decode_utf8, is_space};
 use crate::sql_state::SqlState;
 use crate::sql_type::{BaseType, SqlType};
 
-pub(crate) const MAX_NAME_BYTES: usize = 63;
+/// Identifiers and values of the type `name` are cut to this length.
+pub const MAX_NAME_BYTES: usize = 63;
 
 /// Reads a value from its text, without applying a modifier.
 pub fn parse_text(sql_type: SqlType, text: &str, environment: &dyn Environment) -> SqlResult<Datum> {

@@ -103,7 +103,8 @@ def check_a_client_may_send_and_read_at_any_speed():
     expect([wire.ask() for _ in range(201)], ["T D C Z"] + ["I Z"] * 200)
 
 
-# PostgreSQL fails the next two checks: it has other limits, and keeps the connection after some wrong messages.
+# PostgreSQL fails the next two checks and the last one: it has other limits, and keeps the connection after some
+# wrong messages.
 
 
 def check_wrong_lengths_and_counts_end_the_connection():

@@ -211,7 +211,7 @@ impl<N: SimulatedNode> Simulation<N> {
         self.probes.sometimes(point, true);
     }
 
-    /// Stops the clients, and lets all garbage expire. Returns what has not happened yet, if there is anything.
+    /// Stops the clients, and lets all garbage expire. Returns the reason why the run cannot end yet, if any.
     pub(crate) fn unsettled_transactions(&mut self) -> Option<String> {
         let TransactionClients { tasks, sessions, journal, .. } = &self.transactions;
         if sessions.iter().any(|session| tasks.host_of(*session).is_some()) {

@@ -51,7 +51,7 @@ fn parameter_type(oid: u32) -> SqlResult<Option<SqlType>> {
 pub(super) fn bind(client: &mut Client<'_>, bind: Bind<'_>) -> Result<(), Failure> {
     let prepared = client.session.prepared(bind.statement)?;
     let (types, result_formats) = (prepared.parameter_types(), bind.result_formats);
-    // The message itself is valid in these two cases. Drivers pass on such mistakes of programs, so the connection stays.
+    // The message itself is valid in these two cases. Drivers pass on such mistakes, so the connection stays.
     if bind.parameters.len() != types.len() {
         let message = format!(
             "bind message supplies {} parameters, but prepared statement \"{}\" requires {}",

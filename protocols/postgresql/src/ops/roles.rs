@@ -70,7 +70,7 @@ fn access_change(name: &str, action: &RoleAction, verifiers: BTreeMap<String, St
     }
 }
 
-/// Returns the verifiers of a password for all protocols. Those of an empty password remove the earlier ones.
+/// Returns the verifiers of a password for all protocols. An empty password removes the stored verifiers.
 async fn verifiers(service: &Service, name: &str, password: &str) -> SqlResult<BTreeMap<String, String>> {
     let is_md5 = |digits: &str| digits.len() == 32 && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
     if password.starts_with("SCRAM-SHA-256$") || password.strip_prefix("md5").is_some_and(is_md5) {

@@ -6,6 +6,7 @@ use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::login::log_in;
 use crate::{
+    GROUP,
     backend::{self, Authentication},
     client::Client,
     failure::Failure,
@@ -41,7 +42,7 @@ pub(crate) async fn start_up<'a>(
 
     let cancel_key = service.cancellations.register();
     let start = SessionStart { principal, user, database, parameters, process_id: cancel_key.process_id };
-    let session = service.engine.open_session(&service.store, service.group, start).await?;
+    let session = service.engine.open_session(&service.store, GROUP, start).await?;
     cancel_key.connect(session.canceller());
     backend::backend_key_data(&mut output.buffer, cancel_key.process_id, cancel_key.secret);
     let (budget, portals) = (&context.budget, Portals::default());

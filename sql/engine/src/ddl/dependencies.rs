@@ -1,4 +1,4 @@
-//! Finds the objects that must go when others are dropped, and reports those that need `CASCADE`.
+//! Finds the objects that depend on dropped objects, and reports those that need `CASCADE`.
 
 use std::collections::BTreeSet;
 
@@ -34,11 +34,11 @@ pub(super) enum Object {
 /// The objects that depend directly on one object.
 #[derive(Default)]
 struct Dependents {
-    /// Are dropped with the object without being mentioned.
+    /// Objects that are dropped with the object, without `CASCADE` and without a notice.
     owned: Vec<Object>,
-    /// Are like `owned`, but their own dependents are listed here already.
+    /// The columns of a table. They are dropped like `owned`, but the table already lists their dependents.
     parts: Vec<Object>,
-    /// Need `CASCADE`, unless the statement drops them anyway.
+    /// Objects that need `CASCADE`, unless the statement drops them anyway.
     users: Vec<Object>,
 }
 

@@ -190,8 +190,8 @@ fn is_word_character(character: char) -> bool {
     character.is_ascii_alphanumeric() || matches!(character, '_' | '$') || !character.is_ascii()
 }
 
-/// Returns where a column or literal ends in the text. The tree has only starts, so the parser judges each
-/// candidate.
+/// Returns where a column or literal ends in the text. The syntax tree records only start positions, so this
+/// function parses the text up to each possible end.
 fn end_of(text: &str, part: &Expr) -> Option<usize> {
     let rest = text.get(part.position..)?;
     let mut ends = rest

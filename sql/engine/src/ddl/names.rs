@@ -3,11 +3,9 @@
 
 use std::collections::BTreeSet;
 
-use sql_types::{SqlError, SqlResult, SqlState};
+use sql_types::{MAX_NAME_BYTES, SqlError, SqlResult, SqlState};
 
 use crate::schema::{DatabaseSchema, IndexKind, Table};
-
-const MAX_NAME_BYTES: usize = 63;
 
 /// Identifies a constraint of a table by its place in the table's indexes, checks or foreign keys.
 #[derive(Clone, Copy, Debug)]
@@ -113,12 +111,9 @@ fn join_parts(table: &str, columns: &str, suffix: &str) -> String {
     let separator = if columns.is_empty() { "" } else { "_" };
     let room_bytes = MAX_NAME_BYTES - separator.len() - 1 - suffix.len();
     let columns_bytes = columns.len().min(room_bytes.saturating_sub(table.len()).max(room_bytes / 2));
-    let (table, columns) = (cut(table, room_bytes - columns_bytes), cut(columns, columns_bytes));
+    let table = &table[..table.floor_char_boundary(room_bytes - columns_bytes)];
+    let columns = &columns[..columns.floor_char_boundary(columns_bytes)];
     format!("{table}{separator}{columns}_{suffix}")
-}
-
-fn cut(text: &str, max_bytes: usize) -> &str {
-    (0..=max_bytes).rev().find_map(|end| text.get(..end)).unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -211,7 +211,7 @@ impl Executor<'_> {
         if action == ForeignKeyAction::NoAction && is_replaced {
             return Ok(());
         }
-        let only_checks = matches!(action, ForeignKeyAction::NoAction | ForeignKeyAction::Restrict);
+        let only_checks = action.only_checks();
         for old in self.children(task, only_checks)? {
             if only_checks {
                 return Err(self.still_referenced(task, parent).into());

@@ -10,7 +10,7 @@ use sql_types::{Datum, SqlError, SqlState, quote_identifier, to_text};
 use super::{Executor, ReadCheck};
 use crate::{
     interruption::RunResult,
-    keys::{STORAGE_PREFIX_BYTES, entry_key, storage_prefix, unique_key},
+    keys::{STORAGE_PREFIX_BYTES, entry_key, has_unique_key, storage_prefix, unique_key},
     privileges::Protected,
     rows::{StoredRow, encode},
     schema::{Index, Privilege, StorageId, Table},
@@ -182,8 +182,4 @@ impl Executor<'_> {
         };
         format!("({})", positions.map(describe).collect::<Vec<_>>().join(", "))
     }
-}
-
-fn has_unique_key(index: &Index, values: &[Datum]) -> bool {
-    index.is_unique() && index.positions().all(|position| !values[position].is_null())
 }

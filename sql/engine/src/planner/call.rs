@@ -9,7 +9,7 @@ use sql_types::{BaseType, CastContext, Datum, Environment, SqlError, SqlResult, 
 use super::{
     Planner, Typed,
     coercion::{is_allowed, require_comparable},
-    error_at,
+    error_at, types_of,
     window::{AGGREGATE_ARGUMENTS, is_window_call},
 };
 use crate::{
@@ -40,10 +40,6 @@ const SEE_PADDING: [&str; 10] = [
     "json_build_object",
     "jsonb_build_object",
 ];
-
-fn types_of(values: &[Typed]) -> Vec<SqlType> {
-    values.iter().map(|value| value.sql_type).collect()
-}
 
 impl Planner<'_> {
     pub(super) fn call(&mut self, call: &CallExpr, at: usize) -> SqlResult<Typed> {

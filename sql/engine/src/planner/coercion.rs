@@ -4,7 +4,7 @@ use sql_types::{
     BaseType, CastContext, SqlResult, SqlState, SqlType, cast, cast_context, cast_keeps_value, common_type,
 };
 
-use super::{Planner, Typed, error_at};
+use super::{Planner, Typed, error_at, types_of};
 use crate::plan::Scalar;
 
 /// Returns whether a conversion to this type may depend on the session, the time or the schema.
@@ -115,7 +115,7 @@ impl Planner<'_> {
         values: Vec<Typed>,
         construct: &str,
     ) -> SqlResult<(Vec<Scalar>, (SqlType, i32))> {
-        let types: Vec<SqlType> = values.iter().map(|value| value.sql_type).collect();
+        let types = types_of(&values);
         let position = values.last().map_or(0, |value| value.position);
         let to = common_type(&types, construct).map_err(|error| error.at(position))?;
         let modifier = values.first().map_or(-1, |first| first.modifier);

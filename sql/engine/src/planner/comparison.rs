@@ -223,7 +223,7 @@ impl Planner<'_> {
         if element_type.is_array {
             return Err(SqlError::unsupported("an array with more than one dimension").at(at));
         }
-        // The two vector types have the values of arrays.
+        // The values of `int2vector` and `oidvector` are arrays.
         let sql_type = if element == SqlType::UNKNOWN { element } else { element.array() };
         let array = self.convert(Typed { sql_type, ..array }, element_type.array())?;
         let (left, is_all) = (self.convert(left, left_type)?, quantifier == Quantifier::All);

@@ -300,7 +300,7 @@ fn fit_positions(positions: &mut Vec<usize>, values: usize, insert: &Insert) -> 
     Err(SqlError::new(SqlState::SYNTAX_ERROR, message))
 }
 
-/// Returns whether a given value is stored in the column, or replaced with the default.
+/// Returns `true` if the column stores a given value, and `false` if the default replaces that value.
 fn accepts_value(table: &Table, position: usize, overriding: Option<Overriding>) -> SqlResult<bool> {
     let column = &table.columns[position];
     match (&column.default, overriding) {

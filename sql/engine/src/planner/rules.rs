@@ -8,7 +8,7 @@ use sql_types::{SqlError, SqlResult, SqlType};
 use super::{Planner, plan_row_expression};
 use crate::{
     plan::{Scalar, TableRules},
-    schema::{Column, ColumnDefault, ForeignKeyAction, Table},
+    schema::{Column, ColumnDefault, Table},
     system::SessionState,
 };
 
@@ -23,9 +23,7 @@ impl Planner<'_> {
             let rules = table_rules(self.state, table)?;
             for (child, position) in rules.children.iter().filter(|_| changes_rows) {
                 let key = &child.foreign_keys[*position];
-                let only_checks =
-                    |action| matches!(action, ForeignKeyAction::NoAction | ForeignKeyAction::Restrict);
-                if !only_checks(key.on_delete) || !only_checks(key.on_update) {
+                if !key.on_delete.only_checks() || !key.on_update.only_checks() {
                     pending.push(child.clone());
                 }
             }

@@ -29,7 +29,7 @@ pub(super) struct Level {
     pub(super) set_calls: Option<Vec<(Call, Range<usize>)>>,
     /// The steps for the window functions so far, without their inputs. `None` in clauses that cannot have any.
     pub(super) windows: Option<Vec<Window>>,
-    /// `true` while a subquery in `FROM` is planned that is not lateral.
+    /// `true` where `names` must not be visible: in `LIMIT`, `OFFSET` and subqueries in `FROM` that are not lateral.
     pub(super) is_hidden: bool,
 }
 

@@ -4,7 +4,7 @@ use sql_functions::{is_aggregate, resolve_function};
 use sql_syntax::ast::{CallExpr, WindowSpec};
 use sql_types::{CastContext, SqlError, SqlResult, SqlState, SqlType};
 
-use super::{Planner, Typed, coercion::is_allowed, error_at};
+use super::{Planner, Typed, coercion::is_allowed, error_at, types_of};
 use crate::plan::{Node, Scalar, SortKey, Window, WindowCall, WindowFunction, WindowOrder};
 
 /// The name of the clause in which a window function is a grouping error.
@@ -108,7 +108,7 @@ impl Planner<'_> {
             return Ok((WindowCall::Aggregate { call: bound, filter }, result));
         }
         let values = self.expressions(&call.arguments)?;
-        let types: Vec<_> = values.iter().map(|value| value.sql_type).collect();
+        let types = types_of(&values);
         let Some(function) = window_function(name) else {
             resolve_function(name, &types).map_err(|error| error.at(at))?;
             let message =

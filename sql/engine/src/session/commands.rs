@@ -8,6 +8,7 @@ use sql_types::{Datum, SqlError, SqlResult, SqlState};
 
 use super::{
     CopyTarget, Cursor, ParsedStatement, PreparedSql, SqlSession, StatementOutcome, TransactionStatus,
+    run::lost_error,
 };
 use crate::{
     ddl::must_run_alone,
@@ -278,8 +279,7 @@ impl SqlSession {
         if scalars.iter().any(|scalar| scalar.is_volatile()) {
             return Err(SqlError::unsupported("a volatile function as an argument of EXECUTE"));
         }
-        let open = self.block.as_mut().and_then(|block| block.open.as_mut());
-        let open = open.ok_or_else(|| SqlError::internal("the transaction has no snapshot"))?;
+        let open = self.block.as_mut().and_then(|block| block.open.as_mut()).ok_or_else(lost_error)?;
         let (state, attempts) = (&self.state, Attempts::default());
         let executor = Executor::new(
             &mut open.transaction,

@@ -234,7 +234,7 @@ impl SqlSession {
 
     /// Undoes everything after a savepoint, which itself stays.
     fn return_to(&mut self, position: usize) {
-        // What a serializable transaction has read must still hold at its commit, because the client has seen it.
+        // A serializable transaction keeps the checks of its reads, because the client has seen those rows.
         let keeps_checks = self.state.variables.isolation() == Isolation::Serializable;
         let Some(block) = &mut self.block else { return };
         block.savepoints.truncate(position + 1);

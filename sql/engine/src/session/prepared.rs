@@ -140,7 +140,7 @@ impl StatementCache {
     }
 }
 
-/// Returns whether [`plan_statement`] accepts the statement.
+/// Returns whether preparing the statement also plans it. `COPY FROM` is planned only when it runs.
 fn has_plan(statement: &Statement) -> bool {
     use Statement::{CopyTo, Declare, Delete, Explain, Insert, Query, Update};
     matches!(
@@ -153,7 +153,7 @@ impl SqlSession {
     /// Splits a text into its statements.
     ///
     /// # Errors
-    /// 42601 for wrong syntax, 0A000 for syntax that is missing, and 54001 or 54000 if the text is too complex.
+    /// 42601 for wrong syntax, 0A000 for unsupported syntax, and 54001 or 54000 if the text is too complex.
     pub fn parse(&mut self, text: &str) -> SqlResult<Vec<ParsedStatement>> {
         let cache = &mut self.statements;
         if let Some(statements) = cache.recent.get(text) {

@@ -27,7 +27,7 @@ use crate::{
     },
     interruption::{Interruption, RunResult, on_thread, read_with, sql_error},
     keys::schema_key,
-    limits::{cancelled_error, timeout_error},
+    limits::{cancelled_error, check_stop, timeout_error},
     plan::{Action, Plan},
     results::{CommandTag, Notice, ResultRows},
     schema_store::{load_schema, schema_version},
@@ -35,7 +35,7 @@ use crate::{
     variables::Isolation,
 };
 
-/// What one run executes.
+/// The work that one run executes.
 enum Job {
     Plan(Arc<Plan>),
     SchemaChange(PreparedSql),
@@ -43,7 +43,7 @@ enum Job {
 }
 
 pub(super) enum JobOutput {
-    /// Has the next step.
+    /// The next step of the index build.
     IndexBuild(IndexBuild),
     Plan(Arc<Plan>, PlanOutput),
     SchemaChange(SchemaChangeOutcome),
@@ -100,7 +100,7 @@ impl SqlSession {
     ) -> SqlResult<JobOutput> {
         (attempts.deadline, attempts.sequence_values) = (self.deadline, self.sequence_values.clone());
         let commits = is_last && !self.block().is_explicit;
-        let is_repeatable = commits && !self.block().has_statements;
+        let may_retry = commits && !self.block().has_statements;
         loop {
             let result = self.run_until_valid(prepared, &mut attempts).await;
             let block = self.block();
@@ -111,7 +111,7 @@ impl SqlSession {
             }
             self.apply(effects).await?;
             match if commits { self.commit_block().await } else { Ok(()) } {
-                Err(error) if error.code == SqlState::SERIALIZATION_FAILURE && is_repeatable => {
+                Err(error) if error.code == SqlState::SERIALIZATION_FAILURE && may_retry => {
                     self.notices.clear()
                 }
                 result => return result.map(|()| output),
@@ -295,7 +295,7 @@ impl SqlSession {
         }
     }
 
-    /// Does what a complete statement has asked for.
+    /// Applies the effects of a complete statement. Its locks are taken already.
     async fn apply(&mut self, effects: Effects) -> SqlResult<()> {
         if self.state.variables.shows_notices() {
             self.notices
@@ -319,11 +319,7 @@ impl SqlSession {
     }
 
     pub(super) fn check_stop(&self) -> SqlResult<()> {
-        if self.services.canceller.is_cancelled() {
-            return Err(cancelled_error());
-        }
-        let is_late = self.deadline.is_some_and(|deadline| self.state.clock.time_since_boot() >= deadline);
-        if is_late { Err(timeout_error()) } else { Ok(()) }
+        check_stop(&self.services.canceller, &self.state.clock, self.deadline)
     }
 
     fn waiting(&self, lock_timeout: Option<Duration>) -> Waiting {
@@ -358,7 +354,7 @@ impl Waiting {
     }
 }
 
-fn lost_error() -> SqlError {
+pub(super) fn lost_error() -> SqlError {
     SqlError::internal("the transaction has no snapshot")
 }
 

@@ -145,7 +145,7 @@ fn text(values: &[Datum], position: usize) -> &str {
     values.get(position).and_then(Datum::as_str).unwrap_or_default()
 }
 
-/// Returns an argument that is false if it is missing or NULL.
+/// Returns a boolean argument, or false if the argument is missing or NULL.
 fn is_true(values: &[Datum], position: usize) -> bool {
     values.get(position).and_then(Datum::as_bool).unwrap_or_default()
 }

@@ -49,7 +49,7 @@ fn add_usage<'a>(
     row
 }
 
-/// Lists the columns that are NOT NULL, each with the name of the check that the standard sees in that.
+/// Lists the columns that are NOT NULL, each with the name of the check constraint that represents NOT NULL.
 fn not_null_checks(state: &SessionState) -> impl Iterator<Item = (&Table, &Column, String)> {
     state.schema.tables.values().flat_map(|table| {
         table.live_columns().filter(|(_, column)| column.is_not_null).map(move |(position, column)| {

@@ -21,7 +21,7 @@ pub(super) struct Layout {
     pub(super) name: &'static str,
     pub(super) is_view: bool,
     pub(super) columns: Vec<(&'static str, SqlType)>,
-    /// The value of each column in rows that give none.
+    /// The values with which each new row starts, one for each column.
     defaults: Vec<Datum>,
 }
 

@@ -11,7 +11,7 @@ use crate::{
     variables::split_identifiers,
 };
 
-/// A schema as one session names its objects.
+/// Resolves and spells the names of a schema's objects with one session's search path.
 #[derive(Clone, Copy)]
 pub(super) struct Names<'a> {
     pub(super) schema: &'a DatabaseSchema,
@@ -62,7 +62,7 @@ impl<'a> Names<'a> {
         })
     }
 
-    /// Returns true if a relation's name finds it without its namespace.
+    /// Returns true if the search path finds the relation by its unqualified name.
     pub(super) fn is_visible(self, namespace: u32, name: &str) -> bool {
         let mut path = self.path(true).into_iter();
         path.find(|oid| *oid == namespace || self.relation_in(*oid, name).is_some()) == Some(namespace)
@@ -81,7 +81,7 @@ impl<'a> Names<'a> {
         }
     }
 
-    /// Returns true if a type's name finds it without its namespace.
+    /// Returns true if the search path finds the type by its unqualified name.
     pub(super) fn is_type_visible(self, sql_type: SqlType) -> bool {
         let is_found = |name| self.schema.find_type(name, self.search_path) == Some(sql_type.base.into());
         self.schema.enum_of(sql_type).is_none_or(|found| is_found(&found.name))

@@ -1,4 +1,4 @@
-//! Shows the store's roles and what `GRANT` has given them, as far as the client may see these roles.
+//! Computes the system relations that show roles and their privileges. They omit roles that the client may not see.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -38,7 +38,7 @@ impl<'a> VisibleRoles<'a> {
         if role.name == self.state.user { OWNER } else { id.saturating_add(ROLE_OID_OFFSET) }
     }
 
-    /// Lists the OID, the name, and whether it is a superuser and may log in, for each role. The session's user is
+    /// Lists the OID, the name, `is_superuser` and `can_login` of each role. The session's user is
     /// always the first, even if clients need not log in and the store does not know it.
     pub(super) fn summaries(&self) -> impl Iterator<Item = (u32, &str, bool, bool)> {
         let (state, all) = (self.state, self.state.rights.roles());
@@ -126,7 +126,7 @@ pub(super) fn table_privileges(state: &SessionState, rows: &mut Rows) {
     }
 }
 
-/// Answers whether the client has one of the privileges in a list with commas. An unknown relation gives NULL.
+/// Answers whether the client has one of the privileges in a comma-separated list. An unknown relation gives NULL.
 pub(super) fn has_table_privilege(state: &SessionState, oid: u32, list: &str) -> SqlResult<Datum> {
     let schema = &state.schema;
     let table = schema.tables.get(&oid).map(|table| Protected::table(table));

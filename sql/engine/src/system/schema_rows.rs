@@ -107,7 +107,6 @@ pub(super) fn pg_attribute(state: &SessionState, rows: &mut Rows) {
             let mut row = add_attribute(rows, table.oid, position, &column.name, column.sql_type);
             row.set("atttypmod", column.modifier).set("attcollation", collation_of_column(column));
             if column.is_dropped {
-                row.set("attname", format!("........pg.dropped.{}........", position + 1));
                 row.set("atttypid", 0).set("attstattarget", 0).set("attisdropped", true);
                 continue;
             }

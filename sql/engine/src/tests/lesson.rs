@@ -1,4 +1,4 @@
-//! Types the sessions of `docs/learn/transactions.md`, and compares the answers with those on the page.
+//! Runs the sessions of `docs/learn/transactions.md`, and compares the answers with those on the page.
 
 use std::time::Duration;
 

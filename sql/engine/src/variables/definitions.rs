@@ -6,11 +6,11 @@ pub(crate) enum Domain {
     /// Describes the server, and cannot be set.
     Constant,
     Bool,
-    /// A boolean whose other value is not supported.
+    /// A boolean that supports only its default value.
     DefaultBool,
-    /// Has words that are supported, and words that only PostgreSQL supports.
+    /// A choice of words. The first list has the supported ones, the second those that only PostgreSQL supports.
     Words(&'static [&'static str], &'static [&'static str]),
-    /// Any text other than the default is not supported.
+    /// A text that supports only its default value.
     DefaultText,
     Text,
     Milliseconds,

@@ -1,10 +1,8 @@
 //! Checks the values of variables, and converts between their stored and their shown spelling.
 
-use sql_types::{SessionZone, SqlError, SqlResult, SqlState};
+use sql_types::{MAX_NAME_BYTES, SessionZone, SqlError, SqlResult, SqlState};
 
 use super::definitions::{Definition, Domain};
-
-const MAX_NAME_BYTES: usize = 63;
 
 /// Units with their sizes, the largest first.
 type Units = &'static [(&'static str, i64)];
@@ -144,8 +142,7 @@ fn parse_switch(value: &str) -> Option<&'static str> {
 }
 
 fn truncate_name(name: &str) -> &str {
-    let end = (0..=MAX_NAME_BYTES).rev().find(|end| name.is_char_boundary(*end));
-    &name[..end.unwrap_or(0)]
+    &name[..name.floor_char_boundary(MAX_NAME_BYTES)]
 }
 
 /// Splits a list of names, or returns `None` if it is malformed. Names without quotes become lowercase.

@@ -1,4 +1,4 @@
--- What SQLAlchemy's suite for dialects reads back from the catalog, and how it spells intervals.
+-- Catalog queries and spellings of intervals that SQLAlchemy's suite for dialects uses.
 
 CREATE TABLE numbered (id int GENERATED ALWAYS AS IDENTITY (CACHE 4));
 > CREATE TABLE

@@ -109,7 +109,7 @@ SELECT current_setting('app.missing', true);
 SELECT set_config(NULL, 'x', false);
 > ERROR 22004
 
--- How long a value lasts.
+-- The lifetime of a value.
 BEGIN;
 > BEGIN
 SET lock_timeout = '1s';

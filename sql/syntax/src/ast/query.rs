@@ -19,7 +19,7 @@ pub struct TypeName {
     pub position: usize,
 }
 
-/// An expression. Parentheses leave no trace.
+/// An expression. Parentheses get no node of their own.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Expr {
     pub kind: ExprKind,

@@ -274,7 +274,7 @@ pub enum CommentTarget {
 #[derive(Clone, Debug, PartialEq)]
 pub struct GrantStatement {
     pub is_revoke: bool,
-    /// The names of the privileges. None mean `ALL`.
+    /// The names of the privileges. An empty list means `ALL`.
     pub privileges: Vec<String>,
     /// `Table` also admits sequences that are named one by one.
     pub kind: RelationKind,

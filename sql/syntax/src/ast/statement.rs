@@ -27,7 +27,7 @@ pub enum Statement {
     Savepoint(String),
     Release(String),
     RollbackTo(String),
-    /// `SET`. The name is in lower case, and no values mean `DEFAULT`.
+    /// `SET`. The name is in lower case, and an empty list of values means `DEFAULT`.
     Set {
         name: String,
         values: Vec<String>,
@@ -67,7 +67,7 @@ pub enum Statement {
     },
     /// `CLOSE name`, or `CLOSE ALL` with `None`.
     Close(Option<String>),
-    /// `COPY .. FROM STDIN`. No columns mean all.
+    /// `COPY .. FROM STDIN`. An empty list of columns means all columns.
     CopyFrom {
         table: ObjectName,
         columns: Vec<String>,

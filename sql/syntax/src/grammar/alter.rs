@@ -5,7 +5,7 @@ use sql_types::SqlResult;
 use crate::ast::{AlterTableAction, RelationKind, SchemaStatement};
 use crate::parser::Parser;
 
-/// Lists the beginnings of the missing actions on a whole relation.
+/// Lists the first words of the unsupported actions on a whole relation.
 #[rustfmt::skip]
 const MISSING_ACTIONS: &[&str] = &[
     "alter constraint", "attach partition", "cluster on", "depends on", "detach partition", "disable",
@@ -14,7 +14,7 @@ const MISSING_ACTIONS: &[&str] = &[
     "set", "validate constraint",
 ];
 
-/// Lists the beginnings of the missing actions on a column.
+/// Lists the first words of the unsupported actions on a column.
 #[rustfmt::skip]
 const MISSING_COLUMN_ACTIONS: &[&str] = &[
     "add generated", "drop expression", "drop identity", "options", "reset", "restart", "set cache",

@@ -36,7 +36,7 @@ pub(super) fn build_query(body: QueryBody) -> Box<Query> {
     Box::new(Query { with: None, body, order_by: Vec::new(), limit: None, offset: None, locking: Vec::new() })
 }
 
-/// Builds `SELECT columns FROM table`. No columns mean `*`.
+/// Builds `SELECT columns FROM table`. An empty list of columns means `*`.
 pub(super) fn build_table_query(name: ObjectName, columns: Vec<String>) -> Box<Query> {
     let item = |kind| SelectItem { expr: Expr { kind, position: name.position }, alias: None };
     let items = if columns.is_empty() {

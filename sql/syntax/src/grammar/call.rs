@@ -1,10 +1,9 @@
 //! Parses calls, and turns the functions that have their own syntax into plain calls.
 
-use sql_types::{SqlError, SqlResult, SqlState};
+use sql_types::{SqlError, SqlResult, SqlState, WordClass};
 
 use super::build::{build_call, build_cast, build_literal, build_plain_call};
 use crate::ast::{CallExpr, Expr, ExprKind, Literal, ObjectName, TypeName, WindowSpec};
-use crate::keywords::WordClass;
 use crate::lexer::TokenKind;
 use crate::parser::{Parser, invalid};
 

@@ -5,7 +5,7 @@ use sql_types::SqlResult;
 use crate::ast::SchemaStatement;
 use crate::parser::Parser;
 
-/// Lists the beginnings of the missing actions on a type.
+/// Lists the first words of the unsupported actions on a type.
 #[rustfmt::skip]
 const MISSING_ACTIONS: &[&str] = &[
     "add attribute", "alter attribute", "drop attribute", "owner to", "rename attribute", "rename value",

@@ -1,9 +1,8 @@
 //! Parses the `FROM` clause: tables, subqueries, functions and joins.
 
-use sql_types::{SqlError, SqlResult};
+use sql_types::{SqlError, SqlResult, WordClass};
 
 use crate::ast::{ExprKind, FromItem, Join, JoinCondition, JoinKind, QueryBody, TableAlias};
-use crate::keywords::WordClass;
 use crate::lexer::TokenKind;
 use crate::parser::{Parser, invalid};
 

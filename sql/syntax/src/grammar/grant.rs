@@ -34,7 +34,7 @@ impl Parser<'_> {
         self.expect(preposition)?;
         let grantees = self.parse_list(Self::parse_grantee)?;
         self.refuse_any(&format!("{command} .. "), &["with grant option", "granted by"])?;
-        // No grant depends on another, so both words mean the same.
+        // No grant depends on another, so `CASCADE` and `RESTRICT` mean the same.
         if is_revoke && !self.eat("cascade") {
             self.eat("restrict");
         }

@@ -1,10 +1,9 @@
 //! Parses what stands between operators: constants, columns, parentheses, `CASE`, `ARRAY` and subscripts.
 
-use sql_types::{SqlError, SqlResult, SqlState};
+use sql_types::{SqlError, SqlResult, SqlState, WordClass};
 
 use super::build::{build_cast, build_literal};
 use crate::ast::{Expr, ExprKind, Literal};
-use crate::keywords::WordClass;
 use crate::lexer::TokenKind;
 use crate::parser::{Parser, build_object_name};
 

@@ -59,7 +59,7 @@ impl Parser<'_> {
                     let password = if self.eat("null") { String::new() } else { self.parse_string()? };
                     set_once(&mut options.password, password, position)?;
                 }
-                // These words describe every role here.
+                // These options hold for every role, so they are ignored.
                 "inherit" | "nobypassrls" | "nocreatedb" | "nocreaterole" | "noreplication" => self.skip(1),
                 _ => return Ok(options),
             }

@@ -5,7 +5,7 @@ use sql_types::{SqlError, SqlResult};
 use crate::ast::{ColumnName, CommentTarget, CreateIndex, IndexedColumn, RelationKind, SchemaStatement};
 use crate::parser::Parser;
 
-/// Lists the kinds of objects that are missing altogether.
+/// Lists the kinds of objects that are not supported.
 #[rustfmt::skip]
 const MISSING_OBJECTS: &[&str] = &[
     "access method", "aggregate", "cast", "collation", "constraint trigger", "conversion",
@@ -28,7 +28,7 @@ impl Parser<'_> {
         }
     }
 
-    /// Reports the kind of object that is next as missing, or a syntax error if PostgreSQL has no such kind.
+    /// Reports the next kind of object as unsupported, or a syntax error if PostgreSQL has no such kind.
     pub(super) fn unknown_object(&self, prefix: &str) -> SqlError {
         self.refuse_any(prefix, MISSING_OBJECTS).err().unwrap_or_else(|| self.syntax_error())
     }
@@ -67,7 +67,7 @@ impl Parser<'_> {
             self.refuse_any("CREATE TEMPORARY ", &["table", "sequence"])?;
             return Err(self.unknown_object("CREATE TEMPORARY "));
         }
-        // `UNLOGGED` allows a loss of data and does not require one.
+        // `UNLOGGED` is ignored: it allows a crash to lose data, but does not require that.
         let is_unlogged = self.eat("unlogged");
         match self.peek() {
             _ if is_replacing => Err(self.unknown_object("CREATE ")),
@@ -96,7 +96,7 @@ impl Parser<'_> {
         Ok(SchemaStatement::CreateSchema { name, if_not_exists })
     }
 
-    /// Parses `CREATE DATABASE`. It accepts the options that describe an empty database as it is here.
+    /// Parses `CREATE DATABASE`. It accepts only the options that equal the defaults of this server.
     fn parse_create_database(&mut self) -> SqlResult<SchemaStatement> {
         self.expect("database")?;
         let name = self.parse_name()?;

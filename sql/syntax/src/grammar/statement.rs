@@ -6,7 +6,7 @@ use crate::ast::{ObjectName, Statement};
 use crate::lexer::TokenKind;
 use crate::parser::Parser;
 
-/// Lists the first words of the statements that are missing altogether.
+/// Lists the first words of the unsupported statements.
 #[rustfmt::skip]
 const MISSING_STATEMENTS: &[&str] = &[
     "call", "checkpoint", "cluster", "do", "import foreign schema", "listen", "load", "lock",

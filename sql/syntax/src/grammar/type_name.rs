@@ -1,10 +1,9 @@
 //! Parses the names of types, and strings that follow such a name.
 
-use sql_types::{SqlError, SqlResult, SqlState};
+use sql_types::{SqlError, SqlResult, SqlState, WordClass};
 
 use super::build::{build_cast, build_literal};
 use crate::ast::{Expr, Literal, ObjectName, TypeName};
-use crate::keywords::WordClass;
 use crate::lexer::TokenKind;
 use crate::parser::{Parser, invalid};
 
@@ -43,7 +42,7 @@ impl Parser<'_> {
         refuse_missing(self.parse_any_type()?)
     }
 
-    /// Parses a type's name, even if the type is one of those that are missing here.
+    /// Parses a type's name, even if the type is not supported.
     pub(crate) fn parse_any_type(&mut self) -> SqlResult<TypeName> {
         self.refuse("setof", "SETOF")?;
         let mut type_name = self.parse_element_type(true)?;

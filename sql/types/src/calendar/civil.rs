@@ -8,10 +8,12 @@ pub const MICROS_PER_MINUTE: i64 = 60 * MICROS_PER_SECOND;
 pub const MICROS_PER_HOUR: i64 = 60 * MICROS_PER_MINUTE;
 pub const MICROS_PER_DAY: i64 = 24 * MICROS_PER_HOUR;
 
-pub const DATE_INFINITY: i32 = i32::MAX;
-pub const DATE_NEGATIVE_INFINITY: i32 = i32::MIN;
+const DATE_INFINITY: i32 = i32::MAX;
+const DATE_NEGATIVE_INFINITY: i32 = i32::MIN;
 pub const TIMESTAMP_INFINITY: i64 = i64::MAX;
 pub const TIMESTAMP_NEGATIVE_INFINITY: i64 = i64::MIN;
+/// The Julian day of 2000-01-01.
+pub const JULIAN_DAY_OF_2000: i64 = 2_451_545;
 /// The timestamp of 1970-01-01 00:00.
 pub const UNIX_EPOCH: i64 = -10_957 * MICROS_PER_DAY;
 

@@ -96,12 +96,12 @@ impl SessionZone {
         self.rules.to_offset_info(equivalent_instant(utc)).abbreviation().to_owned()
     }
 
-    /// Returns what the zone's clocks show at an instant. Infinities stay infinite.
+    /// Converts a timestamp from UTC to the zone's local time. Infinities stay infinite.
     pub fn to_local(&self, utc: i64) -> SqlResult<i64> {
         shift(utc, self.offset_seconds(utc))
     }
 
-    /// Returns the instant at which the zone's clocks show a time. Infinities stay infinite.
+    /// Converts a timestamp from the zone's local time to UTC. Infinities stay infinite.
     pub fn to_utc(&self, local: i64) -> SqlResult<i64> {
         shift(local, -self.local_offset_seconds(local))
     }
@@ -148,7 +148,7 @@ fn posix_offset(mut text: &str) -> Option<Offset> {
     Offset::from_seconds(if is_east { seconds } else { -seconds }).ok()
 }
 
-/// Spells an offset as `+02`, `-03:30` or `+00:53:28`.
+/// Formats an offset as `+02`, `-03:30` or `+00:53:28`.
 pub fn format_offset(offset_seconds: i32) -> String {
     let (sign, total) = (if offset_seconds < 0 { '-' } else { '+' }, offset_seconds.unsigned_abs());
     match (total / 3600, total / 60 % 60, total % 60) {

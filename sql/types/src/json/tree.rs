@@ -74,7 +74,7 @@ impl Jsonb {
         ["null", "string", "number", "boolean", "array", "object"][usize::from(self.rank())]
     }
 
-    /// Places the kinds of values in their order.
+    /// Ranks the kinds of values in sort order.
     pub(crate) fn rank(&self) -> u8 {
         match self {
             Self::Null => 0,

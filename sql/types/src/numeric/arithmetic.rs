@@ -72,7 +72,7 @@ impl Numeric {
     }
 
     /// Divides, and rounds the quotient to the given scale.
-    pub fn divide_to_scale(&self, other: &Self, scale: i32) -> SqlResult<Self> {
+    pub(super) fn divide_to_scale(&self, other: &Self, scale: i32) -> SqlResult<Self> {
         self.quotient(other, scale.clamp(0, MAX_SCALE), Rounding::HalfAwayFromZero)
     }
 

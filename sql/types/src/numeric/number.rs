@@ -48,7 +48,7 @@ impl Numeric {
     }
 
     /// Builds `coefficient / 10^scale`, and fails if it has too many digits. The scale may be negative.
-    pub fn from_parts(coefficient: BigInt, scale: i32) -> SqlResult<Self> {
+    pub(crate) fn from_parts(coefficient: BigInt, scale: i32) -> SqlResult<Self> {
         if coefficient.sign() == Sign::NoSign && scale < 0 {
             return Ok(Self::ZERO);
         }
@@ -72,7 +72,7 @@ impl Numeric {
     }
 
     /// Returns the number without its decimal point, or zero if it is not finite.
-    pub fn coefficient(&self) -> Cow<'_, BigInt> {
+    pub(crate) fn coefficient(&self) -> Cow<'_, BigInt> {
         match &self.0 {
             Form::Small(coefficient, _) => Cow::Owned((*coefficient).into()),
             Form::Large(coefficient, _) => Cow::Borrowed(coefficient),
@@ -121,7 +121,7 @@ impl Numeric {
     }
 
     /// Returns `e` with `10^(e-1) <= |self| < 10^e`, for a finite number other than zero.
-    pub fn magnitude(&self) -> i32 {
+    pub(super) fn magnitude(&self) -> i32 {
         let digits = match &self.0 {
             Form::Small(small, _) => small.unsigned_abs().checked_ilog10().map_or(0, |log| log as i32 + 1),
             Form::Large(large, _) => digit_count(large),
@@ -160,7 +160,7 @@ impl Numeric {
         })
     }
 
-    /// Places the kinds of numbers in their order: -2 for minus infinity, up to 3 for NaN.
+    /// Ranks the kinds of numbers in sort order, from -2 for minus infinity to 3 for NaN.
     pub(crate) fn rank(&self) -> i64 {
         match self.0 {
             Form::NotANumber => 3,

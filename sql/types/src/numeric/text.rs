@@ -45,11 +45,6 @@ impl Numeric {
         Self::from_parts(if is_negative { -large } else { large }, scale)
     }
 
-    /// Converts a `double precision` with the 15 significant digits that it always preserves.
-    pub fn from_f64(float: f64) -> Self {
-        Self::from_float(float, f64::DIGITS as usize)
-    }
-
     pub(crate) fn from_float(float: f64, significant_digits: usize) -> Self {
         let text = format!("{float:.*e}", significant_digits - 1);
         Self::parse(&text).map_or(Self::NAN, |number| number.trim_scale())

@@ -5,9 +5,9 @@
 use super::clock::{MAX_TEXT_BYTES, Problem, number, parse_clock};
 use super::scalar::is_digits;
 use crate::calendar::{
-    CivilDate, MICROS_PER_DAY, MICROS_PER_HOUR, MICROS_PER_SECOND, MONTH_NAMES, SessionZone,
-    TIMESTAMP_INFINITY, TIMESTAMP_NEGATIVE_INFINITY, UNIX_EPOCH, WEEKDAY_NAMES, check_date, check_timestamp,
-    split_timestamp, timestamp_to_date,
+    CivilDate, JULIAN_DAY_OF_2000, MICROS_PER_DAY, MICROS_PER_HOUR, MICROS_PER_SECOND, MONTH_NAMES,
+    SessionZone, TIMESTAMP_INFINITY, TIMESTAMP_NEGATIVE_INFINITY, UNIX_EPOCH, WEEKDAY_NAMES, check_date,
+    check_timestamp, split_timestamp, timestamp_to_date,
 };
 use crate::datum::Datum;
 use crate::environment::Environment;
@@ -15,8 +15,6 @@ use crate::error::{SqlError, SqlResult};
 use crate::scan::{is_space, split_sign, take_prefix, take_while, trim_space};
 use crate::sql_state::SqlState;
 use crate::sql_type::BaseType;
-
-const JULIAN_DAY_OF_2000: i64 = 2_451_545;
 
 pub(super) fn parse(base: BaseType, text: &str, environment: &dyn Environment) -> SqlResult<Datum> {
     let trimmed = trim_space(text);

@@ -1,7 +1,7 @@
 //! Tests that no operation of any protocol works without a login, without a permission, or after it was revoked.
 //!
 //! The lists of operations are compared with the server's source code. A new operation fails these tests until it has a
-//! line here. `kafka.rs` and `postgresql.rs` have this test for their protocols.
+//! line here. `kafka.rs` has this test for Kafka. `postgresql.rs` tests a fixed list of SQL statements.
 
 mod cql;
 mod etcd;

@@ -116,7 +116,7 @@ async fn three_nodes_share_rows_locks_and_sequences() {
     let schema = "CREATE TABLE counter (id int PRIMARY KEY, value int8); INSERT INTO counter VALUES (1, 0);
         CREATE SEQUENCE tickets";
     clients[0].batch_execute(schema).await.unwrap();
-    // Each node has each part once, so the leader has too.
+    // The clients rotate, so that the leader and each follower take every role once.
     for _ in 0..clients.len() {
         writes_are_read_at_once(&clients).await;
         a_row_lock_blocks_a_writer(&clients[0], &clients[1]).await;

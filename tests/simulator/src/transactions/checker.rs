@@ -1,8 +1,9 @@
-//! Checks that a history of transactions is strictly serializable, from what the clients saw alone.
+//! Checks that a history of transactions is strictly serializable, using only the clients' observations.
 //!
 //! Each version of a row names its writer, and each writer has read the version that it replaces. So the order of
-//! all versions is known. A transaction must follow the writers of what it read, precede those who replaced it, and
-//! follow all transactions that ended before it began. The history is correct if this graph has no cycle (Adya, 1999).
+//! all versions is known. A transaction must follow the writers of the versions that it read, and precede the
+//! writers that replaced them. It must also follow all transactions that ended before it began. The history is correct
+//! if this graph has no cycle (Adya, 1999).
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Executes the statements of transactions, and checks what a single statement can check.
+//! Executes the statements of transactions, and checks the invariants that one statement can observe.
 //!
 //! ```text
 //! r | row               writer and amount of a row whose amount is not 0
