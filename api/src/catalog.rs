@@ -584,6 +584,30 @@ pub struct LiveNode {
     pub schema_version: u128,
 }
 
+/// Describes the latest restoration of a cluster. Clients may have seen later states than the restored one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Restoration {
+    /// Number that differs for each restoration.
+    pub id: u64,
+    /// Time of the restore point, in microseconds since 1970.
+    pub point_us: u64,
+}
+
+/// Says where a cluster keeps its restore points, how often it makes one, and how long it keeps them.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BackupSchedule {
+    /// Path of a directory, or URL of a bucket.
+    pub url: String,
+    /// Time between two restore points, in seconds.
+    pub every_s: u64,
+    /// Age at which a restore point expires, in seconds.
+    pub keep_s: u64,
+    /// `true` if nodes may upload files that are not encrypted.
+    pub allows_plaintext: bool,
+    /// Time at which the operator has set this schedule, in microseconds since 1970.
+    pub started_us: u64,
+}
+
 /// The cluster as this node knows it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Cluster {
@@ -607,6 +631,10 @@ pub struct Cluster {
     pub live_nodes: BTreeMap<NodeId, LiveNode>,
     /// Nodes that keep replicas of the partitions of topics, ascending.
     pub partition_nodes: Vec<NodeId>,
+    /// Set if the cluster was restored from a backup, or forked from a snapshot.
+    pub restoration: Option<Restoration>,
+    /// Set while the cluster makes restore points.
+    pub backup: Option<BackupSchedule>,
 }
 
 impl Cluster {

@@ -31,10 +31,10 @@ mod tables;
 pub use access::{AccessChange, AccessRules, Permission, Permissions, ResourceName, Role, SYSTEM_KEYSPACES};
 pub use authorizer::{AccessObserver, Action, Authorizer, Login, Permit, Principal, Resource};
 pub use catalog::{
-    AdvertisedAddresses, AnnouncedNode, CATALOG_GROUP, Catalog, Cluster, Column, ColumnKind, DroppedColumn,
-    GroupDescriptor, Index, Keyspace, LiveNode, Locality, MembershipChange, NewTable, NodeDescriptor,
-    NodeState, PeerHandler, Placement, ReplicationFactors, Schema, SchemaChange, SchemaEvent, Table,
-    TableAlteration, UserType, VersionRange,
+    AdvertisedAddresses, AnnouncedNode, BackupSchedule, CATALOG_GROUP, Catalog, Cluster, Column, ColumnKind,
+    DroppedColumn, GroupDescriptor, Index, Keyspace, LiveNode, Locality, MembershipChange, NewTable,
+    NodeDescriptor, NodeState, PeerHandler, Placement, ReplicationFactors, Restoration, Schema, SchemaChange,
+    SchemaEvent, Table, TableAlteration, UserType, VersionRange,
 };
 pub use completion::{Completion, CompletionFuture, CompletionQueue, completion, on_completion};
 pub use core_types::ReadTier;

@@ -178,8 +178,7 @@ pub(crate) fn check_superuser(authorizer: &Authorizer, principal: &Principal) ->
     if let Some(observer) = authorizer.observer() {
         observer.on_refused(principal, Permission::Describe, &ResourceName::Roles);
     }
-    let why =
-        "only superusers may back up the catalog, because the backup contains the verifiers of all passwords";
+    let why = "only superusers may make backups, because these contain the verifiers of all passwords";
     Err(Error::new(ErrorKind::PermissionDenied, why))
 }
 

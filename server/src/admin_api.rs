@@ -1,5 +1,5 @@
-//! Implements the admin commands of the HTTP API. Each command is a `POST` request. Only the restoration of a snapshot
-//! has a body: a part of the snapshot.
+//! Implements the admin commands of the HTTP API. Each command is a `POST` request. Only restorations have a body:
+//! a part of the restored data.
 //!
 //! ```text
 //! /settings/NAME/VALUE      sets a cluster-wide setting; `default` restores the default
@@ -13,13 +13,15 @@
 //! /tables/ID/check/TOKEN    compares the replicas of the table for a few seconds, from the token on
 //! /sql/check                checks the rows, indexes and foreign keys of SQL on this node
 //! /etcd/restore/ID/STEP     executes a step of the restoration of etcd's keys, and returns the number of the next one
+//! /keyspaces/restore/NAME/ID       executes the step in the body, which restores a part of the keyspace NAME
 //! ```
 //!
 //! If clients must log in, the commands need the permission ALTER on the cluster. The check of a table also needs
-//! SELECT on this table, that of SQL on all its tables, and the restoration MODIFY on all keys. Otherwise anyone who can
-//! reach this listener can run them, just as anyone who can reach the client protocols can drop every table. But a
-//! malicious web page must not be able to send a command through the browser of an operator. Therefore a command needs
-//! the header [`ADMIN_HEADER`], which pages of other websites may not send.
+//! SELECT on this table, that of SQL on all its tables, and the restoration of etcd's keys MODIFY on all keys. That of
+//! a keyspace needs the permissions with which a client of CQL would create and fill it. Otherwise anyone who can reach
+//! this listener can run them, just as anyone who can reach the client protocols can drop every table. But a malicious
+//! web page must not be able to send a command through the browser of an operator. Therefore a command needs the header
+//! [`ADMIN_HEADER`], which pages of other websites may not send.
 //! The crate `protocol-common` has the other rules against such pages.
 
 use std::sync::Arc;
@@ -30,6 +32,7 @@ use core_types::{Error, NodeId, TableId, Token};
 use etcd::RestoreStep;
 use node::AdminCommand;
 use postgresql::SqlChecker;
+use runtime::Entropy;
 
 use crate::{cluster_status::ClusterStatus, drain::ClientDrain, key_rotation::KeyRotation};
 
@@ -37,6 +40,8 @@ use crate::{cluster_status::ClusterStatus, drain::ClientDrain, key_rotation::Key
 pub(crate) const ADMIN_HEADER: &str = "x-holdfast-order";
 /// Start of the paths for the restoration of etcd's keys.
 pub(crate) const RESTORE_PATH: &str = "/etcd/restore/";
+/// Start of the paths for the restoration of a keyspace.
+pub(crate) const KEYSPACE_RESTORE_PATH: &str = "/keyspaces/restore/";
 
 /// A command that an operator sends to a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,6 +58,8 @@ pub(crate) enum AdminRequest {
     CheckSql,
     /// Executes a step of the restoration of etcd's keys.
     RestoreEtcd(RestoreStep),
+    /// Executes an encoded step of the restoration with this id, which creates the keyspace `name`.
+    RestoreKeyspace { name: String, id: u128, step: Bytes },
 }
 
 /// Parses a `POST` request. Returns `None` if the path is not an admin command.
@@ -69,6 +76,10 @@ pub(crate) fn parse_path(path: &str, body: &[u8]) -> Option<AdminRequest> {
             let (restoration, number) = (id.parse().ok()?, step.parse().ok()?);
             let part = Bytes::copy_from_slice(body);
             Some(AdminRequest::RestoreEtcd(RestoreStep { restoration, number, part }))
+        }
+        ["keyspaces", "restore", name, id] => {
+            let (name, step) = (name.to_owned(), Bytes::copy_from_slice(body));
+            Some(AdminRequest::RestoreKeyspace { name, id: id.parse().ok()?, step })
         }
         _ => parse_command(&parts).map(AdminRequest::Command),
     }
@@ -124,6 +135,12 @@ impl AdminRequest {
                 let next_step = etcd::restore(cluster_status.store(), principal, etcd::GROUP, step).await?;
                 Ok(format!("{next_step}\n"))
             }
+            AdminRequest::RestoreKeyspace { name, id, step } => {
+                let (store, entropy) = (cluster_status.store(), Entropy::real());
+                let outcome =
+                    cql::execute_keyspace_step(store, principal, &entropy, (&name, id), &step).await?;
+                Ok(format!("{}\n", outcome as u8))
+            }
         }
     }
 }
@@ -170,5 +187,7 @@ mod tests {
         let step = RestoreStep { restoration: u64::MAX, number: 3, part: "part".into() };
         assert_eq!(parse(&format!("{RESTORE_PATH}{}/3", u64::MAX)), Some(AdminRequest::RestoreEtcd(step)));
         assert_eq!(parse("/etcd/restore/1"), None);
+        let step = AdminRequest::RestoreKeyspace { name: "shop".to_owned(), id: 7, step: "part".into() };
+        assert_eq!(parse(&format!("{KEYSPACE_RESTORE_PATH}shop/7")), Some(step));
     }
 }

@@ -3,6 +3,7 @@
 //!
 //! The commands are idempotent. Each exits with code 0 only after its work is done.
 
+pub(crate) mod backups;
 mod decommission;
 mod owner_changes;
 mod topics;
@@ -16,7 +17,7 @@ pub(crate) use self::decommission::decommission;
 use crate::{
     cli::{AcceptLossArgs, ForgetArgs, NodeArgs, SettingsArgs, StatusArgs},
     exit::{ExitError, ExitReason, system},
-    http_client::{list, table, text},
+    http_client::{duration_text, list, table, text},
     node_client::NodeClient,
 };
 
@@ -49,19 +50,25 @@ pub(crate) fn status(options: &StatusArgs) -> Result<(), ExitError> {
 fn report(client: &NodeClient) -> Result<(String, Vec<String>), ExitError> {
     let (nodes, groups) = (client.get_json("/nodes")?, client.get_json("/groups")?);
     let (tables, topics) = (client.get_json("/tables")?, client.get_json("/topics")?);
-    let problems =
-        [find_problems(&nodes, &groups), owner_changes::problems(&tables), topics::problems(&topics)]
-            .concat();
+    let backups = backups::fetch(client)?;
+    let problems = [
+        find_problems(&nodes, &groups),
+        owner_changes::problems(&tables),
+        topics::problems(&topics),
+        backups::problems(&backups),
+    ]
+    .concat();
     let group_names: Vec<_> =
         groups["groups"].as_array().into_iter().flatten().map(|group| text(&group["name"])).collect();
     let present =
         nodes["nodes"].as_array().into_iter().flatten().filter(|node| node["state"] != "gone").count();
     let text = format!(
-        "cluster {}, version {}: {present} nodes, as node {} sees it\nRaft groups: {}\n{}{}",
+        "cluster {}, version {}: {present} nodes, as node {} sees it\nRaft groups: {}\n{}{}{}",
         text(&nodes["name"]),
         nodes["version"],
         nodes["seen_by"],
         group_names.join(", "),
+        backups::describe(&backups),
         describe_replicas(&tables),
         owner_changes::describe(&tables)
     );
@@ -87,15 +94,6 @@ fn describe_replicas(tables: &Value) -> String {
         ]);
     }
     if rows.len() == 1 { String::new() } else { table(&rows) }
-}
-
-/// Returns a time in seconds, minutes or hours, whichever is easiest to read.
-fn duration_text(seconds: u64) -> String {
-    match seconds {
-        0..120 => format!("{seconds} s"),
-        120..7_200 => format!("{} min", seconds / 60),
-        _ => format!("{} h", seconds / 3_600),
-    }
 }
 
 /// Returns a description of each problem that the responses to `/nodes` and `/groups` show.

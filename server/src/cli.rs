@@ -1,6 +1,7 @@
 //! Defines the command line. The doc comments of the types and fields are the texts of `--help`.
 
 mod access_args;
+mod backup_args;
 mod encryption_args;
 mod etcd_args;
 
@@ -22,6 +23,7 @@ use crate::{
 pub(crate) use access_args::{
     CertificateArgs, GrantArgs, PasswordArgs, RoleCommand, ShowUserArgs, UserCommand,
 };
+pub(crate) use backup_args::{BackupCommand, ForkArgs, RestoreArgs, SnapshotCommand, StartBackupArgs};
 pub(crate) use encryption_args::{ChangeKeyArgs, DataDirectoryArgs, EncryptionCommand};
 pub(crate) use etcd_args::{EtcdCommand, RestoreEtcdArgs};
 
@@ -81,6 +83,17 @@ pub(crate) enum Command {
     Nodes(QueryArgs),
     /// List leader, voters and learners of each Raft group.
     Groups(QueryArgs),
+    /// Keep restore points of the whole cluster in a directory or an S3 bucket.
+    #[command(subcommand)]
+    Backup(BackupCommand),
+    /// Restore a cluster from a backup into an empty data directory, or one keyspace into a running cluster.
+    ///
+    /// Without --node and --keyspace, --data-dir becomes a single node with all data of the restore point. `holdfast
+    /// start` then runs it. A restored cluster is a new one: it rejects the old nodes, and its backups are off.
+    Restore(RestoreArgs),
+    /// Save the data of a single node on its own disk, and fork new nodes from it.
+    #[command(subcommand)]
+    Snapshot(SnapshotCommand),
     /// Back up the definitions of keyspaces and tables, or create a cluster from a backup.
     #[command(subcommand)]
     Catalog(CatalogArgs),

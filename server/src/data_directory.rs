@@ -70,7 +70,7 @@ pub(crate) async fn open_or_create_keys(
 ) -> Result<Option<DiskKeys>, ExitError> {
     let is_encrypted = DiskKeys::exist(disk);
     let Some(master_key) = provided_master_key(settings.encryption_key_file()).await? else {
-        return if is_encrypted { Err(missing_master_key(disk)) } else { Ok(None) };
+        return if is_encrypted { Err(missing_master_key(&disk.describe())) } else { Ok(None) };
     };
     // Fails if the data keys are missing. This reason must come first, because no file can be read without them.
     let keys = DiskKeys::open(disk, &master_key, entropy).map_err(unusable)?;
@@ -93,7 +93,7 @@ pub(crate) fn decrypted(disk: Disk, keys: Option<DiskKeys>) -> Disk {
 }
 
 /// Returns the master key from `file`, or otherwise from the environment variable. Returns `None` if there is neither.
-async fn provided_master_key(file: Option<&Path>) -> Result<Option<MasterKey>, ExitError> {
+pub(crate) async fn provided_master_key(file: Option<&Path>) -> Result<Option<MasterKey>, ExitError> {
     if let Some(file) = file {
         return read_master_key(file).await.map(Some);
     }
@@ -115,11 +115,11 @@ fn parse_master_key(text: &str, source: &str) -> Result<MasterKey, ExitError> {
     })
 }
 
-fn missing_master_key(disk: &Disk) -> ExitError {
+/// Returns the error for encrypted files in `place`.
+pub(crate) fn missing_master_key(place: &str) -> ExitError {
     let message = format!(
-        "{} is encrypted, and there is no master key: name its file with the setting encryption.key_file, or set the \
-         environment variable {KEY_VARIABLE}",
-        disk.describe()
+        "{place} is encrypted, and there is no master key: name its file with the setting encryption.key_file, or set the \
+         environment variable {KEY_VARIABLE}"
     );
     ExitError::new(ExitReason::Settings, message)
 }

@@ -3,7 +3,6 @@
 use std::{
     io::{Read, Seek},
     path::Path,
-    time::Duration,
 };
 
 use etcd::SnapshotFile;
@@ -13,15 +12,10 @@ use serde_json::json;
 use crate::{
     admin_api::RESTORE_PATH,
     cli::{EtcdCommand, NodeArgs, RestoreEtcdArgs},
-    exit::{ExitError, ExitReason, system},
+    exit::{ExitError, ExitReason},
     http_client::list,
     node_client::NodeClient,
 };
-
-/// Number of times that a step is repeated if the node does not answer, or is overloaded.
-const REPETITIONS: u32 = 30;
-/// Pause before a step is repeated. There may be a new leader by then.
-const PAUSE: Duration = Duration::from_secs(1);
 
 /// Runs a command of `holdfast etcd`.
 pub(crate) fn etcd(command: &EtcdCommand) -> Result<(), ExitError> {
@@ -82,19 +76,8 @@ impl Restoration {
     /// Sends the next part of the snapshot. Returns when the node has executed the step.
     fn send(&mut self, part: &[u8]) -> Result<(), ExitError> {
         let path = format!("{RESTORE_PATH}{}/{}", self.id, self.next_step);
-        let mut repetitions = 0;
-        loop {
-            match self.client.post_json(&path, part) {
-                // The store has deleted a part of its old data, and the same step deletes more.
-                Ok(next_step) if next_step == self.next_step => {}
-                Ok(_) => break,
-                Err(error) if error.exit == ExitReason::Unanswered && repetitions < REPETITIONS => {
-                    repetitions += 1;
-                    runtime::task::runtime(1).map_err(system)?.block_on(runtime::time::sleep(PAUSE));
-                }
-                Err(error) => return Err(error),
-            }
-        }
+        // If the answer is the same step, the store has deleted a part of its old data, and this step deletes more.
+        while self.client.post_json_with_retries(&path, part)? == self.next_step {}
         self.next_step += 1;
         Ok(())
     }

@@ -1,8 +1,8 @@
 //! Serves the HTTP API: `/health`, `/ready`, `/metrics`, the data for `holdfast status`, `nodes`, `groups`, `settings`,
-//! `encryption status` and `catalog backup`, the admin commands ([`crate::admin_api`]), and the roles
-//! ([`crate::access_api`]).
+//! `encryption status` and `catalog backup`, the admin commands ([`crate::admin_api`]), the roles
+//! ([`crate::access_api`]), and backups ([`crate::backup_api`]).
 //!
-//! Supports `GET`, `HEAD` and `POST`. Only restorations and changes of roles have a body.
+//! Supports `GET`, `HEAD` and `POST`. Only restorations, changes of roles and the start of backups have a body.
 //!
 //! If clients must log in, each request needs credentials ([`HttpCredentials`]). Load balancers have none, so the paths
 //! in [`PUBLIC_PATHS`] are exempt.
@@ -26,7 +26,8 @@ use protocol_common::{
 
 use crate::{
     access_api,
-    admin_api::{self, ADMIN_HEADER, AdminRequest, RESTORE_PATH},
+    admin_api::{self, ADMIN_HEADER, AdminRequest, KEYSPACE_RESTORE_PATH, RESTORE_PATH},
+    backup_api::{self, BACKUP_PATH, BackupApi, BackupRequest, SNAPSHOTS_PATH},
     client_access::ClientAccess,
     cluster_status::ClusterStatus,
     drain::ClientDrain,
@@ -60,6 +61,7 @@ pub(crate) struct HttpContext {
     pub(crate) clients: Arc<ClientDrain>,
     /// `None` if the files of the node are not encrypted.
     pub(crate) key_rotation: Option<Arc<KeyRotation>>,
+    pub(crate) backups: Arc<BackupApi>,
     /// `None` if the protocol of PostgreSQL is not installed.
     pub(crate) sql_checker: Option<postgresql::SqlChecker>,
     /// Host names that clients may use for this node, besides `localhost`.
@@ -128,7 +130,9 @@ fn body_bytes_max(method: &Method, path: &str) -> usize {
     match path {
         _ if method != Method::POST => 0,
         ACCESS_PATH => access_api::BODY_BYTES_MAX,
+        backup_api::START_PATH => backup_api::BODY_BYTES_MAX,
         _ if path.starts_with(RESTORE_PATH) => etcd::MAX_SNAPSHOT_PART_BYTES,
+        _ if path.starts_with(KEYSPACE_RESTORE_PATH) => cql::MAX_KEYSPACE_STEP_BYTES,
         _ => 0,
     }
 }
@@ -192,7 +196,7 @@ impl HttpContext {
         };
         let answer = match is_command {
             true => self.execute(&principal, address, path, &body).await,
-            false => self.get(&head.uri, &principal),
+            false => self.get(&head.uri, &principal).await,
         };
         answer.unwrap_or_else(|error| describe_error(&error))
     }
@@ -208,7 +212,7 @@ impl HttpContext {
     }
 
     /// Answers a `GET` request.
-    fn get(&self, uri: &Uri, principal: &Principal) -> Result<HttpResponse, Error> {
+    async fn get(&self, uri: &Uri, principal: &Principal) -> Result<HttpResponse, Error> {
         let path = uri.path();
         let authorizer = self.client_access.authenticator.authorizer();
         match path {
@@ -239,11 +243,13 @@ impl HttpContext {
             "/topics" => json(status.topics()),
             "/settings" => json(status.settings()),
             "/encryption" => json(key_rotation::describe(self.key_rotation.as_deref())),
+            BACKUP_PATH => json(format!("{}\n", self.backups.report().await)),
+            SNAPSHOTS_PATH => json(format!("{}\n", self.backups.list_snapshots().await?)),
             ACCESS_PATH => json(access_api::list(status.store(), principal)),
             CATALOG_PATH => respond(StatusCode::OK, "application/octet-stream", status.backup()),
             _ => {
                 let paths = "valid paths are /health, /ready, /metrics, /nodes, /groups, /tables, /topics, \
-                             /settings, /encryption, /access and /catalog\n";
+                             /settings, /encryption, /backup, /snapshots, /access and /catalog\n";
                 text(StatusCode::NOT_FOUND, paths)
             }
         })
@@ -267,6 +273,9 @@ impl HttpContext {
             access_api::change(self.cluster_status.store(), principal, body).await?;
             return Ok(text(StatusCode::OK, "done\n"));
         }
+        if let Some(request) = BackupRequest::parse(path, body)? {
+            return self.execute_for_backups(principal, address, path, request).await;
+        }
         let Some(command) = admin_api::parse_path(path, body) else {
             return Ok(text(StatusCode::NOT_FOUND, "unknown command\n"));
         };
@@ -277,6 +286,7 @@ impl HttpContext {
             AdminRequest::CheckTable(..) | AdminRequest::CheckSql => false,
             // A restoration takes many requests, of which only the first is recorded.
             AdminRequest::RestoreEtcd(step) => step.number == 0,
+            AdminRequest::RestoreKeyspace { step, .. } => cql::KeyspaceStep::is_begin(step),
             _ => true,
         };
         if let Some(audit_log) = self.client_access.audit_log.as_ref().filter(|_| is_recorded) {
@@ -287,5 +297,36 @@ impl HttpContext {
             .execute(principal, &self.cluster_status, &self.clients, key_rotation, sql_checker)
             .await?;
         Ok(text(StatusCode::OK, body))
+    }
+
+    fn is_of_this_machine(&self, address: IpAddr) -> bool {
+        let cluster = self.cluster_status.store().catalog.cluster();
+        let is_own = |node: &api::NodeDescriptor| node.addresses.values().any(|(ip, _)| *ip == address);
+        address.is_loopback() || cluster.local_node().is_some_and(is_own)
+    }
+
+    async fn execute_for_backups(
+        &self,
+        principal: &Principal,
+        address: IpAddr,
+        path: &str,
+        request: BackupRequest,
+    ) -> Result<HttpResponse, Error> {
+        let authorizer = self.client_access.authenticator.authorizer();
+        authorizer.check(principal, Permission::Alter, &ResourceName::Cluster)?;
+        let mut command = format!("POST {path}");
+        if let BackupRequest::Start(start) = &request {
+            access_api::check_superuser(authorizer, principal)?;
+            if !self.client_access.authenticator.is_required() && !self.is_of_this_machine(address) {
+                let why = "without logins, backups can only be started from the machine of the node";
+                return Err(Error::new(ErrorKind::PermissionDenied, why));
+            }
+            // A URL with a password is rejected later, and must not get into the audit log.
+            command += &format!(" {}", start.url.rsplit('@').next().unwrap_or_default());
+        }
+        if let Some(audit_log) = &self.client_access.audit_log {
+            audit_log.record_command(principal, address, &command);
+        }
+        Ok(json(format!("{}\n", self.backups.execute(request).await?)))
     }
 }

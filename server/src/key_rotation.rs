@@ -23,7 +23,7 @@ use serde_json::json;
 const PAUSE: u32 = 3;
 /// Time after which the task searches again for files that it could not copy before.
 const RETRY_DELAY: Duration = Duration::from_secs(5);
-/// Folders whose files are encrypted. `""` is the data directory itself.
+/// Folders whose files are encrypted, besides those of snapshots. `""` is the data directory itself.
 const FOLDERS: [&str; 4] = ["", node::LOG_FOLDER, node::TREE_FOLDER, node::BATCH_FOLDER];
 
 /// Encrypts the files of one node.
@@ -71,7 +71,7 @@ impl KeyRotation {
         let rotated = runtime::task::spawn_blocking(move || key_rotation.keys.rotate()).await;
         rotated.map_err(|error| Error::bug(error.to_string()))??;
         // Now, the status is up to date when the command returns.
-        self.step(&[]).await;
+        self.step(false).await;
         self.rotations.send_modify(|rotations| *rotations += 1);
         Ok(())
     }
@@ -87,12 +87,12 @@ impl KeyRotation {
     async fn encrypt_outdated_files(self: &Arc<Self>) {
         let mut rotations = self.rotations.subscribe();
         // This step only counts the files, so that the status shows the progress from the beginning.
-        if matches!(self.step(&[]).await, Step::Complete) {
+        if matches!(self.step(false).await, Step::Complete) {
             let _ = rotations.changed().await;
         }
         loop {
             let began = self.clock.time_since_boot();
-            match self.step(&FOLDERS).await {
+            match self.step(true).await {
                 Step::Copied => {
                     let took = self.clock.time_since_boot().saturating_sub(began);
                     runtime::time::sleep(took * PAUSE).await;
@@ -108,16 +108,16 @@ impl KeyRotation {
     }
 
     /// Calls [`KeyRotation::take_step`] on a thread for blocking work.
-    async fn step(self: &Arc<Self>, folders: &'static [&'static str]) -> Step {
+    async fn step(self: &Arc<Self>, may_copy: bool) -> Step {
         let key_rotation = self.clone();
-        let step = runtime::task::spawn_blocking(move || key_rotation.take_step(folders)).await;
+        let step = runtime::task::spawn_blocking(move || key_rotation.take_step(may_copy)).await;
         // An error means that the node is stopping.
         step.unwrap_or(Step::Waiting)
     }
 
-    /// Copies an outdated file of one of the folders. If there is none, counts the outdated files of all folders.
-    fn take_step(&self, folders: &[&str]) -> Step {
-        let outcome = self.copy_or_count(folders);
+    /// Copies an outdated file if `may_copy` allows it. If it copies none, counts the outdated files.
+    fn take_step(&self, may_copy: bool) -> Step {
+        let outcome = self.copy_or_count(may_copy);
         let mut progress = self.progress();
         match outcome {
             Ok(None) => {
@@ -141,12 +141,16 @@ impl KeyRotation {
     }
 
     /// Returns the number of outdated files, or `None` if it has copied one.
-    fn copy_or_count(&self, folders: &[&str]) -> Result<Option<u64>, DiskError> {
+    fn copy_or_count(&self, may_copy: bool) -> Result<Option<u64>, DiskError> {
+        let mut folders = Vec::new();
+        if may_copy {
+            folders = [FOLDERS.map(str::to_owned).to_vec(), backup::snapshot::folders(&self.disk)?].concat();
+        }
         // The node has decrypted files before this, so it has the right keys.
         let mut outcome = self.keys.complete_files();
         let first = self.first_folder.load(Ordering::Relaxed);
         for index in (0..folders.len()).map(|index| (first + index) % folders.len()) {
-            match self.keys.reencrypt_next(&self.disk, folders[index]) {
+            match self.keys.reencrypt_next(&self.disk, &folders[index]) {
                 Ok(true) => {
                     self.first_folder.store(index, Ordering::Relaxed);
                     return Ok(None);
@@ -197,9 +201,9 @@ mod tests {
         let key_rotation = KeyRotation::new(keys.clone(), disk.encrypted(keys), Clock::real());
         let shows =
             |files: u64| describe(Some(&key_rotation)).contains(&format!("\"outdated_files\":{files}"));
-        assert!(matches!(key_rotation.take_step(&[]), Step::Waiting) && shows(1));
-        assert!(matches!(key_rotation.take_step(&FOLDERS), Step::Copied) && shows(1));
-        assert!(matches!(key_rotation.take_step(&FOLDERS), Step::Complete) && shows(0));
+        assert!(matches!(key_rotation.take_step(false), Step::Waiting) && shows(1));
+        assert!(matches!(key_rotation.take_step(true), Step::Copied) && shows(1));
+        assert!(matches!(key_rotation.take_step(true), Step::Complete) && shows(0));
         assert_eq!(key_rotation.disk.read("IDENTITY", 100), Ok(b"older than the keys".to_vec()));
         assert_ne!(disk.read("IDENTITY", 10_000), Ok(b"older than the keys".to_vec()));
     }
@@ -216,8 +220,8 @@ mod tests {
         below.open("IDENTITY").and_then(|file| file.write_at(b"damage", 20)).expect("the file exists");
         let key_rotation = KeyRotation::new(keys.clone(), disk, Clock::real());
         keys.rotate().expect("enough space");
-        assert!(matches!(key_rotation.take_step(&FOLDERS), Step::Copied));
-        assert!(matches!(key_rotation.take_step(&FOLDERS), Step::Waiting));
+        assert!(matches!(key_rotation.take_step(true), Step::Copied));
+        assert!(matches!(key_rotation.take_step(true), Step::Waiting));
         assert!(describe(Some(&key_rotation)).contains("IDENTITY is damaged"));
     }
 }

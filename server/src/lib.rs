@@ -8,6 +8,8 @@ mod access_client;
 mod admin_api;
 mod admin_client;
 mod audit_log;
+mod backup;
+mod backup_api;
 mod certificate;
 mod cli;
 mod client_access;
@@ -83,6 +85,9 @@ pub fn main(protocols: &[&'static ProtocolSpec]) -> ExitCode {
         cli::Command::Check(cli::CheckCommand::Sql(options)) => sql_check::check_sql(&options),
         cli::Command::Nodes(options) => http_client::nodes(&options),
         cli::Command::Groups(options) => http_client::groups(&options),
+        cli::Command::Backup(command) => backup::backup(&command),
+        cli::Command::Restore(options) => backup::restore(&options),
+        cli::Command::Snapshot(command) => backup::snapshot(command),
         cli::Command::Catalog(options) => http_client::catalog(&options),
         cli::Command::Etcd(command) => etcd_restore::etcd(&command),
         cli::Command::Settings(options) => admin_client::settings(&options),

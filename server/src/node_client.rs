@@ -35,6 +35,10 @@ use crate::{
 
 /// Time limit for a response. Longer than the time that a node may take to drain, which is 30 s.
 const LIMIT: Duration = Duration::from_secs(35);
+/// Number of times that a repeatable command is sent again if the node does not answer, or is overloaded.
+const REPETITIONS: u32 = 30;
+/// Pause before a command is repeated. There may be a new leader by then.
+const PAUSE: Duration = Duration::from_secs(1);
 /// Maximum size of a response, in bytes.
 pub(crate) const ANSWER_BYTES_MAX: u64 = 64 << 20;
 /// Maximum number of headers of a response.
@@ -173,6 +177,20 @@ impl NodeClient {
     /// Sends an admin command with a body, and returns its JSON response.
     pub(crate) fn post_json(&self, path: &str, body: &[u8]) -> Result<Value, ExitError> {
         self.parse_json(&self.exchange("POST", path, body)?.body_for(self)?)
+    }
+
+    /// Works like [`NodeClient::post_json`], but repeats the command while the node does not answer, or is overloaded.
+    pub(crate) fn post_json_with_retries(&self, path: &str, body: &[u8]) -> Result<Value, ExitError> {
+        for _ in 0..REPETITIONS {
+            match self.post_json(path, body) {
+                Err(error) if error.exit == ExitReason::Unanswered => {
+                    eprintln!("holdfast: {}; trying again", error.message);
+                }
+                answered => return answered,
+            }
+            runtime::task::runtime(1).map_err(system)?.block_on(runtime::time::sleep(PAUSE));
+        }
+        self.post_json(path, body)
     }
 
     /// Sends an admin command that may take longer than others, and returns its JSON response.

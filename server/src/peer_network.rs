@@ -125,8 +125,7 @@ impl PeerNetwork {
 
     /// Returns the latest known addresses of the peers.
     pub(crate) fn peer_addresses(&self, node: &Node) -> BTreeMap<NodeId, SocketAddr> {
-        let known = node.peer_addresses();
-        if known.is_empty() { self.known_peers.clone() } else { known }
+        node.peer_addresses(&self.known_peers)
     }
 
     /// Sends a one-shot request to the node at `address`. Returns its response, or the reason why there is none.
@@ -288,10 +287,7 @@ pub(crate) async fn run_reconciliation(
                     Err(rejection) => tracing::warn!("{}", rejection.message),
                 }
             }
-            let cluster = node.store().catalog.cluster();
-            let is_unknown = |id: &NodeId| cluster.nodes.iter().all(|known| known.id != *id);
-            let mut peers = node.peer_addresses();
-            peers.extend(learned.iter().filter(|(id, _)| is_unknown(id)));
+            let mut peers = node.peer_addresses(&learned);
             if is_isolated {
                 peers.clear();
             }

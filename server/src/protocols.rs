@@ -1,10 +1,13 @@
 //! Lists the protocols that a node serves.
 
-use std::{collections::BTreeMap, sync::OnceLock};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, OnceLock},
+};
 
 use api::CATALOG_GROUP;
 use core_types::GroupId;
-use protocol_common::ProtocolSpec;
+use protocol_common::{ProtocolServer, ProtocolSpec};
 
 /// The client protocols of `holdfast`, in the order in which `holdfast start` lists them.
 pub static CLIENT_PROTOCOLS: &[&ProtocolSpec] =
@@ -27,6 +30,19 @@ pub(crate) fn client_protocols() -> &'static [&'static ProtocolSpec] {
 pub(crate) fn groups() -> BTreeMap<GroupId, &'static str> {
     let of_protocols = client_protocols().iter().flat_map(|spec| spec.groups).copied();
     of_protocols.chain([(CATALOG_GROUP, "catalog")]).collect()
+}
+
+/// Returns the state machines of all client protocols, each with its Raft group.
+pub(crate) fn state_machines_of(
+    servers: &[Arc<dyn ProtocolServer>],
+) -> Vec<(GroupId, Box<dyn api::StateMachine>)> {
+    let mut all = Vec::new();
+    for (spec, server) in client_protocols().iter().zip(servers) {
+        let machines = server.state_machines();
+        assert_eq!(machines.len(), spec.groups.len(), "{} needs a state machine for each group", spec.name);
+        all.extend(spec.groups.iter().map(|(group, _)| *group).zip(machines));
+    }
+    all
 }
 
 /// A protocol that can have a listener.

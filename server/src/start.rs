@@ -22,6 +22,7 @@ use protocol_common::{DataFolders, ProtocolHost, ProtocolServer, ProtocolSetting
 use runtime::{Clock, Disk, Entropy, Env};
 
 use crate::{
+    backup_api::BackupApi,
     certificate,
     cli::StartArgs,
     client_access::ClientAccess,
@@ -38,7 +39,7 @@ use crate::{
     metrics_recorder, operator_token,
     peer_network::{self, PeerNetwork},
     process_metrics,
-    protocols::{Protocol, client_protocols, groups},
+    protocols::{Protocol, client_protocols, groups, state_machines_of},
     settings::{ComponentSettings, Settings},
     tls_settings::{LoadedCertificates, TlsSetting},
 };
@@ -212,6 +213,7 @@ pub(crate) async fn prepare(
     let disk = disk()?;
     let folders = DataFolders { disk: disk.clone(), data: node::TREE_FOLDER, log: node::LOG_FOLDER };
     let _lock = disk.lock().map_err(unusable)?;
+    backup::reject_unfinished_restore(&disk)?;
     let keys = match options.in_memory {
         true => None,
         false => data_directory::open_or_create_keys(&disk, settings, &entropy).await?,
@@ -282,17 +284,6 @@ pub(crate) async fn prepare(
     Ok(PreparedNode { parts, open, node_config, _lock })
 }
 
-/// Returns the state machines of all client protocols, each with its Raft group.
-fn state_machines_of(servers: &[Arc<dyn ProtocolServer>]) -> Vec<(GroupId, Box<dyn api::StateMachine>)> {
-    let mut all = Vec::new();
-    for (spec, server) in client_protocols().iter().zip(servers) {
-        let machines = server.state_machines();
-        assert_eq!(machines.len(), spec.groups.len(), "{} needs a state machine for each group", spec.name);
-        all.extend(spec.groups.iter().map(|(group, _)| *group).zip(machines));
-    }
-    all
-}
-
 /// Accepts connections, calls `ready`, and returns when `stop` has completed and all connections have ended.
 pub(crate) async fn serve(
     parts: NodeParts,
@@ -319,8 +310,12 @@ pub(crate) async fn serve(
     );
     let upkeep = metrics_recorder::run_upkeep(metrics.clone(), shutdown.clone());
     let mut tasks = vec![runtime::task::spawn(reconciliation), runtime::task::spawn(upkeep)];
+    let backups = Arc::new(BackupApi::new(node.clone(), parts.env.clone()));
+    tasks.push(runtime::task::spawn(run_backups(backups.clone(), shutdown.clone())));
+    let observed_backups = backups.clone();
     let observe = Box::new(move || {
         observed.update_gauges();
+        observed_backups.service.update_gauges();
         process_metrics::update();
     });
     let clients = ClientDrain::new(node.clone());
@@ -334,6 +329,7 @@ pub(crate) async fn serve(
         cluster_status,
         clients: clients.clone(),
         key_rotation,
+        backups,
         sql_checker: parts.servers.iter().find_map(|server| SqlChecker::of(&**server)),
         host_names: parts.host_names,
         run: parts.run,
@@ -421,6 +417,14 @@ pub(crate) async fn serve(
         })?;
     }
     removal.map_or(Ok(()), Err)
+}
+
+/// Makes and uploads restore points until shutdown.
+async fn run_backups(backups: Arc<BackupApi>, mut shutdown: protocol_common::Shutdown) {
+    runtime::select! {
+        () = backups.service.run() => {}
+        () = shutdown.wait() => {}
+    }
 }
 
 /// Hands over the leadership of all Raft groups whenever the disk is full, until shutdown. A leader that cannot write

@@ -8,6 +8,7 @@ mod java;
 mod node;
 mod python;
 mod run;
+mod s3;
 mod simulator;
 mod suite;
 mod test;
@@ -23,6 +24,7 @@ const USAGE: &str = "usage: cargo xtask test [fmt|clippy|tidy|unit|sim|it [FILTE
        cargo xtask tidy
        cargo xtask python
        cargo xtask java|node|go
+       cargo xtask moto|minio
        cargo xtask bench [ARGS]
        cargo xtask diff zookeeper [--three] [--operations N] [--seed N] [--record]
        cargo xtask diff cql [--record FOLDER] [FILES]
@@ -40,6 +42,8 @@ tidy    checks project rules that the compiler does not check
 python  creates the Python environment of the tests and prints the path of its interpreter
 java|node|go
         downloads the clients of the tests for the language and prints their folder
+moto|minio
+        installs this S3 server for the tests and prints the program that runs it
 bench   measures release builds of Holdfast next to its peers; see bench/README.md
 diff    sends the same requests to Holdfast and to its peer and compares the answers: random requests to Apache
         ZooKeeper, etcd or PostgreSQL (--record keeps the answers for the tests), or CQL scripts to Apache Cassandra
@@ -66,6 +70,8 @@ fn main() -> ExitCode {
         ["java"] => print_path(java::clients(&root())),
         ["node"] => print_path(node::clients(&root())),
         ["go"] => print_path(go::clients(&root())),
+        ["moto"] => print_path(s3::moto(&root())),
+        ["minio"] => print_path(s3::minio(&root())),
         ["bench", rest @ ..] => {
             let mut cargo = run::cargo(&root());
             cargo.args(["run", "--release", "--package", "bench", "--bin", "bench-run", "--"]).args(rest);

@@ -26,6 +26,8 @@ const SEED_SECONDS: &str = "90";
 const SERVER_SEED_SECONDS: &str = "30";
 /// Time for the random seeds with transactions in `cargo xtask test`, in seconds.
 const TRANSACTION_SEED_SECONDS: &str = "25";
+/// Time for the random seeds with restore points in `cargo xtask test`, in seconds.
+const RESTORE_SEED_SECONDS: &str = "20";
 
 /// Arguments of `cargo build` for the simulators and for the tests that need simulated sockets. All of them are built
 /// with the same features, so that common dependencies are compiled only once.
@@ -69,6 +71,7 @@ pub(crate) fn test(root: &Path) -> TestCount {
     for (name, args) in [
         ("simulator", &["--seconds", SEED_SECONDS][..]),
         ("simulator", &["--transactions", "--seconds", TRANSACTION_SEED_SECONDS]),
+        ("simulator", &["--restores", "--seconds", RESTORE_SEED_SECONDS]),
         ("simulated-servers", &["--seconds", SERVER_SEED_SECONDS]),
         ("simulated-servers", &["--bugs"]),
     ] {

@@ -11,7 +11,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crate::{go, in_ci, java, node, python, root, run, simulator, target, tidy};
+use crate::{go, in_ci, java, node, python, root, run, s3, simulator, target, tidy};
 
 /// Time limit of one test program. The longest program, `it`, needs less than half of this time.
 const PROGRAM_LIMIT: Duration = Duration::from_secs(25 * 60);
@@ -214,7 +214,7 @@ fn unit(programs: &[Program]) -> TestCount {
 }
 
 /// Runs the integration tests with what they need: the server's binary, a Python interpreter with the client libraries,
-/// and the client libraries for other languages that are installed.
+/// the S3 servers, and the client libraries for other languages that are installed.
 fn integration(root: &Path, programs: &[Program], filter: Option<&str>) -> TestCount {
     let Some(program) = programs.iter().find(|program| program.is_integration()) else {
         eprintln!("xtask: cargo built no integration tests");
@@ -223,16 +223,26 @@ fn integration(root: &Path, programs: &[Program], filter: Option<&str>) -> TestC
     let mut command = program.command();
     command.args(["--test-threads", INTEGRATION_THREADS]).args(filter);
     command.env("HOLDFAST_BIN", target(root).join("debug/holdfast"));
-    match python::environment(root) {
-        Ok(interpreter) => {
-            command.env("HOLDFAST_PYTHON", interpreter);
-        }
-        Err(why) => {
-            eprintln!("xtask: no Python environment: {why}");
-            if in_ci() {
-                return TestCount::one(false);
+    for (variable, interpreter) in
+        [("HOLDFAST_PYTHON", python::environment(root)), ("HOLDFAST_MOTO", s3::moto(root))]
+    {
+        match interpreter {
+            Ok(interpreter) => {
+                command.env(variable, interpreter);
+            }
+            Err(why) => {
+                eprintln!("xtask: no Python environment: {why}");
+                if in_ci() {
+                    return TestCount::one(false);
+                }
             }
         }
+    }
+    match s3::minio(root) {
+        Ok(minio) => {
+            command.env("HOLDFAST_MINIO", minio);
+        }
+        Err(why) => eprintln!("xtask: no MinIO: {why}"),
     }
     for (language, variable, clients) in OPTIONAL_CLIENTS {
         match clients(root) {

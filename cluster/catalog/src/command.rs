@@ -5,8 +5,8 @@
 use std::net::IpAddr;
 
 use api::{
-    AccessChange, Completion, NodeDescriptor, NodeState, Placement, Schema, SchemaChange, TableAlteration,
-    TopicChange,
+    AccessChange, BackupSchedule, Completion, NodeDescriptor, NodeState, Placement, Restoration, Schema,
+    SchemaChange, TableAlteration, TopicChange,
 };
 use bytes::Bytes;
 use core_types::{DecodeError, Decoder, Encoder, Error, GroupId, KeyspaceId, NodeId, RoleId};
@@ -23,6 +23,11 @@ pub enum CatalogCommand {
     /// Registers a node that has started, with its current addresses. The node is either the first one of the cluster,
     /// or already has an id from an earlier `JoinNode` command.
     RegisterNode { cluster: u128, cluster_name: String, node: NodeDescriptor },
+    /// Like `RegisterNode`, for a node that was restored from a backup. The first such command gives the catalog the id
+    /// of the restored cluster.
+    RegisterRestoredNode { cluster: u128, restoration: Restoration, node: NodeDescriptor },
+    /// Starts, changes or stops the backups of the cluster with this id.
+    SetBackup { cluster: u128, schedule: Option<BackupSchedule> },
     /// Assigns an id to a joining node. The result is the id, which is always the same for the same host UUID. If the
     /// node replaces a node that has lost its disk, the replaced node is removed.
     JoinNode { node: NodeDescriptor, replaces: Option<NodeId> },
@@ -34,6 +39,8 @@ pub enum CatalogCommand {
     RaiseVersion(u32),
     /// Sets the membership state of a node. [`NodeState::Removed`] also removes an announced node.
     SetNodeState { id: NodeId, state: NodeState },
+    /// Lets the node `remaining` take over all data. The other `running` nodes leave, and all further ones are removed.
+    ShrinkCluster { remaining: NodeId, running: Vec<NodeId> },
     /// Restores a backup into a catalog without a schema. Contains the records of the backup, sorted by key.
     RestoreBackup(Vec<(Bytes, Bytes)>),
     /// Sets a cluster-wide setting. An empty value resets the setting to its default.
@@ -82,11 +89,14 @@ impl CatalogCommand {
             }
             CatalogCommand::RestoreBackup(_) => true,
             CatalogCommand::RegisterNode { .. }
+            | CatalogCommand::RegisterRestoredNode { .. }
+            | CatalogCommand::SetBackup { .. }
             | CatalogCommand::JoinNode { .. }
             | CatalogCommand::DefineGroup { .. }
             | CatalogCommand::SetPlacement { .. }
             | CatalogCommand::RaiseVersion(_)
             | CatalogCommand::SetNodeState { .. }
+            | CatalogCommand::ShrinkCluster { .. }
             | CatalogCommand::SetSetting { .. }
             | CatalogCommand::AnnounceNode { .. }
             | CatalogCommand::SetNodeAddress { .. }

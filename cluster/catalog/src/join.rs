@@ -18,7 +18,7 @@ use core_types::{DecodeError, Error, ErrorKind, NodeId};
 use multi_raft::replica::message::Incarnation;
 use serde::{Deserialize, Serialize};
 
-use crate::{NodeIdentity, record};
+use crate::{NodeIdentity, record, restoration::NO_ADDRESS};
 
 /// Name of the listener to which other nodes connect.
 pub const NODE_LISTENER: &str = "node";
@@ -223,7 +223,8 @@ pub fn check_peer(
         )));
     }
     if cluster.nodes.iter().any(|known| known.id == node) {
-        known(cluster, own.cluster, node, host_uuid)?;
+        // The catalog of restored nodes has the id of the old cluster until they have connected.
+        known(cluster, cluster.id, node, host_uuid)?;
     }
     Ok(())
 }
@@ -236,7 +237,7 @@ pub fn peer_addresses(cluster: &Cluster, excluded: NodeId) -> BTreeMap<NodeId, S
 
 /// Returns the address at which other nodes reach a node.
 pub fn address_of(node: &NodeDescriptor) -> Option<SocketAddr> {
-    node.addresses.get(NODE_LISTENER).copied().map(SocketAddr::from)
+    node.addresses.get(NODE_LISTENER).filter(|address| **address != NO_ADDRESS).copied().map(SocketAddr::from)
 }
 
 impl JoinRequest {
@@ -418,6 +419,9 @@ mod tests {
         assert!(!accepts(6, 2, 2, VersionRange::BUILD) && !accepts(5, 2, 9, VersionRange::BUILD));
         assert!(!accepts(5, 3, 3, VersionRange::BUILD), "it was removed");
         assert!(!accepts(5, 2, 2, VersionRange { min: 2, max: 2 }));
+        // Restored nodes have a new id before their catalog has.
+        let restored = |node: u64| NodeIdentity { cluster: 6, node: NodeId(node), host_uuid: node.into() };
+        assert_eq!(check_peer(&cluster(), &restored(1), &restored(2), VersionRange::BUILD), Ok(()));
     }
 
     proptest! {

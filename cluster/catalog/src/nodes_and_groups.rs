@@ -65,7 +65,7 @@ impl CatalogState {
             // The old cluster has permanently lost its majority, and this node continues alone as a new cluster
             // (`holdfast repair quorum-loss`). Only this node can have proposed the command, because nodes of different
             // clusters reject each other's connections and requests.
-            self.cluster = cluster;
+            (self.cluster, self.backup) = (cluster, None);
             durable_state::put_counters(self, changes);
             let others = self.nodes.iter().filter(|other| other.id != node.id);
             let removed: Vec<NodeDescriptor> =
@@ -237,7 +237,7 @@ impl CatalogState {
 
     /// Records the ranges that have lost their last copy, because nodes were removed. `before` contains the nodes as they
     /// were until then.
-    fn record_lost_ranges(
+    pub(crate) fn record_lost_ranges(
         &mut self,
         before: &[NodeDescriptor],
         changes: &mut StateChanges,
@@ -376,6 +376,8 @@ impl CatalogState {
             settings: self.settings.clone(),
             live_nodes: BTreeMap::new(),
             partition_nodes: self.topics.nodes().collect(),
+            restoration: self.restoration,
+            backup: self.backup.clone(),
         }
     }
 

@@ -97,7 +97,7 @@ impl CatalogState {
     }
 }
 
-fn begin(partition: &mut TopicPartition, target: Vec<NodeId>) {
+pub(crate) fn begin(partition: &mut TopicPartition, target: Vec<NodeId>) {
     partition.moves.first_replicas = partition.first_replicas().to_vec();
     partition.moves.number += 1;
     for &node in &target {

@@ -1,4 +1,4 @@
-//! Encodes commands, the values of the durable state and join requests as MessagePack.
+//! Encodes commands, the values of the durable state and some requests between nodes as MessagePack.
 //!
 //! Fields and variants are written with their names. So a build can read records that lack a new field with a default,
 //! and a record with a missing field is an error, not a wrong value.
@@ -9,12 +9,13 @@ use serde::{Serialize, de::DeserializeOwned};
 /// Maximum nesting of a record. Without a limit, a record with an unknown field could overflow the stack.
 const DEPTH_MAX: usize = 32;
 
-pub(crate) fn encode<T: Serialize>(value: &T) -> Vec<u8> {
+/// Encodes a record.
+pub fn encode<T: Serialize>(value: &T) -> Vec<u8> {
     rmp_serde::to_vec_named(value).expect("all types of records can be written to memory")
 }
 
 /// Decodes a record that fills `bytes`. `what` is the name of the record in error messages.
-pub(crate) fn decode<T: DeserializeOwned>(mut bytes: &[u8], what: &'static str) -> Result<T, DecodeError> {
+pub fn decode<T: DeserializeOwned>(mut bytes: &[u8], what: &'static str) -> Result<T, DecodeError> {
     let mut deserializer = rmp_serde::Deserializer::new(&mut bytes);
     deserializer.set_max_depth(DEPTH_MAX);
     let value = T::deserialize(&mut deserializer).map_err(|_| DecodeError(what))?;

@@ -52,6 +52,10 @@ pub(crate) struct CatalogState {
     pub(crate) cluster_name: String,
     /// Cluster version, which every node supports; 0 until the first node has registered.
     pub(crate) version: u32,
+    #[serde(default)]
+    pub(crate) restoration: Option<api::Restoration>,
+    #[serde(default)]
+    pub(crate) backup: Option<api::BackupSchedule>,
     /// Nodes by ascending id. Removed nodes are kept, so that their ids are never reused.
     #[serde(skip)]
     pub(crate) nodes: Vec<NodeDescriptor>,

@@ -73,6 +73,12 @@ impl CatalogStateMachine {
             CatalogCommand::RegisterNode { cluster, cluster_name, node } => {
                 state.register(cluster, cluster_name, node, changes)?;
             }
+            CatalogCommand::RegisterRestoredNode { cluster, restoration, node } => {
+                state.register_restored(cluster, restoration, node, changes)?;
+            }
+            CatalogCommand::SetBackup { cluster, schedule } => {
+                state.set_backup(cluster, schedule, changes)?
+            }
             CatalogCommand::JoinNode { node, replaces } => assigned = state.join(node, replaces, changes)?.0,
             CatalogCommand::DefineGroup { id, name, creator } => {
                 state.define_group(id, name, creator, changes)?
@@ -81,6 +87,9 @@ impl CatalogStateMachine {
             CatalogCommand::RaiseVersion(version) => state.raise_version(version, changes)?,
             CatalogCommand::SetNodeState { id, state: node_state } => {
                 state.set_node_state(id, node_state, changes)?
+            }
+            CatalogCommand::ShrinkCluster { remaining, running } => {
+                state.shrink_to(remaining, &running, changes)?
             }
             CatalogCommand::SetSetting { name, value } => state.set(name, value, changes)?,
             CatalogCommand::AnnounceNode { address, is_learner } => {

@@ -68,6 +68,11 @@ impl LogsEvent {
     pub fn move_leaders(completion: Completion<bool>) -> LogsEvent {
         LogsEvent(Event::MoveLeaders(completion))
     }
+
+    /// Returns an event that asks for a batch file with all changed partitions. The answer is `true` if there are none.
+    pub fn flush(completion: Completion<bool>) -> LogsEvent {
+        LogsEvent(Event::Flush(completion))
+    }
 }
 
 pub(crate) enum Event {
@@ -92,6 +97,7 @@ pub(crate) enum Event {
     /// A run in a file has a wrong checksum.
     Damaged(GroupId, Run),
     MoveLeaders(Completion<bool>),
+    Flush(Completion<bool>),
     /// The catalog on this node is current, or its leader could not be reached.
     CatalogAwaited(Result<(), Error>),
     AwaitPartitions(Completion<()>),
@@ -128,6 +134,8 @@ pub struct LogsContext {
     led: RwLock<BTreeMap<GroupId, LedPartition>>,
     /// The leaders on all nodes.
     leaders: RwLock<BTreeMap<GroupId, PartitionLeader>>,
+    /// Numbers of the batch files: see [`LogsContext::batch_files`].
+    files: RwLock<Vec<u64>>,
 }
 
 impl LogsContext {
@@ -147,7 +155,19 @@ impl LogsContext {
             catalog,
             led: RwLock::default(),
             leaders: RwLock::default(),
+            files: RwLock::default(),
         })
+    }
+
+    /// Returns the paths of complete batch files. They include all files that the last durable manifest names. A file
+    /// is deleted only after it has left this list.
+    pub fn batch_files(&self) -> Vec<String> {
+        let numbers = self.files.read().unwrap_or_else(PoisonError::into_inner);
+        numbers.iter().copied().map(crate::batch_file::path).collect()
+    }
+
+    pub(crate) fn publish_files(&self, sizes: &BTreeMap<u64, u64>) {
+        *self.files.write().unwrap_or_else(PoisonError::into_inner) = sizes.keys().copied().collect();
     }
 
     pub(crate) fn post(&self, event: Event) {

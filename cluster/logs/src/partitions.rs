@@ -160,6 +160,7 @@ impl Partitions {
         recovered: RecoveredLogs,
     ) -> Partitions {
         let files = Files::new(&recovered);
+        context.publish_files(&recovered.files);
         Partitions {
             context,
             wal,
@@ -221,6 +222,7 @@ impl Partitions {
             Event::Send(to, group, message) => self.messages.push((to, group, message)),
             Event::Damaged(group, run) => self.begin_run_repair(group, run),
             Event::MoveLeaders(completion) => completion.complete(self.move_leaders()),
+            Event::Flush(completion) => completion.complete(Ok(self.files.request_changed())),
             Event::CatalogAwaited(result) => self.on_catalog_awaited(result),
             Event::AwaitPartitions(completion) => self.waiters.push(completion),
             Event::FreeSpace => {

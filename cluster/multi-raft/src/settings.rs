@@ -149,4 +149,10 @@ pub enum InjectedBug {
     FormerReplicaCounted,
     /// The leader of a partition removes tombstones although a follower still has the records that they cancel.
     TombstonesPurgedEarly,
+    /// A restore point gets the manifest and the SSTs from a time after the WAL has resumed.
+    ManifestAfterResume,
+    /// A restore point counts although the manifest has changed since it was copied.
+    ManifestChangeIgnored,
+    /// The WAL resumes right after its own mark, while other nodes may not have reached theirs.
+    ResumedAtMark,
 }

@@ -27,6 +27,8 @@ use crate::{
     quorum_loss::QuorumLossRecovery,
     raft_transport::RaftTransport,
     replay::ReplayResult,
+    restoration,
+    restore_points::Participant,
     state_machines::StateMachinesHandle,
 };
 
@@ -42,6 +44,7 @@ pub(crate) fn assemble<L>(
     let identity = load_or_create_identity(&env.disk, &env.entropy)?;
     let settings = settings.for_node(identity.node);
     let recovery = QuorumLossRecovery::load(&env.disk, &identity)?;
+    let restoration = restoration::load(&env.disk, &identity)?;
     let nonce = env.entropy.u64();
     let starts = incarnations::record_incarnation(&env.disk, nonce)?;
     let start = starts.count;
@@ -136,6 +139,7 @@ pub(crate) fn assemble<L>(
     }
 
     let repairer = start_table_work(&context, &log, &tables, catalog.clone());
+    let participant = Participant::start(env, identity, (&context, logs.clone()), log.clone());
     let store = Store {
         authorizer: Arc::new(create_authorizer(&context)),
         catalog: catalog.clone(),
@@ -143,7 +147,18 @@ pub(crate) fn assemble<L>(
         state_machines,
         logs: Arc::new(LogsHandle::new(logs)),
     };
-    let node_core = NodeCore { store, context, catalog, tables, repairer, log, identity, start: node_start };
+    let node_core = NodeCore {
+        store,
+        context,
+        catalog,
+        tables,
+        repairer,
+        log,
+        identity,
+        start: node_start,
+        restoration,
+        participant,
+    };
     Ok((node_core, event_loop, log_handle))
 }
 

@@ -104,9 +104,19 @@ impl Node {
         Ok(status)
     }
 
-    /// Returns the addresses of the other nodes, according to this node's copy of the catalog.
-    pub fn peer_addresses(&self) -> BTreeMap<NodeId, SocketAddr> {
-        join::peer_addresses(&self.store().catalog.cluster(), self.identity().node)
+    /// Returns the addresses of the other nodes, according to this node's copy of the catalog. `saved` has addresses for
+    /// the nodes for which the catalog has none.
+    pub fn peer_addresses(&self, saved: &BTreeMap<NodeId, SocketAddr>) -> BTreeMap<NodeId, SocketAddr> {
+        let (cluster, identity) = (self.store().catalog.cluster(), self.identity());
+        let mut peers = saved.clone();
+        peers.retain(|id, _| {
+            !cluster.nodes.iter().any(|node| node.id == *id && node.state == NodeState::Removed)
+        });
+        // The catalog of a restored node has the addresses of the old cluster at first.
+        if cluster.id == identity.cluster {
+            peers.extend(join::peer_addresses(&cluster, identity.node));
+        }
+        peers
     }
 
     /// Returns the authorizer that decides which nodes may connect or join.

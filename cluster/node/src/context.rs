@@ -43,6 +43,8 @@ pub(crate) struct NodeContext {
     pub(crate) is_disk_full: AtomicBool,
     /// True as soon as the catalog has rejected the registration of this node.
     pub(crate) was_rejected: AtomicBool,
+    /// True while a restore point needs the manifest unchanged.
+    pub(crate) is_maintenance_paused: AtomicBool,
     /// Memory of the batches that no file contains yet.
     partitions_bytes: AtomicUsize,
     groups: RwLock<BTreeMap<GroupId, Arc<ReplicaShared>>>,
@@ -91,6 +93,7 @@ impl NodeContext {
             is_drained: AtomicBool::new(false),
             is_disk_full: AtomicBool::new(false),
             was_rejected: AtomicBool::new(false),
+            is_maintenance_paused: AtomicBool::new(false),
             partitions_bytes: AtomicUsize::new(0),
             groups: RwLock::default(),
         }

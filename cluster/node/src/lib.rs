@@ -39,6 +39,7 @@
 //! - `maintenance` flushes memtables, compacts SSTs and truncates the WAL.
 //! - `cluster_controller`, `admin_commands` and `membership_change` change the cluster. `peer_authorizer` decides which
 //!   nodes may join it, and `node_removal` which can leave it. `quorum_loss` recovers from the loss of a majority.
+//! - `restore_points` captures the files of all nodes at one moment. `restoration` makes a new cluster of such files.
 
 mod admin_commands;
 mod assembly;
@@ -67,9 +68,12 @@ mod protocol_service;
 mod quorum_loss;
 mod raft_transport;
 mod replay;
+mod restoration;
+mod restore_points;
 mod saved_peers;
 mod second_process;
 mod settings;
+mod shrinking;
 #[cfg(any(test, feature = "simulator-access"))]
 mod simulator_access;
 mod snapshot_tasks;
@@ -118,6 +122,11 @@ pub use repair::{
     RepairSettings, TableCheck, TableRepairStatus,
     handover::{Handover, HandoverPage},
 };
+pub use restoration::{NewCluster, join_new_cluster};
+pub use restore_points::{
+    CapturedFile, CapturedPoint, PointCoordinator, PointDescription, PointFailure, PointReceiver,
+    UploadFailure, UploadStatus,
+};
 pub use saved_peers::{load_peers, save_peers};
 pub use settings::Settings;
 pub use verify::{Finding, VerifyStats, verify};
@@ -153,6 +162,9 @@ struct NodeCore {
     log: LogWriter,
     identity: NodeIdentity,
     start: NodeStart,
+    /// Set if this node was restored from a backup.
+    restoration: Option<api::Restoration>,
+    participant: Arc<restore_points::Participant>,
 }
 
 impl Node {
@@ -223,6 +235,11 @@ impl Node {
     /// number.
     pub fn incarnation(&self) -> u64 {
         self.node_core.start.incarnation.number
+    }
+
+    /// Returns the handle with which this node makes restore points.
+    pub fn restore_points(&self) -> PointCoordinator {
+        self.node_core.restore_points()
     }
 
     fn shared(&self) -> &Arc<NodeContext> {
@@ -403,6 +420,11 @@ impl ManualNode {
         self.node_core.start.incarnation.number
     }
 
+    /// Returns the handle with which this node makes restore points.
+    pub fn restore_points(&self) -> PointCoordinator {
+        self.node_core.restore_points()
+    }
+
     fn shared(&self) -> &Arc<NodeContext> {
         &self.node_core.context
     }
@@ -478,6 +500,10 @@ pub fn restore_catalog(env: &Env, settings: Settings, file: &[u8]) -> Result<(),
 }
 
 impl NodeCore {
+    fn restore_points(&self) -> PointCoordinator {
+        PointCoordinator { local: self.participant.clone(), catalog: self.catalog.clone() }
+    }
+
     /// Returns the descriptor of this node. Its tokens are empty, because the catalog assigns them.
     fn describe(&self, addresses: AdvertisedAddresses) -> NodeDescriptor {
         NodeDescriptor {
@@ -494,11 +520,12 @@ impl NodeCore {
     /// Registers `node`, the current descriptor of this node, in the catalog.
     fn register(&self, node: NodeDescriptor) -> api::CompletionFuture<u64> {
         let (completion, waiter) = api::completion();
-        let cluster_name = self.context.settings.cluster_name.clone();
-        self.catalog.propose_command(
-            &CatalogCommand::RegisterNode { cluster: self.identity.cluster, cluster_name, node },
-            completion,
-        );
+        let (cluster, cluster_name) = (self.identity.cluster, self.context.settings.cluster_name.clone());
+        let command = match self.restoration {
+            Some(restoration) => CatalogCommand::RegisterRestoredNode { cluster, restoration, node },
+            None => CatalogCommand::RegisterNode { cluster, cluster_name, node },
+        };
+        self.catalog.propose_command(&command, completion);
         waiter
     }
 }

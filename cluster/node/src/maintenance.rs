@@ -77,6 +77,10 @@ impl MaintenanceWorker {
     }
 
     pub(crate) fn step(&mut self) -> MaintenanceResult {
+        if self.context.is_maintenance_paused.load(Ordering::SeqCst) {
+            // The end of the pause wakes the thread.
+            return MaintenanceResult::Done;
+        }
         let dropped = self.drop_trees();
         self.raise_floor();
         let lsm = self.context.tables.store.lsm();

@@ -96,6 +96,9 @@ impl CatalogPeerAuthorizer {
         request: &JoinRequest,
         status: &NodeStatus,
     ) -> Result<JoinDecision, Error> {
+        if !cluster.nodes.is_empty() && cluster.id != self.identity.cluster {
+            return Err(Error::busy("the catalog does not have the id of the new cluster yet; try again"));
+        }
         let is_alive = |node| node_removal::is_alive(cluster, status, node);
         let decision = join::decide(cluster, request, self.context.clock.wall_micros(), &is_alive)?;
         if let (JoinDecision::Known(node), Some(start)) = (&decision, &request.start) {

@@ -68,6 +68,15 @@ impl QuorumLossRecovery {
         Ok(all.into_iter().find(|found| found.cluster == identity.cluster).unwrap_or_default())
     }
 
+    /// Makes this recovery that of the cluster `cluster`, which is restored from the node's files.
+    pub(crate) fn pass_to(self, disk: &Disk, cluster: u128) -> Result<(), Error> {
+        if self.from.is_empty() {
+            return Ok(());
+        }
+        let text = QuorumLossRecovery::print(&[QuorumLossRecovery { cluster, ..self }]);
+        disk.replace_atomically(FILE, text.as_bytes()).map_err(unusable)
+    }
+
     fn print(all: &[QuorumLossRecovery]) -> String {
         let mut body = String::new();
         for QuorumLossRecovery { cluster, from } in all {

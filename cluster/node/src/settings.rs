@@ -66,6 +66,13 @@ impl Default for Settings {
 }
 
 impl Settings {
+    /// Returns the settings for one of `nodes` nodes in the same process, which share the memory for caches and
+    /// memtables. The budget stays the same, because each node needs its whole state machines.
+    pub fn shared_by(self, nodes: usize) -> Settings {
+        let share = Settings { memory_budget_bytes: self.memory_budget_bytes / nodes.max(1), ..self.clone() };
+        Settings { tree: share.tree_settings(), ..self }
+    }
+
     /// Returns the settings of the LSM trees, limited by their shares of the memory budget. Three eighths are for the
     /// block cache, one eighth for active memtables, and one eighth for frozen memtables. The other three eighths are
     /// for state machines, batches of topics, and requests.

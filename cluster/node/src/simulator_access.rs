@@ -39,6 +39,11 @@ impl ManualNode {
         self.propose_command(&register);
     }
 
+    /// Repeats the registration of this node's start, which may have been lost.
+    pub fn register_again(&self, addresses: AdvertisedAddresses) {
+        drop(self.node_core.register(self.node_core.describe(addresses)));
+    }
+
     /// Sets the state of a node in the catalog. A node that is being decommissioned gives its rows to other nodes.
     /// Repeating a call does no harm.
     pub fn set_node_state(&self, id: NodeId, state: NodeState) {

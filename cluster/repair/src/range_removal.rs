@@ -163,7 +163,8 @@ fn has_ended(context: &TablesContext, removal: &Removal) -> Result<bool, Error> 
     if removal.tables.iter().any(|table| context.store.is_removing_tokens(*table)) {
         return Ok(false);
     }
-    Ok(!is_leaving(context) || !has_unfinished_batch(context)?)
+    let oldest_us = context.hybrid_now().0.saturating_sub(BATCH_AGE_MAX.as_micros() as u64);
+    Ok(!is_leaving(context) || !has_unfinished_batch(context, oldest_us)?)
 }
 
 /// Returns whether this node is being decommissioned.
@@ -173,12 +174,12 @@ fn is_leaving(context: &TablesContext) -> bool {
 }
 
 /// Returns whether this node stores the record of a logged batch that is unfinished. It may have begun just now.
+/// Batches from before `oldest_us`, in microseconds since 1970, do not count.
 ///
 /// [`UnfinishedBatches`](tables::batch_log_ages::UnfinishedBatches) cannot answer this: it knows neither the
 /// latest batches nor those that were left by an earlier start of this node.
-fn has_unfinished_batch(context: &TablesContext) -> Result<bool, Error> {
-    let oldest = context.hybrid_now().0.saturating_sub(BATCH_AGE_MAX.as_micros() as u64);
-    let recent = Slice { from: BatchId::first_key(oldest as i64), to: None };
+pub fn has_unfinished_batch(context: &TablesContext, oldest_us: u64) -> Result<bool, Error> {
+    let recent = Slice { from: BatchId::first_key(oldest_us as i64), to: None };
     let spec = ReadSpec {
         selection: Selection::Partition { key: Bytes::new(), slices: vec![recent], reversed: false },
         // The parts of the batches are not needed.
@@ -281,7 +282,7 @@ mod tests {
         let changes = [record(given_up), record(now), batch(now).deletion()];
         let found = changes.into_iter().zip(1..).map(|(change, lsn)| {
             context.store.apply(Lsn(lsn), &[change]).unwrap();
-            has_unfinished_batch(context).unwrap()
+            has_unfinished_batch(context, (now - BATCH_AGE_MAX.as_micros() as i64) as u64).unwrap()
         });
         assert_eq!(found.collect::<Vec<_>>(), [false, true, false]);
     }

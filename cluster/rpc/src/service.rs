@@ -24,6 +24,8 @@ pub enum ServiceId {
     Repair = 5,
     /// Requests that a client protocol makes to the same protocol on another node.
     Protocol = 6,
+    /// Steps of a restore point.
+    RestorePoints = 7,
 }
 
 impl ServiceId {
@@ -35,6 +37,7 @@ impl ServiceId {
             ServiceId::Catalog,
             ServiceId::Repair,
             ServiceId::Protocol,
+            ServiceId::RestorePoints,
         ];
         all.into_iter().find(|service| *service as u8 == code)
     }

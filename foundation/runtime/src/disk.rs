@@ -33,6 +33,10 @@ pub use simulated::{CrashPoint, SimDisk};
 
 /// Name of the file that [`Disk::lock`] locks.
 pub const LOCK_FILE: &str = "LOCK";
+/// Folder with hard links to files that a backup still needs. They keep their data key when keys are rotated.
+pub const BACKUP_FOLDER: &str = "backup";
+/// Start of the name of each folder that contains a snapshot of the directory.
+pub const SNAPSHOT_PREFIX: &str = "snapshot-";
 
 /// Access to one directory. Clones refer to the same directory.
 #[derive(Clone, Debug)]
@@ -121,11 +125,16 @@ impl Disk {
     }
 
     /// Returns the disk that stores the encrypted files, or this disk if it does not encrypt.
-    fn below(&self) -> &Disk {
+    pub fn below(&self) -> &Disk {
         match &self.0 {
             Kind::Encrypted(disk) => &disk.below,
             Kind::Real(_) | Kind::Ram(_) => self,
         }
+    }
+
+    /// Returns whether all files of the node are encrypted. Files from before the encryption may not be yet.
+    pub fn is_fully_encrypted(&self) -> bool {
+        matches!(&self.0, Kind::Encrypted(disk) if !disk.keys.allow_plaintext())
     }
 
     /// Returns whether the disk stores bytes on a device. If so, the process must end after a failed sync.
@@ -155,6 +164,23 @@ impl Disk {
         }
     }
 
+    /// Removes the folder `name` with all its content, if it exists. After a power cut, a part of it may return.
+    pub fn remove_folder(&self, name: &str) -> Result<(), DiskError> {
+        check_name(name)?;
+        let removed = match &self.0 {
+            Kind::Real(root) => root.remove_folder(name),
+            // The empty folder stays, because a simulated power cut may bring files back.
+            Kind::Ram(ram) => ram
+                .list(name)
+                .and_then(|files| files.iter().try_for_each(|file| ram.remove(&format!("{name}/{file}")))),
+            Kind::Encrypted(disk) => disk.below.remove_folder(name),
+        };
+        match removed {
+            Err(DiskError::NotFound { .. }) => Ok(()),
+            removed => removed,
+        }
+    }
+
     /// Creates the file `name` with `len` zero bytes, and allocates its space on the device. Writing within this length
     /// therefore cannot fail for lack of space. On an in-memory disk the zeros take no memory.
     ///
@@ -175,7 +201,7 @@ impl Disk {
     pub fn open(&self, name: &str) -> Result<File, DiskError> {
         check_name(name)?;
         let kind = match &self.0 {
-            Kind::Real(root) => FileKind::Real(root.open_file(name)?),
+            Kind::Real(root) => FileKind::Real(root.open_file(name, true)?),
             Kind::Ram(ram) => FileKind::Ram(ram.open(name)?),
             Kind::Encrypted(disk) => return disk.open(name),
         };
@@ -203,9 +229,22 @@ impl Disk {
         check_name(from)?;
         check_name(to)?;
         match &self.0 {
-            Kind::Real(root) => root.link(from, to),
+            Kind::Real(root) => root.link(root, from, to),
             Kind::Ram(ram) => ram.link(from, to),
             Kind::Encrypted(disk) => disk.link(from, to),
+        }
+    }
+
+    /// Creates the hard link `to` for the stored file `from` of the directory `source`.
+    ///
+    /// # Errors
+    /// [`DiskError::Failed`] if the directories are not on the same file system.
+    pub fn link_from(&self, source: &Disk, from: &str, to: &str) -> Result<(), DiskError> {
+        check_name(from)?;
+        check_name(to)?;
+        match (&source.below().0, &self.below().0) {
+            (Kind::Real(source), Kind::Real(root)) => root.link(source, from, to),
+            _ => Err(DiskError::failed("link", from, "the directories are not on the same file system")),
         }
     }
 
@@ -229,7 +268,7 @@ impl Disk {
     }
 
     /// Returns the names of all folders, including `""` for the root.
-    fn folders(&self) -> Result<Vec<String>, DiskError> {
+    pub fn folders(&self) -> Result<Vec<String>, DiskError> {
         match &self.0 {
             Kind::Real(root) => root.folders(),
             Kind::Ram(ram) => ram.folders(),
@@ -259,12 +298,18 @@ impl Disk {
         Ok(DirectoryLock { _kind: kind })
     }
 
-    /// Reads a whole small file.
+    /// Reads a whole small file. The directory may be read-only.
     ///
     /// # Errors
     /// [`DiskError::Failed`] if the file is longer than `limit_bytes`. No memory is allocated then.
     pub fn read(&self, name: &str, limit_bytes: u64) -> Result<Vec<u8>, DiskError> {
-        let file = self.open(name)?;
+        check_name(name)?;
+        let file = match &self.0 {
+            Kind::Real(root) => {
+                File { name: name.into(), kind: FileKind::Real(root.open_file(name, false)?) }
+            }
+            Kind::Ram(_) | Kind::Encrypted(_) => self.open(name)?,
+        };
         let len = file.len()?;
         if len > limit_bytes {
             return Err(DiskError::failed(
@@ -396,6 +441,14 @@ impl File {
             FileKind::Real(_) | FileKind::Ram(_) => false,
             FileKind::Encrypted(file) => file.is_outdated(),
         }
+    }
+
+    /// Finds the stored bytes that contain the first `len` bytes of the content. The file must be opened on
+    /// [`Disk::below`], and nobody may write to it during the call.
+    ///
+    /// Returns the length of the part that later appends do not change, and the few bytes after it that they do change.
+    pub fn stored_prefix(&self, len: u64) -> Result<(u64, Vec<u8>), DiskError> {
+        encrypted_file::StoredFile::prefix(self, len)
     }
 
     fn id(&self) -> Result<FileId, DiskError> {

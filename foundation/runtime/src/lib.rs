@@ -37,8 +37,9 @@ pub mod watch {
 pub use allocator::{Allocator, return_unused_memory_at_once};
 pub use clock::Clock;
 pub use disk::{
-    CrashPoint, DirectoryLock, Disk, DiskError, DiskFault, DiskKeys, DiskOperation, FaultEffect,
-    FaultOccurrence, FaultParseError, File, KEY_FILES, LOCK_FILE, MasterKey, OperationFilter, SimDisk,
+    BACKUP_FOLDER, CrashPoint, DirectoryLock, Disk, DiskError, DiskFault, DiskKeys, DiskOperation,
+    FaultEffect, FaultOccurrence, FaultParseError, File, KEY_FILES, LOCK_FILE, MasterKey, OperationFilter,
+    SNAPSHOT_PREFIX, SimDisk,
 };
 pub use entropy::Entropy;
 pub use hybrid_clock::{CLOCK_DIFFERENCE_MAX_US, HybridClock};

@@ -24,6 +24,7 @@ mod executor;
 #[doc(hidden)]
 pub mod fuzzing;
 mod handler;
+mod keyspace_restore;
 mod limits;
 mod long_frame;
 mod messages;
@@ -56,6 +57,10 @@ use metrics::Counter;
 use protocol_common::{Authenticator, request_counter};
 use runtime::{Clock, Entropy};
 
+pub use keyspace_restore::{
+    KeyspaceDefinitions, KeyspaceStep, KeyspaceStepOutcome, MAX_KEYSPACE_STEP_BYTES, RowPartScan,
+    check_keyspace_name, execute_keyspace_step,
+};
 pub use protocol::PROTOCOL;
 pub use settings::{Filtering, Settings};
 

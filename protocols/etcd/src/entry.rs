@@ -16,7 +16,7 @@ use crate::{
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct Entry {
     /// The command. `None` if the entry contains no known one.
-    #[prost(oneof = "Command", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9")]
+    #[prost(oneof = "Command", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10")]
     pub(crate) command: Option<Command>,
 }
 
@@ -41,6 +41,8 @@ pub(crate) enum Command {
     RemoveObsolete(RemoveObsolete),
     #[prost(message, tag = "9")]
     Restore(RestoreStep),
+    #[prost(message, tag = "10")]
+    JumpAhead(JumpAhead),
 }
 
 impl Command {
@@ -53,7 +55,8 @@ impl Command {
             | Command::Compact(_)
             | Command::LeaseRevoke(_)
             | Command::Alarm(_)
-            | Command::RemoveObsolete(_) => false,
+            | Command::RemoveObsolete(_)
+            | Command::JumpAhead(_) => false,
         }
     }
 }
@@ -75,6 +78,17 @@ pub(crate) struct RemoveObsolete {
     /// Once these keys are removed, no history before this revision remains.
     #[prost(int64, tag = "2")]
     pub(crate) before: i64,
+}
+
+/// Raises the revision and compacts all history, because the whole cluster was restored or forked.
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct JumpAhead {
+    /// Id of the cluster's restoration ([`api::Restoration`]).
+    #[prost(uint64, tag = "1")]
+    pub(crate) restoration: u64,
+    /// Number by which the revision rises.
+    #[prost(uint64, tag = "2")]
+    pub(crate) distance: u64,
 }
 
 /// A step of the restoration of a snapshot.

@@ -31,7 +31,7 @@ use tokio::{
 
 use crate::{
     RestoreStep, Settings, SnapshotFile, empty_snapshot,
-    entry::{Command, Entry, Outcome, RemoveObsolete},
+    entry::{Command, Entry, JumpAhead, Outcome, RemoveObsolete},
     messages::{
         ALL, AlarmRequest, AlarmType, AuthRoleGrantPermissionRequest, CampaignRequest, CompactionRequest,
         Compare, DeleteRangeRequest, LeaseGrantRequest, LeaseRevokeRequest, MessageType, Permission,
@@ -197,6 +197,7 @@ fn commands() -> Vec<Command> {
         Command::LeaseRevoke(LeaseRevokeRequest { id: 7 }),
         Command::Alarm(AlarmRequest { action, member_id: 1, alarm }),
         Command::Restore(RestoreStep { restoration: 1, number: 0, part: first_part.into() }),
+        Command::JumpAhead(JumpAhead { restoration: 1, distance: 1 << 30 }),
     ]
 }
 

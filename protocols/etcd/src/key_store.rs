@@ -9,6 +9,7 @@
 
 mod commands;
 mod history;
+mod jump;
 mod needed_keys;
 mod ranges;
 mod records;
@@ -157,6 +158,11 @@ impl KeyStore {
     /// Returns whether a snapshot is being restored. The store then answers no requests.
     pub(crate) fn is_restoring(&self) -> bool {
         self.lock().is_restoring()
+    }
+
+    /// Returns whether the revision has jumped ahead for this restoration of the cluster.
+    pub(crate) fn has_jumped(&self, restoration: u64) -> bool {
+        self.lock().counters.jumped_for == Some(restoration)
     }
 
     /// Returns the active alarms.

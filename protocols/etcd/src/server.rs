@@ -1,23 +1,27 @@
 //! Starts the server: accepts connections, and does the work that no client has requested.
 
 mod compaction;
+#[cfg(test)]
+mod jump_tests;
 
 use std::{sync::Arc, time::Duration};
 
-use api::{Authorizer, KeyInterval, ResourceName, StateMachine, Store};
+use api::{Authorizer, KeyInterval, ResourceName, Restoration, StateMachine, Store};
 use bytes::Bytes;
+use prost::Message;
 use protocol_common::{
     Authenticator, BoxFuture, HttpClient, HttpRequest, HttpResponse, HttpService, ProtocolHost,
     ProtocolServer, ProtocolSettings, ProtocolSetup, ProtocolSpec, ResponseBody, Shutdown,
     grpc::{self, Call, GrpcService, MethodKind, Requests, Responses, Status},
     serve_http,
 };
-use replicated_state::GroupClient;
+use replicated_state::{GroupClient, jump_ahead};
 use runtime::{Clock, Entropy, net::Listener, watch};
 
 use crate::{
     GROUP, NAME,
     call_counters::CallCounters,
+    entry::{Command, Entry, JumpAhead},
     gateway, http_endpoints,
     key_store::KeyStore,
     lease_deadlines::LeaseDeadlines,
@@ -66,16 +70,17 @@ pub(crate) fn create(
     let hub = Arc::new(WatchHub::new(&settings));
     let calls = CallCounters::new(clock.clone(), OPERATIONS.iter().map(Operation::call_labels));
     let (calls, proposals) = (Arc::new(calls), Arc::default());
-    let deadlines = Arc::new(LeaseDeadlines::new(clock).with_bug(settings.injected_bug));
+    let deadlines = Arc::new(LeaseDeadlines::new(clock.clone()).with_bug(settings.injected_bug));
     let keys = Arc::new(KeyStore::new(hub.clone(), deadlines.clone()));
     let state_machine = EtcdStateMachine { keys: keys.clone() };
-    (Box::new(state_machine), EtcdServer { settings, entropy, keys, hub, deadlines, calls, proposals })
+    (Box::new(state_machine), EtcdServer { settings, clock, entropy, keys, hub, deadlines, calls, proposals })
 }
 
 /// The etcd server of a node. Clones share all state.
 #[derive(Clone)]
 pub(crate) struct EtcdServer {
     settings: Settings,
+    clock: Clock,
     entropy: Entropy,
     keys: Arc<KeyStore>,
     hub: Arc<WatchHub>,
@@ -94,6 +99,10 @@ impl ProtocolServer for EtcdServer {
         let service = self.service(host.store, host.authenticator, shutdown.clone());
         Box::pin(async move {
             runtime::select! {
+                () = shutdown.wait() => return,
+                () = self.jump_if_restored(&service) => {}
+            }
+            runtime::select! {
                 () = shutdown.wait() => {}
                 () = run_lease_expiry(service.clone()) => {}
                 () = compaction::run_automatic_compaction(&service) => {}
@@ -102,11 +111,20 @@ impl ProtocolServer for EtcdServer {
         })
     }
 
-    fn serve(self: Arc<Self>, listener: Listener, host: ProtocolHost, shutdown: Shutdown) -> BoxFuture<()> {
+    fn serve(
+        self: Arc<Self>,
+        listener: Listener,
+        host: ProtocolHost,
+        mut shutdown: Shutdown,
+    ) -> BoxFuture<()> {
         let (limits, tls) = (self.settings.connections.clone(), self.settings.tls.clone());
         let service = self.service(host.store, host.authenticator, shutdown.clone());
         let endpoints = Arc::new(Endpoints { service: service.clone(), metrics: host.metrics });
         Box::pin(async move {
+            runtime::select! {
+                () = shutdown.wait() => return,
+                () = self.jump_if_restored(&service) => {}
+            }
             runtime::select! {
                 () = serve_http(NAME, listener, limits, tls, shutdown, endpoints) => {}
                 () = watch_leader(&service) => {}
@@ -116,13 +134,23 @@ impl ProtocolServer for EtcdServer {
 }
 
 impl EtcdServer {
+    /// Returns once the revision of this node is ahead of the old cluster, if the cluster was restored or forked.
+    async fn jump_if_restored(&self, service: &EtcdService) {
+        let encode_jump = |restoration: Restoration, distance| {
+            let command = Command::JumpAhead(JumpAhead { restoration: restoration.id, distance });
+            Entry { command: Some(command) }.encode_to_vec()
+        };
+        let has_jumped = |restoration| self.keys.has_jumped(restoration);
+        jump_ahead(&service.store, &service.group, &self.clock, has_jumped, encode_jump).await;
+    }
+
     pub(crate) fn service(
         &self,
         mut store: Store,
         authenticator: Arc<Authenticator>,
         shutdown: Shutdown,
     ) -> Arc<EtcdService> {
-        let EtcdServer { settings, entropy, keys, hub, deadlines, calls, proposals } = self.clone();
+        let EtcdServer { settings, entropy, keys, hub, deadlines, calls, proposals, .. } = self.clone();
         let is_login_optional = !store.authorizer.requires_login();
         if is_login_optional {
             let catalog = store.catalog.clone();

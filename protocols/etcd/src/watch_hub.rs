@@ -223,8 +223,8 @@ impl WatchHub {
         }
     }
 
-    /// Continues at `revision`, because a snapshot has replaced the keys. The streams read the events in between from
-    /// the history.
+    /// Continues at `revision`, because a snapshot has replaced the keys or the revision has jumped ahead. The streams
+    /// read the events in between from the history.
     pub(crate) fn reset(&self, revision: i64) {
         let mut state = self.write();
         let next = mem::replace(&mut state.revision, revision) + 1;

@@ -51,11 +51,12 @@ impl ZnodeAccess<'_> {
             TransactionKind::Error(ErrorCode::RECONFIG_DISABLED) => {
                 self.check(Permission::Write, path::CONFIG)
             }
-            // These transactions change only the client's own session, or nothing.
+            // These transactions change only the client's own session or nothing, or no client can request them.
             TransactionKind::CreateSession { .. }
             | TransactionKind::ReattachSession { .. }
             | TransactionKind::CloseSession
             | TransactionKind::DeleteExpired(_)
+            | TransactionKind::JumpAhead { .. }
             | TransactionKind::Error(_) => Ok(()),
         }
     }

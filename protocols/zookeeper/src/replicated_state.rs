@@ -8,12 +8,15 @@
 //! ephemeral znodes.
 
 mod durable_state;
+mod lost_zxids;
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use api::{ReadTier, StateStore};
 use core_types::{Error, is_injected};
+use replicated_state::counter_after_jump;
 
+use self::lost_zxids::LostZxids;
 use crate::{
     InjectedSessionBug,
     errors::ErrorCode,
@@ -28,6 +31,9 @@ use crate::{
 
 /// Approximate memory use of a session in this state and in the session tracker, in bytes.
 const SESSION_BYTES: usize = 512;
+
+/// Highest zxid and session id after a jump. The durable state accepts twice as much.
+const MAX_JUMP_COUNTER: i64 = i64::MAX / 4;
 
 /// Replicated data of a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,6 +64,8 @@ pub(crate) struct ReplicatedState {
     pub(crate) zxid: i64,
     pub(crate) tree: ZnodeTree,
     pub(crate) sessions: BTreeMap<i64, Session>,
+    /// Zxids that only the cluster before a restoration can have issued.
+    pub(crate) lost_zxids: LostZxids,
     /// The highest session id used so far.
     last_session: i64,
     /// Zxid of the last transaction in the durable state.
@@ -76,6 +84,7 @@ impl ReplicatedState {
             zxid: 0,
             tree: ZnodeTree::new(store, cache_bytes),
             sessions: BTreeMap::new(),
+            lost_zxids: LostZxids::default(),
             last_session: 0,
             saved_zxid: 0,
             touched_sessions: Vec::new(),
@@ -131,13 +140,7 @@ impl ReplicatedState {
                 reply::tail(&mut out, self.zxid, client_error(deleted)?.unwrap_or(ErrorCode::OK));
             }
             TransactionKind::CloseSession => {
-                self.zxid += 1;
-                self.sessions.remove(&entry.session);
-                if !is_injected!(self.injected_bug, InjectedSessionBug::LeaveEphemerals) {
-                    self.tree.remove_ephemerals(entry.session, self.zxid, &mut effects.tree_effects)?;
-                }
-                self.touched_sessions.push(entry.session);
-                effects.closed = Some(entry.session);
+                self.close(entry.session, effects)?;
                 reply::tail(&mut out, self.zxid, ErrorCode::OK);
             }
             TransactionKind::Change(change) => {
@@ -156,6 +159,12 @@ impl ReplicatedState {
                 reply::tail(&mut out, self.zxid, ErrorCode::OK);
                 self.multi(transaction_context, changes, effects, &mut out)?;
             }
+            // Watch events could correct the client's cache, but only the end of its session tells the client that its
+            // ephemeral znodes may be missing.
+            TransactionKind::ReattachSession { last_zxid, .. } if self.lost_zxids.contains(*last_zxid) => {
+                self.close(entry.session, effects)?;
+                reply::tail(&mut out, self.zxid, ErrorCode::SESSION_EXPIRED);
+            }
             TransactionKind::ReattachSession { timeout_ms, password, .. } => {
                 let (timeout_ms, password, connection) = (*timeout_ms, *password, entry.connection);
                 self.sessions.insert(entry.session, Session { timeout_ms, password, connection });
@@ -167,6 +176,10 @@ impl ReplicatedState {
                 self.zxid += 1;
                 reply::tail(&mut out, self.zxid, *code);
             }
+            TransactionKind::JumpAhead { restoration, distance } => {
+                self.jump_ahead(*restoration, entry.time_ms, *distance);
+                reply::tail(&mut out, self.zxid, ErrorCode::OK);
+            }
         }
         Ok(out)
     }
@@ -176,7 +189,9 @@ impl ReplicatedState {
     fn rejection(&self, entry: &Transaction<'_>) -> Option<ErrorCode> {
         if matches!(
             entry.transaction_kind,
-            TransactionKind::CreateSession { .. } | TransactionKind::DeleteExpired(_)
+            TransactionKind::CreateSession { .. }
+                | TransactionKind::DeleteExpired(_)
+                | TransactionKind::JumpAhead { .. }
         ) {
             return None;
         }
@@ -202,15 +217,39 @@ impl ReplicatedState {
         }
     }
 
-    /// Creates a session and returns its id. Ids have the same form as in ZooKeeper: server 1, time, counter. The ids
-    /// always increase and contain the time. So no id is used twice, even after all data was deleted.
+    /// Creates a session and returns its id. The ids always increase and contain the time. So no id is used twice, even
+    /// after all data was deleted.
     fn open(&mut self, time_ms: i64, session: Session) -> i64 {
-        const SERVER: i64 = 1 << 56;
-        let by_time = SERVER | (time_ms << 16) & (SERVER - 1);
-        self.last_session = by_time.max(self.last_session + 1);
+        self.last_session = first_session_id(time_ms).max(self.last_session + 1);
         self.zxid += 1;
         self.sessions.insert(self.last_session, session);
         self.last_session
+    }
+
+    /// Closes a session and deletes its ephemeral znodes.
+    fn close(&mut self, session: i64, effects: &mut Effects<'_>) -> Result<(), Error> {
+        self.zxid += 1;
+        self.sessions.remove(&session);
+        if !is_injected!(self.injected_bug, InjectedSessionBug::LeaveEphemerals) {
+            self.tree.remove_ephemerals(session, self.zxid, &mut effects.tree_effects)?;
+        }
+        self.touched_sessions.push(session);
+        effects.closed = Some(session);
+        Ok(())
+    }
+
+    /// Skips the zxids and session ids that the old cluster may have issued after the restore point at `point_ms`. Does
+    /// nothing if this restoration has had its jump.
+    fn jump_ahead(&mut self, restoration: u64, point_ms: i64, distance: u64) {
+        if self.lost_zxids.has_jumped(restoration) {
+            return;
+        }
+        let first_lost = self.zxid + 1;
+        self.zxid = counter_after_jump(first_lost, distance, MAX_JUMP_COUNTER);
+        self.lost_zxids.insert(restoration, first_lost..self.zxid);
+        // The old cluster has taken its ids from the time, or has counted them if they were ahead of the time.
+        let by_time = first_session_id(point_ms.saturating_add_unsigned(distance / 1000));
+        self.last_session = by_time.max(counter_after_jump(self.last_session, distance, MAX_JUMP_COUNTER));
     }
 
     /// Applies one change and appends the record of its response to `out`.
@@ -285,6 +324,12 @@ impl ReplicatedState {
         reply::multi_end(out);
         Ok(())
     }
+}
+
+/// Returns the first session id of a millisecond. Ids have the same form as in ZooKeeper: server 1, time, counter.
+fn first_session_id(time_ms: i64) -> i64 {
+    const SERVER: i64 = 1 << 56;
+    SERVER | (time_ms << 16) & (SERVER - 1)
 }
 
 /// Returns the error code for the client, if there is one. Fails if the state store could not be read.

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use api::{Completion, CompletionQueue, Principal, RaftRole, ResourceName, StateMachine, Store};
+use api::{Completion, CompletionQueue, Principal, RaftRole, ResourceName, Restoration, StateMachine, Store};
 use bytes::Bytes;
 use core_types::{Error, GroupId};
 use metrics::{Gauge, gauge};
@@ -10,7 +10,7 @@ use protocol_common::{
     Authenticator, BoxFuture, ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup, ProtocolSpec,
     Shutdown,
 };
-use replicated_state::GroupClient;
+use replicated_state::{GroupClient, jump_ahead};
 use runtime::{Clock, Entropy, net::Listener};
 
 use crate::{
@@ -79,6 +79,11 @@ impl ProtocolServer for ZooKeeperServer {
     fn run_background(self: Arc<Self>, host: ProtocolHost, mut shutdown: Shutdown) -> BoxFuture<()> {
         let service = Arc::new(self.service(host.store, host.authenticator));
         Box::pin(async move {
+            // An expiry before the jump would take a zxid that the old cluster has given to another transaction.
+            runtime::select! {
+                () = shutdown.wait() => return,
+                () = jump_if_restored(&service) => {}
+            }
             // No client could send a heartbeat before now, so every session gets a full timeout.
             let now_ms = service.server.now_ms();
             service.server.lock().sessions.reset_timeouts(now_ms);
@@ -97,6 +102,7 @@ impl ProtocolServer for ZooKeeperServer {
             let _ = self.server.port.set(address.port());
         }
         let service = Arc::new(self.service(host.store, host.authenticator));
+        let mut stop = shutdown.clone();
         let connections = {
             let service = service.clone();
             protocol_common::serve(NAME, listener, limits, tls, shutdown, move |context| {
@@ -104,6 +110,10 @@ impl ProtocolServer for ZooKeeperServer {
             })
         };
         Box::pin(async move {
+            runtime::select! {
+                () = stop.wait() => return,
+                () = jump_if_restored(&service) => {}
+            }
             runtime::select! {
                 () = connections => {}
                 () = run_revocation(service) => {}
@@ -126,6 +136,17 @@ impl ZooKeeperServer {
         let (server, connections) = (self.server.clone(), self.connections.clone());
         Service { server, connections, store, authenticator, group, counters }
     }
+}
+
+/// Returns once the zxid of this node is ahead of the old cluster, if the cluster was restored or forked.
+async fn jump_if_restored(service: &Service) {
+    let server = &service.server;
+    let encode_jump = |restoration: Restoration, distance| {
+        let transaction_kind = TransactionKind::JumpAhead { restoration: restoration.id, distance };
+        Transaction::plain((restoration.point_us / 1000) as i64, 0, transaction_kind).encode()
+    };
+    let has_jumped = |restoration| server.lock().replica.lost_zxids.has_jumped(restoration);
+    jump_ahead(&service.store, &service.group, &server.clock, has_jumped, encode_jump).await;
 }
 
 /// Closes expired sessions, if this node is the leader. If there are several nodes, also sends the heartbeats of this

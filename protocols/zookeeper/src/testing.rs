@@ -5,6 +5,8 @@ pub(crate) mod client;
 #[cfg(test)]
 mod compatibility;
 #[cfg(test)]
+mod jumps;
+#[cfg(test)]
 mod malformed_input;
 #[cfg(test)]
 mod many_clients;

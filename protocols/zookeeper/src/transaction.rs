@@ -18,6 +18,7 @@
 //!              5  rejected request          error code u32; only takes a zxid
 //!              6  delete an expired znode   path
 //!              7  reattach the session      timeout u32, password 16 bytes, last zxid that the client has seen i64
+//!              8  jump ahead                id of the restoration u64, distance u64
 //!
 //! change       u8, then its fields:
 //!              1  create                    path, data, ACL, mode u32
@@ -96,6 +97,14 @@ pub(crate) enum TransactionKind<'a> {
     /// Takes a zxid and has no other effect. The client's request was rejected with this error code before it was
     /// proposed. ZooKeeper also assigns a zxid to some rejected requests.
     Error(ErrorCode),
+    /// Moves the zxid and the ids of sessions ahead, because the cluster was restored or forked. The time of this
+    /// transaction is that of the restore point.
+    JumpAhead {
+        /// Id of the restoration. Only its first jump has an effect.
+        restoration: u64,
+        /// Number of zxids that are skipped, and of microseconds that the ids of sessions skip.
+        distance: u64,
+    },
 }
 
 impl TransactionKind<'_> {
@@ -110,6 +119,7 @@ impl TransactionKind<'_> {
             TransactionKind::CloseSession
             | TransactionKind::DeleteExpired(_)
             | TransactionKind::ReattachSession { .. }
+            | TransactionKind::JumpAhead { .. }
             | TransactionKind::Error(_) => true,
             TransactionKind::Change(change) => frees(change),
             TransactionKind::Multi(changes) => changes.iter().all(frees),
@@ -163,6 +173,11 @@ impl Transaction<'_> {
             TransactionKind::Error(code) => {
                 out.u8(5);
                 out.u32(code.number() as u32);
+            }
+            TransactionKind::JumpAhead { restoration, distance } => {
+                out.u8(8);
+                out.u64(*restoration);
+                out.u64(*distance);
             }
         }
         out.into_vec()
@@ -241,6 +256,10 @@ impl<'a> Transaction<'a> {
                 timeout_ms: input.u32("timeout")?,
                 password: password(&mut input)?,
                 last_zxid: input.i64("zxid")?,
+            },
+            8 => TransactionKind::JumpAhead {
+                restoration: input.u64("restoration")?,
+                distance: input.u64("distance")?,
             },
             _ => return Err(DecodeError("kind")),
         };
@@ -402,6 +421,7 @@ pub(crate) mod tests {
                 make(CreateForm::Ttl(-9)),
             ]),
             TransactionKind::DeleteExpired("/ü"),
+            TransactionKind::JumpAhead { restoration: u64::MAX, distance: 3 },
             TransactionKind::Error(ErrorCode::MARSHALLING_ERROR),
             TransactionKind::ReattachSession { timeout_ms: 4000, password: [7; 16], last_zxid: -1 },
             TransactionKind::Change(ZnodeChange::SetAcl { path: "/a", acl: vec![OPEN_ACL], version: 7 }),

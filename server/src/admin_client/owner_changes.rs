@@ -5,8 +5,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::duration_text;
-use crate::http_client::{list, table, text};
+use crate::http_client::{duration_text, list, size_text, table, text};
 
 /// Returns a table of the keyspaces whose owners change, or an empty text if there are none.
 pub(super) fn describe(tables: &Value) -> String {
@@ -27,15 +26,6 @@ pub(super) fn describe(tables: &Value) -> String {
         ])
     }));
     if rows.len() == 1 { String::new() } else { table(&rows) }
-}
-
-/// Returns a size with at most four digits, in decimal units.
-fn size_text(bytes: u64) -> String {
-    match bytes {
-        0..10_000_000 => format!("{} kB", bytes / 1_000),
-        10_000_000..10_000_000_000 => format!("{} MB", bytes / 1_000_000),
-        _ => format!("{} GB", bytes / 1_000_000_000),
-    }
 }
 
 /// Returns the entries of all keyspaces with tables.

@@ -79,6 +79,7 @@ mod view_size;
 mod write_batch;
 
 pub use block_codec::Compression;
+pub use checkpoint::CheckpointFile;
 pub use core_types::ReadTier;
 pub use error::{Corruption, TreeError};
 pub use format::FOLDER;

@@ -7,6 +7,7 @@
 //! - [`Log`] is the log itself, without threads: open and replay, write, trim, close.
 //! - [`LogWriter`] accepts records from many callers. A single thread writes them in batches, with one sync per batch,
 //!   and reports each result in order.
+//! - [`LogPause`] keeps the files unchanged for a moment, for a restore point.
 //! - `format` and `control` describe the bytes on disk. `recovery` decides what is kept after a crash.
 //! - [`verify`] reads the whole log and reports every fault.
 //!
@@ -21,6 +22,7 @@ mod format;
 #[doc(hidden)]
 pub mod fuzzing;
 mod log;
+mod pause;
 mod queue;
 mod recovery;
 mod settings;
@@ -31,6 +33,7 @@ mod writer_thread;
 
 pub use error::LogError;
 pub use log::{FOLDER, Log, LogStats};
+pub use pause::{LogPause, PauseCallback};
 pub use recovery::RecordVisitor;
 pub use settings::LogSettings;
 pub use verify::{LogFinding, LogVerifyStats, verify};

@@ -1,13 +1,13 @@
 //! The queue of appends between the callers of the log and the thread that writes it.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, VecDeque},
     sync::{Condvar, Mutex, MutexGuard, PoisonError, atomic::AtomicUsize},
 };
 
 use core_types::{Error, Lsn, StreamId};
 
-use crate::{AppendCallback, LogStats};
+use crate::{AppendCallback, LogStats, PauseCallback};
 
 /// Queue that callers share with the owner of the log.
 pub(crate) struct SharedQueue {
@@ -33,6 +33,10 @@ pub(crate) struct Queue {
     /// `Some` while the log's thread sleeps: the number of appends that wakes the thread, or 0 if any work wakes it.
     /// `None` while the thread is awake.
     pub(crate) asleep: Option<usize>,
+    /// Callers that wait for a pause.
+    pub(crate) wanted_pauses: VecDeque<PauseCallback>,
+    /// `true` while a [`crate::LogPause`] exists.
+    pub(crate) is_paused: bool,
     pub(crate) closing: bool,
     /// Error that all appends get after the log has ended.
     pub(crate) ended: Option<Error>,

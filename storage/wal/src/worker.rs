@@ -11,7 +11,7 @@ use core_types::{Error, Lsn, StreamId};
 use runtime::deferred_wakeups;
 
 use crate::{
-    Log, LogError,
+    Log, LogError, LogPause,
     queue::{PendingAppend, SharedQueue},
 };
 
@@ -66,6 +66,9 @@ impl LogWorker {
     }
 
     pub(crate) fn advance(&mut self) -> Result<StepResult, LogError> {
+        if self.pause() {
+            return Ok(StepResult::Done(0));
+        }
         let trims = self.take();
         let advanced = self.write_all().and_then(|step| {
             for (stream, up_to) in trims {
@@ -78,6 +81,20 @@ impl LogWorker {
         }
         self.publish(0);
         advanced
+    }
+
+    /// Begins the pauses that callers wait for, until one of them lasts. Returns whether the log is paused.
+    fn pause(&mut self) -> bool {
+        loop {
+            let mut queue = self.shared.lock();
+            if queue.closing || queue.is_paused {
+                return !queue.closing;
+            }
+            let Some(callback) = queue.wanted_pauses.pop_front() else { return false };
+            queue.is_paused = true;
+            drop(queue);
+            callback(LogPause::new(self.shared.clone(), &self.log));
+        }
     }
 
     /// Moves the appends in the queue to this worker, behind the appends that the worker already has. Returns the
@@ -171,6 +188,8 @@ impl LogWorker {
     /// Stops accepting appends, and answers all waiting appends with `error`.
     fn end(&mut self, error: Error) {
         self.shared.lock().ended.get_or_insert(error.clone());
+        let wanted_pauses = mem::take(&mut self.shared.lock().wanted_pauses);
+        drop(wanted_pauses);
         self.take();
         self.body.clear();
         for append in mem::take(&mut self.appends) {

@@ -11,7 +11,7 @@
 //! therefore get their LSNs already when they are accepted.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, VecDeque},
     sync::{
         Arc, Condvar, Mutex,
         atomic::{AtomicUsize, Ordering},
@@ -24,7 +24,7 @@ use core_types::{Error, Lsn, StreamId};
 use runtime::Clock;
 
 use crate::{
-    Log, LogError, LogStats, LogWorker, format,
+    Log, LogError, LogStats, LogWorker, PauseCallback, format,
     queue::{PendingAppend, Queue, SharedQueue, lock},
     writer_thread::WriterThread,
 };
@@ -106,6 +106,8 @@ impl LogWriter {
             available_bytes: log.available_bytes(),
             stats: log.stats(),
             asleep: None,
+            wanted_pauses: VecDeque::new(),
+            is_paused: false,
             closing: false,
             ended: None,
         };
@@ -210,6 +212,16 @@ impl LogWriter {
         let point = queue.trims.entry(stream).or_insert(up_to);
         *point = up_to.max(*point);
         self.0.shared.notify(queue);
+    }
+
+    /// Pauses the log after its current batch, and passes the pause to `callback`. If the log ends before, drops
+    /// `callback` instead.
+    pub fn pause(&self, callback: PauseCallback) {
+        let mut queue = self.0.shared.lock();
+        if queue.ended.is_none() {
+            queue.wanted_pauses.push_back(callback);
+            self.0.shared.notify(queue);
+        }
     }
 
     /// Returns statistics of the log, updated after each batch.

@@ -161,11 +161,13 @@ impl WriterThread {
         let is_disk_full = !self.log_worker.appends.is_empty();
         let mut queue = shared.lock();
         loop {
-            if !queue.closing && (self.waiting() > 0 && !is_disk_full || !queue.trims.is_empty()) {
-                return false;
-            }
             if queue.closing {
                 return true;
+            }
+            let has_appends = self.waiting() > 0 && !is_disk_full;
+            if !queue.is_paused && (has_appends || !queue.trims.is_empty() || !queue.wanted_pauses.is_empty())
+            {
+                return false;
             }
             queue.asleep = Some(0);
             if queue.stats.has_reserve && !is_disk_full {

@@ -27,7 +27,7 @@ impl<N: SimulatedNode> Simulation<N> {
     /// Asks a random node to make the nodes of all hosts the voters of the catalog's group. Returns its host, and the
     /// cluster as it knows it.
     pub(crate) fn maintain_catalog_members(&mut self) -> Option<(usize, Arc<Cluster>)> {
-        let host = self.any_running_host()?;
+        let host = self.any_running_host().filter(|_| !self.points.is_registering)?;
         self.touch(host);
         let members = Members::of(self.hosts.iter().map(|host| NodeId(host.id)));
         let node = self.hosts[host].node.as_mut()?;

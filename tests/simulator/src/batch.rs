@@ -50,6 +50,8 @@ pub struct BatchOptions {
     pub only_topics: bool,
     /// True if the clients of all seeds run transactions.
     pub has_transactions: bool,
+    /// True if all seeds make restore points, and restore one.
+    pub has_restores: bool,
     /// Number of failures after which no more seeds are started.
     pub failures_max: usize,
     /// The bug that is injected into all nodes.
@@ -60,7 +62,8 @@ impl BatchOptions {
     /// Returns the scenario of `seed`.
     pub fn scenario(&self, seed: u64) -> Scenario {
         let scenario = Scenario::of(seed, self.nodes);
-        if self.has_transactions { scenario.with_transactions() } else { scenario }
+        let scenario = if self.has_transactions { scenario.with_transactions() } else { scenario };
+        if self.has_restores { scenario.with_restores() } else { scenario }
     }
 }
 

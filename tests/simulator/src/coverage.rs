@@ -70,6 +70,11 @@ probes! {
     PartitionMoved = "a partition moved to one of the first nodes while clients used it",
     PartitionsLeftNode = "a node left the cluster after it had given its partitions to others",
     RowsJudgedTwice = "a history of conditional writes was short enough for the second checker",
+    PointRestored = "a restore point was restored",
+    EncryptedPointRestored = "a restore point of encrypted nodes was restored",
+    RestoredWithoutNode = "a restore point that lacks a node was restored",
+    ManifestChanged = "a restore point failed because a manifest had changed",
+    PauseExpired = "the time limit ended the pause of a WAL",
     Committed = "a transaction committed changes",
     Conflict = "a transaction failed with a conflict",
     Deadlock = "a transaction was the victim of a deadlock",
@@ -84,6 +89,11 @@ impl CoveragePoint {
     /// Returns true if only runs with transactions reach this point. Such points are the last ones in the list.
     pub fn is_about_transactions(self) -> bool {
         self >= CoveragePoint::Committed
+    }
+
+    /// Returns true if only runs with restore points reach this point.
+    pub fn is_about_restores(self) -> bool {
+        (CoveragePoint::PointRestored..CoveragePoint::Committed).contains(&self)
     }
 }
 

@@ -157,7 +157,7 @@ impl<N: SimulatedNode> Simulation<N> {
         self.boot_within(host, 500_000);
     }
 
-    fn new_disk(&mut self, host: usize) {
+    pub(crate) fn new_disk(&mut self, host: usize) {
         let (disk, sim) = Disk::simulated(self.entropy.u64());
         let host_state = &mut self.hosts[host];
         (host_state.disk, host_state.sim, host_state.older) = (disk, sim, None);

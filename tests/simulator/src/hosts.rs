@@ -192,6 +192,7 @@ impl<N: SimulatedNode> Simulation<N> {
                 });
                 self.after(TICK_US, Event::Tick { host, life });
                 self.start_tasks(host);
+                self.start_uploads(host);
                 self.schedule_event_loop(host);
                 for other in (0..self.hosts.len()).filter(|other| *other != host) {
                     self.within(REDIAL_US, Event::Dial { from: host, to: other, again: false });
@@ -244,14 +245,12 @@ impl<N: SimulatedNode> Simulation<N> {
         };
         let host_state = &self.hosts[host];
         NodeSetup {
+            cluster: self.points.cluster,
             node: NodeId(host_state.id),
             founders,
             catalog_founders,
-            addresses: if self.plan.workload.has_topics() {
-                node::ManualNode::broker_addresses()
-            } else {
-                [].into()
-            },
+            addresses: self.plan.addresses(),
+            master_key: self.plan.master_key(),
             env: Env { clock: host_state.clock.clone(), entropy, disk: host_state.disk.clone() },
             settings: self.plan.settings(),
             link: self.simulated_transport.link(host_state.id),
@@ -277,6 +276,7 @@ impl<N: SimulatedNode> Simulation<N> {
         host_state.receiver = None;
         // Dropping the node answers its pending requests. After that, nothing uses its files.
         drop(host_state.node.take());
+        self.points.on_crash(host);
         match crash_kind {
             CrashKind::Kill => host_state.sim.kill_process(),
             CrashKind::PowerCut => host_state.sim.crash(),
@@ -351,7 +351,12 @@ impl<N: SimulatedNode> Simulation<N> {
 
     /// Returns true if the process for which an event is meant is running. If the process is paused, the event is
     /// postponed.
-    fn is_running_or_postpone(&mut self, host: usize, life: u64, event: impl FnOnce() -> Event) -> bool {
+    pub(crate) fn is_running_or_postpone(
+        &mut self,
+        host: usize,
+        life: u64,
+        event: impl FnOnce() -> Event,
+    ) -> bool {
         if self.hosts[host].life != life || self.hosts[host].node.is_none() {
             return false;
         }
@@ -422,7 +427,7 @@ impl<N: SimulatedNode> Simulation<N> {
 
     /// Runs one step of a process, sends its messages, and handles errors and crashes. Returns false if there was
     /// nothing to do or the process has ended.
-    fn step(
+    pub(crate) fn step(
         &mut self,
         host: usize,
         what: &'static str,

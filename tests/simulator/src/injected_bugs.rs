@@ -62,6 +62,9 @@ bugs! {
     LocksTrusted = "replicas do not check the keys that a transaction writes, as if locks were never lost",
     WindowLost = "a replica has an empty conflict window after a restart or a Raft snapshot",
     OutcomeForgotten = "a commit whose answer was lost is reported as failed, although it took effect",
+    ManifestAfterResume = "a restore point gets the manifest after the WAL has resumed",
+    ManifestChangeIgnored = "maintenance goes on during a restore point, and its changes of the manifest are not noticed",
+    ResumedAtMark = "a WAL resumes right after its own mark, before the other nodes have reached theirs",
 }
 
 /// Bugs that random seeds hardly ever find, because several rare events must happen in a certain order. Each bug has a
@@ -181,8 +184,25 @@ impl Bug {
             Bug::LocksTrusted => (3, &[Transfer]),
             Bug::WindowLost => (3, &[Kill, PowerCut]),
             Bug::OutcomeForgotten => (3, &[Isolate, Loss, Transfer]),
+            Bug::ManifestAfterResume | Bug::ManifestChangeIgnored | Bug::ResumedAtMark => (3, &[]),
         };
         let random = Scenario::of(seed, nodes);
+        if self.is_about_restores() {
+            return Scenario {
+                faults: faults.iter().copied().collect(),
+                workload: Workload::Registers,
+                first_members: nodes,
+                takes_nodes_away: true,
+                purges: false,
+                makes_points: true,
+                limits: LimitProfile::Tiny,
+                clients: 8,
+                think_us: 5_000,
+                delay_us: 30_000,
+                storm_us: 3_000_000,
+                ..random
+            };
+        }
         if self.as_injected_kv_bug().is_some() {
             let (faults, limits) = (faults.iter().copied().collect(), LimitProfile::Tiny);
             let busy =
@@ -232,6 +252,11 @@ impl Bug {
         )
     }
 
+    /// Returns true if only the restore of a point can show the bug.
+    pub fn is_about_restores(self) -> bool {
+        matches!(self, Bug::ManifestAfterResume | Bug::ManifestChangeIgnored | Bug::ResumedAtMark)
+    }
+
     /// Returns true if only clients of rows can notice the bug.
     fn is_about_rows(self) -> bool {
         matches!(
@@ -276,6 +301,9 @@ impl Bug {
             Bug::TombstonesPurgedEarly => InjectedBug::TombstonesPurgedEarly,
             Bug::ProducersNotFetched => InjectedBug::ProducersNotFetched,
             Bug::MoveFinishedEarly => InjectedBug::MoveFinishedEarly,
+            Bug::ManifestAfterResume => InjectedBug::ManifestAfterResume,
+            Bug::ManifestChangeIgnored => InjectedBug::ManifestChangeIgnored,
+            Bug::ResumedAtMark => InjectedBug::ResumedAtMark,
             Bug::LocksTrusted | Bug::WindowLost | Bug::OutcomeForgotten => return None,
         })
     }

@@ -40,6 +40,7 @@ mod plan;
 mod porcupine_checker;
 mod register;
 mod regression_seeds;
+mod restores;
 mod rows;
 mod run;
 mod safety_checker;

@@ -10,7 +10,8 @@ use simulator::{
 
 const USAGE: &str =
     "usage: simulator [--seeds N [--seconds N] | --hours N] [--first N] [--nodes N] [--topics | --transactions]
-       simulator --seed N [--explain] [--nodes N] [--transactions]
+                 [--restores]
+       simulator --seed N [--explain] [--nodes N] [--transactions] [--restores]
        simulator --bugs [--directed] [--seeds N]
 
 --seeds N    runs N seeds (default: 2000); fails if a seed fails or a coverage point was never reached
@@ -20,6 +21,7 @@ const USAGE: &str =
 --nodes N    sets the number of nodes (default: the seed decides)
 --topics     skips the seeds whose clients use no topic; with --directed, the bugs of others
 --transactions  lets the clients of all seeds run transactions; with --directed, skips the bugs of others
+--restores   lets all seeds make restore points and restore one; with --directed, skips the bugs of others
 --seed N     runs one seed twice; --explain prints what happens
 --bugs       injects each bug and prints how many seeds it takes to find it; fails if a bug is not found
 --directed   with --bugs: runs the scenario of each bug instead, and prints how many of the seeds find it";
@@ -39,20 +41,32 @@ struct Args {
     explain: bool,
     only_topics: bool,
     has_transactions: bool,
+    has_restores: bool,
     bugs: bool,
     directed: bool,
 }
 
 impl Args {
     fn batch_options(&self) -> BatchOptions {
-        let Args { first, nodes, only_topics, has_transactions, .. } = *self;
-        BatchOptions { first, nodes, only_topics, has_transactions, failures_max: FAILURES_MAX, bug: None }
+        let Args { first, nodes, only_topics, has_transactions, has_restores, .. } = *self;
+        BatchOptions {
+            first,
+            nodes,
+            only_topics,
+            has_transactions,
+            has_restores,
+            failures_max: FAILURES_MAX,
+            bug: None,
+        }
     }
 }
 
-/// Returns the coverage points that runs with transactions, or the other runs, have not reached.
-fn unreached(totals: &Totals, has_transactions: bool) -> impl Iterator<Item = CoveragePoint> {
-    totals.probes.unreached().filter(move |point| point.is_about_transactions() == has_transactions)
+/// Returns the coverage points that runs with these options must reach, but have not.
+fn unreached(totals: &Totals, options: BatchOptions) -> impl Iterator<Item = CoveragePoint> {
+    totals.probes.unreached().filter(move |point| match point.is_about_restores() {
+        true => options.has_restores,
+        false => !options.has_restores && point.is_about_transactions() == options.has_transactions,
+    })
 }
 
 fn main() -> ExitCode {
@@ -81,6 +95,7 @@ fn parse(args: impl Iterator<Item = String>) -> Option<Args> {
         explain: false,
         only_topics: false,
         has_transactions: false,
+        has_restores: false,
         bugs: false,
         directed: false,
     };
@@ -96,6 +111,10 @@ fn parse(args: impl Iterator<Item = String>) -> Option<Args> {
         }
         if flag == "--transactions" {
             parsed.has_transactions = true;
+            continue;
+        }
+        if flag == "--restores" {
+            parsed.has_restores = true;
             continue;
         }
         if flag == "--bugs" {
@@ -153,18 +172,17 @@ fn run_batch(args: &Args) -> bool {
     let clock = Clock::real();
     let started = clock.time_since_boot();
     let (timer, hours, seconds, seeds) = (clock.clone(), args.hours, args.seconds, args.seeds);
-    let has_transactions = args.has_transactions;
+    let options = args.batch_options();
     let more = Arc::new(move |nth, so_far: &Totals| {
         let elapsed = timer.time_since_boot() - started;
         match hours {
             Some(hours) => elapsed < Duration::from_secs_f64(3_600.0 * hours),
             None => {
-                nth < seeds
-                    && (elapsed.as_secs() < seconds || unreached(so_far, has_transactions).next().is_some())
+                nth < seeds && (elapsed.as_secs() < seconds || unreached(so_far, options).next().is_some())
             }
         }
     });
-    let totals = match run_many(args.batch_options(), more) {
+    let totals = match run_many(options, more) {
         Ok(totals) => totals,
         Err(error) => {
             eprintln!("simulator: {error}");
@@ -185,7 +203,7 @@ fn run_batch(args: &Args) -> bool {
     for (seed, violation) in &totals.failed {
         println!("VIOLATION in seed {seed}: {violation}");
     }
-    let unreached: Vec<_> = unreached(&totals, has_transactions).filter(|_| !args.only_topics).collect();
+    let unreached: Vec<_> = unreached(&totals, options).filter(|_| !args.only_topics).collect();
     for point in &unreached {
         println!("COVERAGE POINT NEVER REACHED: {}", point.text());
     }
@@ -197,6 +215,7 @@ fn run_batch(args: &Args) -> bool {
 fn directed_bugs(args: &Args) -> bool {
     let mut all_found = true;
     let bugs = Bug::ALL.iter().filter(|bug| !args.only_topics || bug.is_about_topics());
+    let bugs = bugs.filter(|bug| !args.has_restores || bug.is_about_restores());
     for bug in bugs.filter(|bug| !args.has_transactions || bug.as_injected_kv_bug().is_some()) {
         let finds = |seed: &u64| {
             let with_bug = Options { bug: Some(*bug), ..Options::default() };
@@ -251,6 +270,7 @@ fn find(bug: Bug, args: &Args) -> std::io::Result<Option<(u64, String)>> {
         let batch_options = BatchOptions {
             first,
             has_transactions: bug.as_injected_kv_bug().is_some(),
+            has_restores: bug.is_about_restores(),
             failures_max: 1,
             bug: Some(bug),
             ..args.batch_options()

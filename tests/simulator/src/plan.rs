@@ -7,8 +7,8 @@
 use std::{collections::BTreeSet, fmt, time::Duration};
 
 use lsm::tree::TreeSettings;
-use node::Settings;
-use runtime::Entropy;
+use node::{AdvertisedAddresses, ManualNode, Settings};
+use runtime::{Entropy, MasterKey};
 
 /// Interval at which the owners compare their rows. It is longer than the time within which they must become equal. So
 /// they depend on hints, and on the comparisons that follow sooner: after the start of a node, and ten seconds after a
@@ -191,6 +191,10 @@ pub struct Scenario {
     pub takes_nodes_away: bool,
     /// True if deletions are purged within seconds. All nodes then own all rows.
     pub purges: bool,
+    /// True if the nodes make restore points during the faults, one of which is restored.
+    pub makes_points: bool,
+    /// True if the nodes encrypt their files.
+    pub is_encrypted: bool,
     /// Number of clients that use registers. Each performs one operation at a time. About half as many use rows.
     pub clients: u32,
     /// Number of registers that the clients read and write.
@@ -251,6 +255,8 @@ impl Scenario {
             first_members: nodes,
             takes_nodes_away: !workload.has_rows() || of_rows.below(4) > 0,
             purges: nodes > 1 && workload.has_rows() && of_rows.below(4) == 0,
+            makes_points: false,
+            is_encrypted: false,
             limits: match entropy.below(4) {
                 0 => LimitProfile::Small,
                 _ => LimitProfile::Tiny,
@@ -285,6 +291,14 @@ impl Scenario {
             storm_us: self.storm_us.clamp(8_000_000, 16_000_000),
             ..self
         }
+    }
+
+    /// Lets the nodes make restore points. Some seeds also get transactions, and some get encrypted disks.
+    pub fn with_restores(self) -> Scenario {
+        let entropy = Entropy::seeded(self.seed ^ 0x0070_6f69_6e74);
+        let has_transactions = entropy.below(3) == 0 && self.workload == Workload::Registers;
+        let scenario = Scenario { makes_points: true, is_encrypted: entropy.below(3) == 0, ..self };
+        if has_transactions { scenario.with_transactions() } else { scenario }
     }
 
     /// Lets the clients use a topic. If a disk can be lost, each partition has three replicas from the beginning.
@@ -340,6 +354,16 @@ impl Scenario {
     /// Returns the number of accounts that transactions use.
     pub fn accounts(&self) -> u8 {
         4 * self.registers
+    }
+
+    /// Returns the addresses with which the nodes register.
+    pub(crate) fn addresses(&self) -> AdvertisedAddresses {
+        if self.workload.has_topics() { ManualNode::broker_addresses() } else { [].into() }
+    }
+
+    /// Returns the master key of all nodes, if they encrypt their files.
+    pub(crate) fn master_key(&self) -> Option<MasterKey> {
+        self.is_encrypted.then(|| MasterKey::random(&Entropy::seeded(self.seed)))
     }
 
     pub fn settings(&self) -> Settings {
@@ -420,6 +444,9 @@ impl fmt::Display for Scenario {
         }
         if self.moves_rows() {
             write!(f, "rows that move to other nodes, ")?;
+        }
+        if self.makes_points {
+            write!(f, "restore points of {} files, ", if self.is_encrypted { "encrypted" } else { "plain" })?;
         }
         write!(f, "{} s of faults:", self.storm_us / 1_000_000)?;
         self.faults

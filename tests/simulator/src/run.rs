@@ -24,6 +24,7 @@ use crate::{
     operator::Operator,
     plan::{Scenario, Workload},
     porcupine_checker,
+    restores::{PointEvent, RestorePoints, Rollback},
     rows::Rows,
     safety_checker::SafetyChecker,
     simulated_node::SimulatedNode,
@@ -108,6 +109,8 @@ pub(crate) enum Event {
     AskTopic { client: usize },
     /// An async task that was woken runs.
     Poll { task: TaskId },
+    /// The making or the upload of restore points continues.
+    Point(PointEvent),
     /// The next fault happens.
     Fault,
     /// The next step of an earlier fault is due, usually its end.
@@ -162,6 +165,7 @@ pub(crate) struct Simulation<N> {
     pub(crate) rows: Rows,
     pub(crate) topics: TopicClients,
     pub(crate) transactions: TransactionClients,
+    pub(crate) points: RestorePoints,
     pub(crate) safety_checker: SafetyChecker,
     pub(crate) trace: Trace,
     pub(crate) probes: Coverage,
@@ -194,18 +198,36 @@ pub fn run(plan: &Scenario, options: Options) -> RunReport {
 }
 
 pub(crate) fn run_with<N: SimulatedNode>(plan: &Scenario, options: Options) -> RunReport {
-    let mut run = Simulation::<N>::new(plan.clone(), options);
+    let mut first = run_once::<N>(plan, options, None);
+    match first.choose_rollback() {
+        Ok(Some(rollback)) if first.violation.is_none() => {
+            let mut second = run_once::<N>(plan, options, Some(rollback));
+            second.probes.add(&first.probes);
+            return second.into_report();
+        }
+        Ok(_) => {}
+        Err(error) => first.violated(format!("an uploaded restore point cannot be read: {error}")),
+    }
+    first.into_report()
+}
+
+fn run_once<N: SimulatedNode>(
+    plan: &Scenario,
+    options: Options,
+    rollback: Option<Rollback>,
+) -> Simulation<N> {
+    let mut run = Simulation::<N>::new(plan.clone(), options, rollback);
     let result = catch_unwind(AssertUnwindSafe(|| run.run_phases()));
     if let Err(panic) = result {
         let text = panic.downcast_ref::<String>().map(String::as_str);
         let text = text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("without a message");
         run.violated(format!("a panic{}: {text}", PANIC_LOCATION.take()));
     }
-    run.into_report()
+    run
 }
 
 impl<N: SimulatedNode> Simulation<N> {
-    fn new(plan: Scenario, options: Options) -> Simulation<N> {
+    fn new(plan: Scenario, options: Options, rollback: Option<Rollback>) -> Simulation<N> {
         let entropy = Entropy::seeded(plan.seed);
         let hosts = (1..=plan.nodes).map(|id| Host::new(id, &plan, &entropy)).collect();
         let count = plan.nodes as usize;
@@ -227,6 +249,7 @@ impl<N: SimulatedNode> Simulation<N> {
             rows: Rows::new(&plan),
             topics: TopicClients::new(&plan),
             transactions: TransactionClients::new(),
+            points: RestorePoints::new(rollback),
             plan,
             bug: options.bug,
             entropy,
@@ -313,6 +336,7 @@ impl<N: SimulatedNode> Simulation<N> {
             }
             Event::AskTopic { client } => self.ask_topic(client),
             Event::Poll { task } => self.poll_task(task),
+            Event::Point(event) => self.handle_point_event(event),
             Event::Fault => self.fault(),
             Event::End(fault_end) => self.end_fault(fault_end),
             Event::Look => self.check_phase(),
@@ -329,6 +353,12 @@ impl<N: SimulatedNode> Simulation<N> {
     pub(crate) fn within(&mut self, limit_us: u64, event: Event) {
         let delay_us = 1 + self.entropy.below(limit_us.max(1));
         self.after(delay_us, event);
+    }
+
+    /// Drops all messages that are in transit.
+    pub(crate) fn drop_messages(&mut self) {
+        self.simulated_transport.take();
+        self.queue.retain(|_, event| !matches!(event, Event::Deliver(_)));
     }
 
     /// Returns a random number between `low` and `high`, both included.
@@ -375,10 +405,12 @@ impl<N: SimulatedNode> Simulation<N> {
             self.within(self.plan.think_us, Event::AskTopic { client });
         }
         self.within(self.plan.calm_us, Event::Fault);
+        self.schedule_attempt();
     }
 
     fn check_phase(&mut self) {
         self.after(PHASE_CHECK_US, Event::Look);
+        self.register_restored_nodes();
         self.operate();
         self.operate_ring();
         self.operate_topic();

@@ -14,7 +14,7 @@ use node::{
     AdvertisedAddresses, BootstrapConfig, ManualNode, Members, NodeIdentity, NodeStatus, Settings,
     save_identity,
 };
-use runtime::Env;
+use runtime::{Disk, DiskKeys, Entropy, Env, MasterKey};
 use transport::{MessageHandler, Transport};
 
 use crate::injected_bugs::Bug;
@@ -23,10 +23,11 @@ use crate::injected_bugs::Bug;
 pub(crate) const GROUP: GroupId = GroupId(7);
 /// The Raft group of the catalog.
 pub(crate) const CATALOG: GroupId = GroupId(0);
-const CLUSTER: u128 = 0x51d;
 
 /// Everything that a node needs to start.
 pub(crate) struct NodeSetup {
+    /// Id of the cluster, for a node with an empty disk.
+    pub(crate) cluster: u128,
     /// Id of the node, starting at 1.
     pub(crate) node: NodeId,
     /// The first nodes of the cluster; empty if this node is added later.
@@ -34,6 +35,8 @@ pub(crate) struct NodeSetup {
     /// The first members of the catalog's group; empty if this node is added to them later.
     pub(crate) catalog_founders: Vec<NodeId>,
     pub(crate) addresses: AdvertisedAddresses,
+    /// Set if the node encrypts its files.
+    pub(crate) master_key: Option<MasterKey>,
     pub(crate) env: Env,
     pub(crate) settings: Settings,
     pub(crate) link: Arc<dyn Transport>,
@@ -110,12 +113,17 @@ pub(crate) trait SimulatedNode: Sized {
 }
 
 impl SimulatedNode for ManualNode {
-    fn start(node_setup: NodeSetup) -> Result<ManualNode, Error> {
-        let disk = &node_setup.env.disk;
+    fn start(mut node_setup: NodeSetup) -> Result<ManualNode, Error> {
+        let env = &mut node_setup.env;
+        env.disk = open_disk(&env.disk, node_setup.master_key.as_ref(), &env.entropy)?;
+        let disk = &env.disk;
         // The identity is missing at the first start, and after a first start that was interrupted.
         if node::load_identity(disk)?.is_none() {
             let host_uuid = u128::from(node_setup.node.0);
-            save_identity(disk, NodeIdentity { cluster: CLUSTER, node: node_setup.node, host_uuid })?;
+            save_identity(
+                disk,
+                NodeIdentity { cluster: node_setup.cluster, node: node_setup.node, host_uuid },
+            )?;
         }
         let is_alone = node_setup.founders.len() == 1;
         let groups = [(CATALOG, node_setup.catalog_founders), (GROUP, node_setup.founders)];
@@ -231,6 +239,16 @@ impl SimulatedNode for ManualNode {
     fn as_manual(&self) -> Option<&ManualNode> {
         Some(self)
     }
+}
+
+/// Returns the disk through which a node sees its files.
+pub(crate) fn open_disk(
+    disk: &Disk,
+    master_key: Option<&MasterKey>,
+    entropy: &Entropy,
+) -> Result<Disk, Error> {
+    let Some(master_key) = master_key else { return Ok(disk.clone()) };
+    Ok(disk.encrypted(DiskKeys::open(disk, master_key, entropy)?))
 }
 
 fn permit(node: &ManualNode, action: Action) -> Result<Permit, Error> {

@@ -4,6 +4,7 @@
 use node::ManualNode;
 
 use crate::{
+    coverage::CoveragePoint,
     injected_bugs::Bug,
     minimal_raft::MinimalRaftNode,
     plan::{FaultKind, Scenario, Workload},
@@ -82,6 +83,14 @@ fn a_seed_determines_the_run() {
         assert_eq!((first.violation, first.hash), (None, second.hash));
     }
     assert_ne!(run_minimal(1, None).hash, run_minimal(2, None).hash);
+}
+
+#[test]
+fn a_run_that_restores_a_point_is_repeatable() {
+    let restore = || run_with::<ManualNode>(&Bug::ResumedAtMark.scenario(0), Options::default());
+    let (first, second) = (restore(), restore());
+    assert_eq!(first.probes.count(CoveragePoint::PointRestored), 1);
+    assert_eq!((first.violation, first.hash), (None, second.hash));
 }
 
 #[test]

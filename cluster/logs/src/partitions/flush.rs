@@ -94,6 +94,12 @@ impl Files {
         self.last_number + 1
     }
 
+    /// Asks for a file with all changed partitions, soon. Returns `true` if durable files already contain all changes.
+    pub(super) fn request_changed(&mut self) -> bool {
+        self.waiting.extend(&self.changed);
+        self.changed.is_empty() && matches!(self.step, Step::Idle)
+    }
+
     pub(super) fn last_lsn(&self) -> Lsn {
         self.last_lsn
     }
@@ -280,6 +286,8 @@ impl Partitions {
     }
 
     fn begin_commit(&mut self, removed: BTreeSet<u64>) {
+        // Until the new manifest is durable, the old one needs the removed files.
+        self.context.publish_files(&self.files.sizes);
         self.files.sizes.retain(|number, _| !removed.contains(number));
         self.files.step = Step::Committing { removed, is_appended: false };
     }
@@ -299,6 +307,7 @@ impl Partitions {
         let Step::Committing { removed, .. } = &mut self.files.step else { return };
         let (removed, disk) = (mem::take(removed), self.context.env.disk.clone());
         self.files.step = Step::Idle;
+        self.context.publish_files(&self.files.sizes);
         self.wal.trim(PARTITIONS, self.files.covered);
         self.context.host.wake_maintenance();
         let mut waiting = mem::take(&mut self.files.waiting);

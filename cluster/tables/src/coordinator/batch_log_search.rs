@@ -140,7 +140,8 @@ impl TablesHandle {
         let Ok(kept_seconds) = self.context.with_info(part.table, |info| info.deletions_kept_seconds) else {
             return true;
         };
-        let is_old = age_of(id, &self.context) > Duration::from_secs(kept_seconds).max(LIFETIME_MIN);
+        let lifetime_min = LIFETIME_MIN.max(self.context.settings.row_age_max);
+        let is_old = age_of(id, &self.context) > Duration::from_secs(kept_seconds).max(lifetime_min);
         if is_old {
             tracing::warn!("a part of an old batch is not written, because later deletions may be gone");
         }

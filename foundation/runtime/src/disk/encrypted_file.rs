@@ -168,6 +168,17 @@ impl StoredFile {
         len.saturating_add(HEADER + TRAILER)
     }
 
+    /// Implements [`File::stored_prefix`]. An append to an encrypted file changes the whole last block.
+    pub(super) fn prefix(below: &File, len: u64) -> Result<(u64, Vec<u8>), DiskError> {
+        if FileHeader::read(below)?.is_none() {
+            return Ok((len, Vec::new()));
+        }
+        let stable = HEADER + len / BLOCK_BYTES * BLOCK_BYTES;
+        let mut last_block = vec![0; (HEADER + len.next_multiple_of(BLOCK_BYTES) - stable) as usize];
+        below.read_at(&mut last_block, stable)?;
+        Ok((stable, last_block))
+    }
+
     /// Returns the number of the data key with which a stored file is encrypted, or `None` if the file is not
     /// encrypted.
     pub(super) fn key_number(below: &File) -> Result<Option<u32>, DiskError> {

@@ -23,7 +23,7 @@ use std::{
 };
 
 use super::{
-    Disk, DiskError, File, FileId, FileKind,
+    Disk, DiskError, File, FileId, FileKind, SNAPSHOT_PREFIX,
     encrypted_disk::{EncryptedDisk, PLAINTEXT_FOLDERS, is_encrypted},
     encrypted_file::{EncryptedFile, StoredFile},
     folder_of,
@@ -373,7 +373,7 @@ fn is_own(name: &str) -> bool {
     match folder_of(name) {
         "" => name.bytes().all(|byte| byte.is_ascii_uppercase()),
         "log" => name.ends_with(".seg"),
-        folder => folder == "tree" || folder.starts_with("checkpoint-"),
+        folder => ["tree", "batches"].contains(&folder) || folder.starts_with(SNAPSHOT_PREFIX),
     }
 }
 

@@ -81,6 +81,11 @@ impl RootDirectory {
         self.sync_folder("")
     }
 
+    pub(super) fn remove_folder(&self, name: &str) -> Result<(), DiskError> {
+        let (path, shown) = self.at(name);
+        fs::remove_dir_all(path).map_err(|error| DiskError::from_io("remove folder", &shown, &error))
+    }
+
     pub(super) fn create(&self, name: &str, len: u64) -> Result<RealFile, DiskError> {
         let (path, shown) = self.at(name);
         let file = OpenOptions::new()
@@ -99,9 +104,9 @@ impl RootDirectory {
         Ok(RealFile { file, shown })
     }
 
-    pub(super) fn open_file(&self, name: &str) -> Result<RealFile, DiskError> {
+    pub(super) fn open_file(&self, name: &str, may_write: bool) -> Result<RealFile, DiskError> {
         let (path, shown) = self.at(name);
-        let file = OpenOptions::new().read(true).write(true).open(&path);
+        let file = OpenOptions::new().read(true).write(may_write).open(&path);
         let file = file.map_err(|error| DiskError::from_io("open", &shown, &error))?;
         Ok(RealFile { file, shown })
     }
@@ -111,8 +116,8 @@ impl RootDirectory {
         fs::rename(from, to).map_err(|error| DiskError::from_io("rename", &shown, &error))
     }
 
-    pub(super) fn link(&self, from: &str, to: &str) -> Result<(), DiskError> {
-        let ((from, from_shown), (to, to_shown)) = (self.at(from), self.at(to));
+    pub(super) fn link(&self, source: &RootDirectory, from: &str, to: &str) -> Result<(), DiskError> {
+        let ((from, from_shown), (to, to_shown)) = (source.at(from), self.at(to));
         fs::hard_link(from, to).map_err(|error| {
             // `AlreadyExists` refers to the new name, and every other error to the existing file.
             let shown = if error.kind() == io::ErrorKind::AlreadyExists { &to_shown } else { &from_shown };

@@ -3,7 +3,7 @@
 //! As in Cassandra, names are looked up when the statement is executed, not when it is prepared. Unlike in Cassandra,
 //! the result always has a single page.
 
-mod create_text;
+pub(crate) mod create_text;
 
 use std::{net::SocketAddr, sync::Arc};
 
@@ -230,17 +230,25 @@ fn find<'a>(kind: ElementKind, keyspace: &'a Keyspace, name: &str) -> Result<Sch
 /// # Errors
 /// Fails if the catalog is corrupt.
 fn with_elements(keyspace: &Keyspace) -> Result<Vec<SchemaElement<'_>>, CqlError> {
-    let mut types = Vec::new();
-    for name in keyspace.types.keys() {
-        let ty = CqlType::parse(&quoted_name(name))?.with_user_types(&keyspace.name, &keyspace.types)?;
-        add_user_types(&ty, &mut types);
-    }
-    let types = types.iter().filter_map(|name| keyspace.types.get(name));
+    let types = user_types_in_order(keyspace)?.into_iter();
     let mut elements = vec![SchemaElement::Keyspace(keyspace)];
     elements.extend(types.map(|user_type| SchemaElement::Type(keyspace, user_type)));
     let tables = elements_of_kind(ElementKind::Table, keyspace);
     elements.extend(tables.into_iter().flat_map(SchemaElement::with_indexes));
     Ok(elements)
+}
+
+/// Returns the user-defined types of a keyspace. A type comes after the types that it uses.
+///
+/// # Errors
+/// Fails if the catalog is corrupt.
+pub(crate) fn user_types_in_order(keyspace: &Keyspace) -> Result<Vec<&UserType>, CqlError> {
+    let mut names = Vec::new();
+    for name in keyspace.types.keys() {
+        let ty = CqlType::parse(&quoted_name(name))?.with_user_types(&keyspace.name, &keyspace.types)?;
+        add_user_types(&ty, &mut names);
+    }
+    Ok(names.iter().filter_map(|name| keyspace.types.get(name)).map(|user_type| &**user_type).collect())
 }
 
 /// Adds the names of all user-defined types in `ty` that `names` does not contain yet. A type comes after the types

@@ -54,6 +54,7 @@ use protocol_common::Authenticator;
 use runtime::{Clock, Entropy, task::RuntimeHandle};
 
 pub(crate) use self::access_list::resource_path;
+pub(crate) use self::describe::{create_text, user_types_in_order};
 use self::in_flight::OperationsInFlight;
 pub(crate) use self::{index_builder::build_indexes, index_entries::index_entry_builder};
 use crate::{

@@ -8,6 +8,7 @@ mod concurrent_changes;
 mod describe;
 mod fault_injector;
 mod filters;
+mod keyspace_restore;
 mod like;
 mod model;
 mod permissions;

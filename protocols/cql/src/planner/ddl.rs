@@ -12,6 +12,7 @@ use api::{Keyspace, SchemaChange, Table};
 use core_types::ColumnId;
 
 pub(crate) use self::alter_table::dropped_type;
+pub(crate) use self::keyspace::check_name as check_keyspace_name;
 pub(super) use self::user_type::with_keyspace;
 use super::{BindScope, SchemaChangePlan};
 use crate::{

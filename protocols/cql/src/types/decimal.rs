@@ -6,6 +6,7 @@
 
 use std::cmp::Ordering;
 
+use core_types::MAX_CLUSTERING_KEY_BYTES;
 use num_bigint::{BigInt, Sign};
 
 /// Maximum number of digits in a `varint` or `decimal` literal.
@@ -174,7 +175,8 @@ pub(super) fn decimal_from_key(key: &[u8]) -> Option<(Vec<u8>, &[u8])> {
     let (exponent, rest) = rest.split_first_chunk::<8>()?;
     let mask = if flip == 0 { 0 } else { u64::MAX };
     let exponent = ((u64::from_be_bytes(*exponent) ^ mask) ^ (1 << 63)) as i64;
-    let len = rest.iter().position(|byte| byte ^ flip == 0)?;
+    // Converting the digits takes quadratic time, and no valid number has this many.
+    let len = rest.iter().take(MAX_CLUSTERING_KEY_BYTES).position(|byte| byte ^ flip == 0)?;
     let mut digits = Vec::with_capacity(len);
     for byte in &rest[..len] {
         digits.push((byte ^ flip).checked_sub(1).filter(|digit| *digit < 10)?);

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use prost::Message;
 
 use super::{
-    KeyStore, records, restoration,
+    KeyStore, jump, records, restoration,
     state::State,
     transaction::{self, Branch},
     view::{QueryError, View},
@@ -30,7 +30,7 @@ impl KeyStore {
     /// Executes a command. Returns the encoded response without its header. A command that is rejected has changed
     /// nothing.
     pub(super) fn execute(&self, state: &mut State, command: &Command) -> Result<Bytes, QueryError> {
-        if !matches!(command, Command::Restore(_)) {
+        if !matches!(command, Command::Restore(_) | Command::JumpAhead(_)) {
             if state.is_restoring() {
                 return Err(RESTORING.into());
             }
@@ -91,6 +91,12 @@ impl KeyStore {
                     self.on_replaced(state);
                 }
                 next_step.to_le_bytes().to_vec()
+            }
+            Command::JumpAhead(request) => {
+                if jump::execute(&mut state.counters, request) {
+                    self.hub.reset(state.counters.revision);
+                }
+                Vec::new()
             }
         };
         Ok(response.into())

@@ -19,7 +19,8 @@ pub(super) fn needed_keys(command: &Command) -> Vec<(Bytes, Bytes)> {
         | Command::LeaseRevoke(_)
         | Command::Alarm(_)
         | Command::RemoveObsolete(_)
-        | Command::Restore(_) => {}
+        | Command::Restore(_)
+        | Command::JumpAhead(_) => {}
     }
     keys
 }

@@ -63,6 +63,9 @@ pub(super) struct Counters {
     /// Revision of the compaction before the last one.
     #[prost(int64, optional, tag = "8")]
     pub(super) previously_compacted: Option<i64>,
+    /// Id of the cluster's restoration for which the revision has jumped ahead last.
+    #[prost(uint64, optional, tag = "9")]
+    pub(super) jumped_for: Option<u64>,
 }
 
 /// A change of a key in the history.

@@ -42,7 +42,7 @@ pub(super) struct Restoration {
     next_step: u64,
     /// Revision of the snapshot.
     #[prost(int64, tag = "3")]
-    revision: i64,
+    pub(super) revision: i64,
     /// Step 0 has deleted all records before this one.
     #[prost(bytes = "bytes", tag = "4")]
     next_deleted: Bytes,

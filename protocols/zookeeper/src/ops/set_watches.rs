@@ -87,6 +87,10 @@ fn set(
     with_lasting: bool,
 ) -> Result<(), OperationError> {
     let mut seen = record.i64()?;
+    if read_context.state.replica.lost_zxids.contains(seen) {
+        // The client has seen changes that a restoration has undone, so any znode may differ from its view.
+        seen = NO_ZXID;
+    }
     if is_injected!(read_context.state.replica.injected_bug, InjectedSessionBug::ForgetMissedEvents) {
         seen = i64::MAX;
     }

@@ -3,6 +3,7 @@
 //! | key | value, version 2 |
 //! |---|---|
 //! | `e`, session id i64 big-endian, path | empty; the session owns this ephemeral znode |
+//! | `j`, id of a restoration u64 big-endian | first zxid that its jump has skipped i64, zxid of the jump i64 |
 //! | `m` | version u8, zxid i64, last session id i64, number of znodes u64, bytes of paths and data u64 |
 //! | `n…` | a znode; see `znode_tree/encoding.rs` |
 //! | `r`, path | empty; this znode is a container or has a time to live |
@@ -15,7 +16,7 @@
 //! Before the first transaction, the store is empty. The first transaction also writes the four permanent znodes. From
 //! then on, the store has the whole state.
 //!
-//! A restart reads `e`, `m`, `r`, `s` and the keys of the quota znodes. The time for this depends on the number of
+//! A restart reads `e`, `j`, `m`, `r`, `s` and the keys of the quota znodes. The time for this depends on the number of
 //! sessions and of znodes that can expire, but not on the number of other znodes.
 
 use std::{collections::BTreeMap, sync::Arc};
@@ -23,7 +24,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use api::{ReadTier, StateChanges, StateStore};
 use core_types::{DecodeError, Decoder, Encoder, Error};
 
-use super::{ReplicatedState, Session};
+use super::{ReplicatedState, Session, lost_zxids::LostZxids};
 use crate::{
     transaction,
     znode_tree::{TreeSize, ZnodeTree},
@@ -50,6 +51,7 @@ impl ReplicatedState {
         }
         self.saved_zxid = self.zxid;
         self.save_counters(changes);
+        self.lost_zxids.finish_batch(changes);
         self.tree.finish_batch(changes);
         for id in self.touched_sessions.drain(..) {
             match self.sessions.get(&id) {
@@ -85,6 +87,7 @@ impl ReplicatedState {
             let id = key[1..].try_into().map_err(|_| DecodeError("key of a session"))?;
             sessions.insert(i64::from_be_bytes(id), Session::decode(&value)?);
         }
+        let lost_zxids = LostZxids::restore(&*store)?;
         let tree = ZnodeTree::restore(store, cache_bytes, size)?;
         if !tree.owners().all(|owner| sessions.contains_key(&owner)) {
             return Err(Error::corrupt("an ephemeral znode has no session"));
@@ -94,6 +97,7 @@ impl ReplicatedState {
             zxid,
             tree,
             sessions,
+            lost_zxids,
             last_session,
             saved_zxid,
             touched_sessions,

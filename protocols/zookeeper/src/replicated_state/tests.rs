@@ -229,6 +229,7 @@ impl Model {
             }
             TransactionKind::Error(code) => (code.number(), vec![]),
             TransactionKind::ReattachSession { .. } => unreachable!("handled above"),
+            TransactionKind::JumpAhead { .. } => unreachable!("`testing::jumps` tests it"),
         }
     }
 }

@@ -74,6 +74,7 @@ impl ZnodeTree {
         match transaction_kind {
             TransactionKind::CreateSession { .. }
             | TransactionKind::ReattachSession { .. }
+            | TransactionKind::JumpAhead { .. }
             | TransactionKind::Error(_) => {}
             TransactionKind::CloseSession => {
                 let paths: Vec<String> = self.ephemerals(session).map(str::to_owned).collect();

@@ -1,89 +1,50 @@
-//! Checkpoints: copies of an LSM store that share its SSTs through hard links. A checkpoint takes extra space only when
-//! the store deletes SSTs that the checkpoint still needs.
+//! Checkpoints: the files of an LSM store at one moment. The caller keeps them, usually as hard links.
 //!
-//! A checkpoint is a directory on the same disk, with a hard link to each SST and a manifest. The manifest is written
-//! last, and completes the checkpoint. A directory without a manifest is an incomplete checkpoint, for example after a
-//! power failure. The next checkpoint with the same name replaces such a directory.
-//!
-//! A checkpoint does not contain changes that exist only in memtables. To include these changes, flush the memtables
-//! first, or also copy the WAL from [`LsmStore::oldest_unflushed`] on. To use a checkpoint as an LSM store, move its
-//! directory to `tree` in the directory of a node.
+//! A checkpoint does not contain changes that exist only in memtables. The WAL completes it, as long as the manifest has
+//! not changed since: after a change, the WAL may drop records, or refer to newer SSTs.
 
-use runtime::{Disk, DiskError};
+use std::sync::atomic::Ordering::SeqCst;
 
-use super::{TreeError, format::file_name, lsm_store::LsmStore, sst_reader::damage};
+use runtime::DiskError;
+
+use super::{TreeError, format::file_name, lsm_store::LsmStore, manifest, sst_reader::damage};
+
+/// A file of a checkpoint, with its path.
+#[derive(Clone, Copy, Debug)]
+pub enum CheckpointFile<'a> {
+    /// An SST, which never changes.
+    Sst(&'a str),
+    /// The manifest, which is replaced at each change.
+    Manifest(&'a str),
+}
 
 impl LsmStore {
-    /// Creates a checkpoint with all current SSTs. Its directory is `checkpoint-NAME`. The checkpoint is durable when
-    /// this function returns. Meanwhile, reads and writes continue, but [`LsmStore::run_maintenance`] waits.
+    /// Passes each current SST to `keep`, and then the manifest. Meanwhile, reads and writes continue, but
+    /// [`LsmStore::run_maintenance`] waits. Returns the [version](LsmStore::manifest_version) of the manifest.
     ///
     /// # Errors
-    /// - [`TreeError::Disk`] with [`DiskError::AlreadyExists`]: a checkpoint with this name exists.
-    /// - [`TreeError::Corrupt`]: an SST is missing.
-    /// - [`TreeError::Disk`], [`TreeError::DiskFull`]: the checkpoint could not be written. The store is unchanged, and
-    ///   the next attempt deletes the incomplete checkpoint.
-    pub fn checkpoint(&self, name: &str) -> Result<(), TreeError> {
-        let inner = &self.inner;
-        inner.check_writable()?;
+    /// [`TreeError::Corrupt`] if an SST is missing. Otherwise the error of `keep`.
+    pub fn checkpoint(
+        &self,
+        keep: &mut dyn FnMut(CheckpointFile<'_>) -> Result<(), DiskError>,
+    ) -> Result<u64, TreeError> {
         // Held until the end, so that no SST of this manifest is deleted.
-        let maintenance = inner.maintenance();
-        let manifest = &maintenance.manifest;
-        let (disk, folder) = (&inner.disk, folder_of(name));
-        begin(disk, &folder)?;
-        for file in manifest.trees.values().flat_map(|tree| &tree.runs).flat_map(|run| &run.files) {
-            let from = file_name(file.id);
-            let to = in_folder(&folder, from.rsplit('/').next().unwrap_or(&from));
-            disk.link(&from, &to).map_err(|error| match error {
-                DiskError::NotFound { .. } => damage(&from, 0, file.tree, "the file is missing"),
+        let maintenance = self.inner.maintenance();
+        self.inner.check_writable()?;
+        let trees = maintenance.manifest.trees.values();
+        for file in trees.flat_map(|tree| &tree.runs).flat_map(|run| &run.files) {
+            let name = file_name(file.id);
+            keep(CheckpointFile::Sst(&name)).map_err(|error| match error {
+                DiskError::NotFound { .. } => damage(&name, 0, file.tree, "the file is missing"),
                 error => error.into(),
             })?;
         }
-        disk.sync_folder(&folder)?;
-        Ok(disk.replace_atomically(&in_folder(&folder, MANIFEST), &manifest.encode())?)
+        keep(CheckpointFile::Manifest(manifest::NAME))?;
+        Ok(self.manifest_version())
     }
 
-    /// Removes a checkpoint. The store and other checkpoints keep the SSTs that they share with it.
-    ///
-    /// # Errors
-    /// [`TreeError::Disk`]: the checkpoint may have been removed only in part. Call again to remove the rest.
-    pub fn remove_checkpoint(&self, name: &str) -> Result<(), TreeError> {
-        let (disk, folder) = (&self.inner.disk, folder_of(name));
-        let manifest = in_folder(&folder, MANIFEST);
-        match disk.remove(&manifest) {
-            Ok(()) | Err(DiskError::NotFound { .. }) => {}
-            Err(error) => return Err(error.into()),
-        }
-        // The manifest is removed first and durably, because a manifest without its SSTs would be corrupt.
-        disk.sync_folder(&folder)?;
-        clear(disk, &folder)
+    /// Returns a number that increases before each change of the manifest.
+    pub fn manifest_version(&self) -> u64 {
+        self.inner.manifest_version.load(SeqCst)
     }
-}
-
-const MANIFEST: &str = "MANIFEST";
-
-/// Returns the directory of a checkpoint. Only checkpoints have such names, so all files in this directory may be
-/// deleted.
-fn folder_of(name: &str) -> String {
-    format!("checkpoint-{name}")
-}
-
-/// Creates the directory of a checkpoint, and deletes the files of an incomplete one.
-fn begin(disk: &Disk, folder: &str) -> Result<(), TreeError> {
-    disk.make_folder(folder)?;
-    if disk.list(folder)?.iter().any(|file| file == MANIFEST) {
-        return Err(DiskError::AlreadyExists { path: folder.to_owned() }.into());
-    }
-    clear(disk, folder)
-}
-
-/// Deletes the files of a directory.
-fn clear(disk: &Disk, folder: &str) -> Result<(), TreeError> {
-    for file in disk.list(folder)? {
-        disk.remove(&in_folder(folder, &file))?;
-    }
-    Ok(disk.sync_folder(folder)?)
-}
-
-fn in_folder(folder: &str, file: &str) -> String {
-    format!("{folder}/{file}")
 }

@@ -65,6 +65,8 @@ pub(crate) struct Inner {
     pub(crate) snapshots: Arc<SnapshotTracker>,
     /// Highest LSN that was applied.
     pub(crate) applied: AtomicU64,
+    /// Number of times that the store has begun to replace its manifest.
+    pub(crate) manifest_version: AtomicU64,
     pub(crate) debt: CompactionDebtCounters,
     /// Held while a batch is applied or a memtable is frozen.
     pub(crate) writer: Mutex<()>,
@@ -114,6 +116,7 @@ impl LsmStore {
             state: RwLock::new(state),
             snapshots: SnapshotTracker::new(manifest.sequence),
             applied: AtomicU64::new(applied),
+            manifest_version: AtomicU64::new(0),
             debt: CompactionDebtCounters::default(),
             writer: Mutex::default(),
             maintenance: Mutex::new(MaintenanceState::new(manifest)),

@@ -91,6 +91,42 @@ fn a_record_that_is_not_urgent_is_written_with_the_next_one() {
 }
 
 #[test]
+fn a_paused_log_accepts_appends_and_changes_no_file() {
+    let (disk, sim) = Disk::simulated(1);
+    let writer = LogWriter::start(open(&disk, tiny()).unwrap().0, Clock::real()).unwrap();
+    let (answers, answered) = mpsc::channel();
+    let append = || {
+        let answers = answers.clone();
+        writer.append(StreamId(1), &[3; 30], Box::new(move |outcome: Outcome| answers.send(outcome).unwrap()))
+    };
+    let (pauses, paused) = mpsc::channel();
+    let pause = || {
+        let pauses = pauses.clone();
+        writer.pause(Box::new(move |pause| pauses.send(pause).unwrap()));
+    };
+    for _ in 0..50 {
+        assert_eq!(append().unwrap(), answered.recv().unwrap().unwrap());
+    }
+    pause();
+    let first = paused.recv().unwrap();
+    assert_eq!(first.closed_segments.len() as u64, writer.stats().segments - 1);
+    let active = disk.read(&first.active_segment, 1 << 20).unwrap();
+    assert!(active[first.active_bytes as usize..].iter().all(|byte| *byte == 0));
+
+    let (changes, lsn) = (sim.change_count(), append().unwrap());
+    writer.trim(StreamId(1), Lsn(50));
+    pause();
+    assert!(answered.recv_timeout(Duration::from_millis(20)).is_err() && paused.try_recv().is_err());
+    assert_eq!(sim.change_count(), changes);
+    assert!(first.end());
+    // Closing the log ends a pause, and the pause says so.
+    let second = paused.recv().unwrap();
+    writer.close().unwrap();
+    assert_eq!(answered.recv().unwrap(), Ok(lsn));
+    assert!(!second.end());
+}
+
+#[test]
 fn a_full_queue_rejects_appends_and_returns_the_callback() {
     let disk = Disk::in_memory();
     let (log, _) = open(&disk, tiny()).unwrap();

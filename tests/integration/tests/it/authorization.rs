@@ -13,7 +13,7 @@ use std::{collections::BTreeSet, fs};
 use crate::harness::root;
 
 /// Returns a part of a source file: the text between `start` and `end`.
-fn source(path: &str, start: &str, end: &str) -> String {
+pub(crate) fn source(path: &str, start: &str, end: &str) -> String {
     let text = fs::read_to_string(root().join(path)).unwrap();
     let part = text.split_once(start).and_then(|(_, rest)| rest.split_once(end));
     part.unwrap_or_else(|| panic!("{path} has no `{start}`")).0.to_owned()

@@ -27,7 +27,7 @@ const MARKER: &str = "confidential_4711";
 const LIMIT: Duration = Duration::from_secs(60);
 
 /// Creates a master key, and returns the path of a settings file that names it.
-fn settings_with_new_key(folder: &Path, name: &str) -> PathBuf {
+pub(crate) fn settings_with_new_key(folder: &Path, name: &str) -> PathBuf {
     let (key, settings) = (folder.join(format!("{name}.key")), folder.join(format!("{name}.toml")));
     let output = Command::new(binary()).args(["encryption", "new-key"]).arg(&key).output().unwrap();
     assert!(output.status.success(), "{}", text(&output));
@@ -36,15 +36,20 @@ fn settings_with_new_key(folder: &Path, name: &str) -> PathBuf {
 }
 
 /// Returns options for a server with small files, in which plain text could be found.
-fn options(name: &str) -> ServerOptions {
+pub(crate) fn options(name: &str) -> ServerOptions {
     ServerOptions::new(name).small_files().flags(&["--set", "engine.compression=none"])
 }
 
 /// Starts a server with an encrypted data directory.
-fn start_encrypted(name: &str) -> Server {
+pub(crate) fn start_encrypted(name: &str) -> Server {
     let server_options = options(name);
     let settings = settings_with_new_key(server_options.scratch(), "first");
     server_options.flags(&["--config", settings.to_str().unwrap()]).start()
+}
+
+/// Returns the path of the settings file with which [`start_encrypted`] has started a server.
+pub(crate) fn settings_of(server: &Server) -> String {
+    server.scratch().join("first.toml").display().to_string()
 }
 
 /// Returns the value of a row or znode: about 18 KB.
@@ -57,7 +62,7 @@ fn path(id: i32) -> String {
 }
 
 /// Writes a row and a znode for each id.
-fn write(server: &Server, ids: Range<i32>) {
+pub(crate) fn write(server: &Server, ids: Range<i32>) {
     let mut cql = RawCqlConnection::open(server.cql());
     cql.must(
         "CREATE KEYSPACE IF NOT EXISTS e WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
@@ -72,7 +77,7 @@ fn write(server: &Server, ids: Range<i32>) {
 }
 
 /// Checks that all rows and znodes have their values.
-fn check(server: &Server, ids: Range<i32>) {
+pub(crate) fn check(server: &Server, ids: Range<i32>) {
     let contains = |body: &[u8], value: &str| body.windows(value.len()).any(|part| part == value.as_bytes());
     let mut cql = RawCqlConnection::open(server.cql());
     let mut zookeeper = RawZooKeeperConnection::open(server.zookeeper());
@@ -84,15 +89,15 @@ fn check(server: &Server, ids: Range<i32>) {
     }
 }
 
-/// Returns the paths of all files in the data directory that contain [`MARKER`].
-fn files_with_marker(server: &Server) -> String {
+/// Returns the paths of all files below `folder` that contain [`MARKER`].
+pub(crate) fn files_with_marker(folder: &Path) -> String {
     let mut grep = Command::new("grep");
     grep.args(["--recursive", "--text", "--fixed-strings", "--files-with-matches", MARKER]);
-    String::from_utf8(grep.arg(server.data()).output().unwrap().stdout).unwrap()
+    String::from_utf8(grep.arg(folder).output().unwrap().stdout).unwrap()
 }
 
 /// Waits until all files are encrypted with the newest data key.
-fn wait_until_encrypted(server: &Server) {
+pub(crate) fn wait_until_encrypted(server: &Server) {
     eventually("all files are encrypted with the newest data key", LIMIT, || {
         let status = operate(server, &["encryption", "status", "--json"]);
         let status: serde_json::Value = serde_json::from_str(&status).unwrap();
@@ -128,7 +133,7 @@ fn encrypted_files_do_not_show_what_clients_have_written() {
     write(&server, 0..60);
     let ssts = fs::read_dir(server.data().join("tree")).unwrap().count();
     assert!(ssts > 5, "there are only {ssts} SSTs");
-    assert_eq!(files_with_marker(&server), "");
+    assert_eq!(files_with_marker(server.data()), "");
     server.kill();
     let settings = server.scratch().join("first.toml");
     let verify = ["verify", "--config", settings.to_str().unwrap()];
@@ -137,7 +142,7 @@ fn encrypted_files_do_not_show_what_clients_have_written() {
     server.restart();
     check(&server, 0..60);
     assert!(server.stop("TERM").success());
-    assert_eq!(files_with_marker(&server), "");
+    assert_eq!(files_with_marker(server.data()), "");
     server.restart();
     check(&server, 0..60);
 }
@@ -212,7 +217,7 @@ fn the_files_of_an_unencrypted_node_are_encrypted_in_the_background() {
         "the files of this node are not encrypted, because it was started without a master key\n"
     );
     assert!(server.stop("TERM").success());
-    assert_ne!(files_with_marker(&server), "", "the search must find data that is not encrypted");
+    assert_ne!(files_with_marker(server.data()), "", "the search must find data that is not encrypted");
 
     let settings = settings_with_new_key(server.scratch(), "first");
     server.set_flag("--config", settings.to_str().unwrap());
@@ -220,7 +225,7 @@ fn the_files_of_an_unencrypted_node_are_encrypted_in_the_background() {
     assert!(server.said().contains("was not encrypted until now"), "{}", server.said());
     write(&server, 60..70);
     wait_until_encrypted(&server);
-    assert_eq!(files_with_marker(&server), "");
+    assert_eq!(files_with_marker(server.data()), "");
     check(&server, 0..70);
     server.kill();
     server.restart();

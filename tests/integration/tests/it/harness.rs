@@ -1,7 +1,9 @@
 //! Helpers that the integration tests share: servers, client programs, connections without a client library, and waits
 //! with a time limit.
 
+pub(crate) mod backups;
 pub(crate) mod certificates;
+pub(crate) mod chain;
 pub(crate) mod cluster;
 pub(crate) mod go;
 pub(crate) mod http;
@@ -11,6 +13,7 @@ pub(crate) mod program;
 pub(crate) mod proxy_network;
 pub(crate) mod raw_cql;
 pub(crate) mod raw_zookeeper;
+pub(crate) mod s3;
 pub(crate) mod server;
 pub(crate) mod test_dir;
 pub(crate) mod users;

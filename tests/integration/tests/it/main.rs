@@ -8,6 +8,11 @@
 
 mod authentication;
 mod authorization;
+mod backup_cluster;
+mod backup_keyspace;
+mod backup_merge;
+mod backups;
+mod buckets;
 mod cluster;
 mod cluster_faults;
 mod cluster_sessions;
@@ -48,6 +53,7 @@ mod rust_zookeeper_rest;
 mod rust_zookeeper_wide;
 mod schema_changes;
 mod session_moves;
+mod snapshots;
 mod startup;
 mod tls;
 mod verify;

@@ -40,8 +40,8 @@ fn contains_secret(bytes: &[u8]) -> bool {
 
 /// Copies all outdated files, and returns the number of the files that remain.
 fn reencrypt_all(keys: &DiskKeys, disk: &Disk) -> u64 {
-    for folder in ["", "log", "tree"] {
-        while keys.reencrypt_next(disk, folder).unwrap() {}
+    for folder in disk.folders().unwrap() {
+        while keys.reencrypt_next(disk, &folder).unwrap() {}
     }
     keys.finish_rotation(disk).unwrap()
 }
@@ -346,7 +346,8 @@ fn an_unencrypted_directory_becomes_encrypted() {
     let below = Disk::in_memory();
     below.make_folder("log").unwrap();
     below.make_folder("tree").unwrap();
-    let names = ["IDENTITY", "log/00000001.seg", "tree/a"];
+    below.make_folder("batches").unwrap();
+    let names = ["IDENTITY", "log/00000001.seg", "tree/a", "batches/a"];
     for name in names.into_iter().chain(["settings.toml"]) {
         below.replace_atomically(name, SECRET).unwrap();
     }

@@ -14,7 +14,7 @@ use crate::{
     types::{CqlType, java_double, uuid},
 };
 
-pub(super) fn keyspace(keyspace: &Keyspace) -> String {
+pub(crate) fn keyspace(keyspace: &Keyspace) -> String {
     let name = quoted_name(&keyspace.name);
     let Some(class) = keyspace.replication.get_key_value("class") else {
         return virtual_definition("Keyspace", &name, &format!("KEYSPACE {name};"));
@@ -28,7 +28,7 @@ pub(super) fn keyspace(keyspace: &Keyspace) -> String {
     )
 }
 
-pub(super) fn user_type(keyspace: &Keyspace, user_type: &UserType) -> String {
+pub(crate) fn user_type(keyspace: &Keyspace, user_type: &UserType) -> String {
     let field = |(name, ty): &(String, String)| format!("    {} {ty}", quoted_name(name));
     let fields: Vec<String> = user_type.fields.iter().map(field).collect();
     format!("CREATE TYPE {} (\n{}\n);", full_name(keyspace, &user_type.name), fields.join(",\n"))
@@ -36,7 +36,7 @@ pub(super) fn user_type(keyspace: &Keyspace, user_type: &UserType) -> String {
 
 /// Returns the text that creates a table. If `with_internals` is true, the text also contains the table's id, and
 /// creates and drops all columns that were dropped from the table.
-pub(super) fn table(keyspace: &Keyspace, table: &Table, with_internals: bool) -> String {
+pub(crate) fn table(keyspace: &Keyspace, table: &Table, with_internals: bool) -> String {
     let name = full_name(keyspace, &table.name);
     let dropped = if with_internals { dropped_columns(table) } else { BTreeMap::new() };
     let is_virtual = keyspace.replication.is_empty();
@@ -61,7 +61,7 @@ pub(super) fn table(keyspace: &Keyspace, table: &Table, with_internals: bool) ->
     statements.join("\n")
 }
 
-pub(super) fn index(keyspace: &Keyspace, table: &Table, index: &Index) -> String {
+pub(crate) fn index(keyspace: &Keyspace, table: &Table, index: &Index) -> String {
     let (name, table) = (quoted_name(&index.name), full_name(keyspace, &table.name));
     let target = &index.target;
     let Some(class) = index.options.get(INDEX_CLASS) else {

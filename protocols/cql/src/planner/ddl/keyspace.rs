@@ -45,12 +45,8 @@ impl Properties<'_> {
     }
 }
 
-pub(super) fn create(
-    name: &str,
-    if_not_exists: bool,
-    properties: &[(String, Property)],
-    scope: &BindScope<'_>,
-) -> Result<SchemaChangePlan, CqlError> {
+/// Checks the characters and the length of a new keyspace's name.
+pub(crate) fn check_name(name: &str) -> Result<(), CqlError> {
     if !is_name(name) {
         return Err(CqlError::Invalid(format!(
             "Keyspace name must not be empty and must contain alphanumeric or underscore characters only (got \"{name}\")"
@@ -62,6 +58,16 @@ pub(super) fn create(
             name.len()
         )));
     }
+    Ok(())
+}
+
+pub(super) fn create(
+    name: &str,
+    if_not_exists: bool,
+    properties: &[(String, Property)],
+    scope: &BindScope<'_>,
+) -> Result<SchemaChangePlan, CqlError> {
+    check_name(name)?;
     if matches!(name, "system" | "system_schema") {
         return Err(CqlError::Invalid(format!("System keyspace '{name}' is not user-modifiable")));
     }

@@ -94,7 +94,9 @@ impl Model {
                 }
                 Ok(Vec::new())
             }
-            Command::Alarm(_) | Command::RemoveObsolete(_) | Command::Restore(_) => Ok(Vec::new()),
+            Command::Alarm(_) | Command::RemoveObsolete(_) | Command::Restore(_) | Command::JumpAhead(_) => {
+                Ok(Vec::new())
+            }
         }
     }
 

@@ -2,11 +2,12 @@
 
 use bytes::Bytes;
 use core_types::{Cell, Lsn};
-use runtime::{Disk, DiskError};
+use runtime::Disk;
 
 use super::{model::merge_operators, program::finish_work};
 use crate::tree::{
-    Compression, LsmStore, TreeError, TreeId, TreeSettings, WriteBatch, decode_cell, encode_cell,
+    CheckpointFile, Compression, LsmStore, TreeError, TreeId, TreeSettings, WriteBatch, decode_cell,
+    encode_cell,
 };
 
 const TREE: TreeId = TreeId(1);
@@ -37,53 +38,47 @@ fn timestamp(lsm: &LsmStore, key: &str) -> i64 {
     decode_cell(&lsm.get(TREE, key.as_bytes()).unwrap().unwrap()).unwrap().timestamp
 }
 
-/// Copies the folder of a checkpoint to a new disk, where the copy can be opened as an LSM store.
-pub(super) fn disk_of_checkpoint(disk: &Disk, name: &str) -> Disk {
-    let (copy, folder) = (Disk::in_memory(), format!("checkpoint-{name}"));
-    copy.make_folder("tree").unwrap();
-    for file in disk.list(&folder).unwrap() {
-        let bytes = disk.read(&format!("{folder}/{file}"), 1 << 30).unwrap();
-        copy.replace_atomically(&format!("tree/{file}"), &bytes).unwrap();
-    }
-    copy
+/// Copies a checkpoint to a new disk, where the copy can be opened as an LSM store.
+pub(super) fn disk_of_checkpoint(store: &LsmStore, disk: &Disk) -> Result<Disk, TreeError> {
+    let copy = Disk::in_memory();
+    copy.make_folder("tree")?;
+    store.checkpoint(&mut |(CheckpointFile::Sst(name) | CheckpointFile::Manifest(name))| {
+        copy.replace_atomically(name, &disk.read(name, 1 << 30)?)
+    })?;
+    Ok(copy)
 }
 
 #[test]
-fn a_checkpoint_keeps_its_content() {
+fn a_checkpoint_contains_what_is_flushed() {
     let disk = Disk::in_memory();
     let store = open(&disk);
     put(&store, 1, "a");
     store.request_flush(Lsn(1));
     finish_work(&store, None).unwrap();
     put(&store, 2, "in memory only");
-    store.checkpoint("one").unwrap();
-    assert!(matches!(store.checkpoint("one"), Err(TreeError::Disk(DiskError::AlreadyExists { .. }))));
-    store.drop_tree(TREE).unwrap();
-    assert_eq!(disk.list("tree").unwrap(), ["MANIFEST"]);
-
-    let copy = open(&disk_of_checkpoint(&disk, "one"));
+    let copy = open(&disk_of_checkpoint(&store, &disk).unwrap());
     assert_eq!((copy.flushed_lsn(), copy.verify()), (Lsn(1), vec![]));
     assert_eq!(timestamp(&copy, "a"), 1);
     assert_eq!(copy.get(TREE, b"in memory only").unwrap(), None);
 
-    store.remove_checkpoint("one").unwrap();
-    assert_eq!(disk.list("checkpoint-one").unwrap(), [""; 0]);
-    store.checkpoint("one").unwrap();
-    assert_eq!(open(&disk_of_checkpoint(&disk, "one")).trees(), []);
+    disk.remove("tree/00000001.tree").unwrap();
+    assert!(matches!(disk_of_checkpoint(&store, &disk), Err(TreeError::Corrupt(_))));
 }
 
 #[test]
-fn an_unfinished_checkpoint_is_replaced() {
-    let (disk, sim) = Disk::simulated(1);
-    let store = open(&disk);
-    (0..4).for_each(|nth| store.ingest(TREE, keys(nth * 50..nth * 50 + 50, 1)).unwrap());
-    sim.inject("fail nth(3) link".parse().unwrap());
-    assert!(matches!(store.checkpoint("one"), Err(TreeError::Disk(_))));
-    assert!(!disk.list("checkpoint-one").unwrap().is_empty());
-    store.checkpoint("one").unwrap();
-    assert_eq!(open(&disk_of_checkpoint(&disk, "one")).scan(TREE, "", None, false).unwrap().count(), 200);
-    disk.remove("tree/00000001.tree").unwrap();
-    assert!(matches!(store.checkpoint("two"), Err(TreeError::Corrupt(_))));
+fn each_change_of_the_manifest_changes_its_version() {
+    let store = open(&Disk::in_memory());
+    let mut versions = vec![store.checkpoint(&mut |_| Ok(())).unwrap()];
+    put(&store, 1, "a");
+    assert_eq!([store.manifest_version()], versions[..]);
+    store.request_flush(Lsn(1));
+    finish_work(&store, None).unwrap();
+    versions.push(store.manifest_version());
+    store.ingest(TREE, keys(0..50, 1)).unwrap();
+    versions.push(store.manifest_version());
+    store.drop_tree(TREE).unwrap();
+    versions.push(store.manifest_version());
+    assert!(versions.is_sorted_by(|earlier, later| earlier < later), "{versions:?}");
 }
 
 #[test]

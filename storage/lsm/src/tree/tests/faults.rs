@@ -15,7 +15,6 @@ use core_types::{Cell, Error, ErrorKind, Lsn};
 use runtime::{Disk, DiskError, DiskFault, DiskOperation, FaultEffect, FaultOccurrence, OperationFilter};
 
 use super::{
-    bulk::disk_of_checkpoint,
     model::{batch_of, merge_operators},
     power_cut::on_all_cores,
     program::{Memory, Program, Tally, Violation, finish_work},
@@ -218,10 +217,10 @@ const BULK: TreeId = TreeId(1);
 
 const STAGED: TreeId = TreeId(2);
 
-/// Results of an ingestion, a staged tree, and a checkpoint after them.
-type BulkResults = [Result<(), TreeError>; 3];
+/// Results of an ingestion and of a staged tree.
+type BulkResults = [Result<(), TreeError>; 2];
 
-fn ingest_stage_and_checkpoint(disk: &Disk) -> Result<(LsmStore, BulkResults), TreeError> {
+fn ingest_and_stage(disk: &Disk) -> Result<(LsmStore, BulkResults), TreeError> {
     let settings = TreeSettings {
         block_bytes: 512,
         file_bytes: 2 << 10,
@@ -240,13 +239,7 @@ fn ingest_stage_and_checkpoint(disk: &Disk) -> Result<(LsmStore, BulkResults), T
     let mut stage = lsm.stage_tree(STAGED);
     let staged = stage.add(entries(0..40)).and_then(|()| stage.add(entries(40..80)));
     let staged = staged.and_then(|()| stage.install());
-    let results = [ingested, staged, lsm.checkpoint("one")];
-    Ok((lsm, results))
-}
-
-/// Counts the keys that the ingestion has written.
-fn ingested(lsm: &LsmStore) -> usize {
-    keys_of(lsm, BULK)
+    Ok((lsm, [ingested, staged]))
 }
 
 fn keys_of(lsm: &LsmStore, tree: TreeId) -> usize {
@@ -254,13 +247,12 @@ fn keys_of(lsm: &LsmStore, tree: TreeId) -> usize {
     keys.count()
 }
 
-/// Runs an ingestion, a staged tree and a checkpoint with one fault. Each operation that reports success must be
-/// complete. After an error, the ingestion and the staged tree must be either complete or absent, and the checkpoint
-/// must not have changed the store.
+/// Runs an ingestion and a staged tree with one fault. Each operation that reports success must be complete. After an
+/// error, it must be either complete or absent.
 fn run_bulk_with_fault(seed: u64, fault: &DiskFault) {
     let (disk, sim) = Disk::simulated(seed);
     sim.inject(fault.clone());
-    let Ok((store, results)) = ingest_stage_and_checkpoint(&disk) else { return };
+    let Ok((store, results)) = ingest_and_stage(&disk) else { return };
     assert!(
         results.iter().all(|result| result.as_ref().err().is_none_or(has_documented_kind)),
         "{results:?}"
@@ -271,12 +263,6 @@ fn run_bulk_with_fault(seed: u64, fault: &DiskFault) {
             assert_eq!(keys_of(&store, tree), if done[nth] { 80 } else { 0 });
         }
     }
-    if done[2] {
-        let copy =
-            LsmStore::open(disk_of_checkpoint(&disk, "one"), TreeSettings::default(), merge_operators())
-                .unwrap();
-        assert_eq!((ingested(&copy), copy.verify()), (ingested(&store), vec![]));
-    }
     drop(store);
     sim.crash();
     let lsm = LsmStore::open(disk.clone(), TreeSettings::default(), merge_operators()).unwrap();
@@ -285,24 +271,14 @@ fn run_bulk_with_fault(seed: u64, fault: &DiskFault) {
         assert!(found == 80 || found == 0 && !done[nth], "{found} of 80 keys were found");
     }
     assert_eq!(lsm.verify(), vec![]);
-    if !done[2] {
-        // The checkpoint can be created now, unless it exists: a rename may report an error and take effect
-        // nevertheless.
-        let again = lsm.checkpoint("one");
-        let exists = matches!(again, Err(TreeError::Disk(DiskError::AlreadyExists { .. })));
-        assert!(again.is_ok() || exists, "{again:?}");
-    }
-    let copy =
-        LsmStore::open(disk_of_checkpoint(&disk, "one"), TreeSettings::default(), merge_operators()).unwrap();
-    assert_eq!(copy.verify(), vec![]);
 }
 
 #[test]
-fn ingestions_staged_trees_and_checkpoints_are_complete_or_absent_after_any_fault() {
+fn ingestions_and_staged_trees_are_complete_or_absent_after_any_fault() {
     let (disk, sim) = Disk::simulated(1);
     sim.record_operations();
-    let (_, results) = ingest_stage_and_checkpoint(&disk).unwrap();
-    assert_eq!(results, [Ok(()), Ok(()), Ok(())]);
+    let (_, results) = ingest_and_stage(&disk).unwrap();
+    assert_eq!(results, [Ok(()), Ok(())]);
     let operations = sim.take_operations();
     for fault in DiskFault::every_single_fault(&operations, |name| name) {
         for seed in 0..4 {
@@ -310,6 +286,4 @@ fn ingestions_staged_trees_and_checkpoints_are_complete_or_absent_after_any_faul
             outcome.unwrap_or_else(|_| panic!("seed {seed}: {fault}"));
         }
     }
-    let links = operations.iter().filter(|(operation, _)| *operation == DiskOperation::Link).count();
-    assert!(links >= 3, "{operations:?}");
 }

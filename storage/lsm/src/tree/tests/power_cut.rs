@@ -8,7 +8,7 @@ use runtime::{
 
 use super::{
     model::{TREES, merge_operators},
-    program::{Memory, Program, Tally, Violation, check_checkpoint, finish_work},
+    program::{Memory, Program, Tally, Violation, finish_work},
 };
 use crate::tree::{LsmStore, TreeSettings, WriteBatch, encode_cell, settings::InjectedBug};
 
@@ -80,7 +80,6 @@ pub(super) fn run(seed: u64, steps: u64, bug: Option<InjectedBug>) -> Result<Tal
 }
 
 fn check(memory: &Memory, disk: &Disk, program: &Program) -> Result<(), Violation> {
-    check_checkpoint(disk)?;
     let lsm = memory.reopen(disk, &program.settings)?;
     finish_work(&lsm, Some(memory.horizon()))?;
     memory.after_removals().compare_all(&lsm)

@@ -96,20 +96,6 @@ pub(super) fn tiny(random: &Entropy) -> TreeSettings {
     }
 }
 
-const CHECKPOINT: &str = "program";
-
-/// Returns true if the checkpoint exists. In that case, `verify` must find nothing wrong in it.
-pub(super) fn check_checkpoint(disk: &Disk) -> Result<bool, Violation> {
-    let files = disk.list(&format!("checkpoint-{CHECKPOINT}")).unwrap_or_default();
-    if !files.iter().any(|file| file == "MANIFEST") {
-        return Ok(false);
-    }
-    let copy = disk_of_checkpoint(disk, CHECKPOINT);
-    let lsm = LsmStore::open(copy, TreeSettings::default(), merge_operators())?;
-    equal("findings of `verify` in a checkpoint", &lsm.verify(), &Vec::new())?;
-    Ok(true)
-}
-
 /// Everything that the test remembers when the store is closed: the log, and a model with all changes.
 #[derive(Clone)]
 pub(super) struct Memory {
@@ -393,16 +379,12 @@ impl Program {
         Ok(())
     }
 
-    /// Creates a checkpoint and checks it, or removes the existing one.
+    /// Checks that a checkpoint and the log together contain all changes.
     fn checkpoint(&mut self) -> Result<(), Violation> {
         if !self.bulk {
             return Ok(());
         }
-        if check_checkpoint(&self.disk)? {
-            return Ok(self.lsm.remove_checkpoint(CHECKPOINT)?);
-        }
-        self.lsm.checkpoint(CHECKPOINT)?;
-        let copy = disk_of_checkpoint(&self.disk, CHECKPOINT);
+        let copy = disk_of_checkpoint(&self.lsm, &self.disk)?;
         self.memory.reopen(&copy, &self.settings)?;
         Ok(())
     }

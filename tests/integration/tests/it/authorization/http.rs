@@ -15,12 +15,19 @@ const FORBIDDEN: u16 = 403;
 const PUBLIC: [&str; 2] = ["/health", "/ready"];
 /// Path that returns the permissions of the user who sends the request.
 const OWN: &str = "/access";
+/// Path that only superusers may use.
+const START_BACKUPS: &str = "/backup/start";
+/// Body for [`START_BACKUPS`]. A node refuses this relative path, but only after it has checked the permissions.
+const SCHEDULE: &str = r#"{"url": "relative", "every_s": 60, "keep_s": 600, "plaintext": true}"#;
 
 /// Returns the status of the response to a request with a bearer token.
 fn status(address: SocketAddr, (method, path): (&str, &str), token: &str) -> u16 {
     let authorization = format!("Bearer {token}");
-    let headers = [("authorization", &*authorization), ("x-holdfast-order", "1")];
-    http::request(address, method, path, &headers).unwrap().0
+    let body = if path == START_BACKUPS { SCHEDULE } else { "" };
+    let length = body.len().to_string();
+    let headers =
+        [("authorization", &*authorization), ("x-holdfast-order", "1"), ("content-length", &length)];
+    http::request_with_body(address, (method, path), &headers, body).unwrap().0
 }
 
 /// Returns all paths for GET requests. The server lists them in the response for an unknown path.
@@ -42,7 +49,15 @@ fn commands() -> Vec<String> {
     let path = |arm: &str| format!("/{}", arm.split(',').map(part).collect::<Vec<_>>().join("/"));
     let mut commands: Vec<String> = arms.map(|(arm, _)| path(arm)).collect();
     commands.push(OWN.to_owned());
+    commands.extend(backup_commands());
     commands
+}
+
+/// Returns the paths of the commands for backups and snapshots, which the head of their source file lists.
+fn backup_commands() -> Vec<String> {
+    let list = source("server/src/backup_api.rs", "```text", "```");
+    let paths = list.lines().filter_map(|line| line.strip_prefix("//! POST ")?.split(' ').next());
+    paths.map(str::to_owned).collect()
 }
 
 #[test]
@@ -82,4 +97,19 @@ fn no_path_is_answered_without_a_permission() {
     assert_eq!(status(address, ("GET", "/nodes"), &ann), FORBIDDEN);
     operate(&server, &["user", "drop", "ann"]);
     assert_eq!(status(address, ("GET", OWN), &ann), UNAUTHORIZED);
+}
+
+#[test]
+fn only_a_superuser_starts_backups() {
+    let server = Server::start_with_users("walk-http-backups");
+    operate(&server, &["user", "add", "ann"]);
+    operate(&server, &["grant", "ann", "alter", "cluster"]);
+    let [admin, ann] = [ADMIN, "ann"].map(|name| operate(&server, &["user", "token", name]));
+    let commands = backup_commands();
+    assert!(commands.len() >= 4 && commands.contains(&START_BACKUPS.to_owned()), "{commands:?}");
+    for path in commands {
+        let expected = if path == START_BACKUPS { FORBIDDEN } else { 200 };
+        assert_eq!(status(server.http(), ("POST", &path), ann.trim()), expected, "{path}");
+    }
+    assert_eq!(status(server.http(), ("POST", START_BACKUPS), admin.trim()), 400);
 }

@@ -91,6 +91,11 @@ impl Cluster {
         self.nodes.push(customize(launch).start());
     }
 
+    /// Returns the folder with the certificate of the nodes.
+    pub(crate) fn certificates(&self) -> &Path {
+        self.certificates.path()
+    }
+
     /// Waits until every node sees every group on all nodes, each with a leader.
     pub(crate) fn settle(&self) {
         let all = self.nodes.len();

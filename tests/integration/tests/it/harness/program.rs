@@ -90,6 +90,10 @@ impl Program {
         Program::start(server, name, args).finish()
     }
 
+    pub(crate) fn pid(&self) -> u32 {
+        self.process.pid()
+    }
+
     pub(crate) fn signal(&self, signal: &str) {
         self.process.signal(signal);
     }

@@ -199,7 +199,7 @@ fn v4(address: SocketAddr) -> SocketAddrV4 {
 
 /// Returns a free address for a node. The loopback IP address is derived from the id of this process, so no other
 /// program takes the port before the node starts or while the node is down.
-fn free_address() -> SocketAddrV4 {
+pub(crate) fn free_address() -> SocketAddrV4 {
     // The system would offer a port again that is not used yet. It chooses its own ports from 32768 on.
     static NEXT_PORT: AtomicU16 = AtomicU16::new(20_000);
     let [.., high, low] = std::process::id().to_be_bytes();

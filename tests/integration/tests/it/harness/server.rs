@@ -25,7 +25,10 @@ const NODE: &str = "node";
 #[derive(Debug)]
 pub(crate) struct ServerOptions {
     test_dir: TestDir,
+    /// Arguments that replace `start` at the first start.
+    fork: Option<Vec<String>>,
     flags: Vec<String>,
+    environment: BTreeMap<&'static str, &'static str>,
     listen: BTreeMap<String, String>,
     in_memory: bool,
     data: PathBuf,
@@ -44,7 +47,9 @@ impl ServerOptions {
         let data = scratch.path().join("data");
         ServerOptions {
             test_dir: scratch,
+            fork: None,
             flags: Vec::new(),
+            environment: BTreeMap::new(),
             listen,
             in_memory: false,
             data,
@@ -57,6 +62,19 @@ impl ServerOptions {
     /// Adds command-line arguments.
     pub(crate) fn flags(mut self, flags: &[&str]) -> ServerOptions {
         self.flags.extend(flags.iter().map(|&flag| flag.to_owned()));
+        self
+    }
+
+    /// Adds environment variables.
+    pub(crate) fn environment(mut self, variables: &[(&'static str, &'static str)]) -> ServerOptions {
+        self.environment.extend(variables.iter().copied());
+        self
+    }
+
+    /// Makes the first start a fork of the snapshot `name` in the data directory `from`.
+    pub(crate) fn fork(mut self, name: &str, from: &Path) -> ServerOptions {
+        self.fork =
+            Some(["snapshot", "fork", name, "--from", from.to_str().unwrap()].map(str::to_owned).into());
         self
     }
 
@@ -144,7 +162,8 @@ impl ServerOptions {
                 command
             }
         };
-        command.arg("start").current_dir(self.test_dir.path()).stdin(Stdio::null());
+        command.args(self.fork.as_deref().unwrap_or(&["start".to_owned()])).envs(&self.environment);
+        command.current_dir(self.test_dir.path()).stdin(Stdio::null());
         if self.in_memory {
             command.arg("--in-memory");
         } else {
@@ -165,9 +184,10 @@ impl ServerOptions {
     }
 
     /// Starts the server without waiting until it is ready.
-    pub(crate) fn begin(self) -> Server {
+    pub(crate) fn begin(mut self) -> Server {
         let log = self.test_dir.path().join("server.log");
         let process = spawn(self.command(), &log);
+        self.fork = None;
         Server { server_options: self, log, process: Some(process), listeners: BTreeMap::new() }
     }
 
@@ -253,6 +273,11 @@ impl Server {
             Some(at) => value.clone_into(&mut flags[at + 1]),
             None => flags.extend([flag.to_owned(), value.to_owned()]),
         }
+    }
+
+    /// Sets environment variables for the following starts.
+    pub(crate) fn set_environment(&mut self, variables: &[(&'static str, &'static str)]) {
+        self.server_options.environment.extend(variables.iter().copied());
     }
 
     /// Removes `flag` and its value from the following starts.

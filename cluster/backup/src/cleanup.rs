@@ -1,0 +1,58 @@
+//! Removes expired points from a target, and the pieces that no point needs.
+//!
+//! The leader of the catalog removes parts. Each node removes its own pieces between two of its uploads, so no piece
+//! disappears that an upload counts on.
+
+use std::collections::BTreeSet;
+
+use core_types::{Error, ErrorKind, NodeId};
+use futures_util::{StreamExt, TryStreamExt, stream};
+
+use crate::{
+    listing::{ListedPoint, list_points},
+    part::{Part, Piece, folder_of},
+    target::Target,
+};
+
+/// Name of the object with which a node checks that it can write to its folder.
+pub(crate) const PROBE: &str = "probe";
+/// Number of requests that are sent at once.
+const REQUESTS_AT_ONCE: usize = 6;
+
+pub(crate) async fn remove_points(target: &Target, points: &[&ListedPoint]) -> Result<(), Error> {
+    delete_all(target, points.iter().flat_map(|point| point.parts.values().cloned()).collect()).await
+}
+
+/// Removes the pieces of `node` that none of its parts names. The node must not be uploading. `has_part` is `true` if the
+/// node has just uploaded a part. Objects that no node has written stay.
+///
+/// # Errors
+/// Also if a part is damaged, because it is unknown then which pieces it needs.
+pub(crate) async fn remove_unused_pieces(target: &Target, node: NodeId, has_part: bool) -> Result<(), Error> {
+    let folder = folder_of(node);
+    let mut unused: BTreeSet<String> = target.list(&folder).await?.into_iter().collect();
+    unused.retain(|name| name == PROBE || Piece::is_name(name.strip_suffix(".new").unwrap_or(name)));
+    if unused.is_empty() {
+        return Ok(());
+    }
+    let points = list_points(target).await?;
+    let paths = points.iter().filter_map(|point| point.parts.get(&node));
+    if has_part && paths.clone().next().is_none() {
+        return Err(Error::corrupt("the list of the points lacks the one that was just uploaded"));
+    }
+    let reads: Vec<_> = paths.map(|path| Part::read(target, path)).collect();
+    let mut parts = stream::iter(reads).buffer_unordered(REQUESTS_AT_ONCE);
+    while let Some(part) = parts.next().await {
+        match part {
+            // The point has expired meanwhile.
+            Err(error) if error.kind == ErrorKind::NotFound => {}
+            part => part?.pieces().for_each(|piece| _ = unused.remove(&piece.name)),
+        }
+    }
+    delete_all(target, unused.iter().map(|name| format!("{folder}/{name}")).collect()).await
+}
+
+async fn delete_all(target: &Target, paths: Vec<String>) -> Result<(), Error> {
+    let deletions: Vec<_> = paths.iter().map(|path| target.delete(path)).collect();
+    stream::iter(deletions).buffer_unordered(REQUESTS_AT_ONCE).try_collect().await
+}

@@ -1,0 +1,88 @@
+//! Makes sure that a data directory is filled completely or not at all.
+
+use core_types::Error;
+use runtime::{Disk, DiskError, LOCK_FILE};
+
+/// File that exists while the directory is being filled.
+const MARK: &str = "RESTORING";
+/// Folder that some file systems have in their root.
+pub(crate) const LOST_AND_FOUND: &str = "lost+found";
+
+/// A directory that was empty and is being filled. Dropping this value before [`EmptyDirectory::finish`] empties it again.
+pub struct EmptyDirectory {
+    disk: Disk,
+    is_finished: bool,
+}
+
+impl EmptyDirectory {
+    /// Marks an empty directory. If a killed process has left the mark, removes what it has written. The caller must hold
+    /// the lock of the directory.
+    ///
+    /// # Errors
+    /// `AlreadyExists` if the directory is not empty.
+    pub fn claim(disk: &Disk) -> Result<EmptyDirectory, Error> {
+        let disk = disk.below().clone();
+        if is_marked(&disk) {
+            clear(&disk)?;
+        } else if let Some(name) = content(&disk).map(|(files, folders)| [files, folders].concat())?.first() {
+            let directory = disk.describe();
+            return Err(Error::already_exists(format!(
+                "{directory} contains {name}: use an empty directory"
+            )));
+        } else {
+            disk.create(MARK, 0)?.sync_data()?;
+            disk.sync_folder("")?;
+        }
+        Ok(EmptyDirectory { disk, is_finished: false })
+    }
+
+    /// Removes the mark, so that a node can start. All other files must be durable.
+    pub fn finish(mut self) -> Result<(), Error> {
+        unmark(&self.disk)?;
+        self.is_finished = true;
+        Ok(())
+    }
+}
+
+impl Drop for EmptyDirectory {
+    fn drop(&mut self) {
+        if !self.is_finished
+            && let Err(error) = clear(&self.disk).and_then(|()| unmark(&self.disk))
+        {
+            tracing::warn!("cannot remove the files of the unfinished restore: {error}");
+        }
+    }
+}
+
+/// Fails if a restore into this directory was interrupted.
+pub fn reject_unfinished_restore(disk: &Disk) -> Result<(), Error> {
+    if !is_marked(disk.below()) {
+        return Ok(());
+    }
+    let directory = disk.describe();
+    Err(Error::invalid(format!("a restore or a fork into {directory} was interrupted: repeat that command")))
+}
+
+fn is_marked(disk: &Disk) -> bool {
+    disk.open(MARK).is_ok()
+}
+
+fn unmark(disk: &Disk) -> Result<(), DiskError> {
+    disk.sync_folder("")?;
+    disk.remove(MARK)?;
+    disk.sync_folder("")
+}
+
+/// Returns the files and the folders that an empty directory does not have.
+fn content(disk: &Disk) -> Result<(Vec<String>, Vec<String>), DiskError> {
+    let (mut files, mut folders) = (disk.list("")?, disk.folders()?);
+    files.retain(|name| name != LOCK_FILE && name != MARK);
+    folders.retain(|name| !name.is_empty() && name != LOST_AND_FOUND);
+    Ok((files, folders))
+}
+
+fn clear(disk: &Disk) -> Result<(), DiskError> {
+    let (files, folders) = content(disk)?;
+    files.iter().try_for_each(|name| disk.remove(name))?;
+    folders.iter().try_for_each(|name| disk.remove_folder(name))
+}

@@ -1,0 +1,45 @@
+//! Keeps restore points in a directory or a bucket, and gives them back. The crate `node` makes the points.
+//!
+//! ```text
+//! CLUSTER                                                    id of the cluster; a target has only one
+//! points/2026-12-26T16-08-47.123Z_node2_of3_81920_complete   a *part*: lists the files of one node at one point
+//! node-2/tree.00000017.tree_0_8388608_5b1e3c0a9d27f644       a *piece* of a file: its offset, length and checksum
+//! ```
+//! A node uploads the pieces that the target lacks, and then its part. A point exists when all its parts do. Objects
+//! never change, so later points share most pieces with earlier ones.
+//!
+//! - [`BackupService`] runs on each node. It makes points (`scheduler`), uploads them (`uploads`, `uploader`), and
+//!   removes old ones (`retention`, `cleanup`).
+//! - [`list_points`], [`verify`] and [`RestorePoint`] read a [`Target`] without a node.
+//! - [`snapshot`] keeps points of a single node in its own data directory.
+
+#![warn(missing_docs)]
+
+mod cleanup;
+mod disk_work;
+mod empty_directory;
+mod listing;
+mod part;
+mod restore;
+mod retention;
+mod scheduler;
+mod service;
+mod session;
+pub mod snapshot;
+mod target;
+#[cfg(test)]
+mod tests;
+mod time_text;
+mod uploader;
+mod uploads;
+mod verify;
+
+pub use disk_work::on_disk;
+pub use empty_directory::{EmptyDirectory, reject_unfinished_restore};
+pub use listing::{ListedPoint, list_points};
+pub use restore::RestorePoint;
+pub use service::BackupService;
+pub use target::Target;
+pub use time_text::{format_time, parse_time};
+pub use uploader::Uploader;
+pub use verify::{BackupFault, VerifiedBackup, verify};

@@ -1,0 +1,76 @@
+//! Lists the restore points of a target. The names of their parts say everything that a list shows.
+
+use std::collections::BTreeMap;
+
+use core_types::{Error, NodeId};
+
+use crate::{
+    part::{Part, PartFile},
+    target::{POINTS, Target},
+    time_text::{format_time, parse_time},
+};
+
+/// Largest difference between two clocks that both count as right, in milliseconds.
+const CLOCKS_APART_MS: u64 = 60_000;
+
+/// A restore point, as far as its parts are uploaded.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ListedPoint {
+    /// Time of the point, in milliseconds since 1970.
+    pub time_ms: u64,
+    /// Number of nodes that took part.
+    pub node_count: usize,
+    /// Size of the files in the uploaded parts, in bytes. Points share most of these bytes.
+    pub bytes: u64,
+    /// `false` if so many nodes were absent that acknowledged writes may be missing.
+    pub is_complete: bool,
+    /// Path of each uploaded part.
+    pub parts: BTreeMap<NodeId, String>,
+}
+
+impl ListedPoint {
+    /// Returns whether all parts are there, so that the point can be restored.
+    pub fn is_uploaded(&self) -> bool {
+        self.parts.len() == self.node_count
+    }
+
+    /// Returns whether the point is from the future, as seen at the time `now_ms`. Then a clock was wrong, or is wrong now.
+    pub(crate) fn is_ahead_of(&self, now_ms: u64) -> bool {
+        self.time_ms > now_ms.saturating_add(CLOCKS_APART_MS)
+    }
+}
+
+/// Returns the points of a target, oldest first. Ignores other objects.
+pub async fn list_points(target: &Target) -> Result<Vec<ListedPoint>, Error> {
+    let mut points: BTreeMap<u64, ListedPoint> = BTreeMap::new();
+    for mut found in target.list(POINTS).await?.iter().filter_map(|name| parse(name)) {
+        if let Some(known) = points.remove(&found.time_ms) {
+            found.bytes = found.bytes.saturating_add(known.bytes);
+            found.parts.extend(known.parts);
+        }
+        points.insert(found.time_ms, found);
+    }
+    Ok(points.into_values().collect())
+}
+
+/// Returns the path of a part in its target.
+pub(crate) fn path_of(part: &Part) -> String {
+    // Some file systems allow no colons.
+    let time = format_time(part.point.time_ms).replace(':', "-");
+    let bytes: u64 = part.files.iter().map(PartFile::body_len).sum();
+    let state = if part.point.gaps.is_empty() { "complete" } else { "incomplete" };
+    format!("{POINTS}/{time}_node{}_of{}_{bytes}_{state}", part.node, part.point.nodes.len())
+}
+
+/// Returns a point with only the part of this name.
+fn parse(name: &str) -> Option<ListedPoint> {
+    let [time, node, count, bytes, state] = name.split('_').collect::<Vec<_>>()[..] else { return None };
+    let (date, time) = time.split_once('T')?;
+    Some(ListedPoint {
+        time_ms: parse_time(&format!("{date}T{}", time.replace('-', ":"))).ok()?,
+        node_count: count.strip_prefix("of")?.parse().ok()?,
+        bytes: bytes.parse().ok()?,
+        is_complete: ["complete", "incomplete"].iter().position(|known| *known == state)? == 0,
+        parts: [(NodeId(node.strip_prefix("node")?.parse().ok()?), format!("{POINTS}/{name}"))].into(),
+    })
+}

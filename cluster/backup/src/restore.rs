@@ -1,0 +1,163 @@
+//! Chooses a restore point of a target, and downloads the files of its nodes.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::SocketAddr,
+    sync::Arc,
+};
+
+use core_types::{Error, NodeId};
+use futures_util::{StreamExt, TryStreamExt, stream};
+use node::PointDescription;
+use runtime::{Disk, KEY_FILES};
+use sha2::{Digest, Sha256};
+
+use crate::{
+    disk_work::on_disk,
+    listing::{self, ListedPoint, list_points},
+    part::{Part, PartFile, folder_of},
+    target::Target,
+    time_text::format_time,
+};
+
+/// Number of files that are downloaded at once. Each has one piece in memory.
+const FILES_AT_ONCE: usize = 8;
+
+/// A restore point whose parts were read and checked.
+pub struct RestorePoint {
+    target: Target,
+    cluster: u128,
+    description: PointDescription,
+    parts: BTreeMap<NodeId, Part>,
+    /// Time of the last complete point before this one, in milliseconds since 1970.
+    pub earlier_complete_ms: Option<u64>,
+}
+
+/// Returns the last point of `points` that is uploaded and not later than `at_ms`.
+pub(crate) fn choose<'a>(
+    points: &'a [ListedPoint],
+    at_ms: Option<u64>,
+    url: &str,
+) -> Result<&'a ListedPoint, Error> {
+    let uploaded = || points.iter().filter(|point| point.is_uploaded());
+    let first =
+        uploaded().next().ok_or_else(|| Error::not_found(format!("{url} has no restore point yet")))?;
+    let at_ms = at_ms.unwrap_or(u64::MAX);
+    uploaded().rfind(|point| point.time_ms <= at_ms).ok_or_else(|| {
+        let (at, first) = (format_time(at_ms), format_time(first.time_ms));
+        Error::not_found(format!(
+            "{url} has no restore point from {at} or before: its first one is from {first}"
+        ))
+    })
+}
+
+/// Downloads a part, and checks that it is the one that its path promises.
+pub(crate) async fn read_part(target: &Target, cluster: u128, path: &str) -> Result<Part, Error> {
+    let part = Part::read(target, path).await?;
+    if part.cluster != cluster || listing::path_of(&part) != path {
+        return Err(Error::corrupt(format!("{path} belongs to another cluster or to another restore point")));
+    }
+    Ok(part)
+}
+
+impl RestorePoint {
+    /// Reads the last point that is not later than `at_ms`, in milliseconds since 1970. `None` stands for the newest point.
+    ///
+    /// # Errors
+    /// `NotFound` if there is no such point, `Corrupt` if a part is damaged, and `Unsupported` if its files have another
+    /// format. Otherwise an error of the target.
+    pub async fn find(target: &Target, at_ms: Option<u64>) -> Result<RestorePoint, Error> {
+        let (cluster, points) = (target.cluster().await?, list_points(target).await?);
+        let listed = choose(&points, at_ms, target.url())?;
+        let (mut parts, mut description) = (BTreeMap::new(), None);
+        for (node, path) in &listed.parts {
+            let part = read_part(target, cluster, path).await?;
+            let is_same = *description.get_or_insert_with(|| part.point.clone()) == part.point;
+            if !is_same || !part.point.nodes.keys().eq(listed.parts.keys()) {
+                return Err(Error::corrupt(format!(
+                    "{path} does not fit the other parts of its restore point"
+                )));
+            }
+            if part.disk_format != node::DISK_FORMAT {
+                return Err(Error::unsupported(format!(
+                    "the restore point has disk format {}, but this build reads only disk format {}",
+                    part.disk_format,
+                    node::DISK_FORMAT
+                )));
+            }
+            parts.insert(*node, part);
+        }
+        let earlier =
+            points.iter().rfind(|it| it.time_ms < listed.time_ms && it.is_uploaded() && it.is_complete);
+        let (description, earlier_complete_ms) =
+            (description.unwrap_or_default(), earlier.map(|it| it.time_ms));
+        Ok(RestorePoint { target: target.clone(), cluster, description, parts, earlier_complete_ms })
+    }
+
+    /// Returns whether the point is from the future, as seen at the time `now_ms`. It may then not be the newest one.
+    pub fn is_ahead_of(&self, now_ms: u64) -> bool {
+        ListedPoint { time_ms: self.description.time_ms, ..ListedPoint::default() }.is_ahead_of(now_ms)
+    }
+
+    /// Returns the time and the nodes of the point.
+    pub fn description(&self) -> &PointDescription {
+        &self.description
+    }
+
+    /// Returns the id for the cluster whose nodes are restored from this point, at these addresses. Each of them computes
+    /// the same id. `attempt` distinguishes clusters that would otherwise be the same.
+    pub fn new_cluster_id(&self, peers: &BTreeMap<NodeId, SocketAddr>, attempt: u32) -> u128 {
+        let peers: String = peers.iter().map(|(node, address)| format!(" {node}={address}")).collect();
+        let hash = Sha256::digest(format!("{} {} {attempt}{peers}", self.cluster, self.description.time_ms));
+        hash.iter().take(16).fold(0, |id, byte| id << 8 | u128::from(*byte))
+    }
+
+    /// Downloads only the files with the data keys of a node. The disk stays empty if the node was not encrypted.
+    pub async fn download_keys(&self, node: NodeId, disk: &Disk) -> Result<(), Error> {
+        let files = self.part(node)?.files.iter().filter(|file| KEY_FILES.contains(&file.name.as_str()));
+        self.download_files(node, files.collect(), disk).await
+    }
+
+    /// Downloads all files of a node into an empty directory, and makes them durable. They still have the identity of the
+    /// old node: see [`node::join_new_cluster`].
+    ///
+    /// # Errors
+    /// `NotFound` or `Corrupt` with the name of a piece that is missing or damaged. Otherwise an error of the target or
+    /// of the disk. The caller must then remove the files.
+    pub async fn download(&self, node: NodeId, disk: &Disk) -> Result<(), Error> {
+        let part = self.part(node)?;
+        // A missing piece should not be found only after hours.
+        let stored: BTreeSet<String> = self.target.list(&folder_of(node)).await?.into_iter().collect();
+        if let Some(piece) = part.pieces().find(|piece| !stored.contains(&piece.name)) {
+            return Err(Error::not_found(format!("{} is missing", piece.path(node))));
+        }
+        self.download_files(node, part.files.iter().collect(), disk).await
+    }
+
+    fn part(&self, node: NodeId) -> Result<&Part, Error> {
+        self.parts
+            .get(&node)
+            .ok_or_else(|| Error::not_found(format!("the restore point has no files of node {node}")))
+    }
+
+    async fn download_files(&self, node: NodeId, files: Vec<&PartFile>, disk: &Disk) -> Result<(), Error> {
+        let disk = disk.below();
+        let folders: BTreeSet<&str> =
+            files.iter().filter_map(|file| Some(file.name.split_once('/')?.0)).collect();
+        folders.iter().try_for_each(|folder| disk.make_folder(folder))?;
+        let downloads: Vec<_> = files.into_iter().map(|file| self.download_file(node, file, disk)).collect();
+        stream::iter(downloads).buffer_unordered(FILES_AT_ONCE).try_collect::<()>().await?;
+        Ok(folders.into_iter().chain([""]).try_for_each(|folder| disk.sync_folder(folder))?)
+    }
+
+    async fn download_file(&self, node: NodeId, listed: &PartFile, disk: &Disk) -> Result<(), Error> {
+        // No other thread creates files. After an error, the caller could otherwise miss one when it removes them.
+        let file = Arc::new(disk.create(&listed.name, listed.len)?);
+        for piece in listed.pieces() {
+            let (bytes, file) = (piece.read(&self.target, node).await?, file.clone());
+            on_disk(disk, move || Ok(file.write_at(&bytes, piece.offset)?)).await?;
+        }
+        let (tail, offset) = (listed.tail.clone(), listed.body_len());
+        on_disk(disk, move || Ok(file.write_at(&tail, offset).and_then(|()| file.sync_data())?)).await
+    }
+}

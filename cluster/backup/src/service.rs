@@ -1,0 +1,177 @@
+//! Runs the backups of one node, as the catalog's schedule says.
+
+use std::{
+    collections::BTreeMap,
+    net::{IpAddr, SocketAddr},
+    path::Path,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use api::BackupSchedule;
+use core_types::{Error, NodeId};
+use node::{CapturedPoint, Node, PointReceiver, UploadStatus};
+use runtime::Env;
+
+use crate::{scheduler, session::Session, target::Target, uploads};
+
+/// Time between two checks whether the schedule has changed.
+const CHECK_INTERVAL: Duration = Duration::from_millis(200);
+/// Maximum time between two restore points, in seconds.
+const INTERVAL_S_MAX: u64 = 7 * 86_400;
+/// Maximum time to wait until the catalog has a new schedule.
+const CATALOG_LIMIT: Duration = Duration::from_secs(5);
+
+/// Makes and uploads the restore points of a node.
+pub struct BackupService {
+    node: Arc<Node>,
+    env: Env,
+    current: Arc<CurrentSession>,
+}
+
+/// The session of the schedule that this node knows, if there is one.
+#[derive(Default)]
+struct CurrentSession(Mutex<Option<Arc<Session>>>);
+
+impl CurrentSession {
+    fn lock(&self) -> MutexGuard<'_, Option<Arc<Session>>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn of(&self, schedule: u64) -> Option<Arc<Session>> {
+        self.lock().clone().filter(|session| session.schedule.started_us == schedule)
+    }
+}
+
+impl PointReceiver for CurrentSession {
+    fn status(&self, schedule: u64) -> UploadStatus {
+        self.of(schedule).map(|session| session.status()).unwrap_or_default()
+    }
+
+    fn receive(&self, schedule: u64, point: CapturedPoint) {
+        if let Some(session) = self.of(schedule) {
+            session.receive(point);
+        }
+    }
+}
+
+impl BackupService {
+    /// Creates the service of a node. It does nothing until [`BackupService::run`] is called.
+    pub fn new(node: Arc<Node>, env: Env) -> BackupService {
+        let current = Arc::new(CurrentSession::default());
+        node.restore_points().set_receiver(current.clone());
+        BackupService { node, env, current }
+    }
+
+    /// Follows the schedule until the future is dropped.
+    pub async fn run(&self) {
+        loop {
+            let schedule = self.schedule();
+            let session =
+                schedule.clone().map(|schedule| Arc::new(Session::new(schedule, self.env.clock.clone())));
+            self.current.lock().clone_from(&session);
+            let changed = async {
+                while self.schedule() == schedule {
+                    runtime::time::sleep(CHECK_INTERVAL).await;
+                }
+            };
+            match &session {
+                None => changed.await,
+                Some(session) => runtime::select! {
+                    () = changed => {}
+                    () = scheduler::run(&self.node, session) => {}
+                    () = Box::pin(uploads::run(&self.node, &self.env.disk, session)) => {}
+                },
+            }
+        }
+    }
+
+    /// Returns the schedule, or `None` if backups are off.
+    pub fn schedule(&self) -> Option<BackupSchedule> {
+        let cluster = self.node.store().catalog.cluster();
+        // The catalog of a restored node has the schedule of the old cluster at first.
+        cluster.backup.clone().filter(|_| cluster.id == self.node.identity().cluster)
+    }
+
+    /// Asks all live nodes how their uploads are doing.
+    pub async fn statuses(&self, schedule: &BackupSchedule) -> BTreeMap<NodeId, UploadStatus> {
+        self.node.restore_points().upload_statuses(schedule.started_us).await
+    }
+
+    /// Updates the gauges that are computed only when metrics are requested.
+    pub fn update_gauges(&self) {
+        let session = self.current.lock().clone();
+        let status = session.as_ref().map(|session| session.status()).unwrap_or_default();
+        let since_ms = session.map(|it| status.last_complete_ms.unwrap_or(it.schedule.started_us / 1_000));
+        let age_ms = since_ms.map_or(0, |since_ms| self.env.clock.wall_millis().saturating_sub(since_ms));
+        metrics::gauge!("holdfast_backup_enabled").set(u8::from(since_ms.is_some()));
+        metrics::gauge!("holdfast_backup_failing").set(u8::from(status.failure.is_some()));
+        metrics::gauge!("holdfast_backup_age_seconds").set(age_ms as f64 / 1e3);
+    }
+
+    /// Checks the target of a schedule, and makes the schedule that of the cluster. The next point is made at once.
+    ///
+    /// # Errors
+    /// `Invalid` if the target cannot be used, or an error of the target. Nothing has changed then.
+    pub async fn start(&self, schedule: BackupSchedule) -> Result<(), Error> {
+        if !(1..=INTERVAL_S_MAX).contains(&schedule.every_s) || schedule.keep_s == 0 {
+            let why =
+                "restore points must be a second to a week apart, and must be kept for a second or more";
+            return Err(Error::invalid(why));
+        }
+        uploads::check_encryption(&self.env.disk, schedule.allows_plaintext)?;
+        self.check_directory(&schedule.url)?;
+        let target = Target::create(&schedule.url).await?;
+        self.check_endpoint(&target).await?;
+        target.claim(self.node.identity().cluster).await?;
+        self.set_schedule(Some(schedule)).await
+    }
+
+    /// Stops the backups of the cluster. The target keeps its points.
+    pub async fn stop(&self) -> Result<(), Error> {
+        self.set_schedule(None).await
+    }
+
+    async fn set_schedule(&self, schedule: Option<BackupSchedule>) -> Result<(), Error> {
+        let applied =
+            runtime::time::timeout(CATALOG_LIMIT, self.node.restore_points().set_schedule(schedule));
+        let late = || {
+            Err(Error::uncertain("the catalog has not answered in time; the command may still take effect"))
+        };
+        applied.await.unwrap_or_else(late).map(drop)
+    }
+
+    /// Rejects a directory that would be lost together with the node's data.
+    fn check_directory(&self, url: &str) -> Result<(), Error> {
+        if !Target::is_directory(url) {
+            return Ok(());
+        }
+        let real = |path: &Path| path.ancestors().find_map(|existing| existing.canonicalize().ok());
+        let data_dir = Path::new(&self.env.disk.describe()).canonicalize().ok();
+        match real(Path::new(url)).zip(data_dir) {
+            _ if !Path::new(url).is_absolute() => {
+                Err(Error::invalid(format!("the path {url} is not absolute")))
+            }
+            Some((target, data_dir)) if target.starts_with(&data_dir) => Err(Error::invalid(format!(
+                "{url} is in the data directory of the node, and would be lost with it"
+            ))),
+            _ => Ok(()),
+        }
+    }
+
+    /// Rejects a bucket that this cluster serves itself.
+    async fn check_endpoint(&self, target: &Target) -> Result<(), Error> {
+        let Some((host, port)) = target.endpoint() else { return Ok(()) };
+        // A name that cannot be resolved fails with the first request.
+        let endpoints = runtime::net::resolve(&host, port).await.unwrap_or_default();
+        let cluster = self.node.store().catalog.cluster();
+        let is_endpoint = |address: &(IpAddr, u16)| endpoints.contains(&SocketAddr::from(*address));
+        match cluster.remaining_nodes().find(|node| node.addresses.values().any(is_endpoint)) {
+            Some(node) => Err(Error::invalid(format!(
+                "{host}:{port} is node {} of this cluster, which cannot keep its own backups",
+                node.id
+            ))),
+            None => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,143 @@
+//! Uploads the files of one node at one restore point, as far as the target lacks them.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use bytes::Bytes;
+use core_types::{Error, NodeId};
+use futures_util::{StreamExt, TryStreamExt, stream};
+use node::{CapturedFile, CapturedPoint};
+use runtime::Disk;
+
+use crate::{
+    disk_work::on_disk,
+    listing,
+    part::{PIECE_BYTES, Part, PartFile, Piece, checksum, folder_of},
+    target::Target,
+};
+
+/// Number of files that are uploaded at once. Each has one piece in memory.
+const FILES_AT_ONCE: usize = 3;
+/// A shorter last piece of a growing file is uploaded again with the new bytes. Otherwise, the WAL of a quiet node would
+/// consist of thousands of tiny pieces.
+const SHORT_PIECE_BYTES: u64 = 64 << 10;
+/// Number of bytes at the start of a file that change when the file is encrypted with another key.
+const HEAD_BYTES: u64 = 64;
+
+/// Uploads the points of one run of a node. It remembers the checksums of the files, so that it reads each file once.
+/// Names of files may be used again after a restart, so a new run needs a new uploader.
+pub struct Uploader {
+    /// The node's data directory.
+    disk: Disk,
+    known: BTreeMap<String, KnownFile>,
+}
+
+/// A file of the previous point.
+#[derive(Clone)]
+struct KnownFile {
+    head: Vec<u8>,
+    file: PartFile,
+}
+
+/// What the uploads of all files of a point share.
+struct Upload {
+    disk: Disk,
+    target: Target,
+    node: NodeId,
+    /// Names of the node's pieces in the target.
+    stored: BTreeSet<String>,
+}
+
+impl Uploader {
+    /// Creates an uploader for the node with this data directory.
+    pub fn new(disk: Disk) -> Uploader {
+        Uploader { disk, known: BTreeMap::new() }
+    }
+
+    /// Uploads the missing pieces of a point, and then its part. Calls `on_file` after each file.
+    ///
+    /// # Errors
+    /// If the target fails or belongs to another cluster, or if a file cannot be read. The uploaded pieces stay, and the
+    /// next point uses them.
+    pub async fn upload(
+        &mut self,
+        target: &Target,
+        point: CapturedPoint,
+        on_file: &(dyn Fn() + Sync),
+    ) -> Result<(), Error> {
+        let CapturedPoint { description, identity, files } = point;
+        target.check_cluster(identity.cluster).await?;
+        // The target is asked each time, so that a piece that somebody has deleted is uploaded again.
+        let stored = target.list(&folder_of(identity.node)).await?.into_iter().collect();
+        let upload = Upload { disk: self.disk.clone(), target: target.clone(), node: identity.node, stored };
+        let uploads: Vec<_> = files
+            .into_iter()
+            .map(|file| {
+                let known = self.known.get(file.name()).filter(|_| !file.is_replaceable()).cloned();
+                upload.upload_file(Arc::new(file), known, on_file)
+            })
+            .collect();
+        let uploaded: Vec<KnownFile> =
+            stream::iter(uploads).buffer_unordered(FILES_AT_ONCE).try_collect().await?;
+        self.known = uploaded.into_iter().map(|known| (known.file.name.clone(), known)).collect();
+        let part = Part {
+            disk_format: node::DISK_FORMAT,
+            cluster: identity.cluster,
+            node: identity.node,
+            point: description,
+            files: self.known.values().map(|known| known.file.clone()).collect(),
+        };
+        target.put(&listing::path_of(&part), part.encode()).await
+    }
+}
+
+impl Upload {
+    async fn upload_file(
+        &self,
+        captured: Arc<CapturedFile>,
+        known: Option<KnownFile>,
+        on_file: &(dyn Fn() + Sync),
+    ) -> Result<KnownFile, Error> {
+        let own = captured.clone();
+        let describe = move || {
+            let (len, body_len) = own.lengths()?;
+            Ok((len, body_len, own.read(0, body_len.min(HEAD_BYTES))?))
+        };
+        let (len, body_len, head) = on_disk(&self.disk, describe).await?;
+        let known = known.filter(|known| known.head == head && known.file.body_len() <= body_len);
+        let pieces = known.map(|known| self.reusable_pieces(&known.file, body_len)).unwrap_or_default();
+        let mut file =
+            PartFile { name: captured.name().to_owned(), len, pieces, tail: captured.tail().to_vec() };
+        while file.body_len() < body_len {
+            let (offset, own) = (file.body_len(), captured.clone());
+            let len = PIECE_BYTES.min(body_len - offset);
+            let read =
+                move || Ok(own.read(offset, len).map(|bytes| (checksum(&bytes), Bytes::from(bytes)))?);
+            let (checksum, bytes) = on_disk(&self.disk, read).await?;
+            let piece = Piece::new(&file.name, offset, len, checksum);
+            if !self.stored.contains(&piece.name) {
+                self.target.put(&piece.path(self.node), bytes).await?;
+                metrics::counter!("holdfast_backup_uploaded_bytes_total").increment(len);
+            }
+            file.pieces.push((len, checksum));
+        }
+        // This frees the file's space, if the node has removed the file meanwhile.
+        let release = move || {
+            drop(captured);
+            Ok(())
+        };
+        on_disk(&self.disk, release).await?;
+        on_file();
+        Ok(KnownFile { head, file })
+    }
+
+    /// Returns the first pieces of `known` that need not be read again. The file has `body_len` bytes now.
+    fn reusable_pieces(&self, known: &PartFile, body_len: u64) -> Vec<(u64, u64)> {
+        let stored = known.pieces().take_while(|piece| self.stored.contains(&piece.name));
+        let mut pieces: Vec<_> = stored.map(|piece| (piece.len, piece.checksum)).collect();
+        pieces.pop_if(|(len, _)| *len < SHORT_PIECE_BYTES && known.body_len() < body_len);
+        pieces
+    }
+}

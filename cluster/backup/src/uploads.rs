@@ -1,0 +1,175 @@
+//! Uploads a node's restore points one after the other, and watches the target.
+//!
+//! After a failure, the node drops its point and takes no part in others, until it can write to the target again. So a
+//! target that is down costs neither space nor time of clients.
+
+use std::{convert::Infallible, time::Duration};
+
+use api::NodeState;
+use core_types::{Error, ErrorKind};
+use node::{CapturedPoint, Node};
+use runtime::Disk;
+
+use crate::{
+    cleanup,
+    listing::{ListedPoint, list_points},
+    part::folder_of,
+    retention,
+    scheduler::leads_catalog,
+    session::Session,
+    target::Target,
+    uploader::Uploader,
+};
+
+/// Shortest time between two attempts to reach the target.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// Time between two checks whether the disk is full, and the shortest time between two listings of the points.
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+/// Longest time between two searches for unused pieces.
+const CLEANUP_INTERVAL_MAX: Duration = Duration::from_secs(3_600);
+
+struct Uploads<'a> {
+    node: &'a Node,
+    disk: &'a Disk,
+    session: &'a Session,
+    uploader: Uploader,
+    /// Number of uploads that have failed since the last successful one.
+    failures: u32,
+    /// Time of the next search for unused pieces, by the boot clock.
+    cleanup_at: Duration,
+    /// Time of the newest point at the first listing, in milliseconds since 1970, and the boot clock at this listing.
+    first_listing: Option<(u64, Duration)>,
+}
+
+/// Runs until it is dropped.
+pub(crate) async fn run(node: &Node, disk: &Disk, session: &Session) {
+    let (uploader, cleanup_at) = (Uploader::new(disk.clone()), Duration::ZERO);
+    let mut uploads = Uploads { node, disk, session, uploader, failures: 0, cleanup_at, first_listing: None };
+    loop {
+        let Err(cause) = uploads.serve().await;
+        session.on_upload_failed(&cause);
+        // A point whose upload fails is lost for all nodes. If this happens again and again, they go on without this one.
+        let factor = 1 << (2 * std::cmp::min(uploads.failures, 5)).saturating_sub(2);
+        runtime::time::sleep(RETRY_DELAY * factor).await;
+    }
+}
+
+/// Fails if the node's files are not encrypted, and the operator has not allowed this.
+pub(crate) fn check_encryption(disk: &Disk, allows_plaintext: bool) -> Result<(), Error> {
+    if allows_plaintext || disk.is_fully_encrypted() {
+        return Ok(());
+    }
+    Err(Error::invalid(
+        "the files of this node are not all encrypted, and a backup contains all its data and secrets: give the node \
+         a master key, or allow this with `holdfast backup start --plaintext`",
+    ))
+}
+
+impl Uploads<'_> {
+    /// Uploads points until something fails.
+    async fn serve(&mut self) -> Result<Infallible, Error> {
+        let target = self.open_target().await?;
+        let (session, mut uploaded_ms, mut delay) = (self.session, None, CHECK_INTERVAL);
+        session.set_ready();
+        loop {
+            // Until the other nodes have uploaded their parts too, the points are listed more often.
+            let is_awaited = self.list(&target).await.map(|_| session.status().last_point_ms)? < uploaded_ms;
+            delay = if is_awaited { delay * 2 } else { Duration::MAX }.min(session.interval());
+            let Some(point) = runtime::time::timeout(delay, session.next_point()).await else { continue };
+            (uploaded_ms, delay) = (Some(point.description.time_ms), CHECK_INTERVAL / 2);
+            self.upload(&target, point).await?;
+            if let Err(cause) = self.clean_up(&target).await {
+                tracing::warn!("cannot remove expired restore points from {}: {cause}", target.url());
+            }
+            session.set_ready();
+        }
+    }
+
+    /// Opens the target again, because its credentials may have changed. Checks that this node can write to it.
+    async fn open_target(&mut self) -> Result<Target, Error> {
+        let (session, identity) = (self.session, self.node.identity());
+        let schedule = &session.schedule;
+        check_encryption(self.disk, schedule.allows_plaintext)?;
+        let open = async {
+            let target = Target::open(&schedule.url).await?;
+            target.check_cluster(identity.cluster).await.map(|()| target)
+        };
+        let target = open.await.map_err(|cause| match cause.kind {
+            ErrorKind::NotFound | ErrorKind::Unavailable { .. } if Target::is_directory(&schedule.url) => {
+                Error::new(cause.kind, format!("{cause}; all nodes must share the directory"))
+            }
+            _ => cause,
+        })?;
+        self.list(&target).await?;
+        if self.node.is_disk_full() {
+            return Err(disk_full());
+        }
+        // The next cleanup removes this object.
+        target.put(&format!("{}/{}", folder_of(identity.node), cleanup::PROBE), Default::default()).await?;
+        Ok(target)
+    }
+
+    /// Lists the points. Those from the future are left out: they neither expire nor count as the newest.
+    async fn list(&mut self, target: &Target) -> Result<Vec<ListedPoint>, Error> {
+        let (mut points, clock) = (list_points(target).await?, &self.session.clock);
+        let now_ms = clock.wall_millis();
+        points.retain(|point| !point.is_ahead_of(now_ms));
+        self.first_listing
+            .get_or_insert((points.last().map_or(now_ms, |it| it.time_ms), clock.time_since_boot()));
+        self.session.on_listed(&points);
+        Ok(points)
+    }
+
+    /// Returns the time by which points expire. It follows the wall clock, but at most at twice its normal speed. So a
+    /// clock that jumps ahead by mistake does not erase the points.
+    fn expiry_time_ms(&self) -> u64 {
+        let clock = &self.session.clock;
+        let (newest_ms, listed_at) = self.first_listing.unwrap_or_default();
+        let passed_ms = clock.time_since_boot().saturating_sub(listed_at).as_millis() as u64;
+        clock.wall_millis().min(newest_ms + 2 * passed_ms)
+    }
+
+    async fn upload(&mut self, target: &Target, point: CapturedPoint) -> Result<(), Error> {
+        let (node, session) = (self.node, self.session);
+        // The point keeps files that the node has removed. Writes need their space more.
+        let is_disk_full = async {
+            while !node.is_disk_full() {
+                runtime::time::sleep(CHECK_INTERVAL).await;
+            }
+        };
+        let on_file = || session.on_file_uploaded();
+        let uploaded = runtime::select! {
+            uploaded = self.uploader.upload(target, point, &on_file) => uploaded,
+            () = is_disk_full => Err(disk_full()),
+        };
+        self.failures = if uploaded.is_ok() { 0 } else { self.failures.saturating_add(1) };
+        uploaded.map(|()| session.on_part_uploaded())
+    }
+
+    async fn clean_up(&mut self, target: &Target) -> Result<(), Error> {
+        let (clock, keep) = (&self.session.clock, Duration::from_secs(self.session.schedule.keep_s));
+        let points = self.list(target).await?;
+        let own = self.node.identity().node;
+        let mut nodes = vec![own];
+        if leads_catalog(self.node) {
+            let keep_ms = self.session.schedule.keep_s.saturating_mul(1_000);
+            cleanup::remove_points(target, &retention::expired(&points, self.expiry_time_ms(), keep_ms))
+                .await?;
+            let cluster = self.node.store().catalog.cluster();
+            let removed =
+                cluster.nodes.iter().filter(|node| node.state == NodeState::Removed).map(|node| node.id);
+            nodes.extend(removed.filter(|node| points.iter().all(|point| !point.parts.contains_key(node))));
+        }
+        if clock.time_since_boot() >= self.cleanup_at {
+            self.cleanup_at = clock.time_since_boot() + CLEANUP_INTERVAL_MAX.min(keep / 24);
+            for node in nodes {
+                cleanup::remove_unused_pieces(target, node, node == own).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn disk_full() -> Error {
+    Error::busy("the disk of this node is full, so it keeps no files for backups")
+}

@@ -1,0 +1,108 @@
+//! Collects the files of one node for a restore point.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use core_types::Error;
+use logs::LogsContext;
+use lsm::tree::{CheckpointFile, LsmStore};
+use runtime::{BACKUP_FOLDER, Disk, DiskError, KEY_FILES};
+use wal::LogPause;
+
+use super::captured_file::CapturedFile;
+use crate::{cluster_secret, identity, incarnations, quorum_loss};
+
+/// The small files that a restored node needs. They do not change while a node runs.
+const SMALL_FILES: [&str; 4] = [identity::FILE, incarnations::FILE, cluster_secret::FILE, quorum_loss::FILE];
+
+/// The parts of a node that own files.
+#[derive(Clone)]
+pub(crate) struct FileOwners {
+    /// The data directory, without decryption.
+    pub(super) disk: Disk,
+    pub(super) lsm: LsmStore,
+    pub(super) logs: Arc<LogsContext>,
+}
+
+/// The files of a restore point that a node has collected so far.
+pub(super) struct Capture {
+    owners: FileOwners,
+    attempt: u64,
+    files: Vec<CapturedFile>,
+    tree_files: Vec<CapturedFile>,
+    batch_files: BTreeMap<String, CapturedFile>,
+    manifest_version: u64,
+}
+
+impl Capture {
+    /// Collects all files but those of the WAL. This may take a while, and delays no client.
+    pub(super) fn prepare(owners: FileOwners, attempt: u64) -> Result<Capture, Error> {
+        let (disk, mut files) = (&owners.disk, Vec::new());
+        disk.make_folder(BACKUP_FOLDER)?;
+        // The keys come first: see `has_all_keys`.
+        for name in KEY_FILES.into_iter().chain(SMALL_FILES) {
+            match CapturedFile::copy(disk, name) {
+                Err(DiskError::NotFound { .. }) => {}
+                copied => files.push(copied?),
+            }
+        }
+        let (tree_files, batch_files) = Default::default();
+        let mut capture = Capture { owners, attempt, files, tree_files, batch_files, manifest_version: 0 };
+        capture.collect_tree_files()?;
+        capture.link_batch_files()?;
+        Ok(capture)
+    }
+
+    /// Links the present SSTs, and copies the manifest that names them.
+    pub(super) fn collect_tree_files(&mut self) -> Result<(), Error> {
+        let FileOwners { disk, lsm, .. } = &self.owners;
+        self.tree_files.clear();
+        self.manifest_version = lsm.checkpoint(&mut |file| {
+            self.tree_files.push(match file {
+                CheckpointFile::Sst(name) => CapturedFile::link(disk, name, self.attempt)?,
+                CheckpointFile::Manifest(name) => CapturedFile::copy(disk, name)?,
+            });
+            Ok(())
+        })?;
+        Ok(())
+    }
+
+    /// Adds the segments of the paused WAL, and the batch files that are new since [`Capture::prepare`].
+    pub(super) fn mark(&mut self, pause: &LogPause) -> Result<(), Error> {
+        let disk = &self.owners.disk;
+        for name in &pause.closed_segments {
+            self.files.push(CapturedFile::segment(disk, name, None)?);
+        }
+        self.files.push(CapturedFile::segment(disk, &pause.active_segment, Some(pause.active_bytes))?);
+        self.link_batch_files()
+    }
+
+    fn link_batch_files(&mut self) -> Result<(), Error> {
+        let FileOwners { disk, logs, .. } = &self.owners;
+        for name in logs.batch_files() {
+            if self.batch_files.contains_key(&name) {
+                continue;
+            }
+            match CapturedFile::link(disk, &name, self.attempt) {
+                // The file has become obsolete meanwhile.
+                Err(DiskError::NotFound { .. }) if !logs.batch_files().contains(&name) => {}
+                linked => drop(self.batch_files.insert(name, linked?)),
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether the manifest is still the one that was copied.
+    pub(super) fn has_current_manifest(&self) -> bool {
+        self.owners.lsm.manifest_version() == self.manifest_version
+    }
+
+    /// Returns whether the copied keys can decrypt all files. They can if they have not changed meanwhile.
+    pub(super) fn has_all_keys(&self) -> bool {
+        let mut keys = self.files.iter().filter(|file| KEY_FILES.contains(&file.name()));
+        keys.all(|file| file.is_current(&self.owners.disk))
+    }
+
+    pub(super) fn into_files(self) -> Vec<CapturedFile> {
+        self.files.into_iter().chain(self.tree_files).chain(self.batch_files.into_values()).collect()
+    }
+}

@@ -1,0 +1,130 @@
+//! Keeps the content that a file had at a restore point, while the node goes on.
+
+use runtime::{BACKUP_FOLDER, Disk, DiskError, File};
+
+/// Maximum size of a file that is kept in memory, in bytes. The largest one is the manifest.
+const COPY_BYTES_MAX: u64 = 1 << 30;
+
+/// A file of a restore point, as the disk stores it: the files of an encrypted node stay encrypted.
+///
+/// The file consists of its *body*, its [tail](CapturedFile::tail), and zeros up to its length.
+#[derive(Debug)]
+pub struct CapturedFile {
+    name: String,
+    content: Content,
+}
+
+#[derive(Debug)]
+enum Content {
+    /// A copy of a file that the node replaces when it changes.
+    Copy(Vec<u8>),
+    /// A hard link to a file that never changes. There may be too many such files to keep them open.
+    Link(Disk, String),
+    /// A segment of the WAL, which may be on another device than the links. If the WAL still appends to it, `end` has
+    /// the length of the body and the tail.
+    Segment { file: File, end: Option<(u64, Vec<u8>)> },
+}
+
+impl CapturedFile {
+    /// Copies a small file into memory.
+    pub(super) fn copy(disk: &Disk, name: &str) -> Result<CapturedFile, DiskError> {
+        let content = Content::Copy(disk.read(name, COPY_BYTES_MAX)?);
+        Ok(CapturedFile { name: name.to_owned(), content })
+    }
+
+    /// Links a file that never changes. The link's name contains `attempt`, so that two points can have the same file.
+    pub(super) fn link(disk: &Disk, name: &str, attempt: u64) -> Result<CapturedFile, DiskError> {
+        let link = format!("{BACKUP_FOLDER}/{attempt:016x}.{}", name.replace('/', "."));
+        disk.link(name, &link)?;
+        Ok(CapturedFile { name: name.to_owned(), content: Content::Link(disk.clone(), link) })
+    }
+
+    /// Removes the links of all attempts. Other files in their folder are the operator's.
+    pub(super) fn remove_all_links(disk: &Disk) -> Result<(), DiskError> {
+        let is_attempt = |text: &str| text.len() == 16 && u64::from_str_radix(text, 16).is_ok();
+        let mut names = match disk.list(BACKUP_FOLDER) {
+            Err(DiskError::NotFound { .. }) => return Ok(()),
+            listed => listed?,
+        };
+        names.retain(|name| name.split_once('.').is_some_and(|(attempt, _)| is_attempt(attempt)));
+        names.iter().try_for_each(|name| disk.remove(&format!("{BACKUP_FOLDER}/{name}")))
+    }
+
+    /// Opens a segment of the paused WAL. For the active segment, `used_bytes` is the length of its used part.
+    pub(super) fn segment(
+        disk: &Disk,
+        name: &str,
+        used_bytes: Option<u64>,
+    ) -> Result<CapturedFile, DiskError> {
+        let file = disk.open(name)?;
+        let end = used_bytes.map(|bytes| file.stored_prefix(bytes)).transpose()?;
+        Ok(CapturedFile { name: name.to_owned(), content: Content::Segment { file, end } })
+    }
+
+    /// Returns the path of the file in the data directory.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Returns the length of the file and that of its body, in bytes.
+    pub fn lengths(&self) -> Result<(u64, u64), DiskError> {
+        let (len, body_len) = match &self.content {
+            Content::Copy(bytes) => (bytes.len() as u64, None),
+            Content::Link(disk, link) => (disk.open(link)?.len()?, None),
+            Content::Segment { file, end } => (file.len()?, end.as_ref().map(|(body_len, _)| *body_len)),
+        };
+        Ok((len, body_len.unwrap_or(len)))
+    }
+
+    /// Returns the bytes after the body. These are at most the 16 bytes of an encrypted block.
+    pub fn tail(&self) -> &[u8] {
+        match &self.content {
+            Content::Segment { end: Some((_, tail)), .. } => tail,
+            _ => &[],
+        }
+    }
+
+    /// Returns whether the file may have other bytes in the next point. The bodies of all other files only grow.
+    pub fn is_replaceable(&self) -> bool {
+        matches!(self.content, Content::Copy(_))
+    }
+
+    /// Returns a path in the data directory whose file has this content for ever, if there is one. The node may have
+    /// removed this path since.
+    pub fn unchanging_path(&self) -> Option<&str> {
+        match &self.content {
+            Content::Link(_, link) => Some(link),
+            Content::Segment { end: None, .. } => Some(&self.name),
+            Content::Copy(_) | Content::Segment { .. } => None,
+        }
+    }
+
+    /// Reads `len` bytes of the body.
+    ///
+    /// # Panics
+    /// May panic if the body ends earlier.
+    pub fn read(&self, offset: u64, len: u64) -> Result<Vec<u8>, DiskError> {
+        let mut bytes = vec![0; len as usize];
+        match &self.content {
+            Content::Copy(copy) => bytes.copy_from_slice(&copy[offset as usize..][..len as usize]),
+            Content::Link(disk, link) => disk.open(link)?.read_at(&mut bytes, offset)?,
+            Content::Segment { file, .. } => file.read_at(&mut bytes, offset)?,
+        }
+        Ok(bytes)
+    }
+
+    /// Returns whether this is a copy of a file that the disk still contains unchanged.
+    pub fn is_current(&self, disk: &Disk) -> bool {
+        let Content::Copy(copy) = &self.content else { return false };
+        disk.below().read(&self.name, COPY_BYTES_MAX).is_ok_and(|bytes| bytes == *copy)
+    }
+}
+
+impl Drop for CapturedFile {
+    fn drop(&mut self) {
+        if let Content::Link(disk, link) = &self.content {
+            // The next start removes a link that remains.
+            let _ = disk.remove(link);
+        }
+    }
+}

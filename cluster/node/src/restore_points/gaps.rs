@@ -1,0 +1,70 @@
+//! Finds the data that a restore point may lack, because some nodes took no part.
+
+use api::{Ring, Schema, Topics};
+use core_types::NodeId;
+
+/// Maximum number of keyspaces, and of topics, that are named.
+const NAMED_MAX: usize = 20;
+
+/// Returns whether more than half of `replicas` are present. These have all writes that a majority has confirmed.
+pub(super) fn has_majority<'a>(
+    replicas: impl IntoIterator<Item = &'a NodeId>,
+    is_present: &dyn Fn(NodeId) -> bool,
+) -> bool {
+    let (present, absent): (Vec<NodeId>, Vec<NodeId>) =
+        replicas.into_iter().partition(|node| is_present(**node));
+    absent.is_empty() || present.len() > absent.len()
+}
+
+/// Names the keyspaces and topics of which some part has no majority.
+pub(super) fn find(schema: &Schema, topics: &Topics, is_present: &dyn Fn(NodeId) -> bool) -> Vec<String> {
+    let keyspaces = schema.keyspaces.values();
+    let keyspaces =
+        keyspaces.filter(|keyspace| !keyspace.tables.is_empty() && !has_rows(&keyspace.ring, is_present));
+    let topics = topics.iter().filter(|topic| {
+        !topic.partitions.iter().all(|partition| {
+            has_majority(&partition.replicas, is_present) && has_majority(partition.wanted(), is_present)
+        })
+    });
+    let keyspaces = keyspaces.map(|keyspace| format!("keyspace {}", keyspace.name));
+    let topics = topics.map(|topic| format!("topic {}", topic.name));
+    [shorten(keyspaces.collect(), "keyspaces"), shorten(topics.collect(), "topics")].concat()
+}
+
+/// Returns whether each range has a majority in each region, because clients may write at `LOCAL_QUORUM`.
+fn has_rows(ring: &Ring, is_present: &dyn Fn(NodeId) -> bool) -> bool {
+    ring.ranges.iter().all(|range| {
+        let owners = ring.readers(range);
+        owners.iter().all(|owner| {
+            let region = ring.regions.get(owner);
+            has_majority(owners.iter().filter(|other| ring.regions.get(other) == region), is_present)
+        })
+    })
+}
+
+fn shorten(mut names: Vec<String>, kind: &str) -> Vec<String> {
+    if names.len() > NAMED_MAX {
+        let others = names.split_off(NAMED_MAX - 1).len();
+        names.push(format!("{others} other {kind}"));
+    }
+    names
+}
+
+#[cfg(test)]
+mod tests {
+    use api::RingRange;
+    use core_types::MAX_TOKEN;
+
+    use super::*;
+
+    #[test]
+    fn each_region_needs_a_majority() {
+        let owners: Vec<NodeId> = (1..=5).map(NodeId).collect();
+        let regions = owners.iter().map(|node| (*node, if node.0 <= 3 { "eu" } else { "us" }.to_owned()));
+        let (regions, ranges) = (regions.collect(), vec![RingRange::new(MAX_TOKEN, owners.clone())]);
+        let ring = Ring { regions, ranges, ..Ring::of_one(NodeId(1), String::new()) };
+        let without = |absent: &[u64]| has_rows(&ring, &|node| !absent.contains(&node.0));
+        assert!(without(&[]) && without(&[3]) && without(&[6]));
+        assert!(!without(&[1, 2]) && !without(&[5]));
+    }
+}

@@ -1,0 +1,64 @@
+//! Defines the requests for restore points, and their answers. Both are MessagePack records.
+
+use std::{collections::BTreeMap, net::SocketAddr};
+
+use core_types::NodeId;
+use serde::{Deserialize, Serialize};
+
+/// A request to one node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Request {
+    /// Asks for the [`UploadStatus`] under the schedule that was started at this time.
+    Status { schedule: u64 },
+    /// Takes a step of the attempt with this random number. The answer is empty.
+    Step { attempt: u64, step: Step },
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Step {
+    Prepare,
+    Mark,
+    Resume,
+    Keep { schedule: u64, description: PointDescription },
+    Cancel,
+}
+
+/// Describes a restore point. All its nodes get the same description.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PointDescription {
+    /// Time at which all disks stood still, in milliseconds since 1970.
+    pub time_ms: u64,
+    /// The nodes whose files the point contains, each with its address for other nodes.
+    pub nodes: BTreeMap<NodeId, Option<SocketAddr>>,
+    /// The other members of the cluster.
+    pub absent_nodes: Vec<NodeId>,
+    /// Names the data that may lack acknowledged writes, because too many of its replicas are absent. The point is
+    /// *complete* if there is none.
+    pub gaps: Vec<String>,
+}
+
+/// Says how the uploads of one node are doing.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UploadStatus {
+    /// `true` if the node can upload another point now.
+    pub is_ready: bool,
+    /// While the node works on a point: the number of its files that are uploaded, and that of all its files.
+    pub progress: Option<(u64, u64)>,
+    /// Set from a failure until the next success.
+    pub failure: Option<UploadFailure>,
+    /// Time of the newest restore point that the node has seen in the target, in milliseconds since 1970.
+    pub last_point_ms: Option<u64>,
+    /// Like `last_point_ms`, for the points that are complete.
+    pub last_complete_ms: Option<u64>,
+    /// `true` once the target has a point that was made under the present schedule.
+    pub has_new_point: bool,
+}
+
+/// Says why a node makes or uploads no restore points.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UploadFailure {
+    /// Time of the first failure since the last success, in milliseconds since 1970.
+    pub since_ms: u64,
+    /// The latest error.
+    pub reason: String,
+}

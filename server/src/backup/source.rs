@@ -1,0 +1,97 @@
+//! Opens the restore point that `holdfast restore` reads, and restores its nodes.
+
+use backup::{RestorePoint, Target, format_time};
+use core_types::NodeId;
+use node::{NewCluster, PointDescription};
+use runtime::{Clock, Disk, DiskKeys, Entropy, MasterKey};
+
+use super::commands::target_error;
+use crate::{
+    cli::RestoreArgs,
+    data_directory,
+    exit::{ExitError, ExitReason, unusable},
+    settings::Settings,
+};
+
+/// A restore point, with the master key for its files.
+pub(crate) struct RestoreSource {
+    pub(super) point: RestorePoint,
+    settings: Settings,
+    master_key: Option<MasterKey>,
+}
+
+impl RestoreSource {
+    /// Chooses the point. Checks that it is complete, and that the master key fits the nodes that will be restored.
+    pub(super) async fn open(options: &RestoreArgs) -> Result<RestoreSource, ExitError> {
+        let settings = Settings::read(options.config.as_deref(), &options.set)?;
+        let master_key = data_directory::provided_master_key(settings.encryption_key_file()).await?;
+        let target = Target::open(&options.url).await.map_err(target_error)?;
+        let point = RestorePoint::find(&target, options.at).await.map_err(target_error)?;
+        let PointDescription { time_ms, gaps, .. } = point.description();
+        if options.at.is_none() && point.is_ahead_of(Clock::real().wall_millis()) {
+            let time = format_time(*time_ms);
+            let why = format!(
+                "the last restore point has the time {time}, which is in the future: choose one with --at"
+            );
+            return Err(ExitError::new(ExitReason::Data, why));
+        }
+        if !gaps.is_empty() && !options.accept_loss {
+            let earlier = point.earlier_complete_ms.map(format_time);
+            let earlier = earlier
+                .map(|time| format!(", or the last complete one with --at {time}"))
+                .unwrap_or_default();
+            let why = format!(
+                "the restore point {} is incomplete, because nodes were down: {} may lack acknowledged writes. Restore \
+                 it with --accept-loss{earlier}",
+                format_time(*time_ms),
+                gaps.join(", ")
+            );
+            return Err(ExitError::new(ExitReason::Data, why));
+        }
+        let source = RestoreSource { point, settings, master_key };
+        for node in source.nodes().into_iter().filter(|node| options.node.is_none_or(|only| only == node.0)) {
+            let keys = Disk::in_memory();
+            source.point.download_keys(node, &keys).await.map_err(target_error)?;
+            source.decrypted(&keys, node)?;
+        }
+        Ok(source)
+    }
+
+    /// Returns the nodes whose files the point contains.
+    pub(crate) fn nodes(&self) -> Vec<NodeId> {
+        self.point.description().nodes.keys().copied().collect()
+    }
+
+    pub(crate) fn settings(&self) -> &Settings {
+        &self.settings
+    }
+
+    /// Downloads the files of a node into the empty directory `dir`, and makes the node a member of `cluster`. Returns the
+    /// directory with decryption. The caller must lock `dir`, and empty it after an error.
+    pub(crate) async fn restore_node(
+        &self,
+        node: NodeId,
+        dir: &Disk,
+        cluster: &NewCluster,
+    ) -> Result<Disk, ExitError> {
+        self.point.download(node, dir).await.map_err(target_error)?;
+        let disk = self.decrypted(dir, node)?;
+        node::join_new_cluster(&disk, cluster, self.point.description().time_ms.saturating_mul(1_000))?;
+        Ok(disk)
+    }
+
+    /// Returns a disk that shows the decrypted files of a node.
+    fn decrypted(&self, disk: &Disk, node: NodeId) -> Result<Disk, ExitError> {
+        if !DiskKeys::exist(disk) {
+            return Ok(disk.clone());
+        }
+        let place = format!("the backup of node {node}");
+        let master_key =
+            self.master_key.as_ref().ok_or_else(|| data_directory::missing_master_key(&place))?;
+        let keys = DiskKeys::open(disk, master_key, &Entropy::real()).map_err(|error| match error {
+            runtime::DiskError::WrongMasterKey { .. } => runtime::DiskError::WrongMasterKey { path: place },
+            error => error,
+        });
+        Ok(disk.encrypted(keys.map_err(unusable)?))
+    }
+}

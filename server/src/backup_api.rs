@@ -1,0 +1,182 @@
+//! Implements the requests of the HTTP API for backups and snapshots.
+//!
+//! ```text
+//! GET  /backup                    the schedule, and how the uploads of all live nodes are doing
+//! POST /backup/start              sets the schedule in the body: {"url", "every_s", "keep_s", "plaintext"}
+//! POST /backup/stop
+//! GET  /snapshots
+//! POST /snapshots/NAME/save
+//! POST /snapshots/NAME/delete
+//! ```
+//! Only superusers may start backups, because a backup contains all data and secrets of the cluster. Without
+//! logins, only clients on the machine of the node may.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use api::BackupSchedule;
+use backup::{
+    BackupService,
+    snapshot::{self, SavedSnapshot},
+};
+use core_types::{Error, ErrorKind, NodeId};
+use node::{Node, UploadStatus};
+use runtime::{Disk, Env};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+pub(crate) const BACKUP_PATH: &str = "/backup";
+pub(crate) const START_PATH: &str = "/backup/start";
+pub(crate) const STOP_PATH: &str = "/backup/stop";
+pub(crate) const SNAPSHOTS_PATH: &str = "/snapshots";
+/// Maximum size of the body of [`START_PATH`], in bytes.
+pub(crate) const BODY_BYTES_MAX: usize = 4 << 10;
+/// Number of attempts to capture the files for a snapshot, and the time between two of them.
+const CAPTURE_ATTEMPTS: u32 = 50;
+const CAPTURE_DELAY: Duration = Duration::from_millis(20);
+
+/// Body of [`START_PATH`].
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct StartRequest {
+    pub(crate) url: String,
+    pub(crate) every_s: u64,
+    pub(crate) keep_s: u64,
+    pub(crate) plaintext: bool,
+}
+
+/// Response to [`BACKUP_PATH`].
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct BackupReport {
+    /// Time of the node that answers, in milliseconds since 1970.
+    pub(crate) now_ms: u64,
+    /// `None` if backups are off.
+    pub(crate) schedule: Option<BackupSchedule>,
+    pub(crate) nodes: BTreeMap<NodeId, UploadStatus>,
+}
+
+/// A command for backups or snapshots.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum BackupRequest {
+    Start(StartRequest),
+    Stop,
+    SaveSnapshot(String),
+    DeleteSnapshot(String),
+}
+
+impl BackupRequest {
+    /// Parses a `POST` request. Returns `None` for other paths.
+    pub(crate) fn parse(path: &str, body: &[u8]) -> Result<Option<BackupRequest>, Error> {
+        let invalid = |error| Error::invalid(format!("the body is not a schedule of backups: {error}"));
+        let snapshot =
+            path.strip_prefix(SNAPSHOTS_PATH).and_then(|rest| rest.strip_prefix('/')?.split_once('/'));
+        Ok(Some(match (path, snapshot) {
+            (START_PATH, _) => BackupRequest::Start(serde_json::from_slice(body).map_err(invalid)?),
+            (STOP_PATH, _) => BackupRequest::Stop,
+            (_, Some((name, "save"))) => BackupRequest::SaveSnapshot(name.to_owned()),
+            (_, Some((name, "delete"))) => BackupRequest::DeleteSnapshot(name.to_owned()),
+            _ => return Ok(None),
+        }))
+    }
+}
+
+/// Answers the requests for the backups and snapshots of one node.
+pub(crate) struct BackupApi {
+    pub(crate) service: BackupService,
+    node: Arc<Node>,
+    env: Env,
+    /// Held while a snapshot is saved or deleted.
+    snapshots: tokio::sync::Mutex<()>,
+}
+
+impl BackupApi {
+    pub(crate) fn new(node: Arc<Node>, env: Env) -> BackupApi {
+        if let Err(error) = snapshot::remove_unfinished(&env.disk) {
+            tracing::warn!("cannot remove the files of an unfinished snapshot: {error}");
+        }
+        BackupApi { service: BackupService::new(node.clone(), env.clone()), node, env, snapshots: ().into() }
+    }
+
+    /// Returns the response to [`BACKUP_PATH`].
+    pub(crate) async fn report(&self) -> Value {
+        let (schedule, mut nodes) = (self.service.schedule(), BTreeMap::new());
+        if let Some(schedule) = &schedule {
+            nodes = self.service.statuses(schedule).await;
+        }
+        json!(BackupReport { now_ms: self.env.clock.wall_millis(), schedule, nodes })
+    }
+
+    /// Returns the response to [`SNAPSHOTS_PATH`].
+    pub(crate) async fn list_snapshots(&self) -> Result<Value, Error> {
+        let all = self.on_disk(snapshot::list).await?;
+        Ok(json!({ "snapshots": all.iter().map(describe).collect::<Vec<_>>() }))
+    }
+
+    /// Runs a command, and returns the body of the response.
+    pub(crate) async fn execute(&self, request: BackupRequest) -> Result<Value, Error> {
+        match request {
+            BackupRequest::Start(StartRequest { url, every_s, keep_s, plaintext }) => {
+                let started_us = self.env.clock.wall_micros();
+                let schedule =
+                    BackupSchedule { url, every_s, keep_s, allows_plaintext: plaintext, started_us };
+                self.service.start(schedule.clone()).await.map_err(|cause| match cause.kind {
+                    // The bucket has rejected the node. Nothing is wrong with the permissions of the client.
+                    ErrorKind::PermissionDenied => Error::invalid(cause.message),
+                    _ => cause,
+                })?;
+                Ok(json!(schedule))
+            }
+            BackupRequest::Stop => self.service.stop().await.map(|()| json!({})),
+            BackupRequest::SaveSnapshot(name) => self.save_snapshot(name).await.map(|saved| describe(&saved)),
+            BackupRequest::DeleteSnapshot(name) => {
+                let _only_one = self.snapshots.lock().await;
+                self.on_disk(move |disk| snapshot::delete(disk, &name)).await.map(|()| json!({}))
+            }
+        }
+    }
+
+    async fn save_snapshot(&self, name: String) -> Result<SavedSnapshot, Error> {
+        if !self.env.disk.is_real() {
+            return Err(Error::unsupported("a node with --in-memory has no disk for snapshots"));
+        }
+        let _only_one = self.snapshots.lock().await;
+        snapshot::check_new_name(&self.env.disk, &name)?;
+        let (coordinator, mut attempts) = (self.node.restore_points(), 0);
+        let point = loop {
+            attempts += 1;
+            match coordinator.capture_alone().await {
+                Err(cause) if cause.kind == ErrorKind::Busy && attempts < CAPTURE_ATTEMPTS => {}
+                captured => break captured?,
+            }
+            runtime::time::sleep(CAPTURE_DELAY).await;
+        };
+        self.on_disk(move |disk| snapshot::save(disk, &name, &point)).await
+    }
+
+    async fn on_disk<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Disk) -> Result<T, Error> + Send + 'static,
+    ) -> Result<T, Error> {
+        let disk = self.env.disk.clone();
+        backup::on_disk(&self.env.disk, move || work(&disk)).await
+    }
+}
+
+fn describe(saved: &SavedSnapshot) -> Value {
+    json!({ "name": saved.name, "time": backup::format_time(saved.time_ms), "bytes": saved.bytes })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn paths_are_parsed() {
+        let parse = |path: &str| BackupRequest::parse(path, b"{}");
+        assert_eq!(parse("/snapshots/a/save"), Ok(Some(BackupRequest::SaveSnapshot("a".to_owned()))));
+        assert_eq!(parse("/backup/stop"), Ok(Some(BackupRequest::Stop)));
+        assert!(parse("/backup/start").is_err());
+        for path in ["/snapshots", "/snapshots/a", "/snapshots/../a/delete", "/snapshotsa/save", "/drain"] {
+            assert_eq!(parse(path), Ok(None), "{path}");
+        }
+    }
+}

@@ -1,0 +1,179 @@
+//! Defines the commands for backups, snapshots and restores.
+
+use std::{net::SocketAddr, path::PathBuf};
+
+use clap::Subcommand;
+use core_types::NodeId;
+
+use super::{NodeArgs, QueryArgs, StartArgs, parse_ip_and_port};
+
+/// Commands of `holdfast backup`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum BackupCommand {
+    /// Make a restore point of the whole cluster now, and then regularly.
+    ///
+    /// Returns when the first point is uploaded. The cluster continues if this command is interrupted, and after
+    /// restarts. Repeat the command to get another point at once, or to change the options.
+    Start(StartBackupArgs),
+    /// Make no more restore points. The existing ones stay, and no longer expire.
+    Stop(NodeArgs),
+    /// List the restore points in a directory or a bucket. Needs no node.
+    List {
+        /// Directory, or s3://BUCKET/PREFIX.
+        url: String,
+        /// Print JSON.
+        #[arg(long)]
+        json: bool,
+    },
+    /// Read all restore points, and name each file that is damaged or missing. Needs no node and no master key.
+    ///
+    /// Exits with 0 if all points can be restored, with 65 if some cannot, and with 69 if the target does not answer.
+    Verify {
+        /// Directory, or s3://BUCKET/PREFIX.
+        url: String,
+        /// Read only the last point that is not later than this time, such as 2026-12-22T07:00Z.
+        #[arg(long, value_name = "TIME", value_parser = parse_time)]
+        at: Option<u64>,
+    },
+}
+
+/// Arguments of `holdfast backup start`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct StartBackupArgs {
+    /// Empty directory that all nodes share, or s3://BUCKET/PREFIX. Other stores than AWS need
+    /// ?endpoint=https://HOST:PORT at the end.
+    ///
+    /// Each node takes its credentials from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, from ~/.aws/credentials, or from
+    /// the role of its machine.
+    pub(crate) url: String,
+    /// Time between two restore points, such as 10, 90s, 5m or 1h.
+    #[arg(long, value_name = "TIME", default_value = "60", value_parser = parse_seconds)]
+    pub(crate) every: u64,
+    /// Age at which a restore point expires. After a day, only one point an hour is kept, and after a week one a day.
+    #[arg(long, value_name = "TIME", default_value = "30d", value_parser = parse_seconds)]
+    pub(crate) keep: u64,
+    /// Allow nodes without a master key to upload their files. Whoever can read the backup can then read all data and
+    /// secrets of the cluster.
+    #[arg(long)]
+    pub(crate) plaintext: bool,
+    #[command(flatten)]
+    pub(crate) node_args: NodeArgs,
+}
+
+/// Arguments of `holdfast restore`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct RestoreArgs {
+    /// Directory with the backups, or s3://BUCKET/PREFIX.
+    pub(crate) url: String,
+    /// Restore the last point that is not later than this time, such as 2026-12-22T07:00Z. The default is the newest
+    /// point.
+    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    pub(crate) at: Option<u64>,
+    /// Restore only the files of this node, for a new cluster with as many nodes. Run the command once for each node.
+    #[arg(long, value_name = "ID", requires = "at", value_parser = clap::value_parser!(u64).range(1..))]
+    pub(crate) node: Option<u64>,
+    /// Addresses of the listeners `node` in the new cluster, separated by commas. All nodes need the same list. The
+    /// default is the old addresses.
+    #[arg(long, value_name = "ID=IP:PORT", value_delimiter = ',', requires = "node", value_parser = parse_peer)]
+    pub(crate) peers: Vec<(NodeId, SocketAddr)>,
+    /// Number of this restore. Give another one if you restore the same point to the same addresses again, so that the
+    /// nodes of the earlier restore are rejected. All nodes need the same number.
+    #[arg(long, value_name = "N", default_value_t = 1, requires = "node")]
+    pub(crate) attempt: u32,
+    /// Restore only this keyspace, into the running cluster that --data-dir or --http names.
+    #[arg(long, value_name = "NAME", requires = "new_name", conflicts_with = "node")]
+    pub(crate) keyspace: Option<String>,
+    /// Name of the restored keyspace, which must not exist yet.
+    #[arg(long = "as", value_name = "NAME", requires = "keyspace")]
+    pub(crate) new_name: Option<String>,
+    /// Directory that holds the whole point while a keyspace is restored. The default is that for temporary files.
+    #[arg(long, value_name = "DIR", requires = "keyspace")]
+    pub(crate) work_dir: Option<PathBuf>,
+    /// Also restore a point that is incomplete, because too many nodes were down when it was made.
+    #[arg(long)]
+    pub(crate) accept_loss: bool,
+    /// Settings file of the node. If the backup is encrypted, the setting `encryption.key_file` names the master key.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) config: Option<PathBuf>,
+    /// Value of one setting, such as `--set encryption.key_file=FILE`. This option can be given several times.
+    #[arg(long, value_name = "NAME=VALUE")]
+    pub(crate) set: Vec<String>,
+    #[command(flatten)]
+    pub(crate) node_args: NodeArgs,
+}
+
+/// Commands of `holdfast snapshot`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum SnapshotCommand {
+    /// Save all data of a running node in its own data directory. The cluster must have only this node.
+    ///
+    /// The snapshot shares most files with the node. It takes space when the node's data changes.
+    Save(NamedSnapshotArgs),
+    /// List the snapshots of a running node.
+    List(QueryArgs),
+    /// Delete a snapshot of a running node. Its forks keep their data.
+    Delete(NamedSnapshotArgs),
+    /// Run a new, independent node with the data of a snapshot.
+    ///
+    /// --data-dir must be empty. Later, `holdfast start` runs this node again.
+    Fork(Box<ForkArgs>),
+}
+
+/// Arguments of commands for one snapshot.
+#[derive(Debug, clap::Args)]
+pub(crate) struct NamedSnapshotArgs {
+    /// Name of the snapshot: letters, digits, `_` and `-`.
+    pub(crate) name: String,
+    #[command(flatten)]
+    pub(crate) node_args: NodeArgs,
+}
+
+/// Arguments of `holdfast snapshot fork`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct ForkArgs {
+    /// Name of the snapshot.
+    #[arg(conflicts_with_all = ["in_memory", "join"])]
+    pub(crate) name: String,
+    /// Data directory that contains the snapshot. Its node may be running.
+    #[arg(long, value_name = "DIR", default_value = "holdfast-data")]
+    pub(crate) from: PathBuf,
+    #[command(flatten)]
+    pub(crate) start: StartArgs,
+}
+
+fn parse_time(text: &str) -> Result<u64, String> {
+    backup::parse_time(text).map_err(|cause| cause.to_string())
+}
+
+/// Parses a number of seconds, or a number with one of the units `s`, `m`, `h` and `d`.
+fn parse_seconds(text: &str) -> Result<u64, String> {
+    let units = [('s', 1), ('m', 60), ('h', 3_600), ('d', 86_400)];
+    let with_unit = units.into_iter().find_map(|(unit, seconds)| Some((text.strip_suffix(unit)?, seconds)));
+    let (number, unit_s) = with_unit.unwrap_or((text, 1));
+    let seconds = number.parse::<u64>().ok().and_then(|number| number.checked_mul(unit_s));
+    seconds
+        .filter(|seconds| *seconds > 0)
+        .ok_or_else(|| "expected a time such as 60, 90s, 5m, 12h or 30d".to_owned())
+}
+
+fn parse_peer(text: &str) -> Result<(NodeId, SocketAddr), String> {
+    let parts = text.split_once('=').and_then(|(id, address)| Some((NodeId(id.parse().ok()?), address)));
+    let (id, address) = parts.ok_or("expected the id of a node and its address, such as 2=10.0.0.2:7071")?;
+    Ok((id, parse_ip_and_port(address)?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn times_have_units() {
+        assert_eq!(
+            ["10", "90s", "5m", "2h", "30d"].map(parse_seconds),
+            [10, 90, 300, 7_200, 2_592_000].map(Ok)
+        );
+        for text in ["", "0", "d", "-1", "1.5h", "5 m", "1w", "999999999999999999d"] {
+            assert!(parse_seconds(text).is_err(), "{text}");
+        }
+    }
+}

@@ -1,0 +1,80 @@
+//! Turns failed requests into errors of one line.
+//!
+//! An error takes only the code and the region from a response. The rest of the response may repeat the request, with
+//! its session token.
+
+use core_types::{Error, ErrorKind};
+use http::{StatusCode, response::Parts};
+
+use crate::location::is_name;
+
+/// Maximum length of a code or a region that an error repeats, in bytes.
+const WORD_BYTES_MAX: usize = 64;
+
+/// The reason why one attempt at a request has failed.
+pub(crate) struct Failure {
+    pub(crate) error: Error,
+    /// True if another attempt may succeed, and would not take long to fail.
+    pub(crate) may_retry: bool,
+}
+
+pub(crate) fn unavailable(message: String) -> Error {
+    Error::new(ErrorKind::Unavailable { required: 1, alive: 0 }, message)
+}
+
+impl Failure {
+    pub(crate) fn transient(message: String) -> Failure {
+        Failure { error: unavailable(message), may_retry: true }
+    }
+
+    pub(crate) fn lasting(error: Error) -> Failure {
+        Failure { error, may_retry: false }
+    }
+
+    /// Describes a response of `server` whose status is not a success.
+    pub(crate) fn of_response(server: &str, head: &Parts, body: &[u8]) -> Failure {
+        let body = String::from_utf8_lossy(body);
+        let code = element(&body, "Code").filter(is_word);
+        let region = head.headers.get("x-amz-bucket-region").and_then(|region| region.to_str().ok());
+        let region = region.or(element(&body, "Region")).filter(is_word);
+        let status = head.status.as_u16();
+        let reason = code.or(head.status.canonical_reason()).unwrap_or("without a reason");
+        let answer = format!("{server} answers {status} {reason}");
+        Failure::lasting(match (status, code.unwrap_or_default()) {
+            (404, "NoSuchKey") => Error::not_found("the object does not exist"),
+            (_, "NoSuchBucket" | "InvalidBucketName") => {
+                Error::invalid(format!("the bucket does not exist at {server}"))
+            }
+            (301, _) | (_, "AuthorizationHeaderMalformed" | "InvalidRegion") => {
+                Error::invalid(match region {
+                    Some(region) => {
+                        format!("the bucket is in another region; add region={region} to the URL")
+                    }
+                    None => format!("the region or the endpoint is wrong: {answer}"),
+                })
+            }
+            (401 | 403, _) | (_, "ExpiredToken" | "InvalidToken" | "InvalidTokenId") => {
+                Error::new(ErrorKind::PermissionDenied, format!("access is denied: {answer}"))
+            }
+            (404, _) => Error::invalid(format!("the endpoint is wrong: {answer}")),
+            (408 | 429, _) | (_, "RequestTimeout") => return Failure::transient(answer),
+            _ if head.status >= StatusCode::INTERNAL_SERVER_ERROR => return Failure::transient(answer),
+            _ => unavailable(answer),
+        })
+    }
+}
+
+/// Returns the error of the HTTP client that has caused `error`, or `None` if `object_store` itself has failed.
+pub(crate) fn cause(error: &object_store::Error) -> Option<&Error> {
+    let first: &(dyn std::error::Error + 'static) = error;
+    std::iter::successors(Some(first), |error| error.source()).find_map(|error| error.downcast_ref())
+}
+
+/// Returns the text of the first XML element `name`.
+fn element<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
+    Some(xml.split_once(&format!("<{name}>"))?.1.split_once('<')?.0)
+}
+
+fn is_word(text: &&str) -> bool {
+    text.len() <= WORD_BYTES_MAX && is_name(text, "-._")
+}
