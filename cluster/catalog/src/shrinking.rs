@@ -68,6 +68,8 @@ impl CatalogState {
 
 #[cfg(test)]
 mod tests {
+    #![allow(clippy::unwrap_used)]
+
     use api::{Cluster, LOGS_LISTENER, LiveNode, NewTable};
 
     use super::*;

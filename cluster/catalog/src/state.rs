@@ -52,9 +52,9 @@ pub(crate) struct CatalogState {
     pub(crate) cluster_name: String,
     /// Cluster version, which every node supports; 0 until the first node has registered.
     pub(crate) version: u32,
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) restoration: Option<api::Restoration>,
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) backup: Option<api::BackupSchedule>,
     /// Nodes by ascending id. Removed nodes are kept, so that their ids are never reused.
     #[serde(skip)]

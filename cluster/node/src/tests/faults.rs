@@ -80,7 +80,8 @@ fn run_with_fault(seed: u64, fault: &DiskFault, end: fn(&SimDisk)) -> bool {
     if let Err(error) = &ended {
         // If the node cannot read its identity or record its start, the error may have another kind.
         let is_expected = matches!(error.kind, ErrorKind::Busy | ErrorKind::Uncertain { .. })
-            || ["", "IDENTITY", "RECOVERY", "STARTS", "STARTS.new"].contains(&fault.pattern.as_str());
+            || ["", "IDENTITY", "RECOVERY", "RESTORED", "STARTS", "STARTS.new"]
+                .contains(&fault.pattern.as_str());
         assert!(is_expected, "nothing is damaged, but the node ended with: {error}");
     }
     end(&sim);

@@ -6,7 +6,7 @@ use std::{
     process::Command,
 };
 
-use crc_fast::CrcAlgorithm;
+use sha2::{Digest, Sha256};
 
 use super::ONE_POINT;
 use crate::{
@@ -74,7 +74,7 @@ fn flip_a_bit(file: &Path) {
 fn raise_disk_format(part: &Path) {
     let text = fs::read_to_string(part).unwrap();
     let line = text.lines().next().unwrap().replace(r#""disk_format":"#, r#""disk_format":99"#) + "\n";
-    let checksum = crc_fast::checksum(CrcAlgorithm::Crc64Nvme, line.as_bytes());
+    let checksum = u64::from_be_bytes(Sha256::digest(&line)[..8].try_into().unwrap());
     fs::write(part, format!("{line}{checksum:016x}\n")).unwrap();
 }
 

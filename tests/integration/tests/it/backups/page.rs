@@ -7,13 +7,12 @@ use crate::{
     harness::{
         Server, ServerOptions, TestDir,
         backups::{BackupTarget, check_exit},
-        cluster::LIMIT,
+        cluster::{LIMIT, settle},
         eventually,
         proxy_network::free_address,
         raw_cql::QUORUM,
         root,
         server::binary,
-        users::operate,
     },
     replicated_tables::{ask, create_keyspace},
 };
@@ -88,7 +87,7 @@ fn start_cluster(terminal: &Terminal, settings: &str) -> Vec<Server> {
     let token = String::from_utf8(token.output().unwrap().stdout).unwrap();
     let join = ["--join", &first.node().to_string(), "--token", token.trim()];
     let nodes = vec![first, start(1, "zone=b", &join), start(2, "zone=c", &join)];
-    operate(&nodes[2], &["status", "--wait", "60"]);
+    settle(&nodes);
     nodes
 }
 

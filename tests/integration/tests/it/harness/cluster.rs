@@ -98,15 +98,7 @@ impl Cluster {
 
     /// Waits until every node sees every group on all nodes, each with a leader.
     pub(crate) fn settle(&self) {
-        let all = self.nodes.len();
-        for node in &self.nodes {
-            eventually("groups are where they should be", LIMIT, || {
-                let groups = groups(node.http())?;
-                let is_settled =
-                    |name| groups.iter().any(|group| group.name == name && group.is_settled(all));
-                ["catalog", "zookeeper", "etcd", "kafka", "sql"].into_iter().all(is_settled).then_some(())
-            });
-        }
+        settle(&self.nodes);
     }
 
     /// Returns the number of the node that a majority considers the leader of a group. No node may have been replaced,
@@ -118,6 +110,18 @@ impl Cluster {
             let agrees = |view: &&GroupView| view.name == group && view.leader == Some(leader);
             (all.iter().filter(agrees).count() * 2 > self.nodes.len()).then_some(leader as usize - 1)
         })
+    }
+}
+
+/// Implements [`Cluster::settle`], for any nodes.
+pub(crate) fn settle(nodes: &[Server]) {
+    for node in nodes {
+        eventually("groups are where they should be", LIMIT, || {
+            let groups = groups(node.http())?;
+            let is_settled =
+                |name| groups.iter().any(|group| group.name == name && group.is_settled(nodes.len()));
+            ["catalog", "zookeeper", "etcd", "kafka", "sql"].into_iter().all(is_settled).then_some(())
+        });
     }
 }
 
