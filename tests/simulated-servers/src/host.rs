@@ -53,6 +53,8 @@ struct RunningServer {
     is_ready: bool,
     /// Notified when the server must stop.
     stop: Arc<Notify>,
+    /// True if the server was asked to stop.
+    is_stopping: bool,
     /// True if the server was asked to stop and has ended all its connections.
     is_drained: bool,
     /// Time until which the disk does not sync, by the host's clock.
@@ -139,6 +141,7 @@ impl Host {
             fabric: Weak::new(),
             is_ready: false,
             stop: stop.clone(),
+            is_stopping: false,
             is_drained: false,
             stalled_until: Duration::ZERO,
             injected: self.0.sim.fault_count(),
@@ -278,7 +281,15 @@ impl Host {
 
     /// Asks the server to stop.
     pub(crate) fn stop(&self) {
-        self.server(|server| server.stop.notify_one());
+        self.server(|server| {
+            server.is_stopping = true;
+            server.stop.notify_one();
+        });
+    }
+
+    /// Returns true from [`Host::stop`] until the stopped server is removed.
+    pub(crate) fn is_stopping(&self) -> bool {
+        self.server(|server| server.is_stopping) == Some(true)
     }
 
     /// Pauses the server, or resumes it.

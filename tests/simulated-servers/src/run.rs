@@ -218,6 +218,12 @@ impl ServerSimulation {
 
         self.tell(|| "all faults have ended".to_owned());
         self.relent(None);
+        // A server that is stopping may serve clients for seconds. Later, nobody would start it again.
+        let ended = self.now();
+        while self.hosts.iter().any(Host::is_stopping) {
+            self.wait(ended, || "a server has not stopped".to_owned()).await?;
+        }
+        self.relent(None);
         self.wait_for_membership().await?;
         // A quorum must be able to serve without the third server.
         let absent = self.hosts[self.below(self.plan.servers) as usize].clone();

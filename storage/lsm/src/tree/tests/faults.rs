@@ -12,7 +12,7 @@ use std::{
 };
 
 use core_types::{Cell, Error, ErrorKind, Lsn};
-use runtime::{Disk, DiskError, DiskFault, DiskOperation, FaultEffect, FaultOccurrence, OperationFilter};
+use runtime::{Disk, DiskFault, DiskOperation, FaultEffect, FaultOccurrence, OperationFilter};
 
 use super::{
     model::{batch_of, merge_operators},
