@@ -1,4 +1,4 @@
-//! Keeps restore points in a directory or a bucket, and gives them back. The crate `node` makes the points.
+//! Uploads restore points to a directory or a bucket, and restores them. The crate `node` makes the points.
 //!
 //! ```text
 //! CLUSTER                                                    id of the cluster; a target has only one

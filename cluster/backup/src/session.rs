@@ -128,7 +128,7 @@ impl Session {
         drop((state, waiting));
     }
 
-    /// Notes the newest points of the target.
+    /// Updates the times of the newest restore points in the status, from a listing of the target.
     pub(crate) fn on_listed(&self, points: &[ListedPoint]) {
         let State { status, first_point_ms, .. } = &mut *self.lock();
         let uploaded = || points.iter().filter(|point| point.is_uploaded());

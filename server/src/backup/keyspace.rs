@@ -14,11 +14,7 @@ use cql::{KeyspaceDefinitions, KeyspaceStep, KeyspaceStepOutcome, RowPartScan};
 use runtime::{Clock, Disk, Entropy, process::StopSignals};
 
 use self::destination::Destination;
-use super::{
-    merge::check_batches,
-    source::RestoreSource,
-    temporary_cluster::{NodeFolders, TemporaryCluster},
-};
+use super::{merge::check_batches, source::RestoreSource, temporary_cluster::TemporaryCluster};
 use crate::{
     cli::NodeArgs,
     exit::{ExitError, ExitReason, system, unusable},
@@ -50,7 +46,7 @@ pub(crate) fn restore_keyspace(
         Ok(original)
     });
     // After a stop signal, a node that was still starting may have created further files.
-    if let Err(error) = NodeFolders::new(&path).map(drop).and_then(|()| parent.remove_folder(&folder)) {
+    if let Err(error) = parent.remove_folder(&folder) {
         tracing::warn!("cannot remove the temporary files: {error}");
     }
     let original = copied.map_err(|error| destination.cancel(error))?;

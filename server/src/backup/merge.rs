@@ -12,10 +12,7 @@ use core_types::{Error, NodeId};
 use node::{AdminCommand, Members};
 use runtime::Disk;
 
-use super::{
-    source::RestoreSource,
-    temporary_cluster::{NodeFolders, TemporaryCluster},
-};
+use super::{source::RestoreSource, temporary_cluster::TemporaryCluster};
 use crate::{
     exit::{ExitError, ExitReason, unusable},
     protocols::groups,
@@ -30,10 +27,6 @@ const MIN_IN_SYNC: &str = "min.insync.replicas";
 pub(crate) async fn restore_as_one_node(source: &RestoreSource, data_dir: &Path) -> Result<(), ExitError> {
     let disk = Disk::real(data_dir).map_err(unusable)?;
     let _lock = disk.lock().map_err(unusable)?;
-    if backup::reject_unfinished_restore(&disk).is_err() {
-        // Removes the nested folders that a killed restore has left.
-        NodeFolders::new(data_dir).map_err(unusable)?;
-    }
     let directory = EmptyDirectory::claim(&disk)?;
     let cluster = TemporaryCluster::start(source, data_dir).await?;
     check_majorities(&cluster).await?;

@@ -16,8 +16,7 @@ use protocol_common::{DataFolders, ProtocolSettings, ProtocolSetup, TlsPolicy};
 use runtime::{Clock, Disk, Entropy, Env, task::JoinHandle};
 use transport::Transport;
 
-use self::network::LocalNetwork;
-pub(super) use self::node_folders::NodeFolders;
+use self::{network::LocalNetwork, node_folders::NodeFolders};
 use super::source::RestoreSource;
 use crate::{
     exit::{ExitError, ExitReason, unusable},

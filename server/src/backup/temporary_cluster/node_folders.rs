@@ -1,6 +1,4 @@
 //! Keeps the data directories of a temporary cluster: the folders `node-N` of a working directory.
-//!
-//! They contain folders themselves, which a [`Disk`] for the working directory can neither list nor remove.
 
 use std::path::{Path, PathBuf};
 
@@ -10,13 +8,13 @@ use runtime::{Disk, DiskError};
 const PREFIX: &str = "node-";
 
 /// The folders of all nodes in one working directory. Dropping this value removes them.
-pub(crate) struct NodeFolders {
+pub(super) struct NodeFolders {
     work_dir: PathBuf,
 }
 
 impl NodeFolders {
     /// Takes over the folders in `work_dir`, and removes those that a killed process has left.
-    pub(crate) fn new(work_dir: &Path) -> Result<NodeFolders, DiskError> {
+    pub(super) fn new(work_dir: &Path) -> Result<NodeFolders, DiskError> {
         let node_folders = NodeFolders { work_dir: work_dir.to_owned() };
         node_folders.remove_all().map(|()| node_folders)
     }
@@ -31,14 +29,7 @@ impl NodeFolders {
             opened => opened?,
         };
         let is_node = |name: &String| name.strip_prefix(PREFIX).is_some_and(|id| id.parse::<u64>().is_ok());
-        for name in work_dir.folders()?.into_iter().filter(is_node) {
-            let node_dir = Disk::open_existing(self.work_dir.join(&name))?;
-            for folder in node_dir.folders()?.iter().filter(|folder| !folder.is_empty()) {
-                node_dir.remove_folder(folder)?;
-            }
-            work_dir.remove_folder(&name)?;
-        }
-        Ok(())
+        work_dir.folders()?.into_iter().filter(is_node).try_for_each(|name| work_dir.remove_folder(&name))
     }
 }
 

@@ -113,7 +113,7 @@ impl Cluster {
     }
 }
 
-/// Implements [`Cluster::settle`], for any nodes.
+/// Waits until each of `nodes` sees every Raft group on all of them, each with a leader.
 pub(crate) fn settle(nodes: &[Server]) {
     for node in nodes {
         eventually("groups are where they should be", LIMIT, || {
