@@ -58,9 +58,9 @@ def change_cluster(request):
 
 def free_port():
     """Returns a free port. The port is below the range that the kernel uses for outgoing connections, so that it is
-    still free when a stopped server starts again."""
+    still free when a stopped server starts again. It is above the ports of `ports.rs`."""
     while True:
-        port = random.randrange(10_000, 32_000)
+        port = random.randrange(24_000, 32_768)
         with socket.socket() as probe:
             try:
                 probe.bind(("127.0.0.1", port))

@@ -58,7 +58,8 @@ class NodeMachine(Machine):
 def client(machines, **options):
     hosts = ",".join(f"{machine.address}:2181" for machine in machines)
     # A client notices after two thirds of this time that its machine is cut off, and must find another one in the rest.
-    return KazooClient(hosts=hosts, timeout=15, **options)
+    # In a random order, kazoo may try the same machine again, and waits for this connection until the session is over.
+    return KazooClient(hosts=hosts, timeout=15, randomize_hosts=False, **options)
 
 
 def serves(machine):

@@ -10,7 +10,7 @@ use crate::{
         chain::{ChainWriter, check_chain},
         cluster::{Cluster, LIMIT, launch, tool},
         eventually, http,
-        proxy_network::free_address,
+        ports::free_address,
         signal,
         users::operate,
     },

@@ -4,11 +4,12 @@ use crate::harness::{
     Server, ServerOptions,
     cluster::{Cluster, LIMIT, tool},
     eventually, http,
+    ports::free_address,
     users::{PASSWORD, operate, operator},
 };
 
 fn with_notes(options: ServerOptions) -> ServerOptions {
-    options.program("holdfast-with-notes").listen("notes", "127.0.0.1:0")
+    options.program("holdfast-with-notes").listen("notes", &free_address().to_string())
 }
 
 /// Reads a note, or writes it if there is a `text`. Returns the status and the body of the response.

@@ -1,11 +1,12 @@
 //! Tests nodes that join a cluster with a token, and nodes that create a cluster together.
 
-use std::{fs, net::TcpListener, path::Path, process::Command, time::Duration};
+use std::{fs, path::Path, process::Command, time::Duration};
 
 use crate::harness::{
     Server, ServerOptions,
     cluster::{LIMIT, tool},
     eventually,
+    ports::free_address,
     server::binary,
 };
 
@@ -108,10 +109,7 @@ fn a_token_expires_after_its_lifetime() {
 fn nodes_with_the_same_arguments_create_one_cluster() {
     let (token, explanation) = token(&["--new"]);
     assert!(explanation.contains("secret"), "{explanation}");
-    let listeners: Vec<TcpListener> = (0..3).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
-    let addresses: Vec<String> =
-        listeners.iter().map(|listener| listener.local_addr().unwrap().to_string()).collect();
-    drop(listeners);
+    let addresses = [(); 3].map(|()| free_address().to_string());
     let peers = addresses.join(",");
     let begin = |at: usize| {
         let server_options = ServerOptions::new(&format!("alike-{at}")).listen("node", &addresses[at]);

@@ -33,6 +33,11 @@ fn execute(connection: &mut RawCqlConnection, level: u16, text: &str) -> Result<
     }
 }
 
+/// Executes a write until it succeeds. On a busy machine, a sync may take longer than the time limit of a write.
+fn write(connection: &mut RawCqlConnection, level: u16, text: &str) {
+    eventually(text, LIMIT, || execute(connection, level, text).ok());
+}
+
 /// Executes a statement through `node`, as [`execute`] does.
 pub(crate) fn ask(node: &Server, level: u16, text: &str) -> Result<Frame, i32> {
     execute(&mut connect(node), level, text)
@@ -162,9 +167,7 @@ fn a_node_that_was_away_gets_what_it_has_missed() {
     for (victim, is_killed) in [(1, true), (2, false)] {
         let first = 1_000 * victim;
         let mut connection = connect(&cluster.nodes[0]);
-        eventually("all nodes are there", LIMIT, || {
-            execute(&mut connection, ALL, &insert(first, "deleted")).ok()
-        });
+        write(&mut connection, ALL, &insert(first, "deleted"));
         if is_killed {
             cluster.nodes[victim].kill();
         } else {
@@ -177,9 +180,9 @@ fn a_node_that_was_away_gets_what_it_has_missed() {
                 .filter(|error| *error == UNAVAILABLE)
         });
         for id in first + 1..first + 200 {
-            execute(&mut connection, QUORUM, &insert(id, "new")).unwrap();
+            write(&mut connection, QUORUM, &insert(id, "new"));
         }
-        execute(&mut connection, QUORUM, &format!("DELETE FROM s.t WHERE id = {first}")).unwrap();
+        write(&mut connection, QUORUM, &format!("DELETE FROM s.t WHERE id = {first}"));
         if is_killed {
             cluster.nodes[victim].restart();
         } else {

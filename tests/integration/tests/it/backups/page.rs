@@ -9,7 +9,7 @@ use crate::{
         backups::{BackupTarget, check_exit},
         cluster::{LIMIT, settle},
         eventually,
-        proxy_network::free_address,
+        ports::free_address,
         raw_cql::QUORUM,
         root,
         server::binary,
@@ -61,16 +61,12 @@ impl<'a> Terminal<'a> {
     }
 }
 
-/// Returns the options of a node with these flags. Listeners get free ports, unless the test has chosen their address.
+/// Returns the options of a node with these flags. The other listeners get free ports.
 fn options(machine: &Path, flags: &[&str]) -> ServerOptions {
     let options = ServerOptions::new("backup-page-node").over(&machine.join(DATA));
     flags.chunks(2).fold(options, |options, flag| match (flag[0], flag[1].split_once('=')) {
         ("--data-dir", _) => options.over(&machine.join(flag[1])),
-        ("--listen", Some(("node", address))) if address.starts_with("127.71.") => {
-            options.listen("node", address)
-        }
-        ("--listen", Some((listener, "off"))) => options.listen(listener, "off"),
-        ("--listen", Some((listener, _))) => options.listen(listener, "127.0.0.1:0"),
+        ("--listen", Some((listener, address))) => options.listen(listener, address),
         _ => options.flags(flag),
     })
 }
@@ -113,8 +109,9 @@ fn the_commands_of_the_page_for_an_emergency_work() {
         ("holdfast.toml".to_owned(), settings.clone()),
         ("/var/tmp".to_owned(), path("work")),
     ];
-    replacements
-        .extend((1..=3).map(|machine| (format!("10.0.0.{machine}:7071"), free_address().to_string())));
+    let machines = (1..=3).map(|machine| format!("10.0.0.{machine}:7071"));
+    let addresses = machines.chain([9043, 7080, 7081].map(|port| format!("127.0.0.1:{port}")));
+    replacements.extend(addresses.map(|address| (address, free_address().to_string())));
 
     let old = Terminal::new(3, &replacements);
     let mut old_nodes = start_cluster(&old, &settings);

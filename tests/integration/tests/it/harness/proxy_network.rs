@@ -9,14 +9,13 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
     io::{Read, Write},
-    net::{Ipv4Addr, Shutdown, SocketAddr, SocketAddrV4, TcpListener, TcpStream},
-    sync::{
-        Arc, Condvar, Mutex, MutexGuard, PoisonError,
-        atomic::{AtomicU16, Ordering::Relaxed},
-    },
+    net::{Shutdown, SocketAddr, SocketAddrV4, TcpListener, TcpStream},
+    sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError},
     thread::JoinHandle,
     time::Duration,
 };
+
+use super::ports::free_address;
 
 /// The proxies of all nodes. Dropping this value closes all connections.
 #[derive(Debug)]
@@ -59,7 +58,7 @@ impl ProxyNetwork {
         let (mut ends, mut listeners) = (Vec::new(), Vec::new());
         for _ in 0..count {
             let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-            ends.push(End { door: free_address(), proxy: v4(listener.local_addr().unwrap()) });
+            ends.push(End { door: v4(free_address()), proxy: v4(listener.local_addr().unwrap()) });
             listeners.push(listener);
         }
         let accept = |(to, listener): (usize, TcpListener)| {
@@ -195,16 +194,6 @@ fn copy(stream: &TcpStream) -> TcpStream {
 fn v4(address: SocketAddr) -> SocketAddrV4 {
     let SocketAddr::V4(address) = address else { panic!("{address} is not an IPv4 address") };
     address
-}
-
-/// Returns a free address for a node. The loopback IP address is derived from the id of this process, so no other
-/// program takes the port before the node starts or while the node is down.
-pub(crate) fn free_address() -> SocketAddrV4 {
-    // The system would offer a port again that is not used yet. It chooses its own ports from 32768 on.
-    static NEXT_PORT: AtomicU16 = AtomicU16::new(20_000);
-    let [.., high, low] = std::process::id().to_be_bytes();
-    let next = || SocketAddrV4::new(Ipv4Addr::new(127, 71, high, low), NEXT_PORT.fetch_add(1, Relaxed));
-    std::iter::repeat_with(next).take(1_000).find(|address| TcpListener::bind(address).is_ok()).unwrap()
 }
 
 /// Returns the node whose process opened the connection `client` to `proxy`. The node is recognized by the address in

@@ -4,14 +4,13 @@
 
 use std::{
     fs::{self, File},
-    net::{Ipv4Addr, SocketAddr, TcpListener},
+    net::SocketAddr,
     path::{Path, PathBuf},
     process::{Command, Stdio},
-    sync::atomic::{AtomicU8, Ordering},
     time::Duration,
 };
 
-use super::{Process, Program, TestDir, eventually, http, root, signal, skip};
+use super::{Process, Program, TestDir, eventually, http, ports::free_address, root, signal, skip};
 
 const BUCKET: &str = "backups";
 const ACCESS_KEY: &str = "holdfast-tests";
@@ -153,12 +152,4 @@ fn installed(server: &str, variable: &str, path: &str) -> Option<PathBuf> {
         skip(&format!("{server} is missing; `cargo xtask {}` installs it", server.to_lowercase()));
     }
     program
-}
-
-/// Returns a free port on a loopback address of its own. On 127.0.0.1, another test could take the port while the
-/// server does not listen.
-fn free_address() -> SocketAddr {
-    static COUNT: AtomicU8 = AtomicU8::new(1);
-    let ip = Ipv4Addr::new(127, 83, std::process::id() as u8, COUNT.fetch_add(1, Ordering::Relaxed));
-    TcpListener::bind((ip, 0)).unwrap().local_addr().unwrap()
 }

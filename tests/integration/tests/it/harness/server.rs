@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use super::{Process, TestDir, eventually, http};
+use super::{Process, TestDir, eventually, http, ports::free_address};
 
 /// Time limit for a server to become ready, or to fail to start. The limit is far above what a server needs, because
 /// the machine may be busy compiling.
@@ -42,7 +42,7 @@ impl ServerOptions {
     /// Returns options with an empty data directory and a free port for each listener.
     pub(crate) fn new(name: &str) -> ServerOptions {
         let listeners = LISTENERS.into_iter().chain([NODE]);
-        let listen = listeners.map(|listener| (listener.to_owned(), "127.0.0.1:0".to_owned())).collect();
+        let listen = listeners.map(|listener| (listener.to_owned(), free_address().to_string())).collect();
         let scratch = TestDir::new(name);
         let data = scratch.path().join("data");
         ServerOptions {
@@ -345,7 +345,7 @@ impl Server {
     /// Uses other ports from the next start on.
     pub(crate) fn move_away(&mut self) {
         self.listeners.clear();
-        self.server_options.listen.values_mut().for_each(|address| "127.0.0.1:0".clone_into(address));
+        self.server_options.listen.values_mut().for_each(|address| *address = free_address().to_string());
     }
 
     pub(crate) fn resident_bytes(&self) -> u64 {
