@@ -3,6 +3,7 @@
 
 mod application;
 mod cluster;
+mod failures;
 mod go;
 mod java;
 mod node;

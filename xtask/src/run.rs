@@ -24,6 +24,8 @@ pub(crate) fn cargo(root: &Path) -> Command {
     if crate::in_ci() {
         // A fresh clone is built once, so the files of incremental compilation would never be used.
         command.env("CARGO_INCREMENTAL", "0");
+        // A panic names its line even without debug information, which takes time to generate and to link.
+        command.envs([("CARGO_PROFILE_DEV_DEBUG", "false"), ("CARGO_PROFILE_SIM_DEBUG", "false")]);
     }
     command
 }

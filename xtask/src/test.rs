@@ -11,7 +11,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crate::{go, in_ci, java, node, python, root, run, s3, simulator, target, tidy};
+use crate::{failures::Failures, go, in_ci, java, node, python, root, run, s3, simulator, target, tidy};
 
 /// Time limit of one test program. The longest program, `it`, needs less than half of this time.
 const PROGRAM_LIMIT: Duration = Duration::from_secs(25 * 60);
@@ -39,13 +39,15 @@ const OPTIONAL_CLIENTS: [(&str, &str, Clients); 3] = [
 ];
 
 /// Number of tests that passed, failed and were skipped.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct TestCount {
     pub(crate) passed: u64,
     pub(crate) failed: u64,
     pub(crate) skipped: u64,
     /// Number of tests of the running program that have printed [`SKIP_MARK`]. libtest counts these tests as passed.
     marked: u64,
+    /// A few lines about each test that has panicked.
+    summaries: Vec<String>,
 }
 
 impl TestCount {
@@ -57,6 +59,7 @@ impl TestCount {
         self.passed += other.passed;
         self.failed += other.failed;
         self.skipped += other.skipped;
+        self.summaries.extend(other.summaries);
     }
 
     pub(crate) fn exit_code(&self) -> ExitCode {
@@ -137,6 +140,7 @@ pub(crate) fn run(args: &[&str]) -> ExitCode {
     if wants("sim") {
         part("sim", &mut || simulator::test(&root));
     }
+    total.summaries.iter().for_each(|summary| println!("{summary}"));
     println!("seconds: {}", seconds.join(", "));
     println!("{total}");
     total.exit_code()
@@ -258,11 +262,13 @@ fn integration(root: &Path, programs: &[Program], filter: Option<&str>) -> TestC
 /// Runs a test program, prints its output, and counts its tests. A program that fails without naming a test, because it
 /// was killed or does not start, counts as one failure.
 fn execute(command: &mut Command) -> TestCount {
-    let mut count = TestCount::default();
+    let (mut count, mut failures) = (TestCount::default(), Failures::default());
     let succeeded = run::lines(command, PROGRAM_LIMIT, |line| {
         println!("{line}");
         count.read(line);
+        failures.read(line);
     });
+    count.summaries = failures.summaries();
     if !succeeded && count.failed == 0 {
         count.failed = 1;
     }
@@ -282,7 +288,7 @@ mod tests {
             "test result: ok. 3 passed; 0 failed; 1 ignored; 0 measured; 9 filtered out; finished in 0.1s",
         );
         count.read("test result: FAILED. 2 passed; 1 failed; 0 ignored; 0 measured; 0 filtered out");
-        assert_eq!(count, TestCount { passed: 4, failed: 1, skipped: 2, marked: 0 });
+        assert_eq!(count, TestCount { passed: 4, failed: 1, skipped: 2, ..TestCount::default() });
         assert_eq!(count.to_string(), "4 passed, 1 failed, 2 skipped");
     }
 
