@@ -13,7 +13,7 @@ pub static TARGETS: LazyLock<Vec<FuzzTarget>> = LazyLock::new(|| {
     let tables = lsm::fuzzing::TREE.into_iter().chain(lsm::fuzzing::ROWS).chain(lsm::fuzzing::WIRE);
     let storage = tables.chain(wal::fuzzing::TARGETS);
     let cluster = node::fuzzing::TARGETS.into_iter().chain(transport::fuzzing::TARGETS);
-    protocols.chain(storage).chain(cluster).collect()
+    protocols.chain(storage).chain(cluster).chain(backup::fuzzing::TARGETS).collect()
 });
 
 /// Runs the fuzz target `name` with the input `bytes`.

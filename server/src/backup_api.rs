@@ -11,9 +11,9 @@
 //! Only superusers may start backups, because a backup contains all data and secrets of the cluster. Without
 //! logins, only clients on the machine of the node may.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
 
-use api::BackupSchedule;
+use api::{BackupSchedule, Cluster, NodeDescriptor};
 use backup::{
     BackupService,
     snapshot::{self, SavedSnapshot},
@@ -77,6 +77,17 @@ impl BackupRequest {
             _ => return Ok(None),
         }))
     }
+}
+
+/// Fails if a client at `address` may not start backups. Without logins, the client must run on the machine of this
+/// node.
+pub(crate) fn check_origin(cluster: &Cluster, needs_login: bool, address: IpAddr) -> Result<(), Error> {
+    let has_address = |node: &NodeDescriptor| node.addresses.values().any(|(ip, _)| *ip == address);
+    if needs_login || address.is_loopback() || cluster.local_node().is_some_and(has_address) {
+        return Ok(());
+    }
+    let why = "without logins, backups can only be started from the machine of the node";
+    Err(Error::new(ErrorKind::PermissionDenied, why))
 }
 
 /// Answers the requests for the backups and snapshots of one node.
@@ -167,7 +178,35 @@ fn describe(saved: &SavedSnapshot) -> Value {
 
 #[cfg(test)]
 mod tests {
+    use api::{Locality, NodeState, VersionRange};
+
     use super::*;
+
+    #[test]
+    fn without_logins_only_clients_on_the_machine_of_the_node_start_backups() {
+        let node = |id: u8| NodeDescriptor {
+            id: NodeId(id.into()),
+            host_uuid: id.into(),
+            locality: Locality::default(),
+            state: NodeState::Active,
+            version_range: VersionRange::BUILD,
+            tokens: Vec::new(),
+            addresses: [("http".to_owned(), ([10, 0, 0, id].into(), 7070))].into(),
+        };
+        let cluster = Cluster { local: NodeId(2), nodes: vec![node(1), node(2)], ..Cluster::default() };
+        let check = |needs_login, address: [u8; 4]| {
+            check_origin(&cluster, needs_login, address.into()).map_err(|error| error.kind)
+        };
+        for local in [[127, 0, 0, 1], [10, 0, 0, 2]] {
+            assert_eq!(check(false, local), Ok(()));
+        }
+        for remote in [[10, 0, 0, 1], [10, 0, 0, 3]] {
+            assert_eq!(
+                [check(false, remote), check(true, remote)],
+                [Err(ErrorKind::PermissionDenied), Ok(())]
+            );
+        }
+    }
 
     #[test]
     fn paths_are_parsed() {

@@ -299,12 +299,6 @@ impl HttpContext {
         Ok(text(StatusCode::OK, body))
     }
 
-    fn is_of_this_machine(&self, address: IpAddr) -> bool {
-        let cluster = self.cluster_status.store().catalog.cluster();
-        let is_own = |node: &api::NodeDescriptor| node.addresses.values().any(|(ip, _)| *ip == address);
-        address.is_loopback() || cluster.local_node().is_some_and(is_own)
-    }
-
     async fn execute_for_backups(
         &self,
         principal: &Principal,
@@ -317,10 +311,8 @@ impl HttpContext {
         let mut command = format!("POST {path}");
         if let BackupRequest::Start(start) = &request {
             access_api::check_superuser(authorizer, principal)?;
-            if !self.client_access.authenticator.is_required() && !self.is_of_this_machine(address) {
-                let why = "without logins, backups can only be started from the machine of the node";
-                return Err(Error::new(ErrorKind::PermissionDenied, why));
-            }
+            let needs_login = self.client_access.authenticator.is_required();
+            backup_api::check_origin(&self.cluster_status.store().catalog.cluster(), needs_login, address)?;
             // A URL with a password is rejected later, and must not get into the audit log.
             command += &format!(" {}", start.url.rsplit('@').next().unwrap_or_default());
         }

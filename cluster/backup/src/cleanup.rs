@@ -1,7 +1,7 @@
 //! Removes expired points from a target, and the pieces that no point needs.
 //!
-//! The leader of the catalog removes parts. Each node removes its own pieces between two of its uploads, so no piece
-//! disappears that an upload counts on.
+//! The leader of the catalog removes parts. Each node removes its own pieces between two of its uploads, so it never
+//! removes a piece that a running upload reuses.
 
 use std::collections::BTreeSet;
 
@@ -23,8 +23,8 @@ pub(crate) async fn remove_points(target: &Target, points: &[&ListedPoint]) -> R
     delete_all(target, points.iter().flat_map(|point| point.parts.values().cloned()).collect()).await
 }
 
-/// Removes the pieces of `node` that none of its parts names. The node must not be uploading. `has_part` is `true` if the
-/// node has just uploaded a part. Objects that no node has written stay.
+/// Removes the pieces of `node` that none of its parts names. The node must not be uploading. `has_part` is `true` if
+/// the node has just uploaded a part. Objects whose names are not those of pieces stay.
 ///
 /// # Errors
 /// Also if a part is damaged, because it is unknown then which pieces it needs.

@@ -8,15 +8,16 @@ const MARK: &str = "RESTORING";
 /// Folder that some file systems have in their root.
 pub(crate) const LOST_AND_FOUND: &str = "lost+found";
 
-/// A directory that was empty and is being filled. Dropping this value before [`EmptyDirectory::finish`] empties it again.
+/// A directory that was empty and is being filled. Dropping this value before [`EmptyDirectory::finish`] empties it
+/// again.
 pub struct EmptyDirectory {
     disk: Disk,
     is_finished: bool,
 }
 
 impl EmptyDirectory {
-    /// Marks an empty directory. If a killed process has left the mark, removes what it has written. The caller must hold
-    /// the lock of the directory.
+    /// Marks an empty directory. If a killed process has left the mark, removes what it has written. The caller must
+    /// hold the lock of the directory.
     ///
     /// # Errors
     /// `AlreadyExists` if the directory is not empty.

@@ -18,6 +18,9 @@
 mod cleanup;
 mod disk_work;
 mod empty_directory;
+#[cfg(any(test, feature = "fuzzing"))]
+#[doc(hidden)]
+pub mod fuzzing;
 mod listing;
 mod part;
 mod restore;

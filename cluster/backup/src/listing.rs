@@ -1,4 +1,4 @@
-//! Lists the restore points of a target. The names of their parts say everything that a list shows.
+//! Lists the restore points of a target. The names of the parts contain all listed facts, so no part is downloaded.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use crate::{
     time_text::{format_time, parse_time},
 };
 
-/// Largest difference between two clocks that both count as right, in milliseconds.
+/// Time by which a point may be ahead of the clock before it counts as a point from the future, in milliseconds.
 const CLOCKS_APART_MS: u64 = 60_000;
 
 /// A restore point, as far as its parts are uploaded.
@@ -34,7 +34,8 @@ impl ListedPoint {
         self.parts.len() == self.node_count
     }
 
-    /// Returns whether the point is from the future, as seen at the time `now_ms`. Then a clock was wrong, or is wrong now.
+    /// Returns whether the point is from the future, as seen at the time `now_ms`. Then a clock was wrong, or is wrong
+    /// now.
     pub(crate) fn is_ahead_of(&self, now_ms: u64) -> bool {
         self.time_ms > now_ms.saturating_add(CLOCKS_APART_MS)
     }

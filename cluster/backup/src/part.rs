@@ -55,6 +55,13 @@ pub(crate) fn checksum(bytes: &[u8]) -> u64 {
     Sha256::digest(bytes).iter().take(8).fold(0, |checksum, byte| checksum << 8 | u64::from(*byte))
 }
 
+/// Ends the first line of a part, and appends the line with its checksum.
+pub(crate) fn with_checksum(json: &[u8]) -> Bytes {
+    let mut bytes = [json, b"\n"].concat();
+    bytes.extend(format!("{:016x}\n", checksum(&bytes)).into_bytes());
+    bytes.into()
+}
+
 /// Returns the folder with the pieces of a node.
 pub(crate) fn folder_of(node: NodeId) -> String {
     format!("node-{node}")
@@ -62,8 +69,7 @@ pub(crate) fn folder_of(node: NodeId) -> String {
 
 impl Part {
     pub(crate) fn encode(&self) -> Bytes {
-        let line = serde_json::to_string(self).expect("all fields can be written as JSON") + "\n";
-        format!("{line}{:016x}\n", checksum(line.as_bytes())).into()
+        with_checksum(&serde_json::to_vec(self).expect("all fields can be written as JSON"))
     }
 
     /// Downloads and checks the part with this path.

@@ -51,7 +51,7 @@ pub(crate) fn choose<'a>(
     })
 }
 
-/// Downloads a part, and checks that it is the one that its path promises.
+/// Downloads a part, and checks that its content fits its path and the cluster.
 pub(crate) async fn read_part(target: &Target, cluster: u128, path: &str) -> Result<Part, Error> {
     let part = Part::read(target, path).await?;
     if part.cluster != cluster || listing::path_of(&part) != path {
@@ -61,11 +61,12 @@ pub(crate) async fn read_part(target: &Target, cluster: u128, path: &str) -> Res
 }
 
 impl RestorePoint {
-    /// Reads the last point that is not later than `at_ms`, in milliseconds since 1970. `None` stands for the newest point.
+    /// Reads the last point that is not later than `at_ms`, in milliseconds since 1970. `None` stands for the newest
+    /// point.
     ///
     /// # Errors
-    /// `NotFound` if there is no such point, `Corrupt` if a part is damaged, and `Unsupported` if its files have another
-    /// format. Otherwise an error of the target.
+    /// `NotFound` if there is no such point, `Corrupt` if a part is damaged, and `Unsupported` if its files have
+    /// another format. Otherwise an error of the target.
     pub async fn find(target: &Target, at_ms: Option<u64>) -> Result<RestorePoint, Error> {
         let (cluster, points) = (target.cluster().await?, list_points(target).await?);
         let listed = choose(&points, at_ms, target.url())?;
@@ -104,8 +105,8 @@ impl RestorePoint {
         &self.description
     }
 
-    /// Returns the id for the cluster whose nodes are restored from this point, at these addresses. Each of them computes
-    /// the same id. `attempt` distinguishes clusters that would otherwise be the same.
+    /// Returns the id for the cluster whose nodes are restored from this point, at these addresses. Each of them
+    /// computes the same id. `attempt` distinguishes clusters that would otherwise be the same.
     pub fn new_cluster_id(&self, peers: &BTreeMap<NodeId, SocketAddr>, attempt: u32) -> u128 {
         let peers: String = peers.iter().map(|(node, address)| format!(" {node}={address}")).collect();
         let hash = Sha256::digest(format!("{} {} {attempt}{peers}", self.cluster, self.description.time_ms));
@@ -118,15 +119,15 @@ impl RestorePoint {
         self.download_files(node, files.collect(), disk).await
     }
 
-    /// Downloads all files of a node into an empty directory, and makes them durable. They still have the identity of the
-    /// old node: see [`node::join_new_cluster`].
+    /// Downloads all files of a node into an empty directory, and makes them durable. They still have the identity of
+    /// the old node: see [`node::join_new_cluster`].
     ///
     /// # Errors
     /// `NotFound` or `Corrupt` with the name of a piece that is missing or damaged. Otherwise an error of the target or
     /// of the disk. The caller must then remove the files.
     pub async fn download(&self, node: NodeId, disk: &Disk) -> Result<(), Error> {
         let part = self.part(node)?;
-        // A missing piece should not be found only after hours.
+        // This check comes first, because the download may take hours.
         let stored: BTreeSet<String> = self.target.list(&folder_of(node)).await?.into_iter().collect();
         if let Some(piece) = part.pieces().find(|piece| !stored.contains(&piece.name)) {
             return Err(Error::not_found(format!("{} is missing", piece.path(node))));
@@ -151,7 +152,8 @@ impl RestorePoint {
     }
 
     async fn download_file(&self, node: NodeId, listed: &PartFile, disk: &Disk) -> Result<(), Error> {
-        // No other thread creates files. After an error, the caller could otherwise miss one when it removes them.
+        // This task creates the file itself. A blocking thread could create it after the caller has emptied the
+        // directory.
         let file = Arc::new(disk.create(&listed.name, listed.len)?);
         for piece in listed.pieces() {
             let (bytes, file) = (piece.read(&self.target, node).await?, file.clone());

@@ -1,8 +1,11 @@
 //! Decides which restore points have expired.
 //!
-//! All points of the last day stay. Of older ones, one stays for each hour of the last week, and one for each day before.
+//! All points of the last day stay. Of older ones, one stays for each hour of the last week, and one for each day
+//! before.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
+
+use runtime::Clock;
 
 use crate::listing::ListedPoint;
 
@@ -10,8 +13,32 @@ const HOUR_MS: u64 = 3_600_000;
 const DAY_MS: u64 = 24 * HOUR_MS;
 const WEEK_MS: u64 = 7 * DAY_MS;
 
-/// Returns the points that have expired at the time `now_ms`. `points` must ascend. No point is kept for longer than
-/// `keep_ms`, except for the newest complete one and all after it that nothing replaces.
+/// Gives the time by which points expire. This time begins at the newest point of the first listing, and approaches the
+/// wall clock at twice the normal speed. So a wall clock that jumps ahead by mistake does not erase the points.
+#[derive(Default)]
+pub(crate) struct ExpiryClock {
+    /// Time of the newest point at the first listing, in milliseconds since 1970, and the boot clock at this listing.
+    start: Option<(u64, Duration)>,
+}
+
+impl ExpiryClock {
+    /// Starts the clock at the first call. `points` must ascend.
+    pub(crate) fn on_listed(&mut self, points: &[ListedPoint], clock: &Clock) {
+        let newest_ms = points.last().map_or(clock.wall_millis(), |point| point.time_ms);
+        self.start.get_or_insert((newest_ms, clock.time_since_boot()));
+    }
+
+    /// Returns the time in milliseconds since 1970, or 0 before the first listing.
+    pub(crate) fn now_ms(&self, clock: &Clock) -> u64 {
+        let Some((start_ms, started_at)) = self.start else { return 0 };
+        let passed_ms = clock.time_since_boot().saturating_sub(started_at).as_millis() as u64;
+        clock.wall_millis().min(start_ms + 2 * passed_ms)
+    }
+}
+
+/// Returns the points that have expired at the time `now_ms`. `points` must ascend. Points that are older than
+/// `keep_ms` expire, except for the newest complete point, the newest uploaded point, and the unfinished points after
+/// that one.
 pub(crate) fn expired(points: &[ListedPoint], now_ms: u64, keep_ms: u64) -> Vec<&ListedPoint> {
     let uploaded = || points.iter().filter(|point| point.is_uploaded());
     let Some(newest) = uploaded().next_back() else { return Vec::new() };
@@ -83,6 +110,25 @@ mod tests {
         let points = [point(1), point(2), incomplete(3), unfinished(4), incomplete(5), unfinished(6)];
         assert_eq!(expired_times(&points, WEEK_MS, 1_000), [1, 3, 4]);
         assert_eq!(expired_times(&[unfinished(1), unfinished(2)], WEEK_MS, 1_000), [0; 0]);
+    }
+
+    #[test]
+    fn a_wall_clock_that_jumps_ahead_lets_points_expire_only_twice_as_fast() {
+        let points = [7, 8, 9, 10].map(|day| point(day * DAY_MS));
+        // The clock jumps before or after the first listing.
+        for listing_day in [1_000, 10] {
+            let (clock, mut expiry_clock) =
+                (Clock::simulated(listing_day * DAY_MS * 1_000), ExpiryClock::default());
+            expiry_clock.on_listed(&points, &clock);
+            clock.set_wall_time(1_000 * DAY_MS * 1_000);
+            expiry_clock.on_listed(&[point(clock.wall_millis())], &clock);
+            let expired = || expired_times(&points, expiry_clock.now_ms(&clock), 3 * DAY_MS);
+            assert_eq!(expired(), [0; 0]);
+            clock.advance(Duration::from_millis(DAY_MS));
+            assert_eq!(expired(), [7 * DAY_MS, 8 * DAY_MS]);
+            clock.set_wall_time(11 * DAY_MS * 1_000);
+            assert_eq!(expired(), [7 * DAY_MS], "the clock is right again");
+        }
     }
 
     #[test]

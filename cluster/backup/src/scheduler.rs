@@ -13,22 +13,21 @@ use api::{CATALOG_GROUP, Cluster};
 use core_types::{Error, NodeId};
 use node::{Node, PointFailure, UploadStatus};
 
-use crate::session::Session;
+use crate::session::{LastPoint, Session};
 
 /// Time between two checks whether a point is due, and the shortest time between two attempts.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 /// Number of checks for which a point waits for a live node that is not ready, for example after its start.
 const WAITS_MAX: u32 = 15;
 /// Number of failed attempts after which the node that has caused them is left out. After twice as many, `status`
-/// reports them.
+/// reports the failure.
 const FAILURES_MAX: u32 = 3;
 
-/// Counts what has kept the next point from being made.
+/// Counts the waits and the failures that have delayed the next point.
 #[derive(Default)]
 struct Attempts {
     waits: u32,
-    /// `true` from a failure until the next point is made. The failures count until this point is uploaded.
-    is_failing: bool,
+    /// Number of failures since the last point that all its nodes have uploaded.
     failures: u32,
     failures_by_node: BTreeMap<NodeId, u32>,
 }
@@ -42,15 +41,15 @@ pub(crate) fn leads_catalog(node: &Node) -> bool {
 pub(crate) async fn run(node: &Node, session: &Session) {
     let mut attempts = Attempts::default();
     loop {
-        // Each failed attempt may have held up writes, so they become rarer.
+        // Each failed attempt may have delayed writes, so the attempts become rarer.
         let delay = CHECK_INTERVAL * (1 << attempts.failures.saturating_sub(FAILURES_MAX).min(8));
         runtime::time::sleep(delay.min(session.interval())).await;
-        let awaited_ms = session.awaited_ms();
-        if !leads_catalog(node) || awaited_ms.is_none() && !attempts.is_failing {
+        let (leads, last_point) = (leads_catalog(node), session.last_point());
+        if !leads || last_point == LastPoint::Uploaded {
             attempts = Attempts { waits: attempts.waits, ..Attempts::default() };
             session.set_point_failure(None);
         }
-        if !leads_catalog(node) || awaited_ms.is_none() && !session.is_due() {
+        if !leads || last_point == LastPoint::Uploaded && !session.has_interval_passed() {
             attempts.waits = 0;
             continue;
         }
@@ -58,11 +57,11 @@ pub(crate) async fn run(node: &Node, session: &Session) {
         if statuses.values().any(|status| status.progress.is_some()) {
             continue;
         }
-        if awaited_ms.is_some() {
-            // The node that finishes last has listed the points before it reports this.
-            let is_lost = statuses.values().all(|status| status.last_point_ms < awaited_ms);
-            session.on_point_ended(is_lost);
-            if is_lost {
+        if let LastPoint::Awaited(time_ms) = last_point {
+            // Each node lists the points before it reports the end of its upload. So the last node has seen all parts.
+            if statuses.values().any(|status| status.last_point_ms >= Some(time_ms)) {
+                session.set_last_point(LastPoint::Uploaded);
+            } else {
                 let cause = Error::busy("not all nodes have uploaded their files");
                 attempts.on_failure(PointFailure { node: None, cause }, session);
             }
@@ -72,7 +71,7 @@ pub(crate) async fn run(node: &Node, session: &Session) {
         match node.restore_points().make(&nodes, session.schedule.started_us).await {
             Ok(point) => {
                 session.on_point_made(point.time_ms);
-                (attempts.is_failing, attempts.waits) = (false, 0);
+                attempts.waits = 0;
             }
             Err(failure) => attempts.on_failure(failure, session),
         }
@@ -98,7 +97,7 @@ impl Attempts {
         if 2 * nodes.len() <= cluster.members().count()
             && statuses.values().any(|it| it.failure.is_some() && !it.is_ready)
         {
-            // The failures of the uploads say why there are no points.
+            // An attempt would fail for lack of a majority. `status` already reports the failures of the uploads.
             return None;
         }
         // Only one node is left out, so that a majority remains. The next failures may be those of another node.
@@ -113,7 +112,8 @@ impl Attempts {
 
     fn on_failure(&mut self, PointFailure { node, cause }: PointFailure, session: &Session) {
         metrics::counter!("holdfast_backup_failed_attempts_total").increment(1);
-        (self.is_failing, self.failures) = (true, self.failures.saturating_add(1));
+        session.set_last_point(LastPoint::Missing);
+        self.failures = self.failures.saturating_add(1);
         node.into_iter().for_each(|node| *self.failures_by_node.entry(node).or_default() += 1);
         if self.failures > 2 * FAILURES_MAX {
             let place = node.map(|node| format!(" on node {node}")).unwrap_or_default();

@@ -109,7 +109,7 @@ impl BackupService {
         metrics::gauge!("holdfast_backup_age_seconds").set(age_ms as f64 / 1e3);
     }
 
-    /// Checks the target of a schedule, and makes the schedule that of the cluster. The next point is made at once.
+    /// Checks the target of a schedule, and stores the schedule in the catalog. The next point is made at once.
     ///
     /// # Errors
     /// `Invalid` if the target cannot be used, or an error of the target. Nothing has changed then.

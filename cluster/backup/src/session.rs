@@ -20,6 +20,18 @@ pub(crate) struct Session {
     has_point: Notify,
 }
 
+/// Result of the last attempt to make a point, as far as this node knows it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum LastPoint {
+    /// The attempt has failed, a node has lost its part, or there was no attempt yet. The next point is due at once.
+    #[default]
+    Missing,
+    /// The point was made at this time, in milliseconds since 1970. It is unknown whether all nodes have uploaded it.
+    Awaited(u64),
+    /// All nodes have uploaded the point.
+    Uploaded,
+}
+
 #[derive(Default)]
 struct State {
     status: UploadStatus,
@@ -28,9 +40,8 @@ struct State {
     /// Time of the first point of this session, in milliseconds since 1970.
     first_point_ms: Option<u64>,
     /// Time at which the last point was made, by the boot clock.
-    last_point_at: Option<Duration>,
-    /// Time of the last point, in milliseconds since 1970, until it is known to be uploaded or lost.
-    awaited_ms: Option<u64>,
+    last_point_at: Duration,
+    last_point: LastPoint,
     /// Set while this node leads and fails to make points.
     point_failure: Option<UploadFailure>,
 }
@@ -51,31 +62,31 @@ impl Session {
 
     // Points.
 
-    /// Returns whether the next point should be made now.
-    pub(crate) fn is_due(&self) -> bool {
-        self.lock().last_point_at.is_none_or(|at| self.clock.time_since_boot() - at >= self.interval())
+    /// Returns whether the interval of the schedule has passed since the last point was made.
+    pub(crate) fn has_interval_passed(&self) -> bool {
+        let last_point_at = self.lock().last_point_at;
+        self.clock.time_since_boot() - last_point_at >= self.interval()
     }
 
     pub(crate) fn on_point_made(&self, time_ms: u64) {
         let mut state = self.lock();
         state.first_point_ms.get_or_insert(time_ms);
-        (state.last_point_at, state.awaited_ms) = (Some(self.clock.time_since_boot()), Some(time_ms));
+        (state.last_point_at, state.last_point) = (self.clock.time_since_boot(), LastPoint::Awaited(time_ms));
     }
 
-    /// Returns the time of the last point, if it is unknown whether all nodes have uploaded it.
-    pub(crate) fn awaited_ms(&self) -> Option<u64> {
-        let State { awaited_ms, status, .. } = &mut *self.lock();
-        awaited_ms.take_if(|time_ms| Some(*time_ms) <= status.last_point_ms);
-        *awaited_ms
+    pub(crate) fn last_point(&self) -> LastPoint {
+        let state = self.lock();
+        match state.last_point {
+            LastPoint::Awaited(time_ms) if Some(time_ms) <= state.status.last_point_ms => LastPoint::Uploaded,
+            last_point => last_point,
+        }
     }
 
-    /// Called when no node uploads the last point any more. If the point is lost, the next one is due at once.
-    pub(crate) fn on_point_ended(&self, is_lost: bool) {
-        let mut state = self.lock();
-        (state.awaited_ms, state.last_point_at) = (None, state.last_point_at.filter(|_| !is_lost));
+    pub(crate) fn set_last_point(&self, last_point: LastPoint) {
+        self.lock().last_point = last_point;
     }
 
-    /// Records why this node cannot make a point, or that it has no such problem.
+    /// Records why this node cannot make a point. `None` clears the failure.
     pub(crate) fn set_point_failure(&self, reason: Option<String>) {
         let mut state = self.lock();
         state.point_failure = reason.map(|reason| self.failure(state.point_failure.take(), reason));

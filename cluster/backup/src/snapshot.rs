@@ -1,21 +1,22 @@
 //! Keeps restore points of a single node in its own data directory, as *snapshots*, and forks new nodes from them.
 //!
-//! A snapshot is the folder `snapshot-NAME`, with hard links to the files that never change and copies of the others. Its
-//! file `SNAPSHOT` is written last, and lists them. A snapshot has no keys of its own: a new data key is also used for its
-//! files, so that the old key can be forgotten.
+//! A snapshot is the folder `snapshot-NAME`, with hard links to the files that never change and copies of the others.
+//! Its file `SNAPSHOT` is written last, and lists them. A snapshot has no keys of its own. A rotation of the data key
+//! also encrypts the files of snapshots again, so that the node can forget the old key.
 //!
 //! All functions wait for the disk. `disk` is always the data directory, with decryption.
 
 use core_types::Error;
-use node::{CapturedFile, CapturedPoint};
-use runtime::{Disk, DiskError, KEY_FILES, SNAPSHOT_PREFIX};
+use node::CapturedPoint;
+use runtime::{Disk, DiskError, File, KEY_FILES, SNAPSHOT_PREFIX};
 use serde::{Deserialize, Serialize};
 
 use crate::part::PIECE_BYTES;
 
 /// Name of the file that describes a snapshot.
 const DESCRIPTION: &str = "SNAPSHOT";
-/// Name of the file that marks the folder while a snapshot is saved or deleted. Folders with neither file are not ours.
+/// Name of the file that marks the folder while a snapshot is saved or deleted. A folder with neither file is no
+/// snapshot.
 const UNFINISHED: &str = "UNFINISHED";
 const DESCRIPTION_BYTES_MAX: u64 = 64 << 20;
 const NAME_BYTES_MAX: usize = 64;
@@ -64,7 +65,7 @@ fn has_file(disk: &Disk, folder: &str, name: &str) -> bool {
     !matches!(disk.below().open(&path_in(folder, name)), Err(DiskError::NotFound { .. }))
 }
 
-/// Removes a folder that is marked as unfinished. The mark goes last.
+/// Removes a folder that is marked as unfinished. The mark is removed last.
 fn remove_marked(disk: &Disk, folder: &str) -> Result<(), DiskError> {
     for file in disk.list(folder)?.iter().filter(|file| *file != UNFINISHED) {
         disk.remove(&format!("{folder}/{file}"))?;
@@ -107,11 +108,13 @@ fn write(disk: &Disk, name: &str, folder: &str, point: &CapturedPoint) -> Result
     let (keys, files): (Vec<_>, Vec<_>) =
         point.files.iter().partition(|file| KEY_FILES.contains(&file.name()));
     for file in files {
-        let path = path_in(folder, file.name());
+        let (path, (len, body_len)) = (path_in(folder, file.name()), file.lengths()?);
         if file.unchanging_path().is_none_or(|from| disk.link(from, &path).is_err()) {
-            copy_captured(file, disk.below(), &path)?;
+            let copy = disk.below().create(&path, len)?;
+            copy.write_at(file.tail(), body_len)?;
+            fill(&copy, body_len, |offset, len| file.read(offset, len))?;
         }
-        saved.bytes += file.lengths()?.1;
+        saved.bytes += body_len;
         saved.files.push((file.name().to_owned(), file.unchanging_path().is_none()));
     }
     // From now on, the node keeps the data keys of these files.
@@ -127,13 +130,19 @@ fn write(disk: &Disk, name: &str, folder: &str, point: &CapturedPoint) -> Result
     Ok(saved)
 }
 
-fn copy_captured(file: &CapturedFile, disk: &Disk, path: &str) -> Result<(), DiskError> {
-    let (len, body_len) = file.lengths()?;
-    let copy = disk.create(path, len)?;
-    for offset in (0..body_len).step_by(PIECE_BYTES as usize) {
-        copy.write_at(&file.read(offset, PIECE_BYTES.min(body_len - offset))?, offset)?;
+/// Fills the first `len` bytes of a new file, and syncs the file. `read` returns the bytes for an offset and a length.
+fn fill(
+    copy: &File,
+    len: u64,
+    read: impl Fn(u64, u64) -> Result<Vec<u8>, DiskError>,
+) -> Result<(), DiskError> {
+    for offset in (0..len).step_by(PIECE_BYTES as usize) {
+        let bytes = read(offset, PIECE_BYTES.min(len - offset))?;
+        // Most of the WAL's last segment is usually zeros.
+        if bytes.iter().any(|byte| *byte != 0) {
+            copy.write_at(&bytes, offset)?;
+        }
     }
-    copy.write_at(file.tail(), body_len)?;
     copy.sync_data()
 }
 
@@ -170,7 +179,7 @@ pub fn delete(disk: &Disk, name: &str) -> Result<(), Error> {
     if !is_saved(disk, &folder) {
         return Err(Error::not_found(format!("the node has no snapshot {name}")));
     }
-    // The description goes first and durably, so that no power cut leaves a snapshot without its files.
+    // The description is removed first and durably, so that no power cut leaves a snapshot without its files.
     disk.rename(&path_in(&folder, DESCRIPTION), &path_in(&folder, UNFINISHED))?;
     disk.sync_folder(&folder)?;
     Ok(remove_marked(disk, &folder)?)
@@ -197,7 +206,12 @@ pub fn fork(disk: &Disk, saved: &SavedSnapshot, fork: &Disk) -> Result<(), Error
         }
         let from = path_in(&folder, name);
         if *is_written || fork.link_from(source, &from, name).is_err() {
-            copy_file(source, &from, fork, name)?;
+            let file = source.open(&from)?;
+            let len = file.len()?;
+            fill(&fork.create(name, len)?, len, |offset, len| {
+                let mut bytes = vec![0; len as usize];
+                file.read_at(&mut bytes, offset).map(|()| bytes)
+            })?;
         }
     }
     if keys != read_keys() {
@@ -207,19 +221,4 @@ pub fn fork(disk: &Disk, saved: &SavedSnapshot, fork: &Disk) -> Result<(), Error
         bytes.iter().try_for_each(|bytes| fork.replace_atomically(name, bytes))?;
     }
     Ok(folders.into_iter().try_for_each(|folder| fork.sync_folder(folder))?)
-}
-
-fn copy_file(source: &Disk, from: &str, disk: &Disk, to: &str) -> Result<(), DiskError> {
-    let file = source.open(from)?;
-    let len = file.len()?;
-    let (copy, mut buffer) = (disk.create(to, len)?, Vec::new());
-    for offset in (0..len).step_by(PIECE_BYTES as usize) {
-        buffer.resize(PIECE_BYTES.min(len - offset) as usize, 0);
-        file.read_at(&mut buffer, offset)?;
-        // Most of the WAL's last segment is usually zeros.
-        if buffer.iter().any(|byte| *byte != 0) {
-            copy.write_at(&buffer, offset)?;
-        }
-    }
-    copy.sync_data()
 }

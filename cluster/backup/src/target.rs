@@ -18,14 +18,15 @@ pub(crate) const POINTS: &str = "points";
 const FORMAT: u32 = 1;
 /// Time limit for one operation on a directory. A network file system may hang for ever.
 const DIRECTORY_LIMIT: Duration = Duration::from_secs(60);
-/// Number of bytes that a directory gets at once. Longer writes would delay a WAL on the same device.
+/// Number of bytes that are written to a directory at once. Longer writes would delay a WAL on the same device.
 const WRITE_BYTES: usize = 512 << 10;
-/// Limits the threads that wait for directories. Operations that hang keep their threads, which SQL needs too.
+/// Limits the threads that wait for directories. Operations that hang would otherwise use up the blocking threads.
 static DIRECTORY_THREADS: Semaphore = Semaphore::const_new(8);
 
 /// A directory or a bucket with the backups of one cluster. Names have the form `FILE` or `FOLDER/FILE`.
 ///
-/// Errors are `NotFound` if an object is missing, and `Corrupt` if it is too long. Other kinds concern the whole target.
+/// Errors are `NotFound` if an object is missing, and `Corrupt` if it is too long. Other kinds concern the whole
+/// target.
 #[derive(Clone)]
 pub struct Target {
     url: String,
@@ -116,7 +117,7 @@ impl Target {
         }
     }
 
-    /// Makes an empty target that of `cluster`. Succeeds as well if it already is.
+    /// Assigns an empty target to `cluster`. Also succeeds if the target already belongs to this cluster.
     pub async fn claim(&self, cluster: u128) -> Result<(), Error> {
         match self.check_cluster(cluster).await {
             Err(error) if error.kind == ErrorKind::NotFound => {}

@@ -2,17 +2,19 @@
 
 #![allow(clippy::unwrap_used)]
 
+mod running_node;
+
 use std::{
     pin::pin,
     task::{Context, Poll, Waker},
 };
 
 use api::{
-    Action, Principal, Resource, StateMachine,
+    Action, CompletionFuture, Principal, Resource, StateMachine, Store,
     conformance::{RecordingStateMachine, TALLY_GROUP, decode_tally},
 };
 use bytes::Bytes;
-use core_types::{Error, ErrorKind};
+use core_types::{Error, ErrorKind, GroupId};
 use node::{CapturedPoint, FIRST_NODE, ManualNode, NewCluster, Settings, TreeSettings};
 use runtime::{BACKUP_FOLDER, Clock, Disk, DiskFault, DiskKeys, Entropy, Env, MasterKey};
 
@@ -34,6 +36,36 @@ fn open(disk: &Disk, encrypts: bool) -> (Disk, Option<DiskKeys>) {
     (keys.clone().map_or(disk.clone(), |keys| disk.encrypted(keys)), keys)
 }
 
+/// Returns settings with which a node soon flushes, compacts and removes segments.
+fn tiny_files() -> Settings {
+    let tree = TreeSettings {
+        block_bytes: 128,
+        memtable_bytes: 2_000,
+        file_bytes: 1_000,
+        ..TreeSettings::default()
+    };
+    let mut settings = Settings { log_retained_bytes: 16 << 10, tree, ..Settings::default() };
+    (settings.log.segment_bytes, settings.log.max_record_bytes) = (8 << 10, 3 << 10);
+    settings
+}
+
+fn machines() -> Vec<(GroupId, Box<dyn StateMachine>)> {
+    vec![(TALLY_GROUP, Box::new(RecordingStateMachine::default()))]
+}
+
+fn propose(store: &Store, entry: &[u8]) -> CompletionFuture<Bytes> {
+    let (completion, answer) = api::completion();
+    let permit =
+        store.authorizer.authorize(&Principal::Node, Action::Write, Resource::StateMachine(TALLY_GROUP));
+    store.state_machines.propose(
+        permit.unwrap(),
+        TALLY_GROUP,
+        Bytes::copy_from_slice(entry).into(),
+        completion,
+    );
+    answer
+}
+
 struct TestNode {
     node: ManualNode,
     env: Env,
@@ -41,19 +73,9 @@ struct TestNode {
 }
 
 impl TestNode {
-    /// Starts a node with tiny files, so that it soon flushes, compacts and removes segments.
     fn start(disk: &Disk) -> TestNode {
-        let tree = TreeSettings {
-            block_bytes: 128,
-            memtable_bytes: 2_000,
-            file_bytes: 1_000,
-            ..TreeSettings::default()
-        };
-        let mut settings = Settings { log_retained_bytes: 16 << 10, tree, ..Settings::default() };
-        (settings.log.segment_bytes, settings.log.max_record_bytes) = (8 << 10, 3 << 10);
         let env = Env { clock: Clock::simulated(1 << 50), entropy: Entropy::real(), disk: disk.clone() };
-        let machine: Box<dyn StateMachine> = Box::new(RecordingStateMachine::default());
-        let node = ManualNode::start(&env, settings, vec![(TALLY_GROUP, machine)], [].into()).unwrap();
+        let node = ManualNode::start(&env, tiny_files(), machines(), [].into()).unwrap();
         TestNode { node, uploader: Uploader::new(disk.clone()), env }
     }
 
@@ -69,15 +91,7 @@ impl TestNode {
 
     /// Proposes an entry, and returns how many numbers the node has recorded.
     fn propose(&mut self, entry: &[u8]) -> u64 {
-        let (store, (completion, answer)) = (self.node.store(), api::completion());
-        let permit =
-            store.authorizer.authorize(&Principal::Node, Action::Write, Resource::StateMachine(TALLY_GROUP));
-        store.state_machines.propose(
-            permit.unwrap(),
-            TALLY_GROUP,
-            Bytes::copy_from_slice(entry).into(),
-            completion,
-        );
+        let answer = propose(self.node.store(), entry);
         let numbers = decode_tally(&self.run(answer).unwrap()).unwrap();
         assert!(numbers.iter().copied().eq(0..numbers.len() as u64));
         numbers.len() as u64
@@ -230,6 +244,21 @@ fn parts_of_other_clusters_and_formats_are_refused() {
         objects.replace_atomically(&path, &part.encode()).unwrap();
         assert_eq!(restore(&target, None).err().unwrap().kind, kind);
     }
+}
+
+#[test]
+fn only_restores_of_the_same_point_with_the_same_peers_and_attempt_form_one_cluster() {
+    let (mut node, target) = (TestNode::start(&Disk::in_memory()), new_target().1);
+    let [first_ms, second_ms] = [(); 2].map(|()| node.back_up(&target));
+    let id = |at_ms, port, attempt| {
+        let peers = [(FIRST_NODE, ([10, 0, 0, 1], port).into())].into();
+        now(RestorePoint::find(&target, Some(at_ms))).unwrap().new_cluster_id(&peers, attempt)
+    };
+    let first = id(first_ms, 7071, 1);
+    assert_eq!(id(second_ms - 1, 7071, 1), first);
+    let others =
+        [id(first_ms, 7071, 2), id(first_ms, 7072, 1), id(second_ms, 7071, 1), node.node.identity().cluster];
+    assert!(!others.contains(&first), "{others:?}");
 }
 
 #[test]

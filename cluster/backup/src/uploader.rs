@@ -20,8 +20,8 @@ use crate::{
 
 /// Number of files that are uploaded at once. Each has one piece in memory.
 const FILES_AT_ONCE: usize = 3;
-/// A shorter last piece of a growing file is uploaded again with the new bytes. Otherwise, the WAL of a quiet node would
-/// consist of thousands of tiny pieces.
+/// A shorter last piece of a growing file is uploaded again with the new bytes. Otherwise, the WAL of a quiet node
+/// would consist of thousands of tiny pieces.
 const SHORT_PIECE_BYTES: u64 = 64 << 10;
 /// Number of bytes at the start of a file that change when the file is encrypted with another key.
 const HEAD_BYTES: u64 = 64;
@@ -59,8 +59,8 @@ impl Uploader {
     /// Uploads the missing pieces of a point, and then its part. Calls `on_file` after each file.
     ///
     /// # Errors
-    /// If the target fails or belongs to another cluster, or if a file cannot be read. The uploaded pieces stay, and the
-    /// next point uses them.
+    /// If the target fails or belongs to another cluster, or if a file cannot be read. The uploaded pieces stay, and
+    /// the next point uses them.
     pub async fn upload(
         &mut self,
         target: &Target,

@@ -1,7 +1,7 @@
 //! Uploads a node's restore points one after the other, and watches the target.
 //!
 //! After a failure, the node drops its point and takes no part in others, until it can write to the target again. So a
-//! target that is down costs neither space nor time of clients.
+//! target that is down neither fills the disk nor delays clients.
 
 use std::{convert::Infallible, time::Duration};
 
@@ -14,7 +14,7 @@ use crate::{
     cleanup,
     listing::{ListedPoint, list_points},
     part::folder_of,
-    retention,
+    retention::{self, ExpiryClock},
     scheduler::leads_catalog,
     session::Session,
     target::Target,
@@ -37,18 +37,19 @@ struct Uploads<'a> {
     failures: u32,
     /// Time of the next search for unused pieces, by the boot clock.
     cleanup_at: Duration,
-    /// Time of the newest point at the first listing, in milliseconds since 1970, and the boot clock at this listing.
-    first_listing: Option<(u64, Duration)>,
+    expiry_clock: ExpiryClock,
 }
 
 /// Runs until it is dropped.
 pub(crate) async fn run(node: &Node, disk: &Disk, session: &Session) {
     let (uploader, cleanup_at) = (Uploader::new(disk.clone()), Duration::ZERO);
-    let mut uploads = Uploads { node, disk, session, uploader, failures: 0, cleanup_at, first_listing: None };
+    let expiry_clock = ExpiryClock::default();
+    let mut uploads = Uploads { node, disk, session, uploader, failures: 0, cleanup_at, expiry_clock };
     loop {
         let Err(cause) = uploads.serve().await;
         session.on_upload_failed(&cause);
-        // A point whose upload fails is lost for all nodes. If this happens again and again, they go on without this one.
+        // A point whose upload fails is lost for all nodes. The delay grows, so that they make points without this
+        // node.
         let factor = 1 << (2 * std::cmp::min(uploads.failures, 5)).saturating_sub(2);
         runtime::time::sleep(RETRY_DELAY * factor).await;
     }
@@ -73,12 +74,16 @@ impl Uploads<'_> {
         session.set_ready();
         loop {
             // Until the other nodes have uploaded their parts too, the points are listed more often.
-            let is_awaited = self.list(&target).await.map(|_| session.status().last_point_ms)? < uploaded_ms;
+            let is_awaited = session.status().last_point_ms < uploaded_ms;
             delay = if is_awaited { delay * 2 } else { Duration::MAX }.min(session.interval());
-            let Some(point) = runtime::time::timeout(delay, session.next_point()).await else { continue };
+            let Some(point) = runtime::time::timeout(delay, session.next_point()).await else {
+                self.list(&target).await?;
+                continue;
+            };
             (uploaded_ms, delay) = (Some(point.description.time_ms), CHECK_INTERVAL / 2);
             self.upload(&target, point).await?;
-            if let Err(cause) = self.clean_up(&target).await {
+            let points = self.list(&target).await?;
+            if let Err(cause) = self.clean_up(&target, &points).await {
                 tracing::warn!("cannot remove expired restore points from {}: {cause}", target.url());
             }
             session.set_ready();
@@ -114,47 +119,27 @@ impl Uploads<'_> {
         let (mut points, clock) = (list_points(target).await?, &self.session.clock);
         let now_ms = clock.wall_millis();
         points.retain(|point| !point.is_ahead_of(now_ms));
-        self.first_listing
-            .get_or_insert((points.last().map_or(now_ms, |it| it.time_ms), clock.time_since_boot()));
+        self.expiry_clock.on_listed(&points, clock);
         self.session.on_listed(&points);
         Ok(points)
     }
 
-    /// Returns the time by which points expire. It follows the wall clock, but at most at twice its normal speed. So a
-    /// clock that jumps ahead by mistake does not erase the points.
-    fn expiry_time_ms(&self) -> u64 {
-        let clock = &self.session.clock;
-        let (newest_ms, listed_at) = self.first_listing.unwrap_or_default();
-        let passed_ms = clock.time_since_boot().saturating_sub(listed_at).as_millis() as u64;
-        clock.wall_millis().min(newest_ms + 2 * passed_ms)
-    }
-
     async fn upload(&mut self, target: &Target, point: CapturedPoint) -> Result<(), Error> {
-        let (node, session) = (self.node, self.session);
-        // The point keeps files that the node has removed. Writes need their space more.
-        let is_disk_full = async {
-            while !node.is_disk_full() {
-                runtime::time::sleep(CHECK_INTERVAL).await;
-            }
-        };
+        let session = self.session;
         let on_file = || session.on_file_uploaded();
-        let uploaded = runtime::select! {
-            uploaded = self.uploader.upload(target, point, &on_file) => uploaded,
-            () = is_disk_full => Err(disk_full()),
-        };
+        let uploaded = until_disk_is_full(self.node, self.uploader.upload(target, point, &on_file)).await;
         self.failures = if uploaded.is_ok() { 0 } else { self.failures.saturating_add(1) };
         uploaded.map(|()| session.on_part_uploaded())
     }
 
-    async fn clean_up(&mut self, target: &Target) -> Result<(), Error> {
+    async fn clean_up(&mut self, target: &Target, points: &[ListedPoint]) -> Result<(), Error> {
         let (clock, keep) = (&self.session.clock, Duration::from_secs(self.session.schedule.keep_s));
-        let points = self.list(target).await?;
         let own = self.node.identity().node;
         let mut nodes = vec![own];
         if leads_catalog(self.node) {
             let keep_ms = self.session.schedule.keep_s.saturating_mul(1_000);
-            cleanup::remove_points(target, &retention::expired(&points, self.expiry_time_ms(), keep_ms))
-                .await?;
+            let expired = retention::expired(points, self.expiry_clock.now_ms(clock), keep_ms);
+            cleanup::remove_points(target, &expired).await?;
             let cluster = self.node.store().catalog.cluster();
             let removed =
                 cluster.nodes.iter().filter(|node| node.state == NodeState::Removed).map(|node| node.id);
@@ -167,6 +152,23 @@ impl Uploads<'_> {
             }
         }
         Ok(())
+    }
+}
+
+/// Runs an upload, but drops it when the disk is full. Its point keeps files that the node has removed, and the writes
+/// of clients need this space.
+pub(crate) async fn until_disk_is_full(
+    node: &Node,
+    upload: impl Future<Output = Result<(), Error>>,
+) -> Result<(), Error> {
+    let is_disk_full = async {
+        while !node.is_disk_full() {
+            runtime::time::sleep(CHECK_INTERVAL).await;
+        }
+    };
+    runtime::select! {
+        uploaded = upload => uploaded,
+        () = is_disk_full => Err(disk_full()),
     }
 }
 

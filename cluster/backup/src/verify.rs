@@ -62,7 +62,7 @@ pub async fn verify(target: &Target, at_ms: Option<u64>) -> Result<VerifiedBacku
         let Some(read) = reads.next().await else { break };
         verified.bytes += verified.note(read, *points_ms)?.map_or(0, |bytes| bytes.len() as u64);
     }
-    // Points that have expired meanwhile took their objects with them.
+    // Objects may be missing only because their points have expired meanwhile.
     let listed = list_points(target).await?;
     let is_needed =
         |(first, last)| listed.iter().any(|it| it.is_uploaded() && (first..=last).contains(&it.time_ms));

@@ -24,8 +24,8 @@ pub enum CatalogCommand {
     /// or already has an id from an earlier `JoinNode` command.
     RegisterNode { cluster: u128, cluster_name: String, node: NodeDescriptor },
     /// Like `RegisterNode`, for a node that was restored from a backup. The first such command gives the catalog the id
-    /// of the restored cluster.
-    RegisterRestoredNode { cluster: u128, restoration: Restoration, node: NodeDescriptor },
+    /// of the restored cluster. `time_ms` is the time of the proposal, in milliseconds since 1970.
+    RegisterRestoredNode { cluster: u128, restoration: Restoration, time_ms: u64, node: NodeDescriptor },
     /// Starts, changes or stops the backups of the cluster with this id.
     SetBackup { cluster: u128, schedule: Option<BackupSchedule> },
     /// Assigns an id to a joining node. The result is the id, which is always the same for the same host UUID. If the

@@ -3,7 +3,10 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, PoisonError, RwLock},
+    sync::{
+        Arc, PoisonError, RwLock,
+        atomic::{AtomicI32, Ordering},
+    },
 };
 
 use api::{Cluster, LiveNode, Schema, SchemaEvent, Topics};
@@ -21,6 +24,7 @@ pub struct PublishedCatalog {
     schema: RwLock<Arc<Schema>>,
     cluster: RwLock<Arc<Cluster>>,
     topics: RwLock<Arc<Topics>>,
+    first_leader_epoch: AtomicI32,
     events: broadcast::Sender<SchemaEvent>,
     cluster_changes: broadcast::Sender<Arc<Cluster>>,
 }
@@ -33,6 +37,7 @@ impl PublishedCatalog {
             schema: RwLock::new(Arc::new(Schema::default())),
             cluster: RwLock::new(Arc::new(cluster)),
             topics: RwLock::default(),
+            first_leader_epoch: AtomicI32::new(0),
             events: broadcast::channel(EVENTS_KEPT).0,
             cluster_changes: broadcast::channel(EVENTS_KEPT).0,
         }
@@ -54,6 +59,15 @@ impl PublishedCatalog {
 
     pub(crate) fn publish_topics(&self, topics: Arc<Topics>) {
         *self.topics.write().unwrap_or_else(PoisonError::into_inner) = topics;
+    }
+
+    /// Returns the leader epoch that belongs to the first Raft term of a partition. Each restoration raises it from 0.
+    pub fn first_leader_epoch(&self) -> i32 {
+        self.first_leader_epoch.load(Ordering::Acquire)
+    }
+
+    pub(crate) fn publish_first_leader_epoch(&self, epoch: i32) {
+        self.first_leader_epoch.store(epoch, Ordering::Release);
     }
 
     /// Subscribes to the changes of the schema.

@@ -15,6 +15,23 @@ use crate::{
 /// cluster. The listeners keep their entries, because these also say which data a node takes.
 pub(crate) const NO_ADDRESS: (IpAddr, u16) = (IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0);
 
+/// Time from which the first leader epochs of restored clusters count, in seconds since 1970: the start of 2026.
+const EPOCH_ORIGIN_S: u64 = 1_767_225_600;
+/// Highest first leader epoch that a clock can cause. The rest of the range stays for elections.
+const MAX_EPOCH_BY_TIME: u64 = 2_000_000_000;
+/// Minimum distance between the first leader epochs of a cluster and of one that is restored from it. It counts if a
+/// clock is behind, and covers the 1,000 terms that a partition skips when most of its replicas are lost.
+const MIN_EPOCH_JUMP: i32 = 2000;
+
+/// Returns the first leader epoch of a cluster that is restored at `time_ms`. `before` is that of the restore point.
+///
+/// The result grows by one each second, which is faster than partitions elect leaders. So it also gets ahead of earlier
+/// restorations that the point does not know of.
+fn first_leader_epoch(before: i32, time_ms: u64) -> i32 {
+    let by_time = (time_ms / 1000).saturating_sub(EPOCH_ORIGIN_S).min(MAX_EPOCH_BY_TIME) as i32;
+    by_time.max(before.saturating_add(MIN_EPOCH_JUMP))
+}
+
 impl CatalogState {
     /// Sets the schedule of backups, or stops them. The target of a schedule belongs to the cluster `cluster`.
     pub(crate) fn set_backup(
@@ -34,15 +51,18 @@ impl CatalogState {
 
     /// Registers a node of a restored cluster. If the catalog still has the id of the old cluster, it takes the new id
     /// and forgets what would lead to the old cluster: addresses, announced nodes, and the target of its backups.
+    /// The leader epochs of partitions then jump ahead of those of the old cluster.
     pub(crate) fn register_restored(
         &mut self,
         cluster: u128,
         restoration: Restoration,
+        time_ms: u64,
         node: NodeDescriptor,
         changes: &mut StateChanges,
     ) -> Result<(), Error> {
         if cluster != self.cluster {
             (self.cluster, self.restoration, self.backup) = (cluster, Some(restoration), None);
+            self.first_leader_epoch = Some(first_leader_epoch(self.first_leader_epoch.unwrap_or(0), time_ms));
             durable_state::put_counters(self, changes);
             self.withdraw_announcements(changes);
             for mut known in self.nodes.clone() {
@@ -83,12 +103,30 @@ mod tests {
         let ports = |state: &CatalogState| {
             state.nodes.iter().map(|it| Some(join::address_of(it)?.port())).collect::<Vec<_>>()
         };
-        state.register_restored(6, restoration, node(2, 22), changes).unwrap();
+        assert_eq!(state.first_leader_epoch, None);
+        state.register_restored(6, restoration, at(50_000), node(2, 22), changes).unwrap();
         assert_eq!(ports(&state), [None, Some(22)]);
-        state.register_restored(6, restoration, node(1, 11), changes).unwrap();
+        state.register_restored(6, restoration, at(60_000), node(1, 11), changes).unwrap();
         assert_eq!(ports(&state), [Some(11), Some(22)]);
         let cluster = state.cluster(NodeId(1));
         assert_eq!(cluster.members().count(), 2);
         assert_eq!((cluster.id, cluster.restoration, cluster.backup), (6, Some(restoration), None));
+        assert_eq!(state.first_leader_epoch, Some(50_000), "only the first node counts");
+    }
+
+    /// Returns the time that is this number of seconds after the origin of the epochs.
+    fn at(seconds: u64) -> u64 {
+        (EPOCH_ORIGIN_S + seconds) * 1000
+    }
+
+    #[test]
+    fn leader_epochs_jump_with_each_restoration_whatever_the_clock_says() {
+        assert_eq!(first_leader_epoch(0, at(50_000)), 50_000);
+        assert_eq!(first_leader_epoch(0, at(50_060)), 50_060, "the same point again");
+        assert_eq!(first_leader_epoch(50_000, at(90_000)), 90_000);
+        assert_eq!(first_leader_epoch(50_000, 0), 50_000 + MIN_EPOCH_JUMP);
+        let highest = first_leader_epoch(0, u64::MAX);
+        assert_eq!(first_leader_epoch(highest, u64::MAX), highest + MIN_EPOCH_JUMP);
+        assert_eq!(first_leader_epoch(i32::MAX, 0), i32::MAX);
     }
 }

@@ -12,8 +12,8 @@ use core_types::{Error, NodeId};
 use crate::{partition_moves, ring_change::is_in, state::CatalogState};
 
 impl CatalogState {
-    /// Removes the nodes that are not `running`, decommissions the others except for `remaining`, and lets each
-    /// keyspace and each topic do with one copy. May be repeated.
+    /// Removes the nodes that are not `running`, decommissions the others except for `remaining`, and reduces each
+    /// keyspace and each topic to one copy. May be repeated.
     pub(crate) fn shrink_to(
         &mut self,
         remaining: NodeId,

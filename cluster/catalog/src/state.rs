@@ -54,6 +54,9 @@ pub(crate) struct CatalogState {
     pub(crate) version: u32,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) restoration: Option<api::Restoration>,
+    /// Lowest leader epoch of all partitions since the last restoration.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) first_leader_epoch: Option<i32>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) backup: Option<api::BackupSchedule>,
     /// Nodes by ascending id. Removed nodes are kept, so that their ids are never reused.

@@ -73,8 +73,8 @@ impl CatalogStateMachine {
             CatalogCommand::RegisterNode { cluster, cluster_name, node } => {
                 state.register(cluster, cluster_name, node, changes)?;
             }
-            CatalogCommand::RegisterRestoredNode { cluster, restoration, node } => {
-                state.register_restored(cluster, restoration, node, changes)?;
+            CatalogCommand::RegisterRestoredNode { cluster, restoration, time_ms, node } => {
+                state.register_restored(cluster, restoration, time_ms, node, changes)?;
             }
             CatalogCommand::SetBackup { cluster, schedule } => {
                 state.set_backup(cluster, schedule, changes)?
@@ -133,6 +133,7 @@ impl CatalogStateMachine {
     }
 
     fn publish_topics_and_cluster(&self) {
+        self.published.publish_first_leader_epoch(self.state.first_leader_epoch.unwrap_or(0));
         self.published.publish_topics(self.state.topics.clone());
         self.published.publish_cluster(self.state.cluster(self.published.local));
     }

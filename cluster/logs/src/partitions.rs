@@ -124,6 +124,8 @@ struct Partition {
     topic: (u128, usize),
     replica: RaftReplica,
     log: SharedLog,
+    /// Leader epoch of the first possible term.
+    first_epoch: i32,
     /// Memory of the batches that no file contains, when it was last counted.
     unflushed_bytes: usize,
     /// Number of the file with the newest state.
@@ -153,11 +155,13 @@ impl Partition {
 }
 
 impl Partitions {
+    /// If the node was restored or forked, `restored_cluster` must be the id of its new cluster.
     pub fn new(
         context: Arc<LogsContext>,
         wal: LogWriter,
         incarnation: u64,
         recovered: RecoveredLogs,
+        restored_cluster: Option<u128>,
     ) -> Partitions {
         let files = Files::new(&recovered);
         context.publish_files(&recovered.files);
@@ -165,7 +169,7 @@ impl Partitions {
             context,
             wal,
             incarnation,
-            opening: Some(Opening::new(recovered)),
+            opening: Some(Opening::new(recovered, restored_cluster)),
             topics: Arc::default(),
             replicas: BTreeMap::new(),
             touched: BTreeSet::new(),

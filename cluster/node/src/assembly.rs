@@ -91,7 +91,8 @@ pub(crate) fn assemble<L>(
         context.read_pool.clone(),
         Box::new(NodeLogsHost(context.clone())),
     );
-    let partitions = Partitions::new(logs.clone(), log.clone(), start, std::mem::take(&mut recovered.logs));
+    let (on_disk, restored) = (std::mem::take(&mut recovered.logs), restoration.map(|_| identity.cluster));
+    let partitions = Partitions::new(logs.clone(), log.clone(), start, on_disk, restored);
     let mut event_loop = EventLoop::new(context.clone(), log.clone(), paxos, partitions, raft_transport);
     let catalog_machine: (GroupId, Box<dyn StateMachine>) = (
         CATALOG_GROUP,

@@ -125,7 +125,7 @@ pub use repair::{
 pub use restoration::{NewCluster, join_new_cluster};
 pub use restore_points::{
     CapturedFile, CapturedPoint, PointCoordinator, PointDescription, PointFailure, PointReceiver,
-    UploadFailure, UploadStatus,
+    UploadFailure, UploadStatus, has_majority_of_voters,
 };
 pub use saved_peers::{load_peers, save_peers};
 pub use settings::Settings;
@@ -208,9 +208,13 @@ impl Node {
             node.node_core.context.post(Event::Barrier { group, completion });
             ready.block()?;
         }
-        let (completion, ready) = api::completion();
+        let (completion, partitions) = api::completion();
         node.node_core.context.post(Event::Logs(logs::LogsEvent::await_partitions(completion)));
-        ready.block()?;
+        // A restored node opens its partitions only when it has registered.
+        let unopened = match node.node_core.restoration {
+            Some(_) => Some(partitions),
+            None => partitions.block().map(|()| None)?,
+        };
         // Registering fails as busy if the Raft groups have filled the log's queue with their own records. The queue
         // soon has space again.
         while let Err(cause) = node.node_core.register(node.own.clone()).block() {
@@ -219,6 +223,7 @@ impl Node {
             }
             std::thread::yield_now();
         }
+        unopened.map(api::CompletionFuture::block).transpose()?;
         Ok(node)
     }
 
@@ -522,7 +527,10 @@ impl NodeCore {
         let (completion, waiter) = api::completion();
         let (cluster, cluster_name) = (self.identity.cluster, self.context.settings.cluster_name.clone());
         let command = match self.restoration {
-            Some(restoration) => CatalogCommand::RegisterRestoredNode { cluster, restoration, node },
+            Some(restoration) => {
+                let time_ms = self.context.clock.wall_millis();
+                CatalogCommand::RegisterRestoredNode { cluster, restoration, time_ms, node }
+            }
             None => CatalogCommand::RegisterNode { cluster, cluster_name, node },
         };
         self.catalog.propose_command(&command, completion);

@@ -68,7 +68,7 @@ impl QuorumLossRecovery {
         Ok(all.into_iter().find(|found| found.cluster == identity.cluster).unwrap_or_default())
     }
 
-    /// Makes this recovery that of the cluster `cluster`, which is restored from the node's files.
+    /// Saves this recovery under the id `cluster` of the new cluster, which is restored from the node's files.
     pub(crate) fn pass_to(self, disk: &Disk, cluster: u128) -> Result<(), Error> {
         if self.from.is_empty() {
             return Ok(());

@@ -9,7 +9,7 @@
 //! keep    ---------->  passes its files to the uploader
 //! ```
 //! After the last answer to `mark` and before the first `resume`, no disk changes. The point is therefore what a power
-//! cut at this moment would have left, and restoring it is an ordinary start. Clocks play no role.
+//! cut at this moment would have left, and restoring it is an ordinary start. The steps do not compare clocks.
 //!
 //! Only two things decide what a start finds: the WAL and the manifest of the LSM trees. Other files never change, and
 //! count only when one of these two names them. Ingested SSTs change the manifest without maintenance. The point then
@@ -24,6 +24,7 @@ mod participant;
 
 pub use captured_file::CapturedFile;
 pub use coordinator::{PointCoordinator, PointFailure};
+pub use gaps::has_majority_of_voters;
 pub use message::{PointDescription, UploadFailure, UploadStatus};
 pub(crate) use participant::Participant;
 pub use participant::{CapturedPoint, PointReceiver};

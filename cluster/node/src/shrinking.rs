@@ -9,7 +9,7 @@ use repair::range_removal::has_unfinished_batch;
 use crate::{Node, event_loop::Event};
 
 impl Node {
-    /// Begins to move all data to this node, although it then has only one copy. The other `running` nodes are
+    /// Begins to move all data to this node, which then has the only copy. The other `running` nodes are
     /// decommissioned. All further nodes are removed at once, even if data is lost with them. May be repeated.
     ///
     /// # Errors
@@ -31,8 +31,8 @@ impl Node {
 
     /// Begins to write all changes to SSTs and batch files. Returns `true` if these already contain all changes.
     ///
-    /// A replica starts with the members that these files name. With the former members, it would first wait for an
-    /// election, which never comes if the node runs without a listener for other nodes.
+    /// A replica starts with the members that these files name. If they named the former members, the replica would
+    /// wait for an election. A node without a listener for other nodes never holds such an election.
     ///
     /// # Errors
     /// If the node has stopped.

@@ -1,10 +1,11 @@
 //! Defines fuzz targets for the code that decodes input from clients (segments, frames, request bodies, statements and
-//! type names), and the messages with which nodes read each other's traces.
+//! type names), the messages with which nodes read each other's traces, and the steps that restore a keyspace.
 
 use bytes::{Bytes, BytesMut};
 use runtime::fuzz_inputs::FuzzTarget;
 
 use crate::{
+    keyspace_restore::fuzzing::{step, steps},
     syntax::{parse, parse_type},
     system_tables::trace_messages::{RowsRequest, decode_rows, encode_rows},
     types::{CqlType, Native},
@@ -17,13 +18,14 @@ use crate::{
     },
 };
 
-pub const TARGETS: [FuzzTarget; 6] = [
+pub const TARGETS: [FuzzTarget; 7] = [
     FuzzTarget { name: "cql_segments", samples: segment_samples, read: segments },
     FuzzTarget { name: "cql_decompression", samples: compressed, read: decompression },
     FuzzTarget { name: "cql_frames", samples: frames, read: stream },
     FuzzTarget { name: "cql_statement", samples: statements, read: statement },
     FuzzTarget { name: "cql_type", samples: types, read: type_name },
     FuzzTarget { name: "cql_traces", samples: trace_messages, read: trace_message },
+    FuzzTarget { name: "cql_keyspace_step", samples: steps, read: step },
 ];
 
 const MAX_BODY: usize = 1 << 20;

@@ -12,6 +12,8 @@
 
 mod definitions;
 mod execution;
+#[cfg(any(test, feature = "fuzzing"))]
+pub(crate) mod fuzzing;
 mod levels;
 mod marker;
 mod row_check;

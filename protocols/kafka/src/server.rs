@@ -96,6 +96,10 @@ impl ProtocolServer for KafkaServer {
         let service = Arc::new(self.service(host, shutdown.clone()));
         Box::pin(async move {
             runtime::select! {
+                () = shutdown.wait() => return service.coordinator.stop(),
+                () = service.coordinator.fence_if_restored(&service.store) => {}
+            }
+            runtime::select! {
                 () = shutdown.wait() => service.coordinator.stop(),
                 () = service.coordinator.run_timers() => {}
                 () = run_retention(&service) => {}
@@ -107,8 +111,16 @@ impl ProtocolServer for KafkaServer {
     fn serve(self: Arc<Self>, listener: Listener, host: ProtocolHost, shutdown: Shutdown) -> BoxFuture<()> {
         let (limits, tls) = (self.settings.connections.clone(), self.settings.tls.clone());
         let (service, counters) = (Arc::new(self.service(host, shutdown.clone())), Arc::new(Counters::new()));
-        Box::pin(protocol_common::serve(NAME, listener, limits, tls, shutdown, move |context| {
-            Box::new(KafkaConnectionHandler::new(&context, service.clone(), counters.clone()))
-        }))
+        let mut stop = shutdown.clone();
+        Box::pin(async move {
+            runtime::select! {
+                () = stop.wait() => return,
+                () = service.coordinator.fence_if_restored(&service.store) => {}
+            }
+            protocol_common::serve(NAME, listener, limits, tls, shutdown, move |context| {
+                Box::new(KafkaConnectionHandler::new(&context, service.clone(), counters.clone()))
+            })
+            .await;
+        })
     }
 }

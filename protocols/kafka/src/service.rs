@@ -70,6 +70,11 @@ impl Service {
         Base64UrlUnpadded::encode_string(&self.store.catalog.cluster().id.to_be_bytes())
     }
 
+    /// Returns `true` if the cluster was restored or forked. Only then can clients know records that no longer exist.
+    pub(crate) fn is_restored(&self) -> bool {
+        self.store.catalog.cluster().restoration.is_some()
+    }
+
     pub(crate) fn brokers(&self) -> Vec<Broker> {
         let cluster = self.store.catalog.cluster();
         let brokers = cluster.members().filter_map(|node| Broker::of(node, cluster.is_live(node.id)));

@@ -15,11 +15,11 @@ use crate::{
     node_client::NodeClient,
 };
 
-/// Time between two questions whether the first point is uploaded.
+/// Time between two checks whether the first point is uploaded.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// Number of questions after which the progress is printed.
+/// Number of checks after which the progress is printed.
 const POLLS_PER_LINE: u32 = 100;
-/// Number of questions without any upload after which `start` gives up.
+/// Number of consecutive checks without a running upload, after which `start` gives up.
 const IDLE_POLLS_MAX: u32 = 600;
 
 pub(crate) fn backup(command: &BackupCommand) -> Result<(), ExitError> {
@@ -77,7 +77,7 @@ fn start(options: &StartBackupArgs) -> Result<(), ExitError> {
         }
         let failures = backups::failures(&report);
         if !failures.is_empty() {
-            let advice = "the nodes go on trying; `holdfast status` shows whether they succeed";
+            let advice = "the nodes keep trying; `holdfast status` shows whether they succeed";
             return Err(unanswered(format!("{}\nholdfast: {advice}", failures.join("\nholdfast: "))));
         }
         if let (Some(time_ms), complete_ms) = backups::last_points_ms(&report)

@@ -4,12 +4,12 @@
 //! copied, partitions move, and Raft groups change their members in the same way as in a running cluster. The files of
 //! the last node then become the data directory.
 
-use std::{collections::BTreeSet, path::Path};
+use std::path::Path;
 
 use api::{Action, Keyspace, Principal, ReplicationFactors, Resource, Schema, TopicChange, completion};
 use backup::EmptyDirectory;
-use core_types::{Error, NodeId};
-use node::{AdminCommand, Members};
+use core_types::Error;
+use node::{AdminCommand, Members, has_majority_of_voters};
 use runtime::Disk;
 
 use super::{source::RestoreSource, temporary_cluster::TemporaryCluster};
@@ -42,12 +42,9 @@ pub(crate) async fn restore_as_one_node(source: &RestoreSource, data_dir: &Path)
 
 /// Fails if the point lacks most voters of a Raft group. Such a group cannot change its members.
 async fn check_majorities(cluster: &TemporaryCluster) -> Result<(), ExitError> {
-    let is_short = |voters: &BTreeSet<NodeId>| {
-        let restored = voters.iter().filter(|voter| cluster.nodes().contains_key(voter));
-        !voters.is_empty() && 2 * restored.count() <= voters.len()
-    };
+    let is_restored = |node| cluster.nodes().contains_key(&node);
     let status = cluster.main_node().status().await?;
-    let Some(group) = status.groups.iter().find(|group| is_short(&group.members.voters)) else {
+    let Some(group) = status.groups.iter().find(|group| !has_majority_of_voters(group, &is_restored)) else {
         return Ok(());
     };
     let message = format!(
@@ -58,7 +55,7 @@ async fn check_majorities(cluster: &TemporaryCluster) -> Result<(), ExitError> {
     Err(ExitError::new(ExitReason::Data, message))
 }
 
-/// Moves all rows and partitions to the main node. No other node leaves meanwhile, because nobody reconciles.
+/// Moves all rows and partitions to the main node. The other nodes stay members until [`remove_other_nodes`] runs.
 async fn move_data(cluster: &TemporaryCluster) -> Result<(), ExitError> {
     let move_percent = cluster.store().catalog.cluster().settings.get(MOVE_PERCENT).cloned();
     set_move_percent(cluster, Some("100".to_owned())).await?;
@@ -105,7 +102,7 @@ fn check_moves(cluster: &TemporaryCluster) -> Result<(), Error> {
     )))
 }
 
-/// Fails as busy until all logged batches are finished. Nodes that leave would not wait for those of an old point.
+/// Fails as busy until all logged batches are finished. A node that leaves would not wait for batches as old as these.
 pub(super) fn check_batches(cluster: &TemporaryCluster) -> Result<(), Error> {
     for (id, node) in cluster.nodes() {
         if node.has_unfinished_batch()? {
@@ -149,7 +146,7 @@ async fn remove_other_nodes(cluster: &TemporaryCluster) -> Result<(), ExitError>
         let has_former_owners = schema.keyspaces.values().any(|it| !it.ring.former_owners.is_empty());
         match catalog.remaining_nodes().count() - 1 {
             0 if !has_former_owners => Ok(()),
-            others => Err(Error::busy(format!("{others} restored nodes are giving up their rows"))),
+            others => Err(Error::busy(format!("{others} restored nodes are still leaving the cluster"))),
         }
     };
     cluster.wait_until(check).await

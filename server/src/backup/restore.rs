@@ -70,7 +70,7 @@ async fn restore_node(
     Ok(directory.finish()?)
 }
 
-/// Returns the address of each node of the point: the given one, or without any the old one.
+/// Returns the address of each node of the point: the given one, or the old one if no address is given.
 fn choose_peers(point: &PointDescription, given: &[(NodeId, SocketAddr)]) -> Result<Peers, ExitError> {
     let mut peers: Peers = match given {
         [] => point.nodes.iter().filter_map(|(node, address)| Some((*node, (*address)?))).collect(),

@@ -2,7 +2,7 @@
 
 use backup::{RestorePoint, Target, format_time};
 use core_types::NodeId;
-use node::{NewCluster, PointDescription};
+use node::{Finding, NewCluster, PointDescription};
 use runtime::{Clock, Disk, DiskKeys, Entropy, MasterKey};
 
 use super::commands::target_error;
@@ -13,11 +13,15 @@ use crate::{
     settings::Settings,
 };
 
+/// Maximum number of faults that are printed for one node.
+const PRINTED_FAULTS_MAX: usize = 10;
+
 /// A restore point, with the master key for its files.
 pub(crate) struct RestoreSource {
     pub(super) point: RestorePoint,
     settings: Settings,
     master_key: Option<MasterKey>,
+    accepts_loss: bool,
 }
 
 impl RestoreSource {
@@ -48,7 +52,7 @@ impl RestoreSource {
             );
             return Err(ExitError::new(ExitReason::Data, why));
         }
-        let source = RestoreSource { point, settings, master_key };
+        let source = RestoreSource { point, settings, master_key, accepts_loss: options.accept_loss };
         for node in source.nodes().into_iter().filter(|node| options.node.is_none_or(|only| only == node.0)) {
             let keys = Disk::in_memory();
             source.point.download_keys(node, &keys).await.map_err(target_error)?;
@@ -66,8 +70,8 @@ impl RestoreSource {
         &self.settings
     }
 
-    /// Downloads the files of a node into the empty directory `dir`, and makes the node a member of `cluster`. Returns the
-    /// directory with decryption. The caller must lock `dir`, and empty it after an error.
+    /// Downloads the files of a node into the empty directory `dir`, checks them, and makes the node a member of
+    /// `cluster`. Returns the directory with decryption. The caller must lock `dir`, and empty it after an error.
     pub(crate) async fn restore_node(
         &self,
         node: NodeId,
@@ -76,8 +80,40 @@ impl RestoreSource {
     ) -> Result<Disk, ExitError> {
         self.point.download(node, dir).await.map_err(target_error)?;
         let disk = self.decrypted(dir, node)?;
+        self.check_files(node, &disk).await?;
         node::join_new_cluster(&disk, cluster, self.point.description().time_ms.saturating_mul(1_000))?;
         Ok(disk)
+    }
+
+    /// Checks the files' own checksums, as `holdfast verify` does. The checksums of the pieces cannot reveal damage
+    /// that a file already had when the node uploaded it.
+    async fn check_files(&self, node: NodeId, disk: &Disk) -> Result<(), ExitError> {
+        let own = disk.clone();
+        let verify = move || {
+            let mut lines = String::new();
+            let mut left = PRINTED_FAULTS_MAX;
+            let verified = node::verify(&own, &mut |finding| {
+                if left > 0 && matches!(finding, Finding::Fault { .. }) {
+                    lines += &format!("\n    {finding}");
+                    left -= 1;
+                }
+            })?;
+            Ok((verified.faults, lines))
+        };
+        let (faults, lines) = backup::on_disk(disk, verify).await?;
+        if faults == 0 {
+            return Ok(());
+        }
+        let damage = format!("the files of node {node} had {faults} faults when they were uploaded:{lines}");
+        if self.accepts_loss {
+            eprintln!(
+                "holdfast: {damage}\nholdfast: continuing with the damaged files, because of --accept-loss"
+            );
+            return Ok(());
+        }
+        let advice = "choose an earlier point with --at, or restore the damaged files as they are with \
+                      --accept-loss. Merging nodes and --keyspace fail if they need a damaged block; --node does not";
+        Err(ExitError::new(ExitReason::Data, format!("{damage}\nholdfast: {advice}")))
     }
 
     /// Returns a disk that shows the decrypted files of a node.

@@ -16,7 +16,7 @@ use protocol_common::{DataFolders, ProtocolSettings, ProtocolSetup, TlsPolicy};
 use runtime::{Clock, Disk, Entropy, Env, task::JoinHandle};
 use transport::Transport;
 
-use self::{network::LocalNetwork, node_folders::NodeFolders};
+use self::network::LocalNetwork;
 use super::source::RestoreSource;
 use crate::{
     exit::{ExitError, ExitReason, unusable},
@@ -24,21 +24,20 @@ use crate::{
     settings::ComponentSettings,
 };
 
-/// Time between two steps of a change of the cluster. No requests of clients have to end in between.
+/// Time between two steps of a change of the cluster. It is short, because no requests of clients have to end
+/// meanwhile.
 const STEP_PAUSE: Duration = Duration::from_millis(20);
 /// Time without progress after which a wait fails, if the nodes have little data. A change of owners that needs a lost
 /// node is withdrawn only after a minute.
 const STALL_LIMIT: Duration = Duration::from_secs(120);
-/// Number of stored bytes for which a step may take one more second.
+/// The limit [`STALL_LIMIT`] grows by a second for each such number of stored bytes.
 const BYTES_PER_STALL_SECOND: u64 = 16 << 20;
 
-/// The running nodes of a restore point. Dropping this value stops them, and removes their files.
+/// The running nodes of a restore point. Dropping this value stops them.
 pub(crate) struct TemporaryCluster {
     running: RunningNodes,
     disks: BTreeMap<NodeId, Disk>,
     stall_limit: Duration,
-    /// Must be the last field, so that the nodes have stopped when their files are removed.
-    folders: NodeFolders,
 }
 
 /// Nodes that exchange messages. Dropping this value stops them.
@@ -53,16 +52,17 @@ struct RunningNodes {
 pub(super) struct Tasks(Vec<JoinHandle<()>>);
 
 impl TemporaryCluster {
-    /// Restores the nodes into new folders `node-N` below `work_dir`, starts them, and waits until they can answer.
+    /// Restores the nodes into new folders `node-N` below `work_dir`, starts them, and waits until they can answer. The
+    /// caller must empty `work_dir` after an error, and after it has dropped the cluster.
     pub(crate) async fn start(
         source: &RestoreSource,
         work_dir: &Path,
     ) -> Result<TemporaryCluster, ExitError> {
-        let folders = NodeFolders::new(work_dir).map_err(unusable)?;
         let new_cluster = NewCluster { id: Entropy::real().uuid(), peers: BTreeMap::new() };
         let (mut disks, mut bytes) = (BTreeMap::new(), 0);
         for id in source.nodes() {
-            let disk = source.restore_node(id, &folders.create(id).map_err(unusable)?, &new_cluster).await?;
+            let dir = Disk::real(work_dir.join(node_folders::name(id))).map_err(unusable)?;
+            let disk = source.restore_node(id, &dir, &new_cluster).await?;
             bytes += node_folders::stored_bytes(&disk).map_err(unusable)?;
             disks.insert(id, disk);
         }
@@ -72,7 +72,7 @@ impl TemporaryCluster {
         let configured = source.settings().components()?.node.locality;
         let guessed = disks.keys().map(|id| (*id, configured.clone())).collect();
         let running = RunningNodes::start(source, &disks, &guessed).await?;
-        let mut cluster = TemporaryCluster { running, disks, stall_limit, folders };
+        let mut cluster = TemporaryCluster { running, disks, stall_limit };
         let catalog = cluster.wait_until(async || cluster.running.current_catalog().await).await?;
         let restored = || catalog.remaining_nodes().filter(|node| guessed.contains_key(&node.id));
         let localities = restored().map(|node| (node.id, node.locality.clone())).collect();
@@ -91,12 +91,6 @@ impl TemporaryCluster {
     /// Returns the store of one node. It needs no login.
     pub(crate) fn store(&self) -> &Store {
         self.main_node().store()
-    }
-
-    /// Stops the nodes, and removes their folders.
-    pub(crate) async fn stop(self) -> Result<(), ExitError> {
-        self.running.stop()?;
-        self.folders.remove_all().map_err(unusable)
     }
 
     /// Returns the active node whose store [`TemporaryCluster::store`] returns.
@@ -134,12 +128,12 @@ impl TemporaryCluster {
         progress::wait_until(self.stall_limit, check_with_disk).await
     }
 
-    /// Stops all nodes, and checks that the main node starts without the others. Then moves its files to `target`,
-    /// which must be on the same file system.
+    /// Stops all nodes, and checks that the main node starts without the others. Then moves its files up to the working
+    /// directory `work_dir`, and removes the folders of all nodes.
     pub(super) async fn keep_main_node(
         mut self,
         source: &RestoreSource,
-        target: &Disk,
+        work_dir: &Disk,
     ) -> Result<(), ExitError> {
         let (id, locality) =
             (self.main_node().identity().node, source.settings().components()?.node.locality);
@@ -152,8 +146,11 @@ impl TemporaryCluster {
         if node::load_secret(&self.disks[&id])?.is_none() {
             node::save_secret(&self.disks[&id], &Entropy::real().bytes())?;
         }
-        node_folders::link_all(&self.disks[&id], target).map_err(unusable)?;
-        self.stop().await
+        node_folders::link_all(&self.disks[&id], work_dir).map_err(unusable)?;
+        self.disks
+            .keys()
+            .try_for_each(|id| work_dir.remove_folder(&node_folders::name(*id)))
+            .map_err(unusable)
     }
 
     async fn restart(

@@ -27,7 +27,8 @@ pub(crate) enum BackupCommand {
     },
     /// Read all restore points, and name each file that is damaged or missing. Needs no node and no master key.
     ///
-    /// Exits with 0 if all points can be restored, with 65 if some cannot, and with 69 if the target does not answer.
+    /// Exits with 0 if all files are as they were uploaded, with 65 if some are not, and with 69 if the target does not
+    /// answer. Only a restore finds damage that a file already had on the disk of its node.
     Verify {
         /// Directory, or s3://BUCKET/PREFIX.
         url: String,
@@ -43,8 +44,8 @@ pub(crate) struct StartBackupArgs {
     /// Empty directory that all nodes share, or s3://BUCKET/PREFIX. Other stores than AWS need
     /// ?endpoint=https://HOST:PORT at the end.
     ///
-    /// Each node takes its credentials from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, from ~/.aws/credentials, or from
-    /// the role of its machine.
+    /// Each node takes its credentials from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, from ~/.aws/credentials, or
+    /// from the role of its machine.
     pub(crate) url: String,
     /// Time between two restore points, such as 10, 90s, 5m or 1h.
     #[arg(long, value_name = "TIME", default_value = "60", value_parser = parse_seconds)]
@@ -86,10 +87,11 @@ pub(crate) struct RestoreArgs {
     /// Name of the restored keyspace, which must not exist yet.
     #[arg(long = "as", value_name = "NAME", requires = "keyspace")]
     pub(crate) new_name: Option<String>,
-    /// Directory that holds the whole point while a keyspace is restored. The default is that for temporary files.
+    /// Directory that holds the whole point while a keyspace is restored. The default is TMPDIR, or /tmp.
     #[arg(long, value_name = "DIR", requires = "keyspace")]
     pub(crate) work_dir: Option<PathBuf>,
-    /// Also restore a point that is incomplete, because too many nodes were down when it was made.
+    /// Also restore a point that is incomplete because too many nodes were down, or whose files were already damaged on
+    /// the disk of their node.
     #[arg(long)]
     pub(crate) accept_loss: bool,
     /// Settings file of the node. If the backup is encrypted, the setting `encryption.key_file` names the master key.

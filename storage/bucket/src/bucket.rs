@@ -1,4 +1,4 @@
-//! The operations on the objects of a bucket.
+//! Puts, gets, lists and deletes the objects of a bucket.
 
 use std::{
     fmt,

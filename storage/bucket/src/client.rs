@@ -1,4 +1,4 @@
-//! The HTTP client through which `object_store` sends its requests. It reuses connections and repeats failed requests.
+//! Sends the HTTP requests of `object_store`. Reuses connections, and repeats failed requests.
 //!
 //! The library's own client, reqwest, would bypass `runtime` and bring a second library for cryptography. Its own
 //! retries are turned off, because they write to the log and cannot tell a refused connection from a long silence.

@@ -1,4 +1,4 @@
-//! One HTTP/1 connection, with or without TLS.
+//! Sends requests over one HTTP/1 connection, with or without TLS.
 //!
 //! A request fails when no byte has moved for some time. A limit for the whole request would either be too short for a
 //! large object on a slow link, or too long for a server that hangs.
@@ -51,7 +51,7 @@ pub(crate) struct Connection {
 }
 
 impl Connection {
-    /// Connects within `patience`. `server` names `host` and `port` in messages.
+    /// Connects to `host` and `port` within the time `patience`. Error messages call this address `server`.
     pub(crate) async fn open(
         server: &str,
         (host, port): (&str, u16),

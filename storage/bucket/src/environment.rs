@@ -1,4 +1,4 @@
-//! The environment variables that the tools of AWS read: credentials, endpoint, region and certificate authorities.
+//! Reads the environment variables of the tools of AWS: credentials, endpoint, region and certificate authorities.
 
 use std::collections::BTreeMap;
 

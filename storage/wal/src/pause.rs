@@ -1,6 +1,7 @@
-//! Pauses the log between two batches, so that its files stand still. Restore points use this.
+//! Pauses the log between two batches, so that a restore point can capture its files.
 //!
-//! During a pause, the log accepts appends as usual, but neither writes nor trims. For its callers, the disk is slow.
+//! During a pause, the log accepts appends as usual, but neither writes nor trims. Its callers only notice that appends
+//! take longer.
 
 use std::sync::Arc;
 

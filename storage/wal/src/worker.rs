@@ -83,7 +83,8 @@ impl LogWorker {
         advanced
     }
 
-    /// Begins the pauses that callers wait for, until one of them lasts. Returns whether the log is paused.
+    /// Begins the next requested pause. If its callback ends it at once, begins the following one. Returns whether the
+    /// log is paused now. A log that is closing ignores pauses.
     fn pause(&mut self) -> bool {
         loop {
             let mut queue = self.shared.lock();
@@ -188,6 +189,7 @@ impl LogWorker {
     /// Stops accepting appends, and answers all waiting appends with `error`.
     fn end(&mut self, error: Error) {
         self.shared.lock().ended.get_or_insert(error.clone());
+        // Dropping a callback may run code of its caller, so the lock must be free by then.
         let wanted_pauses = mem::take(&mut self.shared.lock().wanted_pauses);
         drop(wanted_pauses);
         self.take();

@@ -214,7 +214,7 @@ impl LogWriter {
         self.0.shared.notify(queue);
     }
 
-    /// Pauses the log after its current batch, and passes the pause to `callback`. If the log ends before, drops
+    /// Pauses the log after its current batch, and passes the pause to `callback`. If the log ends first, drops
     /// `callback` instead.
     pub fn pause(&self, callback: PauseCallback) {
         let mut queue = self.0.shared.lock();

@@ -44,9 +44,10 @@ pub(super) struct Leaders {
 }
 
 impl Partition {
-    /// Returns the epoch if this replica is the leader and can serve clients. The first possible term is epoch 0.
+    /// Returns the epoch if this replica is the leader and can serve clients.
     pub(super) fn leading_epoch(&self) -> Option<i32> {
-        self.replica.leading_term().map(|term| (term - BOOTSTRAP_TERM - 1).try_into().unwrap_or(i32::MAX))
+        let elections = self.replica.leading_term()? - BOOTSTRAP_TERM - 1;
+        Some(self.first_epoch.saturating_add(elections.try_into().unwrap_or(i32::MAX)))
     }
 }
 

@@ -2,6 +2,9 @@
 //!
 //! After a start, the catalog may be older than the partitions on the disk. It may name a deleted partition whose files
 //! are gone, or lack one that has data. So no replica is created until the catalog is current.
+//!
+//! A restored node also waits until the catalog is that of the new cluster, which has higher leader epochs. Otherwise a
+//! batch with an epoch of the old cluster could follow one with a new epoch.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -31,14 +34,17 @@ pub(super) struct Opening {
     is_needed: bool,
     /// Time of the next question to the catalog's leader. `None` while a question has no answer.
     asks_at: Option<Duration>,
+    /// Id that the catalog must have, if this node was restored.
+    restored_cluster: Option<u128>,
 }
 
 impl Opening {
-    pub(super) fn new(recovered: RecoveredLogs) -> Opening {
+    pub(super) fn new(recovered: RecoveredLogs, restored_cluster: Option<u128>) -> Opening {
         Opening {
             is_needed: recovered.lsns.is_some(),
             recovered: recovered.partitions,
             asks_at: Some(Duration::ZERO),
+            restored_cluster,
         }
     }
 
@@ -65,10 +71,11 @@ impl Partitions {
         opening.is_needed |= self.context.published.topics().partitions() > 0;
         if !opening.is_needed {
             self.waiters.drain(..).for_each(|waiter| waiter.complete(Ok(())));
-        } else if opening
-            .asks_at
-            .take_if(|asks_at| *asks_at <= self.context.env.clock.time_since_boot())
-            .is_some()
+        } else if opening.restored_cluster.is_none_or(|id| id == self.context.published.cluster().id)
+            && opening
+                .asks_at
+                .take_if(|asks_at| *asks_at <= self.context.env.clock.time_since_boot())
+                .is_some()
         {
             let context = self.context.clone();
             self.context
@@ -190,6 +197,7 @@ impl Partitions {
             topic,
             replica,
             log,
+            first_epoch: self.context.published.first_leader_epoch(),
             unflushed_bytes: 0,
             state_file,
             leadership: None,

@@ -34,7 +34,7 @@ pub(super) struct Capture {
 }
 
 impl Capture {
-    /// Collects all files but those of the WAL. This may take a while, and delays no client.
+    /// Collects all files except the segments of the WAL. This may take a while, and delays no client.
     pub(super) fn prepare(owners: FileOwners, attempt: u64) -> Result<Capture, Error> {
         let (disk, mut files) = (&owners.disk, Vec::new());
         disk.make_folder(BACKUP_FOLDER)?;
@@ -52,7 +52,7 @@ impl Capture {
         Ok(capture)
     }
 
-    /// Links the present SSTs, and copies the manifest that names them.
+    /// Links the current SSTs, and copies the manifest that names them.
     pub(super) fn collect_tree_files(&mut self) -> Result<(), Error> {
         let FileOwners { disk, lsm, .. } = &self.owners;
         self.tree_files.clear();

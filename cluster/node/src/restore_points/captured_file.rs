@@ -1,4 +1,4 @@
-//! Keeps the content that a file had at a restore point, while the node goes on.
+//! Keeps the content that a file had at a restore point, while the node continues to write.
 
 use runtime::{BACKUP_FOLDER, Disk, DiskError, File};
 
@@ -20,8 +20,8 @@ enum Content {
     Copy(Vec<u8>),
     /// A hard link to a file that never changes. There may be too many such files to keep them open.
     Link(Disk, String),
-    /// A segment of the WAL, which may be on another device than the links. If the WAL still appends to it, `end` has
-    /// the length of the body and the tail.
+    /// A segment of the WAL, which may be on another device than the links. For the active segment, `end` contains
+    /// the length of the body, and the bytes of the tail.
     Segment { file: File, end: Option<(u64, Vec<u8>)> },
 }
 
@@ -89,8 +89,8 @@ impl CapturedFile {
         matches!(self.content, Content::Copy(_))
     }
 
-    /// Returns a path in the data directory whose file has this content for ever, if there is one. The node may have
-    /// removed this path since.
+    /// Returns the path of a file with this content that never changes, if the data directory has one. The node may
+    /// have removed that file since the point.
     pub fn unchanging_path(&self) -> Option<&str> {
         match &self.content {
             Content::Link(_, link) => Some(link),

@@ -15,14 +15,14 @@ use core_types::{Error, NodeId};
 use rpc::ServiceId;
 
 use super::{
-    gaps::{self, has_majority},
+    gaps::{self, has_majority_of_voters},
     message::{PointDescription, Request, Step, UploadStatus},
     participant::{ATTEMPT_LIMIT, CapturedPoint, PAUSE_LIMIT, Participant, PointReceiver},
 };
 
 /// Time limit for `prepare`. The other steps must fit into the rest of the attempt.
 const PREPARE_LIMIT: Duration = ATTEMPT_LIMIT.saturating_sub(Duration::from_secs(1));
-/// Time limit for requests that nobody waits for.
+/// Time limit for the requests during which no WAL is paused, except for `prepare`.
 const ANSWER_LIMIT: Duration = Duration::from_secs(2);
 
 /// Makes restore points from one node. Clones refer to the same node.
@@ -111,7 +111,7 @@ impl PointCoordinator {
             rpc.call(node, ServiceId::RestorePoints, record::encode(&request).into(), limit, completion);
             return answer;
         }
-        // The disk of this node may hang too. So the answer and a timer race for the completion.
+        // The disk of this node may hang too. So a timer fails the request if it expires before the answer.
         let completion = Arc::new(std::sync::Mutex::new(Some(completion)));
         let complete = move |outcome| {
             let first = completion.lock().ok().and_then(|mut completion| completion.take());
@@ -130,10 +130,7 @@ impl RunningAttempt<'_> {
         let context = &self.coordinator.local.context;
         let is_present = |node| self.nodes.contains(&node);
         let status = context.status().await.map_err(|cause| PointFailure { node: None, cause })?;
-        let groups = status.groups.iter().filter(|group| {
-            !has_majority(&group.members.voters, &is_present)
-                || !has_majority(&group.outgoing_voters, &is_present)
-        });
+        let groups = status.groups.iter().filter(|group| !has_majority_of_voters(group, &is_present));
         let groups: Vec<_> = groups.map(|group| group.group).collect();
         if groups.contains(&CATALOG_GROUP) {
             let cause = Error::busy("too few nodes can take part: a restored cluster would have no majority");

@@ -2,12 +2,20 @@
 
 use api::{Ring, Schema, Topics};
 use core_types::NodeId;
+use multi_raft::replica::ReplicaStatus;
 
 /// Maximum number of keyspaces, and of topics, that are named.
 const NAMED_MAX: usize = 20;
 
-/// Returns whether more than half of `replicas` are present. These have all writes that a majority has confirmed.
-pub(super) fn has_majority<'a>(
+/// Returns whether the present nodes can elect a leader of a Raft group. During a change of its members, this takes a
+/// majority of the old voters and of the new ones.
+pub fn has_majority_of_voters(group: &ReplicaStatus, is_present: &dyn Fn(NodeId) -> bool) -> bool {
+    has_majority(&group.members.voters, is_present) && has_majority(&group.outgoing_voters, is_present)
+}
+
+/// Returns whether more than half of `replicas` are present. Each write that a majority has confirmed is then on a
+/// present replica.
+fn has_majority<'a>(
     replicas: impl IntoIterator<Item = &'a NodeId>,
     is_present: &dyn Fn(NodeId) -> bool,
 ) -> bool {
@@ -16,7 +24,7 @@ pub(super) fn has_majority<'a>(
     absent.is_empty() || present.len() > absent.len()
 }
 
-/// Names the keyspaces and topics of which some part has no majority.
+/// Names the keyspaces and topics in which a range or a partition lacks a majority of its replicas.
 pub(super) fn find(schema: &Schema, topics: &Topics, is_present: &dyn Fn(NodeId) -> bool) -> Vec<String> {
     let keyspaces = schema.keyspaces.values();
     let keyspaces =

@@ -26,7 +26,7 @@ pub(super) enum Step {
 /// Describes a restore point. All its nodes get the same description.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PointDescription {
-    /// Time at which all disks stood still, in milliseconds since 1970.
+    /// Time at which the WALs of all nodes were paused, in milliseconds since 1970.
     pub time_ms: u64,
     /// The nodes whose files the point contains, each with its address for other nodes.
     pub nodes: BTreeMap<NodeId, Option<SocketAddr>>,
@@ -42,7 +42,7 @@ pub struct PointDescription {
 pub struct UploadStatus {
     /// `true` if the node can upload another point now.
     pub is_ready: bool,
-    /// While the node works on a point: the number of its files that are uploaded, and that of all its files.
+    /// Number of the point's files that are uploaded, and number of all its files. `None` between two uploads.
     pub progress: Option<(u64, u64)>,
     /// Set from a failure until the next success.
     pub failure: Option<UploadFailure>,
@@ -50,7 +50,7 @@ pub struct UploadStatus {
     pub last_point_ms: Option<u64>,
     /// Like `last_point_ms`, for the points that are complete.
     pub last_complete_ms: Option<u64>,
-    /// `true` once the target has a point that was made under the present schedule.
+    /// `true` once the target has a point that was made under the current schedule.
     pub has_new_point: bool,
 }
 

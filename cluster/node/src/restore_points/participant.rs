@@ -24,7 +24,7 @@ use super::{
 };
 use crate::{NodeIdentity, context::NodeContext};
 
-/// Maximum time for which the WAL is paused. Other nodes take a longer pause for a disk that hangs.
+/// Maximum time for which the WAL is paused. In a longer pause, other nodes would assume that the disk hangs.
 pub(super) const PAUSE_LIMIT: Duration = Duration::from_millis(400);
 /// Maximum time from `prepare` to `keep`. Maintenance is paused for most of it.
 pub(super) const ATTEMPT_LIMIT: Duration = Duration::from_secs(4);
@@ -250,7 +250,7 @@ impl Participant {
 
     /// Ends the current attempt if it meets the condition.
     fn cancel_if(&self, condition: impl FnOnce(&Attempt) -> bool) {
-        // The pauses end under the lock, so that they cannot end those of the next attempt.
+        // The pauses are dropped under the lock. Otherwise, dropping them could end the pauses of the next attempt.
         let capture = self.lock().take_if(|attempt| condition(attempt)).and_then(|attempt| attempt.capture);
         if capture.is_some() {
             // Removing the links may wait for the disk.

@@ -1,4 +1,4 @@
-//! Checks that keys and cells are such as a statement could have written to a table.
+//! Checks that a statement could have written the keys and cells of a part to its table.
 //!
 //! The store accepts any bytes, but queries and indexes rely on the types of the columns.
 

@@ -314,87 +314,13 @@ impl Batches {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
-    use api::{Column, ColumnKind, PartitionRows, Row};
+    use api::Row;
     use core_types::ErrorKind;
-    use runtime::fuzz_inputs::FuzzInputs;
 
-    use super::*;
-    use crate::types::{CqlType, elements::element_key, keys};
-
-    const COLUMNS: [(&str, ColumnKind, &str); 7] = [
-        ("k", ColumnKind::PartitionKey, "int"),
-        ("c", ColumnKind::Clustering { descending: true }, "frozen<tuple<decimal, varint, boolean>>"),
-        ("s", ColumnKind::Static, "text"),
-        ("l", ColumnKind::Regular, "list<int>"),
-        ("m", ColumnKind::Regular, "map<uuid, text>"),
-        ("v", ColumnKind::Regular, "text"),
-        ("w", ColumnKind::Regular, "set<text>"),
-    ];
-
-    /// Returns the id of a column in the original table. The copy has the ids from 1 on.
-    fn id(name: &str) -> ColumnId {
-        ColumnId(20 - COLUMNS.iter().position(|column| column.0 == name).unwrap() as u32)
-    }
-
-    fn encode(key: &[u8], rows: Vec<Row>) -> Vec<Bytes> {
-        let column = |(name, kind, ty): (&str, ColumnKind, &str)| Column {
-            id: id(name),
-            name: name.to_owned(),
-            kind,
-            type_name: ty.to_owned(),
-        };
-        let table = Table {
-            id: TableId(1),
-            uuid: 1,
-            keyspace: "shop".to_owned(),
-            name: "t".to_owned(),
-            columns: COLUMNS.map(column).to_vec(),
-            options: BTreeMap::new(),
-            dropped_columns: Vec::new(),
-            indexes: Vec::new(),
-        };
-        let partitions = vec![PartitionRows { key: Bytes::copy_from_slice(key), rows }];
-        PartEncoder::new(&table).add_page(&Page { partitions, ..Page::default() }).unwrap()
-    }
-
-    fn decode(part: &[u8]) -> Result<Vec<Vec<Mutation>>, Error> {
-        decode_part(&TableMetadata::define("copy", "t", COLUMNS).unwrap(), TableId(9), part)
-    }
-
-    fn cell(value: &[u8]) -> Cell {
-        Cell::live(5, Bytes::copy_from_slice(value))
-    }
-
-    fn element(column: &str, key: &[u8], value: &[u8]) -> Element {
-        Element { column: id(column), key: Bytes::copy_from_slice(key), cell: cell(value) }
-    }
-
-    fn key_of(ty: &str, value: &[u8]) -> Bytes {
-        element_key(&CqlType::parse(ty).unwrap(), value)
-    }
-
-    fn row(cells: Vec<(ColumnId, Cell)>, elements: Vec<Element>) -> Row {
-        let mut clustering = Vec::new();
-        let tuple = b"\0\0\0\x05\0\0\0\x01\x0f\0\0\0\x01\x07\0\0\0\x01\x01";
-        keys::put(&CqlType::parse(COLUMNS[1].2).unwrap(), true, tuple, &mut clustering);
-        Row { clustering: clustering.into(), cells, elements }
-    }
-
-    fn static_row(cells: Vec<(ColumnId, Cell)>) -> Row {
-        Row { clustering: Bytes::new(), cells, elements: Vec::new() }
-    }
-
-    fn sample() -> Bytes {
-        let expiring = Cell { ttl_seconds: 60, expires_at_seconds: 99, ..cell(b"text") };
-        let elements = vec![
-            element("l", &[7; 16], &[0, 0, 0, 1]),
-            element("m", &key_of("map<uuid, text>", &[0x41; 16]), b"value"),
-            element("w", &key_of("set<text>", b"a\0b"), b""),
-        ];
-        let cells = vec![(ColumnId::ROW_MARKER, cell(b"")), (id("v"), expiring)];
-        encode(&[0, 0, 0, 1], vec![static_row(vec![(id("s"), cell(b"static"))]), row(cells, elements)])
-            .remove(0)
-    }
+    use super::{
+        super::fuzzing::{cell, decode, element, encode, id, key_of, row, sample, static_row},
+        *,
+    };
 
     #[test]
     fn cells_get_the_ids_of_the_new_table_and_keep_their_times() {
@@ -467,14 +393,5 @@ mod tests {
         let with_cells = |count: usize| [&part[..], &part[part.len() - 19..].repeat(count - 1)].concat();
         assert!(decode(&with_cells(MAX_CELLS)).is_ok());
         assert!(decode(&with_cells(MAX_CELLS + 1)).is_err());
-    }
-
-    #[test]
-    fn damaged_parts_never_panic() {
-        let table = TableMetadata::define("copy", "t", COLUMNS).unwrap();
-        for part in FuzzInputs::new(1, vec![sample().to_vec()]).take(20_000) {
-            let decoded = decode_part(&table, TableId(9), &part);
-            assert!(decoded.err().is_none_or(|error| error.kind == ErrorKind::Invalid));
-        }
     }
 }

@@ -1,6 +1,6 @@
 //! Reads all rows of a table from all replicas that are present, as steps for another store.
 //!
-//! A quorum would not do: a write at the level `ONE` may be on any single replica.
+//! A quorum would not be enough, because a write at the level `ONE` may be on any single replica.
 
 use api::{
     Action, ChangeStage, Consistency, Keyspace, Principal, ReadRequest, ReplicationFactors, Resource, Ring,

@@ -8,10 +8,10 @@ use std::{
     time::Duration,
 };
 
-use api::{CompletionFuture, Principal, Proposal, Topics, completion};
+use api::{CompletionFuture, Principal, Proposal, Restoration, Store, Topics, completion};
 use bytes::Bytes;
 use core_types::{Error, NodeId};
-use replicated_state::GroupClient;
+use replicated_state::{GroupClient, jump_ahead};
 use runtime::{Clock, deferred_wakeups};
 use tokio::sync::Notify;
 
@@ -114,6 +114,15 @@ impl GroupCoordinator {
         let (completion, reached) = completion();
         self.raft_group.barrier(&Principal::Node, completion);
         reached.await
+    }
+
+    /// Returns once this node knows no member and no transactional producer of the old cluster, if the cluster was
+    /// restored or forked. Nothing may load the groups before.
+    pub(crate) async fn fence_if_restored(&self, store: &Store) {
+        let is_fenced = |restoration| self.store.lock().restorations.contains(&restoration);
+        let encode =
+            |restoration: Restoration, _| store::restoration_entry(restoration.id, self.clock.wall_millis());
+        jump_ahead(store, &self.raft_group, &self.clock, is_fenced, encode).await;
     }
 
     /// Sets or removes quotas durably. Any node can do this.

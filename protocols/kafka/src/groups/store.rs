@@ -6,12 +6,13 @@
 //! o | topic id u128 | partition i32 | group         CommittedOffset
 //! t | transactional id                              Transaction
 //! q | QuotaKey                                      bytes in a second
+//! r | id of a restoration u64                       nothing: the clients of the old cluster are fenced
 //! ```
 //! Numbers in keys are big-endian. Values and entries are MessagePack with named fields. The result of an entry for a
 //! group is empty, unless the entry was outdated. That for a transaction is its status or an error code.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
@@ -33,6 +34,7 @@ use crate::{
 const GENERATION: u8 = b'g';
 const OFFSET: u8 = b'o';
 const QUOTA: u8 = b'q';
+const RESTORATION: u8 = b'r';
 const TRANSACTION: u8 = b't';
 /// Length of the key of an offset without its group.
 const OFFSET_KEY_BYTES: usize = 21;
@@ -71,6 +73,17 @@ pub(crate) struct Generation {
 impl Generation {
     pub(super) fn has_members(&self) -> bool {
         !self.members.is_empty() || self.consumers.as_ref().is_some_and(|consumers| !consumers.is_empty())
+    }
+
+    /// Returns the generation that follows if all members leave at `time_ms`.
+    fn next_empty(&self, time_ms: u64) -> Generation {
+        Generation {
+            number: self.number.saturating_add(1),
+            protocol_type: self.protocol_type.clone(),
+            consumers: self.consumers.as_ref().map(|_| BTreeMap::new()),
+            completed_ms: time_ms,
+            ..Generation::default()
+        }
     }
 }
 
@@ -137,6 +150,15 @@ enum Entry {
         entity: Entity,
         rates: Vec<(Direction, Option<u64>)>,
     },
+    /// Fences the members and the transactional producers of the old cluster, once for each restoration.
+    Restoration {
+        id: u64,
+        time_ms: u64,
+    },
+}
+
+pub(super) fn restoration_entry(id: u64, time_ms: u64) -> Vec<u8> {
+    encode(&Entry::Restoration { id, time_ms })
 }
 
 pub(super) fn quotas_entry(entity: Entity, rates: Vec<(Direction, Option<u64>)>) -> Bytes {
@@ -218,6 +240,8 @@ impl StoredGroup {
 pub(super) struct StoredGroups {
     pub(super) groups: BTreeMap<String, StoredGroup>,
     pub(super) transactions: BTreeMap<String, Transaction>,
+    /// Ids of the restorations whose entries were applied.
+    pub(super) restorations: BTreeSet<u64>,
     memory_bytes: usize,
 }
 
@@ -250,7 +274,7 @@ impl StoredGroups {
             self.transactions.remove(&id).inspect(|old| self.memory_bytes -= id.len() + old.memory_bytes());
         let mut transaction = removed.unwrap_or_else(Transaction::unassigned);
         let (committed, status) = (transaction.apply(change, time_ms), transaction.status);
-        let key = [&[TRANSACTION], id.as_bytes()].concat();
+        let key = transaction_key(&id);
         if transaction.has_expired(time_ms) {
             changes.delete(key);
         } else {
@@ -262,6 +286,27 @@ impl StoredGroups {
             self.change_group(group_id, Change::Commit { generation: i32::MAX, offsets }, changes);
         }
         Ok(status)
+    }
+
+    /// Retires all transactional producers, and removes the members of all groups. A member may have a later assignment
+    /// and later positions than the restored group knows. It now joins again, and continues at the committed offsets.
+    fn fence_old_clients(&mut self, restoration: u64, time_ms: u64, changes: &mut StateChanges) {
+        if !self.restorations.insert(restoration) {
+            return;
+        }
+        changes.put([&[RESTORATION][..], &restoration.to_be_bytes()].concat(), Vec::new());
+        for (id, transaction) in &mut self.transactions {
+            self.memory_bytes -= transaction.memory_bytes();
+            transaction.retire_producer(time_ms);
+            self.memory_bytes += transaction.memory_bytes();
+            changes.put(transaction_key(id), encode(transaction));
+        }
+        let with_members = self.groups.iter().filter(|(_, group)| group.generation.has_members());
+        let emptied: Vec<_> =
+            with_members.map(|(id, group)| (id.clone(), group.generation.next_empty(time_ms))).collect();
+        for (id, generation) in emptied {
+            self.change_group(id, Change::SetGeneration(generation), changes);
+        }
     }
 }
 
@@ -297,6 +342,11 @@ impl StateMachine for GroupStore {
                 self.transaction_changed.notify_one();
                 encode(&state.change_transaction(id, (time_ms, change), changes)).into()
             }
+            Entry::Restoration { id, time_ms } => {
+                state.fence_old_clients(id, time_ms, changes);
+                self.transaction_changed.notify_one();
+                Bytes::new()
+            }
             Entry::Quotas { entity, rates } => {
                 for (direction, rate) in rates {
                     let key = (entity.clone(), direction);
@@ -315,7 +365,7 @@ impl StateMachine for GroupStore {
     fn restore(&mut self, stored: Arc<dyn StateStore>) -> Result<(), Error> {
         let mut groups: BTreeMap<String, StoredGroup> = BTreeMap::new();
         let mut transactions: BTreeMap<String, Transaction> = BTreeMap::new();
-        let mut rates = BTreeMap::new();
+        let (mut rates, mut restorations) = (BTreeMap::new(), BTreeSet::new());
         let id = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         for record in stored.scan(&[], None, ReadTier::Disk)? {
             let (key, value) = record?;
@@ -328,6 +378,9 @@ impl StateMachine for GroupStore {
                 }
                 [TRANSACTION, name @ ..] => _ = transactions.insert(id(name), decode(&value)?),
                 [QUOTA, key @ ..] => _ = rates.insert(decode(key)?, decode(&value)?),
+                [RESTORATION, number @ ..] if number.len() == size_of::<u64>() => {
+                    restorations.insert((&mut &*number).get_u64());
+                }
                 _ => return Err(DecodeError("key of a consumer group").into()),
             }
         }
@@ -335,7 +388,7 @@ impl StateMachine for GroupStore {
             transactions.iter().map(|(id, transaction)| id.len() + transaction.memory_bytes());
         let memory_bytes =
             groups.iter().map(|(id, group)| group.memory_bytes(id)).chain(of_transactions).sum();
-        *self.lock() = StoredGroups { groups, transactions, memory_bytes };
+        *self.lock() = StoredGroups { groups, transactions, restorations, memory_bytes };
         self.quotas.lock().rates = rates;
         self.transaction_changed.notify_one();
         Ok(())
@@ -348,6 +401,10 @@ impl StateMachine for GroupStore {
 
 fn generation_key(id: &str) -> Vec<u8> {
     [&[GENERATION], id.as_bytes()].concat()
+}
+
+fn transaction_key(id: &str) -> Vec<u8> {
+    [&[TRANSACTION], id.as_bytes()].concat()
 }
 
 fn offset_key(id: &str, (topic, partition): PartitionKey) -> Vec<u8> {
@@ -367,10 +424,49 @@ mod tests {
     use replicated_state::testing::{MemoryState, TestGroup};
 
     use super::*;
+    use crate::groups::transaction::{Producer, Stage};
 
     fn commit(generation: i32, partition: i32, committed_ms: u64) -> Change {
         let offset = CommittedOffset { offset: 5, leader_epoch: 0, metadata: "m".to_owned(), committed_ms };
         Change::Commit { generation, offsets: vec![((u128::MAX, partition), offset)] }
+    }
+
+    #[test]
+    fn a_restoration_removes_members_and_aborts_transactions_only_once() {
+        let (store, disk) = (GroupStore::default(), MemoryState::default());
+        let raft_group = TestGroup::new(Box::new(store.clone()), disk.same());
+        let begin = |id: &str| {
+            let members = [("m".to_owned(), MemberRecord::default())].into();
+            let generation = Generation { number: 2, members, ..Generation::default() };
+            raft_group.replay(Change::SetGeneration(generation).entry(id));
+            raft_group.replay(commit(2, 0, 10).entry(id));
+            let (producer, group_id) = (Producer { id: 7, epoch: 0 }, id.to_owned());
+            let Change::Commit { offsets, .. } = commit(2, 1, 10) else { unreachable!() };
+            for change in [
+                TransactionChange::Init { new_id: 7, timeout_ms: 10, known: None },
+                TransactionChange::Add { producer, partitions: [(1, 0)].into() },
+                TransactionChange::AddOffsets { producer, group_id, generation: None, offsets },
+            ] {
+                raft_group.replay(transaction_entry(id, 10, change));
+            }
+        };
+        begin("before");
+        raft_group.replay(Bytes::from(restoration_entry(9, 20)));
+        begin("after");
+        raft_group.replay(Bytes::from(restoration_entry(9, 30)));
+
+        let restarted = GroupStore::default();
+        TestGroup::new(Box::new(restarted.clone()), disk);
+        assert_eq!(store.memory_bytes(), restarted.memory_bytes());
+        for state in [store.lock(), restarted.lock()] {
+            let summary = |id: &str| {
+                let (group, transaction) = (&state.groups[id], &state.transactions[id]);
+                (group.generation.has_members(), group.offsets.len(), transaction.stage)
+            };
+            assert_eq!(summary("before"), (false, 1, Stage::Ending { is_committed: false }));
+            assert_eq!(summary("after"), (true, 1, Stage::Open));
+            assert_eq!(state.restorations, [9].into());
+        }
     }
 
     #[test]

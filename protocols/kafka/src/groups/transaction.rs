@@ -180,6 +180,17 @@ impl Transaction {
         Ok(PendingOffsets::new())
     }
 
+    /// Aborts the open transaction and uses up the epochs of the producer id, because the cluster was restored.
+    ///
+    /// In the old cluster, any producer may have got later epochs and begun further transactions. So none may continue,
+    /// and the next producer gets a new id.
+    pub(super) fn retire_producer(&mut self, now_ms: u64) {
+        (self.status.producer.epoch, self.predecessor) = (MAX_EPOCH + 1, None);
+        if self.stage == Stage::Open {
+            self.decide(false, now_ms);
+        }
+    }
+
     fn check(&self, producer: Producer) -> Result<(), ErrorCode> {
         match self.status.producer {
             present if present.id != producer.id || present.id < 0 => {
@@ -313,6 +324,30 @@ mod tests {
                 result,
                 "line {line}"
             );
+        }
+    }
+
+    #[test]
+    fn no_producer_of_the_old_cluster_continues_after_a_restoration() {
+        let history = [init(None), init(Some(0)), add(1), end(1, true), Finish { number: 1 }];
+        let (aborting, committing) =
+            (Stage::Ending { is_committed: false }, Stage::Ending { is_committed: true });
+        let stages =
+            [Stage::Unused, Stage::Unused, aborting, committing, Stage::Ended { is_committed: true }];
+        for (last, stage) in stages.into_iter().enumerate() {
+            let mut transaction = Transaction::unassigned();
+            assert!(history[..=last].iter().all(|change| transaction.apply(change.clone(), 0).is_ok()));
+            transaction.retire_producer(0);
+            assert_eq!(transaction.stage, stage);
+            let old_requests = || (0..4).flat_map(|epoch| [add(epoch), end(epoch, true), init(Some(epoch))]);
+            for change in old_requests() {
+                assert_eq!(transaction.apply(change, 0), Err(ErrorCode::ProducerFenced));
+            }
+            for change in [Finish { number: 1 }, Init { new_id: 8, timeout_ms: 1, known: None }] {
+                assert!(transaction.apply(change, 0).is_ok());
+            }
+            assert_eq!(transaction.status.producer, Producer { id: 8, epoch: 0 });
+            assert!(old_requests().all(|change| transaction.apply(change, 0).is_err()));
         }
     }
 

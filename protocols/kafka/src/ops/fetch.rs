@@ -140,7 +140,13 @@ impl<'a> Pass<'a> {
         let logs = &self.call.service.store.logs;
         let (permit, group) = self.call.partition(topic, wanted.partition, Action::Read)?;
         let searched = Searched { call: self.call, topic, index: wanted.partition };
-        if wanted.fetch_offset > searched.bounds(wanted.current_leader_epoch)?.offsets.end {
+        let bounds = searched.bounds(wanted.current_leader_epoch)?;
+        if (0..bounds.leader_epoch).contains(&wanted.current_leader_epoch) && self.call.service.is_restored()
+        {
+            // The consumer then learns the new epoch, and checks its position with OffsetForLeaderEpoch.
+            return Err(ErrorCode::FencedLeaderEpoch.into());
+        }
+        if wanted.fetch_offset > bounds.offsets.end {
             // A later leader may have this offset. The consumer must not give up its position then.
             searched.bounds_after(searched.barrier(), wanted.current_leader_epoch).await?;
         }

@@ -8,6 +8,7 @@ use record_batch::{RecordBatchHeader, records};
 
 use super::call::{Call, Response, respond};
 use crate::{
+    epoch_end,
     errors::{ErrorCode, KafkaError},
     messages::{
         EpochEndOffset, ListOffsetsPartition, ListOffsetsPartitionResponse, ListOffsetsRequest,
@@ -135,6 +136,26 @@ impl Searched<'_> {
         Ok(None)
     }
 
+    /// Returns the offset at which an epoch has ended, or `None` if the partition has not reached this epoch.
+    async fn end_of_epoch(
+        self,
+        barrier: Barrier,
+        wanted: &OffsetForLeaderPartition,
+    ) -> Result<Option<i64>, KafkaError> {
+        let bounds = self.bounds_after(barrier, wanted.current_leader_epoch).await?;
+        if !(0..=bounds.leader_epoch).contains(&wanted.leader_epoch) {
+            return Ok(None);
+        }
+        if wanted.leader_epoch == bounds.leader_epoch || !self.call.service.is_restored() {
+            return Ok(Some(bounds.offsets.end));
+        }
+        let batch_from = move |offset| async move {
+            let found = self.read(BatchSelection::From { offset, max_bytes: 0, is_stable: false }).await;
+            found.map(|found| found.map(|(header, _)| header))
+        };
+        epoch_end::find(wanted.leader_epoch, bounds.offsets, batch_from).await.map(Some)
+    }
+
     async fn read(self, selection: BatchSelection) -> Result<Option<(RecordBatchHeader, Bytes)>, KafkaError> {
         let (permit, group) = self.call.partition(self.topic, self.index, Action::Read)?;
         let (completion, found) = completion();
@@ -144,8 +165,8 @@ impl Searched<'_> {
     }
 }
 
-/// Tells consumers whether records that they have read were taken back. Committed records never are, so the answer for
-/// each epoch is the end of the log.
+/// Tells consumers whether records that they have read were taken back. Only a restoration does that. In a cluster
+/// that was never restored, the answer for each epoch is therefore the end of the log.
 pub(super) async fn offset_for_leader_epoch(call: Call, request: OffsetForLeaderEpochRequest) -> Response {
     let mut topics = Vec::new();
     for wanted in request.topics {
@@ -159,17 +180,13 @@ pub(super) async fn offset_for_leader_epoch(call: Call, request: OffsetForLeader
             wanted.partitions.iter().map(|wanted| searched(wanted).barrier()).collect();
         for (wanted, barrier) in wanted.partitions.iter().zip(barriers) {
             let unknown = EpochEndOffset { partition: wanted.partition, ..Default::default() };
-            partitions.push(
-                match searched(wanted).bounds_after(barrier, wanted.current_leader_epoch).await {
-                    Ok(bounds) if !(0..=bounds.leader_epoch).contains(&wanted.leader_epoch) => unknown,
-                    Ok(bounds) => EpochEndOffset {
-                        leader_epoch: wanted.leader_epoch,
-                        end_offset: bounds.offsets.end,
-                        ..unknown
-                    },
-                    Err(error) => EpochEndOffset { error_code: error.code, ..unknown },
-                },
-            );
+            partitions.push(match searched(wanted).end_of_epoch(barrier, wanted).await {
+                Ok(None) => unknown,
+                Ok(Some(end_offset)) => {
+                    EpochEndOffset { leader_epoch: wanted.leader_epoch, end_offset, ..unknown }
+                }
+                Err(error) => EpochEndOffset { error_code: error.code, ..unknown },
+            });
         }
         topics.push(OffsetForLeaderTopicResult { partitions, topic: wanted.topic });
     }

@@ -1,44 +1,11 @@
-//! Keeps the data directories of a temporary cluster: the folders `node-N` of a working directory.
-
-use std::path::{Path, PathBuf};
+//! Handles the data directories of a temporary cluster: the folders `node-N` of a working directory.
 
 use core_types::NodeId;
 use runtime::{Disk, DiskError};
 
-const PREFIX: &str = "node-";
-
-/// The folders of all nodes in one working directory. Dropping this value removes them.
-pub(super) struct NodeFolders {
-    work_dir: PathBuf,
-}
-
-impl NodeFolders {
-    /// Takes over the folders in `work_dir`, and removes those that a killed process has left.
-    pub(super) fn new(work_dir: &Path) -> Result<NodeFolders, DiskError> {
-        let node_folders = NodeFolders { work_dir: work_dir.to_owned() };
-        node_folders.remove_all().map(|()| node_folders)
-    }
-
-    pub(super) fn create(&self, node: NodeId) -> Result<Disk, DiskError> {
-        Disk::real(self.work_dir.join(format!("{PREFIX}{node}")))
-    }
-
-    pub(super) fn remove_all(&self) -> Result<(), DiskError> {
-        let work_dir = match Disk::open_existing(&self.work_dir) {
-            Err(DiskError::NotFound { .. }) => return Ok(()),
-            opened => opened?,
-        };
-        let is_node = |name: &String| name.strip_prefix(PREFIX).is_some_and(|id| id.parse::<u64>().is_ok());
-        work_dir.folders()?.into_iter().filter(is_node).try_for_each(|name| work_dir.remove_folder(&name))
-    }
-}
-
-impl Drop for NodeFolders {
-    fn drop(&mut self) {
-        if let Err(error) = self.remove_all() {
-            tracing::warn!("cannot remove the files of the temporary nodes: {error}");
-        }
-    }
+/// Returns the name of a node's folder.
+pub(super) fn name(node: NodeId) -> String {
+    format!("node-{node}")
 }
 
 /// Returns the names of all files in a node's directory, each with its folder.

@@ -1,7 +1,7 @@
-//! Checkpoints: the files of an LSM store at one moment. The caller keeps them, usually as hard links.
+//! Names the files of an LSM store at one moment: a *checkpoint*. The caller keeps them, usually as hard links.
 //!
-//! A checkpoint does not contain changes that exist only in memtables. The WAL completes it, as long as the manifest has
-//! not changed since: after a change, the WAL may drop records, or refer to newer SSTs.
+//! A checkpoint lacks the changes that exist only in memtables. A copy of the WAL supplies them, but only if the
+//! manifest has not changed since the checkpoint. After a change, the WAL may drop records, or refer to newer SSTs.
 
 use std::sync::atomic::Ordering::SeqCst;
 

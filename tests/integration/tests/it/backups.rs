@@ -1,11 +1,13 @@
 //! Tests the continuous backup of one node to MinIO, to moto and to a directory, and its restore.
 
 mod bad_days;
+mod bad_disks;
 mod bad_input;
 mod page;
 
 use std::{collections::BTreeSet, fs, path::Path, time::Duration};
 
+use sha2::{Digest, Sha256};
 use zookeeper::script::requests;
 
 use crate::{
@@ -34,6 +36,17 @@ const SESSION_TIMEOUT: Duration = Duration::from_secs(10);
 /// Runs steps of the program that uses all protocols. Returns its last line.
 pub(crate) fn run_steps(node: &Server, steps: &[&str]) -> String {
     Program::run(node, "backup_protocols.py", steps).pop().unwrap_or_default()
+}
+
+/// Returns the checksum of a piece or a part.
+fn checksum(bytes: &[u8]) -> u64 {
+    u64::from_be_bytes(Sha256::digest(bytes)[..8].try_into().unwrap())
+}
+
+/// Replaces a text in a part, and gives the part the checksum that fits it.
+fn edit_part(part: &Path, from: &str, to: &str) {
+    let line = fs::read_to_string(part).unwrap().lines().next().unwrap().replace(from, to) + "\n";
+    fs::write(part, format!("{line}{:016x}\n", checksum(line.as_bytes()))).unwrap();
 }
 
 /// Returns the names of the crates in `CLIENT_PROTOCOLS`.

@@ -8,6 +8,7 @@ pub(crate) mod cluster;
 pub(crate) mod go;
 pub(crate) mod http;
 pub(crate) mod java;
+pub(crate) mod ports;
 pub(crate) mod process;
 pub(crate) mod program;
 pub(crate) mod proxy_network;

@@ -147,6 +147,26 @@ fn kills_neither_lose_nor_repeat_records() {
     assert_eq!(verify(server.data()).0, 0);
 }
 
+#[test]
+fn clients_that_outlive_a_restoration_notice_what_is_lost() {
+    need_python!();
+    let mut original = Server::start("kafka-before-fork");
+    let mut program = Program::start(&original, "kafka_restored.py", &[]);
+    program.expect("save", LIMIT);
+    operate(&original, &["snapshot", "save", "point"]);
+    program.tell("saved");
+    program.expect("restart", LIMIT);
+    original.kill();
+    original.restart();
+    program.tell("restarted");
+    program.expect("restore", LIMIT);
+    original.kill();
+    let fork = ServerOptions::new("kafka-fork").fork("point", original.data());
+    let _fork = fork.listen("kafka", &original.address("kafka").to_string()).start();
+    program.tell("restored");
+    assert_eq!(program.finish().last().unwrap(), "done");
+}
+
 /// Lets the clients of `kafka_restarts.py` show that they work, after a fault.
 fn expect_progress(program: &mut Program) {
     program.tell("fault");

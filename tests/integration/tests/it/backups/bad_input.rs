@@ -6,9 +6,7 @@ use std::{
     process::Command,
 };
 
-use sha2::{Digest, Sha256};
-
-use super::ONE_POINT;
+use super::{ONE_POINT, edit_part};
 use crate::{
     encryption::{self, settings_of, settings_with_new_key},
     harness::{
@@ -70,14 +68,6 @@ fn flip_a_bit(file: &Path) {
     edit(file, |bytes| bytes[20] ^= 1);
 }
 
-/// Gives a part another disk format, and the checksum that fits it.
-fn raise_disk_format(part: &Path) {
-    let text = fs::read_to_string(part).unwrap();
-    let line = text.lines().next().unwrap().replace(r#""disk_format":"#, r#""disk_format":99"#) + "\n";
-    let checksum = u64::from_be_bytes(Sha256::digest(&line)[..8].try_into().unwrap());
-    fs::write(part, format!("{line}{checksum:016x}\n")).unwrap();
-}
-
 #[test]
 fn damaged_missing_and_foreign_files_are_named() {
     let (saved, foreign) = (Saved::new("backup-damage"), Saved::new("backup-foreign"));
@@ -102,7 +92,9 @@ fn damaged_missing_and_foreign_files_are_named() {
     check(&part, " belongs to another cluster", &|file| replace_with(&foreign_part, file));
     check(&foreign_part, " belongs to another cluster", &|file| replace_with(&foreign_part, file));
     saved.check_refused("has no restore point yet", |copy| fs::remove_file(copy.join(&part)).unwrap());
-    saved.check_refused("has disk format 99", |copy| raise_disk_format(&copy.join(&part)));
+    saved.check_refused("has disk format 99", |copy| {
+        edit_part(&copy.join(&part), r#""disk_format":"#, r#""disk_format":99"#);
+    });
 
     let write_marker = |text: &'static str| move |copy: &Path| fs::write(copy.join("CLUSTER"), text).unwrap();
     saved.check_refused("has backup format 99", write_marker("holdfast backup 99\n"));
