@@ -87,6 +87,10 @@ impl Attempts {
     ) -> Option<BTreeSet<NodeId>> {
         let is_starting =
             |id| statuses.get(&id).is_none_or(|status| !status.is_ready && status.failure.is_none());
+        // Opening the target ends with a success or a failure, so this node can wait for itself without a limit.
+        if statuses.contains_key(&cluster.local) && is_starting(cluster.local) {
+            return None;
+        }
         if self.waits < WAITS_MAX && cluster.members().any(|it| cluster.is_live(it.id) && is_starting(it.id))
         {
             self.waits += 1;
@@ -132,6 +136,7 @@ mod tests {
     /// Chooses among three live nodes, of which `others` are not ready.
     fn choose(attempts: &mut Attempts, others: &[(u64, &UploadStatus)]) -> Option<Vec<u64>> {
         let mut cluster = catalog::testing::cluster(&[NodeState::Active; 3]);
+        cluster.local = NodeId(1);
         let live = LiveNode { serves_clients: true, schema_version: 0 };
         cluster.live_nodes = (1..=3).map(|id| (NodeId(id), live)).collect();
         let ready = UploadStatus { is_ready: true, ..UploadStatus::default() };
@@ -151,6 +156,7 @@ mod tests {
         assert_eq!(choose(attempts, &[(2, &failing), (3, &failing)]), None);
         (0..WAITS_MAX).for_each(|_| assert_eq!(choose(attempts, &[(3, &starting)]), None));
         assert_eq!(choose(attempts, &[(3, &starting)]), Some(vec![1, 2]));
+        assert_eq!(choose(attempts, &[(1, &starting)]), None, "a node always waits for itself");
 
         attempts.failures_by_node.insert(NodeId(1), FAILURES_MAX);
         assert_eq!(choose(attempts, &[]), Some(vec![2, 3]));

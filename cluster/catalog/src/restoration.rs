@@ -49,9 +49,11 @@ impl CatalogState {
         Ok(())
     }
 
-    /// Registers a node of a restored cluster. If the catalog still has the id of the old cluster, it takes the new id
+    /// Registers a node of a restored cluster. If the catalog does not know the restoration yet, it takes the new id
     /// and forgets what would lead to the old cluster: addresses, announced nodes, and the target of its backups.
     /// The leader epochs of partitions then jump ahead of those of the old cluster.
+    ///
+    /// If `cluster` is not the cluster of the restoration, the node continues alone (`holdfast repair quorum-loss`).
     pub(crate) fn register_restored(
         &mut self,
         cluster: u128,
@@ -60,8 +62,12 @@ impl CatalogState {
         node: NodeDescriptor,
         changes: &mut StateChanges,
     ) -> Result<(), Error> {
-        if cluster != self.cluster {
-            (self.cluster, self.restoration, self.backup) = (cluster, Some(restoration), None);
+        if self.restoration != Some(restoration) {
+            (self.restoration, self.backup) = (Some(restoration), None);
+            // Otherwise `register` takes the id, and removes the other nodes.
+            if cluster as u64 == restoration.id {
+                self.cluster = cluster;
+            }
             self.first_leader_epoch = Some(first_leader_epoch(self.first_leader_epoch.unwrap_or(0), time_ms));
             durable_state::put_counters(self, changes);
             self.withdraw_announcements(changes);
@@ -84,16 +90,44 @@ mod tests {
     use super::*;
     use crate::{join, testing};
 
-    #[test]
-    fn the_first_restored_node_makes_the_catalog_that_of_a_new_cluster() {
-        let (mut state, changes) = (CatalogState::default(), &mut StateChanges::new());
-        let node = |id: usize, port| NodeDescriptor {
+    fn node(id: usize, port: u16) -> NodeDescriptor {
+        NodeDescriptor {
             addresses: [(join::NODE_LISTENER.to_owned(), (Ipv4Addr::LOCALHOST.into(), port))].into(),
             ..testing::cluster(&[NodeState::Active; 2]).nodes[id - 1].clone()
-        };
+        }
+    }
+
+    /// Returns the catalog of the cluster 5, which has two nodes.
+    fn old_catalog(changes: &mut StateChanges) -> CatalogState {
+        let mut state = CatalogState::default();
         state.register(5, "c".to_owned(), node(1, 1), changes).unwrap();
         state.join(node(2, 2), None, changes).unwrap();
         state.register(5, "c".to_owned(), node(2, 2), changes).unwrap();
+        state
+    }
+
+    #[test]
+    fn a_restored_node_that_continues_alone_jumps_ahead_once_and_removes_the_others() {
+        for has_registered_before in [false, true] {
+            let (changes, restoration) = (&mut StateChanges::new(), Restoration { id: 6, point_us: 7 });
+            let mut state = old_catalog(changes);
+            if has_registered_before {
+                state.register_restored(6, restoration, at(50_000), node(2, 22), changes).unwrap();
+            }
+            state.register_restored(8, restoration, at(50_000), node(2, 22), changes).unwrap();
+            let cluster = state.cluster(NodeId(2));
+            assert_eq!(
+                (cluster.id, cluster.restoration, cluster.members().count()),
+                (8, Some(restoration), 1)
+            );
+            assert_eq!(state.first_leader_epoch, Some(50_000));
+        }
+    }
+
+    #[test]
+    fn the_first_restored_node_makes_the_catalog_that_of_a_new_cluster() {
+        let changes = &mut StateChanges::new();
+        let mut state = old_catalog(changes);
         let schedule =
             BackupSchedule { url: "/b".into(), every_s: 1, keep_s: 1, allows_plaintext: true, started_us: 1 };
         assert!(state.set_backup(6, Some(schedule.clone()), changes).is_err());

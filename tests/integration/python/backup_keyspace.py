@@ -9,7 +9,7 @@ from cassandra import ConsistencyLevel
 from cassandra.cluster import EXEC_PROFILE_DEFAULT, ExecutionProfile
 from cassandra.policies import RoundRobinPolicy
 from cassandra.query import tuple_factory
-from common import cluster, expect, keyspace, say, soon, wait_for_line
+from common import PatientRetryPolicy, cluster, expect, keyspace, say, soon, wait_for_line
 
 DEFINITIONS = [
     "CREATE TYPE zone (code int, names list<text>)",
@@ -112,7 +112,7 @@ def has_ready_indexes(session):
 
 
 profile = ExecutionProfile(request_timeout=30, consistency_level=ConsistencyLevel.ALL, row_factory=tuple_factory,
-                           load_balancing_policy=RoundRobinPolicy())
+                           load_balancing_policy=RoundRobinPolicy(), retry_policy=PatientRetryPolicy())
 with cluster(execution_profiles={EXEC_PROFILE_DEFAULT: profile}, schema_metadata_enabled=False) as nodes:
     session = nodes.connect(wait_for_all_pools=True)
     keyspace(session, "spread", factor=1)

@@ -13,7 +13,7 @@ import sys
 import kafka_checks
 import postgresql_checks
 from cassandra import ConsistencyLevel
-from common import address, cluster, expect, keyspace, zookeeper
+from common import PatientRetryPolicy, address, cluster, expect, keyspace, zookeeper
 from confluent_kafka import TopicPartition
 from etcd_clients import connect, retried
 
@@ -25,7 +25,8 @@ PARTITIONS = 3
 
 def session():
     connected = cluster().connect()
-    connected.cluster.profile_manager.default.consistency_level = ConsistencyLevel.QUORUM
+    profile = connected.cluster.profile_manager.default
+    profile.consistency_level, profile.retry_policy = ConsistencyLevel.QUORUM, PatientRetryPolicy()
     return connected
 
 

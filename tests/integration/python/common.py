@@ -3,13 +3,35 @@
 import faulthandler
 import os
 import sys
+import time
 
+from cassandra import WriteType
 from cassandra.cluster import EXEC_PROFILE_DEFAULT, Cluster, ExecutionProfile
+from cassandra.policies import RetryPolicy
 from checks import expect, refused, say, soon, wait_for_line  # noqa: F401 (for the programs that import this module)
 from kazoo.client import KazooClient
 
 # Ends a program that hangs, and prints where it hangs.
 faulthandler.dump_traceback_later(float(os.environ.get("HOLDFAST_PROGRAM_LIMIT_S", "110")), exit=True)
+
+
+class PatientRetryPolicy(RetryPolicy):
+    """Repeats requests for which a node was too slow. On a busy machine, a sync may take longer than a write may."""
+
+    def again(self, consistency, retry_num):
+        time.sleep(0.2)
+        return (self.RETRY, consistency) if retry_num < 25 else (self.RETHROW, None)
+
+    def on_read_timeout(self, query, consistency, *, retry_num, **_):
+        return self.again(consistency, retry_num)
+
+    def on_unavailable(self, query, consistency, *, retry_num, **_):
+        return self.again(consistency, retry_num)
+
+    def on_write_timeout(self, query, consistency, *, write_type, retry_num, **_):
+        if write_type in (WriteType.COUNTER, WriteType.CAS):
+            return self.RETHROW, None
+        return self.again(consistency, retry_num)
 
 
 def address(listener):

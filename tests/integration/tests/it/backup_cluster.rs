@@ -1,7 +1,7 @@
 //! Tests that the restore points of three nodes are from one moment, also while nodes fail, and restores them into new
 //! nodes.
 
-use std::net::SocketAddr;
+use std::{net::SocketAddr, process::Command};
 
 use crate::{
     harness::{
@@ -11,6 +11,7 @@ use crate::{
         cluster::{Cluster, LIMIT, launch, tool},
         eventually, http,
         ports::free_address,
+        server::binary,
         signal,
         users::operate,
     },
@@ -142,4 +143,31 @@ fn old_and_new_nodes_reject_each_other() {
     eventually("the old nodes miss their node 3", LIMIT, || {
         tool(&["status"], cluster.nodes[0].http()).1.contains("does not respond").then_some(())
     });
+}
+
+#[test]
+fn a_restored_node_that_continues_alone_jumps_ahead_of_the_old_cluster() {
+    let scratch = TestDir::new("backup-alone");
+    let target = BackupTarget::directory(&scratch.path().join("target"));
+    let cluster = replicated_tables::start("backup-alone");
+    target.make_point(&cluster.nodes[0], &["--every", "1", "--plaintext"]);
+    let point = target.wait_for_point("", &ALL_NODES);
+    let write_key = |node: &Server| {
+        eventually("a key of etcd is written", LIMIT, || {
+            let (_, body) = http::post_json(node.etcd(), "/v3/kv/put", r#"{"key":"aw=="}"#).ok()?;
+            let answer: serde_json::Value = serde_json::from_str(&body).ok()?;
+            answer["header"]["revision"].as_str()?.parse::<u64>().ok()
+        })
+    };
+    let lost_revision = write_key(&cluster.nodes[0]);
+
+    let options = options(&cluster, 1, None);
+    let data = options.scratch().join("data");
+    check_exit(&target.restore(&data, &["--at", &point.time, "--node", "1"]), 0, "the new cluster");
+    let mut repair = Command::new(binary());
+    repair.args(["repair", "quorum-loss", "--yes", "--data-dir"]).arg(&data);
+    check_exit(&repair.output().unwrap(), 0, "a cluster of its own");
+    let alone = options.start();
+    assert!(write_key(&alone) > lost_revision + 1_000);
+    assert!(operate(&alone, &["status", "--wait", "60"]).contains(": 1 node"));
 }

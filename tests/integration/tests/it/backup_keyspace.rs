@@ -5,7 +5,7 @@ use std::process::{Command, Output};
 use crate::{
     harness::{
         Program, Server, TestDir,
-        backups::check_exit,
+        backups::{BackupTarget, check_exit},
         cluster::{Cluster, LIMIT},
         http,
         program::interpreter,
@@ -62,7 +62,7 @@ fn a_dropped_keyspace_returns_under_another_name() {
     let [first, second, third] = &cluster.nodes[..] else { panic!("three nodes") };
     let mut program = Program::start(first, "backup_keyspace.py", &[]);
     program.expect("filled", LIMIT);
-    operate(first, &["backup", "start", &backups.path("points"), "--plaintext"]);
+    BackupTarget::directory(backups.path("points").as_ref()).make_point(first, &["--plaintext"]);
     operate(first, &["backup", "stop"]);
     program.tell("saved");
     program.expect("dropped", LIMIT);

@@ -20,6 +20,7 @@ use crate::{
         Program, Server,
         cluster::{Cluster, LIMIT},
         eventually, java,
+        ports::free_address,
         raw_cql::{READY, REGISTER, RawCqlConnection, frame},
         root,
     },
@@ -119,9 +120,9 @@ async fn use_rows(cql: Arc<Session>, first: i64, is_over: Arc<AtomicBool>) -> i6
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_request_of_the_rust_driver_fails_when_all_nodes_are_restarted_in_turn() {
     let mut cluster = Cluster::plan("node-restarts-rust", &["a", "b", "c"]);
+    // This driver expects that all nodes have the same port.
+    let port = free_address().port();
     for host in 1..=3 {
-        // This driver expects that all nodes have the same port.
-        let port = cluster.nodes.first().map_or(0, |node| node.cql().port());
         cluster.grow(|options| options.listen("cql", &format!("127.0.0.{host}:{port}")));
     }
     cluster.settle();

@@ -6,7 +6,7 @@ use super::{checksum, edit_part};
 use crate::{
     encryption,
     harness::{
-        Server, TestDir,
+        TestDir,
         backups::{BackupTarget, check_empty, check_exit, names_in},
         cluster::{Cluster, LIMIT},
         eventually,
@@ -16,13 +16,6 @@ use crate::{
 
 /// Number of rows, each of which fills a block.
 const ROWS: usize = 20;
-
-/// Starts backups, or starts them again. Returns when a new point is uploaded.
-fn make_point(target: &BackupTarget, node: &Server, every: &str) {
-    eventually("a point is uploaded", 2 * LIMIT, || {
-        target.start(node, &["--every", every, "--plaintext"]).status.success().then_some(())
-    });
-}
 
 /// Returns the names of the objects in `folder` that begin with `start`, without those that were still being written.
 fn objects_in(folder: &Path, start: &str) -> Vec<String> {
@@ -63,7 +56,7 @@ fn a_damaged_block_is_refused_and_accepting_the_loss_restores_the_other_rows() {
         objects_in(&pieces, "tree.").into_iter().filter_map(find).collect::<Vec<_>>()
     };
     eventually("an SST with the first row is uploaded", 2 * LIMIT, || {
-        make_point(&target, &node, "1h");
+        target.make_point(&node, &["--every", "1h", "--plaintext"]);
         (!with_first_row().is_empty()).then_some(())
     });
     node.kill();
@@ -101,7 +94,7 @@ fn a_merge_that_fails_leaves_nothing_behind() {
     let (folder, data) = (scratch.path().join("target"), scratch.path().join("data"));
     let (target, pieces) = (BackupTarget::directory(&folder), folder.join("node-2"));
     let cluster = Cluster::start("backup-bad-merge", &["a", "b"]);
-    make_point(&target, &cluster.nodes[0], "1");
+    target.make_point(&cluster.nodes[0], &["--every", "1", "--plaintext"]);
     let time = target.wait_for_point("", &[1, 2]).time;
     drop(cluster);
     // This offset is in the header of a segment.

@@ -117,7 +117,8 @@ fn the_commands_of_the_page_for_an_emergency_work() {
     let mut old_nodes = start_cluster(&old, &settings);
     ask(&old_nodes[0], QUORUM, &create_keyspace("shop")).unwrap();
     ask(&old_nodes[0], QUORUM, "CREATE TABLE shop.orders (id text PRIMARY KEY)").unwrap();
-    ask(&old_nodes[0], QUORUM, "INSERT INTO shop.orders (id) VALUES ('saved')").unwrap();
+    let insert = "INSERT INTO shop.orders (id) VALUES ('saved')";
+    eventually("the row is written", LIMIT, || ask(&old_nodes[0], QUORUM, insert).ok());
     old.run(set_up);
     let target = BackupTarget::directory(&scratch.path().join("prod"));
     let time = target.wait_for_point("", &[1, 2, 3]).time;

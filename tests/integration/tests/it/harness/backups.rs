@@ -45,10 +45,14 @@ impl BackupTarget {
         operator(node, &["backup", "start", &self.url]).args(flags).output().unwrap()
     }
 
-    /// Starts backups, or starts them again. Returns the time of the point that the command has waited for.
+    /// Starts backups, or starts them again. Returns the time of the complete point that the command has waited for.
     #[track_caller]
     pub(crate) fn make_point(&self, node: &Server, flags: &[&str]) -> String {
-        let said = check_exit(&self.start(node, flags), 0, "uploaded the restore point");
+        // On a busy machine, a node may count as down for a moment.
+        let is_final = |output: &Output| !super::users::text(output).contains("this point is incomplete");
+        let output =
+            eventually("a complete point", 2 * LIMIT, || Some(self.start(node, flags)).filter(is_final));
+        let said = check_exit(&output, 0, "uploaded the restore point");
         said.split_whitespace().next_back().unwrap().to_owned()
     }
 
