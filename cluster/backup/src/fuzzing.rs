@@ -11,7 +11,7 @@ use crate::{
 
 pub const TARGETS: [FuzzTarget; 1] = [FuzzTarget { name: "backup_part", samples: lines, read: part }];
 
-/// Returns the first line of a part.
+/// Returns the sample input: the JSON of a valid part, without its checksum.
 fn lines() -> Vec<Vec<u8>> {
     let point = PointDescription {
         time_ms: 1_797_922_800_123,

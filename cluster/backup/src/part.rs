@@ -55,7 +55,7 @@ pub(crate) fn checksum(bytes: &[u8]) -> u64 {
     Sha256::digest(bytes).iter().take(8).fold(0, |checksum, byte| checksum << 8 | u64::from(*byte))
 }
 
-/// Ends the first line of a part, and appends the line with its checksum.
+/// Returns the stored form of a part: one line with `json`, and one line with the checksum of the first.
 pub(crate) fn with_checksum(json: &[u8]) -> Bytes {
     let mut bytes = [json, b"\n"].concat();
     bytes.extend(format!("{:016x}\n", checksum(&bytes)).into_bytes());

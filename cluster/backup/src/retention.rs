@@ -22,13 +22,13 @@ pub(crate) struct ExpiryClock {
 }
 
 impl ExpiryClock {
-    /// Starts the clock at the first call. `points` must ascend.
+    /// Starts this clock at the newest of `points`, which must ascend. Later calls have no effect.
     pub(crate) fn on_listed(&mut self, points: &[ListedPoint], clock: &Clock) {
         let newest_ms = points.last().map_or(clock.wall_millis(), |point| point.time_ms);
         self.start.get_or_insert((newest_ms, clock.time_since_boot()));
     }
 
-    /// Returns the time in milliseconds since 1970, or 0 before the first listing.
+    /// Returns the time by which points expire, in milliseconds since 1970. Returns 0 until the points were listed.
     pub(crate) fn now_ms(&self, clock: &Clock) -> u64 {
         let Some((start_ms, started_at)) = self.start else { return 0 };
         let passed_ms = clock.time_since_boot().saturating_sub(started_at).as_millis() as u64;

@@ -36,7 +36,7 @@ fn open(disk: &Disk, encrypts: bool) -> (Disk, Option<DiskKeys>) {
     (keys.clone().map_or(disk.clone(), |keys| disk.encrypted(keys)), keys)
 }
 
-/// Returns settings with which a node soon flushes, compacts and removes segments.
+/// Returns tiny size limits, so that a few writes cause flushes, compactions and the removal of WAL segments.
 fn tiny_files() -> Settings {
     let tree = TreeSettings {
         block_bytes: 128,

@@ -25,8 +25,8 @@ const MIN_EPOCH_JUMP: i32 = 2000;
 
 /// Returns the first leader epoch of a cluster that is restored at `time_ms`. `before` is that of the restore point.
 ///
-/// The result grows by one each second, which is faster than partitions elect leaders. So it also gets ahead of earlier
-/// restorations that the point does not know of.
+/// The epoch grows by one each second, and partitions elect leaders less often than that. So it also exceeds the epochs
+/// of clusters that were restored from the same point before.
 fn first_leader_epoch(before: i32, time_ms: u64) -> i32 {
     let by_time = (time_ms / 1000).saturating_sub(EPOCH_ORIGIN_S).min(MAX_EPOCH_BY_TIME) as i32;
     by_time.max(before.saturating_add(MIN_EPOCH_JUMP))
@@ -64,7 +64,7 @@ impl CatalogState {
     ) -> Result<(), Error> {
         if self.restoration != Some(restoration) {
             (self.restoration, self.backup) = (Some(restoration), None);
-            // Otherwise `register` takes the id, and removes the other nodes.
+            // After the loss of a majority, the ids differ. `register` then sets the id, and removes the other nodes.
             if cluster as u64 == restoration.id {
                 self.cluster = cluster;
             }

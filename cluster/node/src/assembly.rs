@@ -44,7 +44,7 @@ pub(crate) fn assemble<L>(
     let identity = load_or_create_identity(&env.disk, &env.entropy)?;
     let settings = settings.for_node(identity.node);
     let recovery = QuorumLossRecovery::load(&env.disk, &identity)?;
-    let restoration = restoration::load(&env.disk, &identity)?;
+    let restoration = restoration::load(&env.disk, &identity, &recovery)?;
     let nonce = env.entropy.u64();
     let starts = incarnations::record_incarnation(&env.disk, nonce)?;
     let start = starts.count;

@@ -19,7 +19,7 @@ use crate::{
     NodeIdentity,
     identity::{self, damaged, field, unusable, with_checksum},
     load_identity, load_secret,
-    quorum_loss::{QuorumLossRecovery, was_forced_new_cluster},
+    quorum_loss::QuorumLossRecovery,
     save_identity, save_peers, save_secret,
 };
 
@@ -54,12 +54,15 @@ pub fn join_new_cluster(disk: &Disk, cluster: &NewCluster, point_us: u64) -> Res
     save_identity(disk, NodeIdentity { cluster: cluster.id, ..old })
 }
 
-/// Reads the restoration that has created the node's cluster, if there was one. It still counts if the node has since
-/// continued alone with another id, because the catalog may not know of it yet.
-pub(crate) fn load(disk: &Disk, identity: &NodeIdentity) -> Result<Option<Restoration>, Error> {
-    let continues_alone = was_forced_new_cluster(disk, identity)?;
+/// Reads the restoration that has created the node's cluster, if there was one. After a `recovery`, the node has another
+/// cluster id. The restoration still counts then, because the catalog may not know of it yet.
+pub(crate) fn load(
+    disk: &Disk,
+    identity: &NodeIdentity,
+    recovery: &QuorumLossRecovery,
+) -> Result<Option<Restoration>, Error> {
     let found = identity::read(disk, FILE, parse)?;
-    let found = found.filter(|(cluster, _)| *cluster == identity.cluster || continues_alone);
+    let found = found.filter(|(cluster, _)| *cluster == identity.cluster || !recovery.from.is_empty());
     Ok(found.map(|(cluster, point_us)| Restoration { id: cluster as u64, point_us }))
 }
 

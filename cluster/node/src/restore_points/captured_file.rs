@@ -89,8 +89,8 @@ impl CapturedFile {
         matches!(self.content, Content::Copy(_))
     }
 
-    /// Returns the path of a file with this content that never changes, if the data directory has one. The node may
-    /// have removed that file since the point.
+    /// Returns the path of the hard link or of the closed WAL segment that holds this content. Returns `None` for files
+    /// that still change. The node may have removed the segment since the restore point.
     pub fn unchanging_path(&self) -> Option<&str> {
         match &self.content {
             Content::Link(_, link) => Some(link),

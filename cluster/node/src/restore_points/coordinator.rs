@@ -22,7 +22,7 @@ use super::{
 
 /// Time limit for `prepare`. The other steps must fit into the rest of the attempt.
 const PREPARE_LIMIT: Duration = ATTEMPT_LIMIT.saturating_sub(Duration::from_secs(1));
-/// Time limit for the requests during which no WAL is paused, except for `prepare`.
+/// Time limit for requests other than `prepare` that are sent while no WAL is paused.
 const ANSWER_LIMIT: Duration = Duration::from_secs(2);
 
 /// Makes restore points from one node. Clones refer to the same node.

@@ -81,7 +81,7 @@ pub(super) fn static_row(cells: Vec<(ColumnId, Cell)>) -> Row {
     Row { clustering: Bytes::new(), cells, elements: Vec::new() }
 }
 
-/// Returns a part with cells of all columns.
+/// Returns an encoded static row and an encoded regular row, which together set every column.
 pub(super) fn sample() -> Bytes {
     let expiring = Cell { ttl_seconds: 60, expires_at_seconds: 99, ..cell(b"text") };
     let elements = vec![

@@ -316,6 +316,7 @@ mod tests {
     #![allow(clippy::unwrap_used)]
     use api::Row;
     use core_types::ErrorKind;
+    use runtime::fuzz_inputs::FuzzInputs;
 
     use super::{
         super::fuzzing::{cell, decode, element, encode, id, key_of, row, sample, static_row},
@@ -393,5 +394,12 @@ mod tests {
         let with_cells = |count: usize| [&part[..], &part[part.len() - 19..].repeat(count - 1)].concat();
         assert!(decode(&with_cells(MAX_CELLS)).is_ok());
         assert!(decode(&with_cells(MAX_CELLS + 1)).is_err());
+    }
+
+    #[test]
+    fn damaged_parts_never_panic() {
+        for part in FuzzInputs::new(1, vec![sample().to_vec()]).take(20_000) {
+            assert!(decode(&part).err().is_none_or(|error| error.kind == ErrorKind::Invalid));
+        }
     }
 }

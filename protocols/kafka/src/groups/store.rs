@@ -288,8 +288,8 @@ impl StoredGroups {
         Ok(status)
     }
 
-    /// Retires all transactional producers, and removes the members of all groups. A member may have a later assignment
-    /// and later positions than the restored group knows. It now joins again, and continues at the committed offsets.
+    /// Fences all transactional producers, and removes the members of all groups. A member's assignment and positions
+    /// may be newer than the restore point. Its removal makes it join again, and continue at the committed offsets.
     fn fence_old_clients(&mut self, restoration: u64, time_ms: u64, changes: &mut StateChanges) {
         if !self.restorations.insert(restoration) {
             return;

@@ -182,8 +182,8 @@ impl Transaction {
 
     /// Aborts the open transaction and uses up the epochs of the producer id, because the cluster was restored.
     ///
-    /// In the old cluster, any producer may have got later epochs and begun further transactions. So none may continue,
-    /// and the next producer gets a new id.
+    /// After the restore point, the old cluster may have issued higher producer epochs. So this method fences all
+    /// epochs, and the next producer gets a new id.
     pub(super) fn retire_producer(&mut self, now_ms: u64) {
         (self.status.producer.epoch, self.predecessor) = (MAX_EPOCH + 1, None);
         if self.stage == Stage::Open {

@@ -1,7 +1,7 @@
 //! Chooses the ports of servers that stop and start again.
 //!
-//! A port that the system has chosen is not safe for this. While the server is down, the system may give the port to
-//! another test, and the restart fails.
+//! The kernel may give an ephemeral port to another test while the server is down, and the restart then fails. So these
+//! ports are below the ephemeral range.
 
 use std::{
     net::{Ipv4Addr, SocketAddr, TcpStream},
