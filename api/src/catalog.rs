@@ -635,6 +635,8 @@ pub struct Cluster {
     pub restoration: Option<Restoration>,
     /// Set while the cluster makes restore points.
     pub backup: Option<BackupSchedule>,
+    /// The last schedule, while backups are stopped. The next start takes its options.
+    pub stopped_backup: Option<BackupSchedule>,
 }
 
 impl Cluster {

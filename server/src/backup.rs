@@ -7,6 +7,7 @@ mod restore;
 mod snapshots;
 mod source;
 mod temporary_cluster;
+mod trust;
 
 pub(crate) use commands::backup;
 pub(crate) use restore::restore;

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! GET  /backup                    the schedule, and how the uploads of all live nodes are doing
-//! POST /backup/start              sets the schedule in the body: {"url", "every_s", "keep_s", "plaintext"}
+//! POST /backup/start              changes the schedule: {"url", "every_s", "keep_s", "plaintext", "yes"}; needs only "url"
 //! POST /backup/stop
 //! GET  /snapshots
 //! POST /snapshots/NAME/save
@@ -15,7 +15,7 @@ use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
 
 use api::{BackupSchedule, Cluster, NodeDescriptor};
 use backup::{
-    BackupService,
+    BackupService, ScheduleChange,
     snapshot::{self, SavedSnapshot},
 };
 use core_types::{Error, ErrorKind, NodeId};
@@ -34,14 +34,13 @@ pub(crate) const BODY_BYTES_MAX: usize = 4 << 10;
 const CAPTURE_ATTEMPTS: u32 = 50;
 const CAPTURE_DELAY: Duration = Duration::from_millis(20);
 
-/// Body of [`START_PATH`].
-#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct StartRequest {
-    pub(crate) url: String,
-    pub(crate) every_s: u64,
-    pub(crate) keep_s: u64,
-    pub(crate) plaintext: bool,
+/// Response to [`START_PATH`].
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct StartedBackups {
+    #[serde(flatten)]
+    pub(crate) schedule: BackupSchedule,
+    /// Number of restore points that expire because of the request.
+    pub(crate) deleted_points: usize,
 }
 
 /// Response to [`BACKUP_PATH`].
@@ -57,7 +56,7 @@ pub(crate) struct BackupReport {
 /// A command for backups or snapshots.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum BackupRequest {
-    Start(StartRequest),
+    Start(ScheduleChange),
     Stop,
     SaveSnapshot(String),
     DeleteSnapshot(String),
@@ -66,7 +65,13 @@ pub(crate) enum BackupRequest {
 impl BackupRequest {
     /// Parses a `POST` request. Returns `None` for other paths.
     pub(crate) fn parse(path: &str, body: &[u8]) -> Result<Option<BackupRequest>, Error> {
-        let invalid = |error| Error::invalid(format!("the body is not a schedule of backups: {error}"));
+        // The error of the parser would repeat a part of the body, which may be a secret.
+        let invalid = |_| {
+            Error::invalid(
+                "the body is not a schedule of backups: it needs the text `url`, and may have the numbers `every_s` \
+             and `keep_s`, and the booleans `plaintext` and `yes`",
+            )
+        };
         let snapshot =
             path.strip_prefix(SNAPSHOTS_PATH).and_then(|rest| rest.strip_prefix('/')?.split_once('/'));
         Ok(Some(match (path, snapshot) {
@@ -122,19 +127,27 @@ impl BackupApi {
         Ok(json!({ "snapshots": all.iter().map(describe).collect::<Vec<_>>() }))
     }
 
-    /// Runs a command, and returns the body of the response.
-    pub(crate) async fn execute(&self, request: BackupRequest) -> Result<Value, Error> {
+    /// Runs a command, and returns the body of the response. Calls `record` before the command takes effect, with the
+    /// new schedule if one was accepted. A refused URL may contain a secret, so `record` never gets one.
+    pub(crate) async fn execute(
+        &self,
+        request: BackupRequest,
+        record: impl Fn(Option<&BackupSchedule>),
+    ) -> Result<Value, Error> {
+        if !matches!(request, BackupRequest::Start(_)) {
+            record(None);
+        }
         match request {
-            BackupRequest::Start(StartRequest { url, every_s, keep_s, plaintext }) => {
-                let started_us = self.env.clock.wall_micros();
-                let schedule =
-                    BackupSchedule { url, every_s, keep_s, allows_plaintext: plaintext, started_us };
-                self.service.start(schedule.clone()).await.map_err(|cause| match cause.kind {
+            BackupRequest::Start(change) => {
+                let prepared = self.service.prepare(&change).await;
+                record(prepared.as_ref().ok().map(|(schedule, _)| schedule));
+                let (schedule, deleted_points) = prepared.map_err(|cause| match cause.kind {
                     // The bucket has rejected the node. Nothing is wrong with the permissions of the client.
                     ErrorKind::PermissionDenied => Error::invalid(cause.message),
                     _ => cause,
                 })?;
-                Ok(json!(schedule))
+                self.service.start(schedule.clone()).await?;
+                Ok(json!(StartedBackups { schedule, deleted_points }))
             }
             BackupRequest::Stop => self.service.stop().await.map(|()| json!({})),
             BackupRequest::SaveSnapshot(name) => self.save_snapshot(name).await.map(|saved| describe(&saved)),

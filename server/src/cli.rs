@@ -23,7 +23,9 @@ use crate::{
 pub(crate) use access_args::{
     CertificateArgs, GrantArgs, PasswordArgs, RoleCommand, ShowUserArgs, UserCommand,
 };
-pub(crate) use backup_args::{BackupCommand, ForkArgs, RestoreArgs, SnapshotCommand, StartBackupArgs};
+pub(crate) use backup_args::{
+    BackupCommand, ForkArgs, RestoreArgs, SnapshotCommand, StartBackupArgs, TrustArgs,
+};
 pub(crate) use encryption_args::{ChangeKeyArgs, DataDirectoryArgs, EncryptionCommand};
 pub(crate) use etcd_args::{EtcdCommand, RestoreEtcdArgs};
 

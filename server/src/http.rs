@@ -308,17 +308,21 @@ impl HttpContext {
     ) -> Result<HttpResponse, Error> {
         let authorizer = self.client_access.authenticator.authorizer();
         authorizer.check(principal, Permission::Alter, &ResourceName::Cluster)?;
-        let mut command = format!("POST {path}");
-        if let BackupRequest::Start(start) = &request {
+        if matches!(request, BackupRequest::Start(_)) {
             access_api::check_superuser(authorizer, principal)?;
             let needs_login = self.client_access.authenticator.is_required();
             backup_api::check_origin(&self.cluster_status.store().catalog.cluster(), needs_login, address)?;
-            // A URL with a password is rejected later, and must not get into the audit log.
-            command += &format!(" {}", start.url.rsplit('@').next().unwrap_or_default());
         }
-        if let Some(audit_log) = &self.client_access.audit_log {
-            audit_log.record_command(principal, address, &command);
-        }
-        Ok(json(format!("{}\n", self.backups.execute(request).await?)))
+        let record = |schedule: Option<&api::BackupSchedule>| {
+            let Some(audit_log) = &self.client_access.audit_log else { return };
+            let details =
+                schedule.map(|it| format!(" {} --keep {}", it.url, backup::format_duration(it.keep_s)));
+            audit_log.record_command(
+                principal,
+                address,
+                &format!("POST {path}{}", details.unwrap_or_default()),
+            );
+        };
+        Ok(json(format!("{}\n", self.backups.execute(request, record).await?)))
     }
 }

@@ -6,7 +6,8 @@ use runtime::fuzz_inputs::FuzzTarget;
 
 use crate::{
     listing,
-    part::{PIECE_BYTES, Part, PartFile, Piece, with_checksum},
+    part::{PIECE_BYTES, Part, PartFile, Piece},
+    signature::{seal, with_checksum},
 };
 
 pub const TARGETS: [FuzzTarget; 1] = [FuzzTarget { name: "backup_part", samples: lines, read: part }];
@@ -19,20 +20,34 @@ fn lines() -> Vec<Vec<u8>> {
         absent_nodes: vec![NodeId(3)],
         gaps: vec!["keyspace shop".to_owned()],
     };
-    let file = |name: &str, len, pieces, tail| PartFile { name: name.to_owned(), len, pieces, tail };
+    let file = |name: &str, len, pieces, tail| PartFile {
+        name: name.to_owned(),
+        len,
+        pieces,
+        hashes: vec!["00".to_owned()],
+        tail,
+    };
     let files = vec![
         file("IDENTITY", 90, vec![(90, u64::MAX)], Vec::new()),
         file("log/00000001.seg", 2 * PIECE_BYTES, vec![(PIECE_BYTES, 5), (16, 6)], vec![1, 2]),
     ];
-    let part = Part { disk_format: node::DISK_FORMAT, cluster: u128::MAX, node: NodeId(2), point, files };
+    let part = Part {
+        disk_format: node::DISK_FORMAT,
+        cluster: u128::MAX,
+        node: NodeId(2),
+        point,
+        previous_ms: Some(1),
+        files,
+    };
     serde_json::to_vec(&part).into_iter().collect()
 }
 
 /// Decodes a part with this first line and a valid checksum. Its pieces must be inside their files, and encoding and
 /// decoding the part again must not change it.
 fn part(line: &[u8]) -> bool {
-    let Ok(part) = Part::decode(&with_checksum(line)) else { return false };
-    assert_eq!(Part::decode(&part.encode()).as_ref(), Ok(&part));
+    let decode = |bytes: &[u8]| Part::decode("part", bytes).map(|(part, _)| part);
+    let Ok(part) = decode(&with_checksum(line)) else { return false };
+    assert_eq!(decode(&seal("part", &part, None)).as_ref(), Ok(&part));
     for file in &part.files {
         for piece in file.pieces() {
             assert!(piece.len <= PIECE_BYTES && piece.offset + piece.len <= file.len);

@@ -2,32 +2,38 @@
 //!
 //! ```text
 //! CLUSTER                                                    id of the cluster; a target has only one
+//! INDEX                                                      the points that the target must have
 //! points/2026-12-26T16-08-47.123Z_node2_of3_81920_complete   a *part*: lists the files of one node at one point
 //! node-2/tree.00000017.tree_0_8388608_5b1e3c0a9d27f644       a *piece* of a file: its offset, length and checksum
 //! ```
-//! A node uploads the pieces that the target lacks, and then its part. A point exists when all its parts do. Objects
-//! never change, so later points share most pieces with earlier ones.
+//! A node uploads the pieces that the target lacks, and then its part. A point exists when all its parts do. Pieces
+//! never change, so later points share most of them with earlier ones. The master key signs the parts and the index.
 //!
 //! - [`BackupService`] runs on each node. It makes points (`scheduler`), uploads them (`uploads`, `uploader`), and
 //!   removes old ones (`retention`, `cleanup`).
-//! - [`list_points`], [`verify`] and [`RestorePoint`] read a [`Target`] without a node.
+//! - [`PointHistory`], [`verify`] and [`RestorePoint`] read a [`Target`] without a node.
 //! - [`snapshot`] keeps points of a single node in its own data directory.
 
 #![warn(missing_docs)]
 
+mod checksum;
 mod cleanup;
 mod disk_work;
 mod empty_directory;
 #[cfg(any(test, feature = "fuzzing"))]
 #[doc(hidden)]
 pub mod fuzzing;
+mod history;
+mod index;
 mod listing;
 mod part;
 mod restore;
 mod retention;
+mod schedule_change;
 mod scheduler;
 mod service;
 mod session;
+mod signature;
 pub mod snapshot;
 mod target;
 #[cfg(test)]
@@ -35,14 +41,18 @@ mod tests;
 mod time_text;
 mod uploader;
 mod uploads;
+mod url_check;
 mod verify;
 
 pub use disk_work::on_disk;
 pub use empty_directory::{EmptyDirectory, reject_unfinished_restore};
+pub use history::PointHistory;
 pub use listing::{ListedPoint, list_points};
 pub use restore::RestorePoint;
+pub use schedule_change::ScheduleChange;
 pub use service::BackupService;
+pub use signature::Trust;
 pub use target::Target;
-pub use time_text::{format_time, parse_time};
+pub use time_text::{format_duration, format_time, parse_duration, parse_time};
 pub use uploader::Uploader;
 pub use verify::{BackupFault, VerifiedBackup, verify};

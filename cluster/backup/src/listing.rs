@@ -1,11 +1,12 @@
-//! Lists the restore points of a target. The names of the parts contain all listed facts, so no part is downloaded.
+//! Lists the restore points of a target. The names of the parts contain all listed facts, so a listing reads no part.
 
 use std::collections::BTreeMap;
 
 use core_types::{Error, NodeId};
 
 use crate::{
-    part::{Part, PartFile},
+    part::{PART_BYTES_MAX, Part, PartFile},
+    signature::Trust,
     target::{POINTS, Target},
     time_text::{format_time, parse_time},
 };
@@ -29,6 +30,11 @@ pub struct ListedPoint {
 }
 
 impl ListedPoint {
+    /// Returns a point that counts as uploaded, but has no parts. It stands for a lost or a coming point.
+    pub(crate) fn assumed(time_ms: u64, is_complete: bool) -> ListedPoint {
+        ListedPoint { time_ms, is_complete, ..ListedPoint::default() }
+    }
+
     /// Returns whether all parts are there, so that the point can be restored.
     pub fn is_uploaded(&self) -> bool {
         self.parts.len() == self.node_count
@@ -52,6 +58,21 @@ pub async fn list_points(target: &Target) -> Result<Vec<ListedPoint>, Error> {
         points.insert(found.time_ms, found);
     }
     Ok(points.into_values().collect())
+}
+
+/// Downloads a listed part. Checks its signature, and that its content fits its path and the cluster.
+pub(crate) async fn read_part(
+    target: &Target,
+    cluster: u128,
+    path: &str,
+    trust: &Trust,
+) -> Result<Part, Error> {
+    let bytes = target.get(path, PART_BYTES_MAX).await?;
+    let (part, envelope) = Part::decode(path, &bytes)?;
+    if part.cluster != cluster || path_of(&part) != path {
+        return Err(Error::corrupt(format!("{path} belongs to another cluster or to another restore point")));
+    }
+    trust.check(&envelope).map(|()| part)
 }
 
 /// Returns the path of a part in its target.

@@ -1,21 +1,22 @@
 //! Defines the part of a restore point that one node uploads: the list of its files and of their pieces.
 //!
-//! A part is one line of JSON, and a line with its checksum. All checksums have 16 hex digits.
+//! `signature.rs` defines how a part is stored.
 
 use bytes::Bytes;
 use core_types::{Error, NodeId};
 use node::PointDescription;
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 
-use crate::target::Target;
+use crate::{
+    checksum::checksum_and_hash,
+    signature::{Envelope, damaged},
+    target::Target,
+};
 
 /// Maximum length of a piece, in bytes.
 pub(crate) const PIECE_BYTES: u64 = 8 << 20;
-/// Maximum length of a part, in bytes. This is enough for the pieces of 50 TB.
-const PART_BYTES_MAX: u64 = 256 << 20;
-/// Length of the last line of a part, in bytes.
-const CHECKSUM_LINE: usize = 17;
+/// Maximum length of a part, in bytes. This is enough for the pieces of 20 TB.
+pub(crate) const PART_BYTES_MAX: u64 = 256 << 20;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Part {
@@ -24,6 +25,9 @@ pub(crate) struct Part {
     pub(crate) cluster: u128,
     pub(crate) node: NodeId,
     pub(crate) point: PointDescription,
+    /// Time of the newest uploaded point that the node had seen before, in milliseconds since 1970.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) previous_ms: Option<u64>,
     pub(crate) files: Vec<PartFile>,
 }
 
@@ -35,6 +39,9 @@ pub(crate) struct PartFile {
     pub(crate) len: u64,
     /// Length and checksum of each piece.
     pub(crate) pieces: Vec<(u64, u64)>,
+    /// Whole hash of each piece, because a checksum is too short to stop a forger. Older versions wrote none.
+    #[serde(default)]
+    pub(crate) hashes: Vec<String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) tail: Vec<u8>,
 }
@@ -47,19 +54,7 @@ pub(crate) struct Piece {
     pub(crate) offset: u64,
     pub(crate) len: u64,
     pub(crate) checksum: u64,
-}
-
-/// Returns the first 64 bits of the SHA-256 hash. A CRC would not tell pieces apart: a file that ends with its own CRC,
-/// such as the manifest, has the same CRC whatever it contains.
-pub(crate) fn checksum(bytes: &[u8]) -> u64 {
-    Sha256::digest(bytes).iter().take(8).fold(0, |checksum, byte| checksum << 8 | u64::from(*byte))
-}
-
-/// Returns the stored form of a part: one line with `json`, and one line with the checksum of the first.
-pub(crate) fn with_checksum(json: &[u8]) -> Bytes {
-    let mut bytes = [json, b"\n"].concat();
-    bytes.extend(format!("{:016x}\n", checksum(&bytes)).into_bytes());
-    bytes.into()
+    hash: Option<String>,
 }
 
 /// Returns the folder with the pieces of a node.
@@ -68,24 +63,19 @@ pub(crate) fn folder_of(node: NodeId) -> String {
 }
 
 impl Part {
-    pub(crate) fn encode(&self) -> Bytes {
-        with_checksum(&serde_json::to_vec(self).expect("all fields can be written as JSON"))
-    }
-
-    /// Downloads and checks the part with this path.
+    /// Downloads the part with this path. Does not check its signature.
     pub(crate) async fn read(target: &Target, path: &str) -> Result<Part, Error> {
-        let bytes = target.get(path, PART_BYTES_MAX).await?;
-        Part::decode(&bytes).map_err(|cause| Error::new(cause.kind, format!("{path} {cause}")))
+        Ok(Part::decode(path, &target.get(path, PART_BYTES_MAX).await?)?.0)
     }
 
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Part, Error> {
-        let damaged = || Error::corrupt("is damaged: its content or its checksum is wrong");
-        let (line, last) = bytes.split_at(bytes.len().saturating_sub(CHECKSUM_LINE));
-        if last != format!("{:016x}\n", checksum(line)).as_bytes() {
-            return Err(damaged());
+    /// Returns a part, and the envelope with its signature.
+    pub(crate) fn decode<'a>(path: &'a str, bytes: &'a [u8]) -> Result<(Part, Envelope<'a>), Error> {
+        let envelope = Envelope::open(path, bytes)?;
+        let part: Part = envelope.content()?;
+        if let Some(PartFile { name, .. }) = part.files.iter().find(|file| !node::is_point_file(&file.name)) {
+            return Err(Error::corrupt(format!("{path} lists the file {name:?}, which no node uploads")));
         }
-        let part: Part = serde_json::from_slice(line).map_err(|_| damaged())?;
-        if part.files.iter().all(PartFile::is_valid) { Ok(part) } else { Err(damaged()) }
+        if part.files.iter().all(PartFile::is_valid) { Ok((part, envelope)) } else { Err(damaged(path)) }
     }
 
     pub(crate) fn pieces(&self) -> impl Iterator<Item = Piece> {
@@ -105,9 +95,10 @@ impl PartFile {
     }
 
     pub(crate) fn pieces(&self) -> impl Iterator<Item = Piece> {
-        self.pieces.iter().scan(0, |offset, &(len, checksum)| {
+        self.pieces.iter().enumerate().scan(0, |offset, (at, &(len, checksum))| {
             *offset += len;
-            Some(Piece::new(&self.name, *offset - len, len, checksum))
+            let hash = self.hashes.get(at).cloned();
+            Some(Piece { hash, ..Piece::new(&self.name, *offset - len, len, checksum) })
         })
     }
 }
@@ -119,6 +110,7 @@ impl Piece {
             offset,
             len,
             checksum,
+            hash: None,
         }
     }
 
@@ -139,23 +131,11 @@ impl Piece {
     pub(crate) async fn read(&self, target: &Target, node: NodeId) -> Result<Bytes, Error> {
         let path = self.path(node);
         let bytes = target.get(&path, self.len).await?;
-        if bytes.len() as u64 != self.len || checksum(&bytes) != self.checksum {
+        let (checksum, hash) = checksum_and_hash(&bytes);
+        let has_other_hash = self.hash.as_ref().is_some_and(|listed| *listed != hash);
+        if bytes.len() as u64 != self.len || checksum != self.checksum || has_other_hash {
             return Err(Error::corrupt(format!("{path} is damaged: its length or its checksum is wrong")));
         }
         Ok(bytes)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use crc_fast::CrcAlgorithm;
-
-    use super::*;
-
-    #[test]
-    fn files_that_end_with_their_own_crc_have_different_checksums() {
-        let with_crc =
-            |body: &[u8]| [body, &crc_fast::checksum(CrcAlgorithm::Crc64Nvme, body).to_le_bytes()].concat();
-        assert_ne!(checksum(&with_crc(b"one")), checksum(&with_crc(b"two")));
     }
 }

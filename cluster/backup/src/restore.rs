@@ -14,10 +14,11 @@ use sha2::{Digest, Sha256};
 
 use crate::{
     disk_work::on_disk,
-    listing::{self, ListedPoint, list_points},
+    history::PointHistory,
+    listing::{ListedPoint, read_part},
     part::{Part, PartFile, folder_of},
+    signature::Trust,
     target::Target,
-    time_text::format_time,
 };
 
 /// Number of files that are downloaded at once. Each has one piece in memory.
@@ -26,38 +27,16 @@ const FILES_AT_ONCE: usize = 8;
 /// A restore point whose parts were read and checked.
 pub struct RestorePoint {
     target: Target,
-    cluster: u128,
+    /// Id of the cluster that has made the point.
+    pub cluster: u128,
     description: PointDescription,
     parts: BTreeMap<NodeId, Part>,
     /// Time of the last complete point before this one, in milliseconds since 1970.
     pub earlier_complete_ms: Option<u64>,
-}
-
-/// Returns the last point of `points` that is uploaded and not later than `at_ms`.
-pub(crate) fn choose<'a>(
-    points: &'a [ListedPoint],
-    at_ms: Option<u64>,
-    url: &str,
-) -> Result<&'a ListedPoint, Error> {
-    let uploaded = || points.iter().filter(|point| point.is_uploaded());
-    let first =
-        uploaded().next().ok_or_else(|| Error::not_found(format!("{url} has no restore point yet")))?;
-    let at_ms = at_ms.unwrap_or(u64::MAX);
-    uploaded().rfind(|point| point.time_ms <= at_ms).ok_or_else(|| {
-        let (at, first) = (format_time(at_ms), format_time(first.time_ms));
-        Error::not_found(format!(
-            "{url} has no restore point from {at} or before: its first one is from {first}"
-        ))
-    })
-}
-
-/// Downloads a part, and checks that its content fits its path and the cluster.
-pub(crate) async fn read_part(target: &Target, cluster: u128, path: &str) -> Result<Part, Error> {
-    let part = Part::read(target, path).await?;
-    if part.cluster != cluster || listing::path_of(&part) != path {
-        return Err(Error::corrupt(format!("{path} belongs to another cluster or to another restore point")));
-    }
-    Ok(part)
+    /// Names the lost points between this one and the requested time, and the reasons why some may be lost.
+    pub losses: Vec<String>,
+    /// Number of points in the same period whose upload has not ended.
+    pub unfinished: usize,
 }
 
 impl RestorePoint {
@@ -65,14 +44,16 @@ impl RestorePoint {
     /// point.
     ///
     /// # Errors
-    /// `NotFound` if there is no such point, `Corrupt` if a part is damaged, and `Unsupported` if its files have
-    /// another format. Otherwise an error of the target.
-    pub async fn find(target: &Target, at_ms: Option<u64>) -> Result<RestorePoint, Error> {
-        let (cluster, points) = (target.cluster().await?, list_points(target).await?);
-        let listed = choose(&points, at_ms, target.url())?;
+    /// `NotFound` if there is no such point, `Corrupt` if a part is damaged or not trusted, `Conflict` if it has
+    /// another master key, and `Unsupported` if its files have another format. Otherwise an error of the target.
+    pub async fn find(target: &Target, at_ms: Option<u64>, trust: &Trust) -> Result<RestorePoint, Error> {
+        let (history, at_ms) = (PointHistory::read(target, trust).await?, at_ms.unwrap_or(u64::MAX));
+        let (cluster, points, listed) = (history.cluster, &history.listed, history.choose(at_ms)?);
         let (mut parts, mut description) = (BTreeMap::new(), None);
         for (node, path) in &listed.parts {
-            let part = read_part(target, cluster, path).await?;
+            let is_restored = trust.only_node.is_none_or(|only| only == *node);
+            let trust = if is_restored { trust } else { &Trust::default() };
+            let part = read_part(target, cluster, path, trust).await?;
             let is_same = *description.get_or_insert_with(|| part.point.clone()) == part.point;
             if !is_same || !part.point.nodes.keys().eq(listed.parts.keys()) {
                 return Err(Error::corrupt(format!(
@@ -86,13 +67,23 @@ impl RestorePoint {
                     node::DISK_FORMAT
                 )));
             }
-            parts.insert(*node, part);
+            parts.extend(is_restored.then_some((*node, part)));
         }
         let earlier =
             points.iter().rfind(|it| it.time_ms < listed.time_ms && it.is_uploaded() && it.is_complete);
         let (description, earlier_complete_ms) =
             (description.unwrap_or_default(), earlier.map(|it| it.time_ms));
-        Ok(RestorePoint { target: target.clone(), cluster, description, parts, earlier_complete_ms })
+        let passed_ms = listed.time_ms + 1..=at_ms;
+        let (unfinished, losses) = (history.count_unfinished(&passed_ms), history.losses(passed_ms).await?);
+        Ok(RestorePoint {
+            target: target.clone(),
+            cluster,
+            description,
+            parts,
+            earlier_complete_ms,
+            losses,
+            unfinished,
+        })
     }
 
     /// Returns whether the point is from the future, as seen at the time `now_ms`. It may then not be the newest one.

@@ -9,7 +9,8 @@ use runtime::Clock;
 
 use crate::listing::ListedPoint;
 
-const HOUR_MS: u64 = 3_600_000;
+const MINUTE_MS: u64 = 60_000;
+const HOUR_MS: u64 = 60 * MINUTE_MS;
 const DAY_MS: u64 = 24 * HOUR_MS;
 const WEEK_MS: u64 = 7 * DAY_MS;
 
@@ -52,6 +53,22 @@ pub(crate) fn expired(points: &[ListedPoint], now_ms: u64, keep_ms: u64) -> Vec<
         _ => daily.get(&(point.time_ms / DAY_MS)) == Some(&point),
     };
     points.iter().filter(|point| !is_kept(point)).collect()
+}
+
+/// Counts the uploaded points that a new schedule with `keep_ms` removes within a minute of `now_ms`. Leaves out those
+/// that the running schedule of their target, with `running_keep_ms`, would remove too.
+pub(crate) fn count_removed(
+    mut points: Vec<ListedPoint>,
+    now_ms: u64,
+    keep_ms: u64,
+    running_keep_ms: Option<u64>,
+) -> usize {
+    let soon_ms = now_ms + MINUTE_MS;
+    points.retain(|point| point.is_uploaded() && !point.is_ahead_of(now_ms));
+    // The new schedule makes a point at once, so the point that is now the newest can expire too.
+    points.push(ListedPoint::assumed(soon_ms, true));
+    let count = |keep_ms| expired(&points, soon_ms, keep_ms).len();
+    count(keep_ms).saturating_sub(running_keep_ms.map_or(0, count))
 }
 
 /// Returns for each period its first complete point, or else its first point. Later points do not change this choice.
@@ -101,6 +118,24 @@ mod tests {
             points.iter().filter(|it| ages.contains(&(end - it.time_ms))).count()
         };
         assert_eq!([0..DAY_MS, DAY_MS..WEEK_MS, WEEK_MS..end].map(count), [72, 6 * 24, 24]);
+    }
+
+    #[test]
+    fn a_change_counts_only_the_points_that_would_otherwise_stay() {
+        let points = [1, 50, 60, 99].map(|day| point(day * DAY_MS));
+        let count = |days: u64, running_days: Option<u64>| {
+            count_removed(
+                points.to_vec(),
+                100 * DAY_MS,
+                days * DAY_MS,
+                running_days.map(|days| days * DAY_MS),
+            )
+        };
+        assert_eq!(
+            [None, Some(365), Some(90), Some(30), Some(7)].map(|days| count(30, days)),
+            [3, 3, 2, 0, 0]
+        );
+        assert_eq!([count(365, None), count(1, None)], [0, 4]);
     }
 
     #[test]

@@ -3,7 +3,6 @@
 use std::{
     collections::BTreeMap,
     net::{IpAddr, SocketAddr},
-    path::Path,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
@@ -13,13 +12,14 @@ use core_types::{Error, NodeId};
 use node::{CapturedPoint, Node, PointReceiver, UploadStatus};
 use runtime::Env;
 
-use crate::{scheduler, session::Session, target::Target, uploads};
+use crate::{
+    listing::list_points, part::folder_of, retention, schedule_change::ScheduleChange, scheduler,
+    session::Session, target::Target, time_text::format_duration, uploads,
+};
 
 /// Time between two checks whether the schedule has changed.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
-/// Maximum time between two restore points, in seconds.
-const INTERVAL_S_MAX: u64 = 7 * 86_400;
-/// Maximum time to wait until the catalog has a new schedule.
+/// Maximum time to wait for the catalog.
 const CATALOG_LIMIT: Duration = Duration::from_secs(5);
 
 /// Makes and uploads the restore points of a node.
@@ -109,21 +109,46 @@ impl BackupService {
         metrics::gauge!("holdfast_backup_age_seconds").set(age_ms as f64 / 1e3);
     }
 
-    /// Checks the target of a schedule, and stores the schedule in the catalog. The next point is made at once.
+    /// Checks a change and its target. Returns the schedule for [`BackupService::start`], and the number of restore
+    /// points that this schedule deletes.
     ///
     /// # Errors
-    /// `Invalid` if the target cannot be used, or an error of the target. Nothing has changed then.
-    pub async fn start(&self, schedule: BackupSchedule) -> Result<(), Error> {
-        if !(1..=INTERVAL_S_MAX).contains(&schedule.every_s) || schedule.keep_s == 0 {
-            let why =
-                "restore points must be a second to a week apart, and must be kept for a second or more";
-            return Err(Error::invalid(why));
-        }
-        uploads::check_encryption(&self.env.disk, schedule.allows_plaintext)?;
-        self.check_directory(&schedule.url)?;
+    /// `Invalid` if the target cannot be used, or if the change deletes points without consent. Otherwise an error of
+    /// the target or of the catalog.
+    pub async fn prepare(&self, change: &ScheduleChange) -> Result<(BackupSchedule, usize), Error> {
+        let (store, identity, Env { clock, disk, .. }) = (self.node.store(), self.node.identity(), &self.env);
+        Target::check_outside(&change.url, &folder_of(identity.node), disk).await?;
+        // A node that has missed the last change would bring older options back.
+        let current = runtime::time::timeout(CATALOG_LIMIT, store.catalog_barrier()).await;
+        current.unwrap_or_else(|| Err(Error::busy("the catalog has not answered in time")))?;
+        let cluster = store.catalog.cluster();
+        let schedule =
+            change.apply(cluster.backup.as_ref().or(cluster.stopped_backup.as_ref()), clock.wall_micros())?;
+        uploads::check_encryption(disk, schedule.allows_plaintext)?;
         let target = Target::create(&schedule.url).await?;
         self.check_endpoint(&target).await?;
-        target.claim(self.node.identity().cluster).await?;
+        target.claim(identity.cluster).await?;
+
+        let keep_ms = |schedule: &BackupSchedule| schedule.keep_s.saturating_mul(1_000);
+        let is_same_target = |running: &&BackupSchedule| {
+            running.url.trim_end_matches('/') == schedule.url.trim_end_matches('/')
+        };
+        let running_keep_ms = cluster.backup.as_ref().filter(is_same_target).map(keep_ms);
+        let points = list_points(&target).await?;
+        let deleted =
+            retention::count_removed(points, clock.wall_millis(), keep_ms(&schedule), running_keep_ms);
+        if deleted > 0 && !change.yes {
+            return Err(Error::invalid(format!(
+                "this would delete {deleted} restore points: points expire after {} (--keep), and only some of those \
+                 older than a day stay. Nothing has changed. To delete them, repeat the command with --yes",
+                format_duration(schedule.keep_s)
+            )));
+        }
+        Ok((schedule, deleted))
+    }
+
+    /// Stores a schedule from [`BackupService::prepare`] in the catalog. The next point is made at once.
+    pub async fn start(&self, schedule: BackupSchedule) -> Result<(), Error> {
         self.set_schedule(Some(schedule)).await
     }
 
@@ -139,24 +164,6 @@ impl BackupService {
             Err(Error::uncertain("the catalog has not answered in time; the command may still take effect"))
         };
         applied.await.unwrap_or_else(late).map(drop)
-    }
-
-    /// Rejects a directory that would be lost together with the node's data.
-    fn check_directory(&self, url: &str) -> Result<(), Error> {
-        if !Target::is_directory(url) {
-            return Ok(());
-        }
-        let real = |path: &Path| path.ancestors().find_map(|existing| existing.canonicalize().ok());
-        let data_dir = Path::new(&self.env.disk.describe()).canonicalize().ok();
-        match real(Path::new(url)).zip(data_dir) {
-            _ if !Path::new(url).is_absolute() => {
-                Err(Error::invalid(format!("the path {url} is not absolute")))
-            }
-            Some((target, data_dir)) if target.starts_with(&data_dir) => Err(Error::invalid(format!(
-                "{url} is in the data directory of the node, and would be lost with it"
-            ))),
-            _ => Ok(()),
-        }
     }
 
     /// Rejects a bucket that this cluster serves itself.

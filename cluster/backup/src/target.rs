@@ -1,6 +1,9 @@
 //! Gives access to the place where backups are kept: a directory or a bucket.
 
-use std::time::Duration;
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use bucket::Bucket;
 use bytes::Bytes;
@@ -8,7 +11,7 @@ use core_types::{Error, ErrorKind};
 use runtime::{Disk, DiskError};
 use tokio::sync::Semaphore;
 
-use crate::empty_directory::LOST_AND_FOUND;
+use crate::{empty_directory::LOST_AND_FOUND, url_check};
 
 /// Name of the object with the id of the cluster.
 const MARKER: &str = "CLUSTER";
@@ -45,6 +48,22 @@ impl Target {
         !Bucket::is_url(url)
     }
 
+    /// Fails if `url` is a directory that would be lost together with the node's `disk`. Checks the folder of the parts
+    /// and the node's folder `pieces` too, because they may be links.
+    pub(crate) async fn check_outside(url: &str, pieces: &str, disk: &Disk) -> Result<(), Error> {
+        url_check::reject_secrets(url)?;
+        if Target::is_directory(url) && !Path::new(url).is_absolute() {
+            return Err(Error::invalid("the path of the directory is not absolute"));
+        }
+        if !Target::is_directory(url) || !disk.is_real() {
+            return Ok(());
+        }
+        let (root, data_dir) = (Path::new(url), PathBuf::from(disk.describe()));
+        let paths = [root.to_owned(), root.join(POINTS), root.join(pieces)];
+        within_limits(move || paths.iter().try_for_each(|path| url_check::reject_inside(path, &data_dir)))
+            .await
+    }
+
     /// Opens a bucket, or an existing directory.
     pub async fn open(url: &str) -> Result<Target, Error> {
         Target::open_with(url, Disk::open_existing).await
@@ -56,6 +75,7 @@ impl Target {
     }
 
     async fn open_with(url: &str, open: fn(String) -> Result<Disk, DiskError>) -> Result<Target, Error> {
+        url_check::reject_secrets(url)?;
         if !Target::is_directory(url) {
             return Ok(Target { url: url.to_owned(), kind: Kind::Bucket(Bucket::open(url).await?) });
         }

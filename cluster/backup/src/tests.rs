@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod running_node;
+mod tampering;
 
 use std::{
     pin::pin,
@@ -19,8 +20,8 @@ use node::{CapturedPoint, FIRST_NODE, ManualNode, NewCluster, Settings, TreeSett
 use runtime::{BACKUP_FOLDER, Clock, Disk, DiskFault, DiskKeys, Entropy, Env, MasterKey};
 
 use crate::{
-    EmptyDirectory, RestorePoint, Target, Uploader, cleanup, list_points, part::Part,
-    reject_unfinished_restore, snapshot, verify,
+    EmptyDirectory, RestorePoint, Target, Trust, Uploader, cleanup, list_points, part::Part,
+    reject_unfinished_restore, signature::seal, snapshot, verify,
 };
 
 /// Returns the output of a future that uses only disks in memory.
@@ -135,7 +136,7 @@ fn start_restored(disk: &Disk) -> Result<TestNode, Error> {
 
 fn restore(target: &Target, at_ms: Option<u64>) -> Result<TestNode, Error> {
     let disk = Disk::in_memory();
-    now(now(RestorePoint::find(target, at_ms))?.download(FIRST_NODE, &disk))?;
+    now(now(RestorePoint::find(target, at_ms, &Trust::default()))?.download(FIRST_NODE, &disk))?;
     start_restored(&disk)
 }
 
@@ -212,7 +213,7 @@ fn damage_to_any_object_is_found() {
     let (mut node, (objects, target)) = (TestNode::start(&Disk::in_memory()), new_target());
     node.record(100);
     let time_ms = node.back_up(&target);
-    assert_eq!(now(verify(&target, None)).unwrap().faults, []);
+    assert_eq!(now(verify(&target, None, &Trust::default())).unwrap().faults, []);
     for folder in ["points", "node-1"] {
         for name in objects.list(folder).unwrap().iter().map(|name| format!("{folder}/{name}")) {
             let good = objects.read(&name, 1 << 20).unwrap();
@@ -220,7 +221,7 @@ fn damage_to_any_object_is_found() {
             flipped[good.len() / 2] ^= 1;
             for bad in [flipped, good[1..].to_vec(), [&good[..], &[0]].concat()] {
                 objects.replace_atomically(&name, &bad).unwrap();
-                let faults = now(verify(&target, None)).unwrap().faults;
+                let faults = now(verify(&target, None, &Trust::default())).unwrap().faults;
                 assert!(faults.len() == 1 && faults[0].reason.contains(&name), "{faults:?}");
                 assert_eq!(faults[0].points_ms, (time_ms, time_ms));
                 assert_eq!(restore(&target, None).err().unwrap().kind, ErrorKind::Corrupt);
@@ -241,7 +242,7 @@ fn parts_of_other_clusters_and_formats_are_refused() {
     let part = now(Part::read(&target, &path)).unwrap();
     let foreign = (Part { cluster: 7, ..part.clone() }, ErrorKind::Corrupt);
     for (part, kind) in [foreign, (Part { disk_format: u32::MAX, ..part }, ErrorKind::Unsupported)] {
-        objects.replace_atomically(&path, &part.encode()).unwrap();
+        objects.replace_atomically(&path, &seal(&path, &part, None)).unwrap();
         assert_eq!(restore(&target, None).err().unwrap().kind, kind);
     }
 }
@@ -252,7 +253,9 @@ fn only_restores_of_the_same_point_with_the_same_peers_and_attempt_form_one_clus
     let [first_ms, second_ms] = [(); 2].map(|()| node.back_up(&target));
     let id = |at_ms, port, attempt| {
         let peers = [(FIRST_NODE, ([10, 0, 0, 1], port).into())].into();
-        now(RestorePoint::find(&target, Some(at_ms))).unwrap().new_cluster_id(&peers, attempt)
+        now(RestorePoint::find(&target, Some(at_ms), &Trust::default()))
+            .unwrap()
+            .new_cluster_id(&peers, attempt)
     };
     let first = id(first_ms, 7071, 1);
     assert_eq!(id(second_ms - 1, 7071, 1), first);
@@ -281,7 +284,7 @@ fn after_any_fault_of_the_target_the_point_is_whole_or_absent_and_the_next_one_w
             }
         }
         node.back_up(&target);
-        assert_eq!(now(verify(&target, None)).unwrap().faults, [], "{fault}");
+        assert_eq!(now(verify(&target, None, &Trust::default())).unwrap().faults, [], "{fault}");
     }
 }
 

@@ -12,9 +12,11 @@ use node::{CapturedFile, CapturedPoint};
 use runtime::Disk;
 
 use crate::{
+    checksum::checksum_and_hash,
     disk_work::on_disk,
     listing,
-    part::{PIECE_BYTES, Part, PartFile, Piece, checksum, folder_of},
+    part::{PIECE_BYTES, Part, PartFile, Piece, folder_of},
+    signature::seal,
     target::Target,
 };
 
@@ -32,6 +34,8 @@ pub struct Uploader {
     /// The node's data directory.
     disk: Disk,
     known: BTreeMap<String, KnownFile>,
+    /// The value of [`Part::previous_ms`] for the next point.
+    pub(crate) previous_ms: Option<u64>,
 }
 
 /// A file of the previous point.
@@ -51,9 +55,9 @@ struct Upload {
 }
 
 impl Uploader {
-    /// Creates an uploader for the node with this data directory.
+    /// Creates an uploader for the node with this data directory. The master key of `disk` signs the parts.
     pub fn new(disk: Disk) -> Uploader {
-        Uploader { disk, known: BTreeMap::new() }
+        Uploader { disk, known: BTreeMap::new(), previous_ms: None }
     }
 
     /// Uploads the missing pieces of a point, and then its part. Calls `on_file` after each file.
@@ -86,10 +90,12 @@ impl Uploader {
             disk_format: node::DISK_FORMAT,
             cluster: identity.cluster,
             node: identity.node,
+            previous_ms: self.previous_ms.filter(|previous_ms| *previous_ms < description.time_ms),
             point: description,
             files: self.known.values().map(|known| known.file.clone()).collect(),
         };
-        target.put(&listing::path_of(&part), part.encode()).await
+        let path = listing::path_of(&part);
+        target.put(&path, seal(&path, &part, self.disk.master_key().as_ref())).await
     }
 }
 
@@ -107,21 +113,30 @@ impl Upload {
         };
         let (len, body_len, head) = on_disk(&self.disk, describe).await?;
         let known = known.filter(|known| known.head == head && known.file.body_len() <= body_len);
-        let pieces = known.map(|known| self.reusable_pieces(&known.file, body_len)).unwrap_or_default();
-        let mut file =
-            PartFile { name: captured.name().to_owned(), len, pieces, tail: captured.tail().to_vec() };
+        let pieces =
+            known.as_ref().map(|known| self.reusable_pieces(&known.file, body_len)).unwrap_or_default();
+        let hashes = known.into_iter().flat_map(|known| known.file.hashes).take(pieces.len()).collect();
+        let mut file = PartFile {
+            name: captured.name().to_owned(),
+            len,
+            pieces,
+            hashes,
+            tail: captured.tail().to_vec(),
+        };
         while file.body_len() < body_len {
             let (offset, own) = (file.body_len(), captured.clone());
             let len = PIECE_BYTES.min(body_len - offset);
-            let read =
-                move || Ok(own.read(offset, len).map(|bytes| (checksum(&bytes), Bytes::from(bytes)))?);
-            let (checksum, bytes) = on_disk(&self.disk, read).await?;
+            let read = move || {
+                Ok(own.read(offset, len).map(|bytes| (checksum_and_hash(&bytes), Bytes::from(bytes)))?)
+            };
+            let ((checksum, hash), bytes) = on_disk(&self.disk, read).await?;
             let piece = Piece::new(&file.name, offset, len, checksum);
             if !self.stored.contains(&piece.name) {
                 self.target.put(&piece.path(self.node), bytes).await?;
                 metrics::counter!("holdfast_backup_uploaded_bytes_total").increment(len);
             }
             file.pieces.push((len, checksum));
+            file.hashes.push(hash);
         }
         // This frees the file's space, if the node has removed the file meanwhile.
         let release = move || {

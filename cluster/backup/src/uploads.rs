@@ -12,9 +12,10 @@ use runtime::Disk;
 
 use crate::{
     cleanup,
+    index::IndexWriter,
     listing::{ListedPoint, list_points},
     part::folder_of,
-    retention::{self, ExpiryClock},
+    retention::ExpiryClock,
     scheduler::leads_catalog,
     session::Session,
     target::Target,
@@ -38,13 +39,16 @@ struct Uploads<'a> {
     /// Time of the next search for unused pieces, by the boot clock.
     cleanup_at: Duration,
     expiry_clock: ExpiryClock,
+    index_writer: IndexWriter,
 }
 
 /// Runs until it is dropped.
 pub(crate) async fn run(node: &Node, disk: &Disk, session: &Session) {
     let (uploader, cleanup_at) = (Uploader::new(disk.clone()), Duration::ZERO);
     let expiry_clock = ExpiryClock::default();
-    let mut uploads = Uploads { node, disk, session, uploader, failures: 0, cleanup_at, expiry_clock };
+    let index_writer = IndexWriter::new(node.identity().cluster, disk.master_key());
+    let mut uploads =
+        Uploads { node, disk, session, uploader, failures: 0, cleanup_at, expiry_clock, index_writer };
     loop {
         let Err(cause) = uploads.serve().await;
         session.on_upload_failed(&cause);
@@ -81,6 +85,7 @@ impl Uploads<'_> {
                 continue;
             };
             (uploaded_ms, delay) = (Some(point.description.time_ms), CHECK_INTERVAL / 2);
+            self.check_directory().await?;
             self.upload(&target, point).await?;
             let points = self.list(&target).await?;
             if let Err(cause) = self.clean_up(&target, &points).await {
@@ -95,6 +100,7 @@ impl Uploads<'_> {
         let (session, identity) = (self.session, self.node.identity());
         let schedule = &session.schedule;
         check_encryption(self.disk, schedule.allows_plaintext)?;
+        self.check_directory().await?;
         let open = async {
             let target = Target::open(&schedule.url).await?;
             target.check_cluster(identity.cluster).await.map(|()| target)
@@ -114,18 +120,30 @@ impl Uploads<'_> {
         Ok(target)
     }
 
+    /// Repeats the check of `backup start`, because each node has its own data directory, and links may change.
+    async fn check_directory(&self) -> Result<(), Error> {
+        Target::check_outside(&self.session.schedule.url, &folder_of(self.node.identity().node), self.disk)
+            .await
+    }
+
     /// Lists the points. Those from the future are left out: they neither expire nor count as the newest.
+    /// The leader adds new points to the index before it reports them.
     async fn list(&mut self, target: &Target) -> Result<Vec<ListedPoint>, Error> {
         let (mut points, clock) = (list_points(target).await?, &self.session.clock);
         let now_ms = clock.wall_millis();
         points.retain(|point| !point.is_ahead_of(now_ms));
         self.expiry_clock.on_listed(&points, clock);
+        match leads_catalog(self.node) {
+            true => self.index_writer.add(target, &points).await?,
+            false => self.index_writer.on_other_leader(),
+        }
         self.session.on_listed(&points);
         Ok(points)
     }
 
     async fn upload(&mut self, target: &Target, point: CapturedPoint) -> Result<(), Error> {
         let session = self.session;
+        self.uploader.previous_ms = session.status().last_point_ms;
         let on_file = || session.on_file_uploaded();
         let uploaded = until_disk_is_full(self.node, self.uploader.upload(target, point, &on_file)).await;
         self.failures = if uploaded.is_ok() { 0 } else { self.failures.saturating_add(1) };
@@ -138,7 +156,8 @@ impl Uploads<'_> {
         let mut nodes = vec![own];
         if leads_catalog(self.node) {
             let keep_ms = self.session.schedule.keep_s.saturating_mul(1_000);
-            let expired = retention::expired(points, self.expiry_clock.now_ms(clock), keep_ms);
+            let expired =
+                self.index_writer.expire(target, points, self.expiry_clock.now_ms(clock), keep_ms).await?;
             cleanup::remove_points(target, &expired).await?;
             let cluster = self.node.store().catalog.cluster();
             let removed =

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use core_types::{Error, ErrorKind, NodeId};
+use core_types::{Error, NodeId};
 use futures_util::{StreamExt, stream};
 
 use crate::{
-    listing::{ListedPoint, list_points},
+    history::{PointHistory, split_fault},
+    listing::{ListedPoint, list_points, read_part},
     part::Piece,
-    restore::{choose, read_part},
+    signature::Trust,
     target::Target,
 };
 
@@ -24,6 +25,10 @@ pub struct VerifiedBackup {
     pub bytes: u64,
     /// The objects that are damaged or missing.
     pub faults: Vec<BackupFault>,
+    /// Names the lost points, and the reasons why some may be lost.
+    pub losses: Vec<String>,
+    /// Number of points whose upload is running or has failed.
+    pub unfinished: usize,
 }
 
 /// An object that is damaged or missing.
@@ -35,20 +40,25 @@ pub struct BackupFault {
     pub points_ms: (u64, u64),
 }
 
-/// Checks all uploaded points, or only the one that a restore at the time `at_ms` would use.
+/// Checks all uploaded points, or only the one that a restore at the time `at_ms` would use. Also reports the
+/// lost points, or only those that this restore would pass over.
 ///
 /// # Errors
 /// `NotFound` if there is no such point. Otherwise an error of the target.
-pub async fn verify(target: &Target, at_ms: Option<u64>) -> Result<VerifiedBackup, Error> {
-    let (cluster, listed) = (target.cluster().await?, list_points(target).await?);
-    let chosen = choose(&listed, at_ms, target.url())?;
+pub async fn verify(target: &Target, at_ms: Option<u64>, trust: &Trust) -> Result<VerifiedBackup, Error> {
+    let history = PointHistory::read(target, trust).await?;
+    let (cluster, listed, chosen) =
+        (history.cluster, &history.listed, history.choose(at_ms.unwrap_or(u64::MAX))?);
     let is_checked = |point: &&ListedPoint| point.is_uploaded() && (at_ms.is_none() || *point == chosen);
-    let mut verified = VerifiedBackup::default();
+    let times_ms = at_ms.map_or(0..=u64::MAX, |at_ms| chosen.time_ms + 1..=at_ms);
+    let (unfinished, losses) = (history.count_unfinished(&times_ms), history.losses(times_ms).await?);
+    let mut verified = VerifiedBackup { losses, unfinished, ..VerifiedBackup::default() };
     let mut pieces: BTreeMap<(NodeId, Piece), (u64, u64)> = BTreeMap::new();
     for ListedPoint { time_ms, parts, .. } in listed.iter().filter(is_checked) {
         verified.points += 1;
         for (node, path) in parts {
-            let Some(part) = verified.note(read_part(target, cluster, path).await, (*time_ms, *time_ms))?
+            let Some(part) =
+                verified.note(read_part(target, cluster, path, trust).await, (*time_ms, *time_ms))?
             else {
                 continue;
             };
@@ -73,12 +83,12 @@ pub async fn verify(target: &Target, at_ms: Option<u64>) -> Result<VerifiedBacku
 impl VerifiedBackup {
     /// Records the fault of an object. Returns the errors that concern the whole target.
     fn note<T>(&mut self, read: Result<T, Error>, points_ms: (u64, u64)) -> Result<Option<T>, Error> {
-        match read {
-            Err(fault) if matches!(fault.kind, ErrorKind::NotFound | ErrorKind::Corrupt) => {
+        match split_fault(read)? {
+            Err(fault) => {
                 self.faults.push(BackupFault { reason: fault.to_string(), points_ms });
                 Ok(None)
             }
-            read => read.map(Some),
+            Ok(read) => Ok(Some(read)),
         }
     }
 }

@@ -65,7 +65,8 @@ impl CatalogState {
             // The old cluster has permanently lost its majority, and this node continues alone as a new cluster
             // (`holdfast repair quorum-loss`). Only this node can have proposed the command, because nodes of different
             // clusters reject each other's connections and requests.
-            (self.cluster, self.backup) = (cluster, None);
+            self.cluster = cluster;
+            self.stop_backup();
             durable_state::put_counters(self, changes);
             let others = self.nodes.iter().filter(|other| other.id != node.id);
             let removed: Vec<NodeDescriptor> =
@@ -378,6 +379,7 @@ impl CatalogState {
             partition_nodes: self.topics.nodes().collect(),
             restoration: self.restoration,
             backup: self.backup.clone(),
+            stopped_backup: self.stopped_backup.clone(),
         }
     }
 

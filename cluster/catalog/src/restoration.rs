@@ -44,13 +44,21 @@ impl CatalogState {
             return Err(Error::busy("the cluster has changed its id; try again"));
         }
         schedule.iter().try_for_each(|schedule| check_name_length(&schedule.url))?;
-        self.backup = schedule;
+        match schedule {
+            Some(schedule) => (self.backup, self.stopped_backup) = (Some(schedule), None),
+            None => self.stop_backup(),
+        }
         durable_state::put_counters(self, changes);
         Ok(())
     }
 
+    /// Stops the backups, and keeps their options for the next start.
+    pub(crate) fn stop_backup(&mut self) {
+        self.stopped_backup = self.backup.take().or(self.stopped_backup.take());
+    }
+
     /// Registers a node of a restored cluster. If the catalog does not know the restoration yet, it takes the new id
-    /// and forgets what would lead to the old cluster: addresses, announced nodes, and the target of its backups.
+    /// and forgets what would lead to the old cluster: addresses and announced nodes. Its backups stop.
     /// The leader epochs of partitions then jump ahead of those of the old cluster.
     ///
     /// If `cluster` is not the cluster of the restoration, the node continues alone (`holdfast repair quorum-loss`).
@@ -63,7 +71,8 @@ impl CatalogState {
         changes: &mut StateChanges,
     ) -> Result<(), Error> {
         if self.restoration != Some(restoration) {
-            (self.restoration, self.backup) = (Some(restoration), None);
+            self.restoration = Some(restoration);
+            self.stop_backup();
             // After the loss of a majority, the ids differ. `register` then sets the id, and removes the other nodes.
             if cluster as u64 == restoration.id {
                 self.cluster = cluster;
@@ -145,6 +154,7 @@ mod tests {
         let cluster = state.cluster(NodeId(1));
         assert_eq!(cluster.members().count(), 2);
         assert_eq!((cluster.id, cluster.restoration, cluster.backup), (6, Some(restoration), None));
+        assert_eq!(cluster.stopped_backup.map(|schedule| schedule.keep_s), Some(1));
         assert_eq!(state.first_leader_epoch, Some(50_000), "only the first node counts");
     }
 

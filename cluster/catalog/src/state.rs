@@ -59,6 +59,8 @@ pub(crate) struct CatalogState {
     pub(crate) first_leader_epoch: Option<i32>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) backup: Option<api::BackupSchedule>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) stopped_backup: Option<api::BackupSchedule>,
     /// Nodes by ascending id. Removed nodes are kept, so that their ids are never reused.
     #[serde(skip)]
     pub(crate) nodes: Vec<NodeDescriptor>,

@@ -124,8 +124,8 @@ pub use repair::{
 };
 pub use restoration::{NewCluster, join_new_cluster};
 pub use restore_points::{
-    CapturedFile, CapturedPoint, PointCoordinator, PointDescription, PointFailure, PointReceiver,
-    UploadFailure, UploadStatus, has_majority_of_voters,
+    CapturedFile, CapturedPoint, POINT_FOLDERS, PointCoordinator, PointDescription, PointFailure,
+    PointReceiver, UploadFailure, UploadStatus, has_majority_of_voters, is_point_file,
 };
 pub use saved_peers::{load_peers, save_peers};
 pub use settings::Settings;

@@ -22,6 +22,7 @@ mod gaps;
 mod message;
 mod participant;
 
+pub use capture::{POINT_FOLDERS, is_point_file};
 pub use captured_file::CapturedFile;
 pub use coordinator::{PointCoordinator, PointFailure};
 pub use gaps::has_majority_of_voters;

@@ -137,6 +137,14 @@ impl Disk {
         matches!(&self.0, Kind::Encrypted(disk) if !disk.keys.allow_plaintext())
     }
 
+    /// Returns the master key, or `None` if this disk does not encrypt.
+    pub fn master_key(&self) -> Option<MasterKey> {
+        match &self.0 {
+            Kind::Encrypted(disk) => Some(disk.keys.master_key()),
+            Kind::Real(_) | Kind::Ram(_) => None,
+        }
+    }
+
     /// Returns whether the disk stores bytes on a device. If so, the process must end after a failed sync.
     pub fn is_real(&self) -> bool {
         matches!(self.below().0, Kind::Real(_))

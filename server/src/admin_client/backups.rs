@@ -44,7 +44,8 @@ pub(super) fn describe(report: &BackupReport) -> String {
         None => "no restore point is known yet".to_owned(),
     };
     let progress = describe_progress(report).map(|progress| format!("; {progress}")).unwrap_or_default();
-    format!("backups: to {} every {}; {last}{progress}\n", schedule.url, duration_text(schedule.every_s))
+    let [every, keep] = [schedule.every_s, schedule.keep_s].map(backup::format_duration);
+    format!("backups: to {} every {every}, kept for {keep}; {last}{progress}\n", schedule.url)
 }
 
 /// Says which nodes fail, since when, and why.

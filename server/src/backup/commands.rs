@@ -2,16 +2,18 @@
 
 use std::{future::Future, time::Duration};
 
-use backup::{BackupFault, ListedPoint, Target, format_time};
+use backup::{
+    BackupFault, ListedPoint, PointHistory, ScheduleChange, Target, Trust, format_duration, format_time,
+};
 use core_types::{Error, ErrorKind};
 use serde_json::json;
 
 use crate::{
     admin_client::backups,
-    backup_api::{START_PATH, STOP_PATH, StartRequest},
-    cli::{BackupCommand, StartBackupArgs},
+    backup_api::{START_PATH, STOP_PATH, StartedBackups},
+    cli::{BackupCommand, StartBackupArgs, TrustArgs},
     exit::{ExitError, ExitReason, system},
-    http_client::{duration_text, size_text, table},
+    http_client::{size_text, table},
     node_client::NodeClient,
 };
 
@@ -31,7 +33,7 @@ pub(crate) fn backup(command: &BackupCommand) -> Result<(), ExitError> {
             Ok(())
         }
         BackupCommand::List { url, json } => run(list(url, *json))?.map_err(target_error),
-        BackupCommand::Verify { url, at } => run(verify(url, *at))?,
+        BackupCommand::Verify { url, at, trust_args } => run(verify(url, *at, trust_args))?,
     }
 }
 
@@ -48,6 +50,8 @@ fn run<T>(future: impl Future<Output = T>) -> Result<T, ExitError> {
 pub(super) fn target_error(cause: Error) -> ExitError {
     match cause.kind {
         ErrorKind::Unavailable { .. } => ExitError::new(ExitReason::Unanswered, cause.message),
+        // The backup has another master key.
+        ErrorKind::Conflict => ExitError::new(ExitReason::Settings, cause.message),
         _ => cause.into(),
     }
 }
@@ -58,21 +62,26 @@ fn start(options: &StartBackupArgs) -> Result<(), ExitError> {
         true => std::path::absolute(&options.url).map_err(system)?.display().to_string(),
         false => options.url.clone(),
     };
-    let request =
-        StartRequest { url, every_s: options.every, keep_s: options.keep, plaintext: options.plaintext };
-    let started = client.post_json(START_PATH, json!(request).to_string().as_bytes())?;
-    println!(
-        "backups to {} are on, with a restore point every {}",
-        request.url,
-        duration_text(options.every)
-    );
+    let StartBackupArgs { every: every_s, keep: keep_s, plaintext, yes, .. } = *options;
+    let change = json!(ScheduleChange { url, every_s, keep_s, plaintext, yes });
     let unanswered = |why: String| ExitError::new(ExitReason::Unanswered, why);
+    let started = serde_json::from_value(client.post_json(START_PATH, change.to_string().as_bytes())?);
+    let StartedBackups { schedule, deleted_points } =
+        started.map_err(|error| unanswered(format!("the node's answer is invalid: {error}")))?;
+    let [every, keep] = [schedule.every_s, schedule.keep_s].map(format_duration);
+    println!("backups to {} are on, with a restore point every {every}, kept for {keep}", schedule.url);
+    if schedule.allows_plaintext {
+        println!("nodes without a master key upload their files in plain text");
+    }
+    if deleted_points > 0 {
+        println!("this deletes {deleted_points} restore points");
+    }
     let runtime = runtime::task::runtime(1).map_err(system)?;
     let (mut polls, mut idle_polls) = (0_u32, 0);
     while idle_polls < IDLE_POLLS_MAX {
         runtime.block_on(runtime::time::sleep(POLL_INTERVAL));
         let report = backups::fetch(&client)?;
-        if json!(report.schedule) != started {
+        if report.schedule.as_ref() != Some(&schedule) {
             return Err(unanswered("another command has changed the backups meanwhile".to_owned()));
         }
         let failures = backups::failures(&report);
@@ -98,8 +107,19 @@ fn start(options: &StartBackupArgs) -> Result<(), ExitError> {
 
 async fn list(url: &str, is_json: bool) -> Result<(), Error> {
     let target = Target::open(url).await?;
-    let (cluster, points) =
-        (format!("{:032x}", target.cluster().await?), backup::list_points(&target).await?);
+    let trust = Trust::default();
+    let PointHistory { cluster, listed: mut points, lost_ms, .. } =
+        PointHistory::read(&target, &trust).await?;
+    let cluster = format!("{cluster:032x}");
+    points.extend(lost_ms.iter().map(|&time_ms| ListedPoint { time_ms, ..ListedPoint::default() }));
+    points.sort_by_key(|point| point.time_ms);
+    points.dedup_by_key(|point| point.time_ms);
+    let state = |point: &ListedPoint| match (point.is_uploaded(), point.is_complete) {
+        _ if lost_ms.contains(&point.time_ms) => "lost",
+        (false, _) => "unfinished",
+        (true, false) => "incomplete",
+        (true, true) => "complete",
+    };
     let nodes = |point: &ListedPoint| point.parts.keys().copied().collect::<Vec<_>>();
     if is_json {
         let describe = |point: &ListedPoint| {
@@ -121,17 +141,10 @@ async fn list(url: &str, is_json: bool) -> Result<(), Error> {
     Ok(())
 }
 
-fn state(point: &ListedPoint) -> &'static str {
-    match (point.is_uploaded(), point.is_complete) {
-        (false, _) => "unfinished",
-        (true, false) => "incomplete",
-        (true, true) => "complete",
-    }
-}
-
-async fn verify(url: &str, at_ms: Option<u64>) -> Result<(), ExitError> {
+async fn verify(url: &str, at_ms: Option<u64>, trust_args: &TrustArgs) -> Result<(), ExitError> {
+    let (_, _, trust) = super::trust::read(trust_args).await?;
     let target = Target::open(url).await.map_err(target_error)?;
-    let verified = backup::verify(&target, at_ms).await.map_err(target_error)?;
+    let verified = backup::verify(&target, at_ms, &trust).await.map_err(target_error)?;
     for BackupFault { reason, points_ms } in &verified.faults {
         match [points_ms.0, points_ms.1].map(format_time) {
             [first, last] if first == last => println!("{reason}; the restore point {first} needs it"),
@@ -140,12 +153,20 @@ async fn verify(url: &str, at_ms: Option<u64>) -> Result<(), ExitError> {
     }
     let (points, size, faults) = (verified.points, size_text(verified.bytes), verified.faults.len());
     println!("read {points} restore points with {size}: {faults} files are damaged or missing");
-    match faults {
-        0 => Ok(()),
-        _ => Err(ExitError::new(
-            ExitReason::Data,
-            "some points cannot be restored. Delete the damaged files: the nodes then upload them again if they still \
-             have them",
-        )),
+    verified.losses.iter().for_each(|loss| println!("{loss}"));
+    if verified.unfinished > 0 {
+        println!("{} more points are unfinished: their upload is running or has failed", verified.unfinished);
     }
+    if trust.master_keys.is_empty() {
+        println!("no master key is set, so no signatures were checked");
+    }
+    let why = match (faults, verified.losses.len()) {
+        (0, 0) => return Ok(()),
+        (0, _) => "restore points are lost, or may be lost",
+        _ => {
+            "some points cannot be restored. Give other master keys with --trust-key. Delete only files that are \
+             damaged: the nodes then upload them again if they still have them"
+        }
+    };
+    Err(ExitError::new(ExitReason::Data, why))
 }

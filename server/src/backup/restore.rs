@@ -24,7 +24,7 @@ pub(crate) fn restore(options: &RestoreArgs) -> Result<(), ExitError> {
     let runtime = runtime::task::runtime(runtime::task::cores()).map_err(crate::exit::system)?;
     let source = runtime.block_on(RestoreSource::open(options))?;
     let (point, data_dir) = (source.point.description(), options.node_args.data_dir());
-    println!("restoring the point {}", format_time(point.time_ms));
+    println!("restoring the point {} of cluster {:032x}", format_time(point.time_ms), source.point.cluster);
     if let Some((from, to)) = options.keyspace.as_ref().zip(options.new_name.as_ref()) {
         let work_dir = options.work_dir.clone().unwrap_or_else(std::env::temp_dir);
         return super::keyspace::restore_keyspace(&source, from, to, &work_dir, &options.node_args);

@@ -13,7 +13,7 @@ use crate::{
     settings::Settings,
 };
 
-/// Maximum number of faults that are printed for one node.
+/// Maximum number of faults that are printed for one node, and of lost points.
 const PRINTED_FAULTS_MAX: usize = 10;
 
 /// A restore point, with the master key for its files.
@@ -24,13 +24,36 @@ pub(crate) struct RestoreSource {
     accepts_loss: bool,
 }
 
+/// Reports the points between `point` and the requested time. Fails if some are lost, unless the operator accepts this.
+fn check_passed_points(point: &RestorePoint, accepts_loss: bool) -> Result<(), ExitError> {
+    if point.unfinished > 0 {
+        eprintln!(
+            "holdfast: passing over {} later restore points whose upload is unfinished",
+            point.unfinished
+        );
+    }
+    let hidden = point.losses.len().saturating_sub(PRINTED_FAULTS_MAX);
+    point.losses[hidden..].iter().for_each(|loss| eprintln!("holdfast: {loss}"));
+    if hidden > 0 {
+        eprintln!("holdfast: `holdfast backup verify` names {hidden} more lost points");
+    }
+    if point.losses.is_empty() || accepts_loss {
+        return Ok(());
+    }
+    let time = format_time(point.description().time_ms);
+    let why = format!(
+        "the last point that is left before the requested time is older. Restore it with --at {time}"
+    );
+    Err(ExitError::new(ExitReason::Data, why))
+}
+
 impl RestoreSource {
     /// Chooses the point. Checks that it is complete, and that the master key fits the nodes that will be restored.
     pub(super) async fn open(options: &RestoreArgs) -> Result<RestoreSource, ExitError> {
-        let settings = Settings::read(options.config.as_deref(), &options.set)?;
-        let master_key = data_directory::provided_master_key(settings.encryption_key_file()).await?;
+        let (settings, master_key, mut trust) = super::trust::read(&options.trust_args).await?;
+        trust.only_node = options.node.map(NodeId);
         let target = Target::open(&options.url).await.map_err(target_error)?;
-        let point = RestorePoint::find(&target, options.at).await.map_err(target_error)?;
+        let point = RestorePoint::find(&target, options.at, &trust).await.map_err(target_error)?;
         let PointDescription { time_ms, gaps, .. } = point.description();
         if options.at.is_none() && point.is_ahead_of(Clock::real().wall_millis()) {
             let time = format_time(*time_ms);
@@ -39,6 +62,7 @@ impl RestoreSource {
             );
             return Err(ExitError::new(ExitReason::Data, why));
         }
+        check_passed_points(&point, options.accept_loss)?;
         if !gaps.is_empty() && !options.accept_loss {
             let earlier = point.earlier_complete_ms.map(format_time);
             let earlier = earlier

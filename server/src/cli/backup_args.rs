@@ -13,7 +13,8 @@ pub(crate) enum BackupCommand {
     /// Make a restore point of the whole cluster now, and then regularly.
     ///
     /// Returns when the first point is uploaded. The cluster continues if this command is interrupted, and after
-    /// restarts. Repeat the command to get another point at once, or to change the options.
+    /// restarts. Repeat the command to get another point at once, or to change options. Options that you do not give
+    /// keep their values, also after `backup stop`.
     Start(StartBackupArgs),
     /// Make no more restore points. The existing ones stay, and no longer expire.
     Stop(NodeArgs),
@@ -25,17 +26,42 @@ pub(crate) enum BackupCommand {
         #[arg(long)]
         json: bool,
     },
-    /// Read all restore points, and name each file that is damaged or missing. Needs no node and no master key.
+    /// Read all restore points, and name each lost point and each damaged or missing file. Needs no node.
     ///
-    /// Exits with 0 if all files are as they were uploaded, with 65 if some are not, and with 69 if the target does not
-    /// answer. Only a restore finds damage that a file already had on the disk of its node.
+    /// Exits with 0 if all points are as they were uploaded, with 65 if some are not, and with 69 if the target does
+    /// not answer. Finds forged files only with the master key. Only a restore finds damage that a file already had on
+    /// the disk of its node.
     Verify {
         /// Directory, or s3://BUCKET/PREFIX.
         url: String,
         /// Read only the last point that is not later than this time, such as 2026-12-22T07:00Z.
         #[arg(long, value_name = "TIME", value_parser = parse_time)]
         at: Option<u64>,
+        #[command(flatten)]
+        trust_args: TrustArgs,
     },
+}
+
+/// Arguments that say which backups a command trusts.
+#[derive(Debug, clap::Args)]
+pub(crate) struct TrustArgs {
+    /// Settings file of the node. If the backup is encrypted, the setting `encryption.key_file` names the master key.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) config: Option<PathBuf>,
+    /// Value of one setting, such as `--set encryption.key_file=FILE`. This option can be given several times.
+    #[arg(long, value_name = "NAME=VALUE")]
+    pub(crate) set: Vec<String>,
+    /// File with another master key whose signatures are valid: an earlier key, or that of another node. This option
+    /// can be given several times.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) trust_key: Vec<PathBuf>,
+    /// Accept points without a signature although a master key is set. Nodes without a master key and older versions
+    /// make such points. Whoever can write to the backup can forge them.
+    #[arg(long)]
+    pub(crate) accept_unsigned: bool,
+    /// Refuse the backups of other clusters than the one with this id. Use it if clusters share a master key.
+    #[arg(long, value_name = "ID", value_parser = |text: &str| u128::from_str_radix(text, 16))]
+    pub(crate) cluster: Option<u128>,
 }
 
 /// Arguments of `holdfast backup start`.
@@ -47,16 +73,20 @@ pub(crate) struct StartBackupArgs {
     /// Each node takes its credentials from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, from ~/.aws/credentials, or
     /// from the role of its machine.
     pub(crate) url: String,
-    /// Time between two restore points, such as 10, 90s, 5m or 1h.
-    #[arg(long, value_name = "TIME", default_value = "60", value_parser = parse_seconds)]
-    pub(crate) every: u64,
-    /// Age at which a restore point expires. After a day, only one point an hour is kept, and after a week one a day.
-    #[arg(long, value_name = "TIME", default_value = "30d", value_parser = parse_seconds)]
-    pub(crate) keep: u64,
+    /// Time between two restore points, such as 90s, 5m or 1h. At first, it is 1m.
+    #[arg(long, value_name = "TIME", value_parser = parse_seconds)]
+    pub(crate) every: Option<u64>,
+    /// Age at which a restore point expires, such as 12h or 365d. At first, it is 30d. After a day, only one point an
+    /// hour is kept, and after a week one a day.
+    #[arg(long, value_name = "TIME", value_parser = parse_seconds)]
+    pub(crate) keep: Option<u64>,
     /// Allow nodes without a master key to upload their files. Whoever can read the backup can then read all data and
-    /// secrets of the cluster.
+    /// secrets of the cluster. --plaintext=false forbids this again.
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    pub(crate) plaintext: Option<bool>,
+    /// Confirm a change that deletes restore points.
     #[arg(long)]
-    pub(crate) plaintext: bool,
+    pub(crate) yes: bool,
     #[command(flatten)]
     pub(crate) node_args: NodeArgs,
 }
@@ -91,15 +121,11 @@ pub(crate) struct RestoreArgs {
     #[arg(long, value_name = "DIR", requires = "keyspace")]
     pub(crate) work_dir: Option<PathBuf>,
     /// Also restore a point that is incomplete because too many nodes were down, or whose files were already damaged on
-    /// the disk of their node.
+    /// the disk of their node. Also take an earlier point if the requested one is lost.
     #[arg(long)]
     pub(crate) accept_loss: bool,
-    /// Settings file of the node. If the backup is encrypted, the setting `encryption.key_file` names the master key.
-    #[arg(long, value_name = "FILE")]
-    pub(crate) config: Option<PathBuf>,
-    /// Value of one setting, such as `--set encryption.key_file=FILE`. This option can be given several times.
-    #[arg(long, value_name = "NAME=VALUE")]
-    pub(crate) set: Vec<String>,
+    #[command(flatten)]
+    pub(crate) trust_args: TrustArgs,
     #[command(flatten)]
     pub(crate) node_args: NodeArgs,
 }
@@ -147,35 +173,12 @@ fn parse_time(text: &str) -> Result<u64, String> {
     backup::parse_time(text).map_err(|cause| cause.to_string())
 }
 
-/// Parses a number of seconds, or a number with one of the units `s`, `m`, `h` and `d`.
 fn parse_seconds(text: &str) -> Result<u64, String> {
-    let units = [('s', 1), ('m', 60), ('h', 3_600), ('d', 86_400)];
-    let with_unit = units.into_iter().find_map(|(unit, seconds)| Some((text.strip_suffix(unit)?, seconds)));
-    let (number, unit_s) = with_unit.unwrap_or((text, 1));
-    let seconds = number.parse::<u64>().ok().and_then(|number| number.checked_mul(unit_s));
-    seconds
-        .filter(|seconds| *seconds > 0)
-        .ok_or_else(|| "expected a time such as 60, 90s, 5m, 12h or 30d".to_owned())
+    backup::parse_duration(text).map_err(|cause| cause.to_string())
 }
 
 fn parse_peer(text: &str) -> Result<(NodeId, SocketAddr), String> {
     let parts = text.split_once('=').and_then(|(id, address)| Some((NodeId(id.parse().ok()?), address)));
     let (id, address) = parts.ok_or("expected the id of a node and its address, such as 2=10.0.0.2:7071")?;
     Ok((id, parse_ip_and_port(address)?))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn times_have_units() {
-        assert_eq!(
-            ["10", "90s", "5m", "2h", "30d"].map(parse_seconds),
-            [10, 90, 300, 7_200, 2_592_000].map(Ok)
-        );
-        for text in ["", "0", "d", "-1", "1.5h", "5 m", "1w", "999999999999999999d"] {
-            assert!(parse_seconds(text).is_err(), "{text}");
-        }
-    }
 }

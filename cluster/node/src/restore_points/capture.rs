@@ -14,6 +14,17 @@ use crate::{cluster_secret, identity, incarnations, quorum_loss};
 /// The small files that a restored node needs. They do not change while a node runs.
 const SMALL_FILES: [&str; 4] = [identity::FILE, incarnations::FILE, cluster_secret::FILE, quorum_loss::FILE];
 
+/// The folders whose files belong to restore points.
+pub const POINT_FOLDERS: [&str; 3] = [crate::LOG_FOLDER, crate::TREE_FOLDER, crate::BATCH_FOLDER];
+
+/// Returns whether a restore point can contain the file with this path in the data directory.
+pub fn is_point_file(name: &str) -> bool {
+    match name.split_once('/') {
+        Some((folder, file)) => POINT_FOLDERS.contains(&folder) && !file.contains('/'),
+        None => KEY_FILES.contains(&name) || SMALL_FILES.contains(&name),
+    }
+}
+
 /// The parts of a node that own files.
 #[derive(Clone)]
 pub(crate) struct FileOwners {

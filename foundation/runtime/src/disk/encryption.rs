@@ -286,6 +286,10 @@ impl DiskKeys {
         self.0.names.read().unwrap_or_else(PoisonError::into_inner)
     }
 
+    pub(super) fn master_key(&self) -> MasterKey {
+        self.key_ring().master_key.clone()
+    }
+
     pub(super) fn entropy(&self) -> &Entropy {
         &self.0.entropy
     }

@@ -36,6 +36,8 @@ const HEAD: usize = 57;
 const BYTES_MAX: u64 = 64 << 10;
 /// Text whose HMAC identifies a master key.
 const FINGERPRINT_OF: &[u8] = b"holdfast master key";
+/// Text whose HMAC is the key for signatures.
+const SIGNING_KEY_OF: &[u8] = b"holdfast signing key";
 
 /// The key that encrypts the data keys of a directory. The operator provides it, and no file of the directory contains
 /// it.
@@ -51,6 +53,20 @@ impl MasterKey {
     /// Returns the key as 64 hexadecimal digits, which can be parsed again.
     pub fn text(&self) -> String {
         hex_digits(&self.0).collect()
+    }
+
+    /// Returns the signature of `message`: its HMAC-SHA256, with a key that is derived from this one.
+    pub fn sign(&self, message: &[u8]) -> Vec<u8> {
+        hmac::sign(&self.signing_key(), message).as_ref().to_vec()
+    }
+
+    /// Returns whether `signature` is the result of [`MasterKey::sign`] for `message`. Compares in constant time.
+    pub fn has_signed(&self, message: &[u8], signature: &[u8]) -> bool {
+        hmac::verify(&self.signing_key(), message, signature).is_ok()
+    }
+
+    fn signing_key(&self) -> hmac::Key {
+        hmac::Key::new(hmac::HMAC_SHA256, hmac::sign(&self.hmac_key(), SIGNING_KEY_OF).as_ref())
     }
 
     fn cipher(&self) -> LessSafeKey {

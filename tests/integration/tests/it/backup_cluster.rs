@@ -65,7 +65,7 @@ fn each_point_is_from_one_moment_although_nodes_fail() {
     let mut cluster = replicated_tables::start("backup-cluster");
     let mut writer = ChainWriter::start(&cluster.nodes);
     writer.advance();
-    target.make_point(&cluster.nodes[1], &["--every", "1", "--plaintext"]);
+    target.make_point(&cluster.nodes[1], &["--every", "1s", "--plaintext"]);
     let mut samples = Vec::new();
 
     // The leader of the catalog makes the points.
@@ -113,7 +113,7 @@ fn old_and_new_nodes_reject_each_other() {
     let scratch = TestDir::new("backup-rejection");
     let target = BackupTarget::directory(&scratch.path().join("target"));
     let mut cluster = replicated_tables::start("backup-rejection");
-    target.make_point(&cluster.nodes[0], &["--every", "1", "--plaintext"]);
+    target.make_point(&cluster.nodes[0], &["--every", "1s", "--plaintext"]);
     let point = target.wait_for_point("", &ALL_NODES);
     let data = scratch.path().join("data");
     for peers in ["1=127.0.0.1:1,2=127.0.0.1:2", "1=127.0.0.1:1,2=127.0.0.1:2,3=127.0.0.1:2"] {
@@ -150,7 +150,7 @@ fn a_restored_node_that_continues_alone_jumps_ahead_of_the_old_cluster() {
     let scratch = TestDir::new("backup-alone");
     let target = BackupTarget::directory(&scratch.path().join("target"));
     let cluster = replicated_tables::start("backup-alone");
-    target.make_point(&cluster.nodes[0], &["--every", "1", "--plaintext"]);
+    target.make_point(&cluster.nodes[0], &["--every", "1s", "--plaintext"]);
     let point = target.wait_for_point("", &ALL_NODES);
     let write_key = |node: &Server| {
         eventually("a key of etcd is written", LIMIT, || {

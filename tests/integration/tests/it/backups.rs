@@ -4,6 +4,8 @@ mod bad_days;
 mod bad_disks;
 mod bad_input;
 mod page;
+mod schedule;
+mod tampering;
 
 use std::{collections::BTreeSet, fs, path::Path, time::Duration};
 
@@ -43,10 +45,11 @@ fn checksum(bytes: &[u8]) -> u64 {
     u64::from_be_bytes(Sha256::digest(bytes)[..8].try_into().unwrap())
 }
 
-/// Replaces a text in a part, and gives the part the checksum that fits it.
+/// Replaces a text in a part, and gives the part the checksum that fits it. The signature stays.
 fn edit_part(part: &Path, from: &str, to: &str) {
-    let line = fs::read_to_string(part).unwrap().lines().next().unwrap().replace(from, to) + "\n";
-    fs::write(part, format!("{line}{:016x}\n", checksum(line.as_bytes()))).unwrap();
+    let text = fs::read_to_string(part).unwrap();
+    let lines = text.trim_end().rsplit_once('\n').unwrap().0.replace(from, to) + "\n";
+    fs::write(part, format!("{lines}{:016x}\n", checksum(lines.as_bytes()))).unwrap();
 }
 
 /// Returns the names of the crates in `CLIENT_PROTOCOLS`.
@@ -181,7 +184,7 @@ fn old_points_expire_with_the_pieces_that_only_they_need() {
     let folder = node.scratch().join("target");
     let target = BackupTarget::directory(&folder);
     encryption::write(&node, 0..3);
-    let first = target.make_point(&node, &["--every", "1", "--keep", "3", "--plaintext"]);
+    let first = target.make_point(&node, &["--every", "1s", "--keep", "3s", "--plaintext"]);
     let pieces = || BTreeSet::from_iter(names_in(&folder.join("node-1")));
     let mut old_log = pieces();
     old_log.retain(|name| name.starts_with("log."));

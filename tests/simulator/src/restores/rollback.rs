@@ -1,6 +1,6 @@
 //! Chooses an uploaded restore point, and replaces the cluster by the one that is restored from it.
 
-use backup::{RestorePoint, list_points};
+use backup::{RestorePoint, Trust, list_points};
 use core_types::{Error, NodeId};
 use node::NewCluster;
 
@@ -28,7 +28,10 @@ impl<N: SimulatedNode> Simulation<N> {
             complete.filter_map(|point| Some((point.time_ms, (*moments.get(&point.time_ms)?)?))).collect();
         let chosen = choices.get(self.entropy.below(choices.len().max(1) as u64) as usize);
         let Some(&(time_ms, moment)) = chosen else { return Ok(None) };
-        Ok(Some(Rollback { moment, point: at_once(RestorePoint::find(target, Some(time_ms)))? }))
+        Ok(Some(Rollback {
+            moment,
+            point: at_once(RestorePoint::find(target, Some(time_ms), &Trust::default()))?,
+        }))
     }
 
     /// Cuts the power of all hosts, and gives them new disks with the files of the point.

@@ -15,7 +15,7 @@ use crate::{
     },
 };
 
-const SCHEDULE: [&str; 3] = ["--every", "1", "--plaintext"];
+const SCHEDULE: [&str; 3] = ["--every", "1s", "--plaintext"];
 const SECRET_KEY: &str = "AWS_SECRET_ACCESS_KEY";
 
 /// Starts a node with SSTs, and its backups.

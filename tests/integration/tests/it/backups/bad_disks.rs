@@ -2,6 +2,8 @@
 
 use std::{fs, path::Path};
 
+use sha2::{Digest, Sha256};
+
 use super::{checksum, edit_part};
 use crate::{
     encryption,
@@ -26,12 +28,14 @@ fn objects_in(folder: &Path, start: &str) -> Vec<String> {
 /// damaged file. A flip on the node's disk would not be reliable, because the node replaces its files at any time.
 fn damage(pieces: &Path, name: &str, offset: usize) {
     let mut bytes = fs::read(pieces.join(name)).unwrap();
-    let old = checksum(&bytes);
+    let hash = |bytes: &[u8]| format!("{:x}", Sha256::digest(bytes));
+    let (old, old_hash) = (checksum(&bytes), hash(&bytes));
     bytes[offset] ^= 1;
-    let new = checksum(&bytes);
+    let (new, new_hash) = (checksum(&bytes), hash(&bytes));
     fs::write(pieces.join(name.replace(&format!("{old:016x}"), &format!("{new:016x}"))), bytes).unwrap();
     let points = pieces.with_file_name("points");
     for part in objects_in(&points, "") {
+        edit_part(&points.join(&part), &old_hash, &new_hash);
         edit_part(&points.join(part), &format!(",{old}]"), &format!(",{new}]"));
     }
 }
@@ -94,7 +98,7 @@ fn a_merge_that_fails_leaves_nothing_behind() {
     let (folder, data) = (scratch.path().join("target"), scratch.path().join("data"));
     let (target, pieces) = (BackupTarget::directory(&folder), folder.join("node-2"));
     let cluster = Cluster::start("backup-bad-merge", &["a", "b"]);
-    target.make_point(&cluster.nodes[0], &["--every", "1", "--plaintext"]);
+    target.make_point(&cluster.nodes[0], &["--every", "1s", "--plaintext"]);
     let time = target.wait_for_point("", &[1, 2]).time;
     drop(cluster);
     // This offset is in the header of a segment.

@@ -10,10 +10,12 @@ use super::{ONE_POINT, edit_part};
 use crate::{
     encryption::{self, settings_of, settings_with_new_key},
     harness::{
-        Server,
+        Server, ServerOptions,
         backups::{BackupTarget, check_empty, check_exit, names_in},
+        cluster::LIMIT,
+        eventually,
         server::binary,
-        users::operate,
+        users::{operate, operator},
     },
 };
 
@@ -91,8 +93,8 @@ fn damaged_missing_and_foreign_files_are_named() {
     check(&part, " is damaged", &|file| edit(file, Vec::clear));
     check(&part, " belongs to another cluster", &|file| replace_with(&foreign_part, file));
     check(&foreign_part, " belongs to another cluster", &|file| replace_with(&foreign_part, file));
-    saved.check_refused("has no restore point yet", |copy| fs::remove_file(copy.join(&part)).unwrap());
-    saved.check_refused("has disk format 99", |copy| {
+    saved.check_refused("has lost 1 restore points", |copy| fs::remove_file(copy.join(&part)).unwrap());
+    saved.check_refused("has a wrong signature", |copy| {
         edit_part(&copy.join(&part), r#""disk_format":"#, r#""disk_format":99"#);
     });
 
@@ -154,6 +156,39 @@ fn an_interrupted_restore_starts_over() {
 }
 
 #[test]
+fn secrets_in_refused_urls_reach_no_log_and_no_error() {
+    let node = ServerOptions::new("backup-urls").requires_login().start();
+    let mut said = String::new();
+    for url in [
+        "s3://key:hunter2@backups/p",
+        "s3://key:hunter2/p",
+        "s3://backups/p?secret_key=hunter2",
+        "s3://backups/p&secret_key=hunter2?endpoint=http://127.0.0.1:1",
+        "s3://backups/p?endpoint=http://key:hunter2%40127.0.0.1:1",
+        "https://127.0.0.1:1/p?signature=hunter2",
+        "s3:/key:hunter2@backups/p",
+        " s3://key:hunter2@backups/p",
+        "key:hunter2@backups/p",
+        "backups/p?secret_key=hunter2",
+    ] {
+        let target = BackupTarget { url: url.to_owned(), environment: Vec::new() };
+        let mut start = operator(&node, &["backup", "start", url, "--plaintext"]);
+        said += &check_exit(&start.current_dir(node.scratch()).output().unwrap(), 65, "");
+        said += &check_exit(&target.verify(), 65, "");
+    }
+    let accepted = BackupTarget::directory(&node.scratch().join("target"));
+    accepted.make_point(&node, &["--plaintext"]);
+    let audit = node.data().join("audit");
+    said += &eventually("the audit log names the accepted URL", LIMIT, || {
+        let log: String =
+            names_in(&audit).iter().flat_map(|name| fs::read_to_string(audit.join(name))).collect();
+        log.contains(&accepted.url).then_some(log)
+    });
+    said += &node.said();
+    assert!(!said.contains("hunter2"), "{said}");
+}
+
+#[test]
 fn unfit_targets_are_refused() {
     let foreign = Saved::new("backup-target-foreign");
     let node = Server::start("backup-target");
@@ -174,10 +209,20 @@ fn unfit_targets_are_refused() {
 
     let (inside, link) = (node.data().join("saved"), node.scratch().join("link"));
     std::os::unix::fs::symlink(node.data(), &link).unwrap();
-    for path in [&inside, &link.join("saved")] {
+    let detours =
+        ["nosuch/../data/saved", "nosuch/../link/saved", "link/log/../saved", "a/b/../../data/saved"];
+    std::os::unix::fs::symlink(node.data().join("log"), folder.join("node-1")).unwrap();
+    for path in [inside.clone(), link.join("saved"), folder]
+        .into_iter()
+        .chain(detours.map(|it| node.scratch().join(it)))
+    {
         is_refused(path.to_str().unwrap(), "is in the data directory of the node");
     }
-    assert!(!inside.exists());
+    let dangling = node.scratch().join("dangling");
+    std::os::unix::fs::symlink(&inside, &dangling).unwrap();
+    is_refused(dangling.to_str().unwrap(), "has a link that leads nowhere");
+    is_refused(inside.join("../../outside").to_str().unwrap(), "after a folder that does not exist");
+    assert!(!inside.exists() && !node.scratch().join("nosuch").exists());
     for listener in [node.http(), node.etcd()] {
         is_refused(&format!("s3://backups/own?endpoint=http://{listener}"), "is node 1 of this cluster");
     }
