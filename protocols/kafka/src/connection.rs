@@ -23,6 +23,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use crate::{
     client::Client,
+    cut_off::MIN_CONNECTION_AGE,
     ops::{self, Counters, Execution, Response},
     service::Service,
     wire::Writer,
@@ -135,6 +136,8 @@ impl Connection {
     async fn answer_all(&self, mut requests: mpsc::UnboundedReceiver<Bytes>, counters: &Counters) {
         // Each execution has the size of its request.
         let mut executions: VecDeque<(Execution, usize)> = VecDeque::new();
+        let service = &self.client.service;
+        let kept_until = service.clock.time_since_boot() + MIN_CONNECTION_AGE;
         while !self.client.is_dismissed() {
             let throttle_time = self.client.throttle_time();
             let takes_requests = throttle_time.is_none()
@@ -150,6 +153,9 @@ impl Connection {
                 response = first_response => {
                     let Some((execution, bytes)) = executions.pop_front() else { return };
                     self.answer(&execution, response, bytes);
+                    if execution.needs_majority && service.is_cut_off() && service.clock.time_until(kept_until).is_zero() {
+                        return;
+                    }
                 }
                 Some(request) = requests.recv(), if takes_requests => {
                     let bytes = request.len();

@@ -13,6 +13,7 @@ mod acl;
 mod batch_check;
 mod client;
 mod connection;
+mod cut_off;
 mod epoch_end;
 mod errors;
 mod first_batches;

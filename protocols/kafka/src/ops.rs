@@ -39,6 +39,8 @@ const PRODUCE: i16 = 0;
 const API_VERSIONS: i16 = 18;
 /// The APIs that a client may use before its login.
 const BEFORE_LOGIN: [i16; 3] = [API_VERSIONS, 17, 36];
+/// The APIs for the records of partitions. If they fail, clients ask for the leaders by themselves.
+const FOR_RECORDS: [i16; 5] = [PRODUCE, 1, 2, 21, 23];
 const NEVER: i16 = i16::MAX;
 
 struct Api {
@@ -122,6 +124,8 @@ pub(crate) struct Execution {
     pub(crate) response: BoxFuture<Response>,
     /// `true` if the next request may begin before this one is answered.
     pub(crate) lets_next_begin: bool,
+    /// `true` if the client should ask another node next time, if this one is cut off.
+    pub(crate) needs_majority: bool,
     pub(crate) version: i16,
     pub(crate) is_flexible: bool,
     /// `None` if the response has no header.
@@ -135,6 +139,7 @@ impl Execution {
         Execution {
             response,
             lets_next_begin: false,
+            needs_majority: false,
             version: 0,
             is_flexible: false,
             correlation_id,
@@ -187,6 +192,7 @@ fn decode(client: &Arc<Client>, mut reader: Reader, counters: &Counters) -> Resu
     Ok(Execution {
         response: (api.begin)(call, &mut reader)?,
         lets_next_begin: key == PRODUCE,
+        needs_majority: !BEFORE_LOGIN.contains(&key) && !FOR_RECORDS.contains(&key),
         version,
         is_flexible,
         correlation_id: Some(correlation_id),

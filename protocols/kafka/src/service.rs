@@ -12,7 +12,7 @@ use protocol_common::{Authenticator, Shutdown};
 use runtime::{Clock, Entropy};
 
 use crate::{
-    NAME,
+    NAME, cut_off,
     errors::{ErrorCode, KafkaError},
     groups::GroupCoordinator,
     listed_nodes::ListedNodes,
@@ -44,6 +44,7 @@ pub(crate) struct Broker {
     pub(crate) host: String,
     pub(crate) port: i32,
     pub(crate) rack: String,
+    /// `false` if the node is known to be down.
     pub(crate) is_live: bool,
 }
 
@@ -75,9 +76,26 @@ impl Service {
         self.store.catalog.cluster().restoration.is_some()
     }
 
+    pub(crate) fn is_cut_off(&self) -> bool {
+        cut_off::is_cut_off(&self.store.catalog.cluster())
+    }
+
+    /// Returns the node to which clients should send changes of topics. Every node can make them, unless it is cut off.
+    pub(crate) fn controller(&self, brokers: &[Broker]) -> NodeId {
+        let cluster = self.store.catalog.cluster();
+        if !cut_off::is_cut_off(&cluster) {
+            return cluster.local;
+        }
+        // The choice is random, because some of these nodes may really be down.
+        let unheard = brokers.iter().map(|broker| broker.node).filter(|node| !cluster.is_live(*node));
+        unheard.min_by_key(|_| self.entropy.u64()).unwrap_or(cluster.local)
+    }
+
     pub(crate) fn brokers(&self) -> Vec<Broker> {
         let cluster = self.store.catalog.cluster();
-        let brokers = cluster.members().filter_map(|node| Broker::of(node, cluster.is_live(node.id)));
+        let is_cut_off = cut_off::is_cut_off(&cluster);
+        let brokers =
+            cluster.members().filter_map(|node| Broker::of(node, is_cut_off || cluster.is_live(node.id)));
         let now = self.clock.time_since_boot();
         brokers.filter(|broker| self.listed_nodes.contains(broker.node, broker.is_live, now)).collect()
     }

@@ -72,3 +72,15 @@ def receive(client, count):
                 raise KafkaException(message.error())
             messages.append(message)
     return messages
+
+
+def repeat(call):
+    """Repeats a call of a transactional producer until its outcome is known. Returns false if it must abort."""
+    while True:
+        try:
+            call(20)
+            return True
+        except KafkaException as error:
+            if error.args[0].txn_requires_abort():
+                return False
+            assert error.args[0].retriable(), error

@@ -8,25 +8,13 @@ import threading
 
 from checks import expect, say, soon
 from common import report_progress
-from confluent_kafka import KafkaException, Producer, TopicPartition
-from kafka_checks import admin, consumer, create, receive, settings
+from confluent_kafka import Producer, TopicPartition
+from kafka_checks import admin, consumer, create, receive, repeat, settings
 
 PARTITIONS = 3
 create(admin(), "moves", PARTITIONS)
 committed, is_ending = [], threading.Event()
 reader = consumer("progress", isolation_level="read_committed")
-
-
-def repeat(call):
-    """Repeats a call until its outcome is known. Returns false if the transaction must be aborted."""
-    while True:
-        try:
-            call(20)
-            return True
-        except KafkaException as error:
-            if error.args[0].txn_requires_abort():
-                return False
-            assert error.args[0].retriable(), error
 
 
 def write():

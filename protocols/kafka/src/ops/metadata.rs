@@ -45,6 +45,7 @@ pub(super) async fn metadata(call: Call, request: MetadataRequest) -> Response {
             }
         }
     }
+    let controller_id = broker_id(call.service.controller(&brokers));
     let brokers = brokers.into_iter().map(|Broker { node, host, port, rack, .. }| MetadataResponseBroker {
         node_id: broker_id(node),
         host,
@@ -54,8 +55,7 @@ pub(super) async fn metadata(call: Call, request: MetadataRequest) -> Response {
     respond(MetadataResponse {
         brokers: brokers.collect(),
         cluster_id: Some(call.service.cluster_id()),
-        // Every node can change topics.
-        controller_id: broker_id(call.service.local()),
+        controller_id,
         topics,
         ..Default::default()
     })
@@ -73,8 +73,13 @@ async fn find_or_create(
 ) -> Result<Arc<Topic>, KafkaError> {
     let (service, name) = (&call.service, named.name.as_deref().unwrap_or_default());
     let found = call.topic(name, named.topic_id, None);
-    if !found.as_ref().is_err_and(|error| error.code == ErrorCode::UnknownTopicOrPartition) {
-        return found;
+    match found.as_ref().map_err(|error| error.code) {
+        // The majority may have created the topic.
+        Err(ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId) if service.is_cut_off() => {
+            return Err(ErrorCode::LeaderNotAvailable.into());
+        }
+        Err(ErrorCode::UnknownTopicOrPartition) => {}
+        _ => return found,
     }
     check_topic_name(name)?;
     if !(may_create && service.settings.auto_create_topics) {
@@ -121,10 +126,16 @@ pub(super) async fn describe_cluster(call: Call, request: DescribeClusterRequest
         let error_code = ErrorCode::MismatchedEndpointType;
         return respond(DescribeClusterResponse { error_code, error_message, ..Default::default() });
     }
-    let brokers = call.service.brokers().into_iter().map(|Broker { node, host, port, rack, .. }| {
-        DescribeClusterBroker { broker_id: broker_id(node), host, port, rack: Some(rack), is_fenced: false }
+    let brokers = call.service.brokers();
+    let (cluster_id, controller_id) =
+        (call.service.cluster_id(), broker_id(call.service.controller(&brokers)));
+    let brokers = brokers.into_iter().map(|Broker { node, host, port, rack, .. }| DescribeClusterBroker {
+        broker_id: broker_id(node),
+        host,
+        port,
+        rack: Some(rack),
+        is_fenced: false,
     });
-    let (cluster_id, controller_id) = (call.service.cluster_id(), broker_id(call.service.local()));
     respond(DescribeClusterResponse {
         cluster_id,
         controller_id,

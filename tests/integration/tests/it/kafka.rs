@@ -213,6 +213,18 @@ fn clients_notice_no_killed_paused_isolated_or_drained_node() {
 }
 
 #[test]
+fn clients_leave_a_leader_and_coordinator_that_is_cut_off() {
+    need_python!();
+    let cluster = Cluster::start("kafka-cut-off", &["a", "b", "c"]);
+    let node = cluster.leader("kafka");
+    let mut program = Program::start(&cluster.nodes[node], "kafka_cut_off.py", &[&(node + 1).to_string()]);
+    program.expect("busy", LIMIT);
+    cluster.proxy_network.part(&[node], &[(node + 1) % 3, (node + 2) % 3]);
+    expect_progress(&mut program);
+    assert_eq!(program.close_input().last().unwrap(), "done");
+}
+
+#[test]
 fn transactions_stay_atomic_while_their_coordinator_and_all_nodes_are_killed() {
     need_python!();
     let mut cluster = Cluster::start("kafka-transactions", &["a", "b", "c"]);
