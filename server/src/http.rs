@@ -21,7 +21,7 @@ use api::{Permission, Principal, ResourceName};
 use core_types::{Error, ErrorKind};
 use protocol_common::{
     BodyError, BoxFuture, ClientOrigin, ConnectionLimits, HttpClient, HttpRequest, HttpResponse, HttpService,
-    LoginRefused, ResponseBody, Shutdown, TlsPolicy, serve_http,
+    ListenerSetup, LoginRefused, ResponseBody, Shutdown, TlsPolicy, serve_http,
 };
 
 use crate::{
@@ -83,7 +83,9 @@ pub(crate) async fn serve(
     tls: TlsPolicy,
     shutdown: Shutdown,
 ) {
-    serve_http("http", listener, limits, tls, shutdown, Arc::new(HttpApi(http_context))).await;
+    let authorizer = http_context.client_access.authenticator.authorizer().clone();
+    let setup = ListenerSetup { protocol: "http", listener, limits, tls, authorizer, shutdown };
+    serve_http(setup, Arc::new(HttpApi(http_context))).await;
 }
 
 /// Answers the requests of all connections.
@@ -188,7 +190,7 @@ impl HttpContext {
             true => Principal::Anonymous,
             false => match self.log_in(address, &head.headers).await {
                 Ok(principal) => {
-                    client.confirm_login();
+                    client.confirm_login(&principal);
                     principal
                 }
                 Err(LoginRefused) => return demand_login(),

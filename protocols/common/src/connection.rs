@@ -28,6 +28,7 @@ use crate::{
     connection_quota::{LoginDeadline, LoginFailure},
     counters::ConnectionMetrics,
     outbox::{CloseState, KEEP, WakeCondition},
+    revocation::{ConnectionUsers, REVOKED},
 };
 
 /// Size of a connection's first read, and minimum size of its later reads, in bytes.
@@ -130,6 +131,7 @@ pub(crate) struct ConnectionDriver<'a> {
     pub(crate) handler: Box<dyn ConnectionHandler>,
     pub(crate) outbox: Arc<Outbox>,
     pub(crate) budget: Arc<MemoryBudget>,
+    pub(crate) users: &'a ConnectionUsers,
     pub(crate) limits: &'a ConnectionLimits,
     pub(crate) metrics: Arc<ConnectionMetrics>,
 }
@@ -157,9 +159,15 @@ impl ConnectionDriver<'_> {
         shutdown: Shutdown,
     ) -> DisconnectReason {
         let mut buffers = Buffers { input: first, read_size: READ_MIN, ..Buffers::default() };
-        let reason = match self.run_loop(&mut buffers, login, shutdown).await {
-            Ok(()) => DisconnectReason::Graceful,
-            Err(reason) => reason,
+        let users = self.users;
+        let reason = runtime::select! {
+            () = users.revoked() => {
+                self.handler.on_revoked();
+                // The connection ends even if the client reads nothing, or has requests in flight.
+                let _ = self.flush(&mut buffers, &mut None);
+                DisconnectReason::ClosedByServer(REVOKED)
+            }
+            ended = self.run_loop(&mut buffers, login, shutdown) => ended.err().unwrap_or(DisconnectReason::Graceful),
         };
         self.outbox.finish();
         self.budget.release(buffers.charged);
@@ -207,8 +215,12 @@ impl ConnectionDriver<'_> {
             if drain.is_some() && !blocked && self.handler.in_flight() == 0 && self.outbox.unsent() == 0 {
                 return Box::pin(self.close_gracefully()).await;
             }
-            if let Some(login) = login.take_if(|_| self.handler.is_established()) {
-                login.pending_login.finish();
+            // Some protocols allow a second login, as another user.
+            if let Some(principal) = self.handler.principal() {
+                self.users.add(&principal);
+                if let Some(login) = login.take() {
+                    login.pending_login.finish();
+                }
             }
             let reading = drain.is_none()
                 && !self.outbox.is_closed()

@@ -2,6 +2,7 @@
 
 use std::{borrow::Cow, fmt, net::SocketAddr, sync::Arc};
 
+use api::Principal;
 use bytes::{Bytes, BytesMut};
 
 use crate::{MemoryBudget, Outbox};
@@ -58,9 +59,14 @@ pub trait ConnectionHandler: Send {
     /// Called when the client has closed its sending direction. No further bytes will arrive.
     fn on_end_of_input(&mut self) {}
 
-    /// Returns true once the client has logged in, or has completed the protocol's handshake if it need not log in. The
-    /// connection is closed if this takes longer than [`crate::ConnectionLimits::login_timeout_ms`].
-    fn is_established(&self) -> bool;
+    /// Returns the client once it has logged in, or has completed the protocol's handshake if it need not log in. The
+    /// connection is closed if this takes longer than [`crate::ConnectionLimits::login_timeout_ms`]. It is also closed
+    /// when the returned user is dropped, or may not log in any more.
+    fn principal(&self) -> Option<Principal>;
+
+    /// Called before the connection is closed because its user may not log in any more. The handler may push a last
+    /// message, which is sent if the socket accepts it at once.
+    fn on_revoked(&mut self) {}
 
     /// Returns the number of requests whose responses are not in the outbox yet.
     ///

@@ -54,6 +54,7 @@ use crate::{
     connection_quota::{LoginDeadline, LoginFailure},
     grpc::is_grpc,
     listener_context::ListenerContext,
+    revocation::{ConnectionUsers, REVOKED},
     tls_accept::AcceptedClient,
 };
 use memory::{ConnectionMemory, RequestMemory};
@@ -123,7 +124,8 @@ pub(crate) async fn run_http_connection(
     let is_encrypted = !matches!(accepted.encryption, Encryption::Plaintext);
     let (budget, pending_login) = (listener.budget.clone(), login.pending_login.clone());
     let memory = Arc::new(ConnectionMemory::new(budget, limits.max_unsent_bytes, pending_login));
-    let client = Arc::new(HttpClient::new(peer, is_encrypted, accepted.certificate, memory.clone()));
+    let users = ConnectionUsers::new(listener.users.clone());
+    let client = Arc::new(HttpClient::new(peer, is_encrypted, accepted.certificate, memory.clone(), users));
     let mut socket = HttpSocket::new(stream, accepted.encryption, accepted.first, listener, memory.clone());
     let is_http2 = runtime::select! {
         is_http2 = socket.speaks_http2() => is_http2?,
@@ -285,8 +287,11 @@ impl HttpDriver<'_> {
     ) -> Result<P::Output, DisconnectReason> {
         let mut shutdown = self.shutdown.clone();
         let mut closing = pin!(shutdown.wait());
+        let connection = self.connection;
+        let mut revoked = pin!(connection.client.users.revoked());
         loop {
             runtime::select! {
+                () = &mut revoked => return Err(DisconnectReason::ClosedByServer(REVOKED)),
                 ended = poll_fn(|context| self.socket.poll_connection(context, protocol.as_mut())) => {
                     return ended;
                 }

@@ -19,7 +19,8 @@
 //!
 //! An idle connection needs only about 1 KB of memory, because large buffers are freed when they are empty.
 //!
-//! All protocols check logins with the same [`Authenticator`].
+//! All protocols check logins with the same [`Authenticator`]. A listener closes the connections of dropped users itself,
+//! and [`wait_for_revoked`] finds their sessions and leases.
 //!
 //! This crate also handles TLS ([`TlsPolicy`]). A connection handler receives only decrypted bytes, and the client's
 //! certificate if the client presented one.
@@ -46,6 +47,7 @@ mod listener_context;
 mod memory_budget;
 mod outbox;
 mod protocol;
+mod revocation;
 mod serve;
 mod settings_section;
 mod shutdown;
@@ -68,6 +70,7 @@ pub use outbox::{Outbox, Sealer};
 pub use protocol::{
     DataFolders, NodeLimits, ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup, ProtocolSpec,
 };
-pub use serve::{serve, serve_http, serve_with_tls_upgrade};
+pub use revocation::wait_for_revoked;
+pub use serve::{ListenerSetup, serve, serve_http, serve_with_tls_upgrade};
 pub use settings_section::{SettingsSection, any_value, within};
 pub use shutdown::{Shutdown, ShutdownTrigger, shutdown};

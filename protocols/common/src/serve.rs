@@ -1,7 +1,8 @@
 //! Accepts the connections of a listener and serves them until shutdown.
 
-use std::{net::SocketAddr, sync::Arc, time::Duration};
+use std::{net::SocketAddr, pin::pin, sync::Arc, time::Duration};
 
+use api::Authorizer;
 use bytes::BytesMut;
 use tokio::sync::Semaphore;
 
@@ -14,6 +15,7 @@ use crate::{
     http_server::{HttpService, run_http_connection},
     listener_context::ListenerContext,
     outbox::DirectWriter,
+    revocation::ConnectionUsers,
     tls_accept::{AcceptedClient, Application, accept_tls},
 };
 
@@ -21,51 +23,50 @@ use crate::{
 /// process has no free file descriptors. An immediate retry would fail again and only use CPU time.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
-/// Accepts connections on `listener` and serves them until `shutdown`. `tls` defines whether clients may or must use
-/// TLS. `make` creates the handler of each connection, after the TLS handshake if the client uses TLS. `protocol` is
-/// the protocol's name in metrics and log lines.
+/// A listener, with the rules for its clients.
+pub struct ListenerSetup {
+    /// Name of the protocol in metrics and log lines.
+    pub protocol: &'static str,
+    /// The socket on which clients connect.
+    pub listener: runtime::net::Listener,
+    /// Limits of the connections.
+    pub limits: ConnectionLimits,
+    /// Says whether clients may or must use TLS.
+    pub tls: TlsPolicy,
+    /// Decides whether a login is still valid. The listener closes the connection if not.
+    pub authorizer: Arc<Authorizer>,
+    /// Signal at which the listener stops.
+    pub shutdown: Shutdown,
+}
+
+/// Accepts connections and serves them until the shutdown. `make` creates the handler of each connection, after the TLS
+/// handshake if the client uses TLS.
 ///
 /// The function returns when all connections have ended. After the shutdown signal, this takes little more than
 /// [`ConnectionLimits::drain_timeout_ms`].
 pub async fn serve(
-    protocol: &'static str,
-    listener: runtime::net::Listener,
-    limits: ConnectionLimits,
-    tls: TlsPolicy,
-    shutdown: Shutdown,
+    setup: ListenerSetup,
     make: impl Fn(ConnectionContext) -> Box<dyn ConnectionHandler> + Send + Sync + 'static,
 ) {
-    accept_connections(protocol, listener, limits, tls, shutdown, Server::Messages(Box::new(make), None))
-        .await;
+    accept_connections(setup, Server::Messages(Box::new(make), None)).await;
 }
 
-/// Serves connections like [`serve`], for a protocol whose clients may ask for TLS in plaintext. If `tls` is off, the
+/// Serves connections like [`serve`], for a protocol whose clients may ask for TLS in plaintext. If TLS is off, the
 /// handler gets these requests. If TLS is required, the handler must reject the plaintext clients itself
 /// ([`ConnectionContext::is_encrypted`]), and can tell them the reason.
 pub async fn serve_with_tls_upgrade(
-    protocol: &'static str,
-    listener: runtime::net::Listener,
-    limits: ConnectionLimits,
-    tls: TlsPolicy,
+    setup: ListenerSetup,
     upgrade: &'static TlsUpgrade,
-    shutdown: Shutdown,
     make: impl Fn(ConnectionContext) -> Box<dyn ConnectionHandler> + Send + Sync + 'static,
 ) {
     let server = Server::Messages(Box::new(make), Some(upgrade));
-    accept_connections(protocol, listener, limits, tls, shutdown, server).await;
+    accept_connections(setup, server).await;
 }
 
-/// Accepts connections on `listener` and lets `service` answer their requests until `shutdown`. The parameters and the
+/// Accepts connections and lets `service` answer their requests until the shutdown. The parameters and the
 /// end are those of [`serve`].
-pub async fn serve_http(
-    protocol: &'static str,
-    listener: runtime::net::Listener,
-    limits: ConnectionLimits,
-    tls: TlsPolicy,
-    shutdown: Shutdown,
-    service: Arc<dyn HttpService>,
-) {
-    accept_connections(protocol, listener, limits, tls, shutdown, Server::Http(service)).await;
+pub async fn serve_http(setup: ListenerSetup, service: Arc<dyn HttpService>) {
+    accept_connections(setup, Server::Http(service)).await;
 }
 
 /// Defines how the connections of a listener are served.
@@ -79,15 +80,9 @@ enum Server {
     Http(Arc<dyn HttpService>),
 }
 
-/// Accepts connections on `listener` and lets `server` serve them until `shutdown`. See [`serve`].
-async fn accept_connections(
-    protocol: &'static str,
-    listener: runtime::net::Listener,
-    limits: ConnectionLimits,
-    tls: TlsPolicy,
-    shutdown: Shutdown,
-    server: Server,
-) {
+/// Accepts connections and lets `server` serve them until the shutdown. See [`serve`].
+async fn accept_connections(setup: ListenerSetup, server: Server) {
+    let ListenerSetup { protocol, listener, limits, tls, authorizer, shutdown } = setup;
     let acceptor = Arc::new(Acceptor {
         protocol,
         connection_permits: Arc::new(Semaphore::new(limits.max_connections as usize)),
@@ -96,13 +91,16 @@ async fn accept_connections(
         context: ListenerContext {
             budget: Arc::new(MemoryBudget::new(limits.budget_bytes)),
             metrics: Arc::new(ConnectionMetrics::new(protocol)),
+            users: Arc::default(),
             limits,
         },
         server,
     });
     let mut closing = shutdown.clone();
+    let mut revocation = pin!(acceptor.context.users.disconnect_revoked(&authorizer));
     loop {
         let accepted = runtime::select! {
+            () = &mut revocation => break,
             accepted = listener.accept() => accepted,
             () = closing.wait() => break,
         };
@@ -219,6 +217,7 @@ impl Acceptor {
             outbox: outbox.clone(),
             budget: self.context.budget.clone(),
         });
+        let users = ConnectionUsers::new(self.context.users.clone());
         let mut driver = ConnectionDriver {
             stream,
             writer: Some(writer),
@@ -226,6 +225,7 @@ impl Acceptor {
             handler,
             outbox,
             budget: self.context.budget.clone(),
+            users: &users,
             limits: &self.context.limits,
             metrics: self.context.metrics.clone(),
         };

@@ -54,11 +54,6 @@ impl Clients {
         self.lock().values().cloned().collect()
     }
 
-    /// Closes the connections of clients whose role was dropped, or may not log in any more.
-    pub(crate) fn close_revoked(&self) {
-        self.list().iter().for_each(|client| client.connection.close_if_revoked());
-    }
-
     fn lock(&self) -> MutexGuard<'_, BTreeMap<SocketAddr, Arc<Client>>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }

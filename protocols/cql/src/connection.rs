@@ -195,16 +195,6 @@ impl Connection {
             Ok(()) => response::auth_success(out, request_tag.head),
             Err(failure) => response::error(out, request_tag.head, &failure),
         });
-        // The role may have been dropped after the credentials were checked.
-        self.close_if_revoked();
-    }
-
-    /// Closes the connection if its client may not log in any more.
-    pub(crate) fn close_if_revoked(&self) {
-        let authorizer = self.server.authenticator.authorizer();
-        if self.principal().is_some_and(|principal| !authorizer.is_valid(principal)) {
-            self.outbox.close();
-        }
     }
 
     pub(crate) fn in_flight(&self) -> usize {

@@ -94,8 +94,6 @@ impl CqlConnectionHandler {
         let is_encrypted = context.is_encrypted;
         let connection = Arc::new(Connection::new(context, server.clone()));
         let client = server.clients.add(connection.clone(), is_encrypted);
-        // The role may have been dropped after the client's certificate was checked.
-        connection.close_if_revoked();
         CqlConnectionHandler {
             server,
             connection,
@@ -328,7 +326,7 @@ impl CqlConnectionHandler {
 
     fn reject_oversized(&mut self, head: ResponseHeader, body_bytes: usize) -> Result<(), CloseReason> {
         self.reject(head, &self.too_big(body_bytes));
-        if !self.is_established() {
+        if self.stage() != HandshakeStage::Ready {
             return Err(CloseReason::because("a frame of the handshake is too long"));
         }
         self.skip_bytes = body_bytes;
@@ -337,7 +335,7 @@ impl CqlConnectionHandler {
 
     fn max_frame_bytes(&self) -> usize {
         let max = self.server.max_frame_bytes;
-        if self.is_established() { max } else { max.min(HANDSHAKE_BYTES_MAX) }
+        if self.stage() == HandshakeStage::Ready { max } else { max.min(HANDSHAKE_BYTES_MAX) }
     }
 
     /// Removes all complete frames from `input` and processes them. Returns early after a STARTUP if the client sends
@@ -420,8 +418,8 @@ impl ConnectionHandler for CqlConnectionHandler {
         }
     }
 
-    fn is_established(&self) -> bool {
-        self.stage() == HandshakeStage::Ready
+    fn principal(&self) -> Option<Principal> {
+        self.connection.principal().filter(|_| self.has_started).cloned()
     }
 
     fn in_flight(&self) -> usize {

@@ -9,8 +9,6 @@
 //!   [`types`].
 //! - [`executor`] executes the plan over the store.
 //!
-//! If clients must log in, [`revocation`] closes their connections when their role is dropped.
-//!
 //! [`system_tables`] answers the queries that drivers send when they connect. `README.md` lists the tested clients, the
 //! supported versions and statements, and what is missing.
 
@@ -35,7 +33,6 @@ mod plan_cache;
 mod planner;
 mod prepared_statements;
 mod protocol;
-mod revocation;
 mod sasi;
 mod schema_events;
 mod settings;

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use api::IndexEntryBuilder;
 use protocol_common::{
-    BoxFuture, ConnectionHandler, ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup,
-    ProtocolSpec, Shutdown,
+    BoxFuture, ConnectionHandler, ListenerSetup, ProtocolHost, ProtocolServer, ProtocolSettings,
+    ProtocolSetup, ProtocolSpec, Shutdown,
 };
 use runtime::{Clock, Entropy, net::Listener};
 
 use crate::{
-    CqlServer, NAME, Settings, executor, handler::CqlConnectionHandler, node_events::NodeWatcher, revocation,
+    CqlServer, NAME, Settings, executor, handler::CqlConnectionHandler, node_events::NodeWatcher,
     schema_events,
 };
 
@@ -64,15 +64,11 @@ impl ProtocolServer for CqlProtocol {
         );
         runtime::task::spawn(notifier);
         runtime::task::spawn(node_watcher.notify_subscribers(server.subscribers.clone(), shutdown.clone()));
-        if server.authenticator.is_required() {
-            let (clients, catalog) = (server.clients.clone(), server.catalog.clone());
-            let events = catalog.events();
-            let task = revocation::close_revoked_connections(clients, catalog, events, shutdown.clone());
-            runtime::task::spawn(task);
-        }
+        let authorizer = server.authenticator.authorizer().clone();
+        let setup = ListenerSetup { protocol: NAME, listener, limits, tls, authorizer, shutdown };
         let new_handler = move |context| {
             Box::new(CqlConnectionHandler::new(server.clone(), context)) as Box<dyn ConnectionHandler>
         };
-        Box::pin(protocol_common::serve(NAME, listener, limits, tls, shutdown, new_handler))
+        Box::pin(protocol_common::serve(setup, new_handler))
     }
 }

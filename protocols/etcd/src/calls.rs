@@ -70,7 +70,7 @@ impl EtcdService {
             return Err(errors::NO_LEADER);
         }
         let identified = match operation.needs_login() {
-            true => self.identify(&call.client, &call.metadata).inspect(|_| call.client.confirm_login()),
+            true => self.identify(&call.client, &call.metadata).inspect(|it| call.client.confirm_login(it)),
             false => Ok(Principal::Anonymous),
         };
         let (principal, login_error) = match identified {

@@ -334,7 +334,7 @@ fn json(bytes: &[u8]) -> bool {
 }
 
 fn entries() -> Vec<Vec<u8>> {
-    commands().into_iter().map(|command| Entry { command: Some(command) }.encode_to_vec()).collect()
+    commands().into_iter().map(|command| Entry::from(command).encode_to_vec()).collect()
 }
 
 /// Starts a replica from its durable state.
@@ -390,7 +390,7 @@ fn restore(bytes: &[u8]) -> bool {
     let restored = file.send_parts(0, |part| {
         let step = RestoreStep { restoration: 1, number, part: part.into() };
         number += 1;
-        let entry = Entry { command: Some(Command::Restore(step)) }.encode_to_vec();
+        let entry = Entry::from(Command::Restore(step)).encode_to_vec();
         let outcome = Outcome::decode(replica.apply(number, &entry, &mut changes)?)?;
         outcome.response.map(drop).map_err(|error| Error::invalid(error.message))
     });

@@ -51,14 +51,14 @@ pub(crate) async fn answer(
             }
         },
         "/metrics" => {
-            let may_read = service.identify(&client, &request.headers).is_ok_and(|principal| {
+            let reader = service.identify(&client, &request.headers).ok().filter(|principal| {
                 let authorizer = &service.store.authorizer;
-                authorizer.check(&principal, Permission::Describe, &ResourceName::Cluster).is_ok()
+                authorizer.check(principal, Permission::Describe, &ResourceName::Cluster).is_ok()
             });
-            if !may_read {
+            let Some(reader) = reader else {
                 return response(StatusCode::FORBIDDEN, TEXT, errors::PERMISSION_DENIED.message);
-            }
-            client.confirm_login();
+            };
+            client.confirm_login(&reader);
             let node_metrics = metrics();
             let etcd_metrics = exported_metrics::render(service, &node_metrics);
             response(StatusCode::OK, "text/plain; version=0.0.4", node_metrics + &etcd_metrics)

@@ -35,7 +35,7 @@ pub async fn restore(
     let all_keys = || ResourceName::Keys(KeyInterval::all());
     store.authorizer.check(principal, Permission::Write, &all_keys())?;
     let permit = store.authorizer.authorize_state(principal, Action::Write, group, all_keys)?;
-    let entry = Bytes::from(Entry { command: Some(Command::Restore(step)) }.encode_to_vec());
+    let entry = Bytes::from(Entry::from(Command::Restore(step)).encode_to_vec());
     let (completion, result) = completion();
     store.state_machines.propose(permit, group, entry.into(), completion);
     let response = Outcome::decode(result.await?)?.response;

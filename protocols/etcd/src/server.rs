@@ -10,8 +10,8 @@ use api::{Authorizer, KeyInterval, ResourceName, Restoration, StateMachine, Stor
 use bytes::Bytes;
 use prost::Message;
 use protocol_common::{
-    Authenticator, BoxFuture, HttpClient, HttpRequest, HttpResponse, HttpService, ProtocolHost,
-    ProtocolServer, ProtocolSettings, ProtocolSetup, ProtocolSpec, ResponseBody, Shutdown,
+    Authenticator, BoxFuture, HttpClient, HttpRequest, HttpResponse, HttpService, ListenerSetup,
+    ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup, ProtocolSpec, ResponseBody, Shutdown,
     grpc::{self, Call, GrpcService, MethodKind, Requests, Responses, Status},
     serve_http,
 };
@@ -25,7 +25,7 @@ use crate::{
     gateway, http_endpoints,
     key_store::KeyStore,
     lease_deadlines::LeaseDeadlines,
-    lease_expiry::run_lease_expiry,
+    lease_expiry::{end_leases_of_revoked_users, run_lease_expiry},
     operations::{OPERATIONS, Operation},
     proposal_counters::ProposalCounters,
     service::EtcdService,
@@ -94,7 +94,7 @@ impl ProtocolServer for EtcdServer {
         vec![Box::new(EtcdStateMachine { keys: self.keys.clone() })]
     }
 
-    /// Revokes expired leases, and removes old history.
+    /// Revokes expired leases and those of dropped users, and removes old history.
     fn run_background(self: Arc<Self>, host: ProtocolHost, mut shutdown: Shutdown) -> BoxFuture<()> {
         let service = self.service(host.store, host.authenticator, shutdown.clone());
         Box::pin(async move {
@@ -105,6 +105,7 @@ impl ProtocolServer for EtcdServer {
             runtime::select! {
                 () = shutdown.wait() => {}
                 () = run_lease_expiry(service.clone()) => {}
+                () = end_leases_of_revoked_users(service.clone()) => {}
                 () = compaction::run_automatic_compaction(&service) => {}
                 () = compaction::run_removal(&service) => {}
             }
@@ -125,8 +126,10 @@ impl ProtocolServer for EtcdServer {
                 () = shutdown.wait() => return,
                 () = self.jump_if_restored(&service) => {}
             }
+            let authorizer = service.store.authorizer.clone();
+            let setup = ListenerSetup { protocol: NAME, listener, limits, tls, authorizer, shutdown };
             runtime::select! {
-                () = serve_http(NAME, listener, limits, tls, shutdown, endpoints) => {}
+                () = serve_http(setup, endpoints) => {}
                 () = watch_leader(&service) => {}
             }
         })
@@ -138,7 +141,7 @@ impl EtcdServer {
     async fn jump_if_restored(&self, service: &EtcdService) {
         let encode_jump = |restoration: Restoration, distance| {
             let command = Command::JumpAhead(JumpAhead { restoration: restoration.id, distance });
-            Entry { command: Some(command) }.encode_to_vec()
+            Entry::from(command).encode_to_vec()
         };
         let has_jumped = |restoration| self.keys.has_jumped(restoration);
         jump_ahead(&service.store, &service.group, &self.clock, has_jumped, encode_jump).await;

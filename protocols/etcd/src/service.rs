@@ -142,7 +142,11 @@ impl EtcdService {
         leader_only: bool,
     ) -> Result<(i64, Bytes), EtcdError> {
         let frees_memory = !command.adds_data();
-        let entry = Bytes::from(Entry { command: Some(command) }.encode_to_vec());
+        let owner = match (&command, principal) {
+            (Command::LeaseGrant(_), Principal::User(login)) => Some(login.role.0),
+            _ => None,
+        };
+        let entry = Bytes::from(Entry { command: Some(command), owner }.encode_to_vec());
         // The leader's own entries have another limit.
         if !leader_only && entry.len() > self.settings.max_request_bytes {
             return Err(errors::REQUEST_TOO_LARGE);

@@ -17,6 +17,7 @@ use std::{
     time::Duration,
 };
 
+use api::Principal;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use protocol_common::{CloseReason, ConnectionContext, ConnectionHandler, Outbox};
 use tokio::sync::{mpsc, oneshot};
@@ -111,8 +112,8 @@ impl ConnectionHandler for KafkaConnectionHandler {
         Ok(())
     }
 
-    fn is_established(&self) -> bool {
-        self.connection.is_established.load(Ordering::Relaxed)
+    fn principal(&self) -> Option<Principal> {
+        self.connection.is_established.load(Ordering::Relaxed).then(|| self.connection.client.principal())
     }
 
     fn in_flight(&self) -> usize {
@@ -120,9 +121,12 @@ impl ConnectionHandler for KafkaConnectionHandler {
     }
 
     fn is_full(&self) -> bool {
-        let Connection { client, request_bytes, .. } = &*self.connection;
-        let max_requests =
-            if client.budget.has_room(SCARCE_BYTES) && self.is_established() { MAX_REQUESTS } else { 1 };
+        let Connection { client, request_bytes, is_established, .. } = &*self.connection;
+        let max_requests = if client.budget.has_room(SCARCE_BYTES) && is_established.load(Ordering::Relaxed) {
+            MAX_REQUESTS
+        } else {
+            1
+        };
         self.in_flight() >= max_requests || request_bytes.load(Ordering::SeqCst) >= MAX_REQUEST_BYTES
     }
 

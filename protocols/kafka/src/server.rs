@@ -5,7 +5,8 @@ use std::sync::{Arc, OnceLock};
 use api::StateMachine;
 use core_types::GroupId;
 use protocol_common::{
-    BoxFuture, ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup, ProtocolSpec, Shutdown,
+    BoxFuture, ListenerSetup, ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup, ProtocolSpec,
+    Shutdown,
 };
 use replicated_state::GroupClient;
 use runtime::{Clock, Entropy, net::Listener};
@@ -117,7 +118,9 @@ impl ProtocolServer for KafkaServer {
                 () = stop.wait() => return,
                 () = service.coordinator.fence_if_restored(&service.store) => {}
             }
-            protocol_common::serve(NAME, listener, limits, tls, shutdown, move |context| {
+            let authorizer = service.store.authorizer.clone();
+            let setup = ListenerSetup { protocol: NAME, listener, limits, tls, authorizer, shutdown };
+            protocol_common::serve(setup, move |context| {
                 Box::new(KafkaConnectionHandler::new(&context, service.clone(), counters.clone()))
             })
             .await;

@@ -5,15 +5,17 @@
 //! the next one waits in the socket.
 
 use std::sync::{
-    Arc,
-    atomic::{AtomicBool, AtomicUsize, Ordering},
+    Arc, OnceLock,
+    atomic::{AtomicUsize, Ordering},
 };
 
+use api::Principal;
 use bytes::{Bytes, BytesMut};
 use protocol_common::{CloseReason, ConnectionContext, ConnectionHandler, MemoryBudget, Outbox};
+use sql_types::SqlState;
 use tokio::sync::{mpsc, oneshot};
 
-use crate::{failure::Failure, frontend};
+use crate::{backend, failure::Failure, frontend};
 
 /// Size of the waiting batches from which the server reads no further ones.
 const MAX_WAITING_BYTES: usize = 256 << 10;
@@ -24,7 +26,8 @@ const BATCH_BYTES: usize = 4 << 10;
 pub(crate) struct Backlog {
     /// Memory of the batches that the session has not finished.
     bytes: AtomicUsize,
-    has_login: AtomicBool,
+    /// The client, once it has logged in.
+    principal: OnceLock<Principal>,
     budget: Arc<MemoryBudget>,
     outbox: Arc<Outbox>,
 }
@@ -36,7 +39,7 @@ impl Backlog {
     }
 
     fn has_login(&self) -> bool {
-        self.has_login.load(Ordering::SeqCst)
+        self.principal.get().is_some()
     }
 
     fn is_too_much(&self, bytes: usize) -> bool {
@@ -54,7 +57,7 @@ impl Drop for Backlog {
 pub(crate) fn channel(context: &ConnectionContext) -> (InputHandler, Input, oneshot::Receiver<()>) {
     let backlog = Arc::new(Backlog {
         bytes: AtomicUsize::new(0),
-        has_login: AtomicBool::new(false),
+        principal: OnceLock::new(),
         budget: context.budget.clone(),
         outbox: context.outbox.clone(),
     });
@@ -130,8 +133,14 @@ impl ConnectionHandler for InputHandler {
         self.batches = None;
     }
 
-    fn is_established(&self) -> bool {
-        self.backlog.has_login()
+    fn principal(&self) -> Option<Principal> {
+        self.backlog.principal.get().cloned()
+    }
+
+    fn on_revoked(&mut self) {
+        let message = "terminating connection because its role is no longer permitted to log in";
+        let failure = Failure::fatal(SqlState::ADMIN_SHUTDOWN, message);
+        self.backlog.outbox.write(|out| backend::error_response(out, &failure));
     }
 
     /// The session counts as one request, because it sends a last message and closes the connection itself.
@@ -181,8 +190,8 @@ impl Input {
     }
 
     /// Lifts the limits for clients that have not logged in.
-    pub(crate) fn accept_login(&self) {
-        self.backlog.has_login.store(true, Ordering::SeqCst);
+    pub(crate) fn accept_login(&self, principal: &Principal) {
+        self.backlog.principal.get_or_init(|| principal.clone());
         self.backlog.outbox.skip_response();
     }
 

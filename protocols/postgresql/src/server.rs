@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use api::StateMachine;
 use protocol_common::{
-    BoxFuture, ConnectionLimits, ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup, ProtocolSpec,
-    Shutdown, TlsPolicy, TlsUpgrade, serve_with_tls_upgrade,
+    BoxFuture, ConnectionLimits, ListenerSetup, ProtocolHost, ProtocolServer, ProtocolSettings,
+    ProtocolSetup, ProtocolSpec, Shutdown, TlsPolicy, TlsUpgrade, serve_with_tls_upgrade,
 };
 use runtime::{Entropy, net::Listener};
 use sql::SqlEngine;
@@ -84,14 +84,10 @@ impl ProtocolServer for PostgresqlServer {
             shutdown: shutdown.clone(),
         });
         let (limits, tls) = (self.limits.clone(), self.tls.clone());
-        Box::pin(serve_with_tls_upgrade(
-            NAME,
-            listener,
-            limits,
-            tls,
-            &TLS_UPGRADE,
-            shutdown,
-            move |context| Box::new(connection::start(context, service.clone())),
-        ))
+        let authorizer = service.store.authorizer.clone();
+        let setup = ListenerSetup { protocol: NAME, listener, limits, tls, authorizer, shutdown };
+        Box::pin(serve_with_tls_upgrade(setup, &TLS_UPGRADE, move |context| {
+            Box::new(connection::start(context, service.clone()))
+        }))
     }
 }

@@ -385,8 +385,14 @@ impl ZkConnectionHandler {
         self.service().reject_sasl_ids_without_roles(&mut transaction_kind);
         let closes_session = transaction_kind == TransactionKind::CloseSession;
         let (ids, enforces_quotas) = (identity.ids().collect(), self.service().server.settings.enforce_quota);
-        let entry =
-            Transaction { cxid: header.xid, ids, enforces_quotas, ..self.entry(session, transaction_kind) };
+        let user = identity.login().map(|login| login.role);
+        let entry = Transaction {
+            cxid: header.xid,
+            ids,
+            user,
+            enforces_quotas,
+            ..self.entry(session, transaction_kind)
+        };
         if !self.reserve_memory(header, bytes, now_ms) {
             return;
         }
@@ -451,11 +457,12 @@ impl ConnectionHandler for ZkConnectionHandler {
         }
     }
 
-    fn is_established(&self) -> bool {
+    fn principal(&self) -> Option<Principal> {
         let has_session =
             self.attached_session.is_some() || matches!(self.connection.phase(), ConnectionPhase::Live(_));
         let needs_login = self.service().authenticator.is_required();
-        has_session && (!needs_login || self.connection.watcher.identity().login().is_some())
+        let identity = self.connection.watcher.identity();
+        (has_session && (!needs_login || identity.login().is_some())).then(|| identity.principal().clone())
     }
 
     fn in_flight(&self) -> usize {

@@ -6,10 +6,6 @@ use api::{AccessRules, Login, ResourceName};
 
 /// Returns true if a client with this login may do less after a change of the roles than before.
 pub(crate) fn has_lost(login: &Login, before: &AccessRules, after: &AccessRules) -> bool {
-    let role = after.roles.get(&login.name);
-    if !role.is_some_and(|role| role.id == login.role && role.can_login) {
-        return true;
-    }
     // The rules have rarely changed since a login began.
     if ptr::eq(before, after) || after.is_superuser(&login.name) {
         return false;
@@ -72,12 +68,6 @@ mod tests {
             "the new grant contains the old one"
         );
         assert!(!lost(&[&member, &group, &role(3, None, None)]));
-        assert!(lost(&[&group]), "the role was dropped");
-        assert!(
-            lost(&[&Arc::new(Role { id: RoleId(4), ..(*member).clone() }), &group]),
-            "it is another role"
-        );
-        assert!(lost(&[&Arc::new(Role { can_login: false, ..(*member).clone() }), &group]));
         assert!(lost(&[&role(1, Some("r2"), Some(("/a/b", write))), &group]));
         assert!(lost(&[&role(1, None, Some(("/a/b", read))), &group]), "the role is no longer a member");
         assert!(lost(&[&member, &role(2, None, None)]), "the group has lost its permission");

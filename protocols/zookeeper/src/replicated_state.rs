@@ -13,7 +13,7 @@ mod lost_zxids;
 use std::{collections::BTreeMap, sync::Arc};
 
 use api::{ReadTier, StateStore};
-use core_types::{Error, is_injected};
+use core_types::{Error, RoleId, is_injected};
 use replicated_state::counter_after_jump;
 
 use self::lost_zxids::LostZxids;
@@ -44,6 +44,8 @@ pub(crate) struct Session {
     pub(crate) password: [u8; 16],
     /// Id of the connection that the session is attached to, unique in the cluster; 0 if unknown.
     pub(crate) connection: u64,
+    /// The last user that has written in this session. The session ends when this user is dropped.
+    pub(crate) owner: Option<RoleId>,
 }
 
 /// Effects of a log entry on the clients and sessions of a node.
@@ -70,7 +72,7 @@ pub(crate) struct ReplicatedState {
     last_session: i64,
     /// Zxid of the last transaction in the durable state.
     saved_zxid: i64,
-    /// Sessions that were created, reattached or closed since the durable state was last written.
+    /// Sessions that were created, changed or closed since the durable state was last written.
     touched_sessions: Vec<i64>,
     /// Bug that a simulator injects, if any.
     pub(crate) injected_bug: Option<InjectedSessionBug>,
@@ -124,10 +126,16 @@ impl ReplicatedState {
             reply::tail(&mut out, self.zxid, code);
             return Ok(out);
         }
+        if let Some(user) = entry.user
+            && let Some(session) = self.sessions.get_mut(&entry.session)
+            && session.owner.replace(user) != Some(user)
+        {
+            self.touched_sessions.push(entry.session);
+        }
         match &entry.transaction_kind {
             TransactionKind::CreateSession { timeout_ms, password } => {
                 let (timeout_ms, password, connection) = (*timeout_ms, *password, entry.connection);
-                let session = Session { timeout_ms, password, connection };
+                let session = Session { timeout_ms, password, connection, owner: None };
                 let id = self.open(entry.time_ms, session);
                 self.touched_sessions.push(id);
                 effects.opened = Some(id);
@@ -167,7 +175,8 @@ impl ReplicatedState {
             }
             TransactionKind::ReattachSession { timeout_ms, password, .. } => {
                 let (timeout_ms, password, connection) = (*timeout_ms, *password, entry.connection);
-                self.sessions.insert(entry.session, Session { timeout_ms, password, connection });
+                let owner = self.sessions.get(&entry.session).and_then(|session| session.owner);
+                self.sessions.insert(entry.session, Session { timeout_ms, password, connection, owner });
                 self.touched_sessions.push(entry.session);
                 effects.reattached = Some(entry.session);
                 reply::tail(&mut out, self.zxid, ErrorCode::OK);

@@ -1,15 +1,19 @@
-//! Closes the connections of clients whose roles have lost something: the right to log in, a permission on znodes, or
-//! the membership in another role.
+//! Closes the connections of clients that have lost a permission on znodes, and the sessions of dropped users.
 //!
 //! Every request asks the authorizer, so a change applies to the next request anyway. But the watches of a connection
 //! would still report changes that its client may no longer see.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use api::Login;
+use api::{Login, Principal, completion};
+use protocol_common::wait_for_revoked;
 use tokio::sync::broadcast::error::RecvError;
 
-use crate::{client_connection::Service, lost_permissions::has_lost};
+use crate::{
+    client_connection::Service,
+    lost_permissions::has_lost,
+    transaction::{Transaction, TransactionKind},
+};
 
 /// Maximum time between two checks. A node that installs a snapshot of the catalog gets new roles without an event.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
@@ -43,6 +47,31 @@ pub(crate) async fn run_revocation(service: Arc<Service>) {
                 );
             }
             access_rules = current;
+        }
+    }
+}
+
+/// Closes the sessions of users that may not log in any more, while this node is the leader. Never returns.
+///
+/// These sessions might never expire, because a client renews its session by connecting, before it logs in.
+pub(crate) async fn close_sessions_of_revoked_users(service: Arc<Service>) {
+    let owners = || {
+        let state = service.server.lock();
+        let owned = state.replica.sessions.iter().filter_map(|(id, session)| Some((*id, session.owner?)));
+        if state.role.is_leader() { owned.collect() } else { Vec::new() }
+    };
+    let close = |session| {
+        let entry = Transaction::plain(service.server.wall_ms(), session, TransactionKind::CloseSession);
+        let (completion, closed) = completion();
+        service.propose(Principal::Node, &entry, completion, None);
+        closed
+    };
+    loop {
+        let sessions = wait_for_revoked(&service.store, owners).await;
+        for closed in Vec::from_iter(sessions.into_iter().map(close)) {
+            if let Err(cause) = closed.await {
+                tracing::debug!(%cause, "could not close a session of a dropped user, will try again");
+            }
         }
     }
 }

@@ -7,8 +7,8 @@ use bytes::Bytes;
 use core_types::{Error, GroupId};
 use metrics::{Gauge, gauge};
 use protocol_common::{
-    Authenticator, BoxFuture, ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup, ProtocolSpec,
-    Shutdown,
+    Authenticator, BoxFuture, ListenerSetup, ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup,
+    ProtocolSpec, Shutdown,
 };
 use replicated_state::{GroupClient, jump_ahead};
 use runtime::{Clock, Entropy, net::Listener};
@@ -18,7 +18,7 @@ use crate::{
     client_connection::{ConnectionList, Service},
     handler::ZkConnectionHandler,
     ops::OPERATIONS,
-    revocation::run_revocation,
+    revocation::{close_sessions_of_revoked_users, run_revocation},
     server_state::ServerState,
     session_heartbeats,
     state_machine::ZooKeeperStateMachine,
@@ -75,7 +75,7 @@ impl ProtocolServer for ZooKeeperServer {
         vec![self.state_machine()]
     }
 
-    /// Closes expired sessions, and deletes expired znodes.
+    /// Closes expired sessions and those of dropped users, and deletes expired znodes.
     fn run_background(self: Arc<Self>, host: ProtocolHost, mut shutdown: Shutdown) -> BoxFuture<()> {
         let service = Arc::new(self.service(host.store, host.authenticator));
         Box::pin(async move {
@@ -90,6 +90,7 @@ impl ProtocolServer for ZooKeeperServer {
             runtime::select! {
                 () = shutdown.wait() => {}
                 () = run_session_expiry(service.clone()) => {}
+                () = close_sessions_of_revoked_users(service.clone()) => {}
                 () = run_expiry(service) => {}
             }
         })
@@ -105,7 +106,9 @@ impl ProtocolServer for ZooKeeperServer {
         let mut stop = shutdown.clone();
         let connections = {
             let service = service.clone();
-            protocol_common::serve(NAME, listener, limits, tls, shutdown, move |context| {
+            let authorizer = service.store.authorizer.clone();
+            let setup = ListenerSetup { protocol: NAME, listener, limits, tls, authorizer, shutdown };
+            protocol_common::serve(setup, move |context| {
                 Box::new(ZkConnectionHandler::new(context, service.clone()))
             })
         };

@@ -9,7 +9,8 @@
 //! connection   u64
 //! cxid         u32   the client's number of the request, for people who read the log
 //! ids          count; each: scheme, id
-//! flags        u8    1: hard limits of quotas are enforced
+//! flags        u8    1: hard limits of quotas are enforced; 2: a user follows
+//! user         u64   id of the role; only with flag 2
 //! kind         u8, then its fields:
 //!              1  create a session          timeout u32, password 16 bytes
 //!              2  close the session
@@ -34,7 +35,7 @@
 //! ACL          count; each: permissions u32, scheme, id
 //! ```
 
-use core_types::{DecodeError, Decoder, Encoder};
+use core_types::{DecodeError, Decoder, Encoder, RoleId};
 
 use crate::{
     auth::AuthId,
@@ -46,6 +47,8 @@ const VERSION: u8 = 4;
 
 /// Flag for [`Transaction::enforces_quotas`].
 const ENFORCES_QUOTAS: u8 = 1;
+/// Flag for [`Transaction::user`].
+const HAS_USER: u8 = 2;
 
 /// A transaction that a node proposes to the replicated log.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,6 +64,8 @@ pub(crate) struct Transaction<'a> {
     pub(crate) cxid: i32,
     /// Authentication ids that the connection had when it sent the request.
     pub(crate) ids: Vec<AuthId<'a>>,
+    /// The user that has sent the request, if the client has logged in.
+    pub(crate) user: Option<RoleId>,
     /// True if hard limits of quotas are enforced. This is a setting of the proposer.
     pub(crate) enforces_quotas: bool,
     /// Kind of the transaction, with the parameters of that kind.
@@ -141,7 +146,11 @@ impl Transaction<'_> {
             out.str(id.scheme);
             out.str(id.id);
         }
-        out.u8(if self.enforces_quotas { ENFORCES_QUOTAS } else { 0 });
+        let quota_flag = if self.enforces_quotas { ENFORCES_QUOTAS } else { 0 };
+        out.u8(quota_flag | self.user.map_or(0, |_| HAS_USER));
+        if let Some(user) = self.user {
+            out.u64(user.0);
+        }
         match &self.transaction_kind {
             TransactionKind::CreateSession { timeout_ms, password } => {
                 out.u8(1);
@@ -212,6 +221,7 @@ impl<'a> Transaction<'a> {
             connection: 0,
             cxid: 0,
             ids: Vec::new(),
+            user: None,
             enforces_quotas: false,
             transaction_kind,
         }
@@ -232,9 +242,10 @@ impl<'a> Transaction<'a> {
             ids.push(AuthId { scheme: input.str("scheme")?, id: input.str("id")? });
         }
         let flags = input.u8("flags")?;
-        if flags & !ENFORCES_QUOTAS != 0 {
+        if flags & !(ENFORCES_QUOTAS | HAS_USER) != 0 {
             return Err(DecodeError("flags"));
         }
+        let user = (flags & HAS_USER != 0).then(|| input.u64("user").map(RoleId)).transpose()?;
         let transaction_kind = match input.u8("kind")? {
             1 => TransactionKind::CreateSession {
                 timeout_ms: input.u32("timeout")?,
@@ -270,7 +281,8 @@ impl<'a> Transaction<'a> {
             connection,
             cxid,
             ids,
-            enforces_quotas: flags != 0,
+            user,
+            enforces_quotas: flags & ENFORCES_QUOTAS != 0,
             transaction_kind,
         })
     }
@@ -439,6 +451,7 @@ pub(crate) mod tests {
                 connection,
                 cxid: -1,
                 ids,
+                user: Some(RoleId(7)),
                 enforces_quotas: true,
                 transaction_kind,
             };
@@ -462,6 +475,7 @@ pub(crate) mod tests {
             connection,
             cxid: 3,
             ids,
+            user: None,
             enforces_quotas: false,
             transaction_kind,
         };

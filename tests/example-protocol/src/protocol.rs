@@ -5,8 +5,8 @@ use std::{sync::Arc, time::Duration};
 use api::{KeyInterval, ResourceName, StateMachine};
 use core_types::GroupId;
 use protocol_common::{
-    BoxFuture, ConnectionLimits, ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup, ProtocolSpec,
-    Shutdown, serve_http, within,
+    BoxFuture, ConnectionLimits, ListenerSetup, ProtocolHost, ProtocolServer, ProtocolSettings,
+    ProtocolSetup, ProtocolSpec, Shutdown, serve_http, within,
 };
 use replicated_state::GroupClient;
 use runtime::net::Listener;
@@ -80,6 +80,8 @@ impl ProtocolServer for NoteServer {
     fn serve(self: Arc<Self>, listener: Listener, host: ProtocolHost, shutdown: Shutdown) -> BoxFuture<()> {
         let limits = ConnectionLimits { quota: self.setup.quota.clone(), ..ConnectionLimits::default() };
         let (tls, service) = (self.setup.tls.clone(), Arc::new(self.service(host)));
-        Box::pin(serve_http(NAME, listener, limits, tls, shutdown, service))
+        let authorizer = service.host.store.authorizer.clone();
+        let setup = ListenerSetup { protocol: NAME, listener, limits, tls, authorizer, shutdown };
+        Box::pin(serve_http(setup, service))
     }
 }

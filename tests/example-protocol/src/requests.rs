@@ -96,7 +96,8 @@ impl NoteService {
             let login = authenticator.log_in(origin, header("user"), header("password").as_bytes()).await;
             principal = login.map_err(|_| Error::new(ErrorKind::PermissionDenied, "the login has failed"))?;
         }
-        client.confirm_login();
+        // The listener closes the connection when this user is dropped.
+        client.confirm_login(&principal);
         Ok(principal)
     }
 

@@ -17,7 +17,7 @@ use super::*;
 use crate::{
     ConnectionLimits, HttpService, TlsPolicy,
     http_server::tests::{connect_http2, read_rest},
-    serve::tests::{TestServer, run},
+    serve::tests::{TestServer, open_listener, run},
 };
 
 const MAX_MESSAGE_BYTES: usize = 100;
@@ -95,7 +95,10 @@ impl HttpService for TestService {
 async fn start(service: TestService) -> (TestServer, SendRequest<Bytes>) {
     let server = TestServer::start(|listener, shutdown| {
         let limits = ConnectionLimits::default();
-        crate::serve_http("grpc", listener, limits, TlsPolicy::Off, shutdown, Arc::new(service))
+        crate::serve_http(
+            open_listener("grpc", listener, limits, TlsPolicy::Off, shutdown),
+            Arc::new(service),
+        )
     });
     let server = server.await;
     let client = connect_http2(&server).await;

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use super::memory::ConnectionMemory;
 #[cfg(any(test, feature = "testing"))]
 use crate::connection_quota::PendingLogin;
-use crate::{Authenticator, ClientOrigin, certificate_subject};
+use crate::{Authenticator, ClientOrigin, certificate_subject, revocation::ConnectionUsers};
 
 /// The client of one HTTP connection.
 #[derive(Debug)]
@@ -24,6 +24,7 @@ pub struct HttpClient {
     certificate: Option<Bytes>,
     certificate_login: OnceLock<Option<Principal>>,
     memory: Arc<ConnectionMemory>,
+    pub(super) users: ConnectionUsers,
 }
 
 impl HttpClient {
@@ -33,8 +34,9 @@ impl HttpClient {
         is_encrypted: bool,
         certificate: Option<Bytes>,
         memory: Arc<ConnectionMemory>,
+        users: ConnectionUsers,
     ) -> HttpClient {
-        HttpClient { peer, is_encrypted, certificate, certificate_login: OnceLock::new(), memory }
+        HttpClient { peer, is_encrypted, certificate, certificate_login: OnceLock::new(), memory, users }
     }
 
     /// Describes a client without a connection, for tests of services.
@@ -42,12 +44,15 @@ impl HttpClient {
     pub fn detached(peer: SocketAddr) -> HttpClient {
         let budget = Arc::new(crate::MemoryBudget::new(usize::MAX));
         let login = PendingLogin::new(&crate::ConnectionQuota::default(), "test", budget.clone());
-        HttpClient::new(peer, false, None, Arc::new(ConnectionMemory::new(budget, usize::MAX, login)))
+        let memory = Arc::new(ConnectionMemory::new(budget, usize::MAX, login));
+        HttpClient::new(peer, false, None, memory, ConnectionUsers::new(Arc::default()))
     }
 
     /// Called by a service when it executes a request that needs a login, or would need one if clients had to log in.
     /// Until then, the connection has a limited time, and may have to make room for a new client.
-    pub fn confirm_login(&self) {
+    /// The connection is closed when `principal` is dropped, or may not log in any more.
+    pub fn confirm_login(&self, principal: &Principal) {
+        self.users.add(principal);
         self.memory.pending_login.finish();
     }
 

@@ -38,7 +38,7 @@ use tokio::{
 use super::*;
 use crate::{
     TlsPolicy,
-    serve::tests::{TestServer, is_closed, run},
+    serve::tests::{TestServer, is_closed, open_listener, run},
     serve_http,
 };
 
@@ -69,7 +69,7 @@ impl HttpService for TestService {
             if head.uri.path() == "/public" {
                 return HttpResponse::new(ResponseBody::full("ok"));
             }
-            client.confirm_login();
+            client.confirm_login(&api::Principal::Anonymous);
             HttpResponse::new(match head.uri.path() {
                 "/echo" => ResponseBody::full(body),
                 "/parts" => {
@@ -115,7 +115,9 @@ impl HttpService for TestService {
 }
 
 async fn start(limits: ConnectionLimits, tls: TlsPolicy, service: TestService) -> TestServer {
-    let serve = |listener, shutdown| serve_http("http", listener, limits, tls, shutdown, Arc::new(service));
+    let serve = |listener, shutdown| {
+        serve_http(open_listener("http", listener, limits, tls, shutdown), Arc::new(service))
+    };
     TestServer::start(serve).await
 }
 

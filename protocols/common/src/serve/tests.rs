@@ -15,6 +15,7 @@ mod tls;
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use api::Principal;
 use bytes::{Buf, BytesMut};
 use runtime::net::Stream;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -63,8 +64,8 @@ impl ConnectionHandler for Echo {
         Ok(())
     }
 
-    fn is_established(&self) -> bool {
-        self.is_established
+    fn principal(&self) -> Option<Principal> {
+        self.is_established.then_some(Principal::Anonymous)
     }
 
     fn in_flight(&self) -> usize {
@@ -110,7 +111,19 @@ async fn start(
     tls: TlsPolicy,
     make: impl Fn(ConnectionContext) -> Box<dyn ConnectionHandler> + Send + Sync + 'static,
 ) -> TestServer {
-    TestServer::start(|listener, shutdown| serve(name, listener, limits, tls, shutdown, make)).await
+    TestServer::start(|listener, shutdown| serve(open_listener(name, listener, limits, tls, shutdown), make))
+        .await
+}
+
+/// Describes a listener whose clients need not log in.
+pub(crate) fn open_listener(
+    protocol: &'static str,
+    listener: runtime::net::Listener,
+    limits: ConnectionLimits,
+    tls: TlsPolicy,
+    shutdown: Shutdown,
+) -> ListenerSetup {
+    ListenerSetup { protocol, listener, limits, tls, authorizer: Arc::new(Authorizer::allow_all()), shutdown }
 }
 
 impl TestServer {
@@ -353,8 +366,8 @@ fn a_response_pushed_just_before_the_end_is_sent() {
             input.clear();
             Ok(())
         }
-        fn is_established(&self) -> bool {
-            true
+        fn principal(&self) -> Option<Principal> {
+            Some(Principal::Anonymous)
         }
         fn in_flight(&self) -> usize {
             0
@@ -382,8 +395,8 @@ fn an_incomplete_message_is_limited_by_the_memory_budget() {
         fn on_data(&mut self, _input: &mut BytesMut) -> Result<(), CloseReason> {
             Ok(())
         }
-        fn is_established(&self) -> bool {
-            true
+        fn principal(&self) -> Option<Principal> {
+            Some(Principal::Anonymous)
         }
         fn in_flight(&self) -> usize {
             0

@@ -1,12 +1,12 @@
 //! Tests the login of clients, and what they may do before it and after the loss of their role.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc};
 
-use api::{AccessChange, Catalog, Permission, Role, SchemaChange};
+use api::{Permission, Role};
 use core_types::RoleId;
 
 use super::{Client, StubStore, error_code, framed, frames, query};
-use crate::{ops::OPERATIONS, revocation::close_revoked_connections};
+use crate::ops::OPERATIONS;
 
 const STARTUP: &[u8] = b"\0\x01\0\x0bCQL_VERSION\0\x053.0.0";
 const AUTHENTICATE: &[u8] = b"\0\x2forg.apache.cassandra.auth.PasswordAuthenticator";
@@ -119,7 +119,7 @@ fn a_client_may_do_only_what_was_granted() {
 }
 
 #[test]
-fn a_dropped_role_can_do_nothing_and_its_connection_is_closed() {
+fn a_dropped_role_can_do_nothing() {
     let store = store();
     let mut client = logged_in(&store);
     let text = "SELECT key FROM system.local";
@@ -136,16 +136,6 @@ fn a_dropped_role_can_do_nothing_and_its_connection_is_closed() {
     ] {
         assert_eq!(failure(&mut client, &request), 0x2100, "opcode {}", request[4]);
     }
-    assert!(!client.outbox.is_closed());
-    let (_trigger, shutdown) = protocol_common::shutdown();
-    let clients = client.handler.server().clients.clone();
-    client.runtime.spawn(close_revoked_connections(clients, store.clone(), store.events(), shutdown));
-    store.announce(SchemaChange::ChangeAccess(AccessChange::DropRole { name: "ann".to_owned() }));
-    let is_closed = (0..5_000).any(|_| {
-        std::thread::sleep(Duration::from_millis(1));
-        client.outbox.is_closed()
-    });
-    assert!(is_closed);
 }
 
 #[test]

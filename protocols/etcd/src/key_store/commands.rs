@@ -28,8 +28,13 @@ const MAX_ALARMS: usize = 1000;
 
 impl KeyStore {
     /// Executes a command. Returns the encoded response without its header. A command that is rejected has changed
-    /// nothing.
-    pub(super) fn execute(&self, state: &mut State, command: &Command) -> Result<Bytes, QueryError> {
+    /// nothing. `owner` is the id of the role that gets a new lease.
+    pub(super) fn execute(
+        &self,
+        state: &mut State,
+        command: &Command,
+        owner: Option<u64>,
+    ) -> Result<Bytes, QueryError> {
         if !matches!(command, Command::Restore(_) | Command::JumpAhead(_)) {
             if state.is_restoring() {
                 return Err(RESTORING.into());
@@ -60,7 +65,7 @@ impl KeyStore {
             }
             Command::LeaseGrant(request) => {
                 check_grant(state, request)?;
-                state.grant(request);
+                state.grant(request, owner);
                 let LeaseGrantRequest { id, ttl } = *request;
                 self.deadlines.on_granted(id, ttl);
                 LeaseGrantResponse { id, ttl, ..LeaseGrantResponse::default() }.encode_to_vec()

@@ -5,7 +5,7 @@
 //! | `A`, lease id, key | empty; the key is attached to the lease |
 //! | `C`, key | `KeyValue`: the current version of the key |
 //! | `K`, key | empty; the key exists, so keys can be counted without reading their values |
-//! | `L`, lease id | `LeaseGrantRequest` |
+//! | `L`, lease id | [`Lease`] |
 //! | `M` | [`Counters`] |
 //! | `R`, revision, number of the change in the revision | [`Change`]: the history |
 //! | `V`, escaped key, `i64::MAX` - revision | [`EarlierVersion`], the latest one first |
@@ -131,6 +131,18 @@ pub(super) fn of_key(kind: u8, key: &[u8]) -> Vec<u8> {
 /// Returns the bounds of the records of this kind for all keys from `from` to `to`.
 pub(super) fn of_keys(kind: u8, from: &[u8], to: Option<&[u8]>) -> Bounds {
     (of_key(kind, from), to.map_or(vec![kind + 1], |to| of_key(kind, to)))
+}
+
+/// The record of a lease. An encoded `LeaseGrantRequest` is a lease without an owner.
+#[derive(Clone, PartialEq, prost::Message)]
+pub(super) struct Lease {
+    #[prost(int64, tag = "1")]
+    pub(super) ttl_s: i64,
+    #[prost(int64, tag = "2")]
+    pub(super) id: i64,
+    /// Id of the role to which the lease was granted.
+    #[prost(uint64, optional, tag = "3")]
+    pub(super) owner: Option<u64>,
 }
 
 pub(super) fn lease(id: i64) -> Vec<u8> {

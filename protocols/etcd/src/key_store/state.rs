@@ -4,13 +4,13 @@ use std::{collections::BTreeMap, mem, sync::Arc};
 
 use api::{EmptyStateStore, ReadError, ReadTier, StateChanges, StateStore};
 use bytes::Bytes;
-use core_types::Error;
+use core_types::{Error, RoleId};
 use prost::Message;
 use replicated_state::Overlay;
 
 use super::{
     Revisions,
-    records::{self, COUNTERS, Change, Counters, EarlierVersion, KeyRange, decode},
+    records::{self, COUNTERS, Change, Counters, EarlierVersion, KeyRange, Lease, decode},
     view::{QueryError, View},
 };
 use crate::messages::{Event, KeyValue, LeaseGrantRequest, PutRequest, event::EventType};
@@ -29,6 +29,8 @@ pub(super) struct State {
     saved: Counters,
     /// Time to live of each lease, in seconds.
     pub(super) leases: BTreeMap<i64, i64>,
+    /// The user of each lease that was granted after a login.
+    pub(super) lease_owners: BTreeMap<i64, RoleId>,
     /// Events of the entry that is being applied.
     events: Vec<Event>,
 }
@@ -41,6 +43,7 @@ impl State {
             counters: Counters { revision: 1, compacted: -1, removed: -1, ..Counters::default() },
             saved: Counters::default(),
             leases: BTreeMap::new(),
+            lease_owners: BTreeMap::new(),
             events: Vec::new(),
         }
     }
@@ -66,8 +69,7 @@ impl State {
     pub(super) fn read_leases(&mut self) -> Result<(), ReadError> {
         let (from, to) = records::leases();
         for record in self.records.scan(&from, &to, ReadTier::Disk)? {
-            let lease: LeaseGrantRequest = decode(record?.1)?;
-            self.leases.insert(lease.id, lease.ttl);
+            self.add_lease(&decode(record?.1)?);
         }
         Ok(())
     }
@@ -159,13 +161,20 @@ impl State {
         }
         self.records.set(records::lease(lease), None);
         self.leases.remove(&lease);
+        self.lease_owners.remove(&lease);
         Ok(())
     }
 
     /// Adds a lease.
-    pub(super) fn grant(&mut self, lease: &LeaseGrantRequest) {
+    pub(super) fn grant(&mut self, request: &LeaseGrantRequest, owner: Option<u64>) {
+        let lease = Lease { ttl_s: request.ttl, id: request.id, owner };
         self.records.set(records::lease(lease.id), Some(lease.encode_to_vec()));
-        self.leases.insert(lease.id, lease.ttl);
+        self.add_lease(&lease);
+    }
+
+    fn add_lease(&mut self, lease: &Lease) {
+        self.leases.insert(lease.id, lease.ttl_s);
+        self.lease_owners.extend(lease.owner.map(|owner| (lease.id, RoleId(owner))));
     }
 
     fn current(&self, key: &[u8]) -> Result<Option<KeyValue>, ReadError> {

@@ -50,6 +50,7 @@ pub(crate) fn authenticate(service: Arc<EtcdService>, caller: Caller, request: B
         let origin = ClientOrigin { protocol: NAME, address: caller.client.peer.ip() };
         let token = service.authenticator.issue_session_token(origin, &name, password.as_bytes()).await;
         let token = token.map_err(|_| errors::AUTH_FAILED)?;
+        caller.client.confirm_login(&service.log_in_with_token(origin, &token)?);
         Ok(answer(&service, &AuthenticateResponse { header: None, token }))
     })
 }

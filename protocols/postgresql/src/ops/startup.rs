@@ -37,7 +37,7 @@ pub(crate) async fn start_up<'a>(
     }
     let Request { user, database, parameters } = request;
     let Some(principal) = log_in(service, context, &user, input, output).await? else { return Ok(None) };
-    input.accept_login();
+    input.accept_login(&principal);
     backend::authentication(&mut output.buffer, Authentication::Ok, &[]);
 
     let cancel_key = service.cancellations.register();

@@ -7,7 +7,7 @@
 //! | `m` | version u8, zxid i64, last session id i64, number of znodes u64, bytes of paths and data u64 |
 //! | `n…` | a znode; see `znode_tree/encoding.rs` |
 //! | `r`, path | empty; this znode is a container or has a time to live |
-//! | `s`, session id i64 big-endian | version u8 (3), timeout u32 in ms, password 16 bytes, connection u64 |
+//! | `s`, session id i64 big-endian | version u8 (3), timeout u32 in ms, password 16 bytes, connection u64, owner u64 if any |
 //!
 //! Integers in values are little-endian. A transaction writes the new value of each znode that it touched: a create
 //! writes the znode and its parent, a setData only the znode. If several transactions are written in one batch, each
@@ -22,7 +22,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use api::{ReadTier, StateChanges, StateStore};
-use core_types::{DecodeError, Decoder, Encoder, Error};
+use core_types::{DecodeError, Decoder, Encoder, Error, RoleId};
 
 use super::{ReplicatedState, Session, lost_zxids::LostZxids};
 use crate::{
@@ -108,11 +108,14 @@ impl ReplicatedState {
 
 impl Session {
     pub(super) fn encode(&self) -> Vec<u8> {
-        let mut out = Encoder::with_capacity(29);
+        let mut out = Encoder::with_capacity(37);
         out.u8(SESSION_VERSION);
         out.u32(self.timeout_ms);
         out.raw(&self.password);
         out.u64(self.connection);
+        if let Some(owner) = self.owner {
+            out.u64(owner.0);
+        }
         out.into_vec()
     }
 
@@ -122,7 +125,8 @@ impl Session {
         let timeout_ms = input.u32("timeout")?;
         let password = transaction::password(&mut input)?;
         let connection = input.u64("connection")?;
-        let session = Session { timeout_ms, password, connection };
+        let owner = (!input.is_empty()).then(|| input.u64("owner").map(RoleId)).transpose()?;
+        let session = Session { timeout_ms, password, connection, owner };
         input.end("session")?;
         Ok(session)
     }

@@ -7,7 +7,10 @@ use api::{AccessRules, Permission, Permissions, ResourceName, Role};
 use core_types::RoleId;
 
 use super::{client::*, *};
-use crate::{fuzzing::lively, lost_permissions::has_lost, ops::OPERATIONS, sasl, wire::request::opcode};
+use crate::{
+    fuzzing::lively, lost_permissions::has_lost, ops::OPERATIONS,
+    revocation::close_sessions_of_revoked_users, sasl, wire::request::opcode,
+};
 
 /// A minimal certificate with the subject `CN=client`.
 const CERTIFICATE: &[u8] = b"\x30\x1e\x30\x1c\x02\x01\x05\x30\x00\x30\x00\x30\x00\x30\x11\x31\x0f\
@@ -249,5 +252,28 @@ fn sasl_without_roles_ends_in_an_error() {
         log_in_with_sasl(&mut client, "secret");
         let answer = received(&mut client, "connection closed").await;
         assert_eq!(answer, "3: error -115 zxid=0; connection closed");
+    });
+}
+
+#[test]
+fn a_dropped_user_loses_its_ephemeral_znodes_even_without_a_connection() {
+    runtime::task::runtime(1).unwrap().block_on(async {
+        let (server, catalog) = server_with(&[("/", &ALL)]);
+        assert!(send(&mut client(&server), "create /lock mode=ephemeral").starts_with("1: /lock"));
+        // Another user gets the same name.
+        let mut access_rules = rules(&[("/", &ALL)]);
+        Arc::make_mut(access_rules.roles.get_mut("client").unwrap()).id = RoleId(2);
+        catalog.set_roles(access_rules);
+        let mut successor = client(&server);
+        assert!(send(&mut successor, "create /other mode=ephemeral").starts_with("1: /other"));
+        let closing = close_sessions_of_revoked_users(server.service.clone());
+        let deletion = async {
+            while !send(&mut successor, "exists /lock").contains("error -101") {
+                runtime::time::sleep(Duration::from_millis(20)).await;
+            }
+        };
+        runtime::task::spawn(closing);
+        runtime::time::timeout(Duration::from_secs(20), deletion).await.unwrap();
+        assert_eq!(server.server_state().lock().replica.tree.ephemeral_len(), 1);
     });
 }

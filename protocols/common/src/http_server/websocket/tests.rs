@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     ConnectionLimits, HttpClient, HttpService, TlsPolicy,
-    serve::tests::{TestServer, is_closed, run},
+    serve::tests::{TestServer, is_closed, open_listener, run},
     serve_http,
 };
 
@@ -38,7 +38,7 @@ impl HttpService for EchoService {
 
     fn call(&self, client: Arc<HttpClient>, request: HttpRequest) -> BoxFuture<HttpResponse> {
         assert!(is_websocket_handshake(&request));
-        client.confirm_login();
+        client.confirm_login(&api::Principal::Anonymous);
         let serve = |_, requests, responses| -> BoxFuture<()> { Box::pin(echo(requests, responses)) };
         Box::pin(ready(accept_websocket(request, MAX_MESSAGE_BYTES, serve)))
     }
@@ -54,7 +54,8 @@ async fn echo(mut requests: Requests, responses: Responses) {
 
 async fn start(limits: ConnectionLimits) -> TestServer {
     let (tls, service) = (TlsPolicy::Off, Arc::new(EchoService));
-    let serve = |listener, shutdown| serve_http("websocket", listener, limits, tls, shutdown, service);
+    let serve =
+        |listener, shutdown| serve_http(open_listener("websocket", listener, limits, tls, shutdown), service);
     TestServer::start(serve).await
 }
 
