@@ -24,9 +24,10 @@ pub(crate) struct Client<'a> {
 }
 
 impl Client<'_> {
-    /// Returns the next message, or `None` at the end of the input. Sends the answers so far before it waits.
+    /// Returns the next message, or `None` at the end of the input. The answers so far wait for a Sync or Flush,
+    /// unless they fill the buffer. In a pipeline, psycopg takes an earlier answer for that of its next statement.
     pub(crate) async fn receive(&mut self) -> Result<Option<Bytes>, Failure> {
-        if !self.input.has_message() || self.output.is_full() {
+        if self.output.is_full() {
             self.output.send().await;
         }
         let message = self.input.next().await?;

@@ -169,7 +169,7 @@ pub(crate) struct Input {
 
 impl Input {
     /// Returns whether a message of the present batch remains.
-    pub(crate) fn has_message(&self) -> bool {
+    fn has_message(&self) -> bool {
         !self.batch.is_empty()
     }
 

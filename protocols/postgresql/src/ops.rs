@@ -35,6 +35,10 @@ pub(crate) async fn answer_all(mut client: Client<'_>) -> Result<(), Failure> {
         if let Err(failure) = answer(&mut client, &message).await {
             client.report(failure)?;
             is_skipping = is_extended;
+            if is_skipping {
+                // The client may wait for an answer to a Flush, which is skipped too.
+                client.output.send().await;
+            }
         }
         if !is_extended {
             client.sync().await?;
@@ -47,7 +51,7 @@ pub(crate) async fn answer_all(mut client: Client<'_>) -> Result<(), Failure> {
 async fn receive_in_time(client: &mut Client<'_>) -> Result<Option<Bytes>, Failure> {
     let Some(limit) = client.session.idle_timeout() else { return client.receive().await };
     // The time in which the client reads its answers does not count.
-    if !client.input.has_message() || client.output.is_full() {
+    if client.output.is_full() {
         client.output.send().await;
     }
     runtime::time::timeout(limit, client.receive()).await.unwrap_or_else(|| {

@@ -1,6 +1,7 @@
 """Sends messages without a driver: sequences that drivers rarely use, and bytes that are wrong."""
 
 import random
+import select
 import socket
 import struct
 import time
@@ -67,6 +68,19 @@ def check_extended_queries():
     expect(wire.ask(execute("p", 1), message("C", b"P", "p"), three, SYNC), "D s 3 2 Z")
     expect(wire.ask(parse("COMMIT"), bind(), execute(), execute("p"), SYNC), "1 2 C 34000 Z")
     expect(wire.ask(message("C", b"S", "s"), message("C", b"S", "s"), three, SYNC), "3 3 26000 Z")
+
+
+def check_answers_wait_for_sync_or_flush():
+    wire = Wire()
+    for before in ["", "SET idle_in_transaction_session_timeout = '100s'; BEGIN"]:
+        wire.ask(query(before))
+        for last, answers in [(FLUSH, "1 2 D C"), (SYNC, "1 2 D C Z")]:
+            wire.send(parse("SELECT 1"), bind(), execute())
+            expect(select.select([wire.socket], [], [], 0.1)[0], [], "an answer came early")
+            expect(wire.ask(last, until=answers[-1]), answers)
+    # Many answers do not wait, and neither does an error.
+    expect(wire.ask(parse("SELECT repeat('x', 1000)"), *[bind(), execute()] * 100, until="D"), "1 2 D")
+    expect(wire.ask(parse("SELEC"), until="E"), "C " + "2 D C " * 99 + "42601")
 
 
 def check_copy_in_an_extended_query():

@@ -25,6 +25,7 @@ const COPY_DATA: u8 = b'd';
 pub(super) async fn receive(client: &mut Client<'_>, target: &CopyTarget) -> Result<u64, Failure> {
     let is_binary = target.options.format == CopyFormat::Binary;
     backend::copy_response(&mut client.output.buffer, CopyResponse::In, is_binary, target.columns.len());
+    client.output.send().await;
     let mut reader = CopyReader::new(&target.options, target.columns.len());
     let mut reservation = Reservation::empty(client.budget);
     let (mut rows, mut batch_bytes, mut count, mut is_done) = (Vec::new(), 0, 0, false);
