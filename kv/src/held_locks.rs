@@ -10,6 +10,7 @@ use crate::{
     error::KvError,
     group_link::{GroupLink, Patience},
     lock_notes::{LockAnswer, LockNote, LockRequest, RowLockMode},
+    lock_table::{MAX_OWNER_LOCKS, MAX_TABLE_LOCKS},
     records::{HistoryRecord, TransactionId},
 };
 
@@ -82,7 +83,7 @@ impl HeldLocks {
             for (position, &(key, mode)) in (0..).zip(&request.locks) {
                 if refused.binary_search(&position).is_ok() {
                     refused_keys.push(key.to_vec());
-                } else if self.modes.get(key) < Some(&mode) {
+                } else if mode != RowLockMode::Presence && self.modes.get(key) < Some(&mode) {
                     let key = Arc::<[u8]>::from(key);
                     self.bytes += LOCK_BYTES + key.len();
                     self.journal.push((request.number, key.clone(), self.modes.insert(key, mode)));
@@ -141,6 +142,12 @@ async fn ask_until_granted(link: &GroupLink, request: &LockRequest<'_>) -> Resul
         let (answer, leader_timestamp) = ask(link, request, &wakeup).await?;
         match (answer, leader_timestamp) {
             (LockAnswer::Deadlock, _) => return Err(KvError::Deadlock),
+            (LockAnswer::Full, _) => {
+                return Err(KvError::TooLarge(format!(
+                    "too many row locks: a transaction can hold {MAX_OWNER_LOCKS}, and all transactions together \
+                     {MAX_TABLE_LOCKS}"
+                )));
+            }
             (LockAnswer::Granted { refused }, None) => return Ok(refused),
             (LockAnswer::Granted { refused }, Some(timestamp)) => {
                 return link.catch_up(timestamp).await.map(|()| refused);

@@ -5,31 +5,47 @@ use core_types::{DecodeError, Decoder, Encoder};
 
 use crate::records::TransactionId;
 
-/// Mode of a row lock, as in PostgreSQL. A greater mode conflicts with all modes that a lesser one conflicts
-/// with.
+/// Mode of a row lock. The four in the middle are PostgreSQL's. A greater mode conflicts with all modes that a
+/// lesser one conflicts with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RowLockMode {
-    /// Conflicts only with `Update`.
+    /// Waits while another transaction holds `Removal`. The lock is not kept, so nobody waits for it.
+    Presence,
+    /// Conflicts with `Update` and `Removal`.
     KeyShare,
-    /// Conflicts with `NoKeyUpdate` and `Update`.
+    /// Conflicts with `NoKeyUpdate` and greater modes.
     Share,
-    /// Conflicts with all modes except `KeyShare`.
+    /// Conflicts with `Share` and greater modes.
     NoKeyUpdate,
-    /// Conflicts with all modes.
+    /// Conflicts with all modes except `Presence`.
     Update,
+    /// Conflicts with all modes. Its holder deletes the key.
+    Removal,
 }
 
 impl RowLockMode {
     /// All modes, each at the position of its code.
-    pub(crate) const ALL: [RowLockMode; 4] =
-        [RowLockMode::KeyShare, RowLockMode::Share, RowLockMode::NoKeyUpdate, RowLockMode::Update];
+    pub(crate) const ALL: [RowLockMode; 6] = [
+        RowLockMode::KeyShare,
+        RowLockMode::Share,
+        RowLockMode::NoKeyUpdate,
+        RowLockMode::Update,
+        RowLockMode::Removal,
+        RowLockMode::Presence,
+    ];
+
+    fn code(self) -> u8 {
+        RowLockMode::ALL.iter().take_while(|mode| **mode != self).count() as u8
+    }
 
     pub(crate) fn conflicts_with(self, other: RowLockMode) -> bool {
         match self {
-            RowLockMode::KeyShare => other == RowLockMode::Update,
+            RowLockMode::Presence => other == RowLockMode::Removal,
+            RowLockMode::KeyShare => other >= RowLockMode::Update,
             RowLockMode::Share => other >= RowLockMode::NoKeyUpdate,
             RowLockMode::NoKeyUpdate => other >= RowLockMode::Share,
-            RowLockMode::Update => true,
+            RowLockMode::Update => other >= RowLockMode::KeyShare,
+            RowLockMode::Removal => true,
         }
     }
 }
@@ -72,7 +88,7 @@ impl<'a> LockNote<'a> {
                 out.u8(u8::from(request.waits));
                 out.list(&request.locks, |out, (key, mode)| {
                     out.bytes(key);
-                    out.u8(*mode as u8);
+                    out.u8(mode.code());
                 });
             }
             LockNote::Release { transaction, first } => {
@@ -125,6 +141,8 @@ pub(crate) enum LockAnswer {
         behind: TransactionId,
     },
     Deadlock,
+    /// The transaction, or all transactions together, may take no more locks.
+    Full,
 }
 
 impl LockAnswer {
@@ -142,6 +160,7 @@ impl LockAnswer {
                 out.u128(*behind);
             }
             LockAnswer::Deadlock => out.u8(3),
+            LockAnswer::Full => out.u8(4),
         }
         out.into_vec().into()
     }
@@ -154,6 +173,7 @@ impl LockAnswer {
             1 => LockAnswer::Granted { refused: reader.list(WHAT, |reader| reader.varint(WHAT))? },
             2 => LockAnswer::Waiting { behind: reader.u128(WHAT)? },
             3 => LockAnswer::Deadlock,
+            4 => LockAnswer::Full,
             _ => return Err(DecodeError(WHAT)),
         };
         Ok((answer, newest))

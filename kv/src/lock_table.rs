@@ -19,52 +19,35 @@ use crate::{
 /// Time without a request or renewal after which a transaction loses its locks.
 const LOCK_LIFETIME: Duration = Duration::from_secs(5);
 
-/// Memory use of the table from which free locks are granted without being recorded, in bytes. The check at
-/// the commit still finds every conflict.
-const MAX_TABLE_BYTES: usize = 64 << 20;
+/// Number of locks from which further ones are refused. The tests of this crate use a smaller table.
+pub(crate) const MAX_TABLE_LOCKS: usize = if cfg!(test) { 10_000 } else { 1_000_000 };
 
-/// Like [`MAX_TABLE_BYTES`], for one transaction, so that a large transaction leaves room for the others.
-const MAX_OWNER_BYTES: usize = 24 << 20;
+/// Like [`MAX_TABLE_LOCKS`], for one transaction, so that a large transaction leaves room for the others.
+pub(crate) const MAX_OWNER_LOCKS: usize = MAX_TABLE_LOCKS / 4 * 3;
 
-/// Approximate memory use of a lock without its key, and of a transaction, in bytes.
-const LOCK_BYTES: usize = 256;
+/// Number of locks that a transaction gets even from a full table, so that large transactions cannot stop all writes.
+const MIN_OWNER_LOCKS: usize = 100;
 
-type Key = Arc<[u8]>;
+/// Approximate memory use of a lock, in bytes.
+const LOCK_BYTES: usize = 88;
 
-#[derive(Default)]
-struct Row {
-    holders: Vec<(TransactionId, RowLockMode)>,
-    /// Waiting transactions, in the order of their arrival.
-    queue: VecDeque<(TransactionId, RowLockMode)>,
-}
+/// Approximate memory use of a transaction without its locks, in bytes.
+const OWNER_BYTES: usize = 256;
 
-impl Row {
-    /// Returns the other holders whose locks conflict with `mode`.
-    fn blockers(&self, id: TransactionId, mode: RowLockMode) -> impl Iterator<Item = TransactionId> {
-        let blocks = move |(holder, held): &&(_, RowLockMode)| *holder != id && held.conflicts_with(mode);
-        self.holders.iter().filter(blocks).map(|(holder, _)| *holder)
-    }
-
-    fn mode_of(&self, id: TransactionId) -> Option<RowLockMode> {
-        self.holders.iter().find(|(holder, _)| *holder == id).map(|(_, mode)| *mode)
-    }
-
-    fn set_mode(&mut self, id: TransactionId, mode: Option<RowLockMode>) {
-        self.holders.retain(|(holder, _)| *holder != id);
-        self.holders.extend(mode.map(|mode| (id, mode)));
-    }
-}
+/// The hash of a key, with which every lock has the same small size. Two keys with the same hash share their lock,
+/// which is very rare and never lets a conflicting transaction pass.
+type KeyHash = i64;
 
 /// A lock that the request with `number` has taken or strengthened.
 struct Grant {
     number: u64,
-    key: Key,
+    key: KeyHash,
     previous: Option<RowLockMode>,
 }
 
 struct Wait {
     number: u64,
-    key: Key,
+    key: KeyHash,
     mode: RowLockMode,
     /// Wakes the transaction, if it runs on this node.
     wakeup: Option<Arc<Notify>>,
@@ -75,15 +58,16 @@ struct Owner {
     grants: Vec<Grant>,
     wait: Option<Wait>,
     renewed_at: Duration,
-    bytes: usize,
 }
 
 /// Row locks by key, and by transaction.
 #[derive(Default)]
 pub(crate) struct LockTable {
-    rows: BTreeMap<Key, Row>,
+    holders: BTreeMap<(KeyHash, TransactionId), RowLockMode>,
+    /// Waiting transactions, in the order of their arrival. No queue is empty.
+    queues: BTreeMap<KeyHash, VecDeque<(TransactionId, RowLockMode)>>,
     owners: BTreeMap<TransactionId, Owner>,
-    grant_bytes: usize,
+    grants: usize,
 }
 
 impl LockTable {
@@ -99,55 +83,68 @@ impl LockTable {
         self.owners.entry(id).or_default().renewed_at = now;
         let mut refused = Vec::new();
         for (position, &(key, mode)) in (0..).zip(&request.locks) {
-            let row = self.rows.get(key);
-            if row.and_then(|row| row.mode_of(id)) >= Some(mode) {
+            let key = core_types::token_of(key);
+            if self.holders.get(&(key, id)) >= Some(&mode) {
                 continue;
             }
-            let blocker = row.and_then(|row| row.blockers(id, mode).next());
+            let blocker = self.blockers(key, id, mode).next();
             match blocker {
                 Some(blocker) if request.waits => {
-                    return self.wait(
-                        id,
-                        Wait { number, key: key.into(), mode, wakeup: wakeup.cloned() },
-                        blocker,
-                    );
+                    return self.wait(id, Wait { number, key, mode, wakeup: wakeup.cloned() }, blocker);
                 }
                 Some(_) => refused.push(position),
-                None if self.has_room(id) => self.grant(id, number, key.into(), mode),
-                None => {}
+                None if mode == RowLockMode::Presence || self.has_room(id) => {
+                    self.grant(id, number, key, mode)
+                }
+                None => return LockAnswer::Full,
             }
         }
         self.end_wait(id);
         LockAnswer::Granted { refused }
     }
 
-    fn has_room(&self, id: TransactionId) -> bool {
-        self.memory_bytes() < MAX_TABLE_BYTES
-            && self.owners.get(&id).is_some_and(|it| it.bytes < MAX_OWNER_BYTES)
+    /// Returns the holders of `key` other than `id` whose locks conflict with `mode`.
+    fn blockers(
+        &self,
+        key: KeyHash,
+        id: TransactionId,
+        mode: RowLockMode,
+    ) -> impl Iterator<Item = TransactionId> {
+        let holders = self.holders.range((key, 0)..=(key, TransactionId::MAX));
+        holders.filter_map(move |(&(_, holder), held)| {
+            (holder != id && held.conflicts_with(mode)).then_some(holder)
+        })
     }
 
-    fn grant(&mut self, id: TransactionId, number: u64, key: Key, mode: RowLockMode) {
-        let (row, owner) = (self.rows.entry(key.clone()).or_default(), self.owners.entry(id).or_default());
-        let previous = row.mode_of(id);
-        row.set_mode(id, previous.max(Some(mode)));
-        owner.bytes += LOCK_BYTES + key.len();
-        self.grant_bytes += LOCK_BYTES + key.len();
+    fn has_room(&self, id: TransactionId) -> bool {
+        let held = self.owners.get(&id).map_or(0, |owner| owner.grants.len());
+        held < if self.grants < MAX_TABLE_LOCKS { MAX_OWNER_LOCKS } else { MIN_OWNER_LOCKS }
+    }
+
+    fn grant(&mut self, id: TransactionId, number: u64, key: KeyHash, mode: RowLockMode) {
+        let previous = self.holders.get(&(key, id)).copied();
+        if mode == RowLockMode::Presence || previous >= Some(mode) {
+            return;
+        }
+        self.holders.insert((key, id), mode);
+        self.grants += 1;
+        let owner = self.owners.entry(id).or_default();
         owner.grants.push(Grant { number, key, previous });
     }
 
     /// Queues `id` unless it is queued already, or would wait for itself. `blocker` holds the lock.
     fn wait(&mut self, id: TransactionId, wait: Wait, blocker: TransactionId) -> LockAnswer {
-        let (key, mode) = (wait.key.clone(), wait.mode);
+        let (key, mode) = (wait.key, wait.mode);
         let earlier = self.owners.get(&id).and_then(|owner| owner.wait.as_ref());
         if earlier.is_none_or(|earlier| earlier.key != key || earlier.mode != mode) {
             self.end_wait(id);
             if self.leads_back_to(id, &wait) {
                 return LockAnswer::Deadlock;
             }
-            self.rows.entry(key.clone()).or_default().queue.push_back((id, mode));
+            self.queues.entry(key).or_default().push_back((id, mode));
         }
         self.owners.entry(id).or_default().wait = Some(wait);
-        let ahead = self.rows.get(&key).into_iter().flat_map(|row| &row.queue).take_while(|it| it.0 != id);
+        let ahead = self.queues.get(&key).into_iter().flatten().take_while(|it| it.0 != id);
         let predecessor = ahead.filter(|(_, wanted)| wanted.conflicts_with(mode)).last();
         LockAnswer::Waiting { behind: predecessor.map_or(blocker, |(waiter, _)| *waiter) }
     }
@@ -156,9 +153,7 @@ impl LockTable {
     fn leads_back_to(&self, id: TransactionId, wait: &Wait) -> bool {
         let (mut visited, mut open) = (BTreeSet::new(), vec![(id, wait)]);
         while let Some((waiter, wait)) = open.pop() {
-            for blocker in
-                self.rows.get(&wait.key).into_iter().flat_map(|row| row.blockers(waiter, wait.mode))
-            {
+            for blocker in self.blockers(wait.key, waiter, wait.mode) {
                 if blocker == id {
                     return true;
                 }
@@ -175,8 +170,11 @@ impl LockTable {
     /// Takes `id` out of the queue in which it waits.
     fn end_wait(&mut self, id: TransactionId) -> Option<Wait> {
         let wait = self.owners.get_mut(&id)?.wait.take()?;
-        let queue = &mut self.rows.get_mut(&wait.key)?.queue;
+        let queue = self.queues.get_mut(&wait.key)?;
         queue.remove(queue.iter().position(|(waiter, _)| *waiter == id)?);
+        if queue.is_empty() {
+            self.queues.remove(&wait.key);
+        }
         Some(wait)
     }
 
@@ -193,23 +191,20 @@ impl LockTable {
                 }
                 return;
             };
-            owner.bytes -= LOCK_BYTES + key.len();
-            self.grant_bytes -= LOCK_BYTES + key.len();
-            let Some(row) = self.rows.get_mut(&key) else { continue };
-            row.set_mode(id, previous);
-            if !row.queue.is_empty() {
-                self.serve_queue(&key);
-            } else if row.holders.is_empty() {
-                self.rows.remove(&key);
-            }
+            self.grants -= 1;
+            match previous {
+                Some(mode) => self.holders.insert((key, id), mode),
+                None => self.holders.remove(&(key, id)),
+            };
+            self.serve_queue(key);
         }
     }
 
     /// Grants the lock on `key` to the waiting transactions that no holder blocks, oldest first.
-    fn serve_queue(&mut self, key: &[u8]) {
-        while let Some(row) = self.rows.get(key)
+    fn serve_queue(&mut self, key: KeyHash) {
+        while let Some(queue) = self.queues.get(&key)
             && let Some(&(id, _)) =
-                row.queue.iter().find(|(id, mode)| row.blockers(*id, *mode).next().is_none())
+                queue.iter().find(|(id, mode)| self.blockers(key, *id, *mode).next().is_none())
             && let Some(wait) = self.end_wait(id)
         {
             self.grant(id, wait.number, wait.key, wait.mode);
@@ -230,6 +225,6 @@ impl LockTable {
     }
 
     pub(crate) fn memory_bytes(&self) -> usize {
-        self.grant_bytes + self.owners.len() * LOCK_BYTES
+        self.grants * LOCK_BYTES + self.owners.len() * OWNER_BYTES
     }
 }

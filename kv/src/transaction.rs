@@ -17,6 +17,9 @@ use crate::{
     snapshot::Snapshot,
 };
 
+/// Number of keys that [`KvTransaction::validate_locked`] compares at once. More could be merged into ranges.
+const VALIDATED_KEYS: usize = 1_024;
+
 /// A position in a transaction, to which the transaction can return. Returning to an earlier one invalidates
 /// it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -187,7 +190,8 @@ impl KvTransaction {
     /// any time. Locks only save time: they can be lost, and then the commit may fail with a conflict.
     ///
     /// # Errors
-    /// `Deadlock` if waiting would complete a cycle. `Unavailable` if no leader answers for ten seconds.
+    /// `Deadlock` if waiting would complete a cycle. `TooLarge` if there are too many locks.
+    /// `Unavailable` if no leader answers for ten seconds.
     pub async fn lock(
         &mut self,
         locks: &[(Vec<u8>, RowLockMode)],
@@ -213,6 +217,28 @@ impl KvTransaction {
     /// `Conflict`, or `SnapshotTooOld` if there is something to compare and the history is gone.
     pub async fn validate(&mut self) -> Result<(), KvError> {
         self.validated_at = validate(&self.link.node.replica, &self.footprint, self.validated_at).await?;
+        Ok(())
+    }
+
+    /// Fails if a commit since the snapshot has made a change that one of `locks` waits for. Unlike a check, this
+    /// demands nothing of later commits.
+    ///
+    /// # Errors
+    /// Those of [`KvTransaction::validate`].
+    pub async fn validate_locked(&mut self, locks: &[(Vec<u8>, RowLockMode)]) -> Result<(), KvError> {
+        let replica = &self.link.node.replica;
+        if replica.newest() == self.snapshot {
+            return Ok(());
+        }
+        for part in locks.chunks(VALIDATED_KEYS) {
+            let mut footprint = Footprint::default();
+            for (key, mode) in part {
+                let demand =
+                    if *mode <= RowLockMode::KeyShare { Demand::NotDeleted } else { Demand::Unchanged };
+                footprint.checks.add_key(demand, key);
+            }
+            validate(replica, &Arc::new(footprint), self.snapshot).await?;
+        }
         Ok(())
     }
 

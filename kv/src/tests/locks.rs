@@ -7,8 +7,9 @@ use runtime::Entropy;
 
 use super::cluster::{NODES, TestCluster, contents, poll, set};
 use crate::{
-    KvError, KvTransaction, MAX_KEY_BYTES,
+    KvError, KvTransaction,
     RowLockMode::{self, KeyShare, NoKeyUpdate, Share, Update},
+    lock_table::{MAX_OWNER_LOCKS, MAX_TABLE_LOCKS},
 };
 
 async fn lock(transaction: &mut KvTransaction, key: &str, mode: RowLockMode) -> Result<(), KvError> {
@@ -32,7 +33,9 @@ fn table_bytes(cluster: &TestCluster) -> usize {
 #[tokio::test]
 async fn modes_conflict_as_in_postgresql() {
     let cluster = TestCluster::new();
-    for (held, row) in RowLockMode::ALL.into_iter().zip(["...X", "..XX", ".XXX", "XXXX"]) {
+    for (held, row) in
+        RowLockMode::ALL.into_iter().zip(["...XX.", "..XXX.", ".XXXX.", "XXXXX.", "XXXXXX", "......"])
+    {
         let _holder = holder(&cluster, 1, "a", held).await;
         for (wanted, mark) in RowLockMode::ALL.into_iter().zip(row.chars()) {
             assert_eq!(is_free(&cluster, "a", wanted).await, mark == '.', "{held:?}, {wanted:?}");
@@ -193,20 +196,20 @@ async fn a_new_leader_starts_without_locks() {
 }
 
 #[tokio::test]
-async fn the_table_is_limited() {
+async fn a_lock_beyond_the_limits_is_refused() {
     let cluster = TestCluster::new();
-    let mut holders = vec![holder(&cluster, 0, "a", Update).await];
-    for owner in 0..4 {
-        let key = |number: u16| [&number.to_be_bytes()[..], &vec![owner; MAX_KEY_BYTES - 2]].concat();
-        let mut transaction = cluster.begin(1).await;
-        transaction
-            .lock(&Vec::from_iter((0..1_600).map(|number| (key(number), Update))), true)
-            .await
-            .unwrap();
+    let mut holders = Vec::new();
+    for (node, count) in [(0, MAX_OWNER_LOCKS), (1, MAX_TABLE_LOCKS - MAX_OWNER_LOCKS)] {
+        let locks = Vec::from_iter((1..=count).map(|number| (format!("{node}/{number}").into(), Update)));
+        let mut transaction = cluster.begin(node).await;
+        transaction.lock(&locks, true).await.unwrap();
+        assert!(matches!(lock(&mut transaction, "a", Update).await, Err(KvError::TooLarge(_))));
+        assert!(!is_free(&cluster, &format!("{node}/{count}"), Update).await);
         holders.push(transaction);
-        assert!(table_bytes(&cluster) < (25 << 20) * usize::from(owner + 1));
     }
-    assert!(table_bytes(&cluster) < 65 << 20 && !is_free(&cluster, "a", Update).await);
+    // A small transaction still gets its locks.
+    holders.push(holder(&cluster, 1, "a", Update).await);
+    assert!(!is_free(&cluster, "a", Update).await);
     holders.clear();
     assert_eq!(table_bytes(&cluster), 0);
 }

@@ -70,6 +70,7 @@ impl Executor<'_> {
         Ok((returned, count))
     }
 
+    /// Returns the row that has a unique key of `row`. Asks for its lock first, because `DO UPDATE` may fail on it.
     fn find_conflict(
         &self,
         table: &Table,
@@ -78,8 +79,12 @@ impl Executor<'_> {
     ) -> RunResult<Option<StoredRow>> {
         for index in conflict.indexes.iter().map(|position| &table.indexes[*position]) {
             let Some(key) = unique_key(table, index, row) else { continue };
-            if let Some((key, stored)) = self.find_unique(table, index, key)? {
-                return Ok(Some(StoredRow::decode(table, key, &stored)?));
+            if let Some((row_key, stored)) = self.find_unique(table, index, key.clone())? {
+                match conflict.update {
+                    Some(_) => self.lock_in(table, &row_key, RowLockMode::NoKeyUpdate)?,
+                    None => self.lock_in(table, &key, RowLockMode::Presence)?,
+                }
+                return Ok(Some(StoredRow::decode(table, row_key, &stored)?));
             }
         }
         Ok(None)
@@ -99,7 +104,6 @@ impl Executor<'_> {
         if self.holds(update.condition.as_slice(), frame)? {
             return self.assigned_row(target, &update.assignments, frame).map(Some);
         }
-        self.lock_in(&target.table, &old.key, RowLockMode::NoKeyUpdate)?;
         self.check(ReadCheck::Key(old.key.to_vec()))?;
         Ok(None)
     }

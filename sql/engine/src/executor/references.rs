@@ -213,7 +213,9 @@ impl Executor<'_> {
         }
         let only_checks = action.only_checks();
         for old in self.children(task, only_checks)? {
+            // The statement may fail because of this child, which another transaction may be changing.
             if only_checks {
+                self.lock_in(child, &old.key, RowLockMode::KeyShare)?;
                 return Err(self.still_referenced(task, parent).into());
             }
             let rules = rules_of(layout, child.oid)?;
@@ -221,6 +223,7 @@ impl Executor<'_> {
                 self.delete_row(rules, old, queue)?;
                 continue;
             }
+            self.lock_in(child, &old.key, RowLockMode::NoKeyUpdate)?;
             let mut new = old.values.clone();
             for (position, source) in key.columns.iter().zip(&key.parent_columns) {
                 new[*position] = match (action, event) {

@@ -1,7 +1,8 @@
 //! Writes rows with their index entries, and keeps unique keys unique.
 //!
 //! A transaction locks each unique key that it adds or removes. The commit checks every written key, so two
-//! transactions cannot both add one, even if locks were lost.
+//! transactions cannot both add one, even if locks were lost. A statement that finds a key in use waits for a
+//! transaction that is removing the key.
 
 use bytes::Bytes;
 use kv::RowLockMode;
@@ -132,7 +133,7 @@ impl Executor<'_> {
     }
 
     fn remove_key(&mut self, table: &Table, key: Vec<u8>) -> RunResult<()> {
-        self.lock_in(table, &key, RowLockMode::Update)?;
+        self.lock_in(table, &key, RowLockMode::Removal)?;
         self.write(key, None)
     }
 
@@ -142,6 +143,7 @@ impl Executor<'_> {
             let is_new_index = index.storage.is_some_and(|storage| self.writer.created.contains(&storage));
             return if is_new_index { Ok(()) } else { self.lock_in(table, key, RowLockMode::Update) };
         }
+        self.lock_in(table, key, RowLockMode::Presence)?;
         let message = format!("duplicate key value violates unique constraint \"{}\"", index.name);
         let detail = format!("{} already exists.", self.describe_key(table, index.positions(), values));
         Err(self

@@ -6,6 +6,8 @@
 //! 4. Otherwise the session undoes the statement and goes back to step 1 with a newer snapshot. It keeps the locks, so
 //!    the same rows cannot change again. REPEATABLE READ must keep its snapshot, and fails instead. SERIALIZABLE fails
 //!    only if something has changed that an earlier statement has read.
+//!
+//! A run that fails because of the rows it has found takes the same steps. Its error counts only if step 3 confirms them.
 
 use std::{
     future::Future,
@@ -140,7 +142,8 @@ impl SqlSession {
                 .clone()
                 .map_or_else(|| self.job(prepared), |step| Ok(Job::IndexBuild(step)))?;
             self.state.deferred_settings.get_mut().unwrap_or_else(PoisonError::into_inner).clear();
-            let (output, effects) = match tier {
+            let is_plan = matches!(job, Job::Plan(_));
+            let (output, mut effects) = match tier {
                 ReadTier::Memory => {
                     let open =
                         self.block.as_mut().and_then(|block| block.open.as_mut()).ok_or_else(lost_error)?;
@@ -148,8 +151,11 @@ impl SqlSession {
                 }
                 ReadTier::Disk => Box::pin(self.run_on_thread(job, attempts)).await?,
             };
+            let has_failed = output.is_err();
             let has_conflict = match output {
-                Err(Interruption::Error(error)) => return Err(self.state.schema.name_types(error)),
+                Err(Interruption::Error(error)) if !(is_plan && depends_on_rows(&error)) => {
+                    return Err(self.state.schema.name_types(error));
+                }
                 Err(Interruption::NeedsThread) => {
                     tier = ReadTier::Disk;
                     false
@@ -158,11 +164,14 @@ impl SqlSession {
                     Box::pin(self.engine.sequences.reserve(&self.client, sequence, wanted)).await?;
                     false
                 }
-                Ok(_) if effects.needs_locks() && !self.take_locks(&effects, attempts).await? => false,
-                Ok(output) if !effects.needs_locks() || self.is_valid().await? => {
-                    return Ok((output, effects));
+                _ if effects.needs_locks() && !self.take_locks(&effects, attempts).await? => false,
+                _ if effects.needs_locks()
+                    && !self.is_valid(std::mem::take(&mut effects.locks), has_failed).await? =>
+                {
+                    true
                 }
-                Ok(_) => true,
+                Ok(output) => return Ok((output, effects)),
+                Err(Interruption::Error(error)) => return Err(self.state.schema.name_types(error)),
             };
             self.transaction()?.undo(start);
             self.check_stop()?;
@@ -288,8 +297,16 @@ impl SqlSession {
         self.lock(&effects.locks, true).await.map(|_| true)
     }
 
-    async fn is_valid(&mut self) -> SqlResult<bool> {
-        match self.transaction()?.validate().await {
+    /// Returns whether the rows of a run are still as the run has found them.
+    async fn is_valid(
+        &mut self,
+        mut locks: Vec<(Vec<u8>, RowLockMode)>,
+        has_failed: bool,
+    ) -> SqlResult<bool> {
+        // A complete run has written or checked the keys of the other locks.
+        locks.retain(|(_, mode)| has_failed || *mode == RowLockMode::Presence);
+        let transaction = self.transaction()?;
+        match transaction.validate().await.and(transaction.validate_locked(&locks).await) {
             Err(KvError::Conflict) => Ok(false),
             other => other.map(|()| true).map_err(sql_error),
         }
@@ -352,6 +369,11 @@ impl Waiting {
             }
         }
     }
+}
+
+/// Returns whether an error is about a number of rows (class 21), a value (22) or a constraint (23).
+fn depends_on_rows(error: &SqlError) -> bool {
+    matches!(error.code.0, [b'2', b'1'..=b'3', ..])
 }
 
 pub(super) fn lost_error() -> SqlError {

@@ -114,6 +114,82 @@ async fn an_insert_waits_for_the_same_unique_key() {
 }
 
 #[tokio::test]
+async fn an_insert_waits_for_the_removal_of_its_unique_key() {
+    let removals = ["DELETE FROM t WHERE id = 1", "UPDATE t SET KEY = 7 WHERE id = 1"];
+    let clauses =
+        [("", "23505"), ("ON CONFLICT DO NOTHING", ""), ("ON CONFLICT (KEY) DO UPDATE SET n = 0", "1")];
+    for (level, if_removed) in LEVELS.into_iter().zip(["15", "40001", "15"]) {
+        let mut cases = tokio::task::JoinSet::new();
+        for (key, row) in [("id", "1, 14"), ("n", "5, 10")] {
+            for (removal, (clause, if_kept)) in
+                removals.into_iter().flat_map(|it| clauses.map(|clause| (it, clause)))
+            {
+                cases.spawn(async move {
+                    let (_engine, mut a, mut b) = two_sessions().await;
+                    run(&mut a, "CREATE UNIQUE INDEX ON t (n)").await;
+                    let insert =
+                        format!("INSERT INTO t VALUES ({row}) {clause} RETURNING id + n").replace("KEY", key);
+                    for (end, expected) in [("ROLLBACK", if_kept), ("COMMIT", if_removed)] {
+                        run(&mut a, &format!("BEGIN; {removal}").replace("KEY", key)).await;
+                        begin(&mut b, level).await;
+                        let answer = after_waiting(&mut b, &insert, &mut a, end).await;
+                        assert_eq!(answer, expected, "{level}: {removal}; {insert}; {end}");
+                        run(&mut b, "ROLLBACK").await;
+                    }
+                });
+            }
+        }
+        cases.join_all().await;
+    }
+}
+
+#[tokio::test]
+async fn an_insert_that_finds_its_key_neither_needs_nor_keeps_a_lock_of_the_row() {
+    let (_engine, mut a, mut b) = two_sessions().await;
+    run(&mut a, "SET lock_timeout = 5000; BEGIN; SELECT FROM t FOR UPDATE").await;
+    run(&mut b, "SET lock_timeout = 5000; BEGIN; INSERT INTO t VALUES (1, 0), (3, 0) ON CONFLICT DO NOTHING")
+        .await;
+    assert_eq!(ask(&mut b, "SAVEPOINT s; INSERT INTO t VALUES (2, 0)").await, "23505");
+    run(&mut a, "DELETE FROM t; COMMIT").await;
+    assert_eq!(ask(&mut b, "ROLLBACK TO s; COMMIT; SELECT id FROM t").await, "3");
+}
+
+#[tokio::test]
+async fn an_error_waits_for_the_transaction_that_removes_its_cause() {
+    let upsert = "INSERT INTO t VALUES (1, 1) ON CONFLICT (id) DO UPDATE SET n =";
+    for (change, text, error, tag) in [
+        ("UPDATE t SET n = 50", &*format!("{upsert} t.n - 15"), "23514", "INSERT 0 1"),
+        ("UPDATE t SET n = 11", &*format!("{upsert} 1 / (t.n - 10)"), "22012", "INSERT 0 1"),
+        ("DELETE FROM t WHERE id = 2", "INSERT INTO t VALUES (3, 1), (2, 1)", "23505", "INSERT 0 2"),
+        ("DELETE FROM t WHERE id = 2", "UPDATE t SET id = 1 WHERE id = 2", "23505", "UPDATE 0"),
+        ("DELETE FROM child", "DELETE FROM t", "23503", "DELETE 2"),
+        ("ALTER TABLE t DROP CONSTRAINT positive", "UPDATE t SET n = 0", "23514", "UPDATE 2"),
+    ] {
+        let (_engine, mut a, mut b) = two_sessions().await;
+        run(&mut a, "ALTER TABLE t ADD CONSTRAINT positive CHECK (n > 0)").await;
+        run(&mut a, "CREATE TABLE child (parent int REFERENCES t); INSERT INTO child VALUES (1)").await;
+        for (end, expected) in [("ROLLBACK", error), ("COMMIT", tag)] {
+            run(&mut a, &format!("BEGIN; {change}")).await;
+            assert_eq!(after_waiting(&mut b, text, &mut a, end).await, expected, "{text}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn the_last_of_many_row_locks_is_taken() {
+    let (_engine, mut a, mut b) = two_sessions().await;
+    // The keys have 30 MB together.
+    run(
+        &mut a,
+        "CREATE TABLE long (id int, name text, PRIMARY KEY (id, name)); \
+         INSERT INTO long SELECT x, repeat('x', 10000) FROM generate_series(1, 3000) x",
+    )
+    .await;
+    run(&mut a, "BEGIN; SELECT FROM long FOR UPDATE").await;
+    assert_eq!(ask(&mut b, "SELECT id FROM long WHERE id = 3000 FOR UPDATE NOWAIT").await, "55P03");
+}
+
+#[tokio::test]
 async fn no_child_loses_its_parent_at_any_level() {
     const CHILD: &str = "INSERT INTO child VALUES (1)";
     const ORPHAN: &str = "DELETE FROM t WHERE id = 1";
