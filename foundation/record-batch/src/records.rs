@@ -42,8 +42,14 @@ fn signed(reader: &mut Decoder<'_>) -> Result<i64, DecodeError> {
     Ok((zigzag >> 1) as i64 ^ -((zigzag & 1) as i64))
 }
 
+/// Reads a length, a count or an offset delta. Java's clients fail if such a number takes more than five bytes.
+fn short_signed(reader: &mut Decoder<'_>) -> Result<i64, DecodeError> {
+    let (before, number) = (reader.rest().len(), signed(reader)?);
+    if before - reader.rest().len() > 5 { Err(DecodeError("number in a record")) } else { Ok(number) }
+}
+
 fn field<'a>(reader: &mut Decoder<'a>) -> Result<Option<&'a [u8]>, DecodeError> {
-    match signed(reader)? {
+    match short_signed(reader)? {
         -1 => Ok(None),
         length => reader.take(usize::try_from(length).unwrap_or(usize::MAX), "length in a record").map(Some),
     }
@@ -71,8 +77,14 @@ pub fn encode(offset_delta: i64, key: Option<&[u8]>, value: Option<&[u8]>) -> Ve
 
 /// Returns the uncompressed records of a whole batch.
 pub fn open<'a>(header: &RecordBatchHeader, batch: &'a [u8]) -> Result<Cow<'a, [u8]>, DecodeError> {
-    compression::decompress(compression::codec(header.attributes), &batch[RecordBatchHeader::BYTES..])
-        .map_err(|_| DecodeError("compressed records, which may have 64 MiB"))
+    let (codec, body) = (compression::codec(header.attributes), &batch[RecordBatchHeader::BYTES..]);
+    if codec == compression::NONE {
+        return Ok(Cow::Borrowed(body));
+    }
+    let mut records = Vec::new();
+    compression::decompress(codec, body, &mut records)
+        .map_err(|_| DecodeError("compressed records, which may have 64 MiB"))?;
+    Ok(Cow::Owned(records))
 }
 
 /// Calls `visit` with each of the uncompressed `records` of a batch.
@@ -90,14 +102,15 @@ pub fn visit<'a>(
         let mut record = Decoder::new(encoded);
         record.u8("attributes of a record")?;
         let own_timestamp = header.base_timestamp.wrapping_add(signed(&mut record)?);
-        let delta = signed(&mut record)?;
+        let delta = short_signed(&mut record)?;
         if !(next_delta..=header.last_offset_delta.into()).contains(&delta) {
             return Err(DecodeError("offset of a record"));
         }
         next_delta = delta + 1;
         let (key, value) = (field(&mut record)?, field(&mut record)?);
-        for _ in 0..u64::try_from(signed(&mut record)?).map_err(|_| DecodeError("number of headers"))? {
-            let (_key, _value) = (field(&mut record)?, field(&mut record)?);
+        for _ in 0..u64::try_from(short_signed(&mut record)?).map_err(|_| DecodeError("number of headers"))? {
+            field(&mut record)?.ok_or(DecodeError("key of a header"))?;
+            field(&mut record)?;
         }
         record.end("end of a record")?;
         let has_append_time = header.attributes & RecordBatchHeader::APPEND_TIME != 0;

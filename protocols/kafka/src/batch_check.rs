@@ -1,14 +1,19 @@
-//! Checks the batch of a producer before it is appended. Compressed records are opened only to change their codec,
-//! or to check their keys.
+//! Checks the batch of a producer before it is appended, so that every consumer can read all its records.
+//!
+//! Like Kafka, it corrects the highest timestamp in the header, on which searches by time depend.
 
-use std::borrow::Cow;
+use std::{borrow::Cow, io};
 
+use bytes::Bytes;
+use core_types::DecodeError;
 use record_batch::{RecordBatchHeader, compression, records};
 
 use crate::errors::{ErrorCode, KafkaError};
 
 /// Position of the version, which is the same in all formats of batches.
 const VERSION_AT: usize = 16;
+/// The timestamp of a record that has none.
+const NO_TIMESTAMP: i64 = -1;
 /// Maximum number of invalid records that a response names for one batch.
 const MAX_NAMED_RECORDS: usize = 100;
 
@@ -18,13 +23,19 @@ const MAX_OPENED_BYTES: usize = 64 << 20;
 /// The reason why a batch is not appended.
 pub(crate) struct Rejection {
     pub(crate) error: KafkaError,
-    /// Positions of the first records that lack a necessary key.
+    /// Positions of the first records that lack a necessary key, or whose timestamp is not allowed.
     pub(crate) records: Vec<i32>,
 }
 
 impl From<KafkaError> for Rejection {
     fn from(error: KafkaError) -> Rejection {
         Rejection { error, records: Vec::new() }
+    }
+}
+
+impl From<DecodeError> for Rejection {
+    fn from(error: DecodeError) -> Rejection {
+        invalid(&error.to_string()).into()
     }
 }
 
@@ -40,6 +51,14 @@ pub(crate) struct BatchRules {
     pub(crate) codec: Option<u16>,
     /// Time that replaces the producer's timestamps, in milliseconds since 1970.
     pub(crate) append_time: Option<i64>,
+    /// Lowest and highest timestamp that a record may have, unless `append_time` replaces it.
+    pub(crate) timestamps: (i64, i64),
+}
+
+/// Returns whether [`check`] would compress or decompress records, which may take long.
+pub(crate) fn needs_codec(batch: &[u8], rules: BatchRules) -> bool {
+    let sent = RecordBatchHeader::parse(batch).map(|header| compression::codec(header.attributes));
+    [sent, rules.codec].into_iter().flatten().any(|codec| codec != compression::NONE)
 }
 
 /// Returns the header of exactly one batch that is not damaged.
@@ -62,48 +81,42 @@ fn parse(batch: &[u8], rules: BatchRules) -> Result<RecordBatchHeader, KafkaErro
 }
 
 /// Returns the batch as it is to be stored. `opened_bytes` counts what the server has decompressed for the request.
-pub(crate) fn check<'a>(
-    batch: &'a [u8],
-    rules: BatchRules,
-    opened_bytes: &mut usize,
-) -> Result<Cow<'a, [u8]>, Rejection> {
+pub(crate) fn check(batch: &Bytes, rules: BatchRules, opened_bytes: &mut usize) -> Result<Bytes, Rejection> {
     let header = parse(batch, rules)?;
     let sent_codec = compression::codec(header.attributes);
     let codec = rules.codec.unwrap_or(sent_codec);
     let attributes = (header.attributes - sent_codec + codec) & !RecordBatchHeader::APPEND_TIME;
-    let (mut stored, mut body) =
-        (RecordBatchHeader { attributes, ..header }, Cow::Borrowed(&batch[RecordBatchHeader::BYTES..]));
-    if codec != sent_codec || codec == compression::NONE || rules.needs_keys {
-        let records = open(&header, batch, opened_bytes)?;
-        stored.max_timestamp = check_records(&stored, &records, rules)?;
-        if codec != sent_codec {
-            body =
-                compression::compress(codec, &records).map_err(|error| invalid(&error.to_string()))?.into();
-            check_size(RecordBatchHeader::BYTES + body.len(), rules)?;
-        }
-    }
+    let (mut stored, body) = (RecordBatchHeader { attributes, ..header }, &batch[RecordBatchHeader::BYTES..]);
+    let records = match sent_codec {
+        compression::NONE => Cow::Borrowed(body),
+        _ => Cow::Owned(open(sent_codec, body, opened_bytes)?),
+    };
+    stored.max_timestamp = check_records(&stored, &records, rules)?;
     if let Some(now) = rules.append_time {
         (stored.attributes, stored.max_timestamp) = (attributes | RecordBatchHeader::APPEND_TIME, now);
     }
-    Ok(if stored == header { Cow::Borrowed(batch) } else { Cow::Owned(stored.encode(&body)) })
+    if codec == sent_codec {
+        return Ok(if stored == header { batch.clone() } else { stored.encode(body).into() });
+    }
+    let body = compression::compress(codec, &records).map_err(|error| invalid(&error.to_string()))?;
+    check_size(RecordBatchHeader::BYTES + body.len(), rules)?;
+    Ok(stored.encode(&body).into())
 }
 
-fn open<'a>(
-    header: &RecordBatchHeader,
-    batch: &'a [u8],
-    opened_bytes: &mut usize,
-) -> Result<Cow<'a, [u8]>, KafkaError> {
-    let is_compressed = compression::codec(header.attributes) != compression::NONE;
-    if is_compressed && *opened_bytes >= MAX_OPENED_BYTES {
+fn open(codec: u16, body: &[u8], opened_bytes: &mut usize) -> Result<Vec<u8>, KafkaError> {
+    if *opened_bytes >= MAX_OPENED_BYTES {
         return Err(KafkaError::new(
             ErrorCode::RequestTimedOut,
             "the request has too much to decompress: send the batch again",
         ));
     }
-    let records = records::open(header, batch);
-    *opened_bytes +=
-        records.as_ref().map_or(MAX_OPENED_BYTES, |records| if is_compressed { records.len() } else { 0 });
-    records.map_err(|error| invalid(&error.to_string()))
+    let mut records = Vec::new();
+    let outcome = compression::decompress(codec, body, &mut records);
+    *opened_bytes += records.len();
+    let Err(error) = outcome else { return Ok(records) };
+    let is_too_large = error.kind() == io::ErrorKind::FileTooLarge;
+    let code = if is_too_large { ErrorCode::MessageTooLarge } else { ErrorCode::InvalidRecord };
+    Err(KafkaError::new(code, format!("cannot decompress the batch: {error}")))
 }
 
 fn invalid(why: &str) -> KafkaError {
@@ -120,21 +133,31 @@ fn check_size(bytes: usize, rules: BatchRules) -> Result<(), KafkaError> {
 
 /// Checks uncompressed records. Returns their highest timestamp, which some producers leave out of the header.
 fn check_records(header: &RecordBatchHeader, records: &[u8], rules: BatchRules) -> Result<i64, Rejection> {
-    let (mut max_timestamp, mut without_key) = (i64::MIN, Vec::new());
+    let (mut max_timestamp, mut named, mut has_wrong_time) = (i64::MIN, Vec::new(), false);
+    let (earliest, latest) = rules.timestamps;
     records::visit(&RecordBatchHeader { base_offset: 0, ..*header }, records, |record| {
         max_timestamp = max_timestamp.max(record.timestamp);
-        if rules.needs_keys && record.key.is_none() && without_key.len() < MAX_NAMED_RECORDS {
-            without_key.push(record.offset as i32);
+        let is_time_wrong = rules.append_time.is_none()
+            && record.timestamp != NO_TIMESTAMP
+            && !(earliest..=latest).contains(&record.timestamp);
+        has_wrong_time |= is_time_wrong;
+        if (is_time_wrong || (rules.needs_keys && record.key.is_none())) && named.len() < MAX_NAMED_RECORDS {
+            named.push(record.offset as i32);
         }
-    })
-    .map_err(|error| invalid(&error.to_string()))?;
-    if !without_key.is_empty() {
-        return Err(Rejection {
-            error: invalid("Compacted topic cannot accept message without key"),
-            records: without_key,
-        });
+    })?;
+    if named.is_empty() {
+        return Ok(max_timestamp);
     }
-    Ok(max_timestamp)
+    let error = if has_wrong_time {
+        let why = format!(
+            "timestamps must be from {earliest} to {latest}: see message.timestamp.before.max.ms and \
+             message.timestamp.after.max.ms"
+        );
+        KafkaError::new(ErrorCode::InvalidTimestamp, why)
+    } else {
+        invalid("Compacted topic cannot accept message without key")
+    };
+    Err(Rejection { error, records: named })
 }
 
 fn check_header(header: &RecordBatchHeader, rules: BatchRules) -> Result<(), KafkaError> {

@@ -163,7 +163,7 @@ impl Connection {
                 }
                 Some(request) = requests.recv(), if takes_requests => {
                     let bytes = request.len();
-                    executions.push_back((ops::begin(&self.client, request, counters), bytes));
+                    executions.push_back((ops::begin(&self.client, request, counters).await, bytes));
                 }
                 () = async { runtime::time::sleep(throttle_time.unwrap_or_default()).await }, if throttle_time.is_some() => {}
             }

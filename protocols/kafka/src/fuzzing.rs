@@ -80,18 +80,17 @@ fn batch(bytes: &[u8]) -> bool {
         needs_keys: false,
         codec,
         append_time: None,
+        timestamps: (i64::MIN, i64::MAX),
     };
-    let Ok(stored) = batch_check::check(&batch, rules, &mut 0) else { return false };
+    let Ok(stored) = batch_check::check(&batch.into(), rules, &mut 0) else { return false };
     assert_eq!(batch_check::check(&stored, rules, &mut 0).ok(), Some(stored.clone()));
     let header = RecordBatchHeader::parse(&stored).expect("a checked batch has a header");
     let header = RecordBatchHeader { base_offset: 0, ..header };
     let found = records::find(&header, &stored, 0, header.max_timestamp);
     let filtered = records::open(&header, &stored)
         .and_then(|opened| records::filter(&header, &opened, |record| record.offset > 0));
-    assert_eq!(filtered.is_ok(), found.is_ok());
-    let is_found = matches!(found, Ok(Some(_)));
-    assert!(is_found || compression::codec(header.attributes) != compression::NONE);
-    is_found
+    assert!(filtered.is_ok() && matches!(found, Ok(Some(_))));
+    true
 }
 
 #[cfg(test)]

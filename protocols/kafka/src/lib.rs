@@ -12,6 +12,7 @@ mod wire;
 mod acl;
 mod batch_check;
 mod client;
+mod codec_threads;
 mod connection;
 mod cut_off;
 mod epoch_end;

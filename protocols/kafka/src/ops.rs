@@ -14,6 +14,7 @@ mod membership;
 mod metadata;
 mod offsets;
 mod produce;
+mod produce_check;
 mod quotas;
 mod transactions;
 mod users;
@@ -43,6 +44,9 @@ const BEFORE_LOGIN: [i16; 3] = [API_VERSIONS, 17, 36];
 const FOR_RECORDS: [i16; 5] = [PRODUCE, 1, 2, 21, 23];
 const NEVER: i16 = i16::MAX;
 
+/// The future response to a request that has begun, or the reason why the request is not valid.
+type Begun = Result<BoxFuture<Response>, DecodeError>;
+
 struct Api {
     key: i16,
     name: &'static str,
@@ -50,24 +54,29 @@ struct Api {
     /// First flexible version.
     flexible_from: i16,
     /// Decodes the body of a request, and begins its execution.
-    begin: fn(Call, &mut Reader) -> Result<BoxFuture<Response>, DecodeError>,
+    begin: fn(Call, Reader) -> BoxFuture<Begun>,
 }
 
 /// Defines [`APIS`]. A row has the key, the name, the versions, the first flexible version, and the function.
+/// A second function prepares the request for the first one. The connection does nothing else meanwhile.
 macro_rules! apis {
-    ($($key:expr, $name:literal, $versions:expr, $flexible_from:expr, $execute:path;)*) => {
+    ($($key:expr, $name:literal, $versions:expr, $flexible_from:expr, $execute:path $(, after $prepare:path)?;)*) => {
         static APIS: &[Api] = &[$(Api {
             key: $key,
             name: $name,
             versions: $versions,
             flexible_from: $flexible_from,
-            begin: |call, reader| Ok(Box::pin($execute(call, reader.read()?))),
+            begin: |call, mut reader| Box::pin(async move {
+                let request = reader.read()?;
+                $(let request = $prepare(&call, request).await;)?
+                Begun::Ok(Box::pin($execute(call, request)))
+            }),
         }),*];
     };
 }
 
 apis! {
-    PRODUCE, "Produce", 3..=13, 9, produce::produce;
+    PRODUCE, "Produce", 3..=13, 9, produce::produce, after produce_check::check;
     1, "Fetch", 4..=18, 12, fetch::fetch;
     2, "ListOffsets", 1..=11, 6, list_offsets::list_offsets;
     3, "Metadata", 0..=13, 9, metadata::metadata;
@@ -156,11 +165,11 @@ impl Execution {
 }
 
 /// Begins to execute a request. If it is not valid, the connection ends after the responses to the earlier ones.
-pub(crate) fn begin(client: &Arc<Client>, request: Bytes, counters: &Counters) -> Execution {
+pub(crate) async fn begin(client: &Arc<Client>, request: Bytes, counters: &Counters) -> Execution {
     if client.sasl().expects_bare_message() {
         return Execution::plain(None, Box::pin(login::bare_message(client.clone(), request)));
     }
-    decode(client, Reader::new(request), counters).unwrap_or_else(|error| {
+    decode(client, Reader::new(request), counters).await.unwrap_or_else(|error| {
         tracing::info!(address = %client.address, %error, "closing the connection of a client of Kafka");
         let client = client.clone();
         let dismissal = async move {
@@ -171,7 +180,11 @@ pub(crate) fn begin(client: &Arc<Client>, request: Bytes, counters: &Counters) -
     })
 }
 
-fn decode(client: &Arc<Client>, mut reader: Reader, counters: &Counters) -> Result<Execution, DecodeError> {
+async fn decode(
+    client: &Arc<Client>,
+    mut reader: Reader,
+    counters: &Counters,
+) -> Result<Execution, DecodeError> {
     let (key, version, correlation_id): (i16, i16, i32) = (reader.read()?, reader.read()?, reader.read()?);
     let (api, counter) =
         APIS.iter().zip(&counters.0).find(|(api, _)| api.key == key).ok_or(DecodeError("API"))?;
@@ -190,7 +203,7 @@ fn decode(client: &Arc<Client>, mut reader: Reader, counters: &Counters) -> Resu
     (reader.version, reader.is_flexible) = (version, is_flexible);
     reader.skip_tagged_fields()?;
     Ok(Execution {
-        response: (api.begin)(call, &mut reader)?,
+        response: (api.begin)(call, reader).await?,
         lets_next_begin: key == PRODUCE,
         needs_majority: !BEFORE_LOGIN.contains(&key) && !FOR_RECORDS.contains(&key),
         version,

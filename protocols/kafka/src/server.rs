@@ -83,6 +83,7 @@ impl KafkaServer {
             entropy,
             shutdown,
             listed_nodes: Default::default(),
+            codec_threads: Default::default(),
         }
     }
 }

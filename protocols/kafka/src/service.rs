@@ -7,12 +7,14 @@ use api::{
     completion,
 };
 use base64ct::{Base64UrlUnpadded, Encoding};
-use core_types::NodeId;
+use core_types::{ErrorKind, NodeId};
 use protocol_common::{Authenticator, Shutdown};
 use runtime::{Clock, Entropy};
 
 use crate::{
-    NAME, cut_off,
+    NAME,
+    codec_threads::CodecThreads,
+    cut_off,
     errors::{ErrorCode, KafkaError},
     groups::GroupCoordinator,
     listed_nodes::ListedNodes,
@@ -36,6 +38,7 @@ pub(crate) struct Service {
     pub(crate) entropy: Entropy,
     pub(crate) shutdown: Shutdown,
     pub(crate) listed_nodes: ListedNodes,
+    pub(crate) codec_threads: CodecThreads,
 }
 
 /// A node that serves the protocol, or has just failed.
@@ -155,7 +158,13 @@ impl Service {
         let permit = self.store.authorizer.authorize(&Principal::Node, Action::Alter, Resource::Cluster);
         let (completion, changed) = completion();
         self.store.logs.change_topics(permit.map_err(KafkaError::of_topic_change)?, change, completion);
-        changed.await.map_err(KafkaError::of_topic_change)
+        changed.await.map_err(|error| match error.kind {
+            // Clients then ask for the controller, and repeat the request there.
+            ErrorKind::Busy | ErrorKind::Moved if self.is_cut_off() => {
+                KafkaError::new(ErrorCode::NotController, error.message)
+            }
+            _ => KafkaError::of_topic_change(error),
+        })
     }
 }
 

@@ -1,4 +1,7 @@
 //! Lists the settings of topics, which Kafka calls configs, and checks their values.
+//!
+//! All configs of Kafka 4 are accepted, also those without an effect here. MirrorMaker only warns if it cannot create a
+//! topic with the configs of the original. The topic's first use would then create it with the default retention.
 
 use std::collections::BTreeMap;
 
@@ -27,8 +30,10 @@ enum Values {
     Word(&'static [&'static str]),
     /// Any of these words, separated by commas.
     List(&'static [&'static str]),
-    /// Only the default. The text says why.
-    OnlyDefault(&'static str),
+    /// A level of gzip: 1 to 9, or -1 for the usual one.
+    GzipLevel,
+    /// Pairs of the form `PARTITION:BROKER` separated by commas, or `*`.
+    Replicas,
 }
 
 const RETENTION_MS: &str = "retention.ms";
@@ -36,7 +41,7 @@ const RETENTION_BYTES: &str = "retention.bytes";
 const MAX_MESSAGE_BYTES: &str = "max.message.bytes";
 const COMPRESSION_TYPE: &str = "compression.type";
 const TIMESTAMP_TYPE: &str = "message.timestamp.type";
-pub(crate) const CLEANUP_POLICY: &str = "cleanup.policy";
+const CLEANUP_POLICY: &str = "cleanup.policy";
 /// The elements of `cleanup.policy`.
 pub(crate) const COMPACT: &str = "compact";
 pub(crate) const DELETE: &str = "delete";
@@ -47,17 +52,23 @@ const DIRTY_RATIO: &str = "min.cleanable.dirty.ratio";
 const SEGMENT_BYTES: &str = "segment.bytes";
 const SEGMENT_MS: &str = "segment.ms";
 const MIN_IN_SYNC: &str = "min.insync.replicas";
+const MAX_AHEAD_MS: &str = "message.timestamp.after.max.ms";
+const MAX_BEHIND_MS: &str = "message.timestamp.before.max.ms";
 const UNLIMITED: &str = "9223372036854775807";
 const MAX_INT: i64 = i32::MAX as i64;
+/// Maximum size of a batch, whatever `max.message.bytes` says. A batch must fit into one record of the WAL.
+const MAX_BATCH_BYTES: usize = 15 << 20;
+/// Maximum length of a value, which old versions of DescribeConfigs must be able to encode.
+const MAX_VALUE_BYTES: usize = i16::MAX as usize;
 
 const fn setting(name: &'static str, default: &'static str, values: Values) -> TopicSetting {
     TopicSetting { name, default, values }
 }
 
-pub(crate) const TOPIC_SETTINGS: [TopicSetting; 23] = [
+pub(crate) const TOPIC_SETTINGS: [TopicSetting; 33] = [
     setting(RETENTION_MS, "604800000", Values::Long(-1)),
-    setting(RETENTION_BYTES, "-1", Values::Long(-1)),
-    setting(MAX_MESSAGE_BYTES, "1048588", Values::Int(0, 15 << 20)),
+    setting(RETENTION_BYTES, "-1", Values::Long(i64::MIN)),
+    setting(MAX_MESSAGE_BYTES, "1048588", Values::Int(0, MAX_INT)),
     setting(TIMESTAMP_TYPE, "CreateTime", Values::Word(&["CreateTime", "LogAppendTime"])),
     setting(CLEANUP_POLICY, DELETE, Values::List(&[COMPACT, DELETE])),
     setting(TOMBSTONE_MS, "86400000", Values::Long(0)),
@@ -68,14 +79,24 @@ pub(crate) const TOPIC_SETTINGS: [TopicSetting; 23] = [
     setting(SEGMENT_MS, "604800000", Values::Long(1)),
     setting(COMPRESSION_TYPE, "producer", Values::Word(&compression::NAMES)),
     setting(MIN_IN_SYNC, "1", Values::Int(1, MAX_INT)),
-    setting("message.timestamp.after.max.ms", UNLIMITED, Values::OnlyDefault("timestamps are not checked")),
-    setting("message.timestamp.before.max.ms", UNLIMITED, Values::OnlyDefault("timestamps are not checked")),
-    // The rest is only stored and shown. It concerns Kafka's files or elections.
+    setting(MAX_AHEAD_MS, "3600000", Values::Long(0)),
+    setting(MAX_BEHIND_MS, UNLIMITED, Values::Long(0)),
+    // The rest is only stored and shown. It does not change which records a consumer gets.
+    setting("compression.gzip.level", "-1", Values::GzipLevel),
+    setting("compression.lz4.level", "9", Values::Int(1, 17)),
+    setting("compression.zstd.level", "3", Values::Int(-131_072, 22)),
     setting("file.delete.delay.ms", "60000", Values::Long(0)),
     setting("flush.messages", "1", Values::Long(1)),
     setting("flush.ms", "0", Values::Long(0)),
+    setting("follower.replication.throttled.replicas", "", Values::Replicas),
     setting("index.interval.bytes", "4096", Values::Int(0, MAX_INT)),
+    setting("leader.replication.throttled.replicas", "", Values::Replicas),
+    setting("local.retention.bytes", "-2", Values::Long(-2)),
+    setting("local.retention.ms", "-2", Values::Long(-2)),
     setting("preallocate", "false", Values::Boolean),
+    setting("remote.log.copy.disable", "false", Values::Boolean),
+    setting("remote.log.delete.on.disable", "false", Values::Boolean),
+    setting("remote.storage.enable", "false", Values::Boolean),
     setting("segment.index.bytes", "10485760", Values::Int(4, MAX_INT)),
     setting("segment.jitter.ms", "0", Values::Long(0)),
     setting("unclean.leader.election.enable", "false", Values::Boolean),
@@ -93,13 +114,19 @@ impl TopicSetting {
         if self.name == RETENTION_MS { settings.retention_ms.to_string() } else { self.default.to_owned() }
     }
 
+    /// Returns the elements that this setting has in a topic. `None` if it is not a list.
+    pub(crate) fn list_in<'t>(&self, topic: &'t Topic) -> Option<Vec<&'t str>> {
+        let list = topic.settings.get(self.name).map_or(self.default, String::as_str);
+        matches!(self.values, Values::List(_) | Values::Replicas).then(|| elements(list).collect())
+    }
+
     /// Returns Kafka's number for the type of the values.
     pub(crate) fn type_number(&self) -> i8 {
         match self.values {
             Values::Boolean => 1,
-            Values::List(_) => 7,
-            Values::Word(_) | Values::OnlyDefault(_) => 2,
-            Values::Int(..) => 3,
+            Values::List(_) | Values::Replicas => 7,
+            Values::Word(_) => 2,
+            Values::Int(..) | Values::GzipLevel => 3,
             Values::Long(_) => 5,
             Values::Ratio => 6,
         }
@@ -108,6 +135,10 @@ impl TopicSetting {
     /// Returns the value to store, if it is allowed.
     pub(crate) fn check(&self, value: Option<&str>) -> Result<String, KafkaError> {
         let value = value.unwrap_or("null").trim();
+        if value.len() > MAX_VALUE_BYTES {
+            let why = format!("the value of {} has more than {MAX_VALUE_BYTES} bytes", self.name);
+            return Err(KafkaError::new(ErrorCode::InvalidConfig, why));
+        }
         let is_within =
             |least, most| value.parse::<i64>().is_ok_and(|number| (least..=most).contains(&number));
         let (is_allowed, rule) = match self.values {
@@ -129,13 +160,22 @@ impl TopicSetting {
                 elements(value).all(|word| words.contains(&word)),
                 format!("expected a list of {}", words.join(" and ")),
             ),
-            Values::OnlyDefault(reason) => (value == self.default, reason.to_owned()),
+            Values::GzipLevel => (is_within(1, 9) || is_within(-1, -1), "expected 1 to 9, or -1".to_owned()),
+            Values::Replicas => (
+                value == "*" || elements(value).all(is_replica),
+                "expected a list of PARTITION:BROKER, or *".to_owned(),
+            ),
         };
         let invalid = || format!("Invalid value {value} for configuration {}: {rule}", self.name);
         is_allowed
             .then(|| value.to_owned())
             .ok_or_else(|| KafkaError::new(ErrorCode::InvalidConfig, invalid()))
     }
+}
+
+fn is_replica(pair: &str) -> bool {
+    pair.split_once(':')
+        .is_some_and(|(partition, broker)| [partition, broker].iter().all(|id| id.parse::<u32>().is_ok()))
 }
 
 /// Returns the settings to store, if all names and values are allowed.
@@ -164,6 +204,11 @@ pub(crate) fn check_min_in_sync(
     }
 }
 
+fn value_or_default<'t>(topic: &'t Topic, name: &str) -> Option<&'t str> {
+    let default = TopicSetting::named(name).ok()?.default;
+    Some(topic.settings.get(name).map_or(default, String::as_str))
+}
+
 fn number(topic: &Topic, name: &str) -> Option<i64> {
     topic.settings.get(name)?.parse().ok()
 }
@@ -174,7 +219,7 @@ pub(crate) fn elements(list: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Returns the value of `cleanup.policy`.
-pub(crate) fn cleanup_policy(topic: &Topic) -> &str {
+fn cleanup_policy(topic: &Topic) -> &str {
     topic.settings.get(CLEANUP_POLICY).map_or(DELETE, String::as_str)
 }
 
@@ -193,10 +238,7 @@ pub(crate) fn retention(topic: &Topic, settings: &Settings) -> Option<Retention>
 
 /// Returns the rules of compaction. `None` if the topic is not compacted.
 pub(crate) fn compaction(topic: &Topic) -> Option<CompactionPolicy> {
-    let value = |name| {
-        let default = TopicSetting::named(name).ok()?.default;
-        Some(topic.settings.get(name).map_or(default, String::as_str))
-    };
+    let value = |name| value_or_default(topic, name);
     let number = |name| value(name)?.parse().ok();
     let policy = CompactionPolicy {
         min_lag_ms: number(MIN_LAG_MS)?,
@@ -210,7 +252,14 @@ pub(crate) fn compaction(topic: &Topic) -> Option<CompactionPolicy> {
 }
 
 pub(crate) fn max_batch_bytes(topic: &Topic) -> usize {
-    number(topic, MAX_MESSAGE_BYTES).map_or((1 << 20) + 12, |bytes| bytes as usize)
+    number(topic, MAX_MESSAGE_BYTES).map_or((1 << 20) + 12, |bytes| MAX_BATCH_BYTES.min(bytes as usize))
+}
+
+/// Returns the lowest and the highest timestamp that a producer may give a record now.
+pub(crate) fn allowed_timestamps(topic: &Topic, now_ms: i64) -> (i64, i64) {
+    let limit_ms =
+        |name| value_or_default(topic, name).and_then(|value| value.parse().ok()).unwrap_or(i64::MAX);
+    (now_ms.saturating_sub(limit_ms(MAX_BEHIND_MS)), now_ms.saturating_add(limit_ms(MAX_AHEAD_MS)))
 }
 
 /// Returns whether the time of the append replaces the timestamps of producers.

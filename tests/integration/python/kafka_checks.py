@@ -6,7 +6,7 @@ import time
 from checks import expect
 from common import say  # noqa: F401 (importing the module sets the time limit)
 from confluent_kafka import Consumer, KafkaException, Producer
-from confluent_kafka.admin import AdminClient, NewTopic
+from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic
 
 BROKER = os.environ["HOLDFAST_KAFKA"]
 
@@ -48,6 +48,15 @@ def fails(call, name):
 def create(client, name, partitions=1, factor=-1, **config):
     config = {name.replace("_", "."): str(value) for name, value in config.items()}
     result(client.create_topics([NewTopic(name, partitions, factor, config=config)]))
+
+
+def alter(client, topic, configs, operation=AlterConfigOpType.SET):
+    entries = [ConfigEntry(name, value, incremental_operation=operation) for name, value in configs.items()]
+    result(client.incremental_alter_configs([ConfigResource("topic", topic, incremental_configs=entries)]))
+
+
+def configs_of(client, topic):
+    return {name: entry.value for name, entry in result(client.describe_configs([ConfigResource("topic", topic)])).items()}
 
 
 def produce(topic, records, **options):

@@ -5,8 +5,8 @@ import time
 
 from checks import expect, say, soon
 from confluent_kafka import TIMESTAMP_LOG_APPEND_TIME, TopicPartition
-from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource, NewPartitions, OffsetSpec
-from kafka_checks import admin, consumer, create, fails, produce, receive, result
+from confluent_kafka.admin import ConfigResource, NewPartitions, OffsetSpec
+from kafka_checks import admin, alter, consumer, create, fails, produce, receive, result
 
 client = admin()
 
@@ -21,11 +21,6 @@ def read(topic, offset, count, **options):
 
 def offset_of(topic, spec):
     return result(client.list_offsets({TopicPartition(topic, 0): spec})).offset
-
-
-def configure(topic, name, value):
-    entry = ConfigEntry(name, value, incremental_operation=AlterConfigOpType.SET)
-    result(client.incremental_alter_configs([ConfigResource("topic", topic, incremental_configs=[entry])]))
 
 
 def codecs_and_times():
@@ -48,7 +43,7 @@ def codecs_of_topics():
         create(client, "as-" + stored, compression_type=stored)
         produce("as-" + stored, records, compression_type=sent, enable_idempotence=True)
         expect([{"value": message.value()} for message in read("as-" + stored, 0, 100)], records, stored)
-    configure("as-uncompressed", "max.message.bytes", "1000")
+    alter(client, "as-uncompressed", {"max.message.bytes": "1000"})
     fails(lambda: produce("as-uncompressed", [{"value": bytes(2000)}], compression_type="gzip"), "MSG_SIZE_TOO_LARGE")
 
 
@@ -77,7 +72,7 @@ def topics():
     fails(lambda: create(client, "u", 1, 3), "INVALID_REPLICATION_FACTOR")
     fails(lambda: create(client, "u", 20_000), "INVALID_PARTITIONS")
     assert "compact and delete" in fails(lambda: create(client, "u", cleanup_policy="shrink"), "INVALID_CONFIG")
-    fails(lambda: configure("t", "retention.ms", "soon"), "INVALID_CONFIG")
+    fails(lambda: alter(client, "t", {"retention.ms": "soon"}), "INVALID_CONFIG")
     fails(lambda: produce("t", [{"value": bytes(1000)}]), "MSG_SIZE_TOO_LARGE")
     produce("t", [{"value": b"x", "partition": 0, "timestamp": 5}])
     kind, timestamp = read("t", 0, 1)[0].timestamp()
@@ -101,10 +96,10 @@ def retention():
     expect([m.value() for m in read("old", 0, 200, fetch_message_max_bytes=1000)], values, "batches larger than the limit")
     expect(result(client.delete_records([TopicPartition("old", 0, 11)])).low_watermark, 11)
     expect(read("old", 3, 1)[0].offset(), 11, "an offset out of range is reset")
-    configure("old", "retention.bytes", "2000000")
+    alter(client, "old", {"retention.bytes": "2000000"})
     soon("the size is limited", lambda: offset_of("old", OffsetSpec.earliest()) > 11)
     assert 135 < offset_of("old", OffsetSpec.earliest()) <= 161
-    configure("old", "retention.ms", "1")
+    alter(client, "old", {"retention.ms": "1"})
     soon("all records are removed", lambda: offset_of("old", OffsetSpec.earliest()) == 200)
 
 

@@ -124,11 +124,8 @@ impl Searched<'_> {
         while timestamp >= 0
             && let Some((header, batch)) = self.read(BatchSelection::AtTime { timestamp, offset }).await?
         {
-            // Decompressing may take milliseconds.
-            let found =
-                runtime::task::spawn_blocking(move || records::find(&header, &batch, offset, timestamp))
-                    .await;
-            match found.map_err(|_| ErrorCode::UnknownServerError)?.map_err(|_| ErrorCode::CorruptMessage)? {
+            let find = move || records::find(&header, &batch, offset, timestamp);
+            match self.call.service.codec_threads.run(find).await?.map_err(|_| ErrorCode::CorruptMessage)? {
                 Some(found) => return Ok(Some(found).filter(|(offset, _)| *offset < offsets.end)),
                 None => offset = header.end_offset(),
             }

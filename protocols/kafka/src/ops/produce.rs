@@ -5,30 +5,24 @@ use std::sync::Arc;
 use api::{Action, AppendOutcome, CompletionFuture, NewBatch, Permission, Topic, completion};
 use runtime::deferred_wakeups;
 
-use super::call::{Call, Response, respond};
+use super::{
+    call::{Call, Response, respond},
+    produce_check::{CheckedBatch, CheckedRequest},
+};
 use crate::{
-    batch_check::{self, BatchRules, Rejection},
+    batch_check::Rejection,
     client::Target,
     errors::{ErrorCode, KafkaError},
     messages::{
-        BatchIndexAndErrorMessage, PartitionProduceData, PartitionProduceResponse, ProduceRequest,
-        ProduceResponse, TopicProduceResponse,
+        BatchIndexAndErrorMessage, PartitionProduceData, PartitionProduceResponse, ProduceResponse,
+        TopicProduceResponse,
     },
     quotas::Direction,
     topic_settings,
 };
 
-/// First version of Produce that allows Zstandard.
-const ZSTD_VERSION: i16 = 7;
 /// The value of `acks` that asks for all replicas in sync.
 const ACKS_ALL: i16 = -1;
-
-/// The properties of a request that concern all its batches.
-#[derive(Clone, Copy)]
-struct Mode {
-    acks: i16,
-    is_transactional: bool,
-}
 
 /// A batch that waits for the disk.
 struct Append {
@@ -38,34 +32,29 @@ struct Append {
 }
 
 /// Appends the batches at once, so that they are in the order of the requests. Returns the future response.
-pub(super) fn produce(call: Call, request: ProduceRequest) -> impl Future<Output = Response> {
+pub(super) fn produce(call: Call, checked: CheckedRequest) -> impl Future<Output = Response> {
+    let request = checked.request;
     let acks = request.acks;
     let batches =
         request.topic_data.iter().flat_map(|topic| &topic.partition_data).flat_map(|data| &data.records);
     let throttle_time_ms =
         call.charge(&call.client_id, Direction::Produce, batches.map(|batch| batch.len()).sum());
-    let (mut topics, mut opened_bytes) = (Vec::new(), 0);
+    let mut topics = Vec::new();
     let transaction = request
         .transactional_id
         .map(|id| call.check(Permission::Write, Target::Transaction(&id)))
         .transpose();
-    let mode = Mode { acks, is_transactional: matches!(transaction, Ok(Some(()))) };
     // The event loop gets all batches of the request together.
     deferred_wakeups::coalesce_wakeups(|| {
-        for data in request.topic_data {
+        for (data, checked) in request.topic_data.into_iter().zip(checked.topics) {
             let topic = match acks {
-                -1..=1 => transaction
-                    .clone()
-                    .and_then(|_| call.topic(&data.name, data.topic_id, Some(Permission::Write))),
+                -1..=1 => transaction.clone().and(checked.topic),
                 _ => Err(ErrorCode::InvalidRequiredAcks.into()),
             };
-            let appends: Vec<_> = (data.partition_data.iter())
-                .map(|partition| {
+            let appends: Vec<_> = (data.partition_data.iter().zip(checked.batches))
+                .map(|(partition, batch)| {
                     let follows_first = call.first_batches.on_batch(&data, partition);
-                    (
-                        partition.index,
-                        append(&call, (&topic, mode), partition, follows_first, &mut opened_bytes),
-                    )
+                    (partition.index, append(&call, (&topic, acks), partition, follows_first, batch))
                 })
                 .collect();
             topics.push((
@@ -101,33 +90,22 @@ pub(super) fn produce(call: Call, request: ProduceRequest) -> impl Future<Output
 
 fn append(
     call: &Call,
-    (topic, mode): (&Result<Arc<Topic>, KafkaError>, Mode),
+    (topic, acks): (&Result<Arc<Topic>, KafkaError>, i16),
     data: &PartitionProduceData,
     follows_first: bool,
-    opened_bytes: &mut usize,
+    checked: Result<CheckedBatch, Rejection>,
 ) -> Result<Append, Rejection> {
     let logs = &call.service.store.logs;
     let (permit, group) = call.partition(topic, data.index, Action::Read)?;
     let start_offset = logs.bounds(permit, group).map_err(KafkaError::of_partition)?.offsets.start;
     let (permit, _) = call.partition(topic, data.index, Action::Write)?;
     let topic = topic.as_ref().map_err(Clone::clone)?;
-    if mode.acks == ACKS_ALL {
+    if acks == ACKS_ALL {
         let replicas = topic.partitions[data.index as usize].replicas.len();
         topic_settings::check_min_in_sync(&topic.settings, replicas)
             .map_err(|error| KafkaError { code: ErrorCode::NotEnoughReplicas, ..error })?;
     }
-    let append_time =
-        topic_settings::uses_append_time(topic).then(|| call.service.clock.wall_millis() as i64);
-    let (max_bytes, allows_zstd) = (topic_settings::max_batch_bytes(topic), call.version >= ZSTD_VERSION);
-    let rules = BatchRules {
-        max_bytes,
-        allows_zstd,
-        allows_transaction: mode.is_transactional,
-        needs_keys: topic_settings::has_policy(topic, topic_settings::COMPACT),
-        codec: topic_settings::codec(topic),
-        append_time,
-    };
-    let batch = batch_check::check(data.records.as_deref().unwrap_or_default(), rules, opened_bytes)?;
+    let CheckedBatch { bytes: batch, append_time } = checked?;
     let (completion, outcome) = completion();
     logs.append(permit, group, NewBatch { bytes: &batch, follows_first }, completion);
     Ok(Append { outcome, append_time, start_offset })

@@ -40,6 +40,16 @@ fn librdkafka_manages_topics_and_finds_its_records() {
 }
 
 #[test]
+fn batches_of_every_codec_are_refused_or_corrected() {
+    passes("kafka_batches.py", &[]);
+}
+
+#[test]
+fn topics_accept_all_configs_of_kafka() {
+    passes("kafka_configs.py", &[]);
+}
+
+#[test]
 fn compaction_keeps_the_last_committed_record_of_each_key() {
     passes("kafka_compaction.py", &["kafka.retention_check_ms=200"]);
 }

@@ -16,7 +16,7 @@ use crate::{
     ops::call::{Call, Response, distinct, respond},
     service::{Service, broker_id},
     settings::Settings,
-    topic_settings::{self, CLEANUP_POLICY, TOPIC_SETTINGS, TopicSetting},
+    topic_settings::{self, TOPIC_SETTINGS, TopicSetting},
 };
 
 /// Types of resources.
@@ -169,14 +169,12 @@ pub(crate) async fn incremental_alter_configs(
 
 fn new_value(topic: &Topic, config: &IncrementalAlterableConfig) -> Result<Option<String>, KafkaError> {
     let setting = TopicSetting::named(&config.name)?;
-    match config.config_operation {
-        SET => setting.check(config.value.as_deref()).map(Some),
-        DELETE => Ok(None),
-        // This is the only list.
-        operation @ (APPEND | SUBTRACT) if setting.name == CLEANUP_POLICY => {
-            let given: Vec<_> =
-                topic_settings::elements(config.value.as_deref().unwrap_or_default()).collect();
-            let mut list: Vec<_> = topic_settings::elements(topic_settings::cleanup_policy(topic)).collect();
+    match (config.config_operation, setting.list_in(topic)) {
+        (SET, _) => setting.check(config.value.as_deref()).map(Some),
+        (DELETE, _) => Ok(None),
+        (operation @ (APPEND | SUBTRACT), Some(mut list)) => {
+            let given = setting.check(Some(config.value.as_deref().unwrap_or_default()))?;
+            let given: Vec<_> = topic_settings::elements(&given).collect();
             list.retain(|element| !given.contains(element));
             list.extend(given.iter().filter(|_| operation == APPEND));
             setting.check(Some(&list.join(","))).map(Some)
