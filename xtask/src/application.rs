@@ -1,9 +1,10 @@
-//! `cargo xtask application`: runs applications that store their data in etcd or Cassandra on Holdfast instead.
+//! `cargo xtask application`: runs applications that store their data in etcd, Cassandra or Kafka on Holdfast instead.
 //!
 //! The applications are unchanged. For each one, a Python program starts it, uses it, and checks the results. With
 //! three nodes, programs that use etcd's protocol kill the leader in between.
 
 mod kubernetes;
+mod mirror_maker;
 mod patroni;
 mod zipkin;
 
@@ -25,6 +26,7 @@ const LIMIT: Duration = Duration::from_secs(30 * 60);
 
 const ETCD: ClientProtocol = ClientProtocol { name: "etcd", port: 0, settings: &[] };
 const CQL: ClientProtocol = ClientProtocol { name: "cql", port: 0, settings: &[] };
+const KAFKA: ClientProtocol = ClientProtocol { name: "kafka", port: 0, settings: &[] };
 
 /// Installs an application, and returns the program that uses it. The program keeps its files in the given folder. Its
 /// last arguments, which are still missing, are the addresses of the servers.
@@ -36,8 +38,9 @@ struct Application {
     prepare: Prepare,
 }
 
-const APPLICATIONS: [Application; 3] = [
+const APPLICATIONS: [Application; 4] = [
     Application { name: "kubernetes", protocol: ETCD, prepare: kubernetes::prepare },
+    Application { name: "mirror-maker", protocol: KAFKA, prepare: mirror_maker::prepare },
     Application { name: "patroni", protocol: ETCD, prepare: patroni::prepare },
     Application { name: "zipkin", protocol: CQL, prepare: zipkin::prepare },
 ];

@@ -35,22 +35,26 @@ const POM: &str = r#"<project xmlns="http://maven.apache.org/POM/4.0.0">
 ///
 /// Errors: what is missing on the machine.
 pub(crate) fn clients(root: &Path) -> Result<PathBuf, String> {
+    jars(&crate::target(root).join("java"), POM)
+}
+
+/// Returns a folder in `home` with the dependencies of the Maven project `pom`. Downloads them if necessary.
+pub(crate) fn jars(home: &Path, pom: &str) -> Result<PathBuf, String> {
     run::can_run("java", "-version")?;
-    let home = crate::target(root).join("java");
     let (lib, stamp) = (home.join("lib"), home.join("stamp"));
-    if fs::read_to_string(&stamp).is_ok_and(|was| was == POM) {
+    if fs::read_to_string(&stamp).is_ok_and(|was| was == pom) {
         return Ok(lib);
     }
     run::can_run("mvn", "-version")?;
-    eprintln!("xtask: fetching the Java clients into {}", home.display());
-    crate::empty_folder(&home).map_err(|error| error.to_string())?;
-    fs::write(home.join("pom.xml"), POM).map_err(|error| error.to_string())?;
+    eprintln!("xtask: fetching jars into {}", home.display());
+    crate::empty_folder(home).map_err(|error| error.to_string())?;
+    fs::write(home.join("pom.xml"), pom).map_err(|error| error.to_string())?;
     let mut maven = Command::new("mvn");
-    maven.current_dir(&home).args(["-q", "-B", "-Dstyle.color=never"]);
+    maven.current_dir(home).args(["-q", "-B", "-Dstyle.color=never"]);
     maven.args(["dependency:copy-dependencies", "-DoutputDirectory=lib"]);
     if !run::succeeds(&mut maven) {
         return Err("mvn could not fetch them".to_owned());
     }
-    fs::write(&stamp, POM).map_err(|error| error.to_string())?;
+    fs::write(&stamp, pom).map_err(|error| error.to_string())?;
     Ok(lib)
 }

@@ -35,6 +35,7 @@ const USAGE: &str = "usage: cargo xtask test [fmt|clippy|tidy|unit|sim|it [FILTE
                          |sqlalchemy|tokio-postgres [--source FOLDER] [--record]
        cargo xtask application kubernetes|patroni [--nodes 3 | --etcd HOST:PORT]
        cargo xtask application zipkin [--nodes 3 | --cql HOST:PORT]
+       cargo xtask application mirror-maker [--nodes 3 | --kafka HOST:PORT]
        cargo xtask sim [--seeds N | --hours N | --seed N [--explain] | --table]
        cargo xtask sim --servers [--seeds N | --hours N | --seed N]
 
@@ -53,7 +54,8 @@ suite   runs the public tests of a client of Cassandra, etcd, Kafka or PostgreSQ
         that do not pass
 application
         runs Kubernetes' API server or Patroni with Holdfast instead of etcd, or Zipkin with Holdfast instead of
-        Cassandra, on one node or three; --etcd and --cql use another server
+        Cassandra, or MirrorMaker 2 from Kafka to Holdfast, on one node or three; --etcd, --cql and --kafka use
+        another server
 sim     runs whole nodes under random faults; --table searches seeds for each injected bug and writes docs/sim.md;
         --servers runs whole servers with simulated sockets";
 
