@@ -145,6 +145,8 @@ async fn fetch(
 ) -> Result<Vec<OffsetFetchResponseTopics>, ErrorCode> {
     call.check_visible(Target::Group(group_id))?;
     let (mut offsets, pending) = call.service.coordinator.confirm_leadership().await?.offsets(group_id);
+    // A new coordinator may not know all topics yet. It would report no offsets for them, and consumers would start over.
+    call.service.store.catalog_barrier().await.map_err(|_| ErrorCode::CoordinatorLoadInProgress)?;
     let wanted = wanted.unwrap_or_else(|| visible_partitions(call, &offsets));
     let wanted = distinct(wanted, |topic| (topic.name.clone(), topic.topic_id));
     let describe_topic = |mut wanted: OffsetFetchRequestTopics| {
