@@ -26,6 +26,8 @@ const SEED_SECONDS: &str = "90";
 const SERVER_SEED_SECONDS: &str = "30";
 /// Time for the random seeds with transactions in `cargo xtask test`, in seconds.
 const TRANSACTION_SEED_SECONDS: &str = "25";
+/// Time for the random seeds with Kafka's transactions in `cargo xtask test`, in seconds.
+const KAFKA_SEED_SECONDS: &str = "6";
 /// Time for the random seeds with restore points in `cargo xtask test`, in seconds.
 const RESTORE_SEED_SECONDS: &str = "20";
 
@@ -71,6 +73,7 @@ pub(crate) fn test(root: &Path) -> TestCount {
     for (name, args) in [
         ("simulator", &["--seconds", SEED_SECONDS][..]),
         ("simulator", &["--transactions", "--seconds", TRANSACTION_SEED_SECONDS]),
+        ("simulator", &["--kafka", "--seconds", KAFKA_SEED_SECONDS]),
         ("simulator", &["--restores", "--seconds", RESTORE_SEED_SECONDS]),
         ("simulated-servers", &["--seconds", SERVER_SEED_SECONDS]),
         ("simulated-servers", &["--bugs"]),

@@ -18,6 +18,7 @@ use protocol_common::{ClientOrigin, ConnectionContext, MemoryBudget, certificate
 
 use crate::{
     NAME,
+    added_partitions::AddedPartitions,
     errors::{ErrorCode, KafkaError},
     first_batches::FirstBatches,
     quotas::Direction,
@@ -29,6 +30,7 @@ use crate::{
 pub(crate) struct Client {
     pub(crate) service: Arc<Service>,
     pub(crate) address: IpAddr,
+    pub(crate) added_partitions: AddedPartitions,
     /// Memory of all connections.
     pub(crate) budget: Arc<MemoryBudget>,
     pub(crate) first_batches: FirstBatches,
@@ -38,6 +40,8 @@ pub(crate) struct Client {
     throttled_until: Mutex<Option<Duration>>,
     /// `true` if the connection ends after the present response.
     is_dismissed: AtomicBool,
+    /// `true` if the request that has just begun lets the next one begin before its response.
+    lets_next_begin: AtomicBool,
 }
 
 /// A topic, a consumer group or a transactional id, by its name.
@@ -82,10 +86,12 @@ impl Client {
             service,
             address,
             budget: context.budget.clone(),
+            added_partitions: AddedPartitions::default(),
             first_batches: FirstBatches::default(),
             sasl: Mutex::default(),
             throttled_until: Mutex::default(),
             is_dismissed: AtomicBool::new(false),
+            lets_next_begin: AtomicBool::new(false),
         }
     }
 
@@ -129,6 +135,16 @@ impl Client {
         let mut until = lock(&self.throttled_until);
         until.take_if(|until| self.service.clock.time_until(*until).is_zero());
         until.map(|until| self.service.clock.time_until(until))
+    }
+
+    /// Lets the next request begin before the response to the one that is beginning.
+    pub(crate) fn let_next_begin(&self) {
+        self.lets_next_begin.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns whether [`Client::let_next_begin`] was called since the last call of this method.
+    pub(crate) fn take_lets_next_begin(&self) -> bool {
+        self.lets_next_begin.swap(false, Ordering::Relaxed)
     }
 
     /// Ends the connection after the present response.

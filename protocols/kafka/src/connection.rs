@@ -5,7 +5,8 @@
 //! response = length i32 | correlation id i32 | body
 //! ```
 //! A task executes the requests of a connection one after the other, as Kafka does. But it begins Produce requests
-//! before earlier ones are answered, so that they share a sync of the disk.
+//! before earlier ones are answered, so that they share a sync of the disk. Only a request that adds partitions to a
+//! transaction holds back the later ones.
 
 use std::{
     collections::VecDeque,

@@ -10,6 +10,7 @@
 mod wire;
 
 mod acl;
+mod added_partitions;
 mod batch_check;
 mod client;
 mod codec_threads;
@@ -32,9 +33,12 @@ mod sasl;
 mod server;
 mod service;
 mod settings;
+#[cfg(feature = "simulator-access")]
+pub mod simulator_access;
 mod topic_settings;
 
 pub use server::PROTOCOL;
+pub use settings::InjectedKafkaBug;
 
 /// The protocol's name in metrics, log lines, resources, and the addresses of nodes.
 const NAME: &str = api::LOGS_LISTENER;

@@ -3,16 +3,19 @@
 //! The coordinator's Raft group decides first. Markers follow, and are repeated until each partition has one. This is a
 //! two-phase commit in which the coordinator is replicated, and the partitions have prepared by storing the batches.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, time::Duration};
 
 use api::{Action, Principal, Resource, TransactionEnd, TransactionStep, completion};
 use bytes::Bytes;
+use core_types::is_injected;
+use futures_util::future::join_all;
 use record_batch::{RecordBatchHeader, records};
 
 use crate::{
     errors::ErrorCode,
     groups::{PartitionKey, Producer, TransactionChange, TransactionStatus},
     service::Service,
+    settings::InjectedKafkaBug,
 };
 
 /// Time after which the partitions that have not taken a step are given up for now.
@@ -48,26 +51,19 @@ pub(crate) async fn complete(service: &Service, id: &str) {
 }
 
 /// Aborts the transactions whose time is over, and completes those that lack markers. Never returns.
-pub(crate) async fn run_transactions(service: &Arc<Service>) {
+pub(crate) async fn run_transactions(service: &Service) {
     loop {
         service.coordinator.wait_for_transactions().await;
         runtime::time::sleep(CHECK_INTERVAL).await;
-        let finish = |(id, timed_out): (String, Option<u64>)| {
-            let service = service.clone();
-            runtime::task::spawn(async move {
-                if let Some(number) = timed_out {
-                    let _ = service
-                        .coordinator
-                        .change_transaction(&id, &TransactionChange::TimeOut { number })
-                        .await;
-                }
-                complete(&service, &id).await;
-            })
+        let finish = |(id, timed_out): (String, Option<u64>)| async move {
+            if let Some(number) = timed_out {
+                // The next search finds what is left undone.
+                let _ =
+                    service.coordinator.change_transaction(&id, &TransactionChange::TimeOut { number }).await;
+            }
+            complete(service, &id).await;
         };
-        for task in service.coordinator.overdue_transactions().into_iter().map(finish).collect::<Vec<_>>() {
-            // The next search finds what a task has left undone.
-            let _ = task.await;
-        }
+        join_all(service.coordinator.overdue_transactions().into_iter().map(finish)).await;
     }
 }
 
@@ -109,7 +105,9 @@ async fn take_step(service: &Service, step: TransactionStep, mut partitions: BTr
             {
                 partitions.extend(taken.await.is_err().then_some(key));
             }
-            if partitions.is_empty() {
+            if partitions.is_empty()
+                || is_injected!(service.settings.injected_bug, InjectedKafkaBug::SkipMarker if step.end.is_some())
+            {
                 return true;
             }
             runtime::time::sleep(RETRY_AFTER).await;

@@ -1,7 +1,7 @@
 //! Defines the requests and responses, with the names that Kafka gives them.
 //!
 //! A field has the versions in brackets, or all versions. In other versions, it has its default. Tagged fields are
-//! optional, and are left out.
+//! optional, and are left out except in ApiVersions.
 
 mod access;
 mod connection;

@@ -8,6 +8,7 @@ mod call;
 mod consumers;
 mod fetch;
 mod group_admin;
+mod implicit_add;
 mod list_offsets;
 mod login;
 mod membership;
@@ -32,7 +33,7 @@ use crate::{
     NAME,
     client::Client,
     errors::ErrorCode,
-    messages::{ApiVersion, ApiVersionsRequest, ApiVersionsResponse},
+    messages::{ApiVersion, ApiVersionsRequest, ApiVersionsResponse, Feature},
     wire::Reader,
 };
 
@@ -202,9 +203,10 @@ async fn decode(
     let is_flexible = version >= api.flexible_from;
     (reader.version, reader.is_flexible) = (version, is_flexible);
     reader.skip_tagged_fields()?;
+    let response = (api.begin)(call, reader).await?;
     Ok(Execution {
-        response: (api.begin)(call, reader).await?,
-        lets_next_begin: key == PRODUCE,
+        response,
+        lets_next_begin: client.take_lets_next_begin(),
         needs_majority: !BEFORE_LOGIN.contains(&key) && !FOR_RECORDS.contains(&key),
         version,
         is_flexible,
@@ -225,9 +227,6 @@ fn list_apis(error_code: ErrorCode) -> Response {
         min_version: if api.key == PRODUCE { 0 } else { *api.versions.start() },
         max_version: *api.versions.end(),
     };
-    respond(ApiVersionsResponse {
-        error_code,
-        api_keys: APIS.iter().map(describe).collect(),
-        ..Default::default()
-    })
+    let features = vec![Feature { name: "transaction.version".to_owned(), min_version: 2, max_version: 2 }];
+    respond(ApiVersionsResponse { error_code, api_keys: APIS.iter().map(describe).collect(), features })
 }

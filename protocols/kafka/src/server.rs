@@ -41,35 +41,39 @@ pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
 impl ProtocolSettings for Settings {
     fn create(mut self: Box<Self>, setup: ProtocolSetup) -> Arc<dyn ProtocolServer> {
         (self.tls, self.connections.quota) = (setup.tls, setup.quota);
-        let (groups, coordinator) = Default::default();
-        Arc::new(KafkaServer {
-            settings: *self,
-            clock: setup.clock,
-            entropy: setup.entropy,
-            groups,
-            coordinator,
-        })
+        Arc::new(KafkaServer::new(GROUP, *self, setup.clock, setup.entropy))
     }
 }
 
-struct KafkaServer {
+pub(crate) struct KafkaServer {
+    raft_group: GroupId,
     settings: Settings,
-    clock: Clock,
-    entropy: Entropy,
+    pub(crate) clock: Clock,
+    pub(crate) entropy: Entropy,
     groups: GroupStore,
     /// Created when the node runs.
     coordinator: OnceLock<Arc<GroupCoordinator>>,
 }
 
 impl KafkaServer {
-    fn service(
+    pub(crate) fn new(
+        raft_group: GroupId,
+        settings: Settings,
+        clock: Clock,
+        entropy: Entropy,
+    ) -> KafkaServer {
+        let (groups, coordinator) = Default::default();
+        KafkaServer { raft_group, settings, clock, entropy, groups, coordinator }
+    }
+
+    pub(crate) fn service(
         &self,
         ProtocolHost { store, authenticator, .. }: ProtocolHost,
         shutdown: Shutdown,
     ) -> Service {
         let coordinator = self.coordinator.get_or_init(|| {
             let (raft_group, local) =
-                (GroupClient::new(&store, GROUP, all_data), store.catalog.cluster().local);
+                (GroupClient::new(&store, self.raft_group, all_data), store.catalog.cluster().local);
             Arc::new(GroupCoordinator::new(raft_group, local, self.groups.clone(), self.clock.clone()))
         });
         let (settings, clock, entropy) = (self.settings.clone(), self.clock.clone(), self.entropy.clone());

@@ -28,6 +28,17 @@ pub(crate) struct Settings {
     pub(crate) max_request_bytes: usize,
     pub(crate) connections: ConnectionLimits,
     pub(crate) tls: TlsPolicy,
+    /// Bug to inject, for the simulator. Release builds ignore it.
+    pub(crate) injected_bug: Option<InjectedKafkaBug>,
+}
+
+/// Bugs that the simulator injects, to check that it finds them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum InjectedKafkaBug {
+    /// A producer keeps its epoch at the end of a transaction, as in version 1.
+    KeepEpoch,
+    /// A transaction counts as complete although a partition lacks its marker.
+    SkipMarker,
 }
 
 const WEEK_MS: u64 = 7 * 86_400_000;
@@ -47,6 +58,7 @@ impl Default for Settings {
             max_request_bytes: 32 << 20,
             connections: ConnectionLimits { budget_bytes: 256 << 20, ..ConnectionLimits::default() },
             tls: TlsPolicy::Off,
+            injected_bug: None,
         }
     }
 }

@@ -76,7 +76,10 @@ impl Writer<'_> {
         if !self.is_flexible {
             return self.out.put_int(length, width);
         }
-        let mut rest = length + 1;
+        self.varint((length + 1) as usize);
+    }
+
+    fn varint(&mut self, mut rest: usize) {
         while rest >= 0x80 {
             self.out.push(rest as u8 | 0x80);
             rest >>= 7;
@@ -84,9 +87,18 @@ impl Writer<'_> {
         self.out.push(rest as u8);
     }
 
-    pub(crate) fn no_tagged_fields(&mut self) {
-        if self.is_flexible {
-            self.out.push(0);
+    /// Ends a structure. The tag of each field is its position.
+    pub(crate) fn tagged_fields(&mut self, fields: &[&dyn Encode]) {
+        if !self.is_flexible {
+            return;
+        }
+        self.varint(fields.len());
+        for (tag, field) in fields.iter().enumerate() {
+            let mut encoded = Vec::new();
+            field.encode(&mut Writer { out: &mut encoded, ..*self });
+            self.varint(tag);
+            self.varint(encoded.len());
+            self.out.extend_from_slice(&encoded);
         }
     }
 }
@@ -297,7 +309,7 @@ macro_rules! responses {
                 $(if true $(&& ($versions).contains(&writer.version))? {
                     $crate::wire::Encode::encode(&self.$field, writer);
                 })*
-                writer.no_tagged_fields();
+                writer.tagged_fields(&[]);
             }
         }
     )*};

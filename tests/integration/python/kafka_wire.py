@@ -94,7 +94,11 @@ class Codec:
             return self.number(NUMBERS[kind])
         if "fields" in field and not kind.startswith("[]"):
             value = {inner["name"]: self.decode(inner, inner["type"]) for inner in self.fields(field)}
-            assert not self.is_flexible or self.varint() == 0
+            for _ in range(self.varint() if self.is_flexible else 0):
+                tag, length = self.varint(), self.varint()
+                (inner,), after = [inner for inner in field["fields"] if inner.get("tag") == tag], self.rest[length:]
+                value[inner["name"]] = self.decode(inner, inner["type"])
+                expect(self.rest, after, f"end of {inner['name']}")
             return value
         length = self.varint() - 1 if self.is_flexible else self.number(">h" if kind == "string" else ">i")
         if length < 0:

@@ -50,6 +50,8 @@ pub struct BatchOptions {
     pub only_topics: bool,
     /// True if the clients of all seeds run transactions.
     pub has_transactions: bool,
+    /// True if the clients of all seeds run Kafka's transactions.
+    pub has_brokers: bool,
     /// True if all seeds make restore points, and restore one.
     pub has_restores: bool,
     /// Number of failures after which no more seeds are started.
@@ -63,6 +65,7 @@ impl BatchOptions {
     pub fn scenario(&self, seed: u64) -> Scenario {
         let scenario = Scenario::of(seed, self.nodes);
         let scenario = if self.has_transactions { scenario.with_transactions() } else { scenario };
+        let scenario = if self.has_brokers { scenario.with_brokers() } else { scenario };
         if self.has_restores { scenario.with_restores() } else { scenario }
     }
 }

@@ -70,6 +70,10 @@ probes! {
     PartitionMoved = "a partition moved to one of the first nodes while clients used it",
     PartitionsLeftNode = "a node left the cluster after it had given its partitions to others",
     RowsJudgedTwice = "a history of conditional writes was short enough for the second checker",
+    KafkaCommitted = "a producer of Kafka committed a transaction",
+    KafkaAbortedEarly = "a producer of Kafka gave up a transaction while its batches were on their way",
+    KafkaFenced = "a producer of Kafka was fenced when it ended a transaction",
+    KafkaBatchSkipped = "a consumer of Kafka skipped a batch of an aborted transaction",
     PointRestored = "a restore point was restored",
     EncryptedPointRestored = "a restore point of encrypted nodes was restored",
     RestoredWithoutNode = "a restore point that lacks a node was restored",
@@ -89,6 +93,11 @@ impl CoveragePoint {
     /// Returns true if only runs with transactions reach this point. Such points are the last ones in the list.
     pub fn is_about_transactions(self) -> bool {
         self >= CoveragePoint::Committed
+    }
+
+    /// Returns true if only runs with Kafka's transactions reach this point.
+    pub fn is_about_brokers(self) -> bool {
+        (CoveragePoint::KafkaCommitted..=CoveragePoint::KafkaBatchSkipped).contains(&self)
     }
 
     /// Returns true if only runs with restore points reach this point.

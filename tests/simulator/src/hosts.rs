@@ -192,6 +192,7 @@ impl<N: SimulatedNode> Simulation<N> {
                 });
                 self.after(TICK_US, Event::Tick { host, life });
                 self.start_tasks(host);
+                self.start_broker(host);
                 self.start_uploads(host);
                 self.schedule_event_loop(host);
                 for other in (0..self.hosts.len()).filter(|other| *other != host) {
@@ -239,6 +240,8 @@ impl<N: SimulatedNode> Simulation<N> {
         host_state.shared_registers = SharedRegisters::default();
         let machine = if self.plan.workload.has_transactions() {
             self.create_kv_machine(host)
+        } else if self.plan.workload.has_brokers() {
+            self.create_broker_machine(host)
         } else {
             let (id, registers) = (host_state.id, host_state.shared_registers.clone());
             Box::new(RegisterStateMachine::new(id, registers, self.safety_checker.clone()))
@@ -271,6 +274,7 @@ impl<N: SimulatedNode> Simulation<N> {
     pub(crate) fn crash(&mut self, host: usize, crash_kind: CrashKind) {
         self.touch(host);
         self.transactions.on_crash(host);
+        self.brokers.on_crash(host);
         let host_state = &mut self.hosts[host];
         host_state.life += 1;
         host_state.receiver = None;

@@ -6,6 +6,7 @@
 
 use std::fmt;
 
+use kafka::InjectedKafkaBug;
 use kv::InjectedKvBug;
 use node::InjectedBug;
 
@@ -62,6 +63,8 @@ bugs! {
     LocksTrusted = "replicas do not check the keys that a transaction writes, as if locks were never lost",
     WindowLost = "a replica has an empty conflict window after a restart or a Raft snapshot",
     OutcomeForgotten = "a commit whose answer was lost is reported as failed, although it took effect",
+    EpochKept = "a producer of Kafka keeps its epoch at the end of a transaction",
+    MarkerSkipped = "a transaction of Kafka counts as complete although a partition lacks its marker",
     ManifestAfterResume = "a restore point gets the manifest after the WAL has resumed",
     ManifestChangeIgnored = "maintenance goes on during a restore point, and its changes of the manifest are not noticed",
     ResumedAtMark = "a WAL resumes right after its own mark, before the other nodes have reached theirs",
@@ -181,6 +184,8 @@ impl Bug {
             Bug::TombstonesPurgedEarly => (3, &[Isolate, Kill]),
             Bug::ProducersNotFetched => (3, &[Isolate, Kill]),
             Bug::MoveFinishedEarly => (5, &[Members]),
+            Bug::EpochKept => (1, &[]),
+            Bug::MarkerSkipped => (3, &[Isolate, Kill]),
             Bug::LocksTrusted => (3, &[Transfer]),
             Bug::WindowLost => (3, &[Kill, PowerCut]),
             Bug::OutcomeForgotten => (3, &[Isolate, Loss, Transfer]),
@@ -208,6 +213,13 @@ impl Bug {
             let busy =
                 Scenario { faults, limits, clients: 8, think_us: 5_000, window_changes: 1_000, ..random };
             return busy.with_transactions();
+        }
+        if self.as_injected_kafka_bug().is_some() {
+            let faults = faults.iter().copied().collect();
+            let busy =
+                Scenario { faults, clients: 8, think_us: 5_000, calm_us: 1_000_000, ..random }.with_brokers();
+            // With one replica, a partition is unavailable while the coordinator goes on.
+            return Scenario { replication_factor: Some(1), first_members: nodes, ..busy };
         }
         if self.is_about_topics() {
             let (faults, limits) = (faults.iter().copied().collect(), LimitProfile::Tiny);
@@ -305,7 +317,17 @@ impl Bug {
             Bug::ManifestChangeIgnored => InjectedBug::ManifestChangeIgnored,
             Bug::ResumedAtMark => InjectedBug::ResumedAtMark,
             Bug::LocksTrusted | Bug::WindowLost | Bug::OutcomeForgotten => return None,
+            Bug::EpochKept | Bug::MarkerSkipped => return None,
         })
+    }
+
+    /// Returns the bug that the crate `kafka` must inject.
+    pub fn as_injected_kafka_bug(self) -> Option<InjectedKafkaBug> {
+        match self {
+            Bug::EpochKept => Some(InjectedKafkaBug::KeepEpoch),
+            Bug::MarkerSkipped => Some(InjectedKafkaBug::SkipMarker),
+            _ => None,
+        }
     }
 
     /// Returns the bug that the crate `kv` must inject. Only clients with transactions can notice such a bug.

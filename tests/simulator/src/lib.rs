@@ -24,6 +24,7 @@
 
 mod admission;
 mod batch;
+mod brokers;
 mod clients;
 mod coverage;
 mod disk_faults;

@@ -10,8 +10,8 @@ use simulator::{
 
 const USAGE: &str =
     "usage: simulator [--seeds N [--seconds N] | --hours N] [--first N] [--nodes N] [--topics | --transactions]
-                 [--restores]
-       simulator --seed N [--explain] [--nodes N] [--transactions] [--restores]
+                 [--restores] [--kafka]
+       simulator --seed N [--explain] [--nodes N] [--transactions] [--restores] [--kafka]
        simulator --bugs [--directed] [--seeds N]
 
 --seeds N    runs N seeds (default: 2000); fails if a seed fails or a coverage point was never reached
@@ -22,6 +22,7 @@ const USAGE: &str =
 --topics     skips the seeds whose clients use no topic; with --directed, the bugs of others
 --transactions  lets the clients of all seeds run transactions; with --directed, skips the bugs of others
 --restores   lets all seeds make restore points and restore one; with --directed, skips the bugs of others
+--kafka      lets the clients of all seeds run Kafka's transactions; with --bugs, skips the bugs of others
 --seed N     runs one seed twice; --explain prints what happens
 --bugs       injects each bug and prints how many seeds it takes to find it; fails if a bug is not found
 --directed   with --bugs: runs the scenario of each bug instead, and prints how many of the seeds find it";
@@ -42,6 +43,7 @@ struct Args {
     only_topics: bool,
     has_transactions: bool,
     has_restores: bool,
+    has_brokers: bool,
     bugs: bool,
     directed: bool,
 }
@@ -55,6 +57,7 @@ impl Args {
             only_topics,
             has_transactions,
             has_restores,
+            has_brokers: self.has_brokers,
             failures_max: FAILURES_MAX,
             bug: None,
         }
@@ -64,6 +67,9 @@ impl Args {
 /// Returns the coverage points that runs with these options must reach, but have not.
 fn unreached(totals: &Totals, options: BatchOptions) -> impl Iterator<Item = CoveragePoint> {
     totals.probes.unreached().filter(move |point| match point.is_about_restores() {
+        _ if options.has_brokers || point.is_about_brokers() => {
+            options.has_brokers && point.is_about_brokers()
+        }
         true => options.has_restores,
         false => !options.has_restores && point.is_about_transactions() == options.has_transactions,
     })
@@ -96,6 +102,7 @@ fn parse(args: impl Iterator<Item = String>) -> Option<Args> {
         only_topics: false,
         has_transactions: false,
         has_restores: false,
+        has_brokers: false,
         bugs: false,
         directed: false,
     };
@@ -115,6 +122,10 @@ fn parse(args: impl Iterator<Item = String>) -> Option<Args> {
         }
         if flag == "--restores" {
             parsed.has_restores = true;
+            continue;
+        }
+        if flag == "--kafka" {
+            parsed.has_brokers = true;
             continue;
         }
         if flag == "--bugs" {
@@ -140,7 +151,7 @@ fn parse(args: impl Iterator<Item = String>) -> Option<Args> {
             _ => return None,
         }
     }
-    Some(parsed)
+    (!parsed.has_brokers || !(parsed.has_restores || parsed.has_transactions)).then_some(parsed)
 }
 
 /// Runs one seed twice, and prints the result.
@@ -216,6 +227,7 @@ fn directed_bugs(args: &Args) -> bool {
     let mut all_found = true;
     let bugs = Bug::ALL.iter().filter(|bug| !args.only_topics || bug.is_about_topics());
     let bugs = bugs.filter(|bug| !args.has_restores || bug.is_about_restores());
+    let bugs = bugs.filter(|bug| !args.has_brokers || bug.as_injected_kafka_bug().is_some());
     for bug in bugs.filter(|bug| !args.has_transactions || bug.as_injected_kv_bug().is_some()) {
         let finds = |seed: &u64| {
             let with_bug = Options { bug: Some(*bug), ..Options::default() };
@@ -234,7 +246,7 @@ fn bugs(args: &Args) -> bool {
     let mut all_found = true;
     println!("| bug | seeds until it is found | reported violation |");
     println!("|---|---:|---|");
-    for bug in Bug::ALL {
+    for bug in Bug::ALL.iter().filter(|bug| !args.has_brokers || bug.as_injected_kafka_bug().is_some()) {
         match find(*bug, args) {
             Err(error) => {
                 eprintln!("simulator: {error}");
@@ -271,6 +283,7 @@ fn find(bug: Bug, args: &Args) -> std::io::Result<Option<(u64, String)>> {
             first,
             has_transactions: bug.as_injected_kv_bug().is_some(),
             has_restores: bug.is_about_restores(),
+            has_brokers: bug.as_injected_kafka_bug().is_some(),
             failures_max: 1,
             bug: Some(bug),
             ..args.batch_options()

@@ -138,6 +138,8 @@ pub enum Workload {
     Topic,
     /// Transactions of the crate `kv`. Only [`Scenario::with_transactions`] chooses them.
     Transactions,
+    /// Kafka's transactions on a topic. Only [`Scenario::with_brokers`] chooses them.
+    Kafka,
 }
 
 impl Workload {
@@ -153,12 +155,22 @@ impl Workload {
 
     /// Returns true if the clients use a topic.
     pub fn has_topics(self) -> bool {
-        self == Workload::Topic
+        matches!(self, Workload::Topic | Workload::Kafka)
     }
 
     /// Returns true if the clients run transactions.
     pub fn has_transactions(self) -> bool {
         self == Workload::Transactions
+    }
+
+    /// Returns true if the nodes serve the protocol of Kafka.
+    pub fn has_brokers(self) -> bool {
+        self == Workload::Kafka
+    }
+
+    /// Returns true if async tasks use a state machine of the product, which replaces the registers.
+    pub fn has_tasks(self) -> bool {
+        self.has_transactions() || self.has_brokers()
     }
 
     /// Returns true if the nodes are registered in the catalog.
@@ -293,6 +305,13 @@ impl Scenario {
         }
     }
 
+    /// Lets the clients run Kafka's transactions instead. Faults are rarer, because a commit needs four Raft groups.
+    pub fn with_brokers(self) -> Scenario {
+        let entropy = Entropy::seeded(self.seed ^ 0x6b_6166_6b61);
+        let topic = self.with_topic(&entropy);
+        Scenario { workload: Workload::Kafka, storm_us: 16_000_000, calm_us: 2 * topic.calm_us, ..topic }
+    }
+
     /// Lets the nodes make restore points. Some seeds also get transactions, and some get encrypted disks.
     pub fn with_restores(self) -> Scenario {
         let entropy = Entropy::seeded(self.seed ^ 0x0070_6f69_6e74);
@@ -391,7 +410,7 @@ impl Scenario {
         settings.groups.retained_bytes_during_snapshot = 100_000;
         settings.groups.snapshot_chunk_bytes = 200;
         settings.groups.snapshot_tick_bytes = 2_000;
-        if self.workload.has_transactions() {
+        if self.workload.has_tasks() {
             // With smaller chunks, clients write faster than a snapshot is fetched, and a replica never catches up.
             settings.groups.snapshot_chunk_bytes = 2_000;
             settings.groups.snapshot_tick_bytes = 20_000;
@@ -438,6 +457,9 @@ impl fmt::Display for Scenario {
         if self.workload.has_transactions() {
             write!(f, "{} clients with transactions on {} accounts, ", self.clients, self.accounts())?;
             write!(f, "{} ms of history, a window of {} changes, ", self.history_ms, self.window_changes)?;
+        }
+        if self.workload.has_brokers() {
+            write!(f, "Kafka's transactions, ")?;
         }
         if self.purges {
             write!(f, "deletions purged within seconds, ")?;

@@ -13,6 +13,7 @@ use node::ManualNode;
 use runtime::Entropy;
 
 use crate::{
+    brokers::{BrokerEvent, Brokers},
     clients::{Client, CompletedOps},
     coverage::{Coverage, CoveragePoint},
     faults::FaultEnd,
@@ -109,6 +110,8 @@ pub(crate) enum Event {
     AskTopic { client: usize },
     /// An async task that was woken runs.
     Poll { task: TaskId },
+    /// A broker of Kafka or one of its clients takes a step.
+    Broker(BrokerEvent),
     /// The making or the upload of restore points continues.
     Point(PointEvent),
     /// The next fault happens.
@@ -165,6 +168,7 @@ pub(crate) struct Simulation<N> {
     pub(crate) rows: Rows,
     pub(crate) topics: TopicClients,
     pub(crate) transactions: TransactionClients,
+    pub(crate) brokers: Brokers,
     pub(crate) points: RestorePoints,
     pub(crate) safety_checker: SafetyChecker,
     pub(crate) trace: Trace,
@@ -249,6 +253,7 @@ impl<N: SimulatedNode> Simulation<N> {
             rows: Rows::new(&plan),
             topics: TopicClients::new(&plan),
             transactions: TransactionClients::new(),
+            brokers: Brokers::default(),
             points: RestorePoints::new(rollback),
             plan,
             bug: options.bug,
@@ -284,6 +289,9 @@ impl<N: SimulatedNode> Simulation<N> {
         if self.plan.workload.has_transactions() {
             runtime::simulation::run(self.handle_events_and_timers());
             return self.check_transactions();
+        }
+        if self.plan.workload.has_brokers() {
+            return runtime::simulation::run(self.handle_events_and_timers());
         }
         while self.next_event_us().is_some() {
             self.handle_next_event();
@@ -336,6 +344,7 @@ impl<N: SimulatedNode> Simulation<N> {
             }
             Event::AskTopic { client } => self.ask_topic(client),
             Event::Poll { task } => self.poll_task(task),
+            Event::Broker(event) => self.handle_broker_event(event),
             Event::Point(event) => self.handle_point_event(event),
             Event::Fault => self.fault(),
             Event::End(fault_end) => self.end_fault(fault_end),
@@ -404,6 +413,7 @@ impl<N: SimulatedNode> Simulation<N> {
         for client in 0..self.topics.clients() {
             self.within(self.plan.think_us, Event::AskTopic { client });
         }
+        self.start_broker_clients();
         self.within(self.plan.calm_us, Event::Fault);
         self.schedule_attempt();
     }
@@ -435,7 +445,7 @@ impl<N: SimulatedNode> Simulation<N> {
                 }
             }
             Phase::All { since_us } => {
-                if self.plan.workload.has_transactions() || self.all_equal() {
+                if self.plan.workload.has_tasks() || self.all_equal() {
                     self.check_settlement(since_us);
                 } else if self.now_us > since_us + BOUND_US {
                     let applied: Vec<_> =
@@ -463,6 +473,7 @@ impl<N: SimulatedNode> Simulation<N> {
             Workload::Rows | Workload::Both => self.unsettled_rows(),
             Workload::Topic => self.unsettled_topic(),
             Workload::Transactions => self.unsettled_transactions(),
+            Workload::Kafka => self.unsettled_brokers(),
         };
         match unsettled {
             None => self.phase = Phase::Done,
@@ -595,6 +606,7 @@ impl<N: SimulatedNode> Simulation<N> {
             operations: self.history.len()
                 + self.rows.requests()
                 + self.topics.requests()
+                + self.brokers.count()
                 + self.transactions.count(),
             probes: self.probes,
             story: self.trace.into_story(),

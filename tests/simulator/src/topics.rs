@@ -18,14 +18,19 @@ use std::sync::Arc;
 use api::Topic;
 use node::ManualNode;
 
-use crate::{plan::Scenario, run::Simulation, simulated_node::SimulatedNode};
+use crate::{
+    plan::{Scenario, Workload},
+    run::Simulation,
+    simulated_node::SimulatedNode,
+};
 use checker::PartitionChecker;
 use clients::{Answers, Producer};
 use operator::TopicOperator;
 
 /// Id of the only topic.
 const TOPIC: u128 = 7;
-const PARTITIONS: usize = 3;
+pub(crate) const TOPIC_NAME: &str = "simulation";
+pub(crate) const PARTITIONS: usize = 3;
 /// Number of the partition that is compacted.
 const COMPACTED: usize = 1;
 
@@ -40,7 +45,7 @@ pub(crate) struct TopicClients {
 
 impl TopicClients {
     pub(crate) fn new(plan: &Scenario) -> TopicClients {
-        let clients = if plan.workload.has_topics() { plan.clients as usize } else { 0 };
+        let clients = if plan.workload == Workload::Topic { plan.clients as usize } else { 0 };
         TopicClients {
             producers: (0..clients).map(|_| Producer::default()).collect(),
             checkers: std::array::from_fn(|index| PartitionChecker::new(index == COMPACTED)),

@@ -34,13 +34,13 @@ use crate::{
 };
 use checker::{Outcome, Transaction, TransactionNumber};
 use client::{Journal, Report, Session, Stage};
-use machine::{CheckedMachine, SharedState};
+pub(crate) use machine::CheckedMachine;
+use machine::SharedState;
 use statement::{Failure, table_bytes};
-pub(crate) use tasks::TaskId;
-use tasks::Tasks;
+pub(crate) use tasks::{TaskId, Tasks};
 
 /// Maximum time until a task that was woken runs, in microseconds.
-const WAKE_US: u64 = 200;
+pub(crate) const WAKE_US: u64 = 200;
 
 /// Time by which all wall clocks jump at the end of a run, so that all garbage is old enough, in microseconds.
 const FINAL_JUMP_US: u64 = 30 * 24 * 3_600_000_000;
@@ -110,6 +110,7 @@ impl<N: SimulatedNode> Simulation<N> {
             for task in self.transactions.tasks.take_woken() {
                 self.within(WAKE_US, Event::Poll { task });
             }
+            self.schedule_broker_tasks();
         }
     }
 
@@ -122,10 +123,11 @@ impl<N: SimulatedNode> Simulation<N> {
         };
         let store =
             KvStore::new(self.hosts[host].clock.clone(), Entropy::seeded(self.entropy.u64()), settings);
-        let (machine, state) = (store.state_machine(), SharedState::default());
-        self.transactions.processes.insert(host, Process { store, state: state.clone(), audited_keys: None });
-        let (node, safety_checker) = (self.hosts[host].id, self.safety_checker.clone());
-        Box::new(CheckedMachine { machine, node, state, safety_checker })
+        let machine =
+            CheckedMachine::new(store.state_machine(), self.hosts[host].id, self.safety_checker.clone());
+        let state = machine.state.clone();
+        self.transactions.processes.insert(host, Process { store, state, audited_keys: None });
+        Box::new(machine)
     }
 
     /// Starts the tasks of a host whose node has started, if the run has transactions.

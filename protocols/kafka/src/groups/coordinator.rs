@@ -134,9 +134,7 @@ impl GroupCoordinator {
         let frees_memory = rates.iter().all(|(_, rate)| rate.is_none());
         let proposal =
             Proposal { entry: store::quotas_entry(entity, rates), frees_memory, leader_only: false };
-        let (completion, applied) = completion();
-        self.raft_group.propose(&Principal::Node, proposal, completion);
-        applied.await.map(drop)
+        self.submit(proposal).await.map(drop)
     }
 
     /// Fails unless this node is the coordinator. The stored groups then contain all acknowledged changes.
@@ -165,11 +163,11 @@ impl GroupCoordinator {
     }
 
     fn propose(&self, group_id: &str, change: Change) -> CompletionFuture<Bytes> {
-        self.propose_entry(change.frees_memory(), change.entry(group_id))
+        let frees_memory = change.frees_memory();
+        self.submit(Proposal { entry: change.entry(group_id), frees_memory, leader_only: true })
     }
 
-    fn propose_entry(&self, frees_memory: bool, entry: Bytes) -> CompletionFuture<Bytes> {
-        let proposal = Proposal { entry, frees_memory, leader_only: true };
+    fn submit(&self, proposal: Proposal) -> CompletionFuture<Bytes> {
         let (completion, applied) = completion();
         self.raft_group.propose(&Principal::Node, proposal, completion);
         applied
@@ -233,18 +231,27 @@ impl GroupCoordinator {
         })
     }
 
-    /// Changes a transaction durably. Fails unless this node is the coordinator.
+    /// Fails unless this node regards itself as the coordinator.
+    pub(crate) fn check_leading(&self) -> Result<(), ErrorCode> {
+        self.leading_term().map(drop).ok_or(ErrorCode::NotCoordinator)
+    }
+
+    /// Changes a transaction durably. Any node may propose `Add` and `Finish`, because Produce needs them. The other
+    /// changes fail unless this node is the coordinator.
     pub(crate) async fn change_transaction(
         &self,
         id: &str,
         change: &TransactionChange,
     ) -> Result<TransactionStatus, ErrorCode> {
-        self.leading_term().ok_or(ErrorCode::NotCoordinator)?;
-        use TransactionChange::{Add, AddOffsets, Init};
+        use TransactionChange::{Add, AddOffsets, Finish, Init};
+        let leader_only = !matches!(change, Add { .. } | Finish { .. });
+        if leader_only {
+            self.check_leading()?;
+        }
         let frees_memory = !matches!(change, Init { .. } | Add { .. } | AddOffsets { .. });
         let entry = store::transaction_entry(id, self.clock.wall_millis(), change.clone());
-        let result =
-            self.propose_entry(frees_memory, entry).await.map_err(|_| ErrorCode::CoordinatorNotAvailable)?;
+        let applied = self.submit(Proposal { entry, frees_memory, leader_only });
+        let result = applied.await.map_err(|_| ErrorCode::CoordinatorNotAvailable)?;
         store::decode(&result).map_err(|_| ErrorCode::UnknownServerError)?
     }
 

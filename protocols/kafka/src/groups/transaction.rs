@@ -1,7 +1,7 @@
 //! Defines the replicated state of a transactional id, and the rules for its changes.
 //!
 //! ```text
-//! Ended -- Add --> Open -- End, TimeOut or Init --> Ending -- all markers are written: Finish --> Ended
+//! Ended -- Add --> Open -- End, EndEpoch, TimeOut or Init --> Ending -- all markers are written: Finish --> Ended
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,6 +25,13 @@ pub(super) type PendingOffsets = BTreeMap<String, Vec<(PartitionKey, CommittedOf
 pub(crate) struct Producer {
     pub(crate) id: i64,
     pub(crate) epoch: i16,
+}
+
+impl Producer {
+    /// Returns whether the epochs of the id are used up, so that only markers may have this one.
+    pub(crate) fn is_exhausted(self) -> bool {
+        self.epoch > MAX_EPOCH
+    }
 }
 
 /// The present producer of a transactional id, and the number of its last transaction.
@@ -53,16 +60,9 @@ pub(super) enum Stage {
 pub(crate) enum TransactionChange {
     /// Fences the present producer. `known` is set if this producer itself wants a new epoch. `new_id` is used if the
     /// transactional id is new, or if its epochs are used up.
-    Init {
-        new_id: i64,
-        timeout_ms: u64,
-        known: Option<Producer>,
-    },
+    Init { new_id: i64, timeout_ms: u64, known: Option<Producer> },
     /// Opens a transaction unless one is open, and adds partitions to it.
-    Add {
-        producer: Producer,
-        partitions: BTreeSet<PartitionKey>,
-    },
+    Add { producer: Producer, partitions: BTreeSet<PartitionKey> },
     /// Adds offsets that count when the transaction commits. Fails if the group has a later generation than this one.
     AddOffsets {
         producer: Producer,
@@ -70,18 +70,15 @@ pub(crate) enum TransactionChange {
         generation: Option<i32>,
         offsets: Vec<(PartitionKey, CommittedOffset)>,
     },
-    End {
-        producer: Producer,
-        is_committed: bool,
-    },
+    /// Ends a transaction of version 1. The producer keeps its epoch, so a late copy would end its next transaction.
+    End { producer: Producer, is_committed: bool },
+    /// Ends a transaction of version 2, and raises the epoch. If the epochs are then used up, the change must be
+    /// repeated: the producer gets `new_id` only after the markers, which need the old id.
+    EndEpoch { producer: Producer, is_committed: bool, new_id: i64 },
     /// Aborts the transaction with this number if it is still open, and fences its producer.
-    TimeOut {
-        number: u64,
-    },
+    TimeOut { number: u64 },
     /// Says that all markers of the transaction with this number are written.
-    Finish {
-        number: u64,
-    },
+    Finish { number: u64 },
     /// Forgets the transactional id if it has not been used for long.
     Expire,
 }
@@ -90,7 +87,8 @@ pub(crate) enum TransactionChange {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Transaction {
     pub(super) status: TransactionStatus,
-    /// A producer that may still ask for the present epoch: it has timed out, or may have missed the answer.
+    /// A producer that may still ask for the present epoch: it has timed out, or may have missed the answer to
+    /// `Init` or `EndEpoch`.
     predecessor: Option<Producer>,
     pub(super) stage: Stage,
     pub(super) partitions: BTreeSet<PartitionKey>,
@@ -163,6 +161,12 @@ impl Transaction {
                     _ => return Err(ErrorCode::InvalidTxnState),
                 }
             }
+            TransactionChange::EndEpoch { producer, is_committed, new_id } => {
+                if self.predecessor != Some(producer) {
+                    return self.end_epoch(producer, is_committed, now_ms);
+                }
+                self.repeat_end(is_committed, new_id)?;
+            }
             TransactionChange::TimeOut { number }
                 if (number, self.stage) == (self.status.number, Stage::Open) =>
             {
@@ -196,7 +200,7 @@ impl Transaction {
             present if present.id != producer.id || present.id < 0 => {
                 Err(ErrorCode::InvalidProducerIdMapping)
             }
-            present if present.epoch != producer.epoch || present.epoch > MAX_EPOCH => {
+            present if present.epoch != producer.epoch || present.is_exhausted() => {
                 Err(ErrorCode::ProducerFenced)
             }
             _ => Ok(()),
@@ -250,6 +254,46 @@ impl Transaction {
         Ok(())
     }
 
+    fn end_epoch(
+        &mut self,
+        producer: Producer,
+        is_committed: bool,
+        now_ms: u64,
+    ) -> Result<PendingOffsets, ErrorCode> {
+        self.check(producer)?;
+        let offsets = match self.stage {
+            Stage::Open => self.decide(is_committed, now_ms),
+            Stage::Ending { .. } => return Err(ErrorCode::ConcurrentTransactions),
+            _ if is_committed => return Err(ErrorCode::InvalidTxnState),
+            // No request of the transaction has arrived. The next epoch fences those that are still on their way.
+            Stage::Unused | Stage::Ended { .. } => {
+                (self.stage, self.changed_ms) = (Stage::Ended { is_committed }, now_ms);
+                PendingOffsets::new()
+            }
+        };
+        (self.status.producer.epoch, self.predecessor) = (producer.epoch + 1, Some(producer));
+        Ok(offsets)
+    }
+
+    /// Confirms the last outcome to the predecessor. So a producer that has timed out can abort, and then continue.
+    fn repeat_end(&mut self, is_committed: bool, new_id: i64) -> Result<(), ErrorCode> {
+        match self.stage {
+            Stage::Ending { is_committed: was } | Stage::Ended { is_committed: was }
+                if was == is_committed => {}
+            Stage::Ending { is_committed: true } | Stage::Ended { is_committed: true } => {
+                return Err(ErrorCode::InvalidTxnState);
+            }
+            _ => return Err(ErrorCode::ProducerFenced),
+        }
+        if self.status.producer.is_exhausted() {
+            if self.is_active() {
+                return Err(ErrorCode::ConcurrentTransactions);
+            }
+            self.status.producer = Producer { id: new_id, epoch: 0 };
+        }
+        Ok(())
+    }
+
     /// Aborts the open transaction with a higher epoch, so that its producer can write no more.
     fn fence(&mut self, predecessor: Option<Producer>, now_ms: u64) {
         self.status.producer.epoch += 1;
@@ -268,6 +312,7 @@ impl Transaction {
 #[cfg(test)]
 mod tests {
     use super::{TransactionChange::*, *};
+    use ErrorCode::{ConcurrentTransactions, InvalidProducerIdMapping, InvalidTxnState, ProducerFenced};
 
     fn producer(epoch: i16) -> Producer {
         Producer { id: 7, epoch }
@@ -285,11 +330,24 @@ mod tests {
         End { producer: producer(epoch), is_committed }
     }
 
+    fn end_epoch(epoch: i16, is_committed: bool) -> TransactionChange {
+        EndEpoch { producer: producer(epoch), is_committed, new_id: 8 }
+    }
+
+    /// Applies changes, and compares the epoch or the error after each.
+    fn expect<const N: usize>(
+        transaction: &mut Transaction,
+        steps: [(TransactionChange, Result<i16, ErrorCode>); N],
+    ) {
+        for (line, (change, result)) in steps.into_iter().enumerate() {
+            let epoch = transaction.apply(change, 0).map(|_| transaction.status.producer.epoch);
+            assert_eq!(epoch, result, "line {line}");
+        }
+    }
+
     #[test]
     fn requests_may_be_repeated_and_old_producers_are_fenced() {
-        use ErrorCode::{ConcurrentTransactions, InvalidProducerIdMapping, InvalidTxnState, ProducerFenced};
-        let mut transaction = Transaction::unassigned();
-        for (line, (change, result)) in [
+        let steps = [
             (add(0), Err(InvalidProducerIdMapping)),
             (init(None), Ok(0)),
             (end(0, true), Err(InvalidTxnState)),
@@ -315,16 +373,61 @@ mod tests {
             (init(Some(2)), Ok(3)),
             (init(Some(2)), Ok(3)),
             (init(Some(3)), Ok(4)),
-        ]
-        .into_iter()
-        .enumerate()
-        {
-            assert_eq!(
-                transaction.apply(change, 0).map(|_| transaction.status.producer.epoch),
-                result,
-                "line {line}"
-            );
-        }
+        ];
+        expect(&mut Transaction::unassigned(), steps);
+    }
+
+    #[test]
+    fn a_request_of_version_2_never_changes_a_later_transaction() {
+        let steps = [
+            (init(None), Ok(0)),
+            (end_epoch(0, true), Err(InvalidTxnState)),
+            (add(0), Ok(0)),
+            (end_epoch(0, true), Ok(1)),
+            (end_epoch(0, true), Ok(1)),
+            (end_epoch(1, false), Err(ConcurrentTransactions)),
+            (Finish { number: 1 }, Ok(1)),
+            (end_epoch(0, true), Ok(1)),
+            (end_epoch(0, false), Err(InvalidTxnState)),
+            (add(0), Err(ProducerFenced)),
+            (add(1), Ok(1)),
+            (end_epoch(0, true), Err(ProducerFenced)),
+            // After a timeout, the producer can only abort.
+            (TimeOut { number: 2 }, Ok(2)),
+            (end_epoch(1, true), Err(ProducerFenced)),
+            (end_epoch(1, false), Ok(2)),
+            (Finish { number: 2 }, Ok(2)),
+            // An abort arrives before the first batch.
+            (end_epoch(2, false), Ok(3)),
+            (end_epoch(2, false), Ok(3)),
+            (add(2), Err(ProducerFenced)),
+            // A producer that another one has fenced does not get the new epoch.
+            (add(3), Ok(3)),
+            (init(None), Err(ConcurrentTransactions)),
+            (end_epoch(3, false), Err(ProducerFenced)),
+            (Finish { number: 3 }, Ok(4)),
+            (init(None), Ok(5)),
+            (end_epoch(4, false), Err(ProducerFenced)),
+        ];
+        expect(&mut Transaction::unassigned(), steps);
+    }
+
+    #[test]
+    fn the_end_of_the_last_epoch_gives_one_new_id_after_the_markers() {
+        let mut transaction = Transaction::default();
+        transaction.status.producer = producer(MAX_EPOCH);
+        let steps = [
+            (add(MAX_EPOCH), Ok(MAX_EPOCH)),
+            (end_epoch(MAX_EPOCH, true), Ok(i16::MAX)),
+            (end_epoch(MAX_EPOCH, true), Err(ConcurrentTransactions)),
+            (Finish { number: 1 }, Ok(i16::MAX)),
+            (end_epoch(i16::MAX, false), Err(ProducerFenced)),
+            (end_epoch(MAX_EPOCH, true), Ok(0)),
+            (EndEpoch { producer: producer(MAX_EPOCH), is_committed: true, new_id: 9 }, Ok(0)),
+            (add(0), Err(InvalidProducerIdMapping)),
+        ];
+        expect(&mut transaction, steps);
+        assert_eq!(transaction.status.producer, Producer { id: 8, epoch: 0 });
     }
 
     #[test]
@@ -339,7 +442,11 @@ mod tests {
             assert!(history[..=last].iter().all(|change| transaction.apply(change.clone(), 0).is_ok()));
             transaction.retire_producer(0);
             assert_eq!(transaction.stage, stage);
-            let old_requests = || (0..4).flat_map(|epoch| [add(epoch), end(epoch, true), init(Some(epoch))]);
+            let old_requests = || {
+                (0..4).flat_map(|epoch| {
+                    [add(epoch), end(epoch, true), end_epoch(epoch, false), init(Some(epoch))]
+                })
+            };
             for change in old_requests() {
                 assert_eq!(transaction.apply(change, 0), Err(ErrorCode::ProducerFenced));
             }

@@ -2,7 +2,10 @@
 
 use bytes::Bytes;
 
-use crate::errors::ErrorCode;
+use crate::{
+    errors::ErrorCode,
+    wire::{Encode, Writer},
+};
 
 requests! {
     ApiVersionsRequest {
@@ -32,11 +35,35 @@ requests! {
     }
 }
 
+/// The only response with tagged fields.
+pub(crate) struct ApiVersionsResponse {
+    pub(crate) error_code: ErrorCode,
+    pub(crate) api_keys: Vec<ApiVersion>,
+    /// The features that are supported and finalized. Each must have a single version, because the list of finalized
+    /// features has the two bounds in the opposite order.
+    pub(crate) features: Vec<Feature>,
+}
+
+/// Epoch of the finalized features. It must rise when they change, or running clients ignore the change.
+const FEATURES_EPOCH: i64 = 1;
+
+impl Encode for ApiVersionsResponse {
+    fn encode(&self, writer: &mut Writer<'_>) {
+        self.error_code.encode(writer);
+        self.api_keys.encode(writer);
+        if writer.version >= 1 {
+            // The throttle time.
+            0_i32.encode(writer);
+        }
+        writer.tagged_fields(&[&self.features, &FEATURES_EPOCH, &self.features]);
+    }
+}
+
 responses! {
-    ApiVersionsResponse {
-        error_code: ErrorCode,
-        api_keys: Vec<ApiVersion>,
-        throttle_time_ms: i32 [1..],
+    Feature {
+        name: String,
+        min_version: i16,
+        max_version: i16,
     }
     ApiVersion {
         api_key: i16,

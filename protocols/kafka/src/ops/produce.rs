@@ -2,16 +2,17 @@
 
 use std::sync::Arc;
 
-use api::{Action, AppendOutcome, CompletionFuture, NewBatch, Permission, Topic, completion};
+use api::{Action, AppendOutcome, CompletionFuture, NewBatch, Topic, completion};
+use futures_util::future::Either;
 use runtime::deferred_wakeups;
 
 use super::{
     call::{Call, Response, respond},
+    implicit_add::{self, Addition},
     produce_check::{CheckedBatch, CheckedRequest},
 };
 use crate::{
     batch_check::Rejection,
-    client::Target,
     errors::{ErrorCode, KafkaError},
     messages::{
         BatchIndexAndErrorMessage, PartitionProduceData, PartitionProduceResponse, ProduceResponse,
@@ -31,8 +32,27 @@ struct Append {
     start_offset: i64,
 }
 
-/// Appends the batches at once, so that they are in the order of the requests. Returns the future response.
+/// Begins a request. If it must first add partitions to its transaction, the connection's later requests wait for it.
 pub(super) fn produce(call: Call, checked: CheckedRequest) -> impl Future<Output = Response> {
+    match Addition::find(&call, &checked.request) {
+        Ok(Some(addition)) => Either::Left(Box::pin(async move {
+            let added = addition.execute(&call).await;
+            append_all(call, checked, added).await
+        })),
+        found => {
+            call.let_next_begin();
+            Either::Right(append_all(call, checked, found.map(drop)))
+        }
+    }
+}
+
+/// Appends the batches at once, so that they are in the order of the requests. Returns the future response.
+/// If `transaction` is an error, all batches fail with it.
+fn append_all(
+    call: Call,
+    checked: CheckedRequest,
+    transaction: Result<(), KafkaError>,
+) -> impl Future<Output = Response> {
     let request = checked.request;
     let acks = request.acks;
     let batches =
@@ -40,10 +60,6 @@ pub(super) fn produce(call: Call, checked: CheckedRequest) -> impl Future<Output
     let throttle_time_ms =
         call.charge(&call.client_id, Direction::Produce, batches.map(|batch| batch.len()).sum());
     let mut topics = Vec::new();
-    let transaction = request
-        .transactional_id
-        .map(|id| call.check(Permission::Write, Target::Transaction(&id)))
-        .transpose();
     // The event loop gets all batches of the request together.
     deferred_wakeups::coalesce_wakeups(|| {
         for (data, checked) in request.topic_data.into_iter().zip(checked.topics) {
@@ -107,6 +123,7 @@ fn append(
     }
     let CheckedBatch { bytes: batch, append_time } = checked?;
     let (completion, outcome) = completion();
+    let follows_first = implicit_add::check_batch(call, (topic.id, data.index), &batch)? || follows_first;
     logs.append(permit, group, NewBatch { bytes: &batch, follows_first }, completion);
     Ok(Append { outcome, append_time, start_offset })
 }

@@ -1,10 +1,12 @@
 //! Executes InitProducerId and the other requests of transactional producers.
 //!
-//! The server does not announce version 2 of Kafka's transactions, so producers add their partitions themselves.
+//! The version of a request says which version of transactions its producer uses. With version 2 (KIP-890), EndTxn
+//! raises the epoch, and Produce and TxnOffsetCommit need no AddPartitionsToTxn or AddOffsetsToTxn before them.
 
 use std::collections::BTreeSet;
 
 use api::Permission;
+use core_types::is_injected;
 
 use super::{
     call::{Call, Response, respond},
@@ -16,10 +18,13 @@ use crate::{
     groups::{MemberName, PartitionKey, Producer, TransactionChange, TransactionStatus},
     markers,
     messages::*,
+    settings::InjectedKafkaBug,
 };
 
 /// Longest time that a producer may choose for its transactions, in milliseconds: 15 minutes, as in Kafka.
 const MAX_TIMEOUT_MS: i32 = 900_000;
+/// First version of EndTxn and of TxnOffsetCommit that belongs to version 2 of transactions.
+const VERSION_2_FROM: i16 = 5;
 
 /// Replaces `ProducerFenced` by its older code in versions before `first_version`.
 fn for_version(call: &Call, first_version: i16, code: ErrorCode) -> ErrorCode {
@@ -55,10 +60,15 @@ pub(super) async fn init_producer_id(call: Call, request: InitProducerIdRequest)
     })
 }
 
-/// Gives a producer a random id of 63 bits. Two of the 5,000 producers that a partition remembers have the same id with
-/// a probability of 10^-12. A transactional producer keeps the id of its predecessor, with a higher epoch.
+/// Returns a random id of 63 bits. Two of the 5,000 producers that a partition remembers have the same id with
+/// a probability of 10^-12.
+fn new_producer_id(call: &Call) -> i64 {
+    (call.service.entropy.u64() >> 1) as i64
+}
+
+/// Gives a producer its id. A transactional producer keeps the id of its predecessor, with a higher epoch.
 async fn init(call: &Call, request: InitProducerIdRequest) -> Result<Producer, ErrorCode> {
-    let new_id = (call.service.entropy.u64() >> 1) as i64;
+    let new_id = new_producer_id(call);
     let Some(id) = request.transactional_id else { return Ok(Producer { id: new_id, epoch: 0 }) };
     call.check(Permission::Write, Target::Transaction(&id))?;
     if id.is_empty() {
@@ -90,7 +100,10 @@ pub(super) async fn add_partitions_to_txn(call: Call, request: AddPartitionsToTx
     };
     let keys: Vec<_> = request.topics.iter().map(keys_of).collect();
     let result = match keys.iter().flatten().copied().collect() {
-        Ok(partitions) if allowed.is_ok() => add_partitions(&call, id, producer, partitions).await,
+        Ok(partitions) if allowed.is_ok() => match call.service.coordinator.check_leading() {
+            Ok(()) => add_partitions(&call, id, producer, partitions).await,
+            Err(code) => Err(code),
+        },
         _ => Err(ErrorCode::OperationNotAttempted),
     };
     let answer =
@@ -106,7 +119,7 @@ pub(super) async fn add_partitions_to_txn(call: Call, request: AddPartitionsToTx
 }
 
 /// Stores the partitions with the transaction, so that they will get its marker. Then opens the transaction in them.
-async fn add_partitions(
+pub(super) async fn add_partitions(
     call: &Call,
     id: &str,
     producer: Producer,
@@ -123,6 +136,7 @@ pub(super) async fn add_offsets_to_txn(call: Call, request: AddOffsetsToTxnReque
     let added = async {
         call.check(Permission::Write, Target::Transaction(id))?;
         call.check(Permission::Read, Target::Group(&request.group_id))?;
+        call.service.coordinator.check_leading()?;
         change(&call, id, TransactionChange::Add { producer, partitions: BTreeSet::new() }).await
     };
     respond(AddOffsetsToTxnResponse {
@@ -175,24 +189,42 @@ async fn add_offsets(
         }
     }
     let producer = Producer { id: request.producer_id, epoch: request.producer_epoch };
+    if call.version >= VERSION_2_FROM {
+        call.service.coordinator.check_leading()?;
+        let open = TransactionChange::Add { producer, partitions: BTreeSet::new() };
+        change(call, &request.transactional_id, open).await?;
+    }
     let change = TransactionChange::AddOffsets { producer, group_id: request.group_id, generation, offsets };
     call.service.coordinator.change_transaction(&request.transactional_id, &change).await.map(drop)
 }
 
 pub(super) async fn end_txn(call: Call, request: EndTxnRequest) -> Response {
-    let EndTxnRequest { transactional_id: id, producer_id, producer_epoch, committed: is_committed } =
-        request;
-    let ended = async {
-        call.check(Permission::Write, Target::Transaction(&id))?;
-        let end = TransactionChange::End {
-            producer: Producer { id: producer_id, epoch: producer_epoch },
-            is_committed,
-        };
-        call.service.coordinator.change_transaction(&id, &end).await?;
-        // The decision is durable. If a partition cannot be reached now, it gets its marker later.
-        markers::complete(&call.service, &id).await;
-        Ok(())
+    respond(match end(&call, request).await {
+        Ok(Producer { id, epoch }) => {
+            EndTxnResponse { producer_id: id, producer_epoch: epoch, ..Default::default() }
+        }
+        Err(code) => EndTxnResponse { error_code: for_version(&call, 2, code), ..Default::default() },
+    })
+}
+
+/// Ends a transaction. Returns the id and the epoch for the producer's next one.
+async fn end(call: &Call, request: EndTxnRequest) -> Result<Producer, ErrorCode> {
+    let (id, is_committed) = (&request.transactional_id, request.committed);
+    call.check(Permission::Write, Target::Transaction(id))?;
+    let producer = Producer { id: request.producer_id, epoch: request.producer_epoch };
+    let keeps_epoch = call.version < VERSION_2_FROM
+        || is_injected!(call.service.settings.injected_bug, InjectedKafkaBug::KeepEpoch);
+    let end = if keeps_epoch {
+        TransactionChange::End { producer, is_committed }
+    } else {
+        TransactionChange::EndEpoch { producer, is_committed, new_id: new_producer_id(call) }
     };
-    let error_code = for_version(&call, 2, ErrorCode::of(ended.await));
-    respond(EndTxnResponse { error_code, producer_id, producer_epoch, ..Default::default() })
+    let next = change(call, id, end.clone()).await?.producer;
+    // The decision is durable. If a partition cannot be reached now, it gets its marker later.
+    markers::complete(&call.service, id).await;
+    if next.is_exhausted() {
+        // Repeating the change assigns the new id, or makes the producer ask again while markers are missing.
+        return Ok(call.service.coordinator.change_transaction(id, &end).await?.producer);
+    }
+    Ok(next)
 }

@@ -88,6 +88,16 @@ fn transactions_commit_abort_fence_and_time_out() {
 }
 
 #[test]
+fn version_2_of_transactions_adds_partitions_and_rejects_late_requests() {
+    passes("kafka_epochs.py", &[]);
+}
+
+#[test]
+fn late_requests_of_the_java_producer_do_not_change_its_next_transaction() {
+    java_passes("kafka-late-requests", "KafkaLateRequests.java");
+}
+
+#[test]
 fn kafka_python_works() {
     passes("kafka_python.py", &[]);
 }
@@ -107,12 +117,16 @@ fn clients_that_do_not_read_take_limited_memory() {
     program.close_input();
 }
 
-#[test]
-fn the_java_clients_work() {
+fn java_passes(name: &str, program: &str) {
     let Some(jars) = java::jars() else { return };
     let mut command = java::java(&jars);
-    command.arg(root().join("tests/integration/java/KafkaClients.java"));
-    command_passes("kafka-java", command);
+    command.arg(root().join("tests/integration/java").join(program));
+    command_passes(name, command);
+}
+
+#[test]
+fn the_java_clients_work() {
+    java_passes("kafka-java", "KafkaClients.java");
 }
 
 #[test]

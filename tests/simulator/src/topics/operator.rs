@@ -116,7 +116,7 @@ impl<N: SimulatedNode> Simulation<N> {
 fn create_topic(store: &Store, replication_factor: Option<usize>) {
     let permit = store.authorizer.authorize(&Principal::Node, Action::Alter, Resource::Cluster);
     if let (Ok(permit), Ok(partitions)) = (permit, store.logs.place(&[], PARTITIONS, replication_factor)) {
-        let (name, settings) = ("simulation".to_owned(), [].into());
+        let (name, settings) = (super::TOPIC_NAME.to_owned(), [].into());
         let change = TopicChange::Create { name, id: TOPIC, settings, replication_factor, partitions };
         store.logs.change_topics(permit, change, on_completion(drop));
     }

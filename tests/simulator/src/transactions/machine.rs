@@ -1,4 +1,4 @@
-//! Wraps the state machine of `kv`, so that the safety checker compares the result of each entry on all replicas.
+//! Wraps a state machine, so that the safety checker compares the result of each entry on all replicas.
 
 use std::{
     hash::{DefaultHasher, Hash, Hasher},
@@ -28,11 +28,21 @@ impl SharedState {
     }
 }
 
-pub(super) struct CheckedMachine {
-    pub(super) machine: Box<dyn StateMachine>,
-    pub(super) node: u64,
+pub(crate) struct CheckedMachine {
+    machine: Box<dyn StateMachine>,
+    node: u64,
     pub(super) state: SharedState,
-    pub(super) safety_checker: SafetyChecker,
+    safety_checker: SafetyChecker,
+}
+
+impl CheckedMachine {
+    pub(crate) fn new(
+        machine: Box<dyn StateMachine>,
+        node: u64,
+        safety_checker: SafetyChecker,
+    ) -> CheckedMachine {
+        CheckedMachine { machine, node, state: SharedState::default(), safety_checker }
+    }
 }
 
 fn hash(bytes: &[u8]) -> u64 {

@@ -27,14 +27,14 @@ struct Task {
 }
 
 #[derive(Default)]
-pub(super) struct Tasks {
+pub(crate) struct Tasks {
     running: BTreeMap<TaskId, Task>,
     woken: WokenTasks,
     last_id: TaskId,
 }
 
 impl Tasks {
-    pub(super) fn spawn(&mut self, host: usize, future: impl Future<Output = ()> + 'static) -> TaskId {
+    pub(crate) fn spawn(&mut self, host: usize, future: impl Future<Output = ()> + 'static) -> TaskId {
         self.last_id += 1;
         let waker = Waker::from(Arc::new(TaskWaker(self.last_id, self.woken.clone())));
         waker.wake_by_ref();
@@ -43,16 +43,16 @@ impl Tasks {
     }
 
     /// Returns the host of a task, or `None` if the task has ended.
-    pub(super) fn host_of(&self, id: TaskId) -> Option<usize> {
+    pub(crate) fn host_of(&self, id: TaskId) -> Option<usize> {
         self.running.get(&id).map(|task| task.host)
     }
 
     /// Returns the tasks that were woken since the last call.
-    pub(super) fn take_woken(&self) -> BTreeSet<TaskId> {
+    pub(crate) fn take_woken(&self) -> BTreeSet<TaskId> {
         mem::take(&mut *self.woken.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    pub(super) fn poll(&mut self, id: TaskId) {
+    pub(crate) fn poll(&mut self, id: TaskId) {
         if let Some(task) = self.running.get_mut(&id)
             && task.future.as_mut().poll(&mut Context::from_waker(&task.waker)).is_ready()
         {
@@ -60,7 +60,7 @@ impl Tasks {
         }
     }
 
-    pub(super) fn kill_all_of(&mut self, host: usize) {
+    pub(crate) fn kill_all_of(&mut self, host: usize) {
         self.running.retain(|_, task| task.host != host);
     }
 }
