@@ -58,7 +58,7 @@ pub use tables::{
 
 use std::sync::Arc;
 
-use core_types::Error;
+use core_types::{Error, GroupId};
 
 /// All parts of the store that a protocol may use.
 #[derive(Clone)]
@@ -86,6 +86,11 @@ impl Store {
         let (completion, reached) = completion();
         self.state_machines.barrier(permit, CATALOG_GROUP, completion);
         reached.await
+    }
+
+    /// Returns [`RaftStatus::is_cut_off`] for a Raft group. A protocol then sends its clients to other nodes.
+    pub fn is_cut_off_from(&self, group: GroupId) -> bool {
+        self.state_machines.raft_status(group).is_ok_and(|status| status.is_cut_off)
     }
 
     /// Changes roles or permissions on behalf of `principal`. Returns when all live nodes know the change.

@@ -95,6 +95,8 @@ pub struct RaftStatus {
     pub applied_index: u64,
     /// Number of times that the replica has learned of a new leader since the node started.
     pub leader_changes: u64,
+    /// `true` if this node hears from no majority of the voters. An election alone cuts no node off.
+    pub is_cut_off: bool,
 }
 
 /// Reads the durable state of a state machine, which contains all changes written so far.

@@ -7,8 +7,9 @@
 //! /drain                    hands over the Raft leadership of this node and disconnects its clients
 //! /encryption/rotate        encrypts the files of this node with a new data key
 //! /nodes/ID/decommission    moves all data away from the node, and then removes it from the cluster
-//! /nodes/ID/forget          removes the node from the cluster, unless it has the only copy of some rows
-//! /nodes/ID/forget/discard-rows    removes the node from the cluster, even if rows are lost
+//! /nodes/ID/forget          removes the node from the cluster, unless this takes the last copy or majority of any data
+//! /nodes/ID/forget/discard-rows    removes the node, even if rows or records are lost
+//! /nodes/ID/forget/discard-groups  removes the node, even if Raft groups lose their majority; may follow `discard-rows`
 //! /keyspaces/NAME/accept-loss      lets clients read the ranges whose rows were lost
 //! /tables/ID/check/TOKEN    compares the replicas of the table for a few seconds, from the token on
 //! /sql/check                checks the rows, indexes and foreign keys of SQL on this node
@@ -30,7 +31,7 @@ use api::Principal;
 use bytes::Bytes;
 use core_types::{Error, NodeId, TableId, Token};
 use etcd::RestoreStep;
-use node::AdminCommand;
+use node::{AcceptedLosses, AdminCommand};
 use postgresql::SqlChecker;
 use runtime::Entropy;
 
@@ -87,6 +88,9 @@ pub(crate) fn parse_path(path: &str, body: &[u8]) -> Option<AdminRequest> {
 
 fn parse_command(parts: &[&str]) -> Option<AdminCommand> {
     let node = |id: &str| id.parse().ok().map(NodeId);
+    let forget = |id, rows, groups| {
+        Some(AdminCommand::Forget { node: node(id)?, accepted: AcceptedLosses { rows, groups } })
+    };
     Some(match *parts {
         ["settings", name, value] if !value.is_empty() => AdminCommand::SetSetting {
             name: name.to_owned(),
@@ -95,10 +99,10 @@ fn parse_command(parts: &[&str]) -> Option<AdminCommand> {
         ["leaders", "move"] => AdminCommand::MoveLeaders,
         ["keyspaces", name, "accept-loss"] => AdminCommand::AcceptLoss(name.to_owned()),
         ["nodes", id, "decommission"] => AdminCommand::Decommission(node(id)?),
-        ["nodes", id, "forget"] => AdminCommand::Forget { node: node(id)?, discard_rows: false },
-        ["nodes", id, "forget", "discard-rows"] => {
-            AdminCommand::Forget { node: node(id)?, discard_rows: true }
-        }
+        ["nodes", id, "forget"] => forget(id, false, false)?,
+        ["nodes", id, "forget", "discard-rows"] => forget(id, true, false)?,
+        ["nodes", id, "forget", "discard-groups"] => forget(id, false, true)?,
+        ["nodes", id, "forget", "discard-rows", "discard-groups"] => forget(id, true, true)?,
         _ => return None,
     })
 }
@@ -155,17 +159,19 @@ mod tests {
             name: "a.b".to_owned(),
             value: value.map(str::to_owned),
         };
+        let forget = |rows, groups| {
+            Some(AdminCommand::Forget { node: NodeId(3), accepted: AcceptedLosses { rows, groups } })
+        };
         for (path, command) in [
             ("/settings/a.b/5", Some(set(Some("5")))),
             ("/settings/a.b/default", Some(set(None))),
             ("/settings/a.b/", None),
             ("/leaders/move", Some(AdminCommand::MoveLeaders)),
             ("/nodes/3/decommission", Some(AdminCommand::Decommission(NodeId(3)))),
-            ("/nodes/3/forget", Some(AdminCommand::Forget { node: NodeId(3), discard_rows: false })),
-            (
-                "/nodes/3/forget/discard-rows",
-                Some(AdminCommand::Forget { node: NodeId(3), discard_rows: true }),
-            ),
+            ("/nodes/3/forget", forget(false, false)),
+            ("/nodes/3/forget/discard-rows", forget(true, false)),
+            ("/nodes/3/forget/discard-groups", forget(false, true)),
+            ("/nodes/3/forget/discard-rows/discard-groups", forget(true, true)),
             ("/keyspaces/shop/accept-loss", Some(AdminCommand::AcceptLoss("shop".to_owned()))),
             ("/nodes/-3/forget", None),
             ("/nodes/3", None),

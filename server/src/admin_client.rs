@@ -10,19 +10,22 @@ mod topics;
 
 use std::time::Duration;
 
+use node::Health;
 use runtime::Clock;
 use serde_json::Value;
 
 pub(crate) use self::decommission::decommission;
 use crate::{
     cli::{AcceptLossArgs, ForgetArgs, NodeArgs, SettingsArgs, StatusArgs},
+    cluster_health::STATUS_PATH,
     exit::{ExitError, ExitReason, system},
-    http_client::{duration_text, list, table, text},
+    http_client::{list, table, text},
     node_client::NodeClient,
+    units::duration_text,
 };
 
 /// Interval at which `status --wait` asks again.
-const STATUS_INTERVAL: Duration = Duration::from_secs(1);
+const STATUS_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Reports whether the cluster is healthy, and what is wrong if not. Waits until it is healthy, if the options say so.
 pub(crate) fn status(options: &StatusArgs) -> Result<(), ExitError> {
@@ -30,39 +33,34 @@ pub(crate) fn status(options: &StatusArgs) -> Result<(), ExitError> {
     let runtime = runtime::task::runtime(1).map_err(system)?;
     let clock = Clock::real();
     let end = clock.time_since_boot() + Duration::from_secs(options.wait);
-    loop {
-        let report = report(&client);
-        let is_healthy = report.as_ref().is_ok_and(|(_, problems)| problems.is_empty());
-        if is_healthy || clock.time_since_boot() >= end {
-            let (text, problems) = report?;
-            print!("{text}");
-            if is_healthy {
-                println!("the cluster is healthy");
-                return Ok(());
-            }
-            return Err(ExitError::new(ExitReason::Unanswered, problems.join("\nholdfast: ")));
+    let Health { mut problems, mut warnings } = loop {
+        let health = client.get_as::<Health>(STATUS_PATH);
+        if health.as_ref().is_ok_and(|health| health.problems.is_empty()) || clock.time_since_boot() >= end {
+            break health?;
         }
         runtime.block_on(runtime::time::sleep(STATUS_INTERVAL));
+    };
+    print!("{}", describe_cluster(&client)?);
+    if options.strict {
+        problems.append(&mut warnings);
     }
+    warnings.iter().for_each(|warning| println!("warning: {warning}"));
+    if !problems.is_empty() {
+        return Err(ExitError::new(ExitReason::Unanswered, problems.join("\nholdfast: ")));
+    }
+    println!("the cluster is healthy");
+    Ok(())
 }
 
-/// Describes the state of the cluster. Returns the description, and all problems.
-fn report(client: &NodeClient) -> Result<(String, Vec<String>), ExitError> {
+/// Describes the nodes, Raft groups, backups and tables of the cluster.
+fn describe_cluster(client: &NodeClient) -> Result<String, ExitError> {
     let (nodes, groups) = (client.get_json("/nodes")?, client.get_json("/groups")?);
-    let (tables, topics) = (client.get_json("/tables")?, client.get_json("/topics")?);
-    let backups = backups::fetch(client)?;
-    let problems = [
-        find_problems(&nodes, &groups),
-        owner_changes::problems(&tables),
-        topics::problems(&topics),
-        backups::problems(&backups),
-    ]
-    .concat();
+    let (tables, backups) = (client.get_json("/tables")?, backups::fetch(client)?);
     let group_names: Vec<_> =
         groups["groups"].as_array().into_iter().flatten().map(|group| text(&group["name"])).collect();
     let present =
         nodes["nodes"].as_array().into_iter().flatten().filter(|node| node["state"] != "gone").count();
-    let text = format!(
+    Ok(format!(
         "cluster {}, version {}: {present} nodes, as node {} sees it\nRaft groups: {}\n{}{}{}",
         text(&nodes["name"]),
         nodes["version"],
@@ -71,8 +69,7 @@ fn report(client: &NodeClient) -> Result<(String, Vec<String>), ExitError> {
         backups::describe(&backups),
         describe_replicas(&tables),
         owner_changes::describe(&tables)
-    );
-    Ok((text, problems))
+    ))
 }
 
 /// Says when the replicas of each table were last compared completely, and which nodes have prevented it since. Also
@@ -94,72 +91,6 @@ fn describe_replicas(tables: &Value) -> String {
         ]);
     }
     if rows.len() == 1 { String::new() } else { table(&rows) }
-}
-
-/// Returns a description of each problem that the responses to `/nodes` and `/groups` show.
-fn find_problems(nodes: &Value, groups: &Value) -> Vec<String> {
-    let mut problems = Vec::new();
-    if nodes["disk_full"] == true {
-        problems.push(format!(
-            "the disk of node {} is full: free some space there, so that the node can write again",
-            nodes["seen_by"]
-        ));
-    }
-    for node in nodes["nodes"].as_array().into_iter().flatten() {
-        let (id, state) = (&node["id"], text(&node["state"]));
-        match &*state {
-            "gone" => {}
-            "member" if node["alive"] == true => {
-                problems.extend(describe_clocks(node, &nodes["seen_by"]));
-            }
-            "member" => problems.push(format!("node {id} does not respond")),
-            "joining" => problems.push(format!("node {id} was accepted and has not started yet")),
-            _ => problems.push(format!("node {id} is {state}")),
-        }
-    }
-    for group in groups["groups"].as_array().into_iter().flatten() {
-        let name = text(&group["name"]);
-        if group["damaged"] == true {
-            problems.push(format!(
-                "the state of the Raft group {name} is damaged on this node, and is being replaced"
-            ));
-        }
-        // A queried node that has just joined does not know the voters yet.
-        if group["voters"].as_array().is_none_or(Vec::is_empty) {
-            continue;
-        }
-        if group["leader"].is_null() {
-            problems.push(format!("the Raft group {name} has no leader"));
-        }
-        let is_placed = ["voters", "learners"].iter().all(|of| group[of] == group["wanted"][of]);
-        if !is_placed || group["leaving"].as_array().is_some_and(|leaving| !leaving.is_empty()) {
-            problems.push(format!("the replicas of the Raft group {name} are still being moved"));
-        }
-    }
-    problems
-}
-
-/// Says which clock is ahead if a node exchanges no rows with the queried node `seen_by` because of their clocks, and
-/// what to do. `node` is an entry of the response to `/nodes`.
-fn describe_clocks(node: &Value, seen_by: &Value) -> Option<String> {
-    let limit_ms = runtime::CLOCK_DIFFERENCE_MAX_US / 1_000;
-    let ahead_ms = |field: &str| node[field].as_i64().unwrap_or(0);
-    let difference_ms = ahead_ms("clock_ahead_ms");
-    let excess_ms = difference_ms.unsigned_abs().checked_sub(limit_ms).filter(|excess_ms| *excess_ms > 0)?;
-    let (ahead, behind) = if difference_ms > 0 { (&node["id"], seen_by) } else { (seen_by, &node["id"]) };
-    if ahead_ms("wall_clock_ahead_ms").unsigned_abs() > limit_ms {
-        let seconds = difference_ms.unsigned_abs() / 1_000;
-        return Some(format!(
-            "the clock of node {ahead} is {seconds} s ahead of that of node {behind}, so these nodes exchange no rows: \
-             set the clocks with NTP"
-        ));
-    }
-    // The node continues with the later times, because its new writes would otherwise lose against its earlier ones.
-    Some(format!(
-        "node {ahead} has written rows while its clock was ahead, so it exchanges no rows with node {behind} for another \
-         {} min: wait, or replace node {ahead}",
-        excess_ms.div_ceil(60_000)
-    ))
 }
 
 /// Shows the cluster-wide settings, or changes one.
@@ -211,7 +142,8 @@ pub(crate) fn drain(options: &NodeArgs) -> Result<(), ExitError> {
 pub(crate) fn forget(options: &ForgetArgs) -> Result<(), ExitError> {
     let target = &options.target_node_args;
     let rows = if options.discard_rows { "/discard-rows" } else { "" };
-    NodeClient::new(&target.node_args)?.post(&format!("/nodes/{}/forget{rows}", target.node))?;
+    let groups = if options.discard_groups { "/discard-groups" } else { "" };
+    NodeClient::new(&target.node_args)?.post(&format!("/nodes/{}/forget{rows}{groups}", target.node))?;
     println!("node {} was removed from the cluster", target.node);
     Ok(())
 }
@@ -255,38 +187,5 @@ mod tests {
         assert!(lines[1].contains("25 h ago") && lines[1].contains("1234"), "{described}");
         assert!(lines[2].ends_with("2,3"), "{described}");
         assert_eq!(describe_replicas(&json!({ "tables": [table("c", false, None, &[])] })), "");
-    }
-
-    #[test]
-    fn only_real_problems_are_reported() {
-        let node = |id: u64, state: &str, alive: bool| json!({ "id": id, "state": state, "alive": alive });
-        let group = |voters: &[u64], leader: Option<u64>| {
-            let wanted = json!({ "voters": [1, 2, 3], "learners": [] });
-            json!({ "name": "g", "wanted": wanted, "voters": voters, "learners": [], "leaving": [], "leader": leader })
-        };
-        let find_problems = |nodes: Vec<Value>, groups: Vec<Value>| {
-            super::find_problems(&json!({ "nodes": nodes }), &json!({ "groups": groups }))
-        };
-        let healthy = vec![node(1, "member", true), node(2, "gone", false)];
-        assert_eq!(find_problems(healthy, vec![group(&[1, 2, 3], Some(1)), group(&[], None)]), [""; 0]);
-        let faulty = vec![node(1, "member", false), node(2, "joining", false), node(3, "leaving", true)];
-        let problems = find_problems(faulty, vec![group(&[1, 2], None)]);
-        assert_eq!(problems.len(), 5, "{problems:?}");
-    }
-
-    #[test]
-    fn clocks_that_differ_are_reported_with_the_node_that_is_ahead() {
-        let describe = |clock_ahead_ms: i64, wall_clock_ahead_ms: i64| {
-            let node = json!({ "id": 3, "clock_ahead_ms": clock_ahead_ms, "wall_clock_ahead_ms": wall_clock_ahead_ms });
-            describe_clocks(&node, &json!(1)).unwrap_or_default()
-        };
-        assert_eq!([describe(10_000, 10_000), describe(-9_000, 0)], ["", ""]);
-        assert!(describe(60_000, 60_000).starts_with("the clock of node 3 is 60 s ahead of that of node 1"));
-        assert!(
-            describe(-60_000, -60_000).starts_with("the clock of node 1 is 60 s ahead of that of node 3")
-        );
-        let waits = describe(3_600_000, 5);
-        assert!(waits.starts_with("node 3 has written rows") && waits.contains("another 60 min"), "{waits}");
-        assert!(describe(-3_600_000, 5).ends_with("replace node 1"));
     }
 }

@@ -113,12 +113,12 @@ impl BackupApi {
     }
 
     /// Returns the response to [`BACKUP_PATH`].
-    pub(crate) async fn report(&self) -> Value {
+    pub(crate) async fn report(&self) -> BackupReport {
         let (schedule, mut nodes) = (self.service.schedule(), BTreeMap::new());
         if let Some(schedule) = &schedule {
             nodes = self.service.statuses(schedule).await;
         }
-        json!(BackupReport { now_ms: self.env.clock.wall_millis(), schedule, nodes })
+        BackupReport { now_ms: self.env.clock.wall_millis(), schedule, nodes }
     }
 
     /// Returns the response to [`SNAPSHOTS_PATH`].

@@ -285,9 +285,14 @@ pub(crate) struct TargetNodeArgs {
 pub(crate) struct ForgetArgs {
     #[command(flatten)]
     pub(crate) target_node_args: TargetNodeArgs,
-    /// Remove the node even if it has the only complete copy of some rows, or of records of a topic. These are lost.
+    /// Remove the node even if rows or partitions of topics lose their last copy, or most copies. Writes may be lost.
     #[arg(long)]
     pub(crate) discard_rows: bool,
+    /// Remove the node even if Raft groups lose their majority.
+    ///
+    /// Such a group, for example that of ZooKeeper, etcd or SQL, serves no client until `holdfast repair quorum-loss`.
+    #[arg(long)]
+    pub(crate) discard_groups: bool,
 }
 
 /// Arguments of `holdfast status`.
@@ -298,6 +303,9 @@ pub(crate) struct StatusArgs {
     /// Wait until the cluster is healthy, for at most this number of seconds.
     #[arg(long, value_name = "SECONDS", default_value_t = 0)]
     pub(crate) wait: u64,
+    /// Fail also after a warning that the cluster would not survive the loss of some node.
+    #[arg(long)]
+    pub(crate) strict: bool,
 }
 
 /// Commands of `holdfast catalog`.

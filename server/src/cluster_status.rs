@@ -122,25 +122,14 @@ impl ClusterStatus {
 
     /// Returns the topics as JSON, each with the numbers of its partitions that lack a leader or a replica, or move.
     pub(crate) fn topics(&self) -> String {
-        json!({ "seen_by": self.store().catalog.cluster().local.0, "topics": self.topic_statuses() })
-            .to_string()
-            + "\n"
-    }
-
-    fn topic_statuses(&self) -> Vec<TopicStatus> {
         let (logs, cluster) = (&*self.store().logs, self.store().catalog.cluster());
-        logs.topics().iter().map(|topic| TopicStatus::of(topic, logs, &cluster)).collect()
+        let topics: Vec<_> =
+            logs.topics().iter().map(|topic| TopicStatus::of(topic, logs, &cluster)).collect();
+        json!({ "seen_by": cluster.local.0, "topics": topics }).to_string() + "\n"
     }
 
     pub(crate) fn is_disk_full(&self) -> bool {
         self.node.is_disk_full()
-    }
-
-    /// Returns whether all rows and partitions have all their copies, and none of them has to move to another node.
-    pub(crate) fn has_all_copies(&self) -> bool {
-        let (schema, cluster) = (self.store().catalog.schema(), self.store().catalog.cluster());
-        schema.keyspaces.values().all(|keyspace| owner_changes::is_complete(keyspace, &cluster))
-            && self.topic_statuses().iter().all(TopicStatus::is_complete)
     }
 
     /// Compares the replicas of a table from the token `first` on, for a few seconds. Returns the result as JSON. The

@@ -29,13 +29,14 @@ use crate::{
     admin_api::{self, ADMIN_HEADER, AdminRequest, KEYSPACE_RESTORE_PATH, RESTORE_PATH},
     backup_api::{self, BACKUP_PATH, BackupApi, BackupRequest, SNAPSHOTS_PATH},
     client_access::ClientAccess,
+    cluster_health::{ClusterHealth, STATUS_PATH},
     cluster_status::ClusterStatus,
     drain::ClientDrain,
     http_credentials::HttpCredentials,
     key_rotation::{self, KeyRotation},
 };
 
-/// Paths that need no login. They reveal only whether the node can serve clients.
+/// Paths that need no login. They reveal only whether the node can serve clients, and whether the cluster is healthy.
 const PUBLIC_PATHS: [&str; 2] = ["/health", "/ready"];
 /// Path of the roles and their permissions.
 const ACCESS_PATH: &str = "/access";
@@ -57,6 +58,7 @@ pub(crate) struct HttpContext {
     pub(crate) observe: Box<dyn Fn() + Send + Sync>,
     /// The node's view of the cluster.
     pub(crate) cluster_status: Arc<ClusterStatus>,
+    pub(crate) health: ClusterHealth,
     /// The client protocols of the node. Once they are being drained, `/ready` reports that the node is not ready.
     pub(crate) clients: Arc<ClientDrain>,
     /// `None` if the files of the node are not encrypted.
@@ -227,31 +229,40 @@ impl HttpContext {
         let status = &self.cluster_status;
         Ok(match path {
             "/health" => text(StatusCode::OK, "ok\n"),
+            "/ready" if uri.query() == Some("copies") => {
+                match self.health.is_healthy_for_anyone().await {
+                    true => text(StatusCode::OK, "ready\n"),
+                    // The problems name tables and topics, and this path needs no login.
+                    false => {
+                        text(StatusCode::SERVICE_UNAVAILABLE, "not healthy; `holdfast status` says why\n")
+                    }
+                }
+            }
             "/ready" if self.clients.is_draining() => text(StatusCode::SERVICE_UNAVAILABLE, "drained\n"),
             "/ready" if status.is_disk_full() => {
                 text(StatusCode::SERVICE_UNAVAILABLE, "the disk is full, so writes are rejected\n")
             }
-            "/ready" if uri.query() == Some("copies") && !status.has_all_copies() => text(
-                StatusCode::SERVICE_UNAVAILABLE,
-                "rows or partitions are still being moved to other nodes\n",
-            ),
             // This listener accepts connections only after all acknowledged data has become readable, so the node is
             // ready.
             "/ready" => text(StatusCode::OK, "ready\n"),
-            "/metrics" => respond(StatusCode::OK, "text/plain; version=0.0.4", self.render_metrics()),
+            "/metrics" => {
+                let metrics = self.health.render_metric().await + &self.render_metrics();
+                respond(StatusCode::OK, "text/plain; version=0.0.4", metrics)
+            }
+            STATUS_PATH => json(format!("{}\n", serde_json::json!(self.health.judge().await))),
             "/nodes" => json(status.nodes()),
             "/groups" => json(status.groups()),
             "/tables" => json(status.tables()),
             "/topics" => json(status.topics()),
             "/settings" => json(status.settings()),
             "/encryption" => json(key_rotation::describe(self.key_rotation.as_deref())),
-            BACKUP_PATH => json(format!("{}\n", self.backups.report().await)),
+            BACKUP_PATH => json(format!("{}\n", serde_json::json!(self.backups.report().await))),
             SNAPSHOTS_PATH => json(format!("{}\n", self.backups.list_snapshots().await?)),
             ACCESS_PATH => json(access_api::list(status.store(), principal)),
             CATALOG_PATH => respond(StatusCode::OK, "application/octet-stream", status.backup()),
             _ => {
-                let paths = "valid paths are /health, /ready, /metrics, /nodes, /groups, /tables, /topics, \
-                             /settings, /encryption, /backup, /snapshots, /access and /catalog\n";
+                let paths = "valid paths are /health, /ready, /metrics, /status, /nodes, /groups, /tables, \
+                             /topics, /settings, /encryption, /backup, /snapshots, /access and /catalog\n";
                 text(StatusCode::NOT_FOUND, paths)
             }
         })

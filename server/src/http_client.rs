@@ -140,24 +140,6 @@ pub(crate) fn list(value: &Value) -> String {
     items.iter().map(text).collect::<Vec<_>>().join(",")
 }
 
-/// Returns a time in seconds, minutes or hours, whichever is easiest to read.
-pub(crate) fn duration_text(seconds: u64) -> String {
-    match seconds {
-        0..120 => format!("{seconds} s"),
-        120..7_200 => format!("{} min", seconds / 60),
-        _ => format!("{} h", seconds / 3_600),
-    }
-}
-
-/// Returns a size with at most four digits, in decimal units.
-pub(crate) fn size_text(bytes: u64) -> String {
-    match bytes {
-        0..10_000_000 => format!("{} kB", bytes / 1_000),
-        10_000_000..10_000_000_000 => format!("{} MB", bytes / 1_000_000),
-        _ => format!("{} GB", bytes / 1_000_000_000),
-    }
-}
-
 /// Formats rows as a table. The first row contains the titles, and each column has the width of its longest cell.
 pub(crate) fn table<const N: usize>(rows: &[[String; N]]) -> String {
     let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);

@@ -269,12 +269,13 @@ impl JoinAttempt<'_> {
 
     /// Sends the join request to one address after the other, until a node accepts it.
     async fn ask_all(&mut self, answer_ms: u64) -> JoinOutcome {
-        let (mut unclustered, mut retry, mut rejection) = (BTreeSet::new(), None, None);
+        let (mut unclustered, mut retry, mut unreachable, mut rejection) =
+            (BTreeSet::new(), None, None, None);
         for peer in &self.options.join {
             let addresses = match peer.resolve().await {
                 Ok(addresses) => addresses,
                 Err(error) => {
-                    retry = Some(format!("{peer}: {error}"));
+                    unreachable = Some(format!("{peer}: {error}"));
                     continue;
                 }
             };
@@ -299,11 +300,12 @@ impl JoinAttempt<'_> {
                         rejection = Some(ExitError::new(ExitReason::Data, why))
                     }
                     Ok(JoinResponse::Retry(why)) => retry = Some(format!("{address}: {why}")),
-                    Err(RequestError::Retryable(why)) => retry = Some(why),
+                    // The answer of a node says more, for example which data a replacement would lose.
+                    Err(RequestError::Retryable(why)) => unreachable = Some(why),
                 }
             }
         }
-        match (rejection, retry) {
+        match (rejection, retry.or(unreachable)) {
             (Some(rejection), _) => JoinOutcome::Rejected(rejection),
             (None, Some(why)) => JoinOutcome::Retry(why),
             (None, None) => JoinOutcome::NoneInCluster(unclustered),

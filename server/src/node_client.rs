@@ -169,6 +169,12 @@ impl NodeClient {
         self.get_json(path).map(Some)
     }
 
+    /// Requests a path whose JSON response has the type `T`.
+    pub(crate) fn get_as<T: serde::de::DeserializeOwned>(&self, path: &str) -> Result<T, ExitError> {
+        let response = serde_json::from_value(self.get_json(path)?);
+        response.map_err(|error| self.unanswered(&format!("the response to {path} is invalid: {error}")))
+    }
+
     /// Sends an admin command. Returns when the node has completed the command.
     pub(crate) fn post(&self, path: &str) -> Result<(), ExitError> {
         self.exchange("POST", path, &[])?.body_for(self).map(drop)

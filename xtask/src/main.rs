@@ -7,6 +7,7 @@ mod failures;
 mod go;
 mod java;
 mod node;
+mod promises;
 mod python;
 mod run;
 mod s3;
@@ -22,6 +23,7 @@ use std::{
 };
 
 const USAGE: &str = "usage: cargo xtask test [fmt|clippy|tidy|unit|sim|it [FILTER]]
+       cargo xtask promises [PROTOCOLS]
        cargo xtask tidy
        cargo xtask python
        cargo xtask java|node|go
@@ -40,6 +42,8 @@ const USAGE: &str = "usage: cargo xtask test [fmt|clippy|tidy|unit|sim|it [FILTE
        cargo xtask sim --servers [--seeds N | --hours N | --seed N]
 
 test    builds everything and runs all tests, or those of one part; the last line counts them
+promises
+        repeats the tests of the promises with each protocol alone and 100 MB of its data, on a release build
 tidy    checks project rules that the compiler does not check
 python  creates the Python environment of the tests and prints the path of its interpreter
 java|node|go
@@ -64,6 +68,7 @@ fn main() -> ExitCode {
     let args: Vec<&str> = args.iter().map(String::as_str).collect();
     match args.as_slice() {
         ["test", rest @ ..] => test::run(rest),
+        ["promises", rest @ ..] => promises::run(&root(), rest),
         ["tidy"] => {
             let count = tidy::run(&root());
             println!("{count}");

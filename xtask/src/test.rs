@@ -126,7 +126,7 @@ pub(crate) fn run(args: &[&str]) -> ExitCode {
     if wants("unit") || wants("it") {
         let mut programs = None;
         part("build", &mut || {
-            programs = build(&root, &[&PRODUCT[..], &["--all-targets"]].concat());
+            programs = build_product(&root);
             TestCount::one(programs.is_some())
         });
         let programs = programs.unwrap_or_default();
@@ -134,7 +134,7 @@ pub(crate) fn run(args: &[&str]) -> ExitCode {
             part("unit", &mut || unit(&programs));
         }
         if wants("it") && !programs.is_empty() {
-            part("it", &mut || integration(&root, &programs, filter));
+            part("it", &mut || integration(&root, &programs, |command| _ = command.args(filter)));
         }
     }
     if wants("sim") {
@@ -183,6 +183,11 @@ impl Program {
     }
 }
 
+/// Compiles the product with its tests and tools: see [`build`].
+pub(crate) fn build_product(root: &Path) -> Option<Vec<Program>> {
+    build(root, &[&PRODUCT[..], &["--all-targets"]].concat())
+}
+
 /// Compiles the packages that `selection` names. Returns the test programs, or `None` if the compilation fails.
 pub(crate) fn build(root: &Path, selection: &[&str]) -> Option<Vec<Program>> {
     let mut programs = Vec::new();
@@ -219,13 +224,17 @@ fn unit(programs: &[Program]) -> TestCount {
 
 /// Runs the integration tests with what they need: the server's binary, a Python interpreter with the client libraries,
 /// the S3 servers, and the client libraries for other languages that are installed.
-fn integration(root: &Path, programs: &[Program], filter: Option<&str>) -> TestCount {
+pub(crate) fn integration(
+    root: &Path,
+    programs: &[Program],
+    customize: impl FnOnce(&mut Command),
+) -> TestCount {
     let Some(program) = programs.iter().find(|program| program.is_integration()) else {
         eprintln!("xtask: cargo built no integration tests");
         return TestCount::one(false);
     };
     let mut command = program.command();
-    command.args(["--test-threads", INTEGRATION_THREADS]).args(filter);
+    command.args(["--test-threads", INTEGRATION_THREADS]);
     command.env("HOLDFAST_BIN", target(root).join("debug/holdfast"));
     for (variable, interpreter) in
         [("HOLDFAST_PYTHON", python::environment(root)), ("HOLDFAST_MOTO", s3::moto(root))]
@@ -256,6 +265,7 @@ fn integration(root: &Path, programs: &[Program], filter: Option<&str>) -> TestC
             Err(why) => eprintln!("xtask: no {language} clients: {why}"),
         }
     }
+    customize(&mut command);
     execute(&mut command)
 }
 

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use core_types::{DecodeError, Decoder, Encoder, Error, GroupId, KeyspaceId, NodeId, RoleId};
 use serde::{Deserialize, Serialize};
 
-use crate::{record, ring_change::RingStep};
+use crate::{record, removal_guard::AcceptedLosses, replica_sets::GroupVoters, ring_change::RingStep};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum CatalogCommand {
@@ -31,6 +31,14 @@ pub enum CatalogCommand {
     /// Assigns an id to a joining node. The result is the id, which is always the same for the same host UUID. If the
     /// node replaces a node that has lost its disk, the replaced node is removed.
     JoinNode { node: NodeDescriptor, replaces: Option<NodeId> },
+    /// Removes a node, unless [the guard](crate::removal_guard) finds a loss that is not accepted. `groups` has the
+    /// actual voters of the state machines. A `successor` joins as with `JoinNode`, and the result is its id.
+    RemoveNode {
+        id: NodeId,
+        groups: Vec<GroupVoters>,
+        accepted: AcceptedLosses,
+        successor: Option<NodeDescriptor>,
+    },
     /// Adds a Raft group. `creator` has to create the group; `None` if the group exists.
     DefineGroup { id: GroupId, name: String, creator: Option<NodeId> },
     /// Sets the placement of a group.
@@ -92,6 +100,7 @@ impl CatalogCommand {
             | CatalogCommand::RegisterRestoredNode { .. }
             | CatalogCommand::SetBackup { .. }
             | CatalogCommand::JoinNode { .. }
+            | CatalogCommand::RemoveNode { .. }
             | CatalogCommand::DefineGroup { .. }
             | CatalogCommand::SetPlacement { .. }
             | CatalogCommand::RaiseVersion(_)
@@ -211,6 +220,12 @@ mod tests {
             CatalogCommand::SetPlacement {
                 group: GroupId(7),
                 wanted: Placement { voters: vec![NodeId(1)], learners: vec![NodeId(2)] },
+            },
+            CatalogCommand::RemoveNode {
+                id: NodeId(2),
+                groups: vec![GroupVoters { name: name(), sets: vec![vec![NodeId(2)]] }],
+                accepted: AcceptedLosses { rows: true, groups: false },
+                successor: Some(node()),
             },
             CatalogCommand::RaiseVersion(9),
             CatalogCommand::SetNodeState { id: NodeId(3), state: NodeState::Removed },

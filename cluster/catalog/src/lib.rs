@@ -10,6 +10,7 @@
 //! - `token_placement` chooses the tokens of a node, and `ring_placement` the nodes that store a keyspace.
 //!   [`ring_change`] moves a keyspace to other nodes, one step at a time.
 //! - [`partition_placement`] chooses the nodes of the partitions of topics, and [`partition_moves`] records their moves.
+//! - [`replica_sets`] lists all data with its replicas, and [`removal_guard`] refuses removals that would lose some.
 //! - `cluster_settings` lists the cluster-wide settings. [`backup`] writes and reads backups.
 //!
 //! A node runs a [`CatalogStateMachine`], changes it through a [`CommandProposer`], and reads the [`PublishedCatalog`].
@@ -23,7 +24,7 @@ mod durable_state;
 mod identity;
 mod indexes;
 pub mod join;
-pub mod last_copies;
+mod lost_ranges;
 mod nodes_and_groups;
 mod outdated_plan;
 pub mod partition_moves;
@@ -32,9 +33,12 @@ mod placement;
 mod published;
 pub mod reconcile;
 pub mod record;
+pub mod removal_guard;
+pub mod replica_sets;
 mod restoration;
 pub mod ring_change;
 mod ring_placement;
+pub mod ring_status;
 mod roles;
 mod schema_hash;
 mod shrinking;
@@ -51,3 +55,6 @@ pub use command::{CatalogCommand, CommandProposer, decode_result};
 pub use identity::{FIRST_NODE, NodeIdentity};
 pub use published::PublishedCatalog;
 pub use state_machine::{CatalogObserver, CatalogStateMachine};
+
+/// Name of the catalog's Raft group.
+pub const GROUP_NAME: &str = "catalog";

@@ -14,7 +14,10 @@ use api::{
 use core_types::{Error, GroupId, NodeId, TableId};
 
 use crate::{
-    durable_state, last_copies, partition_moves, ring_placement,
+    durable_state, lost_ranges,
+    removal_guard::{self, AcceptedLosses},
+    replica_sets::{GroupVoters, Loss, ReplicaSets},
+    ring_placement,
     state::{CatalogState, check_name_length},
     token_placement,
 };
@@ -154,12 +157,8 @@ impl CatalogState {
         }
         let mut tokens = Vec::new();
         if let Some(old) = replaces {
-            last_copies::check_removal(
-                &self.nodes,
-                self.keyspaces.values().map(|keyspace| &**keyspace),
-                old,
-            )?;
-            partition_moves::check_removal(&self.nodes, &self.topics, old)?;
+            // This command has always had the weaker rule, and replaying an entry must give the same result.
+            self.check_removal(old, &[], |loss| loss == Loss::MostCopiesOfRows)?;
             let old = self.find_node(old)?.clone();
             // Another node may already have replaced a removed node, and then has its tokens.
             let is_free = old.state != NodeState::Removed && old.locality.region == node.locality.region;
@@ -172,6 +171,33 @@ impl CatalogState {
         self.withdraw_announcement(id, changes);
         self.put_node(NodeDescriptor { id, state: NodeState::Joining, tokens, ..node }, changes);
         Ok(id)
+    }
+
+    /// Applies [`CatalogCommand::RemoveNode`](crate::CatalogCommand::RemoveNode).
+    pub(crate) fn remove_node(
+        &mut self,
+        id: NodeId,
+        groups: &[GroupVoters],
+        accepted: AcceptedLosses,
+        successor: Option<NodeDescriptor>,
+        changes: &mut StateChanges,
+    ) -> Result<u64, Error> {
+        self.check_removal(id, groups, |loss| accepted.contains(loss))?;
+        match successor {
+            Some(successor) => Ok(self.join(successor, Some(id), changes)?.0),
+            None => self.set_node_state(id, NodeState::Removed, changes).map(|()| 0),
+        }
+    }
+
+    /// Fails if the removal of the node `id` would cause a loss that is not accepted.
+    pub(crate) fn check_removal(
+        &self,
+        id: NodeId,
+        groups: &[GroupVoters],
+        is_accepted: impl Fn(Loss) -> bool,
+    ) -> Result<(), Error> {
+        let data = ReplicaSets { groups, keyspaces: &self.keyspaces, topics: &self.topics };
+        removal_guard::check_removal(id, &removal_guard::losses_with(data, &self.nodes, id), is_accepted)
     }
 
     /// Fails if the cluster cannot have another node. The first node chooses its own id, so no other node may get an id
@@ -245,7 +271,7 @@ impl CatalogState {
     ) -> Result<(), Error> {
         for keyspace in self.keyspaces.clone().into_values().filter(|keyspace| !keyspace.tables.is_empty()) {
             let ring = &*keyspace.ring;
-            let lost = last_copies::newly_lost((ring, before), (ring, &self.nodes), TableId(self.last_table));
+            let lost = lost_ranges::newly_lost((ring, before), (ring, &self.nodes), TableId(self.last_table));
             if !lost.is_empty() {
                 let lost_ranges = [&ring.lost_ranges[..], &lost].concat();
                 self.replace_ring(&keyspace, Ring { lost_ranges, ..ring.clone() }, changes)?;

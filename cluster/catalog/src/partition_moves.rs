@@ -1,4 +1,4 @@
-//! Records the moves of partitions to other nodes, and decides which nodes the partitions can do without.
+//! Records the moves of partitions to other nodes.
 //!
 //! ```text
 //! 1. the catalog's leader begins a move        the new nodes create empty replicas
@@ -10,11 +10,11 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use api::{NodeDescriptor, NodeState, StateChanges, Topic, TopicPartition, Topics};
+use api::{NodeState, StateChanges, Topic, TopicPartition};
 use core_types::{Error, GroupId, NodeId};
 use serde::{Deserialize, Serialize};
 
-use crate::{ring_change::is_in, state::CatalogState};
+use crate::{removal_guard::remains, replica_sets::has_majority, state::CatalogState};
 
 /// Begins or finishes a move. A step has no effect if another move has begun since it was planned.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -61,7 +61,7 @@ impl CatalogState {
     /// Lets the partitions continue whose majority was on removed nodes. One without any replica begins again, empty.
     pub(crate) fn force_moves(&mut self, changes: &mut StateChanges) {
         let (nodes, topics) = (self.nodes.clone(), self.topics.clone());
-        let is_left = |node: NodeId| !is_in(&nodes, node, NodeState::Removed);
+        let is_left = |node: NodeId| remains(&nodes, node);
         let remaining = nodes.iter().filter(|node| node.state != NodeState::Removed);
         let Some(substitute) = remaining.max_by_key(|node| node.takes_partitions()) else { return };
         for topic in topics.iter() {
@@ -120,32 +120,6 @@ fn force(partition: &mut TopicPartition, survivor: NodeId) {
     partition.moves.forced = partition.moves.number;
 }
 
-/// Returns whether `counts` is true for most voters of a partition, before and after its move in progress.
-pub(crate) fn has_majority(partition: &TopicPartition, counts: impl Fn(NodeId) -> bool) -> bool {
-    [&partition.replicas[..], partition.wanted()].into_iter().all(|replicas| {
-        let voters = TopicPartition::placement_of(replicas).voters;
-        2 * voters.iter().filter(|node| counts(**node)).count() > voters.len()
-    })
-}
-
-/// Fails if acknowledged records could be lost by removing the node `id`.
-pub fn check_removal(nodes: &[NodeDescriptor], topics: &Topics, id: NodeId) -> Result<(), Error> {
-    let is_left = |node| node != id && !is_in(nodes, node, NodeState::Removed);
-    let mut harmed = topics
-        .iter()
-        .filter(|topic| !topic.partitions.iter().all(|partition| has_majority(partition, is_left)));
-    let Some(first) = harmed.next() else { return Ok(()) };
-    let others = match harmed.count() {
-        0 => String::new(),
-        count => format!(" and {count} more"),
-    };
-    Err(Error::invalid(format!(
-        "node {id} may have the only copy of records of the topic {}{others}. Start it again and decommission it, or \
-         accept the loss with `holdfast forget {id} --discard-rows`",
-        first.name
-    )))
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
@@ -185,10 +159,10 @@ mod tests {
     fn a_partition_without_a_majority_continues_on_one_node() {
         let mut state = state_with(&[&[1, 2, 3], &[2, 3, 4], &[2]]);
         let before = partitions(&state);
-        assert_eq!(check_removal(&state.nodes, &state.topics, NodeId(1)), Ok(()));
+        assert_eq!(state.check_removal(NodeId(1), &[], |_| false), Ok(()));
         state.set_node_state(NodeId(1), NodeState::Removed, &mut StateChanges::new()).unwrap();
         assert_eq!(partitions(&state), before);
-        assert!(check_removal(&state.nodes, &state.topics, NodeId(3)).is_err());
+        assert!(state.check_removal(NodeId(3), &[], |_| false).is_err());
         assert!(
             state.set_node_state(NodeId(4), NodeState::Decommissioning, &mut StateChanges::new()).is_err()
         );

@@ -15,7 +15,8 @@ use api::{Cluster, NewPartitions, NodeDescriptor, NodeState, Topic, TopicPartiti
 use core_types::{Error, NodeId};
 
 use crate::{
-    partition_moves::{MoveAction, MoveStep, has_majority},
+    partition_moves::{MoveAction, MoveStep},
+    replica_sets::has_majority,
     ring_change::is_in,
     topics::MAX_REPLICAS,
 };

@@ -59,6 +59,8 @@ pub(crate) fn place_group(
     max_voters: usize,
     load: &BTreeMap<NodeId, usize>,
 ) -> Placement {
+    // With two nodes, all groups get the same voter. Otherwise, the cluster would survive the loss of neither node.
+    let load = if members(nodes).len() > 2 { load } else { &BTreeMap::new() };
     place_on_all_nodes(nodes, current, max_voters, load, |node| node.state == NodeState::Active)
 }
 
@@ -300,5 +302,17 @@ pub(crate) mod tests {
         let load = [(NodeId(1), 9)].into();
         let nodes: Vec<NodeDescriptor> = (1..5).map(|id| node(id, "a", Active)).collect();
         assert_eq!(ids(&place_group(&nodes, &Placement::default(), 3, &load)), (vec![2, 3, 4], vec![1]));
+    }
+
+    #[test]
+    fn all_groups_keep_the_same_voter_when_three_nodes_become_two() {
+        let nodes = [
+            node(1, "a", NodeState::Active),
+            node(2, "b", NodeState::Active),
+            node(3, "c", NodeState::Removed),
+        ];
+        let current = Placement { voters: crate::testing::ids(&[1, 2, 3]), learners: Vec::new() };
+        let load = [(NodeId(1), 4), (NodeId(2), 3)].into();
+        assert_eq!(place_group(&nodes, &current, 3, &load), place_catalog(&nodes, &current));
     }
 }

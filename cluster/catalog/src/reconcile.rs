@@ -15,7 +15,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use api::{CATALOG_GROUP, Cluster, NodeState, Placement, Schema};
+use api::{CATALOG_GROUP, Cluster, GroupDescriptor, NodeState, Placement, Schema};
 use core_types::{GroupId, NodeId};
 
 use crate::{CatalogCommand, cluster_settings, placement};
@@ -31,6 +31,16 @@ pub fn next_command(cluster: &Cluster, schema: &Schema) -> Option<CatalogCommand
     if common > cluster.version && all_support_it {
         return Some(CatalogCommand::RaiseVersion(common));
     }
+    let mut planned = planned_placements(cluster, schema).into_iter();
+    let (group, wanted) = planned.find(|(group, wanted)| *wanted != group.placement)?;
+    Some(CatalogCommand::SetPlacement { group: group.id, wanted })
+}
+
+/// Returns the placement that follows from the current nodes for each existing group, in the order in which they are set.
+pub fn planned_placements<'c>(
+    cluster: &'c Cluster,
+    schema: &Schema,
+) -> Vec<(&'c GroupDescriptor, Placement)> {
     let mut load: BTreeMap<NodeId, usize> = BTreeMap::new();
     for group in cluster.groups.iter().filter(|group| group.id != CATALOG_GROUP) {
         for id in &group.placement.voters {
@@ -43,10 +53,10 @@ pub fn next_command(cluster: &Cluster, schema: &Schema) -> Option<CatalogCommand
     if cluster.nodes.iter().any(|node| node.state == NodeState::Decommissioning) {
         groups.sort_by_key(|group| group.id == CATALOG_GROUP);
     }
-    groups.into_iter().find_map(|group| {
-        let wanted = wanted(cluster, schema, group.id, &group.placement, &load);
-        (wanted != group.placement).then_some(CatalogCommand::SetPlacement { group: group.id, wanted })
-    })
+    groups
+        .into_iter()
+        .map(|group| (group, wanted(cluster, schema, group.id, &group.placement, &load)))
+        .collect()
 }
 
 fn wanted(

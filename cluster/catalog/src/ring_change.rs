@@ -26,7 +26,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     cluster_settings::rebalances_tables,
-    durable_state, indexes, last_copies,
+    durable_state, indexes, lost_ranges,
     ring_placement::{self},
     state::CatalogState,
 };
@@ -188,7 +188,7 @@ impl CatalogState {
         if is_withdrawn {
             // The old owners of a range that was already copied may have been removed.
             let (before, after) = ((&*keyspace.ring, &self.nodes[..]), (&next, &self.nodes[..]));
-            let lost = last_copies::newly_lost(before, after, TableId(self.last_table));
+            let lost = lost_ranges::newly_lost(before, after, TableId(self.last_table));
             next.lost_ranges.extend(lost);
         }
         let keyspace = keyspace.clone();

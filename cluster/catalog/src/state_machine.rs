@@ -80,6 +80,9 @@ impl CatalogStateMachine {
                 state.set_backup(cluster, schedule, changes)?
             }
             CatalogCommand::JoinNode { node, replaces } => assigned = state.join(node, replaces, changes)?.0,
+            CatalogCommand::RemoveNode { id, groups, accepted, successor } => {
+                assigned = state.remove_node(id, &groups, accepted, successor, changes)?
+            }
             CatalogCommand::DefineGroup { id, name, creator } => {
                 state.define_group(id, name, creator, changes)?
             }

@@ -15,11 +15,21 @@ use multi_raft::{
     settings::{InjectedBug, RaftSettings},
 };
 use runtime::{DiskError, Env};
+use serde::{Deserialize, Serialize};
 
 use crate::{
     batch_file::StoredPartition, compaction_pass::CompactionPass, partition_log::SharedLog,
     partition_state::ReplicaId, run::Run,
 };
+
+/// Says why a partition cannot rely on one of its replicas.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ReplicaFault {
+    /// The replica's node knows no live leader.
+    NoLeader,
+    /// The replica is missing, lacks records, or does not know the final members yet.
+    Behind,
+}
 
 /// Limits of the partitions of a node.
 #[derive(Clone, Copy, Debug)]
@@ -69,6 +79,11 @@ impl LogsEvent {
         LogsEvent(Event::MoveLeaders(completion))
     }
 
+    /// Returns an event that checks each replica that this node should have. The answer lists those that are not in order.
+    pub fn find_faults(completion: Completion<Vec<(GroupId, ReplicaFault)>>) -> LogsEvent {
+        LogsEvent(Event::FindFaults(completion))
+    }
+
     /// Returns an event that asks for a batch file with all changed partitions. The answer is `true` if there are none.
     pub fn flush(completion: Completion<bool>) -> LogsEvent {
         LogsEvent(Event::Flush(completion))
@@ -97,6 +112,7 @@ pub(crate) enum Event {
     /// A run in a file has a wrong checksum.
     Damaged(GroupId, Run),
     MoveLeaders(Completion<bool>),
+    FindFaults(Completion<Vec<(GroupId, ReplicaFault)>>),
     Flush(Completion<bool>),
     /// The catalog on this node is current, or its leader could not be reached.
     CatalogAwaited(Result<(), Error>),

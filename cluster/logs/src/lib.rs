@@ -37,7 +37,7 @@ mod verify;
 mod wal_stream;
 
 pub use batch_file::FOLDER;
-pub use context::{LogsContext, LogsEvent, LogsHost, LogsSettings};
+pub use context::{LogsContext, LogsEvent, LogsHost, LogsSettings, ReplicaFault};
 pub use handle::LogsHandle;
 pub use partitions::{NodeRole, Partitions};
 pub use recovery::RecoveredLogs;

@@ -13,6 +13,7 @@
 
 mod catch_up;
 mod compaction;
+mod faults;
 mod flush;
 mod forwarding;
 mod leaders;
@@ -226,6 +227,7 @@ impl Partitions {
             Event::Send(to, group, message) => self.messages.push((to, group, message)),
             Event::Damaged(group, run) => self.begin_run_repair(group, run),
             Event::MoveLeaders(completion) => completion.complete(self.move_leaders()),
+            Event::FindFaults(completion) => completion.complete(Ok(self.find_faults())),
             Event::Flush(completion) => completion.complete(Ok(self.files.request_changed())),
             Event::CatalogAwaited(result) => self.on_catalog_awaited(result),
             Event::AwaitPartitions(completion) => self.waiters.push(completion),

@@ -133,6 +133,8 @@ pub struct ReplicaStatus {
     pub members: Members,
     /// The old voters in a joint configuration; otherwise empty.
     pub outgoing_voters: Vec<NodeId>,
+    /// `true` if this replica might start with earlier members after a power cut.
+    pub has_unsynced_members: bool,
     /// `true` if the group is idle, and has stopped its timers and heartbeats.
     pub is_quiesced: bool,
     /// On the leader, the index of the last entry that each member is known to have. Empty on other replicas.
@@ -187,6 +189,8 @@ pub struct RaftReplica {
     messages_after_sync: VecDeque<(u64, Message)>,
     /// Number of the `Ready` that contains a term or vote which is not durable yet.
     vote_in: Option<u64>,
+    /// Number of the `Ready` that commits a change of the members or installs a snapshot, and is not durable yet.
+    members_in: Option<u64>,
     last_ready: u64,
     /// Records that the WAL has not accepted yet, in order.
     outgoing: VecDeque<OutgoingRecord>,
@@ -319,6 +323,7 @@ impl RaftReplica {
             messages: Vec::new(),
             messages_after_sync: VecDeque::new(),
             vote_in: None,
+            members_in: None,
             last_ready: 0,
             outgoing,
             persisting: 0,
@@ -397,6 +402,7 @@ impl RaftReplica {
             applied_index: self.applied,
             members: Members::of_conf(conf),
             outgoing_voters: conf.voters_outgoing.iter().copied().map(NodeId).collect(),
+            has_unsynced_members: self.members_in.is_some(),
             is_quiesced: self.tick_state.is_quiesced,
             match_indexes: matched,
             is_corrupt: self.is_state_corrupt(),

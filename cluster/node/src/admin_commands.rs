@@ -7,9 +7,7 @@
 use std::time::Duration;
 
 use api::{Action, Keyspace, Permit, Resource};
-use catalog::{
-    CatalogCommand, CommandProposer, check_setting, last_copies, partition_moves, ring_change::RingStep,
-};
+use catalog::{CatalogCommand, check_setting, removal_guard::AcceptedLosses, ring_change::RingStep};
 use core_types::{Error, NodeId};
 use logs::LogsEvent;
 use multi_raft::TICK;
@@ -20,8 +18,8 @@ use crate::{
     node_removal::{confirmed_status, decommission, forget, is_alive},
 };
 
-/// Maximum time to wait until the catalog has applied a command.
-const LIMIT: Duration = Duration::from_secs(5);
+/// Maximum time to wait until the catalog has applied a command. The census before a removal may take half of it.
+const LIMIT: Duration = Duration::from_secs(10);
 /// Maximum time to wait for the transfer of one group's leadership.
 const TRANSFER_LIMIT: Duration = Duration::from_millis(500);
 /// Maximum number of attempts to transfer the leadership of all groups that a node leads.
@@ -44,8 +42,8 @@ pub enum AdminCommand {
     Forget {
         /// The node to remove.
         node: NodeId,
-        /// True if the node is removed even if it has the only complete copy of some rows.
-        discard_rows: bool,
+        /// The losses that do not prevent the removal.
+        accepted: AcceptedLosses,
     },
     /// Lets clients read the ranges of this keyspace whose rows were lost.
     AcceptLoss(String),
@@ -60,6 +58,10 @@ impl Node {
     /// Returns the reason if the command cannot be executed, and `Uncertain` if the command may still take effect.
     pub async fn execute(&self, permit: Permit, admin_command: AdminCommand) -> Result<(), Error> {
         permit.check(Action::Alter, Resource::Cluster)?;
+        let accepted = match admin_command {
+            AdminCommand::Forget { accepted, .. } => accepted,
+            _ => AcceptedLosses::default(),
+        };
         let command = match admin_command {
             AdminCommand::SetSetting { name, value } => {
                 let value = value.unwrap_or_default();
@@ -82,16 +84,8 @@ impl Node {
                     step,
                 })
             }
-            AdminCommand::Forget { node: id, discard_rows } => {
+            AdminCommand::Forget { node: id, .. } => {
                 let (catalog, status) = (&self.store().catalog, self.status().await?);
-                if !discard_rows {
-                    // Another node may just have been removed.
-                    self.store().catalog_barrier().await?;
-                    let (cluster, schema) = (catalog.cluster(), catalog.schema());
-                    let keyspaces = schema.keyspaces.values().map(|keyspace| &**keyspace);
-                    last_copies::check_removal(&cluster.nodes, keyspaces, id)?;
-                    partition_moves::check_removal(&cluster.nodes, &self.store().logs.topics(), id)?;
-                }
                 let decide = |status: &NodeStatus| forget(&catalog.cluster(), &catalog.schema(), status, id);
                 match decide(&status)? {
                     Some(_) if is_alive(&catalog.cluster(), &status, id) => {
@@ -103,7 +97,7 @@ impl Node {
         };
         let Some(command) = command else { return Ok(()) };
         let (done, applied) = api::completion();
-        self.node_core.catalog.propose_command(&command, done);
+        self.node_core.catalog.propose_guarded(command, accepted, done);
         let late = || {
             Err(Error::uncertain("the catalog has not answered in time; the command may still take effect"))
         };

@@ -12,6 +12,7 @@ use multi_raft::{
     state_store::LsmStateStore,
 };
 use repair::{Repairer, range_removal, ring_driver};
+use rpc::ServiceId;
 use runtime::Env;
 use tables::{RecoveredTables, TablesHandle};
 use wal::{Log, LogWriter};
@@ -19,6 +20,7 @@ use wal::{Log, LogWriter};
 use crate::{
     BootstrapConfig, NodeCore, NodeStart, Settings,
     catalog_handle::CatalogHandle,
+    census::report::Reporter,
     context::NodeContext,
     event_loop::EventLoop,
     identity::{add_advice, load_or_create_identity},
@@ -83,7 +85,8 @@ pub(crate) fn assemble<L>(
         RaftTransport::new(transport, node_start.clone(), identity.node, known, peers)
     });
     let state_machines = Arc::new(StateMachinesHandle::new(context.clone()));
-    let catalog = Arc::new(CatalogHandle::new(context.clone(), state_machines.clone()));
+    let reporter = Reporter { context: context.clone(), log: log.clone() };
+    let catalog = Arc::new(CatalogHandle::new(reporter.clone(), state_machines.clone()));
     let logs = LogsContext::new(
         env,
         context.settings.logs_settings(),
@@ -141,6 +144,7 @@ pub(crate) fn assemble<L>(
 
     let repairer = start_table_work(&context, &log, &tables, catalog.clone());
     let participant = Participant::start(env, identity, (&context, logs.clone()), log.clone());
+    context.rpc.register(ServiceId::Census, Arc::new(reporter));
     let store = Store {
         authorizer: Arc::new(create_authorizer(&context)),
         catalog: catalog.clone(),

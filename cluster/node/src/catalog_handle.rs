@@ -7,15 +7,15 @@ use api::{
     Schema, SchemaChange, SchemaEvent, on_completion,
 };
 use bytes::Bytes;
-use catalog::{CatalogCommand, CommandProposer};
+use catalog::{CatalogCommand, CommandProposer, removal_guard::AcceptedLosses};
 use core_types::{Error, NodeId};
 use rpc::ServiceId;
 use tables::schema_agreement::answer_after_agreement;
 use tokio::sync::broadcast;
 
 use crate::{
-    context::NodeContext, membership_change, protocol_service::ProtocolService,
-    state_machines::StateMachinesHandle,
+    census::report::Reporter, context::NodeContext, membership_change, protocol_service::ProtocolService,
+    removal_check, state_machines::StateMachinesHandle,
 };
 
 /// Implements [`api::Catalog`].
@@ -23,11 +23,22 @@ use crate::{
 pub(crate) struct CatalogHandle {
     context: Arc<NodeContext>,
     machines: Arc<StateMachinesHandle>,
+    pub(crate) reporter: Reporter,
 }
 
 impl CatalogHandle {
-    pub(crate) fn new(context: Arc<NodeContext>, machines: Arc<StateMachinesHandle>) -> CatalogHandle {
-        CatalogHandle { context, machines }
+    pub(crate) fn new(reporter: Reporter, machines: Arc<StateMachinesHandle>) -> CatalogHandle {
+        CatalogHandle { context: reporter.context.clone(), machines, reporter }
+    }
+
+    /// Proposes a command that an operator, a client or a joining node has requested: see [`removal_check::propose`].
+    pub(crate) fn propose_guarded(
+        &self,
+        command: CatalogCommand,
+        accepted: AcceptedLosses,
+        completion: Completion<u64>,
+    ) {
+        removal_check::propose(&self.reporter, self.clone(), command, accepted, completion);
     }
 }
 

@@ -150,8 +150,7 @@ impl Node {
         let began = context.clock.time_since_boot();
         while context.tables.check_schema().is_err() {
             let waited = context.clock.time_since_boot() - began;
-            let is_hopeless =
-                waited >= FIRST_CONTACT_LIMIT && !has_live_majority(&context.published.cluster());
+            let is_hopeless = waited >= FIRST_CONTACT_LIMIT && self.store().is_cut_off_from(CATALOG_GROUP);
             if waited >= SCHEMA_LIMIT || is_hopeless {
                 return false;
             }
@@ -191,16 +190,6 @@ impl Node {
     pub fn join_request(&self) -> JoinRequest {
         self.node_core.join_request(self.own.addresses.clone())
     }
-}
-
-/// Returns whether a majority of the catalog's voters is alive, as far as this node knows.
-fn has_live_majority(cluster: &Cluster) -> bool {
-    let catalog = cluster.groups.iter().find(|group| group.id == CATALOG_GROUP);
-    // The catalog of a new cluster does not contain its own group yet, and the first node is the only voter.
-    catalog.is_none_or(|catalog| {
-        let voters = &catalog.placement.voters;
-        voters.iter().filter(|voter| cluster.is_live(**voter)).count() * 2 > voters.len()
-    })
 }
 
 fn log_error<T>(outcome: Option<Result<T, Error>>, what: &str) {
@@ -264,7 +253,7 @@ pub(crate) fn next_command(
         None => true,
     };
     if let Some(group) = node_status.groups.iter().find(is_undefined) {
-        let own = if group.group == CATALOG_GROUP { "catalog" } else { "machine" };
+        let own = if group.group == CATALOG_GROUP { catalog::GROUP_NAME } else { "machine" };
         let name = names.get(&group.group).copied().unwrap_or(own).to_owned();
         // If this replica is empty, the group does not exist. Only the first node of a new cluster has groups that the
         // catalog does not contain yet, and that node then leads the catalog.

@@ -271,8 +271,9 @@ impl EventLoop {
         for node in lost {
             self.groups.values_mut().for_each(|group| group.on_node_lost(node));
         }
-        let mut awake = Vec::new();
+        let (mut awake, cluster) = (Vec::new(), self.context.published.cluster());
         for (id, group) in &mut self.groups {
+            group.publish_cut_off(|node| cluster.is_live(node));
             if group.tick() {
                 awake.push(*id);
             }

@@ -39,12 +39,14 @@
 //! - `maintenance` flushes memtables, compacts SSTs and truncates the WAL.
 //! - `cluster_controller`, `admin_commands` and `membership_change` change the cluster. `peer_authorizer` decides which
 //!   nodes may join it, and `node_removal` which can leave it. `quorum_loss` recovers from the loss of a majority.
+//! - `census` asks all nodes what they have. `health` judges the answers, and `removal_check` guards removals with them.
 //! - `restore_points` captures the files of all nodes at one moment. `restoration` makes a new cluster of such files.
 
 mod admin_commands;
 mod assembly;
 mod bootstrap;
 mod catalog_handle;
+mod census;
 mod cluster_controller;
 mod cluster_secret;
 mod context;
@@ -55,6 +57,7 @@ mod explain;
 #[cfg(any(test, feature = "fuzzing"))]
 #[doc(hidden)]
 pub mod fuzzing;
+mod health;
 mod identity;
 mod incarnations;
 mod logs_host;
@@ -67,6 +70,7 @@ mod peer_authorizer;
 mod protocol_service;
 mod quorum_loss;
 mod raft_transport;
+mod removal_check;
 mod replay;
 mod restoration;
 mod restore_points;
@@ -103,11 +107,14 @@ pub use bootstrap::{BootstrapConfig, NodeStatus};
 pub use catalog::{
     CLUSTER_SETTINGS, ClusterSetting, FIRST_NODE, NodeIdentity,
     join::{JoinRequest, JoinResponse, NodeStart},
-    ring_change::is_move_planned,
+    removal_guard::AcceptedLosses,
+    replica_sets::list_names,
+    ring_status,
 };
 pub use cluster_secret::{load_secret, save_secret};
 #[cfg(any(test, feature = "simulator-access"))]
 pub use explain::{explain, grants_vote};
+pub use health::Health;
 pub use identity::{DISK_FORMAT, create_cluster, join_host_uuid, load_identity, save_identity};
 pub use logs::FOLDER as BATCH_FOLDER;
 pub use lsm::tree::{Compression, FOLDER as TREE_FOLDER, TreeSettings};

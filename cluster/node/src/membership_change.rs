@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use api::{Cluster, Completion, MembershipChange, Schema, on_completion};
-use catalog::{CatalogCommand, CommandProposer};
+use catalog::{CatalogCommand, removal_guard::AcceptedLosses};
 use core_types::Error;
 
 use crate::{
@@ -25,7 +25,7 @@ pub(crate) fn execute(
             completion.complete(result.map(|_| own.published.cluster()));
         });
         match command {
-            Ok(Some(command)) => catalog.propose_command(&command, applied),
+            Ok(Some(command)) => catalog.propose_guarded(command, AcceptedLosses::default(), applied),
             Ok(None) => applied.complete(Ok(0)),
             Err(error) => applied.complete(Err(error)),
         }

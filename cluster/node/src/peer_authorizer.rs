@@ -5,8 +5,9 @@ use std::sync::Arc;
 use api::{Cluster, NodeDescriptor, NodeState, VersionRange, on_completion};
 use bytes::Bytes;
 use catalog::{
-    CatalogCommand, CommandProposer,
+    CatalogCommand,
     join::{self, JoinDecision, JoinRequest, JoinResponse},
+    removal_guard::AcceptedLosses,
 };
 use core_types::{Error, NodeId};
 use repair::handover;
@@ -77,12 +78,12 @@ impl CatalogPeerAuthorizer {
             let cluster = own.context.published.cluster();
             match status.and_then(|status| own.decide(&cluster, &request, &status)) {
                 Ok(JoinDecision::Known(node)) => match address_change(&cluster, node, request.clone()) {
-                    Some(command) => own.accept_after(&command, request, Some(node), respond),
+                    Some(command) => own.accept_after(command, request, Some(node), respond),
                     None => respond(own.acceptance(node)),
                 },
                 Ok(JoinDecision::Assign { replaces }) => {
                     let command = CatalogCommand::JoinNode { node: joining_node(request.clone()), replaces };
-                    own.accept_after(&command, request, None, respond);
+                    own.accept_after(command, request, None, respond);
                 }
                 Err(cause) => respond(own.rejection(&request, &cause)),
             }
@@ -111,7 +112,7 @@ impl CatalogPeerAuthorizer {
     /// command assigns.
     fn accept_after(
         self,
-        command: &CatalogCommand,
+        command: CatalogCommand,
         request: JoinRequest,
         known: Option<NodeId>,
         respond: impl FnOnce(JoinResponse) + Send + 'static,
@@ -121,7 +122,7 @@ impl CatalogPeerAuthorizer {
             Ok(id) => respond(self.acceptance(known.unwrap_or(NodeId(id)))),
             Err(cause) => respond(self.rejection(&request, &cause)),
         });
-        catalog.propose_command(command, applied);
+        catalog.propose_guarded(command, AcceptedLosses::default(), applied);
     }
 
     /// Returns the response to a request that has failed. A removed node is told of its removal, so that it can hand

@@ -26,6 +26,8 @@ pub enum ServiceId {
     Protocol = 6,
     /// Steps of a restore point.
     RestorePoints = 7,
+    /// Reports about the state of a node.
+    Census = 8,
 }
 
 impl ServiceId {
@@ -38,6 +40,7 @@ impl ServiceId {
             ServiceId::Repair,
             ServiceId::Protocol,
             ServiceId::RestorePoints,
+            ServiceId::Census,
         ];
         all.into_iter().find(|service| *service as u8 == code)
     }

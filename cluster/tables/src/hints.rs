@@ -78,6 +78,13 @@ impl Hints {
         (state.tables.values().map(|hints| hints.partitions.len()).sum(), state.repairs.len())
     }
 
+    /// Returns the owners that lack rows, as far as hints say. An owner does not count once its repair session is requested.
+    pub fn owners_behind(&self) -> BTreeSet<NodeId> {
+        let state = self.lock();
+        let waiting = state.tables.keys().chain(&state.repairs).map(|(owner, _)| owner);
+        waiting.chain(&state.receivers).copied().collect()
+    }
+
     pub(crate) fn lock(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -6,16 +6,6 @@
 
 use std::time::Duration;
 
-use api::{CATALOG_GROUP, Cluster};
-
 /// Age below which a connection is not ended. Clients ask for metadata whenever they connect, so they could otherwise
 /// never use the partitions that this node still leads.
 pub(crate) const MIN_CONNECTION_AGE: Duration = Duration::from_secs(1);
-
-/// Returns whether this node hears from no majority of the catalog's voters.
-pub(crate) fn is_cut_off(cluster: &Cluster) -> bool {
-    cluster.groups.iter().find(|group| group.id == CATALOG_GROUP).is_some_and(|catalog| {
-        let voters = &catalog.placement.voters;
-        2 * voters.iter().filter(|voter| cluster.is_live(**voter)).count() <= voters.len()
-    })
-}

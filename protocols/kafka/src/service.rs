@@ -14,7 +14,6 @@ use runtime::{Clock, Entropy};
 use crate::{
     NAME,
     codec_threads::CodecThreads,
-    cut_off,
     errors::{ErrorCode, KafkaError},
     groups::GroupCoordinator,
     listed_nodes::ListedNodes,
@@ -80,13 +79,13 @@ impl Service {
     }
 
     pub(crate) fn is_cut_off(&self) -> bool {
-        cut_off::is_cut_off(&self.store.catalog.cluster())
+        self.store.is_cut_off_from(api::CATALOG_GROUP)
     }
 
     /// Returns the node to which clients should send changes of topics. Every node can make them, unless it is cut off.
     pub(crate) fn controller(&self, brokers: &[Broker]) -> NodeId {
         let cluster = self.store.catalog.cluster();
-        if !cut_off::is_cut_off(&cluster) {
+        if !self.is_cut_off() {
             return cluster.local;
         }
         // The choice is random, because some of these nodes may really be down.
@@ -96,7 +95,7 @@ impl Service {
 
     pub(crate) fn brokers(&self) -> Vec<Broker> {
         let cluster = self.store.catalog.cluster();
-        let is_cut_off = cut_off::is_cut_off(&cluster);
+        let is_cut_off = self.is_cut_off();
         let brokers =
             cluster.members().filter_map(|node| Broker::of(node, is_cut_off || cluster.is_live(node.id)));
         let now = self.clock.time_since_boot();

@@ -8,8 +8,8 @@ use sql::{SqlSession, TransactionStatus};
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use crate::{
-    backend, cancellation::CancelKey, failure::Failure, input::Input, output::Output, portal::Portals,
-    service::Service,
+    backend, cancellation::CancelKey, cut_off, failure::Failure, input::Input, output::Output,
+    portal::Portals, service::Service,
 };
 
 pub(crate) struct Client<'a> {
@@ -62,7 +62,7 @@ impl Client<'_> {
     /// Tells the client of an error, and aborts the transaction. A fatal error is returned instead.
     pub(crate) fn report(&mut self, failure: Failure) -> Result<(), Failure> {
         self.put_notices();
-        if failure.is_fatal {
+        if failure.is_fatal || cut_off::ends_connection(&self.service.store, &failure) {
             return Err(failure);
         }
         backend::error_response(&mut self.output.buffer, &failure);

@@ -12,6 +12,7 @@ mod checker;
 mod client;
 mod connection;
 mod copy_format;
+mod cut_off;
 mod failure;
 mod frontend;
 #[cfg(any(test, feature = "fuzzing"))]

@@ -1,11 +1,12 @@
 //! Describes changes of the nodes that store rows, for operators. The input of all functions is from the response to
 //! `/tables`.
 
-use std::collections::BTreeMap;
-
 use serde_json::Value;
 
-use crate::http_client::{duration_text, list, size_text, table, text};
+use crate::{
+    http_client::{list, table, text},
+    units::{duration_text, size_text},
+};
 
 /// Returns a table of the keyspaces whose owners change, or an empty text if there are none.
 pub(super) fn describe(tables: &Value) -> String {
@@ -47,39 +48,6 @@ pub(super) fn progress(keyspace: &Value) -> Option<String> {
     }
 }
 
-/// Returns a description of each problem: rows were lost, rows do not have all their copies yet, or a node is down, and
-/// changes need it.
-pub(super) fn problems(tables: &Value) -> Vec<String> {
-    let moving = keyspaces(tables).filter(|keyspace| !keyspace["stage"].is_null());
-    let moving: Vec<String> = moving.map(|keyspace| text(&keyspace["name"])).collect();
-    let moving = (!moving.is_empty())
-        .then(|| format!("the rows of {} are still being moved to other nodes", moving.join(", ")));
-    let mut waiting: BTreeMap<u64, Vec<String>> = BTreeMap::new();
-    for keyspace in keyspaces(tables) {
-        let nodes = keyspace["waits_for"].as_array().into_iter().flatten().filter_map(Value::as_u64);
-        nodes.for_each(|node| waiting.entry(node).or_default().push(text(&keyspace["name"])));
-    }
-    let problem = |(node, keyspaces): (u64, Vec<String>)| {
-        format!(
-            "the change of the owners of {} waits for node {node}: start it, or run `holdfast forget {node}` if \
-             it never returns",
-            keyspaces.join(", ")
-        )
-    };
-    let lost = keyspaces(tables).filter_map(|keyspace| {
-        let names: Vec<String> = keyspace["lost"].as_array().into_iter().flatten().map(text).collect();
-        let name = text(&keyspace["name"]);
-        (!names.is_empty()).then(|| {
-            format!(
-                "all copies of some rows were lost in the keyspace {name}, so reads of {} fail: import the rows if \
-                 you have them, and run `holdfast repair accept-loss {name}`",
-                names.join(", ")
-            )
-        })
-    });
-    lost.chain(moving).chain(waiting.into_iter().map(problem)).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -98,7 +66,6 @@ mod tests {
                 "copied_bytes": (name == "shop").then_some(18_800_000_000u64),
                 "bytes_per_second": (name == "shop").then_some(85_000_000),
                 "seconds_left": (name == "shop").then_some(960),
-                "lost": (name == "stable").then_some(["a", "b"]),
                 "removing": removing,
                 "waits_for": waits_for,
             })
@@ -114,11 +81,6 @@ mod tests {
                         stock     waiting                        -        -       -        -          -\n\
                         users     removing old rows              4        -       -        -          4\n";
         assert_eq!(describe(&tables), expected);
-        let problems = problems(&tables);
-        let [lost, moving, waiting] = &problems[..] else { panic!("{problems:?}") };
-        assert!(lost.contains("reads of a, b fail") && lost.contains("accept-loss stable"), "{lost}");
-        assert!(moving.contains("the rows of shop, stock are"), "{moving}");
-        assert!(waiting.contains("shop, users waits for node 4"), "{waiting}");
         assert_eq!(describe(&json!({ "keyspaces": [keyspace("stable", None, &[], &[])] })), "");
     }
 }

@@ -11,10 +11,12 @@ use serde_json::json;
 use crate::{
     admin_client::backups,
     backup_api::{START_PATH, STOP_PATH, StartedBackups},
+    backup_problems,
     cli::{BackupCommand, StartBackupArgs, TrustArgs},
     exit::{ExitError, ExitReason, system},
-    http_client::{size_text, table},
+    http_client::table,
     node_client::NodeClient,
+    units::size_text,
 };
 
 /// Time between two checks whether the first point is uploaded.
@@ -84,12 +86,12 @@ fn start(options: &StartBackupArgs) -> Result<(), ExitError> {
         if report.schedule.as_ref() != Some(&schedule) {
             return Err(unanswered("another command has changed the backups meanwhile".to_owned()));
         }
-        let failures = backups::failures(&report);
+        let failures = backup_problems::failures(&report);
         if !failures.is_empty() {
             let advice = "the nodes keep trying; `holdfast status` shows whether they succeed";
             return Err(unanswered(format!("{}\nholdfast: {advice}", failures.join("\nholdfast: "))));
         }
-        if let (Some(time_ms), complete_ms) = backups::last_points_ms(&report)
+        if let (Some(time_ms), complete_ms) = backup_problems::last_points_ms(&report)
             && report.nodes.values().any(|status| status.has_new_point)
         {
             println!("uploaded the restore point {}", format_time(time_ms));

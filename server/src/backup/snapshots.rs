@@ -10,9 +10,10 @@ use crate::{
     cli::{DataDirectoryArgs, ForkArgs, SnapshotCommand},
     data_directory,
     exit::{ExitError, unusable},
-    http_client::{size_text, table, text},
+    http_client::{table, text},
     node_client::NodeClient,
     start,
+    units::size_text,
 };
 
 pub(crate) fn snapshot(command: SnapshotCommand) -> Result<(), ExitError> {

@@ -1,16 +1,11 @@
 //! Describes which nodes store the rows of a keyspace, and how far a change of these nodes is. The HTTP API returns the
 //! description as a part of `/tables`.
 
-use std::collections::BTreeSet;
-
-use api::{ChangeStage, Cluster, Keyspace, NodeState, ReplicationFactors, Ring, RingChange};
-use core_types::{MAX_TOKEN, MIN_TOKEN, NodeId};
+use api::{ChangeStage, Cluster, Keyspace, Ring, RingChange};
+use node::ring_status::{lost_tables, stage, waits_for};
 use serde_json::{Value, json};
 
 use super::ids;
-
-/// Stage of a change that is necessary and has not begun yet.
-const WAITING: &str = "waiting";
 
 /// Returns a keyspace with tables as JSON. Nodes are listed by their ids:
 ///
@@ -25,21 +20,13 @@ const WAITING: &str = "waiting";
 pub(super) fn describe(keyspace: &Keyspace, cluster: &Cluster, now_micros: u64) -> Value {
     let ring = &keyspace.ring;
     let (copied, ranges) = ring.copied_ranges();
-    let is_alive = |id: &NodeId| cluster.is_live(*id);
-    let (alive, down): (BTreeSet<NodeId>, BTreeSet<NodeId>) =
-        cluster.remaining_nodes().map(|node| node.id).partition(is_alive);
     // A node that was removed from the cluster never removes its rows.
-    let removing = ring.former_owners.iter().filter(|id| alive.contains(id) || down.contains(id));
-    let (stage, mut waits_for) = (stage(keyspace, cluster), awaited_nodes(ring, &alive, &down));
-    if stage == Some(WAITING) {
-        // Nearly every change gives rows to all nodes that stay, and it does not begin before these are alive.
-        let staying = cluster.remaining_nodes().filter(|node| node.state != NodeState::Decommissioning);
-        waits_for.extend(staying.map(|node| node.id).filter(|id| down.contains(id)));
-    }
+    let removing =
+        ring.former_owners.iter().filter(|id| cluster.remaining_nodes().any(|node| node.id == **id));
     let speed = speed(ring, now_micros);
     json!({
         "name": keyspace.name,
-        "stage": stage,
+        "stage": stage(keyspace, cluster),
         "copied": copied,
         "ranges": ranges,
         "copied_bytes": speed.map(|speed| speed.copied_bytes),
@@ -50,7 +37,7 @@ pub(super) fn describe(keyspace: &Keyspace, cluster: &Cluster, now_micros: u64) 
         "gaining": ids(&ring.gaining_nodes()),
         "losing": ids(&ring.losing_nodes()),
         "removing": ids(removing),
-        "waits_for": ids(&waits_for),
+        "waits_for": ids(&waits_for(keyspace, cluster)),
     })
 }
 
@@ -79,55 +66,16 @@ fn speed(ring: &Ring, now_micros: u64) -> Option<CopySpeed> {
     Some(CopySpeed { copied_bytes, bytes_per_second: (copied_bytes as f64 / seconds) as u64, seconds_left })
 }
 
-/// Returns the names of the tables that have lost all copies of some rows.
-fn lost_tables(keyspace: &Keyspace) -> impl Iterator<Item = &str> {
-    let lost =
-        keyspace.tables.values().filter(|table| keyspace.ring.is_lost(table.id, MIN_TOKEN..=MAX_TOKEN));
-    lost.map(|table| table.name.as_str())
-}
-
-/// Returns whether the rows of a keyspace have all their copies, and no change of the owners is planned or running.
-pub(super) fn is_complete(keyspace: &Keyspace, cluster: &Cluster) -> bool {
-    keyspace.tables.is_empty() || stage(keyspace, cluster).is_none() && lost_tables(keyspace).next().is_none()
-}
-
-/// Returns the stage of the change. Returns `None` if no change is planned or running.
-fn stage(keyspace: &Keyspace, cluster: &Cluster) -> Option<&'static str> {
-    let waiting = || node::is_move_planned(cluster, keyspace).then_some(WAITING);
-    keyspace.ring.stage().map(ChangeStage::name).or_else(waiting)
-}
-
-/// Returns the nodes of `down` that must return before all ranges can be copied, and before all former owners have
-/// removed their rows. Nodes that are neither `alive` nor `down` have left the cluster.
-fn awaited_nodes(ring: &Ring, alive: &BTreeSet<NodeId>, down: &BTreeSet<NodeId>) -> BTreeSet<NodeId> {
-    let mut awaited: BTreeSet<NodeId> = ring.former_owners.intersection(down).copied().collect();
-    let Some(RingChange { stage: ChangeStage::Copying, replication, .. }) = &ring.change else {
-        return awaited;
-    };
-    let counts_by_region = [&ring.replication, replication]
-        .map(|replication| !ReplicationFactors::of(replication).by_region.is_empty());
-    for change in ring.owner_changes().filter(|change| !change.is_copied) {
-        let sides = [(&change.old, &change.new), (&change.new, &change.old)];
-        for ((owners, others), counts_by_region) in sides.into_iter().zip(counts_by_region) {
-            // All owners that change must take part, and a majority of the others.
-            let has_majority = |owner: &NodeId| {
-                let region = |node: &NodeId| ring.regions.get(node).filter(|_| counts_by_region);
-                let peers = owners.iter().filter(|peer| region(peer) == region(owner));
-                peers.clone().filter(|peer| alive.contains(peer)).count() * 2 > peers.count()
-            };
-            let is_needed = |owner: &&NodeId| !others.contains(owner) || !has_majority(owner);
-            awaited.extend(owners.iter().filter(|owner| down.contains(owner)).filter(is_needed));
-        }
-    }
-    awaited
-}
-
 #[cfg(test)]
 mod tests {
-    use std::{collections::BTreeMap, sync::Arc};
+    use std::{
+        collections::{BTreeMap, BTreeSet},
+        sync::Arc,
+    };
 
-    use api::{Locality, NodeDescriptor, OwnerChange, RingRange, VersionRange};
-    use core_types::KeyspaceId;
+    use api::{Locality, NodeDescriptor, NodeState, OwnerChange, RingRange, VersionRange};
+    use core_types::{KeyspaceId, MAX_TOKEN, MIN_TOKEN, NodeId};
+    use node::ring_status::awaited_nodes;
 
     use super::*;
 

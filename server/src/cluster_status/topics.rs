@@ -36,9 +36,4 @@ impl TopicStatus {
         }
         status
     }
-
-    /// Returns whether all partitions have all their replicas, and none of them moves.
-    pub(super) fn is_complete(&self) -> bool {
-        self.without_leader + self.out_of_sync + self.moving == 0
-    }
 }

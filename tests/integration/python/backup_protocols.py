@@ -1,37 +1,36 @@
 """Writes through all client protocols, and checks what a restored or forked node has. The arguments are steps, which
 run in their order:
 
-    create           creates a table for CQL and for SQL, a znode and a topic
+    create           creates what the probe of each protocol needs
     fill             writes some megabytes, so that the node has SSTs and batch files
-    write=WORD       writes the word through each protocol, and prints `wrote` and the names of the protocols
+    write=WORD       writes the word through each protocol
     check=WORD,...   checks that each protocol has exactly these words
     filled           checks what `fill` has written
     revision         prints `revision` and etcd's current revision
     jumped=REVISION  checks that etcd is far ahead of this revision of the old cluster, and has compacted it
 """
 
+import os
 import sys
+import zlib
 
 import etcd3
 import kafka_checks
-import postgresql_checks
-from common import cluster, expect, keyspace, refused, say, zookeeper
+from common import cluster, expect, keyspace, refused, say
 from confluent_kafka import TopicPartition
 from etcd_clients import connect, retried
+from probes import MARKER, PROTOCOLS, patiently, probe_class
 
-# Appears in all names and values. The tests search the files of backups for it.
-MARKER = "confidential_4711"
 LARGE_VALUES = 200
 
-cql, zk, etcd, sql = cluster().connect(), zookeeper(), connect(), postgresql_checks.connect()
+cql, etcd = cluster().connect(), connect()
+probes = {name: probe_class(name)([os.environ[f"HOLDFAST_{name.upper()}"]], None) for name in PROTOCOLS}
 
 
 def create():
     keyspace(cql, "shop")
-    cql.execute(f"CREATE TABLE shop.{MARKER} (word text PRIMARY KEY)")
-    zk.create(f"/{MARKER}")
-    kafka_checks.create(kafka_checks.admin(), MARKER)
-    sql.execute(f"CREATE TABLE {MARKER} (word text PRIMARY KEY)")
+    for probe in probes.values():
+        probe.create()
 
 
 def read_topic(topic):
@@ -41,28 +40,15 @@ def read_topic(topic):
     return [message.value().decode() for message in kafka_checks.receive(consumer, end)]
 
 
-# Functions that write a value and that read all values. The names are those of the protocols' crates.
-PROTOCOLS = {
-    "cql": (lambda value: cql.execute(f"INSERT INTO shop.{MARKER} (word) VALUES (%s)", (value,)),
-            lambda: [row.word for row in cql.execute(f"SELECT word FROM shop.{MARKER}")]),
-    "zookeeper": (lambda value: zk.create(f"/{MARKER}/{value}"), lambda: zk.get_children(f"/{MARKER}")),
-    "etcd": (lambda value: retried(lambda: etcd.put(f"/{MARKER}/{value}", value)),
-             lambda: retried(lambda: [value.decode() for value, _ in etcd.get_prefix(f"/{MARKER}/")])),
-    "kafka": (lambda value: kafka_checks.produce(MARKER, [{"value": value}]), lambda: read_topic(MARKER)),
-    "postgresql": (lambda value: sql.execute(f"INSERT INTO {MARKER} VALUES (%s)", (value,)),
-                   lambda: [word for (word,) in postgresql_checks.rows(sql, f"SELECT word FROM {MARKER}")]),
-}
-
-
 def write(word):
-    for put, _ in PROTOCOLS.values():
-        put(f"{MARKER}-{word}")
-    say("wrote", *PROTOCOLS)
+    for probe in probes.values():
+        patiently(lambda: probe.write(zlib.crc32(word.encode()), f"{MARKER}-{word}"))
 
 
 def check(words):
-    for name, (_, read) in PROTOCOLS.items():
-        expect(sorted(read()), sorted(f"{MARKER}-{word}" for word in words.split(",")), name)
+    for name, probe in probes.items():
+        values = patiently(lambda: sorted(value for _, value in probe.read()))
+        expect(values, sorted(f"{MARKER}-{word}" for word in words.split(",")), name)
 
 
 def large_values():

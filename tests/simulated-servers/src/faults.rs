@@ -19,7 +19,8 @@ impl ServerSimulation {
     pub(crate) async fn storm(&mut self) -> Result<(), String> {
         let until = self.now() + Duration::from_millis(self.plan.storm_ms);
         self.network.set_delay_ms(self.plan.delay_ms);
-        let faults: Vec<ServerFault> = self.plan.faults.iter().copied().collect();
+        let faults: Vec<ServerFault> =
+            self.plan.faults.iter().copied().filter(|fault| *fault != ServerFault::LostDisk).collect();
         while self.now() < until {
             self.wait_for_next_fault(2 * self.plan.calm_ms).await?;
             if !faults.is_empty() {
@@ -36,6 +37,7 @@ impl ServerSimulation {
         let until = self.now() + Duration::from_millis(self.below(max_ms));
         while self.now() < until {
             self.tend()?;
+            self.operate();
             runtime::time::sleep(Duration::from_millis(20)).await;
         }
         Ok(())
@@ -81,8 +83,8 @@ impl ServerSimulation {
     }
 
     fn inject(&mut self, fault: ServerFault) {
-        let host = self.hosts[self.below(self.hosts.len() as u64) as usize].clone();
-        let other = self.hosts[self.below(self.hosts.len() as u64) as usize].clone();
+        let host = self.any_host();
+        let other = self.any_host();
         let time = Duration::from_millis(self.below(AWAY_MS));
         self.tell(|| format!("{fault}: server {}, {time:?}", host.number()));
         let disk_fault = |outcome, occurrence, operations| DiskFault {
@@ -129,6 +131,7 @@ impl ServerSimulation {
                 let (network, usual) = (self.network.clone(), self.plan.delay_ms);
                 self.later(time, move || network.set_delay_ms(usual));
             }
+            ServerFault::LostDisk => unreachable!("only the operator takes disks away"),
             // Changes the wall clock by up to an hour, forward or back.
             ServerFault::ClockJump => host.jump(self.below(7_200_000_000) as i64 - 3_600_000_000),
         }

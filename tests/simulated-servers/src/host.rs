@@ -8,7 +8,7 @@ use std::{
 };
 
 use core_types::ErrorKind;
-use node::{ManualDriver, Node};
+use node::{Health, ManualDriver, Node};
 use runtime::{
     Clock, Disk, Entropy, Env, SimDisk,
     simulation::{Network, OperatorFiles, Process},
@@ -31,13 +31,14 @@ struct Inner {
     plan: ServerScenario,
     network: Network,
     entropy: Entropy,
-    disk: Disk,
-    sim: SimDisk,
     operator_files: OperatorFiles,
     state: Mutex<State>,
 }
 
 struct State {
+    disk: SimDisk,
+    /// True if the server must join a cluster. Only the first disk of the first host creates one.
+    joins: bool,
     /// The host's clock. Each start of a server creates a new clock, because the time since boot begins at 0.
     clock: Clock,
     server: Option<RunningServer>,
@@ -84,16 +85,20 @@ impl Host {
         entropy: &Entropy,
         operator_files: OperatorFiles,
     ) -> Host {
-        let (disk, sim) = Disk::simulated(entropy.u64());
+        let (_, disk) = Disk::simulated(entropy.u64());
         Host(Arc::new(Inner {
             number,
             plan: plan.clone(),
             network: network.clone(),
             entropy: Entropy::seeded(entropy.u64()),
-            disk,
-            sim,
             operator_files,
-            state: Mutex::new(State { clock: Clock::of_simulation(EPOCH_US), server: None, is_full: false }),
+            state: Mutex::new(State {
+                disk,
+                joins: number > 1,
+                clock: Clock::of_simulation(EPOCH_US),
+                server: None,
+                is_full: false,
+            }),
         }))
     }
 
@@ -123,8 +128,26 @@ impl Host {
         (self.0.plan.closed_server != Some(self.0.number)).then(|| SocketAddr::new(self.address(), port))
     }
 
-    pub(crate) fn disk(&self) -> &SimDisk {
-        &self.0.sim
+    pub(crate) fn disk(&self) -> SimDisk {
+        self.lock().disk.clone()
+    }
+
+    /// Cuts the power, and replaces the disk by an empty one.
+    pub(crate) fn replace_disk(&self) {
+        self.kill(true);
+        let mut state = self.lock();
+        (state.disk, state.joins, state.is_full) = (Disk::simulated(self.0.entropy.u64()).1, true, false);
+    }
+
+    /// Asks the server for the health of the cluster. Returns false if the server is not ready to answer.
+    pub(crate) fn ask_for_health(&self, on_answer: impl FnOnce(Health) + Send + 'static) -> bool {
+        let Some(node) = self.fabric().filter(|_| self.is_ready()) else { return false };
+        let ask = async move {
+            if let Ok(health) = node.health().await {
+                on_answer(health);
+            }
+        };
+        self.server(|server| _ = server.process.spawn(ask)).is_some()
     }
 
     /// Starts a server, unless one is running.
@@ -144,11 +167,11 @@ impl Host {
             is_stopping: false,
             is_drained: false,
             stalled_until: Duration::ZERO,
-            injected: self.0.sim.fault_count(),
+            injected: state.disk.fault_count(),
             server_exit: None,
         });
         let entropy = Entropy::seeded(self.0.entropy.u64());
-        let env = Env { clock: state.clock.clone(), entropy, disk: self.0.disk.clone() };
+        let env = Env { clock: state.clock.clone(), entropy, disk: state.disk.disk() };
         drop(state);
         process.spawn(self.clone().serve(env, stop));
     }
@@ -186,8 +209,9 @@ impl Host {
             let address = self.listener(protocol).map_or("off".to_owned(), |address| address.to_string());
             line += &format!(" --listen {name}={address}");
         }
-        if self.0.number > 1 {
-            line += &format!(" --join {}:7071", address(1));
+        if self.lock().joins {
+            let other = if self.0.number == 1 { 2 } else { 1 };
+            line += &format!(" --join {}:7071", address(other));
         }
         line.split_whitespace().map(str::to_owned).collect()
     }
@@ -221,7 +245,7 @@ impl Host {
     }
 
     fn ended(&self, result: Result<(), String>) {
-        let injected = self.0.sim.fault_count();
+        let injected = self.disk().fault_count();
         let mut state = self.lock();
         let is_full = state.is_full;
         if let Some(server) = &mut state.server {
@@ -263,10 +287,10 @@ impl Host {
     pub(crate) fn kill(&self, with_power: bool) {
         let Some(server) = self.lock().server.take() else { return };
         if with_power {
-            self.0.sim.crash();
+            self.disk().crash();
             server.process.cut_power();
         } else {
-            self.0.sim.kill_process();
+            self.disk().kill_process();
             server.process.kill();
         }
     }
@@ -274,9 +298,8 @@ impl Host {
     /// Limits the disk to `free_bytes` more bytes, or removes the limit.
     pub(crate) fn limit(&self, free_bytes: Option<u64>) {
         self.lock().is_full = free_bytes.is_some();
-        self.0
-            .sim
-            .set_capacity(free_bytes.map_or(u64::MAX, |free_bytes| self.0.sim.used_bytes() + free_bytes));
+        self.disk()
+            .set_capacity(free_bytes.map_or(u64::MAX, |free_bytes| self.disk().used_bytes() + free_bytes));
     }
 
     /// Asks the server to stop.

@@ -13,6 +13,7 @@ mod http_client;
 #[path = "../../integration/tests/it/linearizability/checker.rs"]
 #[allow(dead_code, reason = "only the tests of real processes use everything")]
 mod linearizability;
+mod operator;
 mod plan;
 mod run;
 mod zookeeper_client;

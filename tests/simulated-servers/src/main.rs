@@ -131,6 +131,7 @@ fn bugs(args: Args) -> bool {
     for bug in ProtocolBug::ALL {
         all_found &= find(bug.to_string(), &|plan| plan.inject(bug));
     }
+    all_found &= find("the health ignores Raft groups".to_owned(), &ServerScenario::ignore_groups);
     for bug in simulator::Bug::ALL.iter().filter(|bug| args.cores && bug.as_injected_bug().is_some()) {
         find(bug.to_string(), &|plan| plan.bug = Some(*bug));
     }

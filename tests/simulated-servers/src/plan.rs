@@ -31,10 +31,11 @@ pub enum ServerFault {
     Reset,
     Slow,
     ClockJump,
+    LostDisk,
 }
 
 impl ServerFault {
-    pub const ALL: [ServerFault; 14] = [
+    pub const ALL: [ServerFault; 15] = [
         ServerFault::Kill,
         ServerFault::PowerCut,
         ServerFault::PowerCutAtWrite,
@@ -49,6 +50,7 @@ impl ServerFault {
         ServerFault::Reset,
         ServerFault::Slow,
         ServerFault::ClockJump,
+        ServerFault::LostDisk,
     ];
 }
 
@@ -69,6 +71,7 @@ impl fmt::Display for ServerFault {
             ServerFault::Reset => "broken connections",
             ServerFault::Slow => "slow network",
             ServerFault::ClockJump => "wall clock that jumps",
+            ServerFault::LostDisk => "disk that is lost when the cluster is healthy",
         })
     }
 }
@@ -153,6 +156,8 @@ pub struct ServerScenario {
     pub(crate) storm_ms: u64,
     /// Mean time between two faults, in milliseconds.
     pub(crate) calm_ms: u64,
+    /// See [`ServerScenario::ignore_groups`].
+    pub(crate) ignores_groups: bool,
     /// A bug that is injected into all nodes.
     pub bug: Option<Bug>,
     /// A bug that is injected into the client protocols of all servers.
@@ -167,7 +172,10 @@ impl ServerScenario {
         let servers = 3;
         let mut scenario = ServerScenario {
             seed,
-            faults: ServerFault::ALL.into_iter().filter(|_| entropy.below(10) < share).collect(),
+            faults: ServerFault::ALL
+                .into_iter()
+                .filter(|fault| *fault != ServerFault::LostDisk && entropy.below(10) < share)
+                .collect(),
             servers,
             is_last_late: entropy.below(3) == 0,
             closed_server: None,
@@ -178,11 +186,22 @@ impl ServerScenario {
             delay_ms: pick(&[1, 3, 20]),
             storm_ms: pick(&[10_000, 20_000]),
             calm_ms: pick(&[500, 2_000]),
+            ignores_groups: false,
             bug: None,
             protocol_bug: None,
         };
         scenario.closed_server = (entropy.below(3) == 0).then(|| 1 + entropy.below(servers));
+        // A server with a wrong clock may not join.
+        if !scenario.faults.contains(&ServerFault::ClockJump) && entropy.below(5) < 3 {
+            scenario.faults.insert(ServerFault::LostDisk);
+        }
         scenario
+    }
+
+    /// Lets the operator take disks away as if `holdfast status` said nothing about Raft groups.
+    pub fn ignore_groups(&mut self) {
+        self.faults = [ServerFault::LostDisk].into();
+        self.ignores_groups = true;
     }
 
     /// Injects a bug into all servers. The clients use the protocol that has the bug.
@@ -192,6 +211,8 @@ impl ServerScenario {
             ProtocolBug::Etcd(_) => ClientProtocol::Etcd,
         };
         self.protocol_bug = Some(bug);
+        // These bugs need no lost disk, and clients do less while a server joins.
+        self.faults.remove(&ServerFault::LostDisk);
     }
 
     /// Applies the scenario's size limits and injected bugs to the settings of a server.

@@ -23,6 +23,7 @@ use crate::{
     etcd_client::{self, EtcdClient},
     host::{self, Host},
     linearizability::{self, Summary},
+    operator::Operator,
     plan::{ClientProtocol, ServerFault, ServerScenario},
     zookeeper_client::{History, SESSION_MS, ZooKeeperClient},
 };
@@ -102,6 +103,7 @@ pub(crate) struct ServerSimulation {
     entropy: Entropy,
     clock: Clock,
     pub(crate) hosts: Vec<Host>,
+    pub(crate) operator: Operator,
     /// History of the ZooKeeper clients.
     history: History,
     etcd_history: EtcdHistory,
@@ -120,6 +122,7 @@ impl ServerSimulation {
         ServerSimulation {
             plan: plan.clone(),
             hosts: hosts.collect(),
+            operator: Operator::default(),
             network,
             entropy,
             clock: Clock::of_simulation(0),
@@ -137,6 +140,10 @@ impl ServerSimulation {
 
     pub(crate) fn below(&self, bound: u64) -> u64 {
         self.entropy.below(bound)
+    }
+
+    pub(crate) fn any_host(&self) -> Host {
+        self.hosts[self.below(self.plan.servers) as usize].clone()
     }
 
     /// Adds a line to the log of the run.
@@ -226,7 +233,7 @@ impl ServerSimulation {
         self.relent(None);
         self.wait_for_membership().await?;
         // A quorum must be able to serve without the third server.
-        let absent = self.hosts[self.below(self.plan.servers) as usize].clone();
+        let absent = self.any_host();
         self.tell(|| format!("server {} is taken away", absent.number()));
         self.relent(Some(&absent));
         self.check_service(create).await?;
@@ -297,11 +304,10 @@ impl ServerSimulation {
     }
 
     fn lists_all_members(&self, node_status: &node::NodeStatus) -> bool {
+        let running = self.hosts.iter().filter_map(|host| Some(host.fabric()?.identity().node)).collect();
         let is_complete = |id| {
             let group = node_status.groups.iter().find(|group| group.group == GroupId(id));
-            group.is_some_and(|group| {
-                group.members.voters.len() as u64 == self.plan.servers && group.outgoing_voters.is_empty()
-            })
+            group.is_some_and(|group| group.members.voters == running && group.outgoing_voters.is_empty())
         };
         (0..3).all(is_complete)
     }

@@ -9,6 +9,7 @@ use std::{
 };
 
 use api::{PartitionLeader, on_completion};
+use catalog::reconcile::CAUGHT_UP_ENTRIES;
 use core_types::{Error, GroupId, NodeId};
 use multi_raft::{replica::RaftReplica, wal_records::BOOTSTRAP_TERM};
 
@@ -44,6 +45,13 @@ pub(super) struct Leaders {
 }
 
 impl Partition {
+    /// Returns whether this replica is a new leader, and a follower may be far behind although it counts as in sync.
+    pub(super) fn has_unchecked_follower(&self) -> bool {
+        let near = self.replica.applied_index().saturating_sub(CAUGHT_UP_ENTRIES).max(1);
+        self.leadership.as_ref().is_some_and(|leadership| leadership.applied_at_rounds[0] == 0)
+            && self.replica.members_with(near).count() < self.replica.members_with(0).count()
+    }
+
     /// Returns the epoch if this replica is the leader and can serve clients.
     pub(super) fn leading_epoch(&self) -> Option<i32> {
         let elections = self.replica.leading_term()? - BOOTSTRAP_TERM - 1;

@@ -92,6 +92,7 @@ impl RaftReplica {
             .hs()
             .and_then(|new| self.save_hard_state(new.clone(), number, ready.must_sync(), first_replaced));
         if !ready.snapshot().is_empty() {
+            self.members_in = Some(number);
             self.install(ready.snapshot().get_metadata(), number);
         }
         let written = encode_entries(self.core.store().last_entries(count));
@@ -141,7 +142,11 @@ impl RaftReplica {
         let (from, to) = (before.commit + 1, hard_state.commit);
         let raft = &self.core.raft;
         let maybe = raft.state != StateRole::Leader || raft.pending_conf_index >= from;
-        let must_sync = must_sync || (maybe && self.core.store().changes_members(from, to));
+        let changes_members = maybe && self.core.store().changes_members(from, to);
+        if changes_members {
+            self.members_in = Some(number);
+        }
+        let must_sync = must_sync || changes_members;
         if !must_sync || is_injected!(self.injected_bug, InjectedBug::VoteNotPersisted) {
             return None;
         }
@@ -255,6 +260,7 @@ impl RaftReplica {
         self.core.on_persist_ready(number);
         self.on_install_durable(number);
         self.vote_in.take_if(|vote_in| *vote_in <= number);
+        self.members_in.take_if(|members_in| *members_in <= number);
         while let Some((_, message)) = self.messages_after_sync.pop_front_if(|(held, _)| *held <= number) {
             self.queue_message(message);
         }

@@ -25,6 +25,7 @@ pub struct ReplicaShared {
     pub memory_bytes: AtomicUsize,
     /// Generation of the LSM tree that contains the state.
     pub generation: AtomicU64,
+    is_cut_off: AtomicBool,
     term: AtomicU64,
     /// Id of the leader, or [`raft::INVALID_ID`].
     leader: AtomicU64,
@@ -43,12 +44,23 @@ impl ReplicaShared {
             leader: (leader != raft::INVALID_ID).then_some(NodeId(leader)),
             committed_index: self.committed_index.load(Ordering::Relaxed),
             applied_index,
+            is_cut_off: self.is_cut_off.load(Ordering::Relaxed),
             leader_changes: self.leader_changes.load(Ordering::Relaxed),
         }
     }
 }
 
 impl RaftReplica {
+    /// Publishes [`RaftStatus::is_cut_off`]. A replica that knows no voters yet does not count as cut off.
+    pub fn publish_cut_off(&self, is_alive: impl Fn(NodeId) -> bool) {
+        let members = &self.core.store().conf_state;
+        let is_cut_off = [&members.voters, &members.voters_outgoing].into_iter().any(|voters| {
+            !voters.is_empty()
+                && 2 * voters.iter().filter(|id| is_alive(NodeId(**id))).count() <= voters.len()
+        });
+        self.shared.is_cut_off.store(is_cut_off, Ordering::Relaxed);
+    }
+
     /// Publishes the status in the Raft group, for [`ReplicaShared::raft_status`].
     pub fn publish_raft_status(&self) {
         let raft = &self.core.raft;

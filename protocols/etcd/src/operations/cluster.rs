@@ -140,7 +140,7 @@ fn change_error(error: Error) -> EtcdError {
         ErrorKind::NotFound => errors::MEMBER_NOT_FOUND,
         ErrorKind::AlreadyExists => errors::PEER_URL_EXIST,
         // For example, too few nodes would remain for the rows of a table.
-        ErrorKind::Invalid | ErrorKind::Unsupported => {
+        ErrorKind::Invalid | ErrorKind::Unsupported | ErrorKind::Conflict => {
             EtcdError::new(Code::FailedPrecondition, error.message)
         }
         _ => error.into(),

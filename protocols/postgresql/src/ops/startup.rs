@@ -9,6 +9,7 @@ use crate::{
     GROUP,
     backend::{self, Authentication},
     client::Client,
+    cut_off,
     failure::Failure,
     frontend::FirstMessage,
     input::Input,
@@ -35,6 +36,7 @@ pub(crate) async fn start_up<'a>(
         let error = SqlError::new(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, "this server requires TLS");
         return Err(error.with_hint("Connect with sslmode=verify-full.").into());
     }
+    cut_off::admit(&service.store).await?;
     let Request { user, database, parameters } = request;
     let Some(principal) = log_in(service, context, &user, input, output).await? else { return Ok(None) };
     input.accept_login(&principal);

@@ -8,16 +8,9 @@ mod etcd;
 mod http;
 mod zookeeper;
 
-use std::{collections::BTreeSet, fs};
+use std::collections::BTreeSet;
 
-use crate::harness::root;
-
-/// Returns a part of a source file: the text between `start` and `end`.
-pub(crate) fn source(path: &str, start: &str, end: &str) -> String {
-    let text = fs::read_to_string(root().join(path)).unwrap();
-    let part = text.split_once(start).and_then(|(_, rest)| rest.split_once(end));
-    part.unwrap_or_else(|| panic!("{path} has no `{start}`")).0.to_owned()
-}
+use crate::harness::source;
 
 /// Checks that a list has exactly the operations that the server knows.
 fn assert_complete<'a>(listed: impl Iterator<Item = &'a str>, known: &BTreeSet<String>) {

@@ -12,10 +12,8 @@ pub(crate) mod load;
 
 use std::{
     collections::BTreeSet,
-    fs::{self, File},
-    io::{self, Write},
+    fs, io,
     net::SocketAddr,
-    path::Path,
     time::{Duration, Instant},
 };
 
@@ -197,8 +195,7 @@ fn a_full_disk_does_not_stop_the_other_nodes() {
     let leader = cluster.leader("zookeeper");
     for full in [(leader + 1) % 3, leader] {
         let mut session = Session::open(cluster.nodes[full].zookeeper());
-        let ballast = cluster.nodes[full].data_seen_from_outside().join("ballast");
-        fill(&ballast);
+        let ballast = cluster.nodes[full].fill_disk();
         let other = cluster.nodes[(full + 1) % 3].zookeeper();
         let before = cluster.nodes[full].said().len();
         eventually("the full disk stops the node's log", LIMIT, || {
@@ -216,7 +213,7 @@ fn a_full_disk_does_not_stop_the_other_nodes() {
         std::thread::sleep(Duration::from_secs(1));
         check_writes_are_refused(&cluster.nodes[full], &mut session);
         assert!(cluster.nodes[full].runs(), "the node exited because its disk is full");
-        fs::remove_file(&ballast).unwrap();
+        drop(ballast);
         let own = cluster.nodes[full].zookeeper();
         eventually("the node continues when there is space", LIMIT, || Session::can_open(own).then_some(()));
     }
@@ -249,13 +246,6 @@ fn write_large_values(address: SocketAddr) {
         })
     };
     let _: io::Result<()> = write();
-}
-
-/// Writes a file until its disk is full.
-fn fill(path: &Path) {
-    let mut file = File::create(path).unwrap();
-    let chunk = vec![1; 64 << 10];
-    while file.write_all(&chunk).is_ok() {}
 }
 
 #[test]

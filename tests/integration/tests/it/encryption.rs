@@ -13,6 +13,7 @@ use zookeeper::script::requests;
 
 use crate::harness::{
     Server, ServerOptions, TestDir, eventually,
+    probes::megabytes,
     raw_cql::RawCqlConnection,
     raw_zookeeper::{RawZooKeeperConnection, opcode},
     server::binary,
@@ -42,7 +43,7 @@ pub(crate) fn options(name: &str) -> ServerOptions {
 
 /// Starts a server with an encrypted data directory.
 pub(crate) fn start_encrypted(name: &str) -> Server {
-    let server_options = options(name);
+    let server_options = options(name).files_for(megabytes());
     let settings = settings_with_new_key(server_options.scratch(), "first");
     server_options.flags(&["--config", settings.to_str().unwrap()]).start()
 }

@@ -2,6 +2,7 @@
 //! with a time limit.
 
 pub(crate) mod backups;
+pub(crate) mod ballast;
 pub(crate) mod certificates;
 pub(crate) mod chain;
 pub(crate) mod cluster;
@@ -9,6 +10,7 @@ pub(crate) mod go;
 pub(crate) mod http;
 pub(crate) mod java;
 pub(crate) mod ports;
+pub(crate) mod probes;
 pub(crate) mod process;
 pub(crate) mod program;
 pub(crate) mod proxy_network;
@@ -38,6 +40,13 @@ pub(crate) fn root() -> PathBuf {
     root.pop();
     root.pop();
     root
+}
+
+/// Returns a part of a source file: the text between `start` and `end`.
+pub(crate) fn source(path: &str, start: &str, end: &str) -> String {
+    let text = std::fs::read_to_string(root().join(path)).unwrap();
+    let part = text.split_once(start).and_then(|(_, rest)| rest.split_once(end));
+    part.unwrap_or_else(|| panic!("{path} has no `{start}`")).0.to_owned()
 }
 
 /// Prints a line by which `cargo xtask test` counts the running test as skipped.

@@ -3,11 +3,13 @@
 
 use crate::{
     harness::{
-        cluster::{Cluster, LIMIT, tool},
+        cluster::{Cluster, LIMIT, await_health, await_problem, groups, launch, tool},
         eventually, http,
+        probes::Probes,
         raw_cql::{ALL, ONE, QUORUM, RawCqlConnection},
         signal,
     },
+    need_python,
     replicated_tables::{ask, create_keyspace, start, wait_until_healthy},
 };
 
@@ -76,8 +78,12 @@ fn a_node_with_the_only_copy_of_rows_is_removed_only_on_demand() {
     let keyspace = create_keyspace("single").replace("'replication_factor': 3", "'replication_factor': 1");
     ask(&cluster.nodes[0], ONE, &keyspace).unwrap();
     ask(&cluster.nodes[0], ONE, "CREATE TABLE single.t (id int PRIMARY KEY)").unwrap();
+    await_health(&cluster.nodes[0]);
+    let (is_safe, said) = tool(&["status", "--strict"], cluster.nodes[0].http());
+    assert!(!is_safe && said.contains("without node 3, the cluster would lose"), "{said}");
     cluster.nodes[2].kill();
     let http = cluster.nodes[0].http();
+    await_problem(&cluster.nodes[..2], "node 3 does not respond");
     let (done, refusal) = tool(&["forget", "3"], http);
     assert!(!done && refusal.contains("only complete copy of some rows in single.t"), "{refusal}");
     eventually("the node counts as dead", LIMIT, || {
@@ -96,4 +102,51 @@ fn a_node_with_the_only_copy_of_rows_is_removed_only_on_demand() {
     assert!(tool(&["repair", "accept-loss", "single"], http).0);
     connection.must("SELECT id FROM single.t");
     assert!(tool(&["status", "--wait", "60"], http).0);
+}
+
+#[test]
+fn no_command_takes_the_majority_of_a_raft_group_unless_the_operator_insists() {
+    need_python!();
+    let mut cluster = Cluster::start("majority", &["a"; 5]);
+    let mut probes = Probes::start(&["zookeeper", "etcd", "postgresql"], &cluster.nodes, None);
+    probes.write_megabytes(1);
+    await_health(&cluster.nodes[4]);
+    assert_eq!(http::get(cluster.nodes[3].http(), "/ready?copies").unwrap().0, 200);
+    assert_eq!(http::metric(cluster.nodes[2].http(), "holdfast_cluster_healthy"), 1.0);
+    let sql = groups(cluster.nodes[0].http()).unwrap().into_iter().find(|group| group.name == "sql").unwrap();
+    // The two last nodes of the list are voters from here on.
+    let ids = [sql.voters[2], sql.voters[1]].map(|id| {
+        let voter = cluster.nodes.remove(id as usize - 1);
+        cluster.nodes.push(voter);
+        id.to_string()
+    });
+    let http = cluster.nodes[0].http();
+    let check_refused = |arguments: &[&str], advice: &str| {
+        let (done, said) = tool(arguments, http);
+        assert!(!done && said.contains("sql") && said.contains(advice), "{arguments:?}: {said}");
+    };
+
+    cluster.nodes[4].kill();
+    check_refused(&["decommission", &ids[0]], "Start these nodes first");
+    cluster.nodes[3].kill();
+    await_problem(&cluster.nodes[..3], &format!("node {} does not respond", ids[0]));
+    for id in &ids {
+        check_refused(&["forget", id], "--discard-groups");
+        check_refused(&["forget", id, "--discard-rows"], "--discard-groups");
+    }
+    let empty = launch("majority-new", cluster.certificates(), "a", Some(cluster.nodes[0].node()));
+    let empty = empty.flags(&["--replace", &ids[0], "--join", &cluster.nodes[4].node().to_string()]).begin();
+    eventually("the new node is refused", LIMIT, || empty.said().contains("--discard-groups").then_some(()));
+    drop(empty);
+    cluster.nodes[3..].iter_mut().for_each(|node| node.restart());
+    await_health(&cluster.nodes[0]);
+    probes.check();
+
+    cluster.nodes.truncate(3);
+    for id in &ids {
+        eventually("the operator may insist", LIMIT, || {
+            tool(&["forget", id, "--discard-groups"], http).0.then_some(())
+        });
+    }
+    await_problem(&cluster.nodes, "the Raft group sql has lost its majority for good");
 }

@@ -115,6 +115,7 @@ fn protocols_can_transfer_the_leadership_and_see_the_new_leader() {
         let published = cluster.node(id).store().state_machines.raft_status(TALLY_GROUP).unwrap();
         assert!(published.leader_changes >= 2, "the first leader, and its successor");
         let expected = RaftStatus {
+            is_cut_off: false,
             term: status.term,
             leader: Some(NodeId(follower)),
             committed_index: status.commit_index,

@@ -1,9 +1,13 @@
 //! Runs a cluster of several server processes: their certificates, their flags, and their views of the Raft groups.
 
-use std::{net::SocketAddr, path::Path, process::Command, time::Duration};
+use std::{collections::BTreeSet, net::SocketAddr, path::Path, process::Command, time::Duration};
 
 use super::{
-    ProxyNetwork, Server, ServerOptions, TestDir, certificates::Authority, eventually, http, server::binary,
+    ProxyNetwork, Server, ServerOptions, TestDir,
+    certificates::Authority,
+    eventually, http,
+    server::binary,
+    users::{operate, operator},
 };
 
 /// Time limit for each step of a cluster. Such a step usually takes seconds, but the machine may be busy compiling.
@@ -43,6 +47,28 @@ pub(crate) fn tool(arguments: &[&str], http: SocketAddr) -> (bool, String) {
     let output = Command::new(binary()).args(arguments).arg("--http").arg(http.to_string()).output().unwrap();
     let text = [output.stdout, output.stderr].concat();
     (output.status.success(), String::from_utf8_lossy(&text).into_owned())
+}
+
+/// Waits until `holdfast status` succeeds at a node.
+pub(crate) fn await_health(node: &Server) {
+    operate(node, &["status", "--wait", "300"]);
+}
+
+/// Waits until all `nodes` name the same problems, `problem` among them, and until `/ready?copies` and the metric agree.
+pub(crate) fn await_problem(nodes: &[Server], problem: &str) {
+    let problems_at = |node: &Server| {
+        let output = operator(node, &["status"]).output().unwrap();
+        let problems = String::from_utf8(output.stderr).unwrap();
+        let is_unhealthy = problems.contains(problem)
+            && !output.status.success()
+            && http::get(node.http(), "/ready?copies").unwrap().0 == 503
+            && http::get(node.http(), "/metrics").unwrap().1.contains("holdfast_cluster_healthy 0");
+        is_unhealthy.then_some(problems)
+    };
+    eventually(&format!("all nodes say that {problem}"), 2 * LIMIT, || {
+        let answers: BTreeSet<String> = nodes.iter().map(problems_at).collect::<Option<_>>()?;
+        (answers.len() == 1).then_some(())
+    });
 }
 
 /// Several nodes that reach each other through a [`ProxyNetwork`]. Tests number the nodes from 0, and their node ids

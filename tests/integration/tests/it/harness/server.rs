@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use super::{Process, TestDir, eventually, http, ports::free_address};
+use super::{Process, TestDir, ballast::Ballast, eventually, http, ports::free_address};
 
 /// Time limit for a server to become ready, or to fail to start. The limit is far above what a server needs, because
 /// the machine may be busy compiling.
@@ -89,6 +89,13 @@ impl ServerOptions {
             "engine.level_bytes=262144",
         ];
         self.flags(&small.map(|setting| ["--set", setting]).concat())
+    }
+
+    /// Scales the files of [`ServerOptions::small_files`], so that many megabytes do not make thousands of files.
+    pub(crate) fn files_for(self, megabytes: u64) -> ServerOptions {
+        [("memtable", 1), ("file", 1), ("level", 4)].into_iter().fold(self, |options, (name, factor)| {
+            options.flags(&["--set", &format!("engine.{name}_bytes={}", (factor * megabytes) << 16)])
+        })
     }
 
     /// Sets the address of a listener; `off` disables the listener.
@@ -264,6 +271,12 @@ impl Server {
             (Some(_), Ok(data)) => Path::new("/proc").join(self.pid().to_string()).join("root").join(data),
             _ => self.server_options.data.clone(),
         }
+    }
+
+    /// Keeps the disk from [`ServerOptions::disk_of`] full until the result is dropped.
+    pub(crate) fn fill_disk(&self) -> Ballast {
+        assert!(self.server_options.disk_bytes.is_some(), "only a disk of the test may be filled");
+        Ballast::start(self.data_seen_from_outside().join("ballast"))
     }
 
     /// Sets the value of `flag` for the following starts.

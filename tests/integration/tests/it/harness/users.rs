@@ -30,7 +30,12 @@ impl Server {
 /// its operator. New users get [`PASSWORD`].
 pub(crate) fn operator(server: &Server, arguments: &[&str]) -> Command {
     let mut command = Command::new(binary());
-    command.args(arguments).arg("--http").arg(server.http().to_string()).arg("--data-dir").arg(server.data());
+    command
+        .args(arguments)
+        .arg("--http")
+        .arg(server.http().to_string())
+        .arg("--data-dir")
+        .arg(server.data_seen_from_outside());
     command.env("HOLDFAST_NEW_PASSWORD", PASSWORD);
     command
 }

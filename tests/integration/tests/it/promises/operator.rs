@@ -1,5 +1,5 @@
 //! Follows `docs/operate.md` like an operator's script that knows only exit codes: grows a cluster from one node to three
-//! and five, replaces every node in turn, and shrinks it to three. Meanwhile, clients write and delete rows.
+//! and five, replaces every node in turn, and shrinks it to three. Meanwhile, the probes write, and a client deletes rows.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,16 +16,16 @@ use std::{
 use crate::{
     harness::{
         SeededRng, Server, ServerOptions,
-        cluster::{LIMIT, tool},
+        cluster::{LIMIT, await_health, tool},
         eventually,
+        probes::{Probes, SMALL, megabytes, selected_protocols},
         raw_cql::{ALL, ONE, QUORUM, RawCqlConnection},
         server::binary,
     },
+    need_python,
     replicated_tables::{ask, create_keyspace},
 };
 
-/// Argument of `holdfast status --wait`, in seconds.
-const WAIT: &str = "300";
 /// Pause of the client between two requests.
 const PAUSE: Duration = Duration::from_millis(20);
 /// Number of rows that exist before the cluster grows. Their ranges are large enough to move as files.
@@ -41,9 +41,21 @@ struct Operator {
     last_id: u64,
     /// Addresses that the client uses.
     addresses: Arc<Mutex<Vec<SocketAddr>>>,
+    probes: Probes,
 }
 
 impl Operator {
+    /// Starts the first node, and the probes of these protocols.
+    fn start(protocols: &[impl AsRef<str>]) -> Operator {
+        let first = ServerOptions::new("operator").flags(&["--locality", "zone=a"]).start();
+        let mut probes = Probes::start(protocols, std::slice::from_ref(&first), None);
+        probes.write_megabytes(megabytes());
+        probes.start_writing(SMALL);
+        let mut operator = Operator { nodes: BTreeMap::new(), last_id: 0, addresses: Arc::default(), probes };
+        operator.register(first);
+        operator
+    }
+
     /// Returns the options with which a new node joins through the node `through`.
     fn join_flags(&self, through: u64) -> [String; 4] {
         let node = &self.nodes[&through];
@@ -84,10 +96,17 @@ impl Operator {
         assert!(done, "{arguments:?} at node {at}: {output}");
     }
 
-    /// Waits until `holdfast status` succeeds at the newest node.
-    fn wait(&self, step: &str) {
+    /// Waits until `holdfast status` succeeds. The next step follows at once.
+    fn wait(&mut self, step: &str) {
         let began = Instant::now();
-        self.run(self.last_id, &["status", "--wait", WAIT]);
+        self.probes.connect(self.nodes.values());
+        // The answer must be true at any node, so the oldest and the newest one take turns.
+        let asked = if self.last_id.is_multiple_of(2) {
+            self.nodes.values().next()
+        } else {
+            self.nodes.get(&self.last_id)
+        };
+        await_health(asked.unwrap());
         println!("{step}: healthy after {:.1?}", began.elapsed());
     }
 
@@ -149,9 +168,8 @@ fn change_rows(mut rows: KnownRows, addresses: &Mutex<Vec<SocketAddr>>, stop: &A
     rows
 }
 
-#[test]
-fn an_operator_grows_renews_and_shrinks_a_cluster_without_losing_a_row() {
-    let first = ServerOptions::new("operator").flags(&["--locality", "zone=a"]).start();
+/// Writes the first rows.
+fn create_rows(first: &Server) -> KnownRows {
     let mut connection = RawCqlConnection::open(first.cql());
     connection.must(&create_keyspace("s"));
     connection.must("CREATE TABLE s.t (id text PRIMARY KEY, v text)");
@@ -160,18 +178,39 @@ fn an_operator_grows_renews_and_shrinks_a_cluster_without_losing_a_row() {
         connection.must(&format!("INSERT INTO s.t (id, v) VALUES ('{number}', '{value}')"));
         rows.present.insert(number.to_string());
     }
-    let mut operator = Operator { nodes: BTreeMap::new(), last_id: 0, addresses: Arc::default() };
-    operator.register(first);
-    let (addresses, stop) = (operator.addresses.clone(), Arc::new(AtomicBool::new(false)));
-    let client = std::thread::spawn({
-        let stop = stop.clone();
-        move || change_rows(rows, &addresses, &stop)
+    rows
+}
+
+fn check_rows(operator: &Operator, rows: &KnownRows) {
+    assert!(rows.deleted.len() > 20, "only {} deletions were acknowledged", rows.deleted.len());
+    let check = |node: &Server, level| {
+        let found =
+            eventually("all rows are read", LIMIT, || ask(node, level, "SELECT id FROM s.t").ok()?.texts());
+        let found: BTreeSet<String> = found.into_iter().collect();
+        assert_eq!(rows.present.difference(&found).next(), None, "an acknowledged row is lost");
+        assert_eq!(rows.deleted.intersection(&found).next(), None, "a deleted row is back");
+    };
+    check(&operator.nodes[&8], ALL);
+    operator.nodes.values().for_each(|node| check(node, ONE));
+}
+
+#[test]
+fn an_operator_grows_renews_and_shrinks_a_cluster_without_losing_anything() {
+    need_python!();
+    let (protocols, stop) = (selected_protocols(), Arc::new(AtomicBool::new(false)));
+    let mut operator = Operator::start(&protocols);
+    let client = protocols.contains(&"cql".to_owned()).then(|| {
+        let (rows, addresses, stop) =
+            (create_rows(&operator.nodes[&1]), operator.addresses.clone(), stop.clone());
+        std::thread::spawn(move || change_rows(rows, &addresses, &stop))
     });
 
     operator.add(&["b", "c"], &[]);
     operator.wait("three nodes");
-    ask(&operator.nodes[&3], ALL, "SELECT id FROM s.t WHERE id = '0'")
-        .expect("a healthy cluster has all copies");
+    if client.is_some() {
+        ask(&operator.nodes[&3], ALL, "SELECT id FROM s.t WHERE id = '0'")
+            .expect("a healthy cluster has all copies");
+    }
     operator.add(&["a", "b"], &[]);
     operator.wait("five nodes");
     for id in 1..=5 {
@@ -185,15 +224,28 @@ fn an_operator_grows_renews_and_shrinks_a_cluster_without_losing_a_row() {
     }
 
     stop.store(true, Ordering::Relaxed);
-    let rows = client.join().unwrap();
-    assert!(rows.deleted.len() > 20, "only {} deletions were acknowledged", rows.deleted.len());
-    let check = |node: &Server, level| {
-        let found =
-            eventually("all rows are read", LIMIT, || ask(node, level, "SELECT id FROM s.t").ok()?.texts());
-        let found: BTreeSet<String> = found.into_iter().collect();
-        assert_eq!(rows.present.difference(&found).next(), None, "an acknowledged row is lost");
-        assert_eq!(rows.deleted.intersection(&found).next(), None, "a deleted row is back");
-    };
-    check(&operator.nodes[&8], ALL);
-    operator.nodes.values().for_each(|node| check(node, ONE));
+    operator.probes.advance(LIMIT);
+    operator.probes.check();
+    if let Some(client) = client {
+        check_rows(&operator, &client.join().unwrap());
+    }
+}
+
+/// Without rows and partitions, nothing but the Raft groups makes the operator wait.
+#[test]
+fn the_first_node_may_lose_its_disk_as_soon_as_three_nodes_are_healthy() {
+    need_python!();
+    let mut protocols = selected_protocols();
+    if protocols.len() > 1 {
+        protocols.retain(|protocol| !["cql", "kafka"].contains(&protocol.as_str()));
+    }
+    let mut operator = Operator::start(&protocols);
+    operator.add(&["b", "c"], &[]);
+    operator.wait("three nodes");
+    for (id, zone) in [(1, "a"), (2, "b"), (3, "c")] {
+        operator.replace(id, zone, true);
+        operator.wait(&format!("node {id} replaced"));
+    }
+    operator.probes.advance(LIMIT);
+    operator.probes.check();
 }

@@ -1,0 +1,148 @@
+//! Reports the state of this node to a census.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use api::{Completion, Placement, on_completion};
+use catalog::record;
+use core_types::{Error, GroupId, NodeId};
+use logs::{LogsEvent, ReplicaFault};
+use rpc::{Responder, Service};
+use serde::{Deserialize, Serialize};
+use transport::IncomingMessage;
+use wal::LogWriter;
+
+use super::collector::collect;
+use crate::{
+    NodeStatus, PeerStatus, ReplicaStatus, context::NodeContext, event_loop::Event, has_majority_of_voters,
+};
+
+/// Time within which a replica must apply the committed entries to count as current. An election fits into this time.
+pub(super) const BARRIER_LIMIT: Duration = Duration::from_secs(2);
+
+/// The state of one node. Nodes exchange it as a [record](catalog::record).
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct NodeReport {
+    pub(crate) is_disk_full: bool,
+    /// The other nodes that this node hears from.
+    pub(crate) live_peers: BTreeMap<NodeId, ClockDifference>,
+    /// Replicas of the state machines.
+    pub(crate) replicas: BTreeMap<GroupId, ReplicaReport>,
+    /// Replicas of partitions that are not in order.
+    pub(crate) partition_faults: BTreeMap<GroupId, ReplicaFault>,
+    /// Nodes that have missed writes to rows, and get these rows from this node.
+    pub(crate) owners_behind: BTreeSet<NodeId>,
+}
+
+/// Time by which the clocks of another node are ahead: see [`PeerStatus::clock_ahead_us`].
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct ClockDifference {
+    pub(crate) hybrid_us: i64,
+    pub(crate) wall_us: i64,
+}
+
+/// The state of a state machine's replica: see [`ReplicaStatus`].
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct ReplicaReport {
+    /// `true` if the replica has applied all entries that were committed before the census.
+    pub(crate) is_current: bool,
+    pub(crate) is_corrupt: bool,
+    pub(crate) applied_index: u64,
+    pub(crate) members: Placement,
+    pub(crate) outgoing_voters: Vec<NodeId>,
+    pub(crate) has_unsynced_members: bool,
+}
+
+/// Makes the reports of this node.
+#[derive(Clone)]
+pub(crate) struct Reporter {
+    pub(crate) context: Arc<NodeContext>,
+    pub(crate) log: LogWriter,
+}
+
+impl Service for Reporter {
+    fn handle(&self, _from: NodeId, _request: IncomingMessage, responder: Responder) {
+        self.report(on_completion(|report: Result<NodeReport, Error>| {
+            responder.respond(report.map(|report| record::encode(&report).into()));
+        }));
+    }
+}
+
+impl Reporter {
+    /// Waits for the replicas of the selected groups, and passes the groups whose replicas are current to `next`.
+    pub(super) fn await_replicas(
+        &self,
+        is_selected: fn(GroupId) -> bool,
+        next: impl FnOnce(BTreeSet<GroupId>) + Send + 'static,
+    ) {
+        let context = self.context.clone();
+        let completion = on_completion(move |status: Result<NodeStatus, Error>| {
+            let status = status.unwrap_or_default();
+            let is_alive = |node| node == context.published.local || status.is_alive(node);
+            // The barriers of the other groups would only use up the time limit.
+            let may_succeed =
+                |it: &&ReplicaStatus| !it.members.voters.is_empty() && has_majority_of_voters(it, &is_alive);
+            let groups = status.groups.iter().filter(may_succeed).map(|replica| replica.group);
+            let groups = groups.filter(|group| is_selected(*group)).collect();
+            let barrier = |group, completion| context.post(Event::Barrier { group, completion });
+            collect(&context.rpc, BARRIER_LIMIT, groups, barrier, |passed| {
+                next(passed.into_keys().collect())
+            });
+        });
+        self.context.post(Event::GetStatus { completion });
+    }
+
+    pub(super) fn report(&self, completion: Completion<NodeReport>) {
+        let own = self.clone();
+        self.await_replicas(|_| true, move |current| own.report_now(current, completion));
+    }
+
+    fn report_now(&self, current: BTreeSet<GroupId>, completion: Completion<NodeReport>) {
+        let own = self.clone();
+        let on_status = on_completion(move |status: Result<NodeStatus, Error>| {
+            let report = status.map(|status| own.describe(status, &current));
+            let on_faults = on_completion(move |faults: Result<Vec<(GroupId, ReplicaFault)>, Error>| {
+                let add =
+                    |report| Ok(NodeReport { partition_faults: faults?.into_iter().collect(), ..report });
+                completion.complete(report.and_then(add));
+            });
+            own.context.post(Event::Logs(LogsEvent::find_faults(on_faults)));
+        });
+        self.context.post(Event::GetStatus { completion: on_status });
+    }
+
+    /// Returns the report without the partitions.
+    fn describe(&self, status: NodeStatus, current: &BTreeSet<GroupId>) -> NodeReport {
+        let replica = |status: ReplicaStatus| {
+            let ReplicaStatus {
+                group, is_corrupt, applied_index, outgoing_voters, has_unsynced_members, ..
+            } = status;
+            let [voters, learners] = [status.members.voters, status.members.learners].map(Vec::from_iter);
+            let (is_current, members) = (current.contains(&group), Placement { voters, learners });
+            (
+                group,
+                ReplicaReport {
+                    is_current,
+                    is_corrupt,
+                    applied_index,
+                    members,
+                    outgoing_voters,
+                    has_unsynced_members,
+                },
+            )
+        };
+        let clocks = |peer: &PeerStatus| {
+            (peer.node, ClockDifference { hybrid_us: peer.clock_ahead_us, wall_us: peer.wall_clock_ahead_us })
+        };
+        NodeReport {
+            is_disk_full: !self.log.stats().has_reserve,
+            live_peers: status.peers.iter().filter(|peer| peer.alive).map(clocks).collect(),
+            replicas: status.groups.into_iter().map(replica).collect(),
+            partition_faults: BTreeMap::new(),
+            owners_behind: self.context.tables.hints.owners_behind(),
+        }
+    }
+}

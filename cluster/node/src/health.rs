@@ -1,0 +1,61 @@
+//! Judges the health of the cluster from a [census](crate::census).
+//!
+//! The cluster is healthy if every node has reported, all data has all its replicas, and no data has to move. An operator
+//! may then take away any one node, except for those in [`Health::warnings`]. Whatever no node has confirmed is a problem.
+
+mod groups;
+mod nodes;
+mod partitions;
+mod rows;
+#[cfg(test)]
+pub(crate) mod tests;
+
+use catalog::removal_guard::losses_with;
+use core_types::Error;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Node,
+    census::{self, Census},
+};
+
+/// The health of a cluster, in sentences for its operator.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Health {
+    /// The reasons why the cluster is not healthy. Empty if it is healthy.
+    pub problems: Vec<String>,
+    /// The nodes whose loss even the healthy cluster does not survive, for example with a replication factor of 1.
+    pub warnings: Vec<String>,
+}
+
+impl Node {
+    /// Asks all nodes, and returns the health of the cluster. Takes up to five seconds if nodes or replicas are late.
+    ///
+    /// # Errors
+    /// If the node has stopped.
+    pub async fn health(&self) -> Result<Health, Error> {
+        let (completion, census) = api::completion();
+        census::take(&self.node_core.catalog.reporter, completion);
+        Ok(judge(&census.await?))
+    }
+}
+
+fn judge(census: &Census) -> Health {
+    let kinds = [nodes::problems, groups::problems, rows::problems, partitions::problems];
+    let mut problems: Vec<String> = kinds.iter().flat_map(|find| find(census)).collect();
+    if problems.is_empty() && !census.is_catalog_current {
+        problems.push("the leader of the catalog has not answered in time".to_owned());
+    }
+    let warnings = if problems.is_empty() { warnings(census) } else { Vec::new() };
+    Health { problems, warnings }
+}
+
+fn warnings(census: &Census) -> Vec<String> {
+    let (cluster, groups) = (&census.cluster, Vec::from_iter(census.voters().into_values()));
+    // The operator of a single node needs no warning.
+    let nodes = cluster.remaining_nodes().filter(|_| census.reports.len() > 1);
+    let losses =
+        nodes.map(|node| (node.id, losses_with(census.replica_sets(&groups), &cluster.nodes, node.id)));
+    let losses = losses.filter(|(_, losses)| !losses.0.is_empty());
+    losses.map(|(id, losses)| format!("without node {id}, the cluster would lose {losses}")).collect()
+}

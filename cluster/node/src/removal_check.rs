@@ -1,0 +1,134 @@
+//! Passes each request that takes a node away through [the guard](catalog::removal_guard): `forget`, `decommission`, the
+//! replacement of a node, and etcd's removal of a member.
+//!
+//! The catalog does not know the actual voters of the Raft groups, nor which nodes are down. A [census](crate::census)
+//! provides both.
+
+use api::{Completion, NodeDescriptor, NodeState, on_completion};
+use catalog::{
+    CatalogCommand, CommandProposer,
+    removal_guard::{AcceptedLosses, check_decommission, check_removal, losses_with, remains},
+    replica_sets::Loss,
+};
+use core_types::{Error, NodeId};
+
+use crate::census::{self, Census, report::Reporter};
+
+/// A request that takes a node away.
+enum Departure {
+    Decommission,
+    /// The node is removed at once. A new node may take its place.
+    Removal(Option<NodeDescriptor>),
+}
+
+/// Proposes a command. If it takes a node away, fails with `Conflict` unless all its losses are `accepted`.
+pub(crate) fn propose(
+    reporter: &Reporter,
+    catalog: impl CommandProposer + 'static,
+    command: CatalogCommand,
+    accepted: AcceptedLosses,
+    completion: Completion<u64>,
+) {
+    let (id, departure) = match command {
+        CatalogCommand::SetNodeState { id, state: NodeState::Decommissioning } => {
+            (id, Departure::Decommission)
+        }
+        CatalogCommand::SetNodeState { id, state: NodeState::Removed } => (id, Departure::Removal(None)),
+        CatalogCommand::JoinNode { node, replaces: Some(id) } => (id, Departure::Removal(Some(node))),
+        _ => return catalog.propose_command(&command, completion),
+    };
+    let decide = move |census: Result<Census, Error>| {
+        let command = census.and_then(|census| match departure {
+            Departure::Decommission => decommission(&census, id),
+            Departure::Removal(successor) => removal(&census, id, accepted, successor),
+        });
+        match command {
+            Ok(command) => catalog.propose_command(&command, completion),
+            Err(refusal) => completion.complete(Err(refusal)),
+        }
+    };
+    census::take(reporter, on_completion(decide));
+}
+
+fn decommission(census: &Census, id: NodeId) -> Result<CatalogCommand, Error> {
+    let groups = Vec::from_iter(census.voters().into_values());
+    let is_alive = |node| census.reports.contains_key(&node);
+    check_decommission(census.replica_sets(&groups), &census.cluster.nodes, id, &is_alive)?;
+    Ok(CatalogCommand::SetNodeState { id, state: NodeState::Decommissioning })
+}
+
+/// Runs the guard here already, because a catalog without a majority cannot say why it refuses.
+fn removal(
+    census: &Census,
+    id: NodeId,
+    accepted: AcceptedLosses,
+    successor: Option<NodeDescriptor>,
+) -> Result<CatalogCommand, Error> {
+    let (nodes, mut voters) = (&census.cluster.nodes, census.voters());
+    if census.is_heard(id) {
+        // A leader that still hears from the node may give it a vote before the removal is applied.
+        voters.iter_mut().for_each(|(group, voters)| voters.sets.extend(census.wanted_voters(*group)));
+    }
+    let groups = Vec::from_iter(voters.values().cloned());
+    let mut losses = losses_with(census.replica_sets(&groups), nodes, id);
+    // The other nodes that are down may be the ones that never return.
+    let is_up = |node| node != id && census.reports.contains_key(&node);
+    for (loss, names) in census.replica_sets(&[]).losses(&|node| node == id || is_up(node), &is_up).0 {
+        losses.0.entry(loss).or_default().extend(names);
+    }
+    let may_vote = census.cluster.members().any(|node| node.id == id);
+    for (group, voters) in voters {
+        // Without a leader, the voters may be outdated, and nobody knows which of the absent ones will return.
+        if may_vote
+            && !census.has_leader(group)
+            && voters.has_majority(|node| node != id && remains(nodes, node))
+        {
+            losses.0.entry(Loss::GroupWithoutLeader).or_default().insert(voters.name);
+        }
+    }
+    check_removal(id, &losses, |loss| accepted.contains(loss))?;
+    Ok(CatalogCommand::RemoveNode { id, groups, accepted, successor })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::health::tests::{SQL, add_topic, healthy, stop};
+
+    #[test]
+    fn no_node_is_removed_while_a_group_has_no_leader() {
+        let mut census = healthy(5);
+        let refusal = |census: &Census, id, groups| {
+            let accepted = AcceptedLosses { rows: true, groups };
+            removal(census, NodeId(id), accepted, None).err().map(|error| error.message)
+        };
+        stop(&mut census, 2);
+        assert_eq!(refusal(&census, 2, false), None);
+        stop(&mut census, 3);
+        let replicas = census.reports.values_mut().filter_map(|report| report.replicas.get_mut(&SQL));
+        replicas.for_each(|replica| replica.is_current = false);
+        assert!(refusal(&census, 2, false).is_some_and(|text| text.contains("leaderless Raft group sql")));
+        assert_eq!(refusal(&census, 2, true), None);
+    }
+
+    #[test]
+    fn a_removal_does_not_rely_on_another_node_that_is_down() {
+        let mut census = healthy(5);
+        add_topic(&mut census, &[3, 4, 5]);
+        let is_possible = |census: &Census, rows| {
+            removal(census, NodeId(4), AcceptedLosses { rows, groups: false }, None).is_ok()
+        };
+        stop(&mut census, 4);
+        assert!(is_possible(&census, false));
+        stop(&mut census, 5);
+        assert!(!is_possible(&census, false) && is_possible(&census, true));
+    }
+
+    #[test]
+    fn the_catalog_never_gives_up_its_own_majority() {
+        let mut census = healthy(2);
+        stop(&mut census, 1);
+        let refusal = removal(&census, NodeId(1), AcceptedLosses { rows: true, groups: true }, None);
+        assert!(refusal.is_err_and(|error| error.message.contains("one surviving node")));
+    }
+}

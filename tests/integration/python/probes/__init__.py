@@ -1,0 +1,43 @@
+"""Probes: for each protocol, the smallest use of a real client that stores data. The tests of the promises run over all.
+
+The module with the name of a protocol has a class `Probe`:
+
+    Probe(addresses, login)  connects to nodes at `HOST:PORT`, first to the first one. `login` is (user, password) or None
+    create()                 creates the table, topic or the like, with three copies if there are enough nodes
+    write(number, value)     stores an item, or raises an error. The client itself must find a node that works
+    read()                   yields (number, value) for all items
+    close()
+    try_lock()               takes a lock and keeps it, or returns False. Only protocols with locks have this method
+"""
+
+import importlib
+import pkgutil
+import time
+
+PROTOCOLS = [module.name for module in pkgutil.iter_modules(__path__)]
+# Appears in all names and values. Tests search encrypted files for it.
+MARKER = "confidential_4711"
+# Time limit of a request, in seconds.
+TIMEOUT_S = 10
+# Time for which a step is repeated after errors, in seconds.
+PATIENCE_S = 90
+
+
+def probe_class(protocol):
+    return importlib.import_module(f"probes.{protocol}").Probe
+
+
+def patiently(call):
+    deadline = time.monotonic() + PATIENCE_S
+    while True:
+        try:
+            return call()
+        except Exception:
+            if time.monotonic() > deadline:
+                raise
+            time.sleep(0.2)
+
+
+def split(address):
+    host, port = address.rsplit(":", 1)
+    return host, int(port)

@@ -1,0 +1,164 @@
+//! Tests the promises that hold for every protocol, with the probes of all protocols ([`crate::harness::probes`]).
+//!
+//! `cargo xtask promises` repeats these tests with each probe alone and with more data, because the slow move of one
+//! protocol's data can hide that nobody waits for another's.
+
+mod operator;
+
+use std::{
+    fs, slice,
+    time::{Duration, Instant},
+};
+
+use serde_json::json;
+
+use crate::{
+    encryption::{self, files_with_marker, settings_of},
+    harness::{
+        Server, ServerOptions, TestDir,
+        backups::{BackupTarget, check_exit},
+        cluster::{Cluster, LIMIT, await_health, await_problem},
+        probes::{Probes, SMALL, client_protocols, megabytes, selected_protocols},
+        root,
+        server::can_mount,
+        skip,
+        users::{ADMIN, operate},
+    },
+    need_python,
+};
+
+/// Time within which a dropped user must have lost its connections and locks.
+const DROP_LIMIT: Duration = Duration::from_secs(5);
+/// Time for which a node is cut off from the others.
+const CUT: Duration = Duration::from_secs(60);
+
+/// Starts a healthy cluster of three nodes.
+fn three_nodes(name: &str, customize: impl Fn(ServerOptions) -> ServerOptions) -> Cluster {
+    let mut cluster = Cluster::plan(name, &["a", "b", "c"]);
+    (0..3).for_each(|_| cluster.grow(|options| customize(options.files_for(megabytes()))));
+    await_health(&cluster.nodes[0]);
+    cluster
+}
+
+#[test]
+fn every_protocol_has_a_probe() {
+    let protocols = client_protocols();
+    assert!(protocols.len() >= 5, "{protocols:?}");
+    for protocol in protocols {
+        let path = format!("tests/integration/python/probes/{protocol}.py");
+        assert!(
+            root().join(&path).exists(),
+            "{path} is missing: see \"Adding a protocol\" in CONTRIBUTING.md"
+        );
+    }
+}
+
+#[test]
+fn nothing_is_lost_when_each_node_is_killed_and_then_all() {
+    need_python!();
+    let mut cluster = three_nodes("promise-kills", |options| options);
+    let mut probes = Probes::fill(&cluster.nodes);
+    probes.start_writing(SMALL);
+    for node in &mut cluster.nodes {
+        node.kill();
+        probes.advance(LIMIT);
+        node.restart();
+        await_health(node);
+    }
+    cluster.nodes.iter_mut().for_each(Server::kill);
+    cluster.nodes.iter_mut().for_each(Server::restart);
+    probes.advance(LIMIT);
+    probes.check();
+}
+
+#[test]
+fn full_disks_show_at_every_node_and_lose_nothing() {
+    need_python!();
+    if !can_mount() {
+        return skip("a test cannot mount a disk: user namespaces are disabled");
+    }
+    let cluster = three_nodes("promise-full", |options| options.disk_of((200 + 5 * megabytes()) << 20));
+    let mut probes = Probes::fill(&cluster.nodes[1..]);
+    probes.start_writing(50_000);
+    let first = cluster.nodes[0].fill_disk();
+    await_problem(&cluster.nodes, "the disk of node 1 is full");
+    probes.advance(LIMIT);
+    let others = [1, 2].map(|at| cluster.nodes[at].fill_disk());
+    probes.run(json!(["await_refusal"]));
+    drop((first, others));
+    probes.advance(LIMIT);
+    probes.stop_writing();
+    await_health(&cluster.nodes[0]);
+    probes.connect(&cluster.nodes);
+    probes.check();
+}
+
+#[test]
+fn the_backup_of_a_cluster_has_everything() {
+    need_python!();
+    let (cluster, scratch) =
+        (three_nodes("promise-backup", |options| options), TestDir::new("promise-target"));
+    let mut probes = Probes::fill(&cluster.nodes);
+    let target = BackupTarget::directory(&scratch.path().join("target"));
+    target.make_point(&cluster.nodes[0], &["--every", "1h", "--plaintext"]);
+    drop(cluster);
+    let options = ServerOptions::new("promise-restored");
+    check_exit(&target.restore(&options.scratch().join("data"), &[]), 0, "");
+    let restored = options.start();
+    probes.connect([&restored]);
+    probes.start_writing(SMALL);
+    probes.check();
+}
+
+#[test]
+fn an_encrypted_disk_and_its_backup_have_no_plain_text() {
+    need_python!();
+    let mut node = encryption::start_encrypted("promise-encrypted");
+    let mut probes = Probes::fill(slice::from_ref(&node));
+    let folder = node.scratch().join("target");
+    let target = BackupTarget::directory(&folder);
+    target.make_point(&node, &["--every", "1h"]);
+    node.kill();
+    assert_eq!([files_with_marker(node.data()), files_with_marker(&folder)], ["", ""]);
+    fs::remove_dir_all(node.data()).unwrap();
+    check_exit(&target.restore(node.data(), &["--config", &settings_of(&node)]), 0, "");
+    node.restart();
+    probes.check();
+    assert_eq!(files_with_marker(node.data()), "");
+}
+
+#[test]
+fn a_dropped_user_loses_its_connections_and_locks() {
+    need_python!();
+    let cluster = three_nodes("promise-dropped", ServerOptions::requires_login);
+    let [mut admin, mut ann] = [ADMIN, "ann"].map(|user| {
+        operate(&cluster.nodes[0], &["user", "add", user, "--superuser"]);
+        Probes::start(&selected_protocols(), &cluster.nodes[1..], Some(user))
+    });
+    ann.write_megabytes(megabytes());
+    ann.run(json!(["lock", 0]));
+    admin.run(json!(["check_locked"]));
+    ann.run(json!(["note_connections"]));
+    operate(&cluster.nodes[0], &["user", "drop", "ann"]);
+    let dropped = Instant::now();
+    ann.run(json!(["await_disconnection", DROP_LIMIT.as_secs_f64()]));
+    admin.run(json!(["lock", DROP_LIMIT.saturating_sub(dropped.elapsed()).as_secs_f64()]));
+}
+
+#[test]
+fn clients_go_on_through_the_majority_while_their_node_is_cut_off() {
+    need_python!();
+    let cluster = three_nodes("promise-cut", |options| options);
+    let mut probes = Probes::fill(&cluster.nodes);
+    probes.start_writing(SMALL);
+    cluster.proxy_network.part(&[0], &[1, 2]);
+    let began = Instant::now();
+    while began.elapsed() < CUT {
+        probes.advance(CUT / 2);
+    }
+    await_problem(&cluster.nodes[1..], "node 1 does not respond");
+    await_problem(&cluster.nodes[..1], "node 2 does not respond");
+    cluster.proxy_network.heal();
+    await_health(&cluster.nodes[0]);
+    probes.check();
+}
