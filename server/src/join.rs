@@ -172,12 +172,12 @@ enum JoinOutcome {
 impl JoinAttempt<'_> {
     /// Joins a cluster and returns the addresses of the other nodes. If the node already belongs to a cluster, only
     /// asks for these addresses. Meanwhile, the node answers the join requests of other nodes, because nodes that start
-    /// together would otherwise wait for each other.
+    /// together would otherwise wait for each other. Returns `None` if the node was removed from its cluster.
     pub(crate) async fn run(
         mut self,
         transport: &TcpTransport,
         listener: &Listener,
-    ) -> Result<Peers, ExitError> {
+    ) -> Result<Option<Peers>, ExitError> {
         let identity = node::load_identity(self.disk)?;
         self.join_request.host_uuid = match &identity {
             Some(identity) => identity.host_uuid,
@@ -191,9 +191,10 @@ impl JoinAttempt<'_> {
                 Some(identity) => self.find_peers(identity).await,
                 // A node that may create a cluster has no limit, because it waits until the last of the other nodes has
                 // started.
-                None => {
-                    self.join_cluster(if self.may_create_cluster { u32::MAX } else { MAX_ATTEMPTS }).await
-                }
+                None => self
+                    .join_cluster(if self.may_create_cluster { u32::MAX } else { MAX_ATTEMPTS })
+                    .await
+                    .map(Some),
             }
         };
         runtime::select! {
@@ -205,12 +206,12 @@ impl JoinAttempt<'_> {
     }
 
     /// Asks the other nodes for the current addresses of all nodes in the cluster.
-    async fn find_peers(&mut self, identity: NodeIdentity) -> Result<Peers, ExitError> {
+    async fn find_peers(&mut self, identity: NodeIdentity) -> Result<Option<Peers>, ExitError> {
         self.join_request.identity = Some((identity.cluster, identity.node));
         let limit = Duration::from_millis(BRIEF_ANSWER_MS);
         let outcome = runtime::time::timeout(limit, self.ask_all(BRIEF_ANSWER_MS)).await;
         let why = match outcome.unwrap_or_else(|| JoinOutcome::Retry("no answer in time".to_owned())) {
-            JoinOutcome::Accepted { peers, .. } => return Ok(peers),
+            JoinOutcome::Accepted { peers, .. } => return Ok(Some(peers)),
             JoinOutcome::NoneInCluster(_) => "none of the nodes there belongs to a cluster".to_owned(),
             // The node still has the previous addresses, and some of them may be valid.
             JoinOutcome::Retry(why) => why,
@@ -219,12 +220,15 @@ impl JoinAttempt<'_> {
             JoinOutcome::Rejected(rejection) if node::was_forced_new_cluster(self.disk, &identity)? => {
                 rejection.message
             }
-            // The node must start, to hand over its writes. It asks again before it serves clients.
-            JoinOutcome::Rejected(rejection) if rejection.exit == ExitReason::Removed => rejection.message,
+            // The node must start, to hand over its writes.
+            JoinOutcome::Rejected(rejection) if rejection.exit == ExitReason::Removed => {
+                tracing::warn!("{}", rejection.message);
+                return Ok(None);
+            }
             JoinOutcome::Rejected(rejection) => return Err(rejection),
         };
         tracing::warn!("cannot find out the current addresses of other nodes: {why}");
-        Ok(Peers::new())
+        Ok(Some(Peers::new()))
     }
 
     /// Sends join requests until this node has joined a cluster or created one.

@@ -51,6 +51,8 @@ pub(crate) struct PeerNetwork {
     /// Addresses of the peers that were known when this node started. These addresses are used until the catalog has
     /// arrived.
     known_peers: BTreeMap<NodeId, SocketAddr>,
+    /// True if a peer has said during the start that this node was removed.
+    was_removed: bool,
 }
 
 impl PeerNetwork {
@@ -94,6 +96,7 @@ impl PeerNetwork {
             transport,
             is_isolated: Arc::default(),
             known_peers: BTreeMap::new(),
+            was_removed: false,
         }
     }
 
@@ -119,7 +122,8 @@ impl PeerNetwork {
         let (clock, certificates) = (&self.clock, self.certificates.clone());
         let attempt =
             JoinAttempt { options, disk, clock, entropy, certificates, may_create_cluster, join_request };
-        self.known_peers = attempt.run(&self.transport, listener).await?;
+        let peers = attempt.run(&self.transport, listener).await?;
+        (self.was_removed, self.known_peers) = (peers.is_none(), peers.unwrap_or_default());
         Ok(())
     }
 
@@ -312,7 +316,8 @@ pub(crate) async fn wait_until_registered(
     peer_network: Option<&PeerNetwork>,
 ) -> Result<(), ExitError> {
     let registered = async {
-        while !node.is_registered() {
+        // The catalog of a removed node may be outdated, and still list the node.
+        while !node.is_registered() || peer_network.is_some_and(|network| network.was_removed) {
             runtime::time::sleep(RECONCILE_EVERY).await;
         }
     };
