@@ -5,12 +5,12 @@ mod client;
 mod etcd_checker;
 mod etcd_client;
 mod faults;
-#[path = "../../integration/tests/it/linearizability/history.rs"]
+#[path = "../../integration/tests/it/zookeeper/linearizability/history.rs"]
 #[allow(dead_code, reason = "only the tests of real processes use everything")]
 mod history;
 mod host;
 mod http_client;
-#[path = "../../integration/tests/it/linearizability/checker.rs"]
+#[path = "../../integration/tests/it/zookeeper/linearizability/checker.rs"]
 #[allow(dead_code, reason = "only the tests of real processes use everything")]
 mod linearizability;
 mod operator;

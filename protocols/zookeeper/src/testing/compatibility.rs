@@ -133,9 +133,9 @@ const FEATURES: [FeatureRow; 17] = [
         name: "sessions",
         remark: "can be resumed with id and password; expire by the server's clock; survive a restart",
         tests: &[
-            ("rust_zookeeper.rs", "a_session_continues_only_with_its_id_and_password"),
-            ("kazoo.rs", "a_silent_session_expires_and_its_ephemerals_with_it"),
-            ("kazoo.rs", "sessions_ephemerals_and_data_outlive_the_server"),
+            ("zookeeper/rust.rs", "a_session_continues_only_with_its_id_and_password"),
+            ("zookeeper/kazoo.rs", "a_silent_session_expires_and_its_ephemerals_with_it"),
+            ("zookeeper/kazoo.rs", "sessions_ephemerals_and_data_outlive_the_server"),
         ],
     },
     FeatureRow {
@@ -148,13 +148,16 @@ const FEATURES: [FeatureRow; 17] = [
         remark: "responses in the order of requests; an event before any response that shows the change",
         tests: &[
             ("order.story", ""),
-            ("rust_zookeeper.rs", "the_event_of_a_change_comes_before_an_answer_that_shows_it"),
+            ("zookeeper/rust.rs", "the_event_of_a_change_comes_before_an_answer_that_shows_it"),
         ],
     },
     FeatureRow {
         name: "linearizability",
         remark: "of everything that concurrent sessions see, also across crashes (`kill -9`) and restarts",
-        tests: &[("linearizability.rs", "the_order_of_zxids_explains_all_answers_in_spite_of_crashes")],
+        tests: &[(
+            "zookeeper/linearizability.rs",
+            "the_order_of_zxids_explains_all_answers_in_spite_of_crashes",
+        )],
     },
     FeatureRow {
         name: "quotas",
@@ -167,7 +170,10 @@ const FEATURES: [FeatureRow; 17] = [
         tests: &[
             ("words.story", ""),
             ("testing/sockets.rs", "the_connection_is_closed_after_a_four_letter_word"),
-            ("four_letter_words.rs", "four_letter_words_report_disk_usage_sessions_and_connections"),
+            (
+                "zookeeper/four_letter_words.rs",
+                "four_letter_words_report_disk_usage_sessions_and_connections",
+            ),
         ],
     },
     FeatureRow {
@@ -197,14 +203,17 @@ const FEATURES: [FeatureRow; 17] = [
         remark: "10,000 watches on one znode; thousands of idle sessions; watchers that do not read",
         tests: &[
             ("testing/many_clients.rs", "ten_thousand_watchers_of_a_znode_receive_all_events_in_order"),
-            ("many_clients.rs", "thousands_of_idle_sessions_need_little_memory_and_all_get_events"),
-            ("many_clients.rs", "only_the_watcher_that_does_not_read_is_disconnected"),
+            ("zookeeper/many_clients.rs", "thousands_of_idle_sessions_need_little_memory_and_all_get_events"),
+            ("zookeeper/many_clients.rs", "only_the_watcher_that_does_not_read_is_disconnected"),
         ],
     },
     FeatureRow {
         name: "large multis",
         remark: "10,000 operations in one transaction",
-        tests: &[("many_clients.rs", "a_multi_of_ten_thousand_operations_is_atomic_and_survives_a_crash")],
+        tests: &[(
+            "zookeeper/many_clients.rs",
+            "a_multi_of_ten_thousand_operations_is_atomic_and_survives_a_crash",
+        )],
     },
     FeatureRow {
         name: "malformed input",
@@ -218,31 +227,31 @@ const FEATURES: [FeatureRow; 17] = [
     FeatureRow {
         name: "kazoo 2.11",
         remark: "passes its own tests, except those in `tests/integration/python/kazoo_not_passing.tsv`",
-        tests: &[("kazoo_test_suite.rs", "kazoos_own_tests_pass_except_the_listed_ones")],
+        tests: &[("zookeeper/kazoo_test_suite.rs", "kazoos_own_tests_pass_except_the_listed_ones")],
     },
     FeatureRow {
         name: "`zookeeper-client` 0.11 (Rust)",
         remark: "every operation, and locks",
         tests: &[
-            ("rust_zookeeper.rs", "znodes_are_created_read_changed_and_deleted"),
-            ("rust_zookeeper_wide.rs", "persistent_watches_see_every_change"),
-            ("rust_zookeeper_rest.rs", "locks_of_every_kind_are_handed_over_and_protect_writes"),
+            ("zookeeper/rust.rs", "znodes_are_created_read_changed_and_deleted"),
+            ("zookeeper/rust_wide.rs", "persistent_watches_see_every_change"),
+            ("zookeeper/rust_rest.rs", "locks_of_every_kind_are_handed_over_and_protect_writes"),
         ],
     },
     FeatureRow {
         name: "`zkCli` 3.9.5",
         remark: "prints the same as with ZooKeeper; the test needs Java",
-        tests: &[("zkcli.rs", "zookeepers_shell_prints_the_same_as_with_zookeeper")],
+        tests: &[("zookeeper/zkcli.rs", "zookeepers_shell_prints_the_same_as_with_zookeeper")],
     },
     FeatureRow {
         name: "Apache Curator 5.9",
         remark: "latch, locks, semaphore, counter, barrier, cache, persistent nodes; tests need Java",
-        tests: &[("curator.rs", "curators_recipes_work")],
+        tests: &[("zookeeper/curator.rs", "curators_recipes_work")],
     },
 ];
 
 /// Returns the path of the file with a test or transcript, and checks that it exists. Files of this crate are named by
-/// their path in `src`, integration tests by their file name.
+/// their path in `src`, integration tests by their path in `tests/it`.
 fn path_of(root: &Path, file: &str, test: &str) -> String {
     let is_unit_test =
         root.join(UNIT_TESTS).join(file).exists() && !root.join(INTEGRATION_TESTS).join(file).exists();

@@ -13,6 +13,7 @@ use scylla::{
 };
 
 use crate::{
+    cql::rust::{keyspace, run},
     harness::{
         Program, Server, ServerOptions,
         cluster::LIMIT,
@@ -23,7 +24,6 @@ use crate::{
         users::{ADMIN, PASSWORD, operate, operator, text},
     },
     need_python,
-    rust_cql::{keyspace, run},
 };
 
 #[test]

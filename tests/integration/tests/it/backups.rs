@@ -3,8 +3,13 @@
 mod bad_days;
 mod bad_disks;
 mod bad_input;
+mod buckets;
+mod cluster;
+mod keyspace;
+mod merge;
 mod page;
 mod schedule;
+mod snapshots;
 mod tampering;
 
 use std::{collections::BTreeSet, fs, path::Path, time::Duration};

@@ -21,6 +21,7 @@ use zookeeper::script::requests;
 
 use self::load::Load;
 use crate::{
+    cql::replicated_tables::{ask, create_keyspace},
     harness::{
         Program, SeededRng, Server,
         cluster::{Cluster, GroupView, LIMIT, groups, tool},
@@ -31,7 +32,6 @@ use crate::{
         signal, skip,
     },
     need_python,
-    replicated_tables::{ask, create_keyspace},
 };
 
 const KILLS: u32 = 20;

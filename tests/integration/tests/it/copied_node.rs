@@ -5,13 +5,13 @@ use std::{net::SocketAddr, path::Path, process::Command, time::Duration};
 
 use crate::{
     cluster::three,
+    cql::replicated_tables::{ask, create_keyspace},
     harness::{
         Server, ServerOptions,
         cluster::{LIMIT, certificates, groups, launch, tool},
         eventually,
         raw_cql::QUORUM,
     },
-    replicated_tables::{ask, create_keyspace},
 };
 
 /// Time in which each node has told the others how far its log has grown.

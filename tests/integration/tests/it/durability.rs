@@ -23,9 +23,9 @@ use tokio::{sync::watch, task::JoinSet};
 use zookeeper_client::{Acls, Client, CreateMode, Error};
 
 use crate::{
+    cql::rust::{futures, keyspace, run, session},
     harness::{Server, ServerOptions, server::verify},
-    rust_cql::{futures, keyspace, run, session},
-    rust_zookeeper::client,
+    zookeeper::rust::client,
 };
 
 const ROUNDS: u32 = 50;

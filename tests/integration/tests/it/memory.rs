@@ -8,7 +8,7 @@ use zookeeper_client::{Acls, CreateMode, Error};
 
 use crate::{
     harness::{Server, ServerOptions, raw_cql::RawCqlConnection},
-    rust_zookeeper::client,
+    zookeeper::rust::client,
 };
 
 const BUDGET_BYTES: u64 = 16 << 20;

@@ -12,13 +12,13 @@ use std::time::{Duration, Instant};
 use self::row_load::RowLoad;
 use crate::{
     cluster_faults::load::Load,
+    cql::replicated_tables::{start, wait_until_healthy},
     harness::{
         cluster::{Cluster, LIMIT, tool},
         eventually,
         raw_zookeeper::RawZooKeeperConnection,
         signal,
     },
-    replicated_tables::{start, wait_until_healthy},
 };
 
 /// Time for which the killed node is away, in seconds.

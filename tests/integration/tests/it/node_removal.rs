@@ -2,6 +2,7 @@
 //! returns. Such a node hands over the writes that only it has.
 
 use crate::{
+    cql::replicated_tables::{ask, create_keyspace, start, wait_until_healthy},
     harness::{
         cluster::{Cluster, LIMIT, await_health, await_problem, groups, launch, tool},
         eventually, http,
@@ -10,7 +11,6 @@ use crate::{
         signal,
     },
     need_python,
-    replicated_tables::{ask, create_keyspace, start, wait_until_healthy},
 };
 
 /// Exit code of a node that the cluster rejects.

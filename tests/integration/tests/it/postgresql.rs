@@ -1,6 +1,8 @@
 //! Tests clients of PostgreSQL: psycopg, asyncpg, SQLAlchemy, Alembic, `psql` and `pgbench`, and messages without a
 //! client. `tls.rs` tests them with TLS.
 
+mod drivers;
+
 use std::{process::Command, time::Duration};
 
 use crate::{

@@ -3,6 +3,7 @@
 use std::{fs, path::Path, process::Command};
 
 use crate::{
+    cql::replicated_tables::{ask, create_keyspace},
     encryption::settings_with_new_key,
     harness::{
         Server, ServerOptions, TestDir,
@@ -14,7 +15,6 @@ use crate::{
         root,
         server::binary,
     },
-    replicated_tables::{ask, create_keyspace},
 };
 
 /// The default of `--data-dir`.

@@ -16,7 +16,7 @@ use crate::{
         cluster::{Cluster, LIMIT},
         eventually,
     },
-    linearizability::{
+    zookeeper::linearizability::{
         checker::{Summary, check_cluster},
         client::{Client, TestedTree},
         history::Op,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use porcupine_rs::{Model, Operation};
 
-use crate::linearizability::porcupine_checker::{Found, search_each};
+use crate::zookeeper::linearizability::porcupine_checker::{Found, search_each};
 
 /// A request for a register. Each value is written by at most one request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

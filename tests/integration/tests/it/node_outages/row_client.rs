@@ -19,6 +19,7 @@ use porcupine_rs::Operation;
 
 use super::register::{Register, RegisterAnswer, RegisterRequest, operation};
 use crate::{
+    cql::replicated_tables::{ask, create_keyspace},
     harness::{
         SeededRng,
         cluster::Cluster,
@@ -27,7 +28,6 @@ use crate::{
             UNAVAILABLE, WRITE_FAILURE, WRITE_TIMEOUT,
         },
     },
-    replicated_tables::{ask, create_keyspace},
 };
 
 /// Time limit for an answer. A paused node gives none, and then the client continues at the next node.

@@ -15,13 +15,13 @@ use super::{
     row_client::{RowClient, TestedRows},
 };
 use crate::{
+    cql::replicated_tables::{ask, wait_until_equal},
     harness::{
         cluster::{Cluster, LIMIT},
         eventually,
         raw_cql::ONE,
     },
-    linearizability::porcupine_checker::search_each,
-    replicated_tables::{ask, wait_until_equal},
+    zookeeper::linearizability::porcupine_checker::search_each,
 };
 
 /// Number of clients for each node.

@@ -14,6 +14,7 @@ use std::{
 };
 
 use crate::{
+    cql::replicated_tables::{ask, create_keyspace},
     harness::{
         SeededRng, Server, ServerOptions,
         cluster::{LIMIT, await_health, tool},
@@ -23,7 +24,6 @@ use crate::{
         server::binary,
     },
     need_python,
-    replicated_tables::{ask, create_keyspace},
 };
 
 /// Pause of the client between two requests.

@@ -11,7 +11,7 @@ use zookeeper_client::{
 
 use crate::{
     harness::{Server, ServerOptions},
-    rust_zookeeper::client,
+    zookeeper::rust::client,
 };
 
 const PERSISTENT: &CreateOptions<'static> = &CreateMode::Persistent.with_acls(Acls::anyone_all());

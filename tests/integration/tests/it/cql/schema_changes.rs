@@ -4,6 +4,7 @@
 use std::time::{Duration, Instant};
 
 use crate::{
+    cql::replicated_tables::{ask, create_keyspace, start, wait_until_healthy},
     harness::{
         Server,
         cluster::{Cluster, LIMIT},
@@ -11,7 +12,6 @@ use crate::{
         raw_cql::{ONE, OVERLOADED, RawCqlConnection},
         signal,
     },
-    replicated_tables::{ask, create_keyspace, start, wait_until_healthy},
 };
 
 /// Time limit for an error. Drivers wait ten seconds for an answer.

@@ -6,6 +6,7 @@ use std::{fs, time::Duration};
 use serde_json::{Value, json};
 
 use crate::{
+    cql::replicated_tables::{ask, start, wait_until_healthy},
     harness::{
         Program, Server,
         cluster::{Cluster, LIMIT, tool},
@@ -14,7 +15,6 @@ use crate::{
     },
     need_python,
     node_outages::row_load::RowLoad,
-    replicated_tables::{ask, start, wait_until_healthy},
 };
 
 /// Time limit for a change. It usually takes ten seconds.

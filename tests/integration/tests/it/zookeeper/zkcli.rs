@@ -5,7 +5,7 @@
 //! ZooKeeper on an empty folder with `zookeeper.extendedTypesEnabled`, and run:
 //!
 //! ```text
-//! HOLDFAST_ZKCLI_TOLD_BY=127.0.0.1:2181 cargo xtask test it zkcli
+//! HOLDFAST_ZKCLI_TOLD_BY=127.0.0.1:2181 cargo xtask test it zookeeper::zkcli
 //! ```
 
 use std::{
@@ -31,7 +31,7 @@ fn zookeepers_shell_prints_the_same_as_with_zookeeper() {
     let Some(jars) = java::jars() else { return };
     if let Some(peer) = std::env::var_os("HOLDFAST_ZKCLI_TOLD_BY") {
         let recorded = transcript(&jars, peer.to_str().unwrap());
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it/zkcli.peer");
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it/zookeeper/zkcli.peer");
         fs::write(path, recorded).unwrap();
         return;
     }

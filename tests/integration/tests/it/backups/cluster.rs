@@ -4,6 +4,7 @@
 use std::{net::SocketAddr, process::Command};
 
 use crate::{
+    cql::replicated_tables::{self, wait_until_healthy},
     harness::{
         Server, ServerOptions, TestDir,
         backups::{BackupTarget, UploadedPoint, check_empty, check_exit},
@@ -16,7 +17,6 @@ use crate::{
         users::operate,
     },
     need_python,
-    replicated_tables::{self, wait_until_healthy},
 };
 
 const ZONES: [&str; 3] = ["a", "b", "c"];

@@ -33,7 +33,7 @@ const TESTS: usize = 493;
 #[test]
 fn kazoos_own_tests_pass_except_the_listed_ones() {
     need_python!();
-    let listed = outcomes(include_str!("../../python/kazoo_not_passing.tsv"));
+    let listed = outcomes(include_str!("../../../python/kazoo_not_passing.tsv"));
     // The folder contains the logs of pytest, and is kept if this test fails.
     let test_dir = TestDir::new("kazoo-own");
     // Most of the time is waiting. So the two halves of the suite run at the same time, each with its own servers.

@@ -16,6 +16,7 @@ use scylla::client::session::Session;
 use tokio::task::JoinSet;
 
 use crate::{
+    cql::rust::{run, session},
     harness::{
         Program, Server,
         cluster::{Cluster, LIMIT},
@@ -25,7 +26,6 @@ use crate::{
         root,
     },
     need_python,
-    rust_cql::{run, session},
 };
 
 /// Connects to `node` and subscribes to the events of nodes that go up or down.
