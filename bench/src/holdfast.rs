@@ -13,21 +13,21 @@ use crate::{
     paths,
 };
 
-/// Builds the release binary of the server.
+/// Builds the binary of the server.
 pub fn build() -> BenchResult<()> {
     cargo(&["--package", "server", "--bin", "holdfast"])
 }
 
-/// Builds the release binary `name` of this crate.
+/// Builds the binary `name` of this crate.
 pub fn build_bench(name: &str) -> BenchResult<()> {
     cargo(&["--package", "bench", "--bin", name])
 }
 
-/// Builds binaries. If Cargo has not started this program, the existing binaries are used.
+/// Builds binaries with the profile `dist`. If Cargo has not started this program, the existing binaries are used.
 fn cargo(what: &[&str]) -> BenchResult<()> {
     let Some(cargo) = std::env::var_os("CARGO") else { return Ok(()) };
     let mut command = Command::new(cargo);
-    command.current_dir(paths::root()).args(["build", "--quiet", "--release"]).args(what);
+    command.current_dir(paths::root()).args(["build", "--quiet", "--profile", "dist"]).args(what);
     if command.status()?.success() { Ok(()) } else { Err(format!("cargo could not build {what:?}").into()) }
 }
 

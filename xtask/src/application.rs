@@ -19,6 +19,7 @@ use std::{
 use crate::{
     cluster::{ClientProtocol, Cluster},
     run, target,
+    test::programs,
 };
 
 /// Time limit for the use of an application. It usually takes a minute or two.
@@ -89,10 +90,7 @@ fn use_application(
     let succeeds = match servers {
         Servers::Other(address) => run::lines(program.arg(address), LIMIT, |line| println!("{line}")),
         Servers::Holdfast(nodes) => {
-            if !run::succeeds(run::cargo(root).args(["build", "--release", "--package", "server"])) {
-                return Err("the server does not compile".into());
-            }
-            let binary = target(root).join("release/holdfast");
+            let binary = programs::build_release(root)?;
             let mut cluster = Cluster::start(&binary, &folder, protocol, *nodes)?;
             program.args(cluster.addresses());
             if *nodes > 1 {

@@ -1,9 +1,9 @@
-//! Runs the project's automation: `cargo xtask test`, `tidy`, `bench`, `diff`, `suite`, `application`, `sim`.
+//! Runs the project's automation: `cargo xtask test`, `check`, `tidy`, `bench`, `diff`, `suite`, `application`, `sim`.
 //! Developers and CI use the same commands.
 
 mod application;
+mod check;
 mod cluster;
-mod failures;
 mod go;
 mod java;
 mod node;
@@ -22,7 +22,8 @@ use std::{
     process::ExitCode,
 };
 
-const USAGE: &str = "usage: cargo xtask test [fmt|clippy|tidy|unit|sim|it [FILTER]]
+const USAGE: &str = "usage: cargo xtask test [--long | --record | fmt | clippy | tidy | unit|sim|it [FILTERS]]
+       cargo xtask check [COMMIT]
        cargo xtask promises [PROTOCOLS]
        cargo xtask tidy
        cargo xtask python
@@ -41,7 +42,10 @@ const USAGE: &str = "usage: cargo xtask test [fmt|clippy|tidy|unit|sim|it [FILTE
        cargo xtask sim [--seeds N | --hours N | --seed N [--explain] | --table]
        cargo xtask sim --servers [--seeds N | --hours N | --seed N]
 
-test    builds everything and runs all tests, or those of one part; the last line counts them
+test    builds everything and runs all tests, or those of one part; the last line counts them; --long also
+        checks the tests with clippy, gives the release build to the clients, and tries new seeds; --record writes
+        the list of the slow tests, which start first
+check   runs the tests that the changes since COMMIT can have broken; by default, the changes that are not pushed
 promises
         repeats the tests of the promises with each protocol alone and 100 MB of its data, on a release build
 tidy    checks project rules that the compiler does not check
@@ -50,7 +54,7 @@ java|node|go
         downloads the clients of the tests for the language and prints their folder
 moto|minio
         installs this S3 server for the tests and prints the program that runs it
-bench   measures release builds of Holdfast next to its peers; see bench/README.md
+bench   measures Holdfast, built with the profile dist, next to its peers; see bench/README.md
 diff    sends the same requests to Holdfast and to its peer and compares the answers: random requests to Apache
         ZooKeeper, etcd or PostgreSQL (--record keeps the answers for the tests), or CQL scripts to Apache Cassandra
 suite   runs the public tests of a client of Cassandra, etcd, Kafka or PostgreSQL, those of etcd for logins, or those of
@@ -67,7 +71,8 @@ fn main() -> ExitCode {
     let args: Vec<String> = std::env::args().skip(1).collect();
     let args: Vec<&str> = args.iter().map(String::as_str).collect();
     match args.as_slice() {
-        ["test", rest @ ..] => test::run(rest),
+        ["test", rest @ ..] => test::run(&root(), rest),
+        ["check", rest @ ..] => check::run(&root(), rest),
         ["promises", rest @ ..] => promises::run(&root(), rest),
         ["tidy"] => {
             let count = tidy::run(&root());
@@ -82,7 +87,9 @@ fn main() -> ExitCode {
         ["minio"] => print_path(s3::minio(&root())),
         ["bench", rest @ ..] => {
             let mut cargo = run::cargo(&root());
-            cargo.args(["run", "--release", "--package", "bench", "--bin", "bench-run", "--"]).args(rest);
+            cargo
+                .args(["run", "--profile", "dist", "--package", "bench", "--bin", "bench-run", "--"])
+                .args(rest);
             if run::succeeds(&mut cargo) { ExitCode::SUCCESS } else { ExitCode::FAILURE }
         }
         ["diff", "zookeeper" | "cql" | "etcd" | "postgresql", ..] => {

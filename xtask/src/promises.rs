@@ -1,10 +1,10 @@
 //! `cargo xtask promises`: repeats the tests of the promises with the probe of each protocol alone, and with much data.
 
-use std::{fs, path::Path, process::ExitCode, time::Instant};
+use std::{fs, path::Path, process::ExitCode};
 
 use crate::{
-    python, run, target,
-    test::{self, TestCount},
+    python,
+    test::{self, Built, report::Report},
 };
 
 /// Size of the data that a probe writes before each test.
@@ -17,20 +17,18 @@ pub(crate) fn run(root: &Path, named: &[&str]) -> ExitCode {
         return crate::usage();
     }
     protocols.retain(|protocol| named.is_empty() || named.contains(&protocol.as_str()));
-    let is_built = run::succeeds(run::cargo(root).args(["build", "--release"]));
-    let Some(programs) = test::build_product(root).filter(|_| is_built) else { return ExitCode::FAILURE };
-    let (mut total, mut results) = (TestCount::default(), Vec::new());
+    let mut report = Report::start();
+    let Some(built) = Built::with_release(root, &mut report) else { return report.finish() };
+    let mut jobs = Vec::new();
     for protocol in protocols {
-        let started = Instant::now();
-        let count = test::integration(root, &programs, |command| {
-            command.arg("promises::").env("HOLDFAST_BIN", target(root).join("release/holdfast"));
-            command.env("HOLDFAST_PROBE", &protocol).env("HOLDFAST_PROBE_MEGABYTES", MEGABYTES);
-        });
-        results.push(format!("{protocol}: {count}, in {} s", started.elapsed().as_secs()));
-        total.add(count);
+        for mut job in built.jobs().into_iter().filter(|job| job.name.starts_with("it::promises::")) {
+            job.command.env("HOLDFAST_PROBE", &protocol).env("HOLDFAST_PROBE_MEGABYTES", MEGABYTES);
+            job.name += &format!(" ({protocol})");
+            jobs.push(job);
+        }
     }
-    println!("{}\n{total}", results.join("\n"));
-    total.exit_code()
+    test::execute(root, jobs, &mut report);
+    report.finish()
 }
 
 /// Returns the names of the protocols that have a probe.

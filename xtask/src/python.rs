@@ -64,10 +64,9 @@ pub(crate) fn environment_with(root: &Path, requirements: &str, name: &str) -> R
 pub(crate) fn interpreter() -> Result<(&'static str, String), String> {
     const PROBE: &str = "import sys, venv, ensurepip; print('%d.%d' % sys.version_info[:2])";
     for name in INTERPRETERS {
-        let Ok(output) = Command::new(name).args(["-c", PROBE]).output() else { continue };
-        let version = String::from_utf8_lossy(&output.stdout).trim().to_owned();
-        if output.status.success() && VERSIONS.contains(&version.as_str()) {
-            return Ok((name, version));
+        let Ok(version) = crate::run::output(Command::new(name).args(["-c", PROBE])) else { continue };
+        if VERSIONS.contains(&version.trim()) {
+            return Ok((name, version.trim().to_owned()));
         }
     }
     Err(format!(

@@ -24,8 +24,6 @@ pub(crate) fn cargo(root: &Path) -> Command {
     if crate::in_ci() {
         // A fresh clone is built once, so the files of incremental compilation would never be used.
         command.env("CARGO_INCREMENTAL", "0");
-        // A panic names its line even without debug information, which takes time to generate and to link.
-        command.envs([("CARGO_PROFILE_DEV_DEBUG", "false"), ("CARGO_PROFILE_SIM_DEBUG", "false")]);
     }
     command
 }
@@ -47,6 +45,21 @@ pub(crate) fn succeeds(command: &mut Command) -> bool {
             false
         }
     }
+}
+
+/// Runs `command` to its end and returns its standard output.
+///
+/// Errors: the command with its standard error, if it does not start or fails.
+pub(crate) fn output(command: &mut Command) -> Result<String, String> {
+    let output = command.output().map_err(|error| format!("{:?}: {error}", command.get_program()))?;
+    if !output.status.success() {
+        return Err(format!(
+            "{:?}: {}",
+            command.get_program(),
+            String::from_utf8_lossy(&output.stderr).trim()
+        ));
+    }
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
 /// Runs `command`, passes every line of its standard output to `line`, and returns whether it succeeded within `limit`.

@@ -13,7 +13,7 @@ mod stats;
 
 use std::path::Path;
 
-use crate::test::TestCount;
+use crate::test::count::TestCount;
 use sources::Sources;
 
 /// Name of a rule, and the function that returns its violations in the form `file:line: reason`.
@@ -54,7 +54,7 @@ pub(crate) fn run(root: &Path) -> TestCount {
         for place in &broken {
             println!("         {place}");
         }
-        count.add(TestCount::one(broken.is_empty()));
+        count += TestCount::one(broken.is_empty());
     }
     stats::print(&sources);
     count

@@ -56,14 +56,19 @@ def change_cluster(request):
         wait_for_line("done")
 
 
+_reservations = []
+
+
 def free_port():
     """Returns a free port. The port is below the range that the kernel uses for outgoing connections, so that it is
-    still free when a stopped server starts again. It is above the ports of `ports.rs`."""
+    still free when a stopped server starts again. It is above the ports of `ports.rs`, and reserved like them."""
     while True:
         port = random.randrange(24_000, 32_768)
-        with socket.socket() as probe:
+        with socket.socket() as probe, socket.socket(type=socket.SOCK_DGRAM) as reservation:
             try:
+                reservation.bind(("127.0.0.1", port))
                 probe.bind(("127.0.0.1", port))
             except OSError:
                 continue
+            _reservations.append(reservation.dup())
             return port

@@ -17,6 +17,8 @@ from wire import PING, allow_many_connections, zookeeper_answer
 count = int(sys.argv[1])
 allow_many_connections()
 
+# Number of sessions that open at once, and so share a sync of the server's log.
+BATCH = 50
 CONNECT = struct.pack(">IIQIQI", 45, 0, 0, 40_000, 0, 16) + b"\x00" * 17
 PATH = struct.pack(">I", 4) + b"/hot"
 ADD_WATCH = struct.pack(">Iii", 20, 1, 106) + PATH + struct.pack(">i", 0)
@@ -30,14 +32,16 @@ def ask_all(request, beginning):
 
 
 sessions = []
-for opened in range(count):
+for opened in range(0, count, BATCH):
     # Sends heartbeats. Without them, the first sessions on a busy machine would expire before the last session is open.
-    if opened % 1000 == 999:
+    if opened % 1000 == 0:
         ask_all(PING, struct.pack(">i", -2))
-    connection = socket.create_connection(address("zookeeper"), timeout=60)
-    connection.sendall(CONNECT)
-    assert any(zookeeper_answer(connection)[8:16]), "a session id"
-    sessions.append(connection)
+    batch = [socket.create_connection(address("zookeeper"), timeout=60) for _ in range(min(BATCH, count - opened))]
+    for connection in batch:
+        connection.sendall(CONNECT)
+    for connection in batch:
+        assert any(zookeeper_answer(connection)[8:16]), "a session id"
+    sessions += batch
 say("held")
 for line in sys.stdin:
     match line.split():

@@ -15,12 +15,12 @@ use std::{
 use runtime::{Clock, simulation::OperatorFiles, task};
 use simulated_servers::{ProtocolBug, ServerFault, ServerRunReport, ServerScenario, certificates, run};
 
-const USAGE: &str = "usage: simulated-servers [--seeds N [--seconds N] | --hours N] [--first N]
+const USAGE: &str = "usage: simulated-servers [--seeds N | --at-least N | --hours N] [--first N]
        simulated-servers --seed N
        simulated-servers --bugs [--cores] [--seeds N]
 
 --seeds N    runs N seeds (default: 40); fails if a seed fails or a kind of fault never happened
---seconds N  stops earlier after N seconds, once every kind of fault has happened
+--at-least N runs N seeds, and up to --seeds more until every kind of fault has happened
 --hours N    runs seeds for N hours
 --first N    starts with seed N (default: 0)
 --seed N     runs one seed twice, and prints what happened
@@ -36,7 +36,7 @@ const FAILURES_MAX: usize = 5;
 #[derive(Clone, Copy)]
 struct Args {
     seeds: u64,
-    seconds: Option<u64>,
+    at_least: Option<u64>,
     hours: Option<u64>,
     first: u64,
     seed: Option<u64>,
@@ -62,7 +62,7 @@ fn main() -> ExitCode {
 
 fn parse(mut args: impl Iterator<Item = String>) -> Option<Args> {
     let mut parsed =
-        Args { seeds: 40, seconds: None, hours: None, first: 0, seed: None, bugs: false, cores: false };
+        Args { seeds: 40, at_least: None, hours: None, first: 0, seed: None, bugs: false, cores: false };
     while let Some(flag) = args.next() {
         if flag == "--bugs" {
             parsed.bugs = true;
@@ -75,7 +75,7 @@ fn parse(mut args: impl Iterator<Item = String>) -> Option<Args> {
         let number: u64 = args.next()?.parse().ok()?;
         match flag.as_str() {
             "--seeds" => parsed.seeds = number,
-            "--seconds" => parsed.seconds = Some(number),
+            "--at-least" => parsed.at_least = Some(number),
             "--hours" => parsed.hours = Some(number),
             "--first" => parsed.first = number,
             "--seed" => parsed.seed = Some(number),
@@ -176,11 +176,12 @@ fn run_batch(args: Args) -> io::Result<bool> {
         let (certificates, clock) = (certificates.clone(), clock.clone());
         let (next, totals) = (next.clone(), totals.clone());
         let continues = move |nth, totals: &Totals| {
-            let has_run_for = |seconds| clock.time_since_boot() - started >= Duration::from_secs(seconds);
-            let has_enough = args.seconds.is_some_and(has_run_for) && totals.missing_faults().is_empty();
-            let is_done = match args.hours {
-                Some(hours) => has_run_for(3_600 * hours),
-                None => nth >= args.seeds || has_enough,
+            let is_done = match (args.hours, args.at_least) {
+                (Some(hours), _) => clock.time_since_boot() - started >= Duration::from_secs(3_600 * hours),
+                (None, Some(least)) => {
+                    nth >= least && (nth - least >= args.seeds || totals.missing_faults().is_empty())
+                }
+                (None, None) => nth >= args.seeds,
             };
             !is_done && totals.failed.len() < FAILURES_MAX
         };

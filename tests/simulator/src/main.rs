@@ -9,13 +9,13 @@ use simulator::{
 };
 
 const USAGE: &str =
-    "usage: simulator [--seeds N [--seconds N] | --hours N] [--first N] [--nodes N] [--topics | --transactions]
+    "usage: simulator [--seeds N | --at-least N | --hours N] [--first N] [--nodes N] [--topics | --transactions]
                  [--restores] [--kafka]
        simulator --seed N [--explain] [--nodes N] [--transactions] [--restores] [--kafka]
        simulator --bugs [--directed] [--seeds N]
 
 --seeds N    runs N seeds (default: 2000); fails if a seed fails or a coverage point was never reached
---seconds N  begins no more seeds after N seconds, unless a coverage point was not reached yet
+--at-least N runs N seeds, and up to --seeds more until every coverage point was reached
 --hours N    runs seeds for N hours; fractions are allowed
 --first N    starts with seed N (default: 0)
 --nodes N    sets the number of nodes (default: the seed decides)
@@ -35,7 +35,7 @@ const CELL_MAX: usize = 240;
 struct Args {
     seeds: u64,
     hours: Option<f64>,
-    seconds: u64,
+    at_least: Option<u64>,
     first: u64,
     nodes: u64,
     seed: Option<u64>,
@@ -94,7 +94,7 @@ fn parse(args: impl Iterator<Item = String>) -> Option<Args> {
     let mut parsed = Args {
         seeds: 2_000,
         hours: None,
-        seconds: u64::MAX,
+        at_least: None,
         first: 0,
         nodes: 0,
         seed: None,
@@ -144,7 +144,7 @@ fn parse(args: impl Iterator<Item = String>) -> Option<Args> {
         let number: u64 = value.parse().ok()?;
         match flag.as_str() {
             "--seeds" => parsed.seeds = number,
-            "--seconds" => parsed.seconds = number,
+            "--at-least" => parsed.at_least = Some(number),
             "--first" => parsed.first = number,
             "--nodes" if number <= 9 => parsed.nodes = number,
             "--seed" => parsed.seed = Some(number),
@@ -182,16 +182,14 @@ fn run_one(seed: u64, args: &Args) -> bool {
 fn run_batch(args: &Args) -> bool {
     let clock = Clock::real();
     let started = clock.time_since_boot();
-    let (timer, hours, seconds, seeds) = (clock.clone(), args.hours, args.seconds, args.seeds);
+    let (timer, hours, at_least, seeds) = (clock.clone(), args.hours, args.at_least, args.seeds);
     let options = args.batch_options();
-    let more = Arc::new(move |nth, so_far: &Totals| {
-        let elapsed = timer.time_since_boot() - started;
-        match hours {
-            Some(hours) => elapsed < Duration::from_secs_f64(3_600.0 * hours),
-            None => {
-                nth < seeds && (elapsed.as_secs() < seconds || unreached(so_far, options).next().is_some())
-            }
+    let more = Arc::new(move |nth, so_far: &Totals| match (hours, at_least) {
+        (Some(hours), _) => timer.time_since_boot() - started < Duration::from_secs_f64(3_600.0 * hours),
+        (None, Some(least)) => {
+            nth < least || (nth - least < seeds && unreached(so_far, options).next().is_some())
         }
+        (None, None) => nth < seeds,
     });
     let totals = match run_many(options, more) {
         Ok(totals) => totals,

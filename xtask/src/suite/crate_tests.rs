@@ -18,7 +18,7 @@ pub(super) fn run(
     let protoc = format!("env.PROTOC={:?}", protoc.display().to_string());
     let selection = ["--manifest-path", &manifest, "--target-dir", &target, "--config", &protoc];
     let programs =
-        test::build(root, &[programs, &selection].concat()).ok_or("the client does not compile")?;
+        test::programs::build(root, &[programs, &selection].concat()).ok_or("the client does not compile")?;
     let mut output = TestOutput::default();
     for program in programs {
         // The tests use the same keys, so they run one after the other.

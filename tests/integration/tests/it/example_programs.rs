@@ -4,21 +4,21 @@
 //! fail with an explanation if another program on this machine uses one of the ports.
 
 use std::{
-    net::TcpListener,
-    sync::{Mutex, MutexGuard, PoisonError},
+    net::{TcpListener, UdpSocket},
     time::Duration,
 };
 
 use crate::{
-    harness::{Program, Server, ServerOptions},
+    harness::{Program, Server, ServerOptions, eventually, ports},
     need_python,
 };
 
-static DEFAULT_PORTS: Mutex<()> = Mutex::new(());
+/// Time limit for all other tests that use the default ports.
+const TURN_LIMIT: Duration = Duration::from_secs(600);
 
-/// Starts a server at the default ports. The returned guard keeps other tests from using these ports.
-pub(crate) fn at_default_ports(name: &str) -> (MutexGuard<'static, ()>, Server) {
-    let turn = DEFAULT_PORTS.lock().unwrap_or_else(PoisonError::into_inner);
+/// Starts a server at the default ports. The returned reservation keeps other tests from using these ports.
+pub(crate) fn at_default_ports(name: &str) -> (UdpSocket, Server) {
+    let turn = eventually("no other test uses the default ports", TURN_LIMIT, || ports::reserve(9042));
     for port in [9042, 2181, 2379, 9092, 7070] {
         if let Err(error) = TcpListener::bind(("127.0.0.1", port)) {
             panic!("this test needs the default ports, and port {port} is not free: {error}");

@@ -1,25 +1,47 @@
-//! Chooses the ports of servers that stop and start again.
+//! Reserves the ports of servers that stop and start again.
 //!
 //! The kernel may give an ephemeral port to another test while the server is down, and the restart then fails. So these
-//! ports are below the ephemeral range.
+//! ports are below the ephemeral range. Tests are processes of their own. A process reserves TCP ports by binding the UDP
+//! port with the same number, which the kernel frees when the process ends.
 
 use std::{
-    net::{Ipv4Addr, SocketAddr, TcpStream},
+    net::{Ipv4Addr, SocketAddr, TcpStream, UdpSocket},
     ops::Range,
-    sync::atomic::{AtomicU32, Ordering},
+    sync::Mutex,
 };
 
 /// Ports of the tests in Rust. `checks.py` takes the following ones, and Linux chooses its own from 32768 on.
-const PORTS: Range<u32> = 10_000..24_000;
+const PORTS: Range<u16> = 10_000..24_000;
 
-/// Returns a free address on 127.0.0.1. No other test gets its port until all other ports were used.
+/// Number of ports that the reservation of their first one covers.
+const BLOCK: u16 = 25;
+
+/// Reserves `port` until the result is dropped. Returns `None` if another test has reserved it.
+pub(crate) fn reserve(port: u16) -> Option<UdpSocket> {
+    UdpSocket::bind((Ipv4Addr::LOCALHOST, port)).ok()
+}
+
+/// Returns a free address on 127.0.0.1. No other test gets its port while this process runs.
 pub(crate) fn free_address() -> SocketAddr {
-    static COUNT: AtomicU32 = AtomicU32::new(0);
-    let ports = PORTS.end - PORTS.start;
-    // Test programs that run at the same time begin at distant ports, even if their process ids are close.
-    let first = std::process::id() % ports * 5_347;
-    let next = |_| PORTS.start + (first + COUNT.fetch_add(1, Ordering::Relaxed)) % ports;
-    let mut addresses = PORTS.map(next).map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port as u16)));
-    // Connects instead of listening, because a child process that is just starting would keep the listener open.
-    addresses.find(|address| TcpStream::connect(address).is_err()).expect("a free port")
+    static BLOCKS: Mutex<Vec<(UdpSocket, Range<u16>)>> = Mutex::new(Vec::new());
+    let mut blocks = BLOCKS.lock().unwrap();
+    loop {
+        let Some(port) = blocks.last_mut().and_then(|(_, unused)| unused.next()) else {
+            blocks.push(reserve_block());
+            continue;
+        };
+        // Connects instead of listening, because a child process that is just starting would keep the listener open.
+        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+        if TcpStream::connect(address).is_err() {
+            return address;
+        }
+    }
+}
+
+fn reserve_block() -> (UdpSocket, Range<u16>) {
+    let mut firsts: Vec<u16> = PORTS.step_by(BLOCK.into()).collect();
+    // Each process begins at another block, because connections of the previous test may still be closing.
+    let start = std::process::id() as usize % firsts.len();
+    firsts.rotate_left(start);
+    firsts.into_iter().find_map(|first| Some((reserve(first)?, first..first + BLOCK))).expect("a free port")
 }

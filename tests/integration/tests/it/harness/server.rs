@@ -145,7 +145,7 @@ impl ServerOptions {
 
     /// Runs another binary of the workspace instead of `holdfast`.
     pub(crate) fn program(mut self, name: &str) -> ServerOptions {
-        self.program.set_file_name(name);
+        self.program = built_with_tests(name);
         self
     }
 
@@ -407,14 +407,16 @@ impl Drop for Server {
 /// Returns the path of the server's binary. `cargo xtask test` sets the path in a variable. Without the variable, the
 /// binary is expected next to this test program.
 pub(crate) fn binary() -> PathBuf {
-    if let Some(path) = std::env::var_os("HOLDFAST_BIN") {
-        return path.into();
-    }
+    std::env::var_os("HOLDFAST_BIN").map_or_else(|| built_with_tests("holdfast"), PathBuf::from)
+}
+
+/// Returns the path of a binary that has the same build profile as this test program.
+fn built_with_tests(name: &str) -> PathBuf {
     let mut path = std::env::current_exe().unwrap();
     path.pop();
     path.pop();
-    path.push("holdfast");
-    assert!(path.exists(), "{} is not built: cargo build --package server", path.display());
+    path.push(name);
+    assert!(path.exists(), "{} is not built: cargo xtask test it", path.display());
     path
 }
 

@@ -6,17 +6,18 @@ use std::{
     sync::atomic::{AtomicU32, Ordering},
 };
 
-/// A new folder under `target/tmp`. Dropping this value removes the folder, unless the test is failing.
+/// A new folder under `HOLDFAST_TEST_DIR`, by default under `target/tmp`. Dropping this value removes the folder, unless
+/// the test is failing.
 #[derive(Debug)]
 pub(crate) struct TestDir(PathBuf);
 
 impl TestDir {
-    /// Creates the folder. The path contains `name`, so that a reader of `target/tmp` recognizes the test.
+    /// Creates the folder. The path contains `name`, so that a reader recognizes the test.
     pub(crate) fn new(name: &str) -> TestDir {
         static COUNT: AtomicU32 = AtomicU32::new(0);
         let count = COUNT.fetch_add(1, Ordering::Relaxed);
-        let path =
-            Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{name}-{}-{count}", std::process::id()));
+        let parent = std::env::var_os("HOLDFAST_TEST_DIR").unwrap_or(env!("CARGO_TARGET_TMPDIR").into());
+        let path = Path::new(&parent).join(format!("{name}-{}-{count}", std::process::id()));
         fs::create_dir_all(&path).unwrap();
         TestDir(path)
     }

@@ -1,0 +1,43 @@
+//! Installs the client libraries and the S3 servers for the integration tests.
+
+use std::path::{Path, PathBuf};
+
+use crate::{go, in_ci, java, node, python, s3};
+
+/// Finds or installs a tool. Returns its path, or what is missing on the machine.
+type Install = fn(&Path) -> Result<PathBuf, String>;
+
+/// Each tool: its name, the variable that gives its path to the tests, its installation, and whether CI requires it.
+const TOOLS: [(&str, &str, Install, bool); 6] = [
+    ("Python clients", "HOLDFAST_PYTHON", python::environment, true),
+    ("moto", "HOLDFAST_MOTO", s3::moto, true),
+    ("MinIO", "HOLDFAST_MINIO", s3::minio, false),
+    ("Java clients", "HOLDFAST_JAVA", java::clients, false),
+    ("Node.js clients", "HOLDFAST_NODE", node::clients, false),
+    ("Go clients", "HOLDFAST_GO", go::clients, false),
+];
+
+/// The paths of the installed tools. A test whose tool is missing reports that it is skipped.
+#[derive(Default)]
+pub(crate) struct Clients(Vec<(&'static str, PathBuf)>);
+
+impl Clients {
+    /// Installs all tools that this machine can have.
+    ///
+    /// Errors: in CI, why a required tool is missing.
+    pub(crate) fn install(root: &Path) -> Result<Clients, String> {
+        let mut paths = Vec::new();
+        for (name, variable, install, is_required) in TOOLS {
+            match install(root) {
+                Ok(path) => paths.push((variable, path)),
+                Err(why) if is_required && in_ci() => return Err(format!("no {name}: {why}")),
+                Err(why) => eprintln!("xtask: no {name}: {why}"),
+            }
+        }
+        Ok(Clients(paths))
+    }
+
+    pub(crate) fn variables(&self) -> impl Iterator<Item = (&str, &PathBuf)> {
+        self.0.iter().map(|(variable, path)| (*variable, path))
+    }
+}

@@ -1,0 +1,174 @@
+//! Runs one test as a process of its own, and measures it.
+
+use std::{
+    fs::{self, File},
+    io,
+    path::Path,
+    process::{Command, Stdio},
+    thread,
+    time::{Duration, Instant},
+};
+
+use super::count::TestCount;
+
+/// A test that cannot run on this machine prints this text, and the reason, to standard output.
+const SKIP_MARK: &str = "holdfast-test-skipped: ";
+
+/// Unit of the processor times in `/proc`, which Linux fixes for all programs.
+const TICK: Duration = Duration::from_millis(10);
+
+/// The kind of a test.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Part {
+    Unit,
+    Integration,
+    Simulation,
+}
+
+impl Part {
+    pub(crate) const ALL: [Part; 3] = [Part::Unit, Part::Integration, Part::Simulation];
+
+    /// Returns the name of the part on the command line.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Part::Unit => "unit",
+            Part::Integration => "it",
+            Part::Simulation => "sim",
+        }
+    }
+}
+
+/// A test, or a batch of seeds.
+pub(crate) struct Job {
+    /// `PROGRAM::PATH` for a test, and the command line for a batch of seeds.
+    pub(crate) name: String,
+    pub(crate) part: Part,
+    pub(crate) command: Command,
+}
+
+/// The result of a [`Job`].
+pub(crate) struct JobOutcome {
+    pub(crate) name: String,
+    pub(crate) part: Part,
+    pub(crate) count: TestCount,
+    pub(crate) elapsed: Duration,
+    /// Processor time of the test, and of the servers and clients for whose end it has waited.
+    pub(crate) cpu: Duration,
+    /// Standard output and standard error.
+    pub(crate) output: String,
+}
+
+impl JobOutcome {
+    /// Returns why the test was skipped, or how many seeds the batch has run.
+    pub(crate) fn remark(&self) -> Option<&str> {
+        self.output.lines().find_map(|line| {
+            let reason = line.split_once(SKIP_MARK).or_else(|| line.split_once(" ... ignored, "));
+            let counts_seeds = line.split(' ').nth(1).is_some_and(|word| word.starts_with("seeds"));
+            reason.map(|(_, reason)| reason).or(counts_seeds.then_some(line))
+        })
+    }
+}
+
+impl Job {
+    /// Runs the job for at most `limit`. Its output passes through the file `log`, because a server that outlives its
+    /// test would keep a pipe open.
+    pub(crate) fn run(mut self, log: &Path, limit: Duration) -> JobOutcome {
+        let started = Instant::now();
+        let mut cpu = Duration::ZERO;
+        let ended = run_to_end(&mut self.command, log, limit, &mut cpu);
+        let mut output = String::from_utf8_lossy(&fs::read(log).unwrap_or_default()).into_owned();
+        let _ = fs::remove_file(log);
+        let count = match ended {
+            Ok(()) => count_success(&output),
+            Err(error) => {
+                output += &format!("\n{error}\n");
+                TestCount::one(false)
+            }
+        };
+        JobOutcome { name: self.name, part: self.part, count, elapsed: started.elapsed(), cpu, output }
+    }
+}
+
+/// Runs `command`, and sets `cpu` to its processor time.
+///
+/// Errors: the process does not start, fails, or exceeds `limit`.
+fn run_to_end(command: &mut Command, log: &Path, limit: Duration, cpu: &mut Duration) -> io::Result<()> {
+    let (started, file) = (Instant::now(), File::create(log)?);
+    let mut child = command.stdin(Stdio::null()).stdout(file.try_clone()?).stderr(file).spawn()?;
+    // The times of a process that has ended stay in `/proc` until `wait` is called.
+    while let Some((has_ended, used)) = process_state(child.id()) {
+        *cpu = used;
+        if has_ended {
+            break;
+        }
+        if started.elapsed() > limit {
+            child.kill()?;
+            child.wait()?;
+            return Err(io::Error::other(format!("killed after {limit:?}")));
+        }
+        thread::sleep((started.elapsed() / 10).clamp(Duration::from_millis(1), Duration::from_millis(100)));
+    }
+    let status = child.wait()?;
+    if status.success() { Ok(()) } else { Err(io::Error::other(status.to_string())) }
+}
+
+/// Returns whether a process has ended, and its processor time with that of its ended children. See proc_pid_stat(5).
+fn process_state(pid: u32) -> Option<(bool, Duration)> {
+    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
+    let fields: Vec<&str> = stat.rsplit_once(") ")?.1.split(' ').collect();
+    let ticks: Option<u32> = fields.get(11..15)?.iter().map(|field| field.parse::<u32>().ok()).sum();
+    Some((fields[0] == "Z", TICK * ticks?))
+}
+
+/// Counts a process that has exited with code 0.
+fn count_success(output: &str) -> TestCount {
+    if output.contains(SKIP_MARK) || output.contains("test result: ok. 0 passed; 0 failed; 1 ignored") {
+        return TestCount::SKIPPED;
+    }
+    // libtest also succeeds if it finds no test, or if a test ends the process.
+    let is_libtest = output.trim_start().starts_with("running ");
+    TestCount::one(!is_libtest || output.contains("test result: ok. 1 passed"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn run(name: &str, script: &str, limit: Duration) -> JobOutcome {
+        let mut command = Command::new("sh");
+        command.args(["-c", script]);
+        let log = std::env::temp_dir().join(format!("holdfast-job-{}-{name}", std::process::id()));
+        Job { name: name.to_owned(), part: Part::Unit, command }.run(&log, limit)
+    }
+
+    #[test]
+    fn result_lines_and_skips_are_counted() {
+        let passed = "\nrunning 1 test\ntest a ... ok\ntest result: ok. 1 passed; 0 failed; 0 ignored";
+        assert_eq!(count_success(passed), TestCount::one(true));
+        assert_eq!(count_success("40 seeds of whole servers"), TestCount::one(true));
+        assert_eq!(count_success(&format!("{passed}\n{SKIP_MARK}no Python")), TestCount::SKIPPED);
+        let none = "\nrunning 1 test\ntest result: ok. 0 passed; 0 failed;";
+        assert_eq!(count_success(&format!("{none} 1 ignored")), TestCount::SKIPPED);
+        assert_eq!(count_success(&format!("{none} 0 ignored")), TestCount::one(false));
+        assert_eq!(count_success("\nrunning 1 test\n"), TestCount::one(false));
+    }
+
+    #[test]
+    fn a_job_fails_by_its_exit_code_by_a_signal_or_by_its_time_limit() {
+        for (script, limit, reason) in [
+            ("echo why >&2; exit 3", Duration::MAX, "why\n\nexit status: 3"),
+            ("kill -9 $$", Duration::MAX, "SIGKILL"),
+            ("exec sleep 600", Duration::from_millis(50), "killed after 50ms"),
+        ] {
+            let outcome = run("fails", script, limit);
+            assert!(outcome.count.failed == 1 && outcome.output.contains(reason), "{}", outcome.output);
+        }
+    }
+
+    #[test]
+    fn the_processor_time_includes_that_of_children() {
+        let outcome = run("cpu", "(ulimit -t 1; while :; do :; done); true", Duration::MAX);
+        assert_eq!(outcome.count, TestCount::one(true));
+        assert!(outcome.cpu > Duration::from_millis(500), "{:?}", outcome.cpu);
+    }
+}

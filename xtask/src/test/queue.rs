@@ -1,0 +1,98 @@
+//! Runs jobs side by side, so that tests which compute use the time in which other tests wait. No job is repeated.
+
+use std::{collections::VecDeque, fs, path::Path, sync::mpsc, thread, time::Duration};
+
+use super::job::{Job, JobOutcome, Part};
+
+/// Time limit of one job, on a busy machine.
+const JOB_LIMIT: Duration = Duration::from_secs(25 * 60);
+
+/// Maximum number of cores that the queue uses. Each integration test needs memory for its servers and clients.
+const CORES_MAX: usize = 8;
+
+/// Jobs of one kind, in the order in which they start.
+struct Lane {
+    queued: VecDeque<Job>,
+    running: usize,
+}
+
+impl Lane {
+    /// Returns the next job if fewer than `slots` are running.
+    fn next(&mut self, slots: usize) -> Option<Job> {
+        let job = (self.running < slots).then(|| self.queued.pop_front())??;
+        self.running += 1;
+        Some(job)
+    }
+}
+
+fn cores() -> usize {
+    thread::available_parallelism().map_or(1, usize::from).min(CORES_MAX)
+}
+
+/// Returns the number of integration tests that run at once. They wait for most of their time.
+pub(crate) fn integration_slots() -> usize {
+    2 * cores() + 1
+}
+
+/// Runs all `jobs`, and prints the result of each. The folder `logs` holds the output of the running jobs.
+pub(crate) fn run(jobs: Vec<Job>, logs: &Path) -> Vec<JobOutcome> {
+    // Without the folder, each job fails with the reason.
+    let _ = fs::create_dir_all(logs);
+    let (cores, waiting_slots, total) = (cores(), integration_slots(), jobs.len());
+    let (waiting, computing) = jobs.into_iter().partition(|job| job.part == Part::Integration);
+    let [mut waiting, mut computing] = [waiting, computing].map(|queued| Lane { queued, running: 0 });
+    let (sender, receiver) = mpsc::channel();
+    let (mut outcomes, mut started) = (Vec::new(), 0);
+    while outcomes.len() < total {
+        let computing_slots = if waiting.queued.is_empty() { cores } else { cores.div_ceil(2) };
+        if let Some(job) = waiting.next(waiting_slots).or_else(|| computing.next(computing_slots)) {
+            started += 1;
+            let (sender, log) = (sender.clone(), logs.join(format!("job-{}-{started}", std::process::id())));
+            thread::spawn(move || sender.send(job.run(&log, JOB_LIMIT)));
+            continue;
+        }
+        let outcome = receiver.recv().expect("this function holds a sender");
+        let lane = if outcome.part == Part::Integration { &mut waiting } else { &mut computing };
+        lane.running -= 1;
+        print(&outcome, outcomes.len() + 1, total);
+        outcomes.push(outcome);
+    }
+    outcomes
+}
+
+fn print(outcome: &JobOutcome, number: usize, total: usize) {
+    let verdict = match (outcome.count.failed, outcome.count.skipped) {
+        (0, 0) => "ok",
+        (0, _) => "skipped",
+        _ => "FAILED",
+    };
+    let (elapsed, cpu) = (outcome.elapsed.as_secs_f64(), outcome.cpu.as_secs_f64());
+    let remark = outcome.remark().map(|remark| format!(" ({remark})")).unwrap_or_default();
+    println!("{number:4}/{total} {verdict:7} {elapsed:6.1} s {cpu:6.1} s CPU  {}{remark}", outcome.name);
+    if outcome.count.failed > 0 {
+        println!("{}", outcome.output);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::process::Command;
+
+    use super::*;
+
+    #[test]
+    fn every_job_runs_once_even_after_failures() {
+        let programs = ["true", "false", "no-such-program", "true"];
+        let job = |n: usize| Job {
+            name: n.to_string(),
+            part: Part::ALL[n % 3],
+            command: Command::new(programs[n % 4]),
+        };
+        let outcomes = run((0..60).map(job).collect(), &std::env::temp_dir());
+        let result =
+            |outcome: &JobOutcome| (outcome.name.parse().expect("a number"), outcome.count.failed == 0);
+        let mut results: Vec<(usize, bool)> = outcomes.iter().map(result).collect();
+        results.sort_unstable();
+        assert_eq!(results, (0..60).map(|n| (n, programs[n % 4] == "true")).collect::<Vec<_>>());
+    }
+}
