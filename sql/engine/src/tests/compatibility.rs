@@ -1,4 +1,4 @@
-//! Writes `docs/compatibility/postgresql.md`, which tells what Holdfast supports of PostgreSQL.
+//! Writes `docs/postgresql/compatibility.md`, which tells what Holdfast supports of PostgreSQL.
 //!
 //! `compatibility_page.txt` has the prose of the page, with names in braces where this test inserts tables and lists.
 //! `compatibility.txt` has a sample of each feature, which the test runs. The environment variable `GOLDEN=write`
@@ -153,7 +153,7 @@ async fn page() -> String {
 
 #[tokio::test]
 async fn the_page_about_compatibility_is_up_to_date() {
-    let (path, page) = (format!("{ROOT}/docs/compatibility/postgresql.md"), page().await);
+    let (path, page) = (format!("{ROOT}/docs/postgresql/compatibility.md"), page().await);
     if std::env::var("GOLDEN").is_ok_and(|mode| mode == "write") {
         std::fs::write(path, page).unwrap();
     } else {

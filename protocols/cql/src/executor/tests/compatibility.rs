@@ -1,4 +1,4 @@
-//! Writes `docs/compatibility/cql.md`, which lists the features of CQL and tells which of them Holdfast supports.
+//! Writes `docs/cql/compatibility.md`, which lists the features of CQL and tells which of them Holdfast supports.
 //!
 //! `compatibility.txt` lists the features with statements that use them. The test executes these statements. If
 //! Holdfast answers that something is not supported yet, it is missing. The environment variable `GOLDEN=write` makes
@@ -88,7 +88,7 @@ fn row(feature: &str, runner: &StatementRunner) -> String {
 #[test]
 fn the_page_about_compatibility_is_up_to_date() {
     let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
-    let (path, page) = (format!("{root}/docs/compatibility/cql.md"), page(root));
+    let (path, page) = (format!("{root}/docs/cql/compatibility.md"), page(root));
     if std::env::var("GOLDEN").is_ok_and(|mode| mode == "write") {
         std::fs::write(path, page).unwrap();
     } else {
