@@ -19,7 +19,7 @@ use sources::Sources;
 /// Name of a rule, and the function that returns its violations in the form `file:line: reason`.
 type Rule = (&'static str, fn(&Sources) -> Vec<String>);
 
-const RULES: [Rule; 16] = [
+const RULES: [Rule; 18] = [
     ("a crate uses only crates in folders further down", layers::dependencies),
     ("modules import each other only in the listed cycles", import_cycles::cycles),
     ("a public type's name is used once in the workspace", layers::type_names),
@@ -32,7 +32,9 @@ const RULES: [Rule; 16] = [
     ("links between documents lead to files", documents::links),
     ("source files that documents name exist", documents::named_files),
     ("tests that documents name exist", documents::named_tests),
-    ("every protocol has a README that names its operations", documents::protocol_readmes),
+    ("every protocol has a README, a guide and a compatibility page", documents::protocol_pages),
+    ("the pages of a protocol name its operations", documents::protocol_operations),
+    ("an index links to every page in `docs`", documents::indexes),
     ("every fuzz target has a program", fuzz_targets::programs),
     ("no C++, and C only from listed crates", layers::compilers),
     ("scripts are executable", documents::scripts),

@@ -9,7 +9,7 @@
 //!   [`types`].
 //! - [`executor`] executes the plan over the store.
 //!
-//! [`system_tables`] answers the queries that drivers send when they connect. `README.md` lists the tested clients, the
+//! [`system_tables`] answers the queries that drivers send when they connect. `docs/cql/compatibility.md` lists the
 //! supported versions and statements, and what is missing.
 
 mod clients;

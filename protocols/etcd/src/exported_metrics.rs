@@ -1,7 +1,7 @@
 //! Returns the metrics on which dashboards and alerts for etcd rely, under etcd's names.
 //!
 //! Each metric has the meaning, the type and the labels that it has in etcd. If the store does not measure something,
-//! the metric is missing, and the README of this crate says so.
+//! the metric is missing, and `docs/etcd/compatibility.md` says so.
 
 mod renamed_metrics;
 #[cfg(test)]

@@ -10,7 +10,7 @@
 //! A read request is executed on the local state of this node. `watches` and `session_tracker` contain data that is not
 //! replicated.
 //!
-//! The crate's README lists the supported operations and the differences from ZooKeeper.
+//! `docs/zookeeper/compatibility.md` lists the supported operations and the differences from ZooKeeper.
 
 mod access;
 mod acl;

@@ -149,7 +149,7 @@ public class PostgresqlDriver {
         connection.setAutoCommit(true);
     }
 
-    // protocols/postgresql/README.md lists the methods that Holdfast cannot answer, such as `getPrimaryKeys`.
+    // docs/postgresql/compatibility.md lists the methods that Holdfast cannot answer, such as `getPrimaryKeys`.
     static void metadata() throws SQLException {
         DatabaseMetaData database = connection.getMetaData();
         equal(15, database.getDatabaseMajorVersion());

@@ -1,4 +1,4 @@
-//! Checks the rules for documentation: module comments, links, names of tests, and the READMEs of protocols.
+//! Checks the rules for documentation: module comments, links, names of tests, indexes, and the pages of protocols.
 
 use super::sources::{SourceFile, Sources};
 
@@ -70,30 +70,67 @@ fn exists(sources: &Sources, path: &str) -> bool {
     })
 }
 
-/// Checks that the README of every protocol names all operations. Each file in the protocol's folder `src/ops` is an
-/// operation.
-pub(super) fn protocol_readmes(sources: &Sources) -> Vec<String> {
+/// Returns the names of the protocols, which are also the names of their folders in `protocols` and `docs`.
+fn protocols(sources: &Sources) -> impl Iterator<Item = &str> {
+    let names = sources.packages().filter_map(|package| package.folder.strip_prefix("protocols/"));
+    names.filter(|name| *name != "common")
+}
+
+/// Returns the paths of the README and of the compatibility page of a protocol.
+fn reference_pages(protocol: &str) -> [String; 2] {
+    [format!("protocols/{protocol}/README.md"), format!("docs/{protocol}/compatibility.md")]
+}
+
+/// Checks that every protocol has a README, a compatibility page, and a guide for users of the original.
+pub(super) fn protocol_pages(sources: &Sources) -> Vec<String> {
     let mut broken = Vec::new();
-    let is_protocol = |folder: &str| folder.starts_with("protocols/") && folder != "protocols/common";
-    for package in sources.packages().filter(|package| is_protocol(package.folder)) {
-        let path = format!("{}/README.md", package.folder);
-        let Some(readme) = sources.file(&path) else {
-            broken.push(format!("{path}: missing"));
-            continue;
-        };
-        let text = letters(&readme.text);
-        let operations = format!("{}/src/ops/", package.folder);
+    for protocol in protocols(sources) {
+        let missing = reference_pages(protocol).into_iter().filter(|path| sources.file(path).is_none());
+        broken.extend(missing.map(|path| format!("{path}: missing")));
+        let guide = format!("docs/{protocol}/coming-from-");
+        if !sources.files.iter().any(|file| file.path.starts_with(&guide) && file.path.ends_with(".md")) {
+            broken.push(format!("{guide}ORIGINAL.md: missing"));
+        }
+    }
+    broken
+}
+
+/// Checks that the README or the compatibility page of a protocol names each operation. Each file in the protocol's
+/// folder `src/ops` is an operation.
+pub(super) fn protocol_operations(sources: &Sources) -> Vec<String> {
+    let mut broken = Vec::new();
+    for protocol in protocols(sources) {
+        let paths = reference_pages(protocol);
+        let pages = paths.iter().filter_map(|path| sources.file(path));
+        let text: String = pages.map(|page| letters(&page.text)).collect();
+        let operations = format!("protocols/{protocol}/src/ops/");
         for file in sources.rust() {
             let name = file.path.strip_prefix(&operations).and_then(|name| name.strip_suffix(".rs"));
             if let Some(name) = name.filter(|name| *name != "tests" && !text.contains(&letters(name))) {
-                broken.push(format!("{path}: does not name the operation `{name}`"));
+                broken.push(format!("{}: neither names the operation `{name}`", paths.join(", ")));
             }
         }
     }
     broken
 }
 
-/// Keeps only letters and digits, in lower case: the file `get_data` matches `getData` in a README.
+/// Checks that an index links to every page in `docs`. The design decisions have an index of their own.
+pub(super) fn indexes(sources: &Sources) -> Vec<String> {
+    let mut broken = Vec::new();
+    for file in sources.files.iter().filter(|file| file.path.ends_with(".md")) {
+        let is_decision = file.path.starts_with("docs/adr/") && file.path != "docs/adr/README.md";
+        let folder = if is_decision { "docs/adr/" } else { "docs/" };
+        let Some(page) = file.path.strip_prefix(folder) else { continue };
+        let index = format!("{folder}README.md");
+        let text = sources.file(&index).map_or("", |index| index.text.as_str());
+        if file.path != index && !text.lines().flat_map(targets).any(|target| target == page) {
+            broken.push(format!("{index}: no link to `{page}`"));
+        }
+    }
+    broken
+}
+
+/// Keeps only letters and digits, in lower case: the file `get_data` matches `getData` on a page.
 fn letters(text: &str) -> String {
     text.chars().filter(char::is_ascii_alphanumeric).map(|letter| letter.to_ascii_lowercase()).collect()
 }
@@ -131,6 +168,10 @@ pub(super) fn named_files(sources: &Sources) -> Vec<String> {
 mod tests {
     use super::*;
 
+    fn file(path: &str, text: &str) -> SourceFile {
+        SourceFile { path: path.into(), text: text.into(), executable: false }
+    }
+
     #[test]
     fn links_to_files_are_found_and_others_left() {
         let line = "see [a](docs/a.md#top), [b](https://example.org) and [c](#here) and [d](d.md)";
@@ -139,8 +180,6 @@ mod tests {
 
     #[test]
     fn a_renamed_test_is_reported() {
-        let file =
-            |path: &str, text: &str| SourceFile { path: path.into(), text: text.into(), executable: false };
         let files = vec![
             file("api/src/tests/leases.rs", "fn a_lease_ends() {}"),
             file("docs/a.md", "`leases::a_lease_ends`, `tests::leases`\n`leases::old_name` of `api::Leases`"),
@@ -149,6 +188,33 @@ mod tests {
         let broken = named_tests(&Sources { root: "/".into(), files });
         let list = format!("{TEST_LIST}:1: `other::a_lease_ends` does not exist");
         assert_eq!(broken, ["docs/a.md:2: `leases::old_name` does not exist".to_owned(), list]);
+    }
+
+    #[test]
+    fn the_missing_pages_of_a_protocol_are_reported() {
+        let files = vec![
+            file("protocols/common/Cargo.toml", "[package]\nname = \"protocol-common\""),
+            file("protocols/s3/Cargo.toml", "[package]\nname = \"s3\""),
+            file("protocols/s3/README.md", ""),
+            file("docs/etcd/coming-from-etcd.md", ""),
+        ];
+        let broken = protocol_pages(&Sources { root: "/".into(), files });
+        assert_eq!(broken, ["docs/s3/compatibility.md: missing", "docs/s3/coming-from-ORIGINAL.md: missing"]);
+    }
+
+    #[test]
+    fn a_page_that_its_index_lacks_is_reported() {
+        let files = vec![
+            file("CHANGELOG.md", ""),
+            file("docs/README.md", "[a](a.md#top), [decisions](adr/README.md)"),
+            file("docs/a.md", ""),
+            file("docs/adr/1.md", ""),
+            file("docs/adr/2.md", ""),
+            file("docs/adr/README.md", "[first](1.md)"),
+            file("docs/s3/a.md", ""),
+        ];
+        let broken = indexes(&Sources { root: "/".into(), files });
+        assert_eq!(broken, ["docs/adr/README.md: no link to `2.md`", "docs/README.md: no link to `s3/a.md`"]);
     }
 
     #[test]

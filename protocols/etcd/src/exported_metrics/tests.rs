@@ -82,7 +82,7 @@ fn assert_has_lines(text: &str, lines: &[&str]) {
 
 #[test]
 fn the_alerts_and_dashboards_of_etcd_find_their_metrics() {
-    const README: &str = include_str!("../../README.md");
+    const PAGE: &str = include_str!("../../../../docs/etcd/compatibility.md");
     let (service, _test) = test_service();
     let put = operation("/etcdserverpb.KV/Put");
     block_on(service.unary(put, call(None), put_request())).unwrap();
@@ -91,8 +91,8 @@ fn the_alerts_and_dashboards_of_etcd_find_their_metrics() {
         let mut values = text.lines().filter(|line| line.starts_with(name));
         let has_labels = |line: &str| labels.iter().all(|label| line.contains(&format!("{label}=\"")));
         let is_exported = text.contains(&format!("# TYPE {name} {kind}\n")) && values.any(has_labels);
-        let is_missing = README.contains(&format!("\n| `{name}` |"));
-        assert!(is_exported != is_missing, "{name} is exported: {is_exported}, in the README: {is_missing}");
+        let is_missing = PAGE.contains(&format!("\n| `{name}` |"));
+        assert!(is_exported != is_missing, "{name} is exported: {is_exported}, on the page: {is_missing}");
     }
 }
 

@@ -1,4 +1,4 @@
-//! Writes `docs/etcd/compatibility.md` from the table of operations.
+//! Writes the first part of `docs/etcd/compatibility.md` from the table of operations.
 //!
 //! The test fails if the file is out of date. `UPDATE_GOLDEN=1` writes the file.
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
@@ -10,12 +10,14 @@ use super::OPERATIONS;
 const INTRODUCTION: &str = "\
 # etcd compatibility
 
-Holdfast speaks the protocol of etcd 3.7. A test generates this page from the table of operations
+Holdfast speaks the protocol of etcd 3.7. A test generates the first part of this page from the table of operations
 (`UPDATE_GOLDEN=1 cargo test -p etcd`).
-[The README of the protocol](../../protocols/etcd/README.md) lists the intentional differences.
+The second part describes [logins](#logins-and-permissions), [members](#several-nodes), [backups](#backups),
+[metrics](#metrics) and the [intentional differences](#differences-from-etcd).
 
-Clients call the operations with gRPC, or with `POST` and JSON under the path in the second column. The
-same port also answers `/version`, `/health`, `/livez`, `/readyz` and `/metrics`.
+## Operations
+
+Clients call the operations with gRPC, or with `POST` and JSON under the path in the second column.
 
 | operation | JSON | remarks |
 |---|---|---|
@@ -34,8 +36,10 @@ fn page() -> String {
 #[test]
 fn the_compatibility_page_is_up_to_date() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/etcd/compatibility.md");
+    let old = fs::read_to_string(&path).unwrap();
+    let page = page() + &old[old.find("\n<!-- Written by hand").unwrap()..];
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
-        fs::write(&path, page()).unwrap();
+        fs::write(&path, &page).unwrap();
     }
-    assert_eq!(fs::read_to_string(&path).unwrap(), page());
+    assert_eq!(fs::read_to_string(&path).unwrap(), page);
 }

@@ -1,5 +1,5 @@
 //! The intentional differences from Apache ZooKeeper that comparisons have to accept, each defined as narrowly as
-//! possible. The README lists them.
+//! possible. `docs/zookeeper/compatibility.md` lists them.
 
 use super::runner::PlayedBlock;
 

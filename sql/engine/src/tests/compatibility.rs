@@ -1,6 +1,6 @@
-//! Writes `docs/postgresql/compatibility.md`, which tells what Holdfast supports of PostgreSQL.
+//! Writes the first part of `docs/postgresql/compatibility.md`, which tells what Holdfast supports of PostgreSQL.
 //!
-//! `compatibility_page.txt` has the prose of the page, with names in braces where this test inserts tables and lists.
+//! `compatibility_page.txt` has the prose of this part, with names in braces where this test inserts tables and lists.
 //! `compatibility.txt` has a sample of each feature, which the test runs. The environment variable `GOLDEN=write`
 //! makes the test write the page instead of comparing it.
 
@@ -153,11 +153,13 @@ async fn page() -> String {
 
 #[tokio::test]
 async fn the_page_about_compatibility_is_up_to_date() {
-    let (path, page) = (format!("{ROOT}/docs/postgresql/compatibility.md"), page().await);
+    let path = format!("{ROOT}/docs/postgresql/compatibility.md");
+    let old = read_to_string(&path).unwrap();
+    let page = page().await + &old[old.find("\n<!-- Written by hand").unwrap()..];
     if std::env::var("GOLDEN").is_ok_and(|mode| mode == "write") {
         std::fs::write(path, page).unwrap();
     } else {
         let hint = "`GOLDEN=write cargo test -p sql compatibility` writes the page";
-        assert!(page == read_to_string(path).unwrap(), "{hint}");
+        assert!(page == old, "{hint}");
     }
 }

@@ -1,7 +1,7 @@
 //! The differences from Apache Cassandra that comparisons accept, each defined as narrowly as possible.
 //!
-//! Some answers depend on the time, on random numbers or on the server. The other differences are listed in the README
-//! of the CQL protocol. If a difference can only be recognized by its statement, [`STATEMENTS`] contains that
+//! Some answers depend on the time, on random numbers or on the server. The other differences are listed in
+//! `docs/cql/compatibility.md`. If a difference can only be recognized by its statement, [`STATEMENTS`] contains that
 //! statement.
 
 use super::response::{Answer, Outcome, Response, error_code};

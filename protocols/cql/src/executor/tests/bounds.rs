@@ -1,5 +1,5 @@
 //! Tests the limits for the length of keys and indexed values, and for the size of batches. The expected results were
-//! observed in Cassandra 5.0.6, except for the differences that `README.md` lists.
+//! observed in Cassandra 5.0.6, except for the differences that `docs/cql/compatibility.md` lists.
 
 use api::Cluster;
 use bytes::Bytes;

@@ -1,4 +1,4 @@
-//! Writes `docs/cql/compatibility.md`, which lists the features of CQL and tells which of them Holdfast supports.
+//! Writes the first part of `docs/cql/compatibility.md`, which tells which features of CQL Holdfast supports.
 //!
 //! `compatibility.txt` lists the features with statements that use them. The test executes these statements. If
 //! Holdfast answers that something is not supported yet, it is missing. The environment variable `GOLDEN=write` makes
@@ -13,10 +13,10 @@ const FEATURES: &str = include_str!("compatibility.txt");
 
 const BEGINNING: &str = "# CQL compatibility
 
-This page compares Holdfast with the CQL of Apache Cassandra 5.0. A test generates the page: it executes statements for
+This page compares Holdfast with the CQL of Apache Cassandra 5.0. A test generates its first part: it executes statements for
 each feature and notes what Holdfast rejects as not supported yet (`GOLDEN=write cargo test -p cql compatibility`).
-[The README of the protocol](../../protocols/cql/README.md) lists the protocol's operations, the limits, and the known
-differences in behaviour.
+The second part describes the [protocol](#protocol), [logins](#logins-and-permissions), the
+[known differences](#differences-from-cassandra), [system tables](#system-tables) and [limits](#memory-and-limits).
 ";
 
 /// Test suites of clients that `cargo xtask suite` runs, with the prefixes of their lists in
@@ -88,10 +88,12 @@ fn row(feature: &str, runner: &StatementRunner) -> String {
 #[test]
 fn the_page_about_compatibility_is_up_to_date() {
     let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
-    let (path, page) = (format!("{root}/docs/cql/compatibility.md"), page(root));
+    let path = format!("{root}/docs/cql/compatibility.md");
+    let old = read_to_string(&path).unwrap();
+    let page = page(root) + &old[old.find("\n<!-- Written by hand").unwrap()..];
     if std::env::var("GOLDEN").is_ok_and(|mode| mode == "write") {
         std::fs::write(path, page).unwrap();
     } else {
-        assert_eq!(page, read_to_string(path).unwrap());
+        assert_eq!(page, old);
     }
 }
