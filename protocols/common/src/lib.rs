@@ -5,7 +5,8 @@
 //! A protocol calls [`serve`] with a listener and a function that creates a [`ConnectionHandler`]. This crate accepts
 //! the connections and runs one task for each connection. The task passes the received bytes to the handler, which
 //! never touches a socket. Any thread may push responses into the connection's [`Outbox`]. All responses that wait in
-//! an outbox are sent with one write.
+//! an outbox are sent with one write. A protocol that answers in an async function gets its handler from
+//! [`spawn_request_task`].
 //!
 //! The following resources are limited, so that a few clients cannot exhaust them for all others:
 //!
@@ -47,6 +48,7 @@ mod listener_context;
 mod memory_budget;
 mod outbox;
 mod protocol;
+mod request_task;
 mod revocation;
 mod serve;
 mod settings_section;
@@ -70,6 +72,7 @@ pub use outbox::{Outbox, Sealer};
 pub use protocol::{
     DataFolders, NodeLimits, ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup, ProtocolSpec,
 };
+pub use request_task::{Inbox, RequestGuard, RequestSplitter, spawn_request_task};
 pub use revocation::wait_for_revoked;
 pub use serve::{ListenerSetup, serve, serve_http, serve_with_tls_upgrade};
 pub use settings_section::{SettingsSection, any_value, within};

@@ -29,6 +29,7 @@ use runtime::{
     deferred_wakeups::{self, DeferredWakeup},
     net::WriteHalf,
 };
+use tokio::sync::Notify;
 
 use crate::{MemoryBudget, counters::ConnectionMetrics};
 
@@ -47,6 +48,8 @@ pub struct Outbox {
     pause: usize,
     direct_writer: Option<DirectWriter>,
     state: Mutex<State>,
+    /// Wakes the tasks in [`Outbox::wait_for_room`].
+    room: Notify,
 }
 
 /// Adds a common header and checksum to the responses that an outbox sends together.
@@ -97,6 +100,8 @@ struct State {
     is_wakeup_deferred: bool,
     /// True if the connection's task must look at its handler again, although there may be no response.
     has_handler_changed: bool,
+    /// Highest number of unsent bytes for which a task waits in [`Outbox::wait_for_room`].
+    awaited_bytes: Option<usize>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -130,9 +135,10 @@ impl Outbox {
             wake_condition: WakeCondition::Pushes,
             is_wakeup_deferred: false,
             has_handler_changed: false,
+            awaited_bytes: None,
         };
         budget.join();
-        Outbox { budget, limit, pause, direct_writer, state: Mutex::new(state) }
+        Outbox { budget, limit, pause, direct_writer, state: Mutex::new(state), room: Notify::new() }
     }
 
     /// Creates an outbox without a connection, for tests of connection handlers. [`Outbox::drain`] returns the pushed
@@ -195,8 +201,8 @@ impl Outbox {
         result
     }
 
-    /// Tells the connection's task that a request has ended without a response. The handler may no longer be full.
-    pub fn skip_response(&self) {
+    /// Makes the connection's task look at its handler again, which may no longer be full.
+    pub(crate) fn report_handler_change(&self) {
         let mut state = self.lock();
         state.has_handler_changed = true;
         let sleeper = state.sleeper.take();
@@ -235,6 +241,22 @@ impl Outbox {
         state.waiting.len() + state.taken
     }
 
+    /// Waits until at most `max_unsent_bytes` are unsent. A connection that has ended has no unsent bytes.
+    pub async fn wait_for_room(&self, max_unsent_bytes: usize) {
+        loop {
+            let room = {
+                let mut state = self.lock();
+                if state.waiting.len() + state.taken <= max_unsent_bytes {
+                    return;
+                }
+                state.awaited_bytes = state.awaited_bytes.max(Some(max_unsent_bytes));
+                // The future is created under the lock, so it gets every later notification.
+                self.room.notified()
+            };
+            room.await;
+        }
+    }
+
     /// Moves the waiting responses into `buffer`, which must be empty. Returns false if no responses wait. The caller
     /// must report the bytes that it has sent with [`Outbox::sent`].
     pub(crate) fn take(&self, buffer: &mut Vec<u8>) -> bool {
@@ -265,6 +287,7 @@ impl Outbox {
         let mut state = self.lock();
         state.taken -= bytes;
         state.blocked = false;
+        self.report_room(&mut state);
         drop(state);
         self.budget.release(bytes);
     }
@@ -309,6 +332,7 @@ impl Outbox {
         self.drop_waiting(&mut state);
         let taken = mem::take(&mut state.taken);
         self.budget.release(taken);
+        self.report_room(&mut state);
     }
 
     /// Sends the waiting responses from the calling thread, if the connection's task sleeps and has nothing else to do.
@@ -334,6 +358,7 @@ impl Outbox {
         writer.metrics.writes.increment(1);
         self.budget.release(sent);
         state.waiting.drain(..sent);
+        self.report_room(state);
         state.sealed = state.sealed.saturating_sub(sent);
         if !state.waiting.is_empty() {
             return false;
@@ -362,6 +387,13 @@ impl Outbox {
         state.sealed = 0;
         let dropped = mem::take(&mut state.waiting);
         self.budget.release(dropped.len());
+    }
+
+    fn report_room(&self, state: &mut State) {
+        let unsent = state.waiting.len() + state.taken;
+        if state.awaited_bytes.take_if(|awaited| unsent <= *awaited).is_some() {
+            self.room.notify_waiters();
+        }
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {

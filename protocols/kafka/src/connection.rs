@@ -13,15 +13,16 @@ use std::{
     future::pending,
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicUsize, Ordering},
+        atomic::{AtomicBool, Ordering},
     },
-    time::Duration,
 };
 
 use api::Principal;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use protocol_common::{CloseReason, ConnectionContext, ConnectionHandler, Outbox};
-use tokio::sync::{mpsc, oneshot};
+use protocol_common::{
+    CloseReason, ConnectionContext, ConnectionHandler, Inbox, Outbox, RequestGuard, RequestSplitter,
+    spawn_request_task,
+};
 
 use crate::{
     client::Client,
@@ -38,109 +39,69 @@ const MAX_REQUEST_BYTES: usize = 4 << 20;
 const SCARCE_BYTES: usize = 128 << 20;
 /// Maximum size of a request of a client that must log in and has not.
 const MAX_BYTES_BEFORE_LOGIN: usize = 16 << 10;
-/// Size of the unsent responses above which the next request waits, and the time after which it checks again.
+/// Size of the unsent responses above which the next request waits.
 const MAX_UNSENT_BYTES: usize = 1 << 20;
-const UNSENT_CHECK: Duration = Duration::from_millis(5);
 
-/// State that the handler and the task of a connection share.
+/// State that the splitter and the request task of a connection share.
 struct Connection {
     client: Arc<Client>,
     outbox: Arc<Outbox>,
-    requests: AtomicUsize,
-    request_bytes: AtomicUsize,
     /// `true` once the client has logged in, or has sent a request if it need not.
     is_established: AtomicBool,
 }
 
-pub(crate) struct KafkaConnectionHandler {
-    connection: Arc<Connection>,
-    requests: mpsc::UnboundedSender<Bytes>,
-    has_unread_requests: bool,
-    /// Ends the task when it is dropped.
-    _is_open: oneshot::Sender<()>,
+/// Starts the request task of a new connection.
+pub(crate) fn start(
+    context: &ConnectionContext,
+    service: Arc<Service>,
+    counters: Arc<Counters>,
+) -> Box<dyn ConnectionHandler> {
+    let connection = Arc::new(Connection {
+        client: Arc::new(Client::new(service, context)),
+        outbox: context.outbox.clone(),
+        is_established: AtomicBool::new(false),
+    });
+    spawn_request_task(context, Splitter(connection.clone()), |inbox| async move {
+        connection.answer_all(inbox, &counters).await;
+    })
 }
 
-impl KafkaConnectionHandler {
-    pub(crate) fn new(
-        context: &ConnectionContext,
-        service: Arc<Service>,
-        counters: Arc<Counters>,
-    ) -> KafkaConnectionHandler {
-        let connection = Arc::new(Connection {
-            client: Arc::new(Client::new(service, context)),
-            outbox: context.outbox.clone(),
-            requests: AtomicUsize::new(0),
-            request_bytes: AtomicUsize::new(0),
-            is_established: AtomicBool::new(false),
-        });
-        let ((requests, received), (is_open, closed)) = (mpsc::unbounded_channel(), oneshot::channel());
-        let answering = connection.clone();
-        runtime::task::spawn(async move {
-            runtime::select! {
-                () = answering.answer_all(received, &counters) => answering.outbox.close(),
-                _ = closed => {}
-            }
-        });
-        KafkaConnectionHandler { connection, requests, has_unread_requests: false, _is_open: is_open }
-    }
-}
+struct Splitter(Arc<Connection>);
 
-impl ConnectionHandler for KafkaConnectionHandler {
-    fn on_data(&mut self, input: &mut BytesMut) -> Result<(), CloseReason> {
-        self.has_unread_requests = false;
-        while let Some(length) = input.first_chunk().map(|length| u32::from_be_bytes(*length) as usize) {
-            let client = &self.connection.client;
-            let is_too_large = length > MAX_BYTES_BEFORE_LOGIN && !client.is_admitted();
-            if is_too_large || length > client.service.settings.max_request_bytes {
-                return Err(CloseReason::because("a request is too large"));
-            }
-            if input.len() < 4 + length {
-                break;
-            }
-            if self.is_full() {
-                self.has_unread_requests = true;
-                break;
-            }
-            input.advance(4);
-            self.connection.check_login();
-            client.budget.take(length);
-            self.connection.requests.fetch_add(1, Ordering::SeqCst);
-            self.connection.request_bytes.fetch_add(length, Ordering::SeqCst);
-            self.requests
-                .send(input.split_to(length).freeze())
-                .map_err(|_| CloseReason::because("a request has failed"))?;
+impl RequestSplitter for Splitter {
+    type Request = Bytes;
+
+    fn split(&mut self, input: &mut BytesMut) -> Result<Option<(Bytes, usize)>, CloseReason> {
+        let Some(length) = input.first_chunk() else { return Ok(None) };
+        let (length, client) = (u32::from_be_bytes(*length) as usize, &self.0.client);
+        let is_too_large = length > MAX_BYTES_BEFORE_LOGIN && !client.is_admitted();
+        if is_too_large || length > client.service.settings.max_request_bytes {
+            return Err(CloseReason::because("a request is too large"));
         }
-        Ok(())
+        if input.len() < 4 + length {
+            return Ok(None);
+        }
+        input.advance(4);
+        self.0.check_login();
+        Ok(Some((input.split_to(length).freeze(), length)))
+    }
+
+    fn is_full(&self, requests: usize, bytes: usize) -> bool {
+        let Connection { client, is_established, .. } = &*self.0;
+        let may_pipeline = client.budget.has_room(SCARCE_BYTES) && is_established.load(Ordering::Relaxed);
+        let max_requests = if may_pipeline { MAX_REQUESTS } else { 1 };
+        requests >= max_requests || bytes >= MAX_REQUEST_BYTES
     }
 
     fn principal(&self) -> Option<Principal> {
-        self.connection.is_established.load(Ordering::Relaxed).then(|| self.connection.client.principal())
-    }
-
-    fn in_flight(&self) -> usize {
-        self.connection.requests.load(Ordering::SeqCst)
-    }
-
-    fn is_full(&self) -> bool {
-        let Connection { client, request_bytes, is_established, .. } = &*self.connection;
-        let max_requests = if client.budget.has_room(SCARCE_BYTES) && is_established.load(Ordering::Relaxed) {
-            MAX_REQUESTS
-        } else {
-            1
-        };
-        self.in_flight() >= max_requests || request_bytes.load(Ordering::SeqCst) >= MAX_REQUEST_BYTES
-    }
-
-    fn has_unread_requests(&self) -> bool {
-        self.has_unread_requests
+        self.0.is_established.load(Ordering::Relaxed).then(|| self.0.client.principal())
     }
 }
 
 impl Connection {
     /// Executes and answers requests. Returns when the connection must end.
-    async fn answer_all(&self, mut requests: mpsc::UnboundedReceiver<Bytes>, counters: &Counters) {
-        // Each execution has the size of its request.
-        let mut executions: VecDeque<(Execution, usize)> = VecDeque::new();
+    async fn answer_all(&self, mut inbox: Inbox<Bytes>, counters: &Counters) {
+        let mut executions: VecDeque<(Execution, RequestGuard)> = VecDeque::new();
         let service = &self.client.service;
         let kept_until = service.clock.time_since_boot() + MIN_CONNECTION_AGE;
         while !self.client.is_dismissed() {
@@ -149,22 +110,19 @@ impl Connection {
                 && executions.back().is_none_or(|(execution, _)| execution.lets_next_begin);
             let first_response = async {
                 let Some((execution, _)) = executions.front_mut() else { return pending().await };
-                while self.outbox.unsent() > MAX_UNSENT_BYTES {
-                    runtime::time::sleep(UNSENT_CHECK).await;
-                }
+                self.outbox.wait_for_room(MAX_UNSENT_BYTES).await;
                 (&mut execution.response).await
             };
             runtime::select! {
                 response = first_response => {
-                    let Some((execution, bytes)) = executions.pop_front() else { return };
-                    self.answer(&execution, response, bytes);
+                    let Some((execution, _guard)) = executions.pop_front() else { return };
+                    self.answer(&execution, response);
                     if execution.needs_majority && service.is_cut_off() && service.clock.time_until(kept_until).is_zero() {
                         return;
                     }
                 }
-                Some(request) = requests.recv(), if takes_requests => {
-                    let bytes = request.len();
-                    executions.push_back((ops::begin(&self.client, request, counters).await, bytes));
+                Some((request, guard)) = inbox.receive(), if takes_requests => {
+                    executions.push_back((ops::begin(&self.client, request, counters).await, guard));
                 }
                 () = async { runtime::time::sleep(throttle_time.unwrap_or_default()).await }, if throttle_time.is_some() => {}
             }
@@ -177,33 +135,20 @@ impl Connection {
         }
     }
 
-    fn answer(&self, execution: &Execution, response: Response, request_bytes: usize) {
+    fn answer(&self, execution: &Execution, response: Response) {
         self.check_login();
-        self.client.budget.release(request_bytes);
+        let Some(response) = response else { return };
         self.outbox.write(|out| {
-            if let Some(response) = &response {
-                let start = out.len();
-                out.put_u32(0);
-                execution.write_header(out);
-                response.encode(&mut Writer {
-                    out,
-                    version: execution.version,
-                    is_flexible: execution.is_flexible,
-                });
-                let length = (out.len() - start - 4) as u32;
-                out[start..][..4].copy_from_slice(&length.to_be_bytes());
-            }
-            self.request_bytes.fetch_sub(request_bytes, Ordering::SeqCst);
-            self.requests.fetch_sub(1, Ordering::SeqCst);
+            let start = out.len();
+            out.put_u32(0);
+            execution.write_header(out);
+            response.encode(&mut Writer {
+                out,
+                version: execution.version,
+                is_flexible: execution.is_flexible,
+            });
+            let length = (out.len() - start - 4) as u32;
+            out[start..][..4].copy_from_slice(&length.to_be_bytes());
         });
-        if response.is_none() {
-            self.outbox.skip_response();
-        }
-    }
-}
-
-impl Drop for Connection {
-    fn drop(&mut self) {
-        self.client.budget.release(*self.request_bytes.get_mut());
     }
 }

@@ -14,7 +14,7 @@ use runtime::{Clock, Entropy, net::Listener};
 use crate::{
     NAME,
     client::all_data,
-    connection::KafkaConnectionHandler,
+    connection,
     groups::{GroupCoordinator, GroupStore},
     markers::run_transactions,
     ops::Counters,
@@ -126,7 +126,7 @@ impl ProtocolServer for KafkaServer {
             let authorizer = service.store.authorizer.clone();
             let setup = ListenerSetup { protocol: NAME, listener, limits, tls, authorizer, shutdown };
             protocol_common::serve(setup, move |context| {
-                Box::new(KafkaConnectionHandler::new(&context, service.clone(), counters.clone()))
+                connection::start(&context, service.clone(), counters.clone())
             })
             .await;
         })

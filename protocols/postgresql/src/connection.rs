@@ -1,17 +1,17 @@
-//! Runs the task of a connection, from the first message to the last error.
+//! Runs the request task of a connection, from the first message to the last error.
 //!
 //! The task is dropped when the connection ends. This rolls back the session's transaction, also while a statement
 //! waits for a lock.
 
 use std::{sync::Arc, time::Duration};
 
-use protocol_common::{ConnectionContext, Shutdown};
+use protocol_common::{ConnectionContext, ConnectionHandler, Shutdown, spawn_request_task};
 use sql_types::SqlState;
 
 use crate::{
     backend,
     failure::Failure,
-    input::{self, Backlog, Input, InputHandler},
+    input::{BatchSplitter, Input},
     ops,
     output::Output,
     service::Service,
@@ -19,25 +19,23 @@ use crate::{
 
 /// Time that a running statement still gets when the node stops.
 const SHUTDOWN_GRACE: Duration = Duration::from_secs(1);
-/// Time between two checks whether the session has become idle.
-const SHUTDOWN_CHECK: Duration = Duration::from_millis(5);
 
-/// Starts the task of a new connection.
-pub(crate) fn start(context: ConnectionContext, service: Arc<Service>) -> InputHandler {
-    let (handler, mut input, closed) = input::channel(&context);
-    runtime::task::spawn(async move {
-        let (mut output, backlog) = (Output::new(context.outbox.clone()), input.backlog.clone());
+/// Starts the request task of a new connection.
+pub(crate) fn start(context: ConnectionContext, service: Arc<Service>) -> Box<dyn ConnectionHandler> {
+    let splitter = BatchSplitter::default();
+    let principal = splitter.principal.clone();
+    spawn_request_task(&context.clone(), splitter, |inbox| async move {
+        let idle = inbox.wait_until_idle();
+        let (mut input, mut output) = (Input::new(inbox, principal), Output::new(context.outbox.clone()));
         let result = runtime::select! {
             result = serve(&service, &context, &mut input, &mut output) => result,
-            failure = wait_for_shutdown(service.shutdown.clone(), &backlog) => Err(failure),
-            _ = closed => return,
+            failure = wait_for_shutdown(service.shutdown.clone(), idle) => Err(failure),
         };
         if let Err(failure) = result {
             backend::error_response(&mut output.buffer, &Failure { is_fatal: true, ..failure });
         }
-        output.close();
-    });
-    handler
+        output.finish();
+    })
 }
 
 async fn serve(
@@ -54,13 +52,8 @@ async fn serve(
 }
 
 /// Waits until the node stops, and then until the session is idle or [`SHUTDOWN_GRACE`] has passed.
-async fn wait_for_shutdown(mut shutdown: Shutdown, backlog: &Backlog) -> Failure {
+async fn wait_for_shutdown(mut shutdown: Shutdown, idle: impl Future<Output = ()>) -> Failure {
     shutdown.wait().await;
-    let idle = async {
-        while !backlog.is_empty() {
-            runtime::time::sleep(SHUTDOWN_CHECK).await;
-        }
-    };
     runtime::time::timeout(SHUTDOWN_GRACE, idle).await;
     Failure::fatal(SqlState::ADMIN_SHUTDOWN, "terminating connection due to administrator command")
 }

@@ -1,6 +1,6 @@
 //! Collects the messages for a client, so that the answers to one batch of requests need one write to the socket.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use protocol_common::Outbox;
 use runtime::deferred_wakeups::coalesce_wakeups;
@@ -11,8 +11,6 @@ const SEND_BYTES: usize = 64 << 10;
 const IDLE_BYTES: usize = 4 << 10;
 /// Size of the unsent messages above which the session waits for its client.
 const MAX_UNSENT_BYTES: usize = 512 << 10;
-/// Time between two checks of the unsent size while the session waits.
-const UNSENT_CHECK: Duration = Duration::from_millis(2);
 
 pub(crate) struct Output {
     /// Complete messages that the outbox has not got yet.
@@ -43,14 +41,11 @@ impl Output {
             // A long result must not keep this thread from serving other clients.
             runtime::task::yield_now().await;
         }
-        while self.outbox.unsent() > MAX_UNSENT_BYTES {
-            runtime::time::sleep(UNSENT_CHECK).await;
-        }
+        self.outbox.wait_for_room(MAX_UNSENT_BYTES).await;
     }
 
-    /// Sends the collected messages, and then closes the connection.
-    pub(crate) fn close(self) {
+    /// Sends the last messages of the connection.
+    pub(crate) fn finish(self) {
         self.outbox.push(&self.buffer);
-        self.outbox.close();
     }
 }

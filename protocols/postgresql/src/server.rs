@@ -87,7 +87,7 @@ impl ProtocolServer for PostgresqlServer {
         let authorizer = service.store.authorizer.clone();
         let setup = ListenerSetup { protocol: NAME, listener, limits, tls, authorizer, shutdown };
         Box::pin(serve_with_tls_upgrade(setup, &TLS_UPGRADE, move |context| {
-            Box::new(connection::start(context, service.clone()))
+            connection::start(context, service.clone())
         }))
     }
 }

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used)]
 
 use std::{
+    pin::{Pin, pin},
     sync::atomic::{AtomicUsize, Ordering},
     task::Wake,
 };
@@ -246,4 +247,45 @@ fn nothing_follows_the_last_message() {
     outbox.push(b"late");
     assert!(outbox.is_closed());
     assert_eq!(outbox.drain(), b"bye");
+}
+
+fn begin_waiting(room: Pin<&mut impl Future>) -> Arc<Count> {
+    let count = Arc::new(Count(AtomicUsize::new(0)));
+    assert!(room.poll(&mut Context::from_waker(&Waker::from(count.clone()))).is_pending());
+    count
+}
+
+#[test]
+fn waiting_for_room_ends_when_enough_is_sent_or_the_connection_ends() {
+    run(async {
+        let outbox = Arc::new(Outbox::detached());
+        outbox.push(b"12345");
+        let (mut some, mut all) = (pin!(outbox.wait_for_room(3)), pin!(outbox.wait_for_room(0)));
+        let count = begin_waiting(some.as_mut());
+        begin_waiting(all.as_mut());
+        outbox.take(&mut Vec::new());
+        for expected in [0, 1] {
+            outbox.sent(1);
+            assert_eq!(wakeups(&count), expected);
+        }
+        some.await;
+        let count = begin_waiting(all.as_mut());
+        outbox.finish();
+        assert_eq!(wakeups(&count), 1);
+        all.await;
+    });
+}
+
+#[test]
+fn waiting_for_room_ends_when_the_pushing_thread_sends() {
+    run(async {
+        let (outbox, _writer, _client) = outbox_with_direct_writer().await;
+        poll_pending(&outbox, WakeCondition::Sending);
+        let mut room = pin!(outbox.wait_for_room(0));
+        let count = deferred_wakeups::coalesce_wakeups(|| {
+            outbox.push(b"one");
+            begin_waiting(room.as_mut())
+        });
+        assert_eq!(wakeups(&count), 1);
+    });
 }

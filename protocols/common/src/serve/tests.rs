@@ -105,7 +105,7 @@ async fn start_server(limits: ConnectionLimits) -> TestServer {
     start("echo", limits, TlsPolicy::Off, make).await
 }
 
-async fn start(
+pub(crate) async fn start(
     name: &'static str,
     limits: ConnectionLimits,
     tls: TlsPolicy,
