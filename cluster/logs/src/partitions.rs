@@ -26,16 +26,12 @@ mod run_repair;
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
-    sync::{
-        Arc,
-        atomic::{AtomicUsize, Ordering},
-    },
+    sync::Arc,
 };
 
 use api::{Completion, TopicPartition, Topics};
-use core_types::{Error, GroupId, Lsn, NodeId, StreamId};
+use core_types::{Error, GroupId, Lsn, MemoryPool, NodeId, StreamId};
 use multi_raft::{
-    memory_reservation::MemoryReservation,
     replica::{DurableEffect, RaftReplica, message::GroupMessage},
     wal_records::PARTITIONS,
 };
@@ -96,8 +92,8 @@ pub struct Partitions {
     /// Appends that wait for the WAL or for memory, oldest first.
     appends: VecDeque<PendingEntry>,
     waiting_bytes: usize,
-    unsynced_bytes: Arc<AtomicUsize>,
-    uncommitted_bytes: Arc<AtomicUsize>,
+    unsynced_bytes: MemoryPool,
+    uncommitted_bytes: MemoryPool,
     /// Reservations for the batches that the WAL gets in this pass.
     reservations: Vec<Box<dyn Send>>,
     /// Reservations from earlier passes. Each is released when its LSN is durable.
@@ -181,8 +177,8 @@ impl Partitions {
             waiters: Vec::new(),
             appends: VecDeque::new(),
             waiting_bytes: 0,
-            unsynced_bytes: Arc::default(),
-            uncommitted_bytes: Arc::default(),
+            unsynced_bytes: MemoryPool::default(),
+            uncommitted_bytes: MemoryPool::default(),
             reservations: Vec::new(),
             unsynced: VecDeque::new(),
             durable_lsn: files.last_lsn(),
@@ -333,8 +329,8 @@ impl Partitions {
             return self.appends.drain(..).for_each(|append| append.completion.complete(Err(is_full())));
         }
         while self.has_memory()
-            && self.unsynced_bytes.load(Ordering::Relaxed) < MAX_UNSYNCED_BYTES
-            && self.uncommitted_bytes.load(Ordering::Relaxed) < MAX_UNCOMMITTED_BYTES
+            && self.unsynced_bytes.used() < MAX_UNSYNCED_BYTES
+            && self.uncommitted_bytes.used() < MAX_UNCOMMITTED_BYTES
             && let Some(append) = self.appends.pop_front()
         {
             self.waiting_bytes -= append.entry.len();
@@ -343,8 +339,8 @@ impl Partitions {
     }
 
     fn propose(&mut self, PendingEntry { group, epoch, entry, completion }: PendingEntry) {
-        let [unsynced, uncommitted] = [&self.unsynced_bytes, &self.uncommitted_bytes]
-            .map(|counter| MemoryReservation::new(counter.clone(), entry.len()));
+        let [unsynced, uncommitted] =
+            [&self.unsynced_bytes, &self.uncommitted_bytes].map(|pool| pool.reserve(entry.len()));
         let Some(partition) = self.touch(group).filter(|partition| partition.leading_epoch() == Some(epoch))
         else {
             return completion.complete(Err(not_leader()));

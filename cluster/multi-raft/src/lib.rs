@@ -12,11 +12,9 @@
 //! - [`wal_records`]: the streams of the WAL, and the encoding of WAL records.
 //! - [`failure_detector`]: tracks which other nodes are alive, and the latest incarnation of each node.
 //! - [`read_pool`]: threads for reads that must wait for the disk.
-//! - [`memory_reservation`]: counts the memory of requests in flight.
 //! - [`settings`]: limits of Raft groups, and the bugs that tests can inject.
 
 pub mod failure_detector;
-pub mod memory_reservation;
 pub mod raft_storage;
 pub mod read_pool;
 pub mod replica;

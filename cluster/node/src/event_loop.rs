@@ -18,12 +18,11 @@ use std::{
 
 use api::{CATALOG_GROUP, Completion, TopicPartition};
 use bytes::Bytes;
-use core_types::{Error, GroupId, Lsn, NodeId, StreamId};
+use core_types::{Error, GroupId, Lsn, MemoryReservation, NodeId, StreamId};
 use logs::{LogsEvent, NodeRole, Partitions};
 use multi_raft::{
     TICK,
     failure_detector::PeerStatus,
-    memory_reservation::MemoryReservation,
     replica::{
         DurableEffect, OutgoingRecord, RaftReplica, ReplicaStatus,
         membership::Members,

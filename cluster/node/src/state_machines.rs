@@ -4,10 +4,10 @@ use std::sync::{Arc, atomic::Ordering};
 
 use api::{Action, Completion, Permit, Proposal, RaftStatus, Resource};
 use bytes::Bytes;
-use core_types::{Error, GroupId, NodeId};
+use core_types::{Error, GroupId, MemoryReservation, NodeId};
 
 use crate::{context::NodeContext, event_loop::Event};
-use multi_raft::{memory_reservation::MemoryReservation, replica::ReplicaShared};
+use multi_raft::replica::ReplicaShared;
 
 /// Implements [`api::StateMachines`].
 pub(crate) struct StateMachinesHandle {

@@ -13,13 +13,14 @@ use std::{
 use api::{Completion, IndexEntryBuilder};
 use catalog::PublishedCatalog;
 use core_types::{
-    ColumnId, Error, Hlc, Lsn, MAX_TOKEN, MIN_TOKEN, Mutation, NodeId, TableId, Token, is_injected,
+    ColumnId, Error, Hlc, Lsn, MAX_TOKEN, MIN_TOKEN, MemoryPool, MemoryReservation, Mutation, NodeId,
+    TableId, Token, is_injected,
 };
 use lsm::{
     RawPage, ReadSpec, TableStore,
     tree::{ReadTier, TreeError, TreeId},
 };
-use multi_raft::{memory_reservation::MemoryReservation, read_pool::ReadPool, settings::InjectedBug};
+use multi_raft::{read_pool::ReadPool, settings::InjectedBug};
 use rpc::{IncarnationKey, PeerTable, Rpc};
 use runtime::{Clock, Env, HybridClock};
 use transport::{NoPeers, Transport};
@@ -96,7 +97,7 @@ pub struct TablesContext {
     /// True if a ring in `infos` has lost ranges. Otherwise, reads need not look for them.
     has_lost_ranges: AtomicBool,
     scheduled_drops: Mutex<Vec<TreeId>>,
-    in_flight_bytes: Arc<AtomicUsize>,
+    in_flight_bytes: MemoryPool,
     machines_bytes: AtomicUsize,
 }
 
@@ -148,7 +149,7 @@ impl TablesContext {
             infos_epoch: AtomicU64::new(0),
             has_lost_ranges: AtomicBool::new(false),
             scheduled_drops: Mutex::default(),
-            in_flight_bytes: Arc::default(),
+            in_flight_bytes: MemoryPool::default(),
             machines_bytes: AtomicUsize::new(0),
         }
     }
@@ -427,7 +428,7 @@ impl TablesContext {
         }
         let stored = memtables + self.machines_bytes.load(Ordering::Relaxed);
         let reservation = self.reserve(bytes);
-        let in_flight = self.in_flight_bytes.load(Ordering::Relaxed);
+        let in_flight = self.in_flight_bytes.used();
         let budget = self.settings.memory_budget_bytes - self.settings.cache_bytes;
         if stored + in_flight > budget {
             return reject(
@@ -455,7 +456,7 @@ impl TablesContext {
     /// Reserves memory without checking the limits, for work that must continue when memory is short: the start of a
     /// node, and requests that free memory.
     pub fn reserve(self: &Arc<Self>, bytes: usize) -> MemoryReservation {
-        MemoryReservation::new(self.in_flight_bytes.clone(), bytes)
+        self.in_flight_bytes.reserve(bytes)
     }
 }
 

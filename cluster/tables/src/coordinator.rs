@@ -20,10 +20,11 @@ use api::{
     ReadRequest, Resource, SizeRequest, WriteRequest, on_completion,
 };
 use core_types::{
-    Error, ErrorKind, Mutation, NodeId, Selection, TableId, TableSize, Token, is_injected, token_of,
+    Error, ErrorKind, MemoryReservation, Mutation, NodeId, Selection, TableId, TableSize, Token, is_injected,
+    token_of,
 };
 use lsm::tree::{ReadTier, TreeError};
-use multi_raft::{memory_reservation::MemoryReservation, settings::InjectedBug};
+use multi_raft::settings::InjectedBug;
 use quorum::WriteRound;
 use rpc::ServiceId;
 use wal::LogWriter;

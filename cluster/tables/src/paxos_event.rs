@@ -2,8 +2,7 @@
 
 use api::{CasOutcome, CasRequest, Completion, Page, ReadRequest};
 use bytes::Bytes;
-use core_types::{Encoder, Error, NodeId, TableId};
-use multi_raft::memory_reservation::MemoryReservation;
+use core_types::{Encoder, Error, MemoryReservation, NodeId, TableId};
 use quorum::paxos::{Acceptor, Ballot, BallotedDecree, Reply, Request};
 use rpc::Responder;
 

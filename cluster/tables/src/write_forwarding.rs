@@ -4,8 +4,7 @@ use std::{sync::Arc, time::Duration, vec};
 
 use api::{Completion, on_completion};
 use bytes::Bytes;
-use core_types::{Error, ErrorKind, NodeId};
-use multi_raft::memory_reservation::MemoryReservation;
+use core_types::{Error, ErrorKind, MemoryReservation, NodeId};
 use quorum::Unavailable;
 use rpc::ServiceId;
 

@@ -8,8 +8,7 @@ use std::{
 
 use api::{Completion, CompletionQueue, on_completion};
 use bytes::Bytes;
-use core_types::{Error, ErrorKind, Lsn, Mutation, NodeId, ReplicaFailures, TableId};
-use multi_raft::memory_reservation::MemoryReservation;
+use core_types::{Error, ErrorKind, Lsn, MemoryReservation, Mutation, NodeId, ReplicaFailures, TableId};
 use quorum::{WriteOutcome, WriteRound};
 use rpc::ServiceId;
 

@@ -19,10 +19,9 @@ use std::{
 };
 
 use api::Completion;
+use core_types::MemoryReservation;
 use lsm::tree::CompactionDebt;
 use runtime::Clock;
-
-use multi_raft::memory_reservation::MemoryReservation;
 
 /// Number of sorted runs in level 0 of a tree at which the delay reaches its maximum. More runs would make reads slow.
 const LEVEL0_RUNS_MAX: f64 = 24.0;

@@ -1,5 +1,5 @@
 //! Types that all crates share: identifiers, hybrid logical time, order-preserving keys, cells with the rule that
-//! merges them, mutations, and [`Error`].
+//! merges them, mutations, reservations of memory, and [`Error`].
 //!
 //! Nothing here does I/O, reads a clock or draws random numbers.
 
@@ -13,6 +13,7 @@ mod hex;
 mod hlc;
 mod ids;
 pub mod key_encoding;
+mod memory_pool;
 mod mutation;
 mod page_codec;
 mod read_tier;
@@ -25,6 +26,7 @@ pub use error::{Error, ErrorKind, ReplicaFailures};
 pub use hex::{from_hex, hex_digits};
 pub use hlc::Hlc;
 pub use ids::{ColumnId, GroupId, KeyspaceId, Lsn, NodeId, RoleId, StreamId, TableId};
+pub use memory_pool::{MemoryPool, MemoryReservation};
 pub use mutation::{MAX_CLUSTERING_KEY_BYTES, MAX_PARTITION_KEY_BYTES, Mutation, PartitionChange, RangeEnd};
 pub use read_tier::ReadTier;
 pub use rows::{Page, PagePosition, PartitionRows, Row, Selection, Slice, TableSize};

@@ -15,6 +15,7 @@ use std::{
 };
 
 use bytes::BytesMut;
+use core_types::MemoryReservation;
 use runtime::{
     deferred_wakeups,
     net::{ReadHalf, WriteHalf, next_read_size},
@@ -24,7 +25,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, Interest, Ready};
 use ::tls::{ServerChannel, TlsError};
 
 use crate::{
-    ConnectionHandler, ConnectionLimits, MemoryBudget, Outbox, Shutdown,
+    ConnectionHandler, ConnectionLimits, Outbox, Shutdown,
     connection_quota::{LoginDeadline, LoginFailure},
     counters::ConnectionMetrics,
     outbox::{CloseState, KEEP, WakeCondition},
@@ -130,7 +131,8 @@ pub(crate) struct ConnectionDriver<'a> {
     pub(crate) encryption: Encryption,
     pub(crate) handler: Box<dyn ConnectionHandler>,
     pub(crate) outbox: Arc<Outbox>,
-    pub(crate) budget: Arc<MemoryBudget>,
+    /// Memory of an incomplete message.
+    pub(crate) input_memory: MemoryReservation,
     pub(crate) users: &'a ConnectionUsers,
     pub(crate) limits: &'a ConnectionLimits,
     pub(crate) metrics: Arc<ConnectionMetrics>,
@@ -142,8 +144,6 @@ struct Buffers {
     input: BytesMut,
     /// Size of the next read, in bytes.
     read_size: usize,
-    /// Number of bytes of `input` that are counted in the memory budget.
-    charged: usize,
     output: Vec<u8>,
     /// Number of bytes of `output` that were sent already.
     sent: usize,
@@ -170,7 +170,6 @@ impl ConnectionDriver<'_> {
             ended = self.run_loop(&mut buffers, login, shutdown) => ended.err().unwrap_or(DisconnectReason::Graceful),
         };
         self.outbox.finish();
-        self.budget.release(buffers.charged);
         reason
     }
 
@@ -337,15 +336,9 @@ impl ConnectionDriver<'_> {
             self.outbox.close();
             buffers.input.clear();
         }
-        let unfinished = buffers.input.len().saturating_sub(READ_MAX);
-        if unfinished > buffers.charged {
-            if !self.budget.try_take(unfinished - buffers.charged) {
-                return Err(DisconnectReason::ClosedByServer("no memory for an unfinished message"));
-            }
-        } else {
-            self.budget.release(buffers.charged - unfinished);
+        if !self.input_memory.try_resize(buffers.input.len().saturating_sub(READ_MAX)) {
+            return Err(DisconnectReason::ClosedByServer("no memory for an unfinished message"));
         }
-        buffers.charged = unfinished;
         Ok(())
     }
 

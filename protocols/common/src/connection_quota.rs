@@ -14,6 +14,7 @@ use std::{
     },
 };
 
+use core_types::MemoryReservation;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
 use crate::{
@@ -49,14 +50,7 @@ struct PendingClient {
     /// Notified when the client must leave, because others need its connection or its memory.
     disconnected: Arc<Notify>,
     budget: Arc<MemoryBudget>,
-    /// Number of bytes that the client uses.
-    bytes: usize,
-}
-
-impl Drop for PendingClient {
-    fn drop(&mut self) {
-        self.budget.release_before_login(self.bytes);
-    }
+    memory: MemoryReservation,
 }
 
 impl PendingLogins {
@@ -161,8 +155,8 @@ impl PendingLogin {
             let mut pending = quota.pending();
             pending.last += 1;
             let client = (protocol, pending.last);
-            let disconnected = disconnected.clone();
-            pending.clients.insert(client, PendingClient { disconnected, budget, bytes: 0 });
+            let (disconnected, memory) = (disconnected.clone(), budget.before_login.reserve(0));
+            pending.clients.insert(client, PendingClient { disconnected, budget, memory });
             client
         };
         Arc::new(PendingLogin { quota, client, disconnected, has_login: AtomicBool::new(false) })
@@ -176,9 +170,9 @@ impl PendingLogin {
         }
         let mut pending = self.quota.pending();
         let Some(own) = pending.clients.get_mut(&self.client) else { return };
-        own.bytes += bytes;
-        if !own.budget.take_before_login(bytes) && pending.of(self.client.0).nth(1).is_some() {
-            let largest = pending.of(self.client.0).min_by_key(|(_, client)| Reverse(client.bytes));
+        own.memory.resize(own.memory.bytes() + bytes);
+        if own.budget.is_over_before_login() && pending.of(self.client.0).nth(1).is_some() {
+            let largest = pending.of(self.client.0).min_by_key(|(_, client)| Reverse(client.memory.bytes()));
             let largest = largest.map(|(client, _)| *client);
             pending.disconnect(largest);
         }

@@ -20,8 +20,7 @@ pub struct ConnectionContext {
     pub certificate: Option<Bytes>,
     /// Outbox into which the handler pushes its responses.
     pub outbox: Arc<Outbox>,
-    /// The protocol's memory budget. The handler reserves memory for each request, and releases it when the response is
-    /// in the outbox.
+    /// The protocol's memory budget. The handler keeps a reservation for each request until it has the response.
     pub budget: Arc<MemoryBudget>,
 }
 

@@ -14,12 +14,14 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use core_types::MemoryPool;
+
 /// Counts the memory that all connections of a protocol use, and limits it.
 #[derive(Debug)]
 pub struct MemoryBudget {
-    used: AtomicUsize,
-    /// Number of bytes that clients use before their login. Most of them also count in `used`.
-    before_login: AtomicUsize,
+    pool: MemoryPool,
+    /// Memory that clients use before their login. Most of it also counts in `pool`.
+    pub(crate) before_login: MemoryPool,
     /// Number of connections.
     sharers: AtomicUsize,
     limit: usize,
@@ -28,29 +30,13 @@ pub struct MemoryBudget {
 impl MemoryBudget {
     /// Creates a budget of `limit` bytes, all of them free.
     pub fn new(limit: usize) -> MemoryBudget {
-        let zero = || AtomicUsize::new(0);
-        MemoryBudget { used: zero(), before_login: zero(), sharers: zero(), limit }
+        let (before_login, sharers) = Default::default();
+        MemoryBudget { pool: MemoryPool::new(limit), before_login, sharers, limit }
     }
 
-    /// Reserves `bytes` if the budget has that many free, and returns true if so. The caller must return the bytes with
-    /// [`MemoryBudget::release`].
-    pub fn try_take(&self, bytes: usize) -> bool {
-        let before = self.used.fetch_add(bytes, Ordering::Relaxed);
-        let fits = before.checked_add(bytes).is_some_and(|after| after <= self.limit);
-        if !fits {
-            self.used.fetch_sub(bytes, Ordering::Relaxed);
-        }
-        fits
-    }
-
-    /// Counts `bytes` as used even if they exceed the limit, because they are already in memory.
-    pub fn take(&self, bytes: usize) {
-        self.used.fetch_add(bytes, Ordering::Relaxed);
-    }
-
-    /// Returns `bytes` to the budget that were taken from it earlier.
-    pub fn release(&self, bytes: usize) {
-        self.used.fetch_sub(bytes, Ordering::Relaxed);
+    /// Returns the pool in which the connections reserve memory.
+    pub fn pool(&self) -> &MemoryPool {
+        &self.pool
     }
 
     /// Returns true if the budget has at least `bytes` free.
@@ -58,15 +44,9 @@ impl MemoryBudget {
         self.used().checked_add(bytes).is_some_and(|after| after <= self.limit)
     }
 
-    /// Counts `bytes` that a client uses before its login. Returns false if all such clients together use more than half
-    /// of the budget.
-    pub(crate) fn take_before_login(&self, bytes: usize) -> bool {
-        self.before_login.fetch_add(bytes, Ordering::Relaxed) + bytes <= self.limit / 2
-    }
-
-    /// Returns `bytes` that were counted by [`MemoryBudget::take_before_login`].
-    pub(crate) fn release_before_login(&self, bytes: usize) {
-        self.before_login.fetch_sub(bytes, Ordering::Relaxed);
+    /// Returns true if the clients that have not logged in use more than half of the budget.
+    pub(crate) fn is_over_before_login(&self) -> bool {
+        self.before_login.used() > self.limit / 2
     }
 
     /// Adds a connection to those that share the budget.
@@ -86,7 +66,7 @@ impl MemoryBudget {
 
     /// Returns the number of bytes in use.
     pub fn used(&self) -> usize {
-        self.used.load(Ordering::Relaxed)
+        self.pool.used()
     }
 
     /// Returns true if the bytes in use exceed the limit.
@@ -102,13 +82,13 @@ mod tests {
     #[test]
     fn a_reservation_that_exceeds_the_budget_fails() {
         let budget = MemoryBudget::new(10);
-        assert!(budget.try_take(7));
-        assert!(!budget.try_take(4));
-        assert!(!budget.try_take(usize::MAX));
+        let first = budget.pool().try_reserve(7);
+        assert!(budget.pool().try_reserve(4).is_none());
+        assert!(budget.pool().try_reserve(usize::MAX).is_none());
         assert_eq!(budget.used(), 7);
-        budget.take(4);
+        let second = budget.pool().reserve(4);
         assert!(budget.is_over());
-        budget.release(11);
-        assert!(budget.try_take(10));
+        drop((first, second));
+        assert!(budget.pool().try_reserve(10).is_some());
     }
 }

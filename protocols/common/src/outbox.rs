@@ -25,6 +25,7 @@ use std::{
     task::{Context, Poll, Waker},
 };
 
+use core_types::MemoryReservation;
 use runtime::{
     deferred_wakeups::{self, DeferredWakeup},
     net::WriteHalf,
@@ -90,6 +91,8 @@ struct State {
     sealed: usize,
     /// Number of bytes that the task has taken but not sent yet.
     taken: usize,
+    /// Memory of the waiting and the taken bytes.
+    memory: MemoryReservation,
     /// True if the socket did not accept all bytes at the last attempt.
     blocked: bool,
     close_state: CloseState,
@@ -129,6 +132,7 @@ impl Outbox {
             sealer: None,
             sealed: 0,
             taken: 0,
+            memory: budget.pool().reserve(0),
             blocked: false,
             close_state: CloseState::Open,
             sleeper: None,
@@ -173,10 +177,9 @@ impl Outbox {
             state.waiting.resize(before + sealer.header_bytes, 0);
         }
         let result = encode(&mut state.waiting);
-        let added = state.waiting.len() - before;
         let must_wake = match state.close_state {
             CloseState::Open => {
-                self.budget.take(added);
+                self.count_unsent(&mut state);
                 let unsent = before + state.taken;
                 // Disconnect the client if its unsent bytes exceed the limit, or if it reads too slowly while the
                 // memory budget is exceeded. The new response does not count, because a single response may be larger
@@ -274,10 +277,9 @@ impl Outbox {
             drop(state);
             let before = buffer.len();
             (sealer.seal)(buffer, sealed);
-            self.budget.take(buffer.len());
-            self.budget.release(before);
             let mut state = self.lock();
             state.taken = state.taken - before + buffer.len();
+            self.count_unsent(&mut state);
         }
         !buffer.is_empty()
     }
@@ -287,9 +289,7 @@ impl Outbox {
         let mut state = self.lock();
         state.taken -= bytes;
         state.blocked = false;
-        self.report_room(&mut state);
-        drop(state);
-        self.budget.release(bytes);
+        self.count_unsent(&mut state);
     }
 
     /// Records that the socket accepts no more bytes at present.
@@ -329,10 +329,8 @@ impl Outbox {
         let mut state = self.lock();
         state.close_state = CloseState::Gone;
         state.sleeper = None;
+        state.taken = 0;
         self.drop_waiting(&mut state);
-        let taken = mem::take(&mut state.taken);
-        self.budget.release(taken);
-        self.report_room(&mut state);
     }
 
     /// Sends the waiting responses from the calling thread, if the connection's task sleeps and has nothing else to do.
@@ -356,9 +354,8 @@ impl Outbox {
         let Ok(sent) = socket.try_write(&state.waiting) else { return false };
         writer.metrics.sent.increment(sent as u64);
         writer.metrics.writes.increment(1);
-        self.budget.release(sent);
         state.waiting.drain(..sent);
-        self.report_room(state);
+        self.count_unsent(state);
         state.sealed = state.sealed.saturating_sub(sent);
         if !state.waiting.is_empty() {
             return false;
@@ -378,19 +375,20 @@ impl Outbox {
         }
         (sealer.seal)(&mut state.waiting, state.sealed);
         state.sealed = state.waiting.len();
-        self.budget.take(state.sealed);
-        self.budget.release(before);
+        self.count_unsent(state);
         true
     }
 
     fn drop_waiting(&self, state: &mut State) {
         state.sealed = 0;
-        let dropped = mem::take(&mut state.waiting);
-        self.budget.release(dropped.len());
+        state.waiting = Vec::new();
+        self.count_unsent(state);
     }
 
-    fn report_room(&self, state: &mut State) {
+    /// Updates the reservation after the number of unsent bytes has changed, and wakes the tasks that have room now.
+    fn count_unsent(&self, state: &mut State) {
         let unsent = state.waiting.len() + state.taken;
+        state.memory.resize(unsent);
         if state.awaited_bytes.take_if(|awaited| unsent <= *awaited).is_some() {
             self.room.notify_waiters();
         }

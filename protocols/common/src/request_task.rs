@@ -14,9 +14,10 @@ use std::{
 
 use api::Principal;
 use bytes::BytesMut;
+use core_types::MemoryReservation;
 use tokio::sync::{Notify, mpsc, oneshot};
 
-use crate::{CloseReason, ConnectionContext, ConnectionHandler, MemoryBudget, Outbox};
+use crate::{CloseReason, ConnectionContext, ConnectionHandler, Outbox};
 
 /// Splits the bytes of a client into requests. The connection's own task calls these methods, so they must not block.
 pub trait RequestSplitter: Send + 'static {
@@ -47,7 +48,7 @@ pub fn spawn_request_task<S: RequestSplitter, F: Future<Output = ()> + Send>(
     splitter: S,
     answer: impl FnOnce(Inbox<S::Request>) -> F + Send + 'static,
 ) -> Box<dyn ConnectionHandler> {
-    let load = Load { requests: 0, bytes: 0, budget: context.budget.clone(), is_awaited: false };
+    let load = Load { requests: 0, memory: context.budget.pool().reserve(0), is_awaited: false };
     let backlog =
         Arc::new(Backlog { load: Mutex::new(load), shrunk: Notify::new(), outbox: context.outbox.clone() });
     let ((sender, requests), (is_open, closed)) = (mpsc::unbounded_channel(), oneshot::channel());
@@ -121,8 +122,7 @@ impl RequestGuard {
     fn new(backlog: &Arc<Backlog>, bytes: usize) -> RequestGuard {
         let load = &mut *backlog.lock();
         load.requests += 1;
-        load.bytes += bytes;
-        load.budget.take(bytes);
+        load.memory.resize(load.memory.bytes() + bytes);
         RequestGuard { backlog: backlog.clone(), bytes }
     }
 }
@@ -132,8 +132,7 @@ impl Drop for RequestGuard {
         let is_awaited = {
             let load = &mut *self.backlog.lock();
             load.requests -= 1;
-            load.bytes -= self.bytes;
-            load.budget.release(self.bytes);
+            load.memory.resize(load.memory.bytes() - self.bytes);
             mem::take(&mut load.is_awaited)
         };
         if is_awaited {
@@ -152,8 +151,7 @@ struct Backlog {
 
 struct Load {
     requests: usize,
-    bytes: usize,
-    budget: Arc<MemoryBudget>,
+    memory: MemoryReservation,
     /// True if a task waits for the end of a request. Most requests end without a wake-up.
     is_awaited: bool,
 }
@@ -223,7 +221,7 @@ impl<S: RequestSplitter> ConnectionHandler for TaskHandler<S> {
 
     fn is_full(&self) -> bool {
         let mut load = self.backlog.lock();
-        let is_full = self.splitter.is_full(load.requests, load.bytes);
+        let is_full = self.splitter.is_full(load.requests, load.memory.bytes());
         load.is_awaited |= is_full;
         is_full
     }

@@ -224,7 +224,7 @@ impl Acceptor {
             encryption: client.encryption,
             handler,
             outbox,
-            budget: self.context.budget.clone(),
+            input_memory: self.context.budget.pool().reserve(0),
             users: &users,
             limits: &self.context.limits,
             metrics: self.context.metrics.clone(),

@@ -14,8 +14,8 @@ use std::{
 };
 
 use api::{CompletionQueue, Consistency, Principal};
-use core_types::Error;
-use protocol_common::{ClientOrigin, ConnectionContext, MemoryBudget, Outbox, certificate_subject};
+use core_types::{Error, MemoryReservation};
+use protocol_common::{ClientOrigin, ConnectionContext, Outbox, certificate_subject};
 
 use crate::{
     CqlServer,
@@ -116,7 +116,8 @@ pub(crate) struct Connection {
     server: Arc<CqlServer>,
     peer: SocketAddr,
     outbox: Arc<Outbox>,
-    budget: Arc<MemoryBudget>,
+    /// Memory of all requests in flight. A tag is only a number, so it cannot own a reservation.
+    memory: Mutex<MemoryReservation>,
     in_flight: AtomicUsize,
     /// The client as the authorizer knows it. Not set until the client has logged in, if it must.
     principal: OnceLock<Principal>,
@@ -142,7 +143,7 @@ impl Connection {
             server,
             peer,
             outbox,
-            budget,
+            memory: Mutex::new(budget.pool().reserve(0)),
             in_flight: AtomicUsize::new(0),
             principal: principal.map_or_else(OnceLock::new, OnceLock::from),
             keyspace: Mutex::default(),
@@ -164,7 +165,8 @@ impl Connection {
     ) -> Result<RequestTag, ErrorResponse> {
         let bytes = u32::try_from(frame_bytes + REQUEST_OVERHEAD_BYTES)
             .expect("the size of frames is limited to less than 4 GiB");
-        if !self.budget.try_take(bytes as usize) {
+        let memory = &mut *self.memory.lock().unwrap_or_else(PoisonError::into_inner);
+        if !memory.try_resize(memory.bytes() + bytes as usize) {
             return Err(ErrorResponse::new(
                 ErrorCode::Overloaded,
                 "The memory budget for requests in flight is used up; try again later",
@@ -188,10 +190,9 @@ impl Connection {
     /// Answers the AUTH_RESPONSE with this tag, and releases the request's memory. `outcome` contains the client if its
     /// credentials are right.
     pub(crate) fn answer_login(&self, request_tag: RequestTag, outcome: Result<Principal, ErrorResponse>) {
-        self.budget.release(request_tag.bytes as usize);
         // The client may send the next request as soon as it has the response.
         let outcome = outcome.map(|principal| drop(self.principal.set(principal)));
-        self.finish(|out| match outcome {
+        self.finish(request_tag, |out| match outcome {
             Ok(()) => response::auth_success(out, request_tag.head),
             Err(failure) => response::error(out, request_tag.head, &failure),
         });
@@ -250,7 +251,6 @@ impl Connection {
             Ok(ResultBody::SchemaChange(changed)) => self.server.statements.forget(changed),
             Ok(ResultBody::Void | ResultBody::Rows(_)) | Err(_) => {}
         }
-        self.budget.release(request_tag.bytes as usize);
         let trace = if request_tag.has_trace { self.take_trace(request_tag.head.stream) } else { None };
         let head = ResponseHeader { trace_id: trace.as_ref().map(Trace::id), ..request_tag.head };
         let outcome = outcome.map_err(|error| self.error_response(error));
@@ -259,7 +259,7 @@ impl Connection {
             Err(failure) => response::error(out, head, &failure),
         };
         if head.compression.is_none() && trace.is_none() {
-            return self.finish(encode_outcome);
+            return self.finish(request_tag, encode_outcome);
         }
         // Compressing a large response takes long, so do it while the outbox is not locked.
         let mut encoded = Vec::new();
@@ -268,11 +268,15 @@ impl Connection {
         if let Some(trace) = trace {
             trace.finish();
         }
-        self.finish(|out| out.extend_from_slice(&encoded));
+        self.finish(request_tag, |out| out.extend_from_slice(&encoded));
     }
 
     /// Sends the response to an accepted request. From then on, the request is no longer in flight.
-    fn finish(&self, encode: impl FnOnce(&mut Vec<u8>)) {
+    fn finish(&self, request_tag: RequestTag, encode: impl FnOnce(&mut Vec<u8>)) {
+        {
+            let memory = &mut *self.memory.lock().unwrap_or_else(PoisonError::into_inner);
+            memory.resize(memory.bytes() - request_tag.bytes as usize);
+        }
         self.send(|out| {
             encode(out);
             self.in_flight.fetch_sub(1, Ordering::Release);

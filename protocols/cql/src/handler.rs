@@ -90,7 +90,7 @@ pub(crate) struct CqlConnectionHandler {
 
 impl CqlConnectionHandler {
     pub(crate) fn new(server: Arc<CqlServer>, context: ConnectionContext) -> CqlConnectionHandler {
-        let long_frame = LongFrame::new(context.budget.clone());
+        let long_frame = LongFrame::new(&context.budget);
         let is_encrypted = context.is_encrypted;
         let connection = Arc::new(Connection::new(context, server.clone()));
         let client = server.clients.add(connection.clone(), is_encrypted);

@@ -1,7 +1,5 @@
 //! Defines [`Client`], the state of a connection after its login, with the steps that all operations share.
 
-use std::sync::Arc;
-
 use bytes::Bytes;
 use protocol_common::MemoryBudget;
 use sql::{SqlSession, TransactionStatus};
@@ -17,7 +15,7 @@ pub(crate) struct Client<'a> {
     pub(crate) input: &'a mut Input,
     pub(crate) output: &'a mut Output,
     /// Memory of all connections.
-    pub(crate) budget: &'a Arc<MemoryBudget>,
+    pub(crate) budget: &'a MemoryBudget,
     pub(crate) session: SqlSession,
     pub(crate) portals: Portals,
     pub(crate) cancel_key: CancelKey<'a>,

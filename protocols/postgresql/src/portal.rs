@@ -2,10 +2,11 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use core_types::MemoryReservation;
 use sql::{PreparedSql, ResultRows};
 use sql_types::{Datum, SqlError, SqlResult, SqlState};
 
-use crate::{frontend::Formats, reservation::Reservation};
+use crate::frontend::Formats;
 
 const MAX_PORTALS: usize = 1_000;
 
@@ -14,7 +15,7 @@ pub(crate) struct Portal {
     pub(crate) result_formats: Formats,
     pub(crate) state: PortalState,
     /// Memory of the name, the formats and the parameters.
-    pub(crate) _reservation: Reservation,
+    pub(crate) _reservation: MemoryReservation,
 }
 
 pub(crate) enum PortalState {

@@ -1,42 +1,13 @@
-//! Defines [`Reservation`], a share of the memory budget of all connections.
+//! Counts the memory that a connection keeps beyond one message in the budget of all connections.
 
-use std::sync::Arc;
-
-use protocol_common::MemoryBudget;
+use core_types::MemoryReservation;
 use sql_types::{SqlError, SqlResult, SqlState};
 
-/// Memory that a connection keeps beyond one message. Dropping the reservation returns it.
-pub(crate) struct Reservation {
-    budget: Arc<MemoryBudget>,
-    bytes: usize,
-}
+/// The first bytes of a reservation are always granted, so that large requests cannot stop the small ones.
+const GRANTED_BYTES: usize = 1 << 10;
 
-impl Reservation {
-    /// The first bytes of a reservation are always granted, so that large requests cannot stop the small ones.
-    const GRANTED_BYTES: usize = 1 << 10;
-
-    pub(crate) fn empty(budget: &Arc<MemoryBudget>) -> Reservation {
-        Reservation { budget: budget.clone(), bytes: 0 }
-    }
-
-    pub(crate) fn resize(&mut self, bytes: usize) -> SqlResult<()> {
-        let bytes = bytes.saturating_sub(Reservation::GRANTED_BYTES);
-        if bytes < self.bytes {
-            self.budget.release(self.bytes - bytes);
-        } else if bytes > self.bytes && !self.budget.try_take(bytes - self.bytes) {
-            return Err(out_of_memory());
-        }
-        self.bytes = bytes;
-        Ok(())
-    }
-}
-
-impl Drop for Reservation {
-    fn drop(&mut self) {
-        if self.bytes > 0 {
-            self.budget.release(self.bytes);
-        }
-    }
+pub(crate) fn resize_reservation(reservation: &mut MemoryReservation, bytes: usize) -> SqlResult<()> {
+    if reservation.try_resize(bytes.saturating_sub(GRANTED_BYTES)) { Ok(()) } else { Err(out_of_memory()) }
 }
 
 pub(crate) fn out_of_memory() -> SqlError {

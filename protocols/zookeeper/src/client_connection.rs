@@ -28,7 +28,7 @@ use std::{
 
 use api::{CompletionQueue, ReadTier};
 use bytes::Bytes;
-use core_types::{Error, is_injected};
+use core_types::{Error, MemoryPool, MemoryReservation, is_injected};
 use protocol_common::ConnectionContext;
 
 pub(crate) use self::{list::ConnectionList, login::RoleCredentials, service::Service};
@@ -115,8 +115,7 @@ pub(crate) struct PendingRequest {
     xid: i32,
     step: RequestStep,
     since_ms: u64,
-    /// Bytes that the request has reserved in the memory budget.
-    charge: usize,
+    memory: Option<MemoryReservation>,
     answer: Option<Result<Bytes, Error>>,
     /// `true` while the request waits for a background thread that reads from disk.
     is_waiting: bool,
@@ -159,6 +158,8 @@ const TRIES: u8 = 4;
 pub(crate) struct ClientConnection {
     pub(crate) id: ConnectionId,
     pub(crate) context: ConnectionContext,
+    /// The part of the memory budget that the requests in flight use.
+    pub(crate) memory: MemoryPool,
     pub(crate) watcher: Arc<Watcher>,
     /// Counters of requests and responses.
     pub(crate) request_stats: RequestStats,
@@ -198,6 +199,7 @@ impl ClientConnection {
             let own = own.clone();
             ClientConnection {
                 id,
+                memory: context.budget.pool().child(),
                 context,
                 watcher: listener,
                 request_stats,
@@ -258,13 +260,19 @@ impl ClientConnection {
 
     /// Adds a request to the queue and returns the request's tag. Sends the response at once if it is already known and
     /// no other request is in flight.
-    pub(crate) fn push(&self, xid: i32, step: RequestStep, since_ms: u64, charge: usize) -> u64 {
+    pub(crate) fn push(
+        &self,
+        xid: i32,
+        step: RequestStep,
+        since_ms: u64,
+        memory: Option<MemoryReservation>,
+    ) -> u64 {
         for stats in [&self.service.server.request_stats, &self.request_stats] {
             stats.outstanding.fetch_add(1, Ordering::Relaxed);
         }
         let mut queue = self.lock();
         let tag = queue.front_tag + queue.pending.len() as u64;
-        let pending = PendingRequest { xid, step, since_ms, charge, answer: None, is_waiting: false };
+        let pending = PendingRequest { xid, step, since_ms, memory, answer: None, is_waiting: false };
         queue.pending.push_back(pending);
         if queue.pending.len() == 1 {
             self.answer_ready(queue);
@@ -333,7 +341,7 @@ impl ClientConnection {
             }
             queue.front_tag += 1;
             queue.waiting -= usize::from(pending.is_waiting);
-            self.context.budget.release(pending.charge);
+            drop(pending.memory.take());
             let now_ms = *now_ms.get_or_insert_with(|| self.service.server.now_ms());
             let latency_ms = now_ms.saturating_sub(pending.since_ms);
             for stats in [&self.service.server.request_stats, &self.request_stats] {
@@ -649,9 +657,7 @@ impl ClientConnection {
         self.service.server.request_stats.outstanding.fetch_sub(unanswered, Ordering::Relaxed);
         queue.front_tag += unanswered;
         queue.waiting = 0;
-        for pending in queue.pending.drain(..) {
-            self.context.budget.release(pending.charge);
-        }
+        queue.pending.clear();
         drop(queue);
         self.service.connections.remove(self.id);
         let mut state = self.service.server.lock();

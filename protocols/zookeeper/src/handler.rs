@@ -10,7 +10,7 @@ use std::{
 
 use api::{Action, Completion, Principal, ResourceName};
 use bytes::{Buf, Bytes, BytesMut};
-use core_types::is_injected;
+use core_types::{MemoryReservation, is_injected};
 use protocol_common::{CloseReason, ConnectionContext, ConnectionHandler};
 
 use crate::{
@@ -118,7 +118,7 @@ impl ZkConnectionHandler {
             let password = connect.password.try_into().ok();
             let step =
                 RequestStep::ReattachSession { session, password, last_zxid, timeout_ms, knows_read_only };
-            let tag = self.connection.push(0, step, now_ms, 0);
+            let tag = self.connection.push(0, step, now_ms, None);
             match password {
                 Some(password) => self.reattach_session(session, password, last_zxid, timeout_ms, tag),
                 None => {
@@ -137,7 +137,7 @@ impl ZkConnectionHandler {
             0,
             RequestStep::CreateSession { timeout_ms, password, knows_read_only },
             now_ms,
-            0,
+            None,
         );
         self.propose(Principal::Node, &entry, tag);
         Ok(())
@@ -239,7 +239,7 @@ impl ZkConnectionHandler {
         }
         match header.opcode {
             opcode::PING => {
-                self.connection.push(header.xid, RequestStep::Ping, now_ms, 0);
+                self.connection.push(header.xid, RequestStep::Ping, now_ms, None);
             }
             opcode::AUTH => {
                 let credentials = request::credentials(&mut input)?;
@@ -322,7 +322,7 @@ impl ZkConnectionHandler {
     /// Confirms a request that belongs to a login. The response has no zxid.
     fn accept(&self, header: RequestHeader, record: Bytes, now_ms: u64) {
         let step = RequestStep::Immediate { code: ErrorCode::OK, zxid: Some(0), record, closes: false };
-        self.connection.push(header.xid, step, now_ms, 0);
+        self.connection.push(header.xid, step, now_ms, None);
     }
 
     /// Sends an error as the last response and closes the connection.
@@ -333,7 +333,7 @@ impl ZkConnectionHandler {
     fn end_with(&mut self, header: RequestHeader, code: ErrorCode, zxid: i64, record: Bytes, now_ms: u64) {
         self.ending = true;
         let step = RequestStep::Immediate { code, zxid: Some(zxid), record, closes: true };
-        self.connection.push(header.xid, step, now_ms, 0);
+        self.connection.push(header.xid, step, now_ms, None);
     }
 
     fn execute(
@@ -358,7 +358,7 @@ impl ZkConnectionHandler {
                     Err(code) => return self.reject(header, code, now_ms),
                 };
                 let bytes = record.len();
-                if self.reserve_memory(header, bytes, now_ms) {
+                if let Some(memory) = self.reserve_memory(header, bytes, now_ms) {
                     let step = RequestStep::Read {
                         opcode: header.opcode,
                         read,
@@ -366,7 +366,7 @@ impl ZkConnectionHandler {
                         identity: identity.clone(),
                         tries: 0,
                     };
-                    let tag = self.connection.push(header.xid, step, now_ms, bytes);
+                    let tag = self.connection.push(header.xid, step, now_ms, Some(memory));
                     self.service()
                         .barrier(identity.principal(), Completion::new(self.connection.clone(), tag));
                 }
@@ -393,15 +393,13 @@ impl ZkConnectionHandler {
             enforces_quotas,
             ..self.entry(session, transaction_kind)
         };
-        if !self.reserve_memory(header, bytes, now_ms) {
-            return;
-        }
+        let Some(memory) = self.reserve_memory(header, bytes, now_ms) else { return };
         if closes_session {
             self.ending = true;
             self.connection.mark_closing_session(session);
         }
         let step = RequestStep::Write { opcode: header.opcode, closes_session };
-        let tag = self.connection.push(header.xid, step, now_ms, bytes);
+        let tag = self.connection.push(header.xid, step, now_ms, Some(memory));
         self.propose(identity.principal().clone(), &entry, tag);
     }
 
@@ -417,15 +415,15 @@ impl ZkConnectionHandler {
             header.xid,
             RequestStep::Immediate { code, zxid: None, record: Bytes::new(), closes: false },
             now_ms,
-            0,
+            None,
         );
     }
 
     /// Reserves memory for a request until its response. If the memory budget is used up, rejects the request and
-    /// returns `false`.
-    fn reserve_memory(&self, header: RequestHeader, bytes: usize, now_ms: u64) -> bool {
-        let reserved = self.connection.context.budget.try_take(bytes);
-        if !reserved {
+    /// returns `None`.
+    fn reserve_memory(&self, header: RequestHeader, bytes: usize, now_ms: u64) -> Option<MemoryReservation> {
+        let reserved = self.connection.memory.try_reserve(bytes);
+        if reserved.is_none() {
             self.reject(header, ErrorCode::THROTTLED, now_ms);
         }
         reserved

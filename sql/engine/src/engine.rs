@@ -12,7 +12,7 @@ use replicated_state::GroupClient;
 use runtime::{Clock, Entropy};
 use tokio::sync::Semaphore;
 
-use crate::{limits::MemoryPool, privileges::resource, schema::DatabaseSchema, sequences::Sequences};
+use crate::{limits::QueryMemory, privileges::resource, schema::DatabaseSchema, sequences::Sequences};
 
 /// Number of statements that may run on threads of their own at the same time. Further ones wait.
 const MAX_THREADS: usize = 32;
@@ -41,7 +41,7 @@ pub struct SqlEngine {
     store: KvStore,
     pub(crate) clock: Clock,
     pub(crate) entropy: Entropy,
-    pub(crate) memory: MemoryPool,
+    pub(crate) memory: QueryMemory,
     pub(crate) sequences: Arc<Sequences>,
     pub(crate) threads: Arc<Semaphore>,
     /// The schema that was loaded last, by the OID of its database.
@@ -56,7 +56,7 @@ impl SqlEngine {
             store: KvStore::new(clock.clone(), entropy.clone(), kv_settings),
             clock,
             entropy,
-            memory: MemoryPool::new(settings.query_memory_bytes),
+            memory: QueryMemory::new(settings.query_memory_bytes),
             sequences: Arc::default(),
             threads: Arc::new(Semaphore::new(MAX_THREADS)),
             schemas: Arc::default(),

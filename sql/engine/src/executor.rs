@@ -36,7 +36,7 @@ use self::{
 pub(crate) use self::{references::referenced_key, sequence_calls::read_only_error};
 use crate::{
     interruption::{Interruption, RunResult},
-    limits::{Canceller, MemoryPool, Reservation, StackLimit, check_stop},
+    limits::{Canceller, QueryMemory, Reservation, StackLimit, check_stop},
     plan::{Action, Layout, Plan, PlannedQuery, Scalar},
     privileges::Protected,
     rows::StoredRow,
@@ -56,7 +56,7 @@ const ROWS_PER_CHECK: usize = 256;
 
 /// Holds the handles that all statements of a session use, also on other threads.
 pub(crate) struct Services {
-    pub(crate) memory: MemoryPool,
+    pub(crate) memory: QueryMemory,
     pub(crate) sequences: Arc<Sequences>,
     pub(crate) canceller: Canceller,
 }
@@ -73,7 +73,7 @@ pub(crate) struct WriterState {
 }
 
 impl WriterState {
-    pub(crate) fn new(state: &SessionState, memory: &MemoryPool) -> WriterState {
+    pub(crate) fn new(state: &SessionState, memory: &QueryMemory) -> WriterState {
         WriterState {
             id: state.entropy.u64(),
             next_row_id: 0,

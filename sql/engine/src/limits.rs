@@ -4,11 +4,12 @@ use std::{
     pin::pin,
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicUsize, Ordering},
+        atomic::{AtomicBool, Ordering},
     },
     time::Duration,
 };
 
+use core_types::{MemoryPool, MemoryReservation};
 use runtime::Clock;
 use sql_types::{Datum, SqlError, SqlResult, SqlState};
 use tokio::sync::Notify;
@@ -20,26 +21,25 @@ const UNIT_BYTES: usize = 64 << 10;
 /// Stack that planning or running a statement may use. Threads have 2 MiB.
 const MAX_STACK_BYTES: usize = 1 << 20;
 
-/// The memory that all statements and transactions of a node share, as the number of free bytes.
+/// The memory that all statements and transactions of a node share.
 #[derive(Clone, Debug)]
-pub(crate) struct MemoryPool(Arc<AtomicUsize>);
+pub(crate) struct QueryMemory(MemoryPool);
 
-impl MemoryPool {
-    pub(crate) fn new(bytes: usize) -> MemoryPool {
-        MemoryPool(Arc::new(AtomicUsize::new(bytes)))
+impl QueryMemory {
+    pub(crate) fn new(bytes: usize) -> QueryMemory {
+        QueryMemory(MemoryPool::new(bytes))
     }
 
     pub(crate) fn reservation(&self) -> Reservation {
-        Reservation { pool: self.clone(), used_bytes: 0, taken_bytes: 0 }
+        Reservation { used_bytes: 0, units: self.0.reserve(0) }
     }
 }
 
-/// A share of a [`MemoryPool`], which is returned when it is dropped.
+/// Adds up many small sizes, and reserves whole units of the [`QueryMemory`] for them.
 #[derive(Debug)]
 pub(crate) struct Reservation {
-    pool: MemoryPool,
     used_bytes: usize,
-    taken_bytes: usize,
+    units: MemoryReservation,
 }
 
 impl Reservation {
@@ -53,32 +53,18 @@ impl Reservation {
     }
 
     pub(crate) fn resize(&mut self, bytes: usize) -> SqlResult<()> {
-        let needed = bytes - bytes % UNIT_BYTES;
-        if needed > self.taken_bytes {
-            let take = |free: usize| free.checked_sub(needed - self.taken_bytes);
-            self.pool.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take).map_err(|_| {
-                SqlError::new(SqlState::OUT_OF_MEMORY, "out of memory")
-                    .with_hint("All statements of a node share the setting postgresql.query_memory_bytes.")
-            })?;
-            self.taken_bytes = needed;
+        if !self.units.try_resize(bytes - bytes % UNIT_BYTES) {
+            return Err(SqlError::new(SqlState::OUT_OF_MEMORY, "out of memory")
+                .with_hint("All statements of a node share the setting postgresql.query_memory_bytes."));
         }
-        self.shrink(bytes);
+        self.used_bytes = bytes;
         Ok(())
     }
 
     /// Returns to the pool what is not needed for `bytes`.
     pub(crate) fn shrink(&mut self, bytes: usize) {
-        let needed = self.taken_bytes.min(bytes - bytes % UNIT_BYTES);
-        if needed < self.taken_bytes {
-            self.pool.0.fetch_add(self.taken_bytes - needed, Ordering::Relaxed);
-        }
-        (self.used_bytes, self.taken_bytes) = (bytes, needed);
-    }
-}
-
-impl Drop for Reservation {
-    fn drop(&mut self) {
-        self.shrink(0);
+        self.units.resize(self.units.bytes().min(bytes - bytes % UNIT_BYTES));
+        self.used_bytes = bytes;
     }
 }
 

@@ -22,9 +22,9 @@ use std::collections::{BTreeMap, VecDeque};
 
 use api::Completion;
 use bytes::Bytes;
-use core_types::{DecodeError, Decoder, Encoder, Error, NodeId};
+use core_types::{DecodeError, Decoder, Encoder, Error, MemoryReservation, NodeId};
 
-use crate::{memory_reservation::MemoryReservation, state_store::REPLICA_PREFIX};
+use crate::state_store::REPLICA_PREFIX;
 
 /// Maximum number of proposals that are sent to the leader but not applied yet. Further proposals wait on this node
 /// until they can be sent.

@@ -5,7 +5,7 @@
 
 use api::{Completion, StateChanges};
 use bytes::Bytes;
-use core_types::{Error, ErrorKind, NodeId, is_injected};
+use core_types::{Error, ErrorKind, MemoryReservation, NodeId, is_injected};
 use raft::{StateRole, eraftpb::Entry};
 
 use super::{
@@ -13,7 +13,7 @@ use super::{
     forwarded_proposals::{ProposalId, SequenceCheck},
     message::GroupMessage,
 };
-use crate::{memory_reservation::MemoryReservation, settings::InjectedBug};
+use crate::settings::InjectedBug;
 
 /// A proposal that this replica has made as the leader, and that is not applied yet.
 pub(super) struct PendingProposal {

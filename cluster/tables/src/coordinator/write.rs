@@ -18,8 +18,8 @@ use std::{
 
 use api::{ChangeStage, Completion, Consistency, CounterRequest, EntryOrigin, RingRange};
 use bytes::Bytes;
-use core_types::{Error, Hlc, Lsn, Mutation, NodeId, TableId};
-use multi_raft::{memory_reservation::MemoryReservation, wal_records};
+use core_types::{Error, Hlc, Lsn, MemoryReservation, Mutation, NodeId, TableId};
+use multi_raft::wal_records;
 use quorum::{MAX_REPLICAS, Replicas, Requirement, WriteRound};
 
 use super::TablesHandle;

@@ -13,8 +13,8 @@ use std::{
 
 use api::{Completion, Page, ReadRequest, Selection, on_completion};
 use bytes::Bytes;
-use core_types::{Decoder, Error, ErrorKind, Mutation, NodeId, is_injected, token_of};
-use multi_raft::{memory_reservation::MemoryReservation, settings::InjectedBug};
+use core_types::{Decoder, Error, ErrorKind, MemoryReservation, Mutation, NodeId, is_injected, token_of};
+use multi_raft::settings::InjectedBug;
 use quorum::paxos::{Ballot, BallotedDecree, Effect, Input, Outcome, Proposer, Reply, Request};
 use runtime::{Clock, Entropy, Env};
 use wal::LogWriter;

@@ -8,6 +8,7 @@ use std::sync::{
 };
 
 use bytes::{Buf, Bytes};
+use core_types::{MemoryPool, MemoryReservation};
 use http::HeaderMap;
 
 use crate::{
@@ -44,8 +45,8 @@ pub(super) struct ConnectionMemory {
     max_counted: usize,
     /// Number of response bytes that hyper has written since the connection began.
     sent: AtomicUsize,
-    /// Number of request bytes that are counted in the memory budget.
-    received: AtomicUsize,
+    /// The part of the memory budget that the requests use.
+    received: MemoryPool,
     /// Number of requests whose responses have not ended.
     requests: AtomicUsize,
     pub(super) pending_login: Arc<PendingLogin>,
@@ -58,7 +59,8 @@ impl ConnectionMemory {
         pending_login: Arc<PendingLogin>,
     ) -> ConnectionMemory {
         budget.join();
-        let (sent, received, requests) = Default::default();
+        let (sent, requests) = Default::default();
+        let received = budget.pool().child();
         ConnectionMemory {
             budget,
             unsent: LimitedBytes::new(max_unsent, LARGE_RESPONSES),
@@ -76,27 +78,11 @@ impl ConnectionMemory {
         self.requests.load(Ordering::Relaxed) > 0
     }
 
-    /// Counts `bytes` of a request, and returns true if they are allowed. If other connections have used up the budget,
-    /// this connection may still use an equal share. So a client that reads slowly does not hold up the others. Of a
-    /// large response, only a part counts towards the share. So a client that reads one can still send requests.
-    pub(super) fn try_take(&self, bytes: usize) -> bool {
-        let received = self.received.fetch_add(bytes, Ordering::Relaxed) + bytes;
-        if self.budget.try_take(bytes) {
-            return true;
-        }
-        let is_allowed = received + self.counted.get() <= self.budget.share();
-        if is_allowed {
-            self.budget.take(bytes);
-        } else {
-            self.received.fetch_sub(bytes, Ordering::Relaxed);
-        }
-        is_allowed
-    }
-
-    /// Returns `bytes` of a request to the budget.
-    pub(super) fn release(&self, bytes: usize) {
-        self.budget.release(bytes);
-        self.received.fetch_sub(bytes, Ordering::Relaxed);
+    /// Returns true if `bytes` more of a request fit into an equal share of the budget. A connection may use this share
+    /// even if others have used up the budget. So a client that reads slowly does not hold up the others. Of a large
+    /// response, only a part counts towards the share. So a client that reads one can still send requests.
+    fn has_room_in_share(&self, bytes: usize) -> bool {
+        self.received.used() + bytes + self.counted.get() <= self.budget.share()
     }
 
     pub(super) fn unsent(&self) -> usize {
@@ -123,7 +109,6 @@ impl ConnectionMemory {
     }
 
     fn add_unsent(&self, bytes: usize) {
-        self.budget.take(bytes);
         self.unsent.add(bytes);
         self.counted.add(bytes.min(self.max_counted));
     }
@@ -133,7 +118,6 @@ impl ConnectionMemory {
         if bytes == 0 {
             return;
         }
-        self.budget.release(bytes);
         self.sent.fetch_add(bytes, Ordering::Relaxed);
         self.unsent.remove(bytes);
         self.counted.remove((rest + bytes).min(self.max_counted) - rest.min(self.max_counted));
@@ -149,14 +133,13 @@ impl Drop for ConnectionMemory {
 /// Memory of a request without its body. It counts until this value is dropped, which is when the response has ended.
 pub(super) struct RequestMemory {
     pub(super) connection: Arc<ConnectionMemory>,
-    /// Number of bytes that are counted in the memory budget.
-    charged: usize,
+    reservation: Option<MemoryReservation>,
 }
 
 impl RequestMemory {
     pub(super) fn new(connection: Arc<ConnectionMemory>) -> RequestMemory {
         connection.requests.fetch_add(1, Ordering::Relaxed);
-        RequestMemory { connection, charged: 0 }
+        RequestMemory { connection, reservation: None }
     }
 
     /// Counts the request, and returns true if the budget allows it. A client needs only a few bytes to begin a request
@@ -169,15 +152,15 @@ impl RequestMemory {
         }
         let is_free = self.connection.requests.load(Ordering::Relaxed) <= FREE_REQUESTS;
         let bytes = if is_free { 0 } else { size() };
-        let is_allowed = self.connection.try_take(bytes);
-        self.charged = if is_allowed { bytes } else { 0 };
-        is_allowed
+        let pool = &self.connection.received;
+        let from_share = || self.connection.has_room_in_share(bytes).then(|| pool.reserve(bytes));
+        self.reservation = pool.try_reserve(bytes).or_else(from_share);
+        self.reservation.is_some()
     }
 }
 
 impl Drop for RequestMemory {
     fn drop(&mut self) {
-        self.connection.release(self.charged);
         self.connection.requests.fetch_sub(1, Ordering::Relaxed);
     }
 }
@@ -185,35 +168,26 @@ impl Drop for RequestMemory {
 /// Memory of bytes that the client has sent. It counts towards the budget until this value is dropped.
 pub(super) struct ReceivedMemory {
     connection: Arc<ConnectionMemory>,
-    charged: usize,
+    reservation: MemoryReservation,
 }
 
 impl ReceivedMemory {
     pub(super) fn new(connection: Arc<ConnectionMemory>) -> ReceivedMemory {
-        ReceivedMemory { connection, charged: 0 }
+        ReceivedMemory { reservation: connection.received.reserve(0), connection }
     }
 
     /// Returns the number of bytes that count.
     pub(super) fn charged(&self) -> usize {
-        self.charged
+        self.reservation.bytes()
     }
 
     /// Changes the number of bytes that count. Returns false if the budget does not allow that many. The earlier number
     /// then still counts. A smaller number is always allowed.
     pub(super) fn try_set(&mut self, bytes: usize) -> bool {
-        if bytes <= self.charged {
-            self.connection.release(self.charged - bytes);
-        } else if !self.connection.try_take(bytes - self.charged) {
-            return false;
+        if !self.reservation.try_resize(bytes) && self.connection.has_room_in_share(bytes - self.charged()) {
+            self.reservation.resize(bytes);
         }
-        self.charged = bytes;
-        true
-    }
-}
-
-impl Drop for ReceivedMemory {
-    fn drop(&mut self) {
-        self.connection.release(self.charged);
+        self.charged() == bytes
     }
 }
 
@@ -224,6 +198,7 @@ pub(super) struct ResponseChunk {
     /// Number of bytes of `prefix` that are written already, or are not needed.
     prefix_written: usize,
     bytes: Bytes,
+    reservation: MemoryReservation,
     memory: Arc<ConnectionMemory>,
 }
 
@@ -231,8 +206,9 @@ impl ResponseChunk {
     /// Creates a part of a response. `is_message` says whether it is a message of gRPC.
     pub(super) fn new(bytes: Bytes, is_message: bool, memory: Arc<ConnectionMemory>) -> ResponseChunk {
         memory.add_unsent(bytes.len());
+        let reservation = memory.budget.pool().reserve(bytes.len());
         let prefix_written = if is_message { 0 } else { MESSAGE_PREFIX_BYTES };
-        ResponseChunk { prefix: message_prefix(bytes.len()), prefix_written, bytes, memory }
+        ResponseChunk { prefix: message_prefix(bytes.len()), prefix_written, bytes, reservation, memory }
     }
 }
 
@@ -250,6 +226,7 @@ impl Buf for ResponseChunk {
         let from_prefix = written.min(MESSAGE_PREFIX_BYTES - self.prefix_written);
         self.prefix_written += from_prefix;
         self.bytes.advance(written - from_prefix);
+        self.reservation.resize(self.bytes.len());
         self.memory.remove_unsent(written - from_prefix, self.bytes.len());
     }
 }

@@ -203,7 +203,7 @@ fn too_many_unsent_bytes_close_the_connection_and_free_its_memory() {
 fn a_slow_reader_is_disconnected_when_the_budget_is_exceeded() {
     let budget = Arc::new(MemoryBudget::new(10));
     let (slow, quick) = (outbox_with_limit(&budget, 100), outbox_with_limit(&budget, 100));
-    budget.take(8);
+    let _others = budget.pool().reserve(8);
     slow.push(b"123456");
     quick.push(b"123");
     for outbox in [&quick, &slow] {

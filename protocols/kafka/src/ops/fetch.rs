@@ -8,6 +8,7 @@ use std::{
 };
 
 use api::{Action, BatchSelection, FoundBatches, PartitionBounds, Permission, Topic, completion};
+use core_types::MemoryReservation;
 use tokio::sync::Notify;
 
 use super::{
@@ -34,6 +35,7 @@ const SCARCE_BYTES: usize = 128 << 20;
 struct Pass<'a> {
     call: &'a Call,
     max_bytes: usize,
+    _memory: MemoryReservation,
     bytes: usize,
     /// `true` if the consumer reads only what is committed.
     is_stable: bool,
@@ -75,12 +77,6 @@ pub(super) async fn fetch(call: Call, request: FetchRequest) -> Response {
     }
 }
 
-impl Drop for Pass<'_> {
-    fn drop(&mut self) {
-        self.call.budget.release(self.max_bytes);
-    }
-}
-
 impl<'a> Pass<'a> {
     fn new(call: &'a Call, request: &FetchRequest, waiter: Weak<Notify>) -> Pass<'a> {
         let limit = if call.budget.has_room(SCARCE_BYTES) { MAX_BYTES } else { MAX_BYTES_IF_SCARCE };
@@ -90,10 +86,10 @@ impl<'a> Pass<'a> {
             .fetch_rate(&call.principal(), &call.client_id)
             .map_or(usize::MAX, |rate| rate as usize);
         let max_bytes = usize::try_from(request.max_bytes).unwrap_or(0).min(limit).min(rate);
-        call.budget.take(max_bytes);
         Pass {
             call,
             max_bytes,
+            _memory: call.budget.pool().reserve(max_bytes),
             bytes: 0,
             is_stable: request.isolation_level == READ_COMMITTED,
             is_final: false,

@@ -12,7 +12,7 @@ use crate::{
     copy_format::{BINARY_HEADER, BINARY_TRAILER, CopyReader, Fields, put_field},
     failure::Failure,
     frontend::Message,
-    reservation::Reservation,
+    reservation::resize_reservation,
     values::{self, RowEncoder},
     wire::put_message,
 };
@@ -27,7 +27,7 @@ pub(super) async fn receive(client: &mut Client<'_>, target: &CopyTarget) -> Res
     backend::copy_response(&mut client.output.buffer, CopyResponse::In, is_binary, target.columns.len());
     client.output.send().await;
     let mut reader = CopyReader::new(&target.options, target.columns.len());
-    let mut reservation = Reservation::empty(client.budget);
+    let mut reservation = client.budget.pool().reserve(0);
     let (mut rows, mut batch_bytes, mut count, mut is_done) = (Vec::new(), 0, 0, false);
     while !is_done {
         let message = client.receive().await?;
@@ -35,7 +35,7 @@ pub(super) async fn receive(client: &mut Client<'_>, target: &CopyTarget) -> Res
         client.check_cancellation()?;
         match Message::decode(&message)? {
             Message::CopyData(data) => {
-                reservation.resize(reader.unread_bytes() + data.len() + batch_bytes)?;
+                resize_reservation(&mut reservation, reader.unread_bytes() + data.len() + batch_bytes)?;
                 reader.push(data);
             }
             Message::CopyDone => is_done = true,

@@ -12,7 +12,7 @@ use crate::{
     failure::Failure,
     frontend::{Bind, Formats, Object},
     portal::{Portal, PortalState, unknown_portal},
-    reservation::Reservation,
+    reservation::resize_reservation,
     values,
 };
 
@@ -72,15 +72,15 @@ pub(super) fn bind(client: &mut Client<'_>, bind: Bind<'_>) -> Result<(), Failur
     client.portals.check_new(bind.portal)?;
 
     let (mut reservation, mut bytes) =
-        (Reservation::empty(client.budget), bind.portal.len() + result_formats.count());
-    reservation.resize(bytes)?;
+        (client.budget.pool().reserve(0), bind.portal.len() + result_formats.count());
+    resize_reservation(&mut reservation, bytes)?;
     let mut parameters = Vec::with_capacity(types.len());
     for (index, (value, sql_type)) in bind.parameters.into_iter().zip(types).enumerate() {
         let is_binary = bind.parameter_formats.is_binary(index);
         let datum = values::parse_parameter(value, *sql_type, is_binary, client.session.environment())
             .map_err(|error| Failure::from(error).with_context(format!("parameter ${}", index + 1)))?;
         bytes += datum.memory_bytes();
-        reservation.resize(bytes)?;
+        resize_reservation(&mut reservation, bytes)?;
         parameters.push(datum);
     }
     let state = PortalState::Bound(parameters);

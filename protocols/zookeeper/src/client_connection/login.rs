@@ -54,7 +54,7 @@ impl ClientConnection {
 
     /// Checks credentials in the background. Then sends the response to the request `xid`.
     pub(crate) fn log_in(self: &Arc<Self>, xid: i32, role_credentials: RoleCredentials, now_ms: u64) {
-        let tag = self.push(xid, RequestStep::Login, now_ms, 0);
+        let tag = self.push(xid, RequestStep::Login, now_ms, None);
         self.mark_waiting(tag);
         let connection = self.clone();
         runtime::task::spawn(async move {

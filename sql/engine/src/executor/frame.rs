@@ -6,7 +6,7 @@ use sql_types::{Datum, SqlResult};
 
 use crate::{
     interruption::RunResult,
-    limits::{MemoryPool, Reservation},
+    limits::{QueryMemory, Reservation},
     plan::{Layout, TableSlots},
 };
 
@@ -83,7 +83,7 @@ pub(super) struct RowBuffer {
 }
 
 impl RowBuffer {
-    pub(super) fn new(pool: &MemoryPool) -> RowBuffer {
+    pub(super) fn new(pool: &QueryMemory) -> RowBuffer {
         RowBuffer { rows: Vec::new(), memory: pool.reservation() }
     }
 

@@ -4,7 +4,7 @@
 
 use sql_types::{Datum, SqlResult};
 
-use crate::limits::{MemoryPool, Reservation};
+use crate::limits::{QueryMemory, Reservation};
 
 /// Size from which a value is large. The limits on slots and on the size of a statement bound the smaller ones.
 pub(super) const LARGE_BYTES: usize = 4 << 10;
@@ -19,7 +19,7 @@ pub(super) struct LargeValues {
 }
 
 impl LargeValues {
-    pub(super) fn new(pool: &MemoryPool) -> LargeValues {
+    pub(super) fn new(pool: &QueryMemory) -> LargeValues {
         LargeValues { values: Vec::new(), new_bytes: 0, memory: pool.reservation() }
     }
 

@@ -10,7 +10,7 @@ use sql_types::{SqlError, SqlResult, SqlState, SqlType};
 
 use super::SqlSession;
 use crate::{
-    limits::{MemoryPool, Reservation},
+    limits::{QueryMemory, Reservation},
     plan::Plan,
     planner::plan_statement,
     results::ResultColumn,
@@ -128,7 +128,7 @@ pub(super) struct StatementCache {
 }
 
 impl StatementCache {
-    pub(super) fn new(pool: &MemoryPool) -> StatementCache {
+    pub(super) fn new(pool: &QueryMemory) -> StatementCache {
         StatementCache {
             named: BTreeMap::new(),
             named_bytes: 0,

@@ -1,0 +1,136 @@
+//! Counts memory in a [`MemoryPool`]. Every counted byte belongs to a [`MemoryReservation`], which returns it when it is
+//! dropped. So an early return, a cancelled task or a panic leaves no bytes counted.
+
+use std::sync::{
+    Arc,
+    atomic::{AtomicUsize, Ordering::Relaxed},
+};
+
+/// Counts the bytes of its reservations. Clones share the count. The default pool has no limit.
+#[derive(Clone, Debug, Default)]
+pub struct MemoryPool(Arc<Counter>);
+
+#[derive(Debug, Default)]
+struct Counter {
+    used_bytes: AtomicUsize,
+    limit_bytes: Option<usize>,
+    parent: Option<MemoryPool>,
+}
+
+impl MemoryPool {
+    /// Creates a pool with a limit. Only the methods whose names begin with `try_` respect the limit.
+    pub fn new(limit_bytes: usize) -> MemoryPool {
+        MemoryPool(Arc::new(Counter { limit_bytes: Some(limit_bytes), ..Counter::default() }))
+    }
+
+    /// Creates a pool for a part of this one, such as one connection. Its reservations count in both pools.
+    pub fn child(&self) -> MemoryPool {
+        MemoryPool(Arc::new(Counter { parent: Some(self.clone()), ..Counter::default() }))
+    }
+
+    /// Returns the number of reserved bytes.
+    pub fn used(&self) -> usize {
+        self.0.used_bytes.load(Relaxed)
+    }
+
+    /// Reserves `bytes` even if they exceed the limit, for data that is already in memory.
+    pub fn reserve(&self, bytes: usize) -> MemoryReservation {
+        let mut reservation = MemoryReservation { pool: self.clone(), bytes: 0 };
+        reservation.resize(bytes);
+        reservation
+    }
+
+    /// Reserves `bytes` if the pool is then within its limit.
+    pub fn try_reserve(&self, bytes: usize) -> Option<MemoryReservation> {
+        self.try_add(bytes).then(|| MemoryReservation { pool: self.clone(), bytes })
+    }
+
+    fn try_add(&self, bytes: usize) -> bool {
+        let Counter { used_bytes, limit_bytes, parent } = &*self.0;
+        let limit_bytes = limit_bytes.unwrap_or(usize::MAX);
+        let add = |used: usize| used.checked_add(bytes).filter(|sum| *sum <= limit_bytes);
+        if used_bytes.fetch_update(Relaxed, Relaxed, add).is_err() {
+            return false;
+        }
+        let fits = parent.as_ref().is_none_or(|parent| parent.try_add(bytes));
+        if !fits {
+            used_bytes.fetch_sub(bytes, Relaxed);
+        }
+        fits
+    }
+}
+
+/// Keeps bytes of a [`MemoryPool`] reserved until it is dropped.
+#[derive(Debug)]
+#[must_use = "dropping a reservation returns its memory"]
+pub struct MemoryReservation {
+    pool: MemoryPool,
+    bytes: usize,
+}
+
+impl MemoryReservation {
+    /// Returns the size of the reservation.
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Changes the size to `bytes`, even if the pool then exceeds its limit.
+    #[inline]
+    pub fn resize(&mut self, bytes: usize) {
+        if bytes == self.bytes {
+            return;
+        }
+        for pool in std::iter::successors(Some(&self.pool), |pool| pool.0.parent.as_ref()) {
+            // The sum wraps around too, so a smaller size subtracts.
+            pool.0.used_bytes.fetch_add(bytes.wrapping_sub(self.bytes), Relaxed);
+        }
+        self.bytes = bytes;
+    }
+
+    /// Changes the size to `bytes`. Returns false and keeps the size if the additional bytes exceed the pool's limit.
+    #[inline]
+    #[must_use]
+    pub fn try_resize(&mut self, bytes: usize) -> bool {
+        if bytes <= self.bytes {
+            self.resize(bytes);
+        } else if self.pool.try_add(bytes - self.bytes) {
+            self.bytes = bytes;
+        }
+        self.bytes == bytes
+    }
+}
+
+impl Drop for MemoryReservation {
+    fn drop(&mut self) {
+        self.resize(0);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reservation_grows_within_the_limit_and_can_always_shrink() {
+        let pool = MemoryPool::new(10);
+        let mut memory = pool.reserve(4);
+        assert!(memory.try_resize(10) && !memory.try_resize(11));
+        assert_eq!((memory.bytes(), pool.used()), (10, 10));
+        memory.resize(30);
+        assert!(memory.try_resize(20));
+        assert_eq!(pool.used(), 20);
+        drop(memory);
+        assert_eq!(pool.used(), 0);
+    }
+
+    #[test]
+    fn a_child_counts_in_its_parent_and_respects_its_limit() {
+        let parent = MemoryPool::new(10);
+        let child = parent.child();
+        let reservations = (parent.reserve(3), child.reserve(2), child.try_reserve(4));
+        assert!(child.try_reserve(2).is_none());
+        assert_eq!((parent.used(), child.used()), (9, 6));
+        drop(reservations);
+        assert_eq!((parent.used(), child.used()), (0, 0));
+    }
+}
