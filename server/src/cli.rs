@@ -98,7 +98,7 @@ pub(crate) enum Command {
     Snapshot(SnapshotCommand),
     /// Back up the definitions of keyspaces and tables, or create a cluster from a backup.
     #[command(subcommand)]
-    Catalog(CatalogArgs),
+    Catalog(CatalogCommand),
     /// Restore the keys of etcd from a snapshot.
     #[command(subcommand)]
     Etcd(EtcdCommand),
@@ -310,7 +310,7 @@ pub(crate) struct StatusArgs {
 
 /// Commands of `holdfast catalog`.
 #[derive(Debug, Subcommand)]
-pub(crate) enum CatalogArgs {
+pub(crate) enum CatalogCommand {
     /// Save the definitions of keyspaces and tables to a file. Rows are not saved.
     Backup {
         /// File to create. The file must not exist yet.

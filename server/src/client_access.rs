@@ -8,9 +8,8 @@ use protocol_common::Authenticator;
 use runtime::Env;
 
 use crate::{
-    audit_log::AuditLog,
+    data_directory::{audit_log::AuditLog, operator_token},
     exit::{ExitError, system},
-    operator_token,
 };
 
 /// Identifies clients, and records what they do. Clones refer to the same parts.

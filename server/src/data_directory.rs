@@ -5,6 +5,10 @@
 //! also in a directory whose older files are not encrypted. An encrypted directory cannot be used without its master
 //! key.
 
+pub(crate) mod audit_log;
+pub(crate) mod key_rotation;
+pub(crate) mod operator_token;
+
 use std::path::Path;
 
 use runtime::{DirectoryLock, Disk, DiskKeys, Entropy, MasterKey};

@@ -17,8 +17,8 @@ use protocol_common::{
 
 use crate::{
     exit::{ExitError, invalid_setting},
-    listener_policy::ListenerPolicy,
     protocols::{Protocol, client_protocols},
+    start::listener_policy::ListenerPolicy,
     tls_settings::{self, PeerCertificates, TlsSetting, TlsSettings},
 };
 

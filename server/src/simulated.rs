@@ -12,9 +12,8 @@ use runtime::Env;
 use crate::{
     cli::{Cli, Command},
     client_access::ClientAccess,
-    metrics_recorder,
     settings::Settings,
-    start::{self, PreparedNode},
+    start::{self, PreparedNode, metrics_recorder},
 };
 
 /// Runs `holdfast ARGUMENTS` until `stop` completes and all connections have ended. The arguments must begin with

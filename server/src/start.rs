@@ -12,6 +12,16 @@
 //! Then it leaves its peers, stops the event loop, and records the clean shutdown in the write-ahead log. A node that was
 //! removed from its cluster stops in the same way, but first hands over the writes that only it has.
 
+mod file_descriptors;
+mod handover;
+mod join;
+mod join_token_exchange;
+pub(crate) mod listener_policy;
+pub(crate) mod listeners;
+pub(crate) mod metrics_recorder;
+mod peer_network;
+mod process_metrics;
+
 use std::{future::Future, net::SocketAddr, pin::pin, sync::Arc, time::Duration};
 
 use core_types::{GroupId, hex_digits};
@@ -21,25 +31,19 @@ use postgresql::SqlChecker;
 use protocol_common::{DataFolders, ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup};
 use runtime::{Clock, Disk, Entropy, Env};
 
+use self::{
+    handover::hand_over, listener_policy::ListenerPolicy, listeners::OpenListener, peer_network::PeerNetwork,
+};
 use crate::{
-    backup_api::BackupApi,
-    certificate,
     cli::StartArgs,
     client_access::ClientAccess,
-    cluster_health::ClusterHealth,
-    cluster_status::ClusterStatus,
-    data_directory, descriptors,
-    drain::ClientDrain,
+    client_drain::ClientDrain,
+    commands::certificate,
+    data_directory::{self, key_rotation::KeyRotation, operator_token},
     exit::{ExitError, ExitReason, invalid_setting, system, unusable},
-    handover::hand_over,
-    http::HttpContext,
-    join,
-    key_rotation::KeyRotation,
-    listener_policy::ListenerPolicy,
-    listeners::{self, OpenListener},
-    metrics_recorder, operator_token,
-    peer_network::{self, PeerNetwork},
-    process_metrics,
+    http_api::{
+        HttpContext, backups::BackupApi, cluster_health::ClusterHealth, cluster_status::ClusterStatus,
+    },
     protocols::{Protocol, client_protocols, groups, state_machines_of},
     settings::{ComponentSettings, Settings},
     tls_settings::{LoadedCertificates, TlsSetting},
@@ -55,7 +59,7 @@ pub(crate) fn start(options: StartArgs) -> Result<(), ExitError> {
     let settings = Settings::read(options.config.as_deref(), &options.settings())?;
     let mut components = settings.components()?;
     match runtime::process::raise_descriptor_limit() {
-        Ok(limit) => descriptors::divide(limit, &mut components),
+        Ok(limit) => file_descriptors::divide(limit, &mut components),
         Err(error) => tracing::warn!(%error, "cannot raise the limit of file descriptors"),
     }
     #[cfg(debug_assertions)]
@@ -378,7 +382,7 @@ pub(crate) async fn serve(
             Protocol::Http => {
                 let (limits, tls) = (parts.http.clone(), parts.http_tls.clone());
                 let served =
-                    crate::http::serve(listener, http_context.clone(), limits, tls, shutdown.clone());
+                    crate::http_api::serve(listener, http_context.clone(), limits, tls, shutdown.clone());
                 runtime::task::spawn(served)
             }
             // The listener `node` was started above, because the node needs it to get registered. The other listeners

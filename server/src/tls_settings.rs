@@ -2,15 +2,15 @@
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
-use ::tls::{CertificateFiles, Certificates, ClientAuth};
 use core_types::Error;
 use protocol_common::{SettingsSection, Shutdown, any_value, within};
 use runtime::Clock;
 use serde::Deserialize;
+use tls::{CertificateFiles, Certificates, ClientAuth};
 
 use crate::{
     exit::{ExitError, ExitReason, invalid_setting},
-    listener_policy::ListenerPolicy,
+    start::listener_policy::ListenerPolicy,
 };
 
 /// Default interval between checks for changed certificate files, in milliseconds. Users can set `tls.reload_ms` to a

@@ -42,7 +42,7 @@ fn pages(address: SocketAddr, token: &str) -> Vec<String> {
 
 /// Returns the paths of all commands. Each has its own match arm in the source code, such as `["nodes", id, "forget"]`.
 fn commands() -> Vec<String> {
-    let arms = source("server/src/admin_api.rs", "fn parse_path", "#[cfg(test)]");
+    let arms = source("server/src/http_api/admin.rs", "fn parse_path", "#[cfg(test)]");
     let arms = arms.lines().filter_map(|line| line.trim().strip_prefix('[')?.split_once(']'));
     let part =
         |part: &str| part.trim().strip_prefix('"').map_or("1", |text| text.trim_end_matches('"')).to_owned();
@@ -55,7 +55,7 @@ fn commands() -> Vec<String> {
 
 /// Returns the paths of the commands for backups and snapshots, which the head of their source file lists.
 fn backup_commands() -> Vec<String> {
-    let list = source("server/src/backup_api.rs", "```text", "```");
+    let list = source("server/src/http_api/backups.rs", "```text", "```");
     let paths = list.lines().filter_map(|line| line.strip_prefix("//! POST ")?.split(' ').next());
     paths.map(str::to_owned).collect()
 }

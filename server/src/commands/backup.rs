@@ -1,0 +1,174 @@
+//! Implements `holdfast backup start`, `stop`, `list` and `verify`.
+
+use std::{future::Future, time::Duration};
+
+use backup::{
+    BackupFault, ListedPoint, PointHistory, ScheduleChange, Target, Trust, format_duration, format_time,
+};
+use core_types::{Error, ErrorKind};
+use serde_json::json;
+
+use super::common::{backup_status, backup_trust, node_client::NodeClient, output::table};
+use crate::{
+    cli::{BackupCommand, StartBackupArgs, TrustArgs},
+    exit::{ExitError, ExitReason, system},
+    http_api::{
+        backup_problems,
+        backups::{START_PATH, STOP_PATH, StartedBackups},
+    },
+    units::size_text,
+};
+
+/// Time between two checks whether the first point is uploaded.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// Number of checks after which the progress is printed.
+const POLLS_PER_LINE: u32 = 100;
+/// Number of consecutive checks without a running upload, after which `start` gives up.
+const IDLE_POLLS_MAX: u32 = 600;
+
+pub(crate) fn backup(command: &BackupCommand) -> Result<(), ExitError> {
+    match command {
+        BackupCommand::Start(options) => start(options),
+        BackupCommand::Stop(node_args) => {
+            NodeClient::new(node_args)?.post(STOP_PATH)?;
+            println!("backups are off; the existing restore points stay");
+            Ok(())
+        }
+        BackupCommand::List { url, json } => run(list(url, *json))?.map_err(target_error),
+        BackupCommand::Verify { url, at, trust_args } => run(verify(url, *at, trust_args))?,
+    }
+}
+
+/// Runs a future to its end.
+fn run<T>(future: impl Future<Output = T>) -> Result<T, ExitError> {
+    let runtime = runtime::task::runtime(runtime::task::cores()).map_err(system)?;
+    let output = runtime.block_on(future);
+    // A thread that hangs in a network file system must not keep the command from ending.
+    runtime.shutdown_background();
+    Ok(output)
+}
+
+/// Converts the error of a command that reads a target.
+pub(super) fn target_error(cause: Error) -> ExitError {
+    match cause.kind {
+        ErrorKind::Unavailable { .. } => ExitError::new(ExitReason::Unanswered, cause.message),
+        // The backup has another master key.
+        ErrorKind::Conflict => ExitError::new(ExitReason::Settings, cause.message),
+        _ => cause.into(),
+    }
+}
+
+fn start(options: &StartBackupArgs) -> Result<(), ExitError> {
+    let client = NodeClient::new(&options.node_args)?;
+    let url = match Target::is_directory(&options.url) {
+        true => std::path::absolute(&options.url).map_err(system)?.display().to_string(),
+        false => options.url.clone(),
+    };
+    let StartBackupArgs { every: every_s, keep: keep_s, plaintext, yes, .. } = *options;
+    let change = json!(ScheduleChange { url, every_s, keep_s, plaintext, yes });
+    let unanswered = |why: String| ExitError::new(ExitReason::Unanswered, why);
+    let started = serde_json::from_value(client.post_json(START_PATH, change.to_string().as_bytes())?);
+    let StartedBackups { schedule, deleted_points } =
+        started.map_err(|error| unanswered(format!("the node's answer is invalid: {error}")))?;
+    let [every, keep] = [schedule.every_s, schedule.keep_s].map(format_duration);
+    println!("backups to {} are on, with a restore point every {every}, kept for {keep}", schedule.url);
+    if schedule.allows_plaintext {
+        println!("nodes without a master key upload their files in plain text");
+    }
+    if deleted_points > 0 {
+        println!("this deletes {deleted_points} restore points");
+    }
+    let runtime = runtime::task::runtime(1).map_err(system)?;
+    let (mut polls, mut idle_polls) = (0_u32, 0);
+    while idle_polls < IDLE_POLLS_MAX {
+        runtime.block_on(runtime::time::sleep(POLL_INTERVAL));
+        let report = backup_status::fetch(&client)?;
+        if report.schedule.as_ref() != Some(&schedule) {
+            return Err(unanswered("another command has changed the backups meanwhile".to_owned()));
+        }
+        let failures = backup_problems::failures(&report);
+        if !failures.is_empty() {
+            let advice = "the nodes keep trying; `holdfast status` shows whether they succeed";
+            return Err(unanswered(format!("{}\nholdfast: {advice}", failures.join("\nholdfast: "))));
+        }
+        if let (Some(time_ms), complete_ms) = backup_problems::last_points_ms(&report)
+            && report.nodes.values().any(|status| status.has_new_point)
+        {
+            println!("uploaded the restore point {}", format_time(time_ms));
+            let incomplete =
+                || unanswered("this point is incomplete, because too many nodes are down".to_owned());
+            return (complete_ms == Some(time_ms)).then_some(()).ok_or_else(incomplete);
+        }
+        polls = polls.wrapping_add(1);
+        let progress = backup_status::describe_progress(&report);
+        idle_polls = if progress.is_some() { 0 } else { idle_polls + 1 };
+        progress.iter().filter(|_| polls.is_multiple_of(POLLS_PER_LINE)).for_each(|line| println!("{line}"));
+    }
+    Err(unanswered("the cluster makes no restore point; `holdfast status` may say why".to_owned()))
+}
+
+async fn list(url: &str, is_json: bool) -> Result<(), Error> {
+    let target = Target::open(url).await?;
+    let trust = Trust::default();
+    let PointHistory { cluster, listed: mut points, lost_ms, .. } =
+        PointHistory::read(&target, &trust).await?;
+    let cluster = format!("{cluster:032x}");
+    points.extend(lost_ms.iter().map(|&time_ms| ListedPoint { time_ms, ..ListedPoint::default() }));
+    points.sort_by_key(|point| point.time_ms);
+    points.dedup_by_key(|point| point.time_ms);
+    let state = |point: &ListedPoint| match (point.is_uploaded(), point.is_complete) {
+        _ if lost_ms.contains(&point.time_ms) => "lost",
+        (false, _) => "unfinished",
+        (true, false) => "incomplete",
+        (true, true) => "complete",
+    };
+    let nodes = |point: &ListedPoint| point.parts.keys().copied().collect::<Vec<_>>();
+    if is_json {
+        let describe = |point: &ListedPoint| {
+            let time = format_time(point.time_ms);
+            json!({ "time": time, "nodes": nodes(point), "bytes": point.bytes, "state": state(point) })
+        };
+        println!(
+            "{}",
+            json!({ "cluster": cluster, "points": points.iter().map(describe).collect::<Vec<_>>() })
+        );
+        return Ok(());
+    }
+    let mut rows = vec![["time", "nodes", "size", "state"].map(str::to_owned)];
+    for point in &points {
+        let nodes = nodes(point).iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
+        rows.push([format_time(point.time_ms), nodes, size_text(point.bytes), state(point).to_owned()]);
+    }
+    print!("restore points of cluster {cluster}\n\n{}", table(&rows));
+    Ok(())
+}
+
+async fn verify(url: &str, at_ms: Option<u64>, trust_args: &TrustArgs) -> Result<(), ExitError> {
+    let (_, _, trust) = backup_trust::read(trust_args).await?;
+    let target = Target::open(url).await.map_err(target_error)?;
+    let verified = backup::verify(&target, at_ms, &trust).await.map_err(target_error)?;
+    for BackupFault { reason, points_ms } in &verified.faults {
+        match [points_ms.0, points_ms.1].map(format_time) {
+            [first, last] if first == last => println!("{reason}; the restore point {first} needs it"),
+            [first, last] => println!("{reason}; the restore points from {first} to {last} need it"),
+        }
+    }
+    let (points, size, faults) = (verified.points, size_text(verified.bytes), verified.faults.len());
+    println!("read {points} restore points with {size}: {faults} files are damaged or missing");
+    verified.losses.iter().for_each(|loss| println!("{loss}"));
+    if verified.unfinished > 0 {
+        println!("{} more points are unfinished: their upload is running or has failed", verified.unfinished);
+    }
+    if trust.master_keys.is_empty() {
+        println!("no master key is set, so no signatures were checked");
+    }
+    let why = match (faults, verified.losses.len()) {
+        (0, 0) => return Ok(()),
+        (0, _) => "restore points are lost, or may be lost",
+        _ => {
+            "some points cannot be restored. Give other master keys with --trust-key. Delete only files that are \
+             damaged: the nodes then upload them again if they still have them"
+        }
+    };
+    Err(ExitError::new(ExitReason::Data, why))
+}

@@ -1,0 +1,4 @@
+//! Implements `holdfast check`.
+
+pub(crate) mod sql;
+pub(crate) mod tables;

@@ -1,0 +1,37 @@
+//! Describes the state of the backups for `holdfast status` and `holdfast backup start`.
+
+use backup::format_time;
+
+use super::node_client::NodeClient;
+use crate::{
+    exit::ExitError,
+    http_api::{
+        backup_problems::{age, last_points_ms},
+        backups::{BACKUP_PATH, BackupReport},
+    },
+};
+
+pub(crate) fn fetch(client: &NodeClient) -> Result<BackupReport, ExitError> {
+    client.get_as(BACKUP_PATH)
+}
+
+/// Says how many files of the current point are uploaded, if one is being uploaded.
+pub(crate) fn describe_progress(report: &BackupReport) -> Option<String> {
+    let progress = report.nodes.values().filter_map(|status| status.progress);
+    let (done, all) = progress.reduce(|sum, node| (sum.0 + node.0, sum.1 + node.1))?;
+    (done < all).then(|| format!("{} files of a restore point are still to be uploaded", all - done))
+}
+
+/// Returns the line of `holdfast status`.
+pub(crate) fn describe(report: &BackupReport) -> String {
+    let Some(schedule) = &report.schedule else { return "backups: off\n".to_owned() };
+    let last = match last_points_ms(report).0 {
+        Some(time_ms) => {
+            format!("the last restore point is {} old ({})", age(report, time_ms), format_time(time_ms))
+        }
+        None => "no restore point is known yet".to_owned(),
+    };
+    let progress = describe_progress(report).map(|progress| format!("; {progress}")).unwrap_or_default();
+    let [every, keep] = [schedule.every_s, schedule.keep_s].map(backup::format_duration);
+    format!("backups: to {} every {every}, kept for {keep}; {last}{progress}\n", schedule.url)
+}

@@ -1,0 +1,41 @@
+//! Describes the state of the topics for operators, from the response to `/topics`.
+
+use serde_json::Value;
+
+use crate::commands::common::output::text;
+
+/// Describes the partitions that have a replica on `node`, if there are any.
+pub(super) fn partitions_on(topics: &Value, node: u64) -> Option<String> {
+    let all = topics["topics"].as_array().into_iter().flatten();
+    let counts =
+        all.filter_map(|topic| Some((text(&topic["name"]), topic["replicas"][node.to_string()].as_u64()?)));
+    let (names, counts): (Vec<_>, Vec<_>) = counts.unzip();
+    (!names.is_empty())
+        .then(|| format!("{} partitions (topic {})", counts.iter().sum::<u64>(), node::list_names(names)))
+}
+
+/// Returns whether partitions of `node` are being copied, and none of their topic lacks a leader.
+pub(super) fn are_copied(topics: &Value, node: u64) -> bool {
+    let mut topics = topics["topics"].as_array().into_iter().flatten();
+    topics.any(|topic| {
+        !topic["replicas"][node.to_string()].is_null() && topic["moving"] != 0 && topic["without_leader"] == 0
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn partitions_are_summed_over_the_topics() {
+        let topic = |name, moving| json!({ "name": name, "moving": moving, "without_leader": 0, "replicas": { "2": 1 } });
+        let topics = json!({ "topics": [topic("a", 0), topic("b", 2), topic("c", 1), topic("d", 0)] });
+        assert_eq!(partitions_on(&topics, 2).as_deref(), Some("4 partitions (topic a, b, c, d)"));
+        assert_eq!(
+            (partitions_on(&topics, 1), are_copied(&topics, 1), are_copied(&topics, 2)),
+            (None, false, true)
+        );
+    }
+}

@@ -1,0 +1,91 @@
+//! Implements `holdfast encryption`: creates master keys, shows how far a node has encrypted its files, and changes
+//! keys.
+
+use std::{io::Write, path::Path};
+
+use runtime::{Entropy, MasterKey};
+
+use super::common::{
+    node_client::NodeClient,
+    output::{text, write_private_file},
+};
+use crate::{
+    cli::{ChangeKeyArgs, EncryptionCommand, NodeArgs, QueryArgs},
+    data_directory,
+    exit::{ExitError, ExitReason, system, unusable},
+};
+
+pub(crate) fn encryption(command: &EncryptionCommand) -> Result<(), ExitError> {
+    match command {
+        EncryptionCommand::NewKey { file } => new_key(file.as_deref()),
+        EncryptionCommand::Status(query_args) => status(query_args),
+        EncryptionCommand::Rotate(node_args) => rotate(node_args),
+        EncryptionCommand::ChangeKey(options) => change_key(options),
+    }
+}
+
+/// Saves a new master key in `file`, or prints it to standard output.
+fn new_key(file: Option<&Path>) -> Result<(), ExitError> {
+    let line = format!("{}\n", MasterKey::random(&Entropy::real()).text());
+    match file {
+        Some(file) => write_private_file(file, line.as_bytes())?,
+        None => std::io::stdout().write_all(line.as_bytes()).map_err(system)?,
+    }
+    eprintln!("Keep a copy of this key on another machine: without the key, nobody can read the data.");
+    Ok(())
+}
+
+/// Shows whether the files of a node are encrypted.
+fn status(query_args: &QueryArgs) -> Result<(), ExitError> {
+    let response = NodeClient::new(&query_args.node_args)?.get_or_print("/encryption", query_args.json)?;
+    let Some(response) = response else { return Ok(()) };
+    if response["encrypted"] != true {
+        println!("the files of this node are not encrypted, because it was started without a master key");
+        return Ok(());
+    }
+    match response["outdated_files"].as_u64() {
+        Some(0) => println!("all files of this node are encrypted with its newest data key"),
+        Some(files) => println!(
+            "{files} files of this node are not encrypted with its newest data key yet. The node encrypts them in the \
+             background"
+        ),
+        None => println!("the files of this node were not counted yet"),
+    }
+    if !response["damaged_keys"].is_null() {
+        println!(
+            "one of the two files with the data keys was damaged when the node started, and is written again: {}",
+            text(&response["damaged_keys"])
+        );
+    }
+    if !response["error"].is_null() {
+        println!("the latest attempt has failed, and will be repeated: {}", text(&response["error"]));
+    }
+    Ok(())
+}
+
+/// Lets a node encrypt its files with a new data key.
+fn rotate(node_args: &NodeArgs) -> Result<(), ExitError> {
+    let client = NodeClient::new(node_args)?;
+    client.post("/encryption/rotate")?;
+    println!(
+        "the node at {} encrypts new files with a new data key, and the others in the background; `holdfast encryption \
+         status` shows the progress",
+        client.address()
+    );
+    Ok(())
+}
+
+/// Replaces the master key of a stopped node.
+fn change_key(options: &ChangeKeyArgs) -> Result<(), ExitError> {
+    let (data_directory_args, new_key_file) = (&options.data_directory_args, &options.new_key_file);
+    let runtime = runtime::task::runtime(1).map_err(system)?;
+    let master_key = runtime.block_on(data_directory::read_master_key(new_key_file))?;
+    let (disk, keys, _lock) = data_directory::open_locked(data_directory_args)?;
+    let keys = keys.ok_or_else(|| {
+        let why = "is not encrypted: start its node with a master key to encrypt it";
+        ExitError::new(ExitReason::Data, format!("{} {why}", disk.describe()))
+    })?;
+    keys.set_master_key(&master_key).map_err(unusable)?;
+    println!("{} now needs the master key in {}", disk.describe(), new_key_file.display());
+    Ok(())
+}

@@ -1,0 +1,257 @@
+//! Implements `holdfast user`, `role`, `grant` and `revoke`.
+//!
+//! The commands compute the verifiers of new passwords and tokens, so a node never receives the password itself.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io::Write,
+};
+
+use runtime::Entropy;
+use serde_json::{Value, json};
+
+use super::common::{
+    node_client::NodeClient,
+    output::{list, table, text},
+    passwords,
+};
+use crate::{
+    cli::{GrantArgs, PasswordArgs, QueryArgs, RoleCommand, ShowUserArgs, UserCommand},
+    exit::{ExitError, ExitReason, system},
+    http_api::access::{AccessRequest, GrantRequest},
+};
+
+/// Environment variable with the new password of a user.
+const NEW_PASSWORD_VARIABLE: &str = "HOLDFAST_NEW_PASSWORD";
+
+/// Runs a command of `holdfast user`.
+pub(crate) fn user(command: &UserCommand) -> Result<(), ExitError> {
+    match command {
+        UserCommand::Add(options) => {
+            let create = |name, verifiers| {
+                let superuser = options.superuser;
+                AccessRequest::CreateRole { name, superuser, login: true, verifiers }
+            };
+            set_password(&options.password_args, "created the user", create)
+        }
+        UserCommand::Passwd(options) => set_password(options, "changed the password of", alter),
+        UserCommand::List(options) => list_roles(options, |role| role["login"] == true),
+        UserCommand::Show(options) => show(options),
+        UserCommand::Token(options) => {
+            let client = NodeClient::new(&options.node_args)?;
+            let token = credentials::new_token(Entropy::real().bytes());
+            let verifier = (credentials::TOKEN.to_owned(), credentials::token_verifier(&token));
+            client.change_access(&alter(options.name.clone(), [verifier].into()))?;
+            print_secret(&format!("created a token of {}", options.name), &token)
+        }
+        UserCommand::Certificate(options) => {
+            let (name, subject) = (options.role_args.name.clone(), options.subject.clone());
+            let verifier = (credentials::CERTIFICATE.to_owned(), subject);
+            NodeClient::new(&options.role_args.node_args)?.change_access(&alter(name, [verifier].into()))
+        }
+        UserCommand::Drop(options) => {
+            let name = options.name.clone();
+            NodeClient::new(&options.node_args)?.change_access(&AccessRequest::DropRole { name })
+        }
+    }
+}
+
+/// Runs a command of `holdfast role`.
+pub(crate) fn role(command: &RoleCommand) -> Result<(), ExitError> {
+    let (node_args, request) = match command {
+        RoleCommand::List(options) => return list_roles(options, |_| true),
+        RoleCommand::Add(options) => {
+            let (name, verifiers) = (options.name.clone(), BTreeMap::new());
+            let request = AccessRequest::CreateRole { name, superuser: false, login: false, verifiers };
+            (&options.node_args, request)
+        }
+        RoleCommand::Drop(options) => {
+            (&options.node_args, AccessRequest::DropRole { name: options.name.clone() })
+        }
+        RoleCommand::Grant(options) => {
+            let (role, member) = (options.role.clone(), options.member.clone());
+            (&options.node_args, AccessRequest::GrantRole { role, member })
+        }
+        RoleCommand::Revoke(options) => {
+            let (role, member) = (options.role.clone(), options.member.clone());
+            (&options.node_args, AccessRequest::RevokeRole { role, member })
+        }
+    };
+    NodeClient::new(node_args)?.change_access(&request)
+}
+
+pub(crate) fn grant(options: &GrantArgs) -> Result<(), ExitError> {
+    NodeClient::new(&options.node_args)?.change_access(&AccessRequest::Grant(grant_request(options)))
+}
+
+pub(crate) fn revoke(options: &GrantArgs) -> Result<(), ExitError> {
+    NodeClient::new(&options.node_args)?.change_access(&AccessRequest::Revoke(grant_request(options)))
+}
+
+fn grant_request(options: &GrantArgs) -> GrantRequest {
+    GrantRequest {
+        role: options.role.clone(),
+        resource: options.resource.clone(),
+        permissions: options.permissions.split(',').map(|name| name.trim().to_owned()).collect(),
+    }
+}
+
+/// Returns the request that changes only verifiers of a role.
+fn alter(name: String, verifiers: BTreeMap<String, String>) -> AccessRequest {
+    AccessRequest::AlterRole { name, superuser: None, login: None, verifiers }
+}
+
+/// Sends the request that `request` returns for a name and the verifiers of a new password. Prints the password if it
+/// is random. `done` says what was done.
+fn set_password(
+    options: &PasswordArgs,
+    done: &str,
+    request: impl FnOnce(String, BTreeMap<String, String>) -> AccessRequest,
+) -> Result<(), ExitError> {
+    let name = &options.role_args.name;
+    let client = NodeClient::new(&options.role_args.node_args)?;
+    let provided = passwords::provided(options.password_file.as_deref(), NEW_PASSWORD_VARIABLE)?;
+    let password = provided.clone().unwrap_or_else(|| credentials::new_password(Entropy::real().bytes()));
+    let verifiers = credentials::password_verifiers(name, &password, Entropy::real().bytes());
+    client.change_access(&request(name.clone(), verifiers))?;
+    match provided {
+        Some(_) => {
+            eprintln!("{done} {name}");
+            Ok(())
+        }
+        None => print_secret(&format!("{done} {name}, with this password"), &password),
+    }
+}
+
+/// Prints a secret alone on standard output, and a message on standard error.
+fn print_secret(message: &str, secret: &str) -> Result<(), ExitError> {
+    eprintln!("{message}. It is not shown again:");
+    writeln!(std::io::stdout(), "{secret}").map_err(system)
+}
+
+/// Prints the roles that `is_listed` selects.
+fn list_roles(options: &QueryArgs, is_listed: impl Fn(&Value) -> bool) -> Result<(), ExitError> {
+    let mut response = NodeClient::new(&options.node_args)?.get_json("/access")?;
+    if let Some(roles) = response["roles"].as_array_mut() {
+        roles.retain(is_listed);
+    }
+    if options.json {
+        println!("{response}");
+        return Ok(());
+    }
+    let mut rows = vec![["name", "superuser", "logs in with", "member of"].map(str::to_owned)];
+    for role in response["roles"].as_array().into_iter().flatten() {
+        let superuser = if role["superuser"] == true { "yes" } else { "no" };
+        rows.push([text(&role["name"]), superuser.to_owned(), logins(role), list(&role["member_of"])]);
+    }
+    print!("{}", table(&rows));
+    Ok(())
+}
+
+/// Returns the ways in which clients can log in as a role.
+fn logins(role: &Value) -> String {
+    let has =
+        |kind: &str| role["verifiers"].as_array().is_some_and(|kinds| kinds.iter().any(|of| of == kind));
+    let kinds = [
+        (credentials::PASSWORD, "password"),
+        (credentials::TOKEN, "token"),
+        (credentials::CERTIFICATE, "certificate"),
+    ];
+    // Kafka's tools create users that have only these verifiers.
+    let scram = credentials::ScramMechanism::ALL.map(|mechanism| (mechanism.kind(), mechanism.name()));
+    let kinds = kinds.into_iter().chain(scram.into_iter().filter(|_| !has(credentials::PASSWORD)));
+    let kinds = kinds.filter(|(kind, _)| role["login"] == true && has(kind));
+    list(&json!(kinds.map(|(_, name)| name).collect::<Vec<_>>()))
+}
+
+/// Shows the permissions of a role, and the roles from which it has them.
+fn show(options: &ShowUserArgs) -> Result<(), ExitError> {
+    let response = NodeClient::new(&options.query_args.node_args)?.get_json("/access")?;
+    let described = describe(&response, &options.name).ok_or_else(|| {
+        let why = format!("there is no user or role {:?}, or you may not see it", options.name);
+        ExitError::new(ExitReason::Data, why)
+    })?;
+    if options.query_args.json {
+        println!("{described}");
+        return Ok(());
+    }
+    let name = &options.name;
+    let can_login = if described["login"] == true { "can log in" } else { "cannot log in" };
+    println!("{name} {can_login}, and has these roles: {}", list(&described["roles"]));
+    if described["superuser"] == true {
+        println!("{name} is a superuser, and may do everything");
+    }
+    let mut rows = vec![["resource", "permissions", "from"].map(str::to_owned)];
+    for grant in described["permissions"].as_array().into_iter().flatten() {
+        rows.push([text(&grant["resource"]), list(&grant["permissions"]), text(&grant["role"])]);
+    }
+    print!("{}", table(&rows));
+    Ok(())
+}
+
+/// Returns what a role may do, as JSON. `response` is the response to `GET /access`.
+fn describe(response: &Value, name: &str) -> Option<Value> {
+    let all: BTreeMap<&str, &Value> = response["roles"]
+        .as_array()?
+        .iter()
+        .filter_map(|role| Some((role["name"].as_str()?, role)))
+        .collect();
+    let own = all.get(name)?;
+    let (mut found, mut next, mut permissions) = (BTreeSet::new(), vec![name], Vec::new());
+    while let Some(name) = next.pop() {
+        let Some(role) = all.get(name).filter(|_| found.insert(name)) else { continue };
+        next.extend(role["member_of"].as_array().into_iter().flatten().filter_map(Value::as_str));
+        for grant in role["grants"].as_array().into_iter().flatten() {
+            let (resource, granted) = (&grant["resource"], &grant["permissions"]);
+            permissions.push(json!({ "resource": resource, "permissions": granted, "role": name }));
+        }
+    }
+    let is_superuser = found.iter().any(|name| all[name]["superuser"] == true);
+    found.remove(name);
+    Some(json!({
+        "name": name,
+        "login": own["login"],
+        "superuser": is_superuser,
+        "roles": found,
+        "permissions": permissions,
+    }))
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::*;
+
+    fn role(name: &str, superuser: bool, member_of: &[&str], resource: &str) -> Value {
+        let grants = json!([{ "resource": resource, "permissions": ["SELECT"] }]);
+        let verifiers = ["argon2id", "digest-md5", "token"];
+        json!({ "name": name, "superuser": superuser, "login": name != "admins", "verifiers": verifiers,
+                "member_of": member_of, "grants": grants })
+    }
+
+    #[test]
+    fn a_user_has_the_permissions_of_all_its_roles() {
+        let roles = [
+            role("ann", false, &["readers"], "keyspace:a"),
+            role("readers", false, &["admins"], "keyspace:b"),
+            role("admins", true, &["ann"], "keyspace:c"),
+            role("bob", false, &["gone"], "keyspace:d"),
+        ];
+        let response = json!({ "roles": roles });
+        let ann = describe(&response, "ann").unwrap();
+        assert_eq!(ann["roles"], json!(["admins", "readers"]));
+        assert!(ann["superuser"] == true && ann["login"] == true);
+        let from: Vec<&Value> = ann["permissions"].as_array().unwrap().iter().map(|of| &of["role"]).collect();
+        assert_eq!(from, ["ann", "readers", "admins"]);
+        let bob = describe(&response, "bob").unwrap();
+        assert!(bob["superuser"] == false && bob["permissions"].as_array().unwrap().len() == 1);
+        assert!(describe(&response, "eve").is_none());
+    }
+
+    #[test]
+    fn the_verifiers_tell_how_a_user_can_log_in() {
+        assert_eq!(logins(&role("ann", false, &[], "roles")), "password,token");
+        assert_eq!(logins(&role("admins", false, &[], "roles")), "-");
+    }
+}

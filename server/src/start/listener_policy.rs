@@ -1,0 +1,166 @@
+//! Decides what the listeners of the client protocols demand: a login, and TLS.
+//!
+//! On loopback addresses, nothing is demanded unless the settings say so. On other addresses, clients must log in and
+//! use TLS, because clients of every protocol may send their passwords as plain text. The option `--insecure` lifts
+//! this rule.
+
+use std::{collections::BTreeMap, net::SocketAddr, path::PathBuf};
+
+use super::listeners;
+use crate::{
+    cli::StartArgs,
+    exit::{ExitError, ExitReason, invalid_setting},
+    protocols::Protocol,
+    settings::Settings,
+    tls_settings::TlsSetting,
+};
+
+/// Requirements for the clients of a node: a login, and TLS for each protocol.
+#[derive(Clone, Debug)]
+pub(crate) struct ListenerPolicy {
+    /// True if clients must log in.
+    pub(crate) requires_login: bool,
+    tls: BTreeMap<Protocol, TlsSetting>,
+    /// Addresses that other machines can reach. Empty with `--insecure`.
+    exposed: BTreeMap<Protocol, SocketAddr>,
+    data_dir: PathBuf,
+}
+
+impl ListenerPolicy {
+    /// Derives the policy from the listen addresses and the settings.
+    ///
+    /// # Errors
+    /// If the settings allow access from other machines without a login or without TLS.
+    pub(crate) fn new(options: &StartArgs, settings: &Settings) -> Result<ListenerPolicy, ExitError> {
+        let (mut tls, mut exposed) = (BTreeMap::new(), BTreeMap::new());
+        for protocol in Protocol::all() {
+            let setting = settings.tls(protocol);
+            let address = listeners::listen_address_of(options, protocol);
+            // The protocol `node` may listen anywhere, because it authenticates peers with certificates.
+            let is_exposed = |address: &SocketAddr| {
+                !address.ip().is_loopback() && !options.insecure && protocol != Protocol::Node
+            };
+            let Some(address) = address.filter(is_exposed) else {
+                tls.insert(protocol, setting.unwrap_or(TlsSetting::Off));
+                continue;
+            };
+            let name = protocol.name();
+            if setting.is_some_and(|setting| setting != TlsSetting::Required) {
+                let why =
+                    format!("clients could send passwords without encryption; set {name}.tls to `required`");
+                return Err(insecure(protocol, address, &why));
+            }
+            if settings.requires_login() == Some(false) {
+                return Err(insecure(protocol, address, "auth.required is false; remove this setting"));
+            }
+            tls.insert(protocol, TlsSetting::Required);
+            exposed.insert(protocol, address);
+        }
+        let requires_login = settings.requires_login().unwrap_or(!exposed.is_empty());
+        if requires_login && options.in_memory {
+            let why = "--in-memory excludes logins, because the first user is created with the help of the data \
+                       directory; --insecure allows access without a login";
+            return Err(invalid_setting(why.to_owned()));
+        }
+        Ok(ListenerPolicy { requires_login, tls, exposed, data_dir: options.data_dir.clone() })
+    }
+
+    /// Returns the TLS setting of a protocol.
+    pub(crate) fn tls(&self, protocol: Protocol) -> TlsSetting {
+        self.tls.get(&protocol).copied().unwrap_or_default()
+    }
+
+    /// Returns a protocol that needs a certificate, if there is one.
+    pub(crate) fn first_with_tls(&self) -> Option<Protocol> {
+        self.tls.iter().find(|(_, setting)| **setting != TlsSetting::Off).map(|(protocol, _)| *protocol)
+    }
+
+    /// Returns the error for a protocol that needs a certificate while there is none.
+    pub(crate) fn missing_certificate(&self, protocol: Protocol) -> ExitError {
+        let Some(address) = self.exposed.get(&protocol) else {
+            let why = format!(
+                "{}.tls needs tls.certificate and tls.key, or a certificate from `holdfast certificate HOST...`",
+                protocol.name()
+            );
+            return invalid_setting(why);
+        };
+        let directory = self.data_dir.display();
+        let why = format!(
+            "clients must use TLS and log in. Create a certificate for the names and addresses of this machine, start \
+             the node again, and create the first user:\n\n    \
+             holdfast certificate HOST... --data-dir {directory}\n    \
+             holdfast user add NAME --superuser --data-dir {directory}\n"
+        );
+        insecure(protocol, *address, &why)
+    }
+}
+
+/// Returns the error for a listener that other machines can reach, although the rules for this are violated.
+fn insecure(protocol: Protocol, address: SocketAddr, why: &str) -> ExitError {
+    let message = format!(
+        "the protocol {} would listen on {address}, which other machines can reach: {why}\nOr add --insecure, which \
+         allows access without TLS and without a login",
+        protocol.name()
+    );
+    ExitError::new(ExitReason::Insecure, message)
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::*;
+    use crate::cli::{Cli, Command};
+
+    fn policy(arguments: &str) -> Result<ListenerPolicy, ExitError> {
+        let line = ["holdfast", "start"].into_iter().chain(arguments.split_whitespace());
+        let Ok(Cli { command: Command::Start(options) }) = Cli::try_parse_from(line) else {
+            panic!("{arguments}")
+        };
+        ListenerPolicy::new(&options, &Settings::read(None, &options.settings())?)
+    }
+
+    #[test]
+    fn loopback_listeners_demand_nothing_unless_the_settings_say_so() {
+        for arguments in ["", "--listen node=10.0.0.1:7071", "--insecure --listen cql=0.0.0.0:9042"] {
+            let policy = policy(arguments).expect("a valid policy");
+            assert!(!policy.requires_login && policy.first_with_tls().is_none(), "{arguments}");
+        }
+        let policy =
+            policy("--insecure --set auth.required=true --set http.tls=optional").expect("a valid policy");
+        assert!(policy.requires_login);
+        assert_eq!(policy.first_with_tls(), Some(Protocol::Http));
+        assert_eq!(policy.missing_certificate(Protocol::Http).exit, ExitReason::Settings);
+    }
+
+    #[test]
+    fn listeners_that_other_machines_can_reach_demand_tls_and_a_login() {
+        let exposed = policy("--listen zookeeper=10.0.0.1:2181").expect("a valid policy");
+        assert!(exposed.requires_login);
+        for protocol in Protocol::all() {
+            let is_demanded = exposed.tls(protocol) == TlsSetting::Required;
+            assert_eq!(is_demanded, protocol == Protocol::of(&zookeeper::PROTOCOL), "{protocol:?}");
+        }
+        let error = exposed.missing_certificate(Protocol::of(&zookeeper::PROTOCOL));
+        assert_eq!(error.exit, ExitReason::Insecure);
+        for part in
+            ["zookeeper", "holdfast certificate HOST...", "holdfast user add NAME --superuser", "--insecure"]
+        {
+            assert!(error.message.contains(part), "{}", error.message);
+        }
+        for (settings, wanted) in [
+            ("--set zookeeper.tls=optional", "zookeeper.tls"),
+            ("--set zookeeper.tls=off", "zookeeper.tls"),
+            ("--set auth.required=false", "auth.required"),
+        ] {
+            let error = policy(&format!("--listen zookeeper=10.0.0.1:2181 {settings}")).expect_err(settings);
+            assert!(
+                error.exit == ExitReason::Insecure && error.message.contains(wanted),
+                "{}",
+                error.message
+            );
+        }
+        let error = policy("--in-memory --set auth.required=true").expect_err("nobody could create a user");
+        assert_eq!(error.exit, ExitReason::Settings);
+    }
+}
