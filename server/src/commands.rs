@@ -1,17 +1,217 @@
-//! Implements the commands of an operator.
+//! Defines the command line, and runs the commands of an operator.
+//!
+//! Each command has a module with its name, which contains its arguments, its work and its output. Only `holdfast
+//! start` is elsewhere, in [`crate::start`]. The doc comments of commands and arguments are the texts of `--help`.
+//!
+//! Commands that change the cluster may be repeated. Each exits with code 0 only after its work is done.
 
-pub(crate) mod backup;
+mod backup;
+mod catalog;
 pub(crate) mod certificate;
-pub(crate) mod check;
-pub(crate) mod common;
-pub(crate) mod decommission;
-pub(crate) mod demo;
-pub(crate) mod encryption;
-pub(crate) mod etcd;
-pub(crate) mod repair;
-pub(crate) mod restore;
-pub(crate) mod snapshot;
-pub(crate) mod status;
-pub(crate) mod token;
-pub(crate) mod user;
-pub(crate) mod verify;
+mod check;
+mod common;
+mod decommission;
+mod demo;
+mod drain;
+mod encryption;
+mod etcd;
+mod forget;
+mod grant;
+mod groups;
+mod move_leaders;
+mod nodes;
+mod repair;
+mod replace;
+mod restore;
+mod role;
+mod settings;
+mod snapshot;
+mod status;
+mod token;
+mod user;
+mod verify;
+
+use clap::{Parser, Subcommand};
+
+use self::{
+    backup::BackupCommand,
+    catalog::CatalogCommand,
+    certificate::CertificateArgs,
+    check::CheckCommand,
+    common::{
+        data_directory_args::DataDirectoryArgs,
+        node_args::{NodeArgs, QueryArgs, TargetNodeArgs},
+    },
+    demo::DemoArgs,
+    encryption::EncryptionCommand,
+    etcd::EtcdCommand,
+    forget::ForgetArgs,
+    grant::GrantArgs,
+    repair::RepairCommand,
+    replace::ReplaceArgs,
+    restore::RestoreArgs,
+    role::RoleCommand,
+    settings::SettingsArgs,
+    snapshot::SnapshotCommand,
+    status::StatusArgs,
+    token::TokenArgs,
+    user::UserCommand,
+};
+use crate::{
+    exit::ExitError,
+    start::{self, args::StartArgs},
+};
+
+/// A distributed store for clients of Cassandra, ZooKeeper, etcd, Kafka and PostgreSQL.
+#[derive(Debug, Parser)]
+#[command(name = "holdfast", version, arg_required_else_help = true)]
+pub(crate) struct Cli {
+    #[command(subcommand)]
+    pub(crate) command: Command,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Command {
+    /// Run a node.
+    ///
+    /// Creates a cluster if the data directory is empty. The node listens on loopback addresses and keeps its data in
+    /// ./holdfast-data, unless the options say otherwise.
+    Start(StartArgs),
+    /// Check all data in a data directory, without changing it.
+    ///
+    /// Prints a line for each fault: file, offset, owner of the data, and what is wrong. The directory must not be in
+    /// use by a node. Exits with 0 if there is no fault, and with 65 if there is one.
+    Verify(DataDirectoryArgs),
+    /// Run a cluster of several nodes on this machine, to try out crashes, pauses and network failures.
+    ///
+    /// The data of the nodes is deleted when the demo ends.
+    Demo(DemoArgs),
+    /// Print a join token, which other nodes need to join this node's cluster.
+    ///
+    /// Standard output contains only the token. Run this command on the node's machine, because it reads the data
+    /// directory. Anyone who can read this directory can add nodes to the cluster.
+    Token(TokenArgs),
+    /// Create a TLS certificate for a node, so that clients on other machines can connect to it.
+    ///
+    /// The node uses the certificate if the setting tls.certificate names no other one. Repeat the command to replace a
+    /// certificate. The certificate authority, which clients must trust, stays the same.
+    Certificate(CertificateArgs),
+    /// Encrypt the files of a node.
+    #[command(subcommand)]
+    Encryption(EncryptionCommand),
+    /// Manage users, who can log in with all protocols.
+    #[command(subcommand)]
+    User(UserCommand),
+    /// Manage roles, which give their permissions to their members.
+    #[command(subcommand)]
+    Role(RoleCommand),
+    /// Grant permissions to a user or role.
+    Grant(GrantArgs),
+    /// Revoke permissions of a user or role.
+    Revoke(GrantArgs),
+    /// Report whether the cluster is healthy, and list its problems if it is not.
+    Status(StatusArgs),
+    /// Check data that several nodes store.
+    #[command(subcommand)]
+    Check(CheckCommand),
+    /// List the nodes of the cluster.
+    Nodes(QueryArgs),
+    /// List leader, voters and learners of each Raft group.
+    Groups(QueryArgs),
+    /// Keep restore points of the whole cluster in a directory or an S3 bucket.
+    #[command(subcommand)]
+    Backup(BackupCommand),
+    /// Restore a cluster from a backup into an empty data directory, or one keyspace into a running cluster.
+    ///
+    /// Without --node and --keyspace, --data-dir becomes a single node with all data of the restore point. `holdfast
+    /// start` then runs it. A restored cluster is a new one: it rejects the old nodes, and its backups are off.
+    Restore(RestoreArgs),
+    /// Save the data of a single node on its own disk, and fork new nodes from it.
+    #[command(subcommand)]
+    Snapshot(SnapshotCommand),
+    /// Back up the definitions of keyspaces and tables, or create a cluster from a backup.
+    #[command(subcommand)]
+    Catalog(CatalogCommand),
+    /// Restore the keys of etcd from a snapshot.
+    #[command(subcommand)]
+    Etcd(EtcdCommand),
+    /// Show the cluster-wide settings, or change one.
+    Settings(SettingsArgs),
+    /// Hand over a node's Raft leadership and disconnect its clients.
+    ///
+    /// The node stays in the cluster. Run this command before you stop a node, so that its clients can finish their
+    /// requests and connect to other nodes.
+    Drain(NodeArgs),
+    /// Recover from a failure that the cluster cannot repair by itself.
+    #[command(subcommand)]
+    Repair(RepairCommand),
+    /// Hand over a node's Raft leadership to other nodes.
+    MoveLeaders(NodeArgs),
+    /// Move all data away from a node, then remove the node.
+    ///
+    /// Moving the rows of tables may take hours. The cluster continues if this command is interrupted, and a repeated
+    /// command waits for the same work.
+    Decommission(TargetNodeArgs),
+    /// Remove a node that is permanently dead or has never joined.
+    ///
+    /// The rows that it has stored are copied from their other replicas.
+    Forget(ForgetArgs),
+    /// Start a new node that replaces a permanently dead one.
+    ///
+    /// This is the same as `holdfast start --replace ID`.
+    Replace(ReplaceArgs),
+}
+
+impl Command {
+    pub(crate) fn run(self) -> Result<(), ExitError> {
+        match self {
+            Command::Start(options) => start::start(options),
+            Command::Verify(options) => verify::verify(&options),
+            Command::Demo(options) => demo::demo(&options),
+            Command::Token(options) => token::token(&options),
+            Command::Certificate(options) => certificate::certificate(&options),
+            Command::Encryption(command) => encryption::encryption(&command),
+            Command::User(command) => user::user(&command),
+            Command::Role(command) => role::role(&command),
+            Command::Grant(options) => grant::grant(&options),
+            Command::Revoke(options) => grant::revoke(&options),
+            Command::Status(options) => status::status(&options),
+            Command::Check(command) => check::check(&command),
+            Command::Nodes(options) => nodes::nodes(&options),
+            Command::Groups(options) => groups::groups(&options),
+            Command::Backup(command) => backup::backup(&command),
+            Command::Restore(options) => restore::restore(&options),
+            Command::Snapshot(command) => snapshot::snapshot(command),
+            Command::Catalog(command) => catalog::catalog(&command),
+            Command::Etcd(command) => etcd::etcd(&command),
+            Command::Settings(options) => settings::settings(&options),
+            Command::Drain(options) => drain::drain(&options),
+            Command::Repair(command) => repair::repair(&command),
+            Command::MoveLeaders(options) => move_leaders::move_leaders(&options),
+            Command::Decommission(options) => decommission::decommission(&options),
+            Command::Forget(options) => forget::forget(&options),
+            Command::Replace(options) => start::start(options.start()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_command_line_definition_is_valid() {
+        use clap::CommandFactory;
+        Cli::command().debug_assert();
+    }
+
+    #[test]
+    fn replace_is_start_with_the_option_replace() {
+        let parse = |line: &str| Cli::try_parse_from(line.split(' '));
+        let parsed = parse("holdfast replace 3 --join store-1 --data-dir new").map(|cli| cli.command);
+        let Ok(Command::Replace(replace)) = parsed else { panic!("{parsed:?}") };
+        let start = replace.start();
+        assert_eq!((start.replace, start.join.len(), start.data_dir), (Some(3), 1, "new".into()));
+        assert!(parse("holdfast replace 3").is_err(), "replace needs --join");
+    }
+}

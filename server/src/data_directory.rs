@@ -11,11 +11,10 @@ pub(crate) mod operator_token;
 
 use std::path::Path;
 
-use runtime::{DirectoryLock, Disk, DiskKeys, Entropy, MasterKey};
+use runtime::{Disk, DiskKeys, Entropy, MasterKey};
 
 use crate::{
-    cli::DataDirectoryArgs,
-    exit::{ExitError, ExitReason, invalid_setting, system, unusable},
+    exit::{ExitError, ExitReason, invalid_setting, unusable},
     settings::Settings,
 };
 
@@ -23,46 +22,6 @@ use crate::{
 const KEY_VARIABLE: &str = "HOLDFAST_ENCRYPTION_KEY";
 /// Maximum size of a file with a master key, in bytes.
 const KEY_BYTES_MAX: u64 = 256;
-
-/// Opens an existing data directory for a command that changes nothing. A node may be using the directory.
-pub(crate) fn open(options: &DataDirectoryArgs) -> Result<Disk, ExitError> {
-    let disk = Disk::open_existing(&options.data_dir).map_err(unusable)?;
-    let keys = open_keys(&disk, options)?;
-    Ok(decrypted(disk, keys))
-}
-
-/// Opens and locks the existing data directory of a stopped node. Also returns its keys, if the directory is encrypted.
-pub(crate) fn open_locked(
-    options: &DataDirectoryArgs,
-) -> Result<(Disk, Option<DiskKeys>, DirectoryLock), ExitError> {
-    let disk = Disk::open_existing(&options.data_dir).map_err(unusable)?;
-    let lock = disk.lock().map_err(unusable)?;
-    let keys = open_keys(&disk, options)?;
-    Ok((decrypted(disk, keys.clone()), keys, lock))
-}
-
-/// Opens and locks a data directory for a command that creates a node there. Creates the directory if it does not
-/// exist.
-pub(crate) fn create(options: &DataDirectoryArgs) -> Result<(Disk, DirectoryLock), ExitError> {
-    let disk = Disk::real(&options.data_dir).map_err(unusable)?;
-    let lock = disk.lock().map_err(unusable)?;
-    // The command rejects a directory that has a node already, so this function does not begin to encrypt it.
-    if !DiskKeys::exist(&disk) && node::load_identity(&disk)?.is_some() {
-        return Ok((disk, lock));
-    }
-    let runtime = runtime::task::runtime(1).map_err(system)?;
-    let keys = runtime.block_on(open_or_create_keys(&disk, &options.settings()?, &Entropy::real()))?;
-    Ok((decrypted(disk, keys), lock))
-}
-
-/// Returns the keys of the data directory `disk`, or `None` if the directory is not encrypted.
-fn open_keys(disk: &Disk, options: &DataDirectoryArgs) -> Result<Option<DiskKeys>, ExitError> {
-    if !DiskKeys::exist(disk) {
-        return Ok(None);
-    }
-    let runtime = runtime::task::runtime(1).map_err(system)?;
-    runtime.block_on(open_or_create_keys(disk, &options.settings()?, &Entropy::real()))
-}
 
 /// Returns the keys of the data directory `disk`, in which a node starts. Creates them if the operator provides a
 /// master key and the directory is not encrypted yet. Returns `None` if there is neither a master key nor an encrypted

@@ -253,7 +253,7 @@ mod tests {
 
     use super::*;
     use crate::{
-        cli::{Cli, Command},
+        commands::{Cli, Command},
         exit::ExitReason,
     };
 

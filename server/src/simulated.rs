@@ -10,10 +10,10 @@ use node::{ManualDriver, Node};
 use runtime::Env;
 
 use crate::{
-    cli::{Cli, Command},
     client_access::ClientAccess,
+    commands::{Cli, Command},
     settings::Settings,
-    start::{self, PreparedNode, metrics_recorder},
+    start::{PreparedNode, metrics_recorder},
 };
 
 /// Runs `holdfast ARGUMENTS` until `stop` completes and all connections have ended. The arguments must begin with

@@ -12,6 +12,7 @@
 //! Then it leaves its peers, stops the event loop, and records the clean shutdown in the write-ahead log. A node that was
 //! removed from its cluster stops in the same way, but first hands over the writes that only it has.
 
+pub(crate) mod args;
 mod file_descriptors;
 mod handover;
 mod join;
@@ -32,10 +33,10 @@ use protocol_common::{DataFolders, ProtocolHost, ProtocolServer, ProtocolSetting
 use runtime::{Clock, Disk, Entropy, Env};
 
 use self::{
-    handover::hand_over, listener_policy::ListenerPolicy, listeners::OpenListener, peer_network::PeerNetwork,
+    args::StartArgs, handover::hand_over, listener_policy::ListenerPolicy, listeners::OpenListener,
+    peer_network::PeerNetwork,
 };
 use crate::{
-    cli::StartArgs,
     client_access::ClientAccess,
     client_drain::ClientDrain,
     commands::certificate,

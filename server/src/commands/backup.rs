@@ -5,12 +5,18 @@ use std::{future::Future, time::Duration};
 use backup::{
     BackupFault, ListedPoint, PointHistory, ScheduleChange, Target, Trust, format_duration, format_time,
 };
+use clap::Subcommand;
 use core_types::{Error, ErrorKind};
 use serde_json::json;
 
-use super::common::{backup_status, backup_trust, node_client::NodeClient, output::table};
+use super::common::{
+    backup_status,
+    backup_trust::{self, TrustArgs},
+    node_args::NodeArgs,
+    node_client::NodeClient,
+    output::table,
+};
 use crate::{
-    cli::{BackupCommand, StartBackupArgs, TrustArgs},
     exit::{ExitError, ExitReason, system},
     http_api::{
         backup_problems,
@@ -25,6 +31,68 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const POLLS_PER_LINE: u32 = 100;
 /// Number of consecutive checks without a running upload, after which `start` gives up.
 const IDLE_POLLS_MAX: u32 = 600;
+
+/// Commands of `holdfast backup`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum BackupCommand {
+    /// Make a restore point of the whole cluster now, and then regularly.
+    ///
+    /// Returns when the first point is uploaded. The cluster continues if this command is interrupted, and after
+    /// restarts. Repeat the command to get another point at once, or to change options. Options that you do not give
+    /// keep their values, also after `backup stop`.
+    Start(StartBackupArgs),
+    /// Make no more restore points. The existing ones stay, and no longer expire.
+    Stop(NodeArgs),
+    /// List the restore points in a directory or a bucket. Needs no node.
+    List {
+        /// Directory, or s3://BUCKET/PREFIX.
+        url: String,
+        /// Print JSON.
+        #[arg(long)]
+        json: bool,
+    },
+    /// Read all restore points, and name each lost point and each damaged or missing file. Needs no node.
+    ///
+    /// Exits with 0 if all points are as they were uploaded, with 65 if some are not, and with 69 if the target does
+    /// not answer. Finds forged files only with the master key. Only a restore finds damage that a file already had on
+    /// the disk of its node.
+    Verify {
+        /// Directory, or s3://BUCKET/PREFIX.
+        url: String,
+        /// Read only the last point that is not later than this time, such as 2026-12-22T07:00Z.
+        #[arg(long, value_name = "TIME", value_parser = parse_time)]
+        at: Option<u64>,
+        #[command(flatten)]
+        trust_args: TrustArgs,
+    },
+}
+
+/// Arguments of `holdfast backup start`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct StartBackupArgs {
+    /// Empty directory that all nodes share, or s3://BUCKET/PREFIX. Other stores than AWS need
+    /// ?endpoint=https://HOST:PORT at the end.
+    ///
+    /// Each node takes its credentials from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, from ~/.aws/credentials, or
+    /// from the role of its machine.
+    url: String,
+    /// Time between two restore points, such as 90s, 5m or 1h. At first, it is 1m.
+    #[arg(long, value_name = "TIME", value_parser = parse_seconds)]
+    every: Option<u64>,
+    /// Age at which a restore point expires, such as 12h or 365d. At first, it is 30d. After a day, only one point an
+    /// hour is kept, and after a week one a day.
+    #[arg(long, value_name = "TIME", value_parser = parse_seconds)]
+    keep: Option<u64>,
+    /// Allow nodes without a master key to upload their files. Whoever can read the backup can then read all data and
+    /// secrets of the cluster. --plaintext=false forbids this again.
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    plaintext: Option<bool>,
+    /// Confirm a change that deletes restore points.
+    #[arg(long)]
+    yes: bool,
+    #[command(flatten)]
+    node_args: NodeArgs,
+}
 
 pub(crate) fn backup(command: &BackupCommand) -> Result<(), ExitError> {
     match command {
@@ -171,4 +239,12 @@ async fn verify(url: &str, at_ms: Option<u64>, trust_args: &TrustArgs) -> Result
         }
     };
     Err(ExitError::new(ExitReason::Data, why))
+}
+
+pub(super) fn parse_time(text: &str) -> Result<u64, String> {
+    backup::parse_time(text).map_err(|cause| cause.to_string())
+}
+
+fn parse_seconds(text: &str) -> Result<u64, String> {
+    backup::parse_duration(text).map_err(|cause| cause.to_string())
 }

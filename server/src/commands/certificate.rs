@@ -13,10 +13,7 @@ use std::path::{Path, PathBuf};
 
 use runtime::{Clock, Disk, DiskError};
 
-use crate::{
-    cli::CertificateArgs,
-    exit::{ExitError, ExitReason, invalid_setting, unusable},
-};
+use crate::exit::{ExitError, ExitReason, invalid_setting, unusable};
 
 const FOLDER: &str = "tls";
 const AUTHORITY: &str = "tls/ca.pem";
@@ -26,6 +23,17 @@ const SERVER: &str = "tls/server.pem";
 const BYTES_MAX: u64 = 64 << 10;
 /// Names and addresses by which programs on the same machine reach a node.
 const LOCAL_HOSTS: [&str; 3] = ["localhost", "127.0.0.1", "::1"];
+
+/// Arguments of `holdfast certificate`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct CertificateArgs {
+    /// Names and IP addresses by which clients reach the node, such as `store-1.example.org` or `10.0.0.1`.
+    #[arg(value_name = "HOST", required = true)]
+    hosts: Vec<String>,
+    /// Data directory of the node.
+    #[arg(long, value_name = "DIR", default_value = "holdfast-data")]
+    data_dir: PathBuf,
+}
 
 /// Creates a certificate for the hosts, and an authority if there is none yet.
 pub(crate) fn certificate(options: &CertificateArgs) -> Result<(), ExitError> {

@@ -1,8 +1,11 @@
 //! Contains what several commands use.
 
-pub(crate) mod backup_status;
-pub(crate) mod backup_trust;
-pub(crate) mod node_client;
-pub(crate) mod output;
-pub(crate) mod owner_changes;
-pub(crate) mod passwords;
+pub(super) mod backup_status;
+pub(super) mod backup_trust;
+pub(super) mod data_directory_args;
+pub(super) mod node_args;
+pub(super) mod node_client;
+pub(super) mod output;
+pub(super) mod owner_changes;
+pub(super) mod passwords;
+pub(super) mod private_file;

@@ -8,14 +8,12 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::common::{
+    node_args::TargetNodeArgs,
     node_client::NodeClient,
     output::{list, text},
     owner_changes::{keyspaces, progress},
 };
-use crate::{
-    cli::TargetNodeArgs,
-    exit::{ExitError, ExitReason, system},
-};
+use crate::exit::{ExitError, ExitReason, system};
 
 /// Interval between checks whether the node has left the cluster.
 const CHECK_EVERY: Duration = Duration::from_millis(500);

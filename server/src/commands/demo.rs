@@ -30,7 +30,6 @@ use self::{
     screen::{NodeCondition, ObservedNode, Screen},
 };
 use crate::{
-    cli::DemoArgs,
     exit::{ExitError, ExitReason, system},
     protocols::Protocol,
 };
@@ -43,6 +42,18 @@ const STOP_LIMIT: Duration = Duration::from_secs(10);
 const LOG_BYTES_MAX: u64 = 16 << 20;
 /// Difference between the ports of two nodes with the same IP address.
 const PORT_STEP: u16 = 10_000;
+
+/// Arguments of `holdfast demo`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct DemoArgs {
+    /// Number of nodes.
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=5))]
+    nodes: u8,
+    /// IP address of the first node. The other nodes use the next higher addresses. If the system does not have these
+    /// addresses, all nodes use the first address with different ports.
+    #[arg(long, value_name = "IP", default_value = "127.0.0.1")]
+    from: Ipv4Addr,
+}
 
 /// Runs the cluster until the user stops it.
 pub(crate) fn demo(options: &DemoArgs) -> Result<(), ExitError> {

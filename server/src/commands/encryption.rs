@@ -1,19 +1,60 @@
 //! Implements `holdfast encryption`: creates master keys, shows how far a node has encrypted its files, and changes
 //! keys.
 
-use std::{io::Write, path::Path};
+use std::{
+    io::Write,
+    path::{Path, PathBuf},
+};
 
+use clap::Subcommand;
 use runtime::{Entropy, MasterKey};
 
 use super::common::{
+    data_directory_args::DataDirectoryArgs,
+    node_args::{NodeArgs, QueryArgs},
     node_client::NodeClient,
-    output::{text, write_private_file},
+    output::text,
+    private_file::write_private_file,
 };
 use crate::{
-    cli::{ChangeKeyArgs, EncryptionCommand, NodeArgs, QueryArgs},
     data_directory,
     exit::{ExitError, ExitReason, system, unusable},
 };
+
+/// Commands of `holdfast encryption`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum EncryptionCommand {
+    /// Create a master key, and print it or save it in a file.
+    ///
+    /// The setting `encryption.key_file` names this file, which should not be in the data directory. Keep a copy on
+    /// another machine: without the key, nobody can read the data.
+    NewKey {
+        /// File to create. The file must not exist yet. Without this argument, standard output contains only the key.
+        file: Option<PathBuf>,
+    },
+    /// Show whether the files of a node are encrypted, and how many still need to be.
+    Status(QueryArgs),
+    /// Encrypt the files of a node with a new data key, which the node creates.
+    ///
+    /// Returns when new files use the new key. The node encrypts the other files in the background, and the command
+    /// `holdfast encryption status` shows the progress.
+    Rotate(NodeArgs),
+    /// Replace the master key of a data directory. The node must be stopped.
+    ///
+    /// This takes only a moment, because the master key encrypts only the data keys. From then on, the node needs the
+    /// new master key. Backups of the directory still need the old one.
+    ChangeKey(ChangeKeyArgs),
+}
+
+/// Arguments of `holdfast encryption change-key`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct ChangeKeyArgs {
+    /// File with the new master key, which `holdfast encryption new-key` has created.
+    #[arg(long, value_name = "FILE")]
+    new_key_file: PathBuf,
+    #[command(flatten)]
+    data_directory_args: DataDirectoryArgs,
+}
 
 pub(crate) fn encryption(command: &EncryptionCommand) -> Result<(), ExitError> {
     match command {
@@ -80,7 +121,7 @@ fn change_key(options: &ChangeKeyArgs) -> Result<(), ExitError> {
     let (data_directory_args, new_key_file) = (&options.data_directory_args, &options.new_key_file);
     let runtime = runtime::task::runtime(1).map_err(system)?;
     let master_key = runtime.block_on(data_directory::read_master_key(new_key_file))?;
-    let (disk, keys, _lock) = data_directory::open_locked(data_directory_args)?;
+    let (disk, keys, _lock) = data_directory_args.open_locked()?;
     let keys = keys.ok_or_else(|| {
         let why = "is not encrypted: start its node with a master key to encrypt it";
         ExitError::new(ExitReason::Data, format!("{} {why}", disk.describe()))

@@ -1,22 +1,67 @@
-//! Implements `holdfast repair quorum-loss`, which turns one surviving node into a new cluster after a majority of the
-//! nodes was lost permanently.
+//! Implements `holdfast repair`, which lets a cluster continue after a permanent loss of nodes.
+//!
+//! `quorum-loss` turns one surviving node into a new cluster. `accept-loss` lets clients read a keyspace that has lost
+//! rows.
 
+use clap::Subcommand;
 use core_types::GroupId;
 use node::SurvivingReplica;
 use runtime::{Clock, Entropy, Env};
 
-use super::common::output::table;
+use super::common::{
+    data_directory_args::DataDirectoryArgs,
+    node_args::NodeArgs,
+    node_client::{NodeClient, is_plain},
+    output::table,
+};
 use crate::{
-    cli::QuorumLossArgs,
-    data_directory,
     exit::{ExitError, ExitReason},
     protocols::groups,
 };
 
+/// Commands of `holdfast repair`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum RepairCommand {
+    /// Turn one surviving node into a new cluster, after a majority of the nodes was lost permanently.
+    ///
+    /// Run this command on the machine of the surviving node, while the node is stopped.
+    QuorumLoss(QuorumLossArgs),
+    /// Let clients read a keyspace again, although all copies of some of its rows were lost.
+    ///
+    /// Until then, reads that could miss such rows fail. Writes succeed, so the rows can be imported first.
+    AcceptLoss(AcceptLossArgs),
+}
+
+/// Arguments of `holdfast repair quorum-loss`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct QuorumLossArgs {
+    #[command(flatten)]
+    data_directory_args: DataDirectoryArgs,
+    /// Create the new cluster. Without this option, the command only shows the data that the new cluster would have.
+    #[arg(long)]
+    yes: bool,
+}
+
+/// Arguments of `holdfast repair accept-loss`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct AcceptLossArgs {
+    /// Name of the keyspace.
+    keyspace: String,
+    #[command(flatten)]
+    node_args: NodeArgs,
+}
+
+pub(crate) fn repair(command: &RepairCommand) -> Result<(), ExitError> {
+    match command {
+        RepairCommand::QuorumLoss(options) => quorum_loss(options),
+        RepairCommand::AcceptLoss(options) => accept_loss(options),
+    }
+}
+
 /// Shows which data the node has. With `--yes`, turns the node into a new cluster.
-pub(crate) fn quorum_loss(options: &QuorumLossArgs) -> Result<(), ExitError> {
+fn quorum_loss(options: &QuorumLossArgs) -> Result<(), ExitError> {
     let data_directory_args = &options.data_directory_args;
-    let (disk, _, _lock) = data_directory::open_locked(data_directory_args)?;
+    let (disk, _, _lock) = data_directory_args.open_locked()?;
     let identity = node::load_identity(&disk)?.ok_or_else(|| {
         let data_dir = data_directory_args.data_dir.display();
         ExitError::new(ExitReason::Data, format!("{data_dir} contains no node"))
@@ -70,4 +115,18 @@ fn rows(replicas: &[SurvivingReplica], name: impl Fn(GroupId) -> &'static str) -
         ]);
     }
     rows
+}
+
+/// Lets clients read the ranges of a keyspace whose rows were lost.
+fn accept_loss(options: &AcceptLossArgs) -> Result<(), ExitError> {
+    let keyspace = &options.keyspace;
+    if !is_plain(keyspace) {
+        return Err(ExitError::new(
+            ExitReason::Settings,
+            format!("{keyspace:?} is not the name of a keyspace"),
+        ));
+    }
+    NodeClient::new(&options.node_args)?.post(&format!("/keyspaces/{keyspace}/accept-loss"))?;
+    println!("clients can read all rows of {keyspace} that still exist");
+    Ok(())
 }

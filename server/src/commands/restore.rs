@@ -5,7 +5,11 @@ mod merge;
 mod source;
 mod temporary_cluster;
 
-use std::{collections::BTreeMap, net::SocketAddr, path::Path};
+use std::{
+    collections::BTreeMap,
+    net::SocketAddr,
+    path::{Path, PathBuf},
+};
 
 use backup::{EmptyDirectory, format_time};
 use core_types::NodeId;
@@ -13,12 +17,55 @@ use node::{NewCluster, PointDescription};
 use runtime::{Disk, Entropy};
 
 use self::source::RestoreSource;
+use super::{
+    backup::parse_time,
+    common::{backup_trust::TrustArgs, node_args::NodeArgs},
+};
 use crate::{
-    cli::RestoreArgs,
+    address::parse_ip_and_port,
     exit::{ExitError, ExitReason, unusable},
 };
 
 type Peers = BTreeMap<NodeId, SocketAddr>;
+
+/// Arguments of `holdfast restore`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct RestoreArgs {
+    /// Directory with the backups, or s3://BUCKET/PREFIX.
+    url: String,
+    /// Restore the last point that is not later than this time, such as 2026-12-22T07:00Z. The default is the newest
+    /// point.
+    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    at: Option<u64>,
+    /// Restore only the files of this node, for a new cluster with as many nodes. Run the command once for each node.
+    #[arg(long, value_name = "ID", requires = "at", value_parser = clap::value_parser!(u64).range(1..))]
+    node: Option<u64>,
+    /// Addresses of the listeners `node` in the new cluster, separated by commas. All nodes need the same list. The
+    /// default is the old addresses.
+    #[arg(long, value_name = "ID=IP:PORT", value_delimiter = ',', requires = "node", value_parser = parse_peer)]
+    peers: Vec<(NodeId, SocketAddr)>,
+    /// Number of this restore. Give another one if you restore the same point to the same addresses again, so that the
+    /// nodes of the earlier restore are rejected. All nodes need the same number.
+    #[arg(long, value_name = "N", default_value_t = 1, requires = "node")]
+    attempt: u32,
+    /// Restore only this keyspace, into the running cluster that --data-dir or --http names.
+    #[arg(long, value_name = "NAME", requires = "new_name", conflicts_with = "node")]
+    keyspace: Option<String>,
+    /// Name of the restored keyspace, which must not exist yet.
+    #[arg(long = "as", value_name = "NAME", requires = "keyspace")]
+    new_name: Option<String>,
+    /// Directory that holds the whole point while a keyspace is restored. The default is TMPDIR, or /tmp.
+    #[arg(long, value_name = "DIR", requires = "keyspace")]
+    work_dir: Option<PathBuf>,
+    /// Also restore a point that is incomplete because too many nodes were down, or whose files were already damaged on
+    /// the disk of their node. Also take an earlier point if the requested one is lost.
+    #[arg(long)]
+    accept_loss: bool,
+    #[command(flatten)]
+    trust_args: TrustArgs,
+    #[command(flatten)]
+    node_args: NodeArgs,
+}
 
 pub(crate) fn restore(options: &RestoreArgs) -> Result<(), ExitError> {
     if options.node_args.http.is_some() && options.keyspace.is_none() {
@@ -115,4 +162,10 @@ fn describe_member(point: &PointDescription, node: NodeId, data_dir: &Path, clus
 fn names<'a>(nodes: impl Iterator<Item = &'a NodeId>) -> String {
     let nodes: Vec<String> = nodes.map(ToString::to_string).collect();
     format!("{} {}", if nodes.len() == 1 { "node" } else { "the nodes" }, nodes.join(", "))
+}
+
+fn parse_peer(text: &str) -> Result<(NodeId, SocketAddr), String> {
+    let parts = text.split_once('=').and_then(|(id, address)| Some((NodeId(id.parse().ok()?), address)));
+    let (id, address) = parts.ok_or("expected the id of a node and its address, such as 2=10.0.0.2:7071")?;
+    Ok((id, parse_ip_and_port(address)?))
 }

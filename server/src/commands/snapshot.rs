@@ -1,22 +1,64 @@
 //! Implements `holdfast snapshot`.
 
+use std::path::PathBuf;
+
 use backup::{EmptyDirectory, snapshot};
+use clap::Subcommand;
 use node::NewCluster;
 use runtime::{Disk, Entropy};
 use serde_json::Value;
 
 use super::common::{
+    data_directory_args::DataDirectoryArgs,
+    node_args::{NodeArgs, QueryArgs},
     node_client::NodeClient,
     output::{table, text},
 };
 use crate::{
-    cli::{DataDirectoryArgs, ForkArgs, SnapshotCommand},
-    data_directory,
     exit::{ExitError, unusable},
     http_api::backups::SNAPSHOTS_PATH,
-    start,
+    start::{self, args::StartArgs},
     units::size_text,
 };
+
+/// Commands of `holdfast snapshot`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum SnapshotCommand {
+    /// Save all data of a running node in its own data directory. The cluster must have only this node.
+    ///
+    /// The snapshot shares most files with the node. It takes space when the node's data changes.
+    Save(NamedSnapshotArgs),
+    /// List the snapshots of a running node.
+    List(QueryArgs),
+    /// Delete a snapshot of a running node. Its forks keep their data.
+    Delete(NamedSnapshotArgs),
+    /// Run a new, independent node with the data of a snapshot.
+    ///
+    /// --data-dir must be empty. Later, `holdfast start` runs this node again.
+    Fork(Box<ForkArgs>),
+}
+
+/// Arguments of commands for one snapshot.
+#[derive(Debug, clap::Args)]
+pub(crate) struct NamedSnapshotArgs {
+    /// Name of the snapshot: letters, digits, `_` and `-`.
+    name: String,
+    #[command(flatten)]
+    node_args: NodeArgs,
+}
+
+/// Arguments of `holdfast snapshot fork`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct ForkArgs {
+    /// Name of the snapshot.
+    #[arg(conflicts_with_all = ["in_memory", "join"])]
+    name: String,
+    /// Data directory that contains the snapshot. Its node may be running.
+    #[arg(long, value_name = "DIR", default_value = "holdfast-data")]
+    from: PathBuf,
+    #[command(flatten)]
+    start: StartArgs,
+}
 
 pub(crate) fn snapshot(command: SnapshotCommand) -> Result<(), ExitError> {
     let size = |saved: &Value| size_text(saved["bytes"].as_u64().unwrap_or(0));
@@ -62,7 +104,7 @@ fn fork(options: &ForkArgs) -> Result<(), ExitError> {
     let open = |data_dir: &std::path::Path| {
         let (data_dir, config, set) =
             (data_dir.to_owned(), options.start.config.clone(), options.start.settings());
-        data_directory::open(&DataDirectoryArgs { data_dir, config, set })
+        DataDirectoryArgs { data_dir, config, set }.open()
     };
     let source = open(&options.from)?;
     let saved = snapshot::describe(&source, &options.name)?;

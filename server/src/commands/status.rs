@@ -1,7 +1,4 @@
-//! Implements the commands that an operator sends to a running node: `holdfast status`, `settings`, `move-leaders`,
-//! `drain`, `decommission`, `forget` and `repair accept-loss`.
-//!
-//! The commands are idempotent. Each exits with code 0 only after its work is done.
+//! Implements `holdfast status`, which describes the cluster and says whether it is healthy.
 
 use std::time::Duration;
 
@@ -11,12 +8,12 @@ use serde_json::Value;
 
 use super::common::{
     backup_status,
+    node_args::NodeArgs,
     node_client::NodeClient,
     output::{list, table, text},
     owner_changes,
 };
 use crate::{
-    cli::{AcceptLossArgs, ForgetArgs, NodeArgs, SettingsArgs, StatusArgs},
     exit::{ExitError, ExitReason, system},
     http_api::cluster_health::STATUS_PATH,
     units::duration_text,
@@ -24,6 +21,19 @@ use crate::{
 
 /// Interval at which `status --wait` asks again.
 const STATUS_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Arguments of `holdfast status`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct StatusArgs {
+    #[command(flatten)]
+    node_args: NodeArgs,
+    /// Wait until the cluster is healthy, for at most this number of seconds.
+    #[arg(long, value_name = "SECONDS", default_value_t = 0)]
+    wait: u64,
+    /// Fail also after a warning that the cluster would not survive the loss of some node.
+    #[arg(long)]
+    strict: bool,
+}
 
 /// Reports whether the cluster is healthy, and what is wrong if not. Waits until it is healthy, if the options say so.
 pub(crate) fn status(options: &StatusArgs) -> Result<(), ExitError> {
@@ -89,75 +99,6 @@ fn describe_replicas(tables: &Value) -> String {
         ]);
     }
     if rows.len() == 1 { String::new() } else { table(&rows) }
-}
-
-/// Shows the cluster-wide settings, or changes one.
-pub(crate) fn settings(options: &SettingsArgs) -> Result<(), ExitError> {
-    let client = NodeClient::new(&options.query_args.node_args)?;
-    if let Some(change) = &options.change {
-        let invalid = || ExitError::new(ExitReason::Settings, format!("{change:?} is not NAME=VALUE"));
-        let (name, value) = change.split_once('=').ok_or_else(invalid)?;
-        if !is_plain(name) || !is_plain(value) {
-            return Err(invalid());
-        }
-        client.post(&format!("/settings/{name}/{value}"))?;
-    }
-    let response = client.get_or_print("/settings", options.query_args.json)?;
-    let Some(response) = response else { return Ok(()) };
-    let mut rows = vec![["setting", "value", "default", "meaning"].map(str::to_owned)];
-    for setting in response["settings"].as_array().into_iter().flatten() {
-        rows.push(["name", "value", "default", "about"].map(|field| text(&setting[field])));
-    }
-    print!("{}", table(&rows));
-    Ok(())
-}
-
-/// Returns whether a text can be a part of a path without escaping.
-fn is_plain(text: &str) -> bool {
-    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
-}
-
-/// Hands over the Raft leadership of a node to other nodes.
-pub(crate) fn move_leaders(options: &NodeArgs) -> Result<(), ExitError> {
-    let client = NodeClient::new(options)?;
-    client.post("/leaders/move")?;
-    println!("the node at {} leads no Raft group that another node could lead", client.address());
-    Ok(())
-}
-
-/// Hands over the Raft leadership of a node and disconnects its clients.
-pub(crate) fn drain(options: &NodeArgs) -> Result<(), ExitError> {
-    let client = NodeClient::new(options)?;
-    client.post("/drain")?;
-    println!(
-        "the node at {} has no clients, and leads no Raft group that another node could lead; it can be stopped now",
-        client.address()
-    );
-    Ok(())
-}
-
-/// Removes a dead node from the cluster.
-pub(crate) fn forget(options: &ForgetArgs) -> Result<(), ExitError> {
-    let target = &options.target_node_args;
-    let rows = if options.discard_rows { "/discard-rows" } else { "" };
-    let groups = if options.discard_groups { "/discard-groups" } else { "" };
-    NodeClient::new(&target.node_args)?.post(&format!("/nodes/{}/forget{rows}{groups}", target.node))?;
-    println!("node {} was removed from the cluster", target.node);
-    Ok(())
-}
-
-/// Lets clients read the ranges of a keyspace whose rows were lost.
-pub(crate) fn accept_loss(options: &AcceptLossArgs) -> Result<(), ExitError> {
-    let keyspace = &options.keyspace;
-    if !is_plain(keyspace) {
-        return Err(ExitError::new(
-            ExitReason::Settings,
-            format!("{keyspace:?} is not the name of a keyspace"),
-        ));
-    }
-    NodeClient::new(&options.node_args)?.post(&format!("/keyspaces/{keyspace}/accept-loss"))?;
-    println!("clients can read all rows of {keyspace} that still exist");
-    Ok(())
 }
 
 #[cfg(test)]

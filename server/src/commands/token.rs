@@ -5,12 +5,27 @@ use std::io::Write;
 use runtime::{Clock, Entropy};
 use tls::{CertificateAuthority, JoinToken};
 
+use super::common::data_directory_args::DataDirectoryArgs;
 use crate::{
-    cli::TokenArgs,
-    data_directory,
     exit::{ExitError, ExitReason, system},
     start::listeners,
 };
+
+/// Arguments of `holdfast token`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct TokenArgs {
+    #[command(flatten)]
+    data_directory_args: DataDirectoryArgs,
+    /// Number of minutes for which the token is valid.
+    #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=43_200))]
+    minutes: u64,
+    /// Print a token for a new cluster, which does not exist yet.
+    ///
+    /// Start all nodes of the new cluster with this token and with the same --join, which lists the addresses of all
+    /// nodes. The nodes then create the cluster together. The token is the secret of the cluster and does not expire.
+    #[arg(long, conflicts_with_all = ["data_dir", "minutes"])]
+    new: bool,
+}
 
 /// Prints the token to standard output, and instructions to standard error.
 pub(crate) fn token(options: &TokenArgs) -> Result<(), ExitError> {
@@ -29,7 +44,7 @@ fn for_new_cluster() -> (JoinToken, String) {
 }
 
 fn for_cluster_of_node(options: &TokenArgs) -> Result<(JoinToken, String), ExitError> {
-    let disk = data_directory::open(&options.data_directory_args)?;
+    let disk = options.data_directory_args.open()?;
     let secret = node::load_secret(&disk)?.ok_or_else(|| {
         let data = options.data_directory_args.data_dir.display();
         let why = "either no node has started there, or its cluster uses certificates from files (node.certificate) \

@@ -1,28 +1,103 @@
-//! Implements `holdfast user`, `role`, `grant` and `revoke`.
+//! Implements `holdfast user`. A user is a role with which clients can log in.
 //!
 //! The commands compute the verifiers of new passwords and tokens, so a node never receives the password itself.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     io::Write,
+    path::PathBuf,
 };
 
+use clap::Subcommand;
 use runtime::Entropy;
 use serde_json::{Value, json};
 
 use super::common::{
+    node_args::{NodeArgs, QueryArgs},
     node_client::NodeClient,
     output::{list, table, text},
     passwords,
 };
 use crate::{
-    cli::{GrantArgs, PasswordArgs, QueryArgs, RoleCommand, ShowUserArgs, UserCommand},
     exit::{ExitError, ExitReason, system},
-    http_api::access::{AccessRequest, GrantRequest},
+    http_api::access::AccessRequest,
 };
 
 /// Environment variable with the new password of a user.
 const NEW_PASSWORD_VARIABLE: &str = "HOLDFAST_NEW_PASSWORD";
+
+/// Commands of `holdfast user`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum UserCommand {
+    /// Create a user.
+    ///
+    /// Standard output contains only the new password, which is random. If the environment variable
+    /// HOLDFAST_NEW_PASSWORD or the option --password-file provides a password, nothing is printed there.
+    Add(AddUserArgs),
+    /// Give a user a new password.
+    ///
+    /// The password comes from the same places as for `holdfast user add`.
+    Passwd(PasswordArgs),
+    /// List the users.
+    List(QueryArgs),
+    /// Show what a user may do, and which roles give the permissions.
+    Show(ShowUserArgs),
+    /// Give a user a token for the HTTP API (`Authorization: Bearer TOKEN`), and print it.
+    ///
+    /// An earlier token of the user is no longer valid.
+    Token(RoleArgs),
+    /// Let a user log in with a client certificate.
+    Certificate(UserCertificateArgs),
+    /// Remove a user. The user's connections end within a few seconds.
+    Drop(RoleArgs),
+}
+
+/// Arguments of commands for one user or role.
+#[derive(Debug, clap::Args)]
+pub(crate) struct RoleArgs {
+    /// Name of the user or role. Names are case-sensitive.
+    pub(super) name: String,
+    #[command(flatten)]
+    pub(super) node_args: NodeArgs,
+}
+
+/// Arguments of `holdfast user add`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct AddUserArgs {
+    #[command(flatten)]
+    password_args: PasswordArgs,
+    /// Allow the user to do everything.
+    #[arg(long)]
+    superuser: bool,
+}
+
+/// Arguments of commands that set a password.
+#[derive(Debug, clap::Args)]
+pub(crate) struct PasswordArgs {
+    #[command(flatten)]
+    role_args: RoleArgs,
+    /// File with the new password. A line break at its end does not belong to the password.
+    #[arg(long, value_name = "FILE")]
+    password_file: Option<PathBuf>,
+}
+
+/// Arguments of `holdfast user show`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct ShowUserArgs {
+    /// Name of the user or role.
+    name: String,
+    #[command(flatten)]
+    query_args: QueryArgs,
+}
+
+/// Arguments of `holdfast user certificate`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct UserCertificateArgs {
+    #[command(flatten)]
+    role_args: RoleArgs,
+    /// Subject of the certificate, such as `CN=app,O=shop`. An empty text ends logins by certificate.
+    subject: String,
+}
 
 /// Runs a command of `holdfast user`.
 pub(crate) fn user(command: &UserCommand) -> Result<(), ExitError> {
@@ -53,46 +128,6 @@ pub(crate) fn user(command: &UserCommand) -> Result<(), ExitError> {
             let name = options.name.clone();
             NodeClient::new(&options.node_args)?.change_access(&AccessRequest::DropRole { name })
         }
-    }
-}
-
-/// Runs a command of `holdfast role`.
-pub(crate) fn role(command: &RoleCommand) -> Result<(), ExitError> {
-    let (node_args, request) = match command {
-        RoleCommand::List(options) => return list_roles(options, |_| true),
-        RoleCommand::Add(options) => {
-            let (name, verifiers) = (options.name.clone(), BTreeMap::new());
-            let request = AccessRequest::CreateRole { name, superuser: false, login: false, verifiers };
-            (&options.node_args, request)
-        }
-        RoleCommand::Drop(options) => {
-            (&options.node_args, AccessRequest::DropRole { name: options.name.clone() })
-        }
-        RoleCommand::Grant(options) => {
-            let (role, member) = (options.role.clone(), options.member.clone());
-            (&options.node_args, AccessRequest::GrantRole { role, member })
-        }
-        RoleCommand::Revoke(options) => {
-            let (role, member) = (options.role.clone(), options.member.clone());
-            (&options.node_args, AccessRequest::RevokeRole { role, member })
-        }
-    };
-    NodeClient::new(node_args)?.change_access(&request)
-}
-
-pub(crate) fn grant(options: &GrantArgs) -> Result<(), ExitError> {
-    NodeClient::new(&options.node_args)?.change_access(&AccessRequest::Grant(grant_request(options)))
-}
-
-pub(crate) fn revoke(options: &GrantArgs) -> Result<(), ExitError> {
-    NodeClient::new(&options.node_args)?.change_access(&AccessRequest::Revoke(grant_request(options)))
-}
-
-fn grant_request(options: &GrantArgs) -> GrantRequest {
-    GrantRequest {
-        role: options.role.clone(),
-        resource: options.resource.clone(),
-        permissions: options.permissions.split(',').map(|name| name.trim().to_owned()).collect(),
     }
 }
 
@@ -130,7 +165,7 @@ fn print_secret(message: &str, secret: &str) -> Result<(), ExitError> {
 }
 
 /// Prints the roles that `is_listed` selects.
-fn list_roles(options: &QueryArgs, is_listed: impl Fn(&Value) -> bool) -> Result<(), ExitError> {
+pub(super) fn list_roles(options: &QueryArgs, is_listed: impl Fn(&Value) -> bool) -> Result<(), ExitError> {
     let mut response = NodeClient::new(&options.node_args)?.get_json("/access")?;
     if let Some(roles) = response["roles"].as_array_mut() {
         roles.retain(is_listed);

@@ -4,15 +4,12 @@ use std::io::Write;
 
 use runtime::DiskKeys;
 
-use crate::{
-    cli::DataDirectoryArgs,
-    data_directory,
-    exit::{ExitError, ExitReason},
-};
+use super::common::data_directory_args::DataDirectoryArgs;
+use crate::exit::{ExitError, ExitReason};
 
 /// Checks the data directory. Prints each fault as soon as it is found, and a summary at the end.
 pub(crate) fn verify(options: &DataDirectoryArgs) -> Result<(), ExitError> {
-    let (disk, keys, _lock) = data_directory::open_locked(options)?;
+    let (disk, keys, _lock) = options.open_locked()?;
     // Errors of standard output are ignored: the exit code still reports the result.
     let mut out = std::io::stdout().lock();
     let damaged_keys = keys.as_ref().and_then(DiskKeys::damage);

@@ -27,9 +27,9 @@ use runtime::{Clock, Disk, Entropy, net::Listener};
 use tls::{CertificateAuthority, Certificates, JoinToken};
 use transport::{Hello, OneShotResponder, PeerAuthorizer, RequestError, TcpTransport};
 
-use super::join_token_exchange;
+use super::{args::StartArgs, join_token_exchange};
 use crate::{
-    cli::{PeerAddress, StartArgs},
+    address::PeerAddress,
     exit::{ExitError, ExitReason, invalid_setting},
 };
 

@@ -6,9 +6,8 @@
 
 use std::{collections::BTreeMap, net::SocketAddr, path::PathBuf};
 
-use super::listeners;
+use super::{args::StartArgs, listeners};
 use crate::{
-    cli::StartArgs,
     exit::{ExitError, ExitReason, invalid_setting},
     protocols::Protocol,
     settings::Settings,
@@ -110,7 +109,7 @@ mod tests {
     use clap::Parser;
 
     use super::*;
-    use crate::cli::{Cli, Command};
+    use crate::commands::{Cli, Command};
 
     fn policy(arguments: &str) -> Result<ListenerPolicy, ExitError> {
         let line = ["holdfast", "start"].into_iter().chain(arguments.split_whitespace());

@@ -9,8 +9,9 @@ use api::NodeDescriptor;
 use node::AdvertisedAddresses;
 use runtime::{Disk, net::Listener};
 
+use super::args::StartArgs;
 use crate::{
-    cli::{AdvertisedAddress, AdvertisedHost, ListenAddress, StartArgs},
+    address::{AdvertisedAddress, AdvertisedHost, ListenAddress},
     exit::{ExitError, ExitReason, invalid_setting},
     protocols::Protocol,
 };

@@ -19,11 +19,11 @@ use tls::{CertificateAuthority, CertificateFiles, Certificates};
 use transport::TcpTransport;
 
 use super::{
+    args::StartArgs,
     join::{self, JoinAttempt},
     join_token_exchange::JoinTokenAuthorizer,
 };
 use crate::{
-    cli::StartArgs,
     exit::{ExitError, ExitReason},
     http_api::cluster_status::ClusterStatus,
 };

@@ -7,8 +7,7 @@ use std::time::Duration;
 use serde::Deserialize;
 
 use crate::{
-    cli::QueryArgs,
-    commands::common::{node_client::NodeClient, output::table},
+    commands::common::{node_args::QueryArgs, node_client::NodeClient, output::table},
     exit::{ExitError, ExitReason},
 };
 

@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value, json};
 
 use crate::{
-    cli::CheckTablesArgs,
     commands::common::{
+        node_args::QueryArgs,
         node_client::NodeClient,
         output::{list, table, text},
     },
@@ -18,6 +18,16 @@ use crate::{
 
 /// Maximum number of partition keys that are shown for each node.
 const KEYS_MAX: usize = 10;
+
+/// Arguments of `holdfast check tables`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct CheckTablesArgs {
+    /// Tables or keyspaces to check, such as `shop.orders` or `shop`. Without names, all tables are checked.
+    #[arg(value_name = "KEYSPACE[.TABLE]")]
+    names: Vec<String>,
+    #[command(flatten)]
+    query_args: QueryArgs,
+}
 
 /// Result of the check of one table.
 #[derive(Debug, Default)]

@@ -20,9 +20,9 @@ use runtime::{Clock, Disk, Entropy, net::Stream};
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use super::passwords;
+use super::{node_args::NodeArgs, passwords};
 use crate::{
-    cli::{NodeArgs, PeerAddress},
+    address::PeerAddress,
     commands::certificate,
     data_directory::operator_token,
     exit::{ExitError, ExitReason, system},
@@ -410,6 +410,11 @@ async fn flush(stream: &mut Stream, channel: &mut tls::ClientChannel) -> io::Res
 fn is_listener(listening: SocketAddr, address: SocketAddr) -> bool {
     let is_any = listening.ip().is_unspecified() && address.ip().is_loopback();
     listening == address || (is_any && listening.port() == address.port())
+}
+
+/// Returns whether a text can be a part of a path without escaping.
+pub(crate) fn is_plain(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
 }
 
 #[cfg(test)]

@@ -16,7 +16,7 @@ use runtime::{Clock, Disk, Entropy, process::StopSignals};
 use self::destination::Destination;
 use super::{merge::check_batches, source::RestoreSource, temporary_cluster::TemporaryCluster};
 use crate::{
-    cli::NodeArgs,
+    commands::common::node_args::NodeArgs,
     exit::{ExitError, ExitReason, system, unusable},
 };
 

@@ -5,8 +5,8 @@ use core_types::NodeId;
 use node::{Finding, NewCluster, PointDescription};
 use runtime::{Clock, Disk, DiskKeys, Entropy, MasterKey};
 
+use super::RestoreArgs;
 use crate::{
-    cli::RestoreArgs,
     commands::{backup::target_error, common::backup_trust},
     data_directory,
     exit::{ExitError, ExitReason, unusable},

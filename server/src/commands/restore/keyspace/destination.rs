@@ -6,8 +6,7 @@ use cql::{KeyspaceStep, KeyspaceStepOutcome};
 use runtime::Entropy;
 
 use crate::{
-    cli::NodeArgs,
-    commands::common::node_client::NodeClient,
+    commands::common::{node_args::NodeArgs, node_client::NodeClient},
     exit::{ExitError, ExitReason},
     http_api::admin::KEYSPACE_RESTORE_PATH,
 };
