@@ -7,7 +7,7 @@
 
 mod backup;
 mod catalog;
-pub(crate) mod certificate;
+mod certificate;
 mod check;
 mod common;
 mod decommission;

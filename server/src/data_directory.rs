@@ -1,4 +1,5 @@
-//! Opens the data directory of a node, whose files may be encrypted.
+//! Opens the data directory of a node, whose files may be encrypted. The submodules handle the files that the server
+//! keeps there besides those of the store, and the rotation of data keys.
 //!
 //! A master key encrypts the keys of the files. The operator provides it in the file `encryption.key_file` or in an
 //! environment variable, but not in the data directory. A node with a master key encrypts all files that it writes,
@@ -6,7 +7,9 @@
 //! key.
 
 pub(crate) mod audit_log;
+pub(crate) mod certificate_files;
 pub(crate) mod key_rotation;
+pub(crate) mod listen_json;
 pub(crate) mod operator_token;
 
 use std::path::Path;
@@ -85,4 +88,12 @@ pub(crate) fn missing_master_key(place: &str) -> ExitError {
          environment variable {KEY_VARIABLE}"
     );
     ExitError::new(ExitReason::Settings, message)
+}
+
+/// Removes a file, unless it does not exist.
+fn remove_if_present(disk: &Disk, name: &str) -> Result<(), runtime::DiskError> {
+    match disk.remove(name) {
+        Err(runtime::DiskError::NotFound { .. }) => Ok(()),
+        other => other,
+    }
 }

@@ -1,4 +1,10 @@
-//! Implements the binary `holdfast`: command line, settings, operator commands, and the assembly of a node.
+//! Implements the binary `holdfast`, which consists of three programs. Each uses only those after it:
+//!
+//! 1. `commands` defines the command line, and runs the commands of an operator.
+//! 2. `start` assembles a node, runs it and stops it.
+//! 3. `http_api` answers the HTTP requests of commands, load balancers and monitoring.
+//!
+//! The other modules are shared, and use none of the three. `simulated` and `fuzzing` are entry points for tests.
 //!
 //! A node consists of the client protocols and the replicated store. This crate connects the two, which otherwise know
 //! only the traits and types of the crate `api`.

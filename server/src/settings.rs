@@ -18,7 +18,6 @@ use protocol_common::{
 use crate::{
     exit::{ExitError, invalid_setting},
     protocols::{Protocol, client_protocols},
-    start::listener_policy::ListenerPolicy,
     tls_settings::{self, PeerCertificates, TlsSetting, TlsSettings},
 };
 
@@ -185,14 +184,13 @@ impl Settings {
         self.listener_tls.get(&protocol).copied()
     }
 
-    /// Returns the source of the certificates for the client protocols, if there is one. `own` is the certificate that
-    /// `holdfast certificate` has created.
+    /// Returns the source of the certificates for the client protocols, if there is one. See [`TlsSettings::plan`].
     pub(crate) fn certificates(
         &self,
-        policy: &ListenerPolicy,
         own: Option<PathBuf>,
+        error_if_missing: Option<ExitError>,
     ) -> Result<Option<tls_settings::CertificateSource>, ExitError> {
-        self.tls.plan(policy, own)
+        self.tls.plan(own, error_if_missing)
     }
 
     /// Returns the certificate files for the protocol between nodes, if they are configured.
@@ -249,21 +247,8 @@ fn rejected(cause: Error) -> ExitError {
 
 #[cfg(test)]
 mod tests {
-    use clap::Parser;
-
     use super::*;
-    use crate::{
-        commands::{Cli, Command},
-        exit::ExitReason,
-    };
-
-    /// Returns the source of the certificates of a node that listens only on loopback addresses.
-    fn certificates(settings: &Settings) -> Result<Option<tls_settings::CertificateSource>, ExitError> {
-        let Command::Start(options) = Cli::parse_from(["holdfast", "start"]).command else {
-            panic!("the command is `start`")
-        };
-        settings.certificates(&ListenerPolicy::new(&options, settings)?, None)
-    }
+    use crate::exit::ExitReason;
 
     fn read(flags: &[&str]) -> Result<Settings, ExitError> {
         Settings::read(None, &flags.iter().map(|flag| (*flag).to_owned()).collect::<Vec<_>>())
@@ -282,8 +267,7 @@ mod tests {
             assert_eq!(error.exit, ExitReason::Settings);
         }
         for (given, wanted) in [
-            (&["zookeeper.tls=optional"][..], "zookeeper.tls needs tls.certificate"),
-            (&["tls.certificate=a"], "tls.key"),
+            (&["tls.certificate=a"][..], "tls.key"),
             (&["tls.key=a"], "tls.certificate"),
             (&["tls.client_ca=a"], "tls.certificate"),
             (&["tls.certificate=a", "tls.key=b", "tls.client_auth=want"], "tls.client_ca"),
@@ -291,7 +275,7 @@ mod tests {
             (&["tls.certificate=a", "tls.key=b", "tls.reload_ms=1"], "tls.reload_ms"),
         ] {
             let result = read(given).and_then(|settings| {
-                certificates(&settings)?;
+                settings.certificates(None, None)?;
                 settings.peers().map(drop)
             });
             assert!(result.is_err_and(|error| error.message.contains(wanted)), "{given:?}");
@@ -304,7 +288,7 @@ mod tests {
                 .collect::<Vec<_>>(),
             [("cql", TlsSetting::Required)]
         );
-        assert!(certificates(&settings).expect("complete").is_some());
+        assert!(settings.certificates(None, None).expect("complete").is_some());
         for (name, value) in [
             ("log.group_commit_wait_us", 1_000_000),
             ("repair.early_interval_ms", 1),

@@ -13,12 +13,13 @@
 //! removed from its cluster stops in the same way, but first hands over the writes that only it has.
 
 pub(crate) mod args;
+mod certificates;
 mod file_descriptors;
 mod handover;
 mod join;
 mod join_token_exchange;
-pub(crate) mod listener_policy;
-pub(crate) mod listeners;
+mod listener_policy;
+mod listeners;
 pub(crate) mod metrics_recorder;
 mod peer_network;
 mod process_metrics;
@@ -33,21 +34,20 @@ use protocol_common::{DataFolders, ProtocolHost, ProtocolServer, ProtocolSetting
 use runtime::{Clock, Disk, Entropy, Env};
 
 use self::{
-    args::StartArgs, handover::hand_over, listener_policy::ListenerPolicy, listeners::OpenListener,
-    peer_network::PeerNetwork,
+    args::StartArgs, certificates::LoadedCertificates, handover::hand_over, listener_policy::ListenerPolicy,
+    listeners::OpenListener, peer_network::PeerNetwork,
 };
 use crate::{
     client_access::ClientAccess,
     client_drain::ClientDrain,
-    commands::certificate,
-    data_directory::{self, key_rotation::KeyRotation, operator_token},
+    data_directory::{self, certificate_files, key_rotation::KeyRotation, listen_json, operator_token},
     exit::{ExitError, ExitReason, invalid_setting, system, unusable},
     http_api::{
         HttpContext, backups::BackupApi, cluster_health::ClusterHealth, cluster_status::ClusterStatus,
     },
     protocols::{Protocol, client_protocols, groups, state_machines_of},
     settings::{ComponentSettings, Settings},
-    tls_settings::{LoadedCertificates, TlsSetting},
+    tls_settings::TlsSetting,
 };
 
 /// Interval between two checks whether the disk is full.
@@ -100,7 +100,7 @@ pub(crate) fn start(options: StartArgs) -> Result<(), ExitError> {
 
     let addresses: Vec<_> = open.iter().map(|open| (open.protocol, open.address)).collect();
     if !options.in_memory
-        && let Err(error) = listeners::write_listen_json(&env.disk, &addresses, &parts.run)
+        && let Err(error) = listen_json::write(&env.disk, &addresses, &parts.run)
     {
         // Only scripts need this file. The error must not prevent a node with a full disk from serving reads.
         tracing::warn!("cannot write listen.json: {error}");
@@ -128,7 +128,7 @@ pub(crate) fn start(options: StartArgs) -> Result<(), ExitError> {
         audit_log.stop();
     }
     if !options.in_memory {
-        listeners::remove_listen_json(&env.disk).map_err(unusable)?;
+        listen_json::remove(&env.disk).map_err(unusable)?;
         operator_token::remove(&env.disk).map_err(unusable)?;
     }
     node.stop()?;
@@ -200,9 +200,9 @@ pub(crate) async fn prepare(
     component_settings.node.requires_login = policy.requires_login;
     let own_certificate = match options.in_memory {
         true => None,
-        false => certificate::server_path(&options.data_dir).await,
+        false => certificate_files::server_path(&options.data_dir).await,
     };
-    let certificates = match settings.certificates(&policy, own_certificate)? {
+    let certificates = match policy.certificates(settings, own_certificate)? {
         Some(source) => Some(LoadedCertificates::read(source, clock.clone()).await?),
         None => None,
     };

@@ -1,17 +1,13 @@
-//! Reads the TLS settings, and loads the certificates for the client protocols.
+//! Reads the TLS settings, and chooses the certificate files.
 
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{path::PathBuf, time::Duration};
 
 use core_types::Error;
-use protocol_common::{SettingsSection, Shutdown, any_value, within};
-use runtime::Clock;
+use protocol_common::{SettingsSection, any_value, within};
 use serde::Deserialize;
-use tls::{CertificateFiles, Certificates, ClientAuth};
+use tls::{CertificateFiles, ClientAuth};
 
-use crate::{
-    exit::{ExitError, ExitReason, invalid_setting},
-    start::listener_policy::ListenerPolicy,
-};
+use crate::exit::{ExitError, invalid_setting};
 
 /// Default interval between checks for changed certificate files, in milliseconds. Users can set `tls.reload_ms` to a
 /// value from 100 to 86,400,000. With the default, renewed certificates are loaded soon, and reading three small files
@@ -82,8 +78,8 @@ pub(crate) enum TlsSetting {
 /// Certificate files to load, and how often to check them for changes.
 #[derive(Debug)]
 pub(crate) struct CertificateSource {
-    files: CertificateFiles,
-    period: Duration,
+    pub(crate) files: CertificateFiles,
+    pub(crate) period: Duration,
 }
 
 impl TlsSettings {
@@ -99,21 +95,18 @@ impl TlsSettings {
 
     /// Returns the certificate files to load, if there are any. `own` is a file with the certificate and the key that
     /// `holdfast certificate` has created. It is used only if the settings name no other certificate. Fails if the
-    /// settings contradict each other.
+    /// settings contradict each other. `error_if_missing` is `None` if no protocol needs a certificate.
     pub(crate) fn plan(
         &self,
-        policy: &ListenerPolicy,
         own: Option<PathBuf>,
+        error_if_missing: Option<ExitError>,
     ) -> Result<Option<CertificateSource>, ExitError> {
         let (certificate, key) = match (&self.certificate, &self.key) {
             (Some(certificate), Some(key)) => (certificate.clone(), key.clone()),
             (None, None) => {
-                let first_with_tls = policy.first_with_tls();
-                if let Some(own) = own.filter(|_| first_with_tls.is_some()) {
+                if let Some(error) = error_if_missing {
+                    let own = own.ok_or(error)?;
                     return self.source(own.clone(), own).map(Some);
-                }
-                if let Some(protocol) = first_with_tls {
-                    return Err(policy.missing_certificate(protocol));
                 }
                 if self.client_ca.is_some() || self.client_auth.is_some() {
                     let why = "tls.client_ca and tls.client_auth need tls.certificate and tls.key";
@@ -136,46 +129,5 @@ impl TlsSettings {
         };
         let files = CertificateFiles { certificate, key, client_auth: clients };
         Ok(CertificateSource { files, period: Duration::from_millis(self.reload_ms.unwrap_or(RELOAD_MS)) })
-    }
-}
-
-/// Loaded certificates for the client protocols.
-pub(crate) struct LoadedCertificates {
-    certificates: Arc<Certificates>,
-    period: Duration,
-}
-
-impl LoadedCertificates {
-    pub(crate) async fn read(
-        source: CertificateSource,
-        clock: Clock,
-    ) -> Result<LoadedCertificates, ExitError> {
-        let loaded = Certificates::load(source.files, clock).await;
-        let certificates =
-            loaded.map_err(|error| ExitError::new(ExitReason::Settings, format!("tls: {error}")))?;
-        Ok(LoadedCertificates { certificates, period: source.period })
-    }
-
-    /// Returns the TLS policy of a protocol with the given setting.
-    pub(crate) fn offer(
-        loaded: Option<&LoadedCertificates>,
-        tls_setting: TlsSetting,
-    ) -> protocol_common::TlsPolicy {
-        match (loaded, tls_setting) {
-            (Some(LoadedCertificates { certificates, .. }), TlsSetting::Optional) => {
-                protocol_common::TlsPolicy::Optional(certificates.clone())
-            }
-            (Some(LoadedCertificates { certificates, .. }), TlsSetting::Required) => {
-                protocol_common::TlsPolicy::Required(certificates.clone())
-            }
-            // `None` means that no protocol needs certificates, because [`TlsSettings::plan`] rejects the settings
-            // otherwise.
-            (Some(_), TlsSetting::Off) | (None, _) => protocol_common::TlsPolicy::Off,
-        }
-    }
-
-    /// Reloads changed certificate files until shutdown.
-    pub(crate) async fn run_renewal(self, mut shutdown: Shutdown) {
-        self.certificates.run_renewal(self.period, async move { shutdown.wait().await }).await;
     }
 }

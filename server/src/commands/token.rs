@@ -7,8 +7,8 @@ use tls::{CertificateAuthority, JoinToken};
 
 use super::common::data_directory_args::DataDirectoryArgs;
 use crate::{
+    data_directory::listen_json,
     exit::{ExitError, ExitReason, system},
-    start::listeners,
 };
 
 /// Arguments of `holdfast token`.
@@ -53,7 +53,7 @@ fn for_cluster_of_node(options: &TokenArgs) -> Result<(JoinToken, String), ExitE
     })?;
     let until_s = Clock::real().wall_micros() / 1_000_000 + options.minutes * 60;
     let token = CertificateAuthority::new(secret).issue_join_token(until_s);
-    let address = listeners::listen_address(&disk, crate::protocols::Protocol::Node);
+    let address = listen_json::listen_address(&disk, crate::protocols::Protocol::Node);
     let (listen, hint) = match address.is_some_and(|address| address.ip().is_loopback()) {
         true => (
             "",

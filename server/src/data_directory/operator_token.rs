@@ -5,8 +5,6 @@
 
 use runtime::{Disk, DiskError, Entropy};
 
-use crate::start::listeners;
-
 const FILE: &str = "operator-token";
 /// Maximum size of the file, in bytes.
 const BYTES_MAX: u64 = 256;
@@ -25,5 +23,5 @@ pub(crate) fn read(disk: &Disk) -> Option<String> {
 
 /// Removes the token when the node stops.
 pub(crate) fn remove(disk: &Disk) -> Result<(), DiskError> {
-    listeners::remove_if_present(disk, FILE)
+    super::remove_if_present(disk, FILE)
 }

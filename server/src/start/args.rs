@@ -10,7 +10,7 @@ use crate::{
 };
 
 /// Arguments of `holdfast start`.
-#[derive(Debug, clap::Args)]
+#[derive(Debug, clap::Parser)]
 pub(crate) struct StartArgs {
     /// Directory for the node's data.
     #[arg(long, value_name = "DIR", default_value = "holdfast-data")]

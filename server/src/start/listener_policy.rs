@@ -11,7 +11,7 @@ use crate::{
     exit::{ExitError, ExitReason, invalid_setting},
     protocols::Protocol,
     settings::Settings,
-    tls_settings::TlsSetting,
+    tls_settings::{CertificateSource, TlsSetting},
 };
 
 /// Requirements for the clients of a node: a login, and TLS for each protocol.
@@ -69,13 +69,23 @@ impl ListenerPolicy {
         self.tls.get(&protocol).copied().unwrap_or_default()
     }
 
+    /// Returns the source of the certificates for the client protocols, if there is one. `own` is the certificate that
+    /// `holdfast certificate` has created.
+    pub(crate) fn certificates(
+        &self,
+        settings: &Settings,
+        own: Option<PathBuf>,
+    ) -> Result<Option<CertificateSource>, ExitError> {
+        settings.certificates(own, self.first_with_tls().map(|protocol| self.missing_certificate(protocol)))
+    }
+
     /// Returns a protocol that needs a certificate, if there is one.
-    pub(crate) fn first_with_tls(&self) -> Option<Protocol> {
+    fn first_with_tls(&self) -> Option<Protocol> {
         self.tls.iter().find(|(_, setting)| **setting != TlsSetting::Off).map(|(protocol, _)| *protocol)
     }
 
     /// Returns the error for a protocol that needs a certificate while there is none.
-    pub(crate) fn missing_certificate(&self, protocol: Protocol) -> ExitError {
+    fn missing_certificate(&self, protocol: Protocol) -> ExitError {
         let Some(address) = self.exposed.get(&protocol) else {
             let why = format!(
                 "{}.tls needs tls.certificate and tls.key, or a certificate from `holdfast certificate HOST...`",
@@ -109,13 +119,10 @@ mod tests {
     use clap::Parser;
 
     use super::*;
-    use crate::commands::{Cli, Command};
 
     fn policy(arguments: &str) -> Result<ListenerPolicy, ExitError> {
-        let line = ["holdfast", "start"].into_iter().chain(arguments.split_whitespace());
-        let Ok(Cli { command: Command::Start(options) }) = Cli::try_parse_from(line) else {
-            panic!("{arguments}")
-        };
+        let line = ["start"].into_iter().chain(arguments.split_whitespace());
+        let options = StartArgs::try_parse_from(line).expect(arguments);
         ListenerPolicy::new(&options, &Settings::read(None, &options.settings())?)
     }
 
@@ -161,5 +168,18 @@ mod tests {
         }
         let error = policy("--in-memory --set auth.required=true").expect_err("nobody could create a user");
         assert_eq!(error.exit, ExitReason::Settings);
+    }
+
+    #[test]
+    fn a_certificate_is_needed_only_if_a_protocol_has_tls() {
+        let has_source = |arguments: &str, own: Option<&str>| {
+            let source = policy(arguments)?.certificates(&Settings::read(None, &[])?, own.map(PathBuf::from));
+            source.map(|source| source.is_some())
+        };
+        let with_tls = "--set zookeeper.tls=optional";
+        let error = has_source(with_tls, None).expect_err("there is no certificate");
+        assert!(error.message.contains("zookeeper.tls needs tls.certificate"), "{}", error.message);
+        assert_eq!(has_source(with_tls, Some("server.pem")).ok(), Some(true));
+        assert_eq!(has_source("", Some("server.pem")).ok(), Some(false));
     }
 }

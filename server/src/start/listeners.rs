@@ -1,13 +1,10 @@
-//! Opens the listeners of a node, and writes their addresses to `listen.json`.
+//! Opens the listeners of a node, and decides which addresses the node advertises.
 
-use std::{
-    collections::BTreeMap,
-    net::{IpAddr, Ipv4Addr, SocketAddr},
-};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use api::NodeDescriptor;
 use node::AdvertisedAddresses;
-use runtime::{Disk, net::Listener};
+use runtime::net::Listener;
 
 use super::args::StartArgs;
 use crate::{
@@ -110,44 +107,6 @@ fn advertised(
     }
 }
 
-/// Writes the addresses of the node to `listen.json`, for scripts: `{"listeners": {"cql": "127.0.0.1:9042", ...}, "pid":
-/// N, "run": "..."}`. A script must check the process id, because the file may be left over from an earlier run. `run` is
-/// a random text, with which commands check the node ([`crate::http_api::proof_of_run`]).
-pub(crate) fn write_listen_json(
-    disk: &Disk,
-    open: &[(Protocol, SocketAddr)],
-    run: &str,
-) -> Result<(), runtime::DiskError> {
-    let listeners: BTreeMap<_, _> =
-        open.iter().map(|(protocol, address)| (protocol.name(), address.to_string())).collect();
-    let listen = serde_json::json!({ "listeners": listeners, "pid": std::process::id(), "run": run });
-    disk.replace_atomically(LISTEN_JSON, (listen.to_string() + "\n").as_bytes())
-}
-
-/// The HTTP API of a node that uses a data directory.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct RunningNode {
-    pub(crate) http: SocketAddr,
-    /// Random text that identifies the run of the node.
-    pub(crate) run: String,
-}
-
-/// Reads the address of the HTTP API from the `listen.json` in the data directory `disk`. The file may be left over from
-/// an earlier run, so the caller has to check `run`.
-pub(crate) fn running_node(disk: &Disk) -> Option<RunningNode> {
-    let run = read_listen_json(disk)?["run"].as_str()?.to_owned();
-    Some(RunningNode { http: listen_address(disk, Protocol::Http)?, run })
-}
-
-/// Reads the address of a protocol from the `listen.json` in the data directory `disk`.
-pub(crate) fn listen_address(disk: &Disk, protocol: Protocol) -> Option<SocketAddr> {
-    read_listen_json(disk)?["listeners"][protocol.name()].as_str()?.parse().ok()
-}
-
-fn read_listen_json(disk: &Disk) -> Option<serde_json::Value> {
-    serde_json::from_slice(&disk.read(LISTEN_JSON, LISTEN_JSON_MAX).ok()?).ok()
-}
-
 /// Returns the host names with which clients reach the protocols.
 pub(crate) fn host_names(options: &StartArgs) -> Vec<String> {
     let names = options.advertise.iter().filter_map(|advertised| match &advertised.host {
@@ -156,20 +115,3 @@ pub(crate) fn host_names(options: &StartArgs) -> Vec<String> {
     });
     names.collect()
 }
-
-/// Removes `listen.json` when the node stops.
-pub(crate) fn remove_listen_json(disk: &Disk) -> Result<(), runtime::DiskError> {
-    remove_if_present(disk, LISTEN_JSON)
-}
-
-/// Removes a file, unless it does not exist.
-pub(crate) fn remove_if_present(disk: &Disk, name: &str) -> Result<(), runtime::DiskError> {
-    match disk.remove(name) {
-        Err(runtime::DiskError::NotFound { .. }) => Ok(()),
-        other => other,
-    }
-}
-
-const LISTEN_JSON: &str = "listen.json";
-/// Upper bound for the size of `listen.json`, in bytes.
-const LISTEN_JSON_MAX: u64 = 4096;

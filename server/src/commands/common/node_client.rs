@@ -23,14 +23,16 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use super::{node_args::NodeArgs, passwords};
 use crate::{
     address::PeerAddress,
-    commands::certificate,
-    data_directory::operator_token,
+    data_directory::{
+        certificate_files,
+        listen_json::{self, RunningNode},
+        operator_token,
+    },
     exit::{ExitError, ExitReason, system},
     http_api::{
         RUN_HEADER, access::AccessRequest, admin::ADMIN_HEADER, login::HttpCredentials, proof_of_run,
     },
     protocols::Protocol,
-    start::listeners::{self, RunningNode},
 };
 
 /// Time limit for a response. Longer than the time that a node may take to drain, which is 30 s.
@@ -71,7 +73,7 @@ impl NodeClient {
     pub(crate) fn new(options: &NodeArgs) -> Result<NodeClient, ExitError> {
         let runtime = runtime::task::runtime(1).map_err(system)?;
         let disk = Disk::open_existing(options.data_dir()).ok();
-        let running = disk.as_ref().and_then(listeners::running_node);
+        let running = disk.as_ref().and_then(listen_json::running_node);
         let http = match &options.http {
             Some(http) => http.clone(),
             None => default_address(options, disk.is_some(), running.as_ref())?,
@@ -109,7 +111,7 @@ impl NodeClient {
             authorities: options
                 .ca
                 .clone()
-                .unwrap_or_else(|| certificate::authority_path(options.data_dir())),
+                .unwrap_or_else(|| certificate_files::authority_path(options.data_dir())),
             uses_tls: AtomicBool::new(false),
         };
         let mut may_log_in = options.user.is_some();
@@ -425,7 +427,7 @@ mod tests {
     fn the_operators_token_is_only_for_the_node_of_the_data_directory() {
         let disk = Disk::in_memory();
         let is_own = |address: &str| {
-            let running = listeners::running_node(&disk);
+            let running = listen_json::running_node(&disk);
             running.is_some_and(|running| is_listener(running.http, address.parse().expect("an address")))
         };
         assert!(!is_own("127.0.0.1:7070"), "no node is running");
@@ -434,7 +436,7 @@ mod tests {
             ("0.0.0.0:7070", "127.0.0.1:7070", ["10.0.0.1:7070", "127.0.0.1:7071"]),
         ] {
             let open = [(Protocol::Http, listening.parse().expect("an address"))];
-            listeners::write_listen_json(&disk, &open, "a1").expect("enough space");
+            listen_json::write(&disk, &open, "a1").expect("enough space");
             assert!(is_own(own) && is_own(listening), "{listening}");
             assert!(!others.into_iter().any(is_own), "{listening}");
         }
