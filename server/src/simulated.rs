@@ -13,7 +13,11 @@ use crate::{
     client_access::ClientAccess,
     commands::{Cli, Command},
     settings::Settings,
-    start::{PreparedNode, metrics_recorder},
+    start::{
+        metrics_recorder,
+        prepare::{PreparedNode, prepare},
+        serve::serve,
+    },
 };
 
 /// Runs `holdfast ARGUMENTS` until `stop` completes and all connections have ended. The arguments must begin with
@@ -45,7 +49,7 @@ pub async fn start(
         *components.of_protocol() = zookeeper;
         *components.of_protocol() = etcd;
         let Env { clock, entropy, disk } = env;
-        let prepared = start::prepare(&options, &settings, components, (clock, entropy), || Ok(disk)).await?;
+        let prepared = prepare(&options, &settings, components, (clock, entropy), || Ok(disk)).await?;
         let PreparedNode { parts, open, node_config, _lock } = prepared;
         let (node, driver) = Node::start_manual(
             &parts.env,
@@ -58,7 +62,7 @@ pub async fn start(
         drive(driver, node.clone());
         let client_access = ClientAccess::new(&node, &parts.env, parts.audit_bytes)?;
         let metrics = metrics_recorder::create().handle();
-        start::serve(parts, node, client_access, metrics, open, stop, ready).await
+        serve(parts, node, client_access, metrics, open, stop, ready).await
     };
     served.await.map_err(|exit_error: crate::exit::ExitError| exit_error.message)
 }

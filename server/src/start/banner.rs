@@ -1,0 +1,52 @@
+//! Writes the text that `holdfast start` prints when the node is ready.
+
+use std::{net::SocketAddr, time::Duration};
+
+use super::{args::StartArgs, listener_policy::ListenerPolicy};
+use crate::{
+    protocols::{Protocol, client_protocols},
+    tls_settings::TlsSetting,
+};
+
+/// Returns the table that is printed when the node is ready. With `needs_user`, it says how to create the first user.
+pub(super) fn banner(
+    options: &StartArgs,
+    open: &[(Protocol, SocketAddr)],
+    policy: &ListenerPolicy,
+    needs_user: bool,
+    took: Duration,
+) -> String {
+    let location = if options.in_memory {
+        "memory (lost at the end of the process)".into()
+    } else {
+        options.data_dir.display().to_string()
+    };
+    let mut text = format!(
+        "holdfast {} ready in {} ms, data in {location}\n\n{:<11} {:<22} try it\n",
+        env!("CARGO_PKG_VERSION"),
+        took.as_millis(),
+        "protocol",
+        "address"
+    );
+    // Without a login, only a few paths of the HTTP API can be tried.
+    let path = if policy.requires_login { "health" } else { "metrics" };
+    for (protocol, address) in open {
+        let is_tls_required = policy.tls(*protocol) == TlsSetting::Required;
+        let try_it = match protocol {
+            Protocol::Http if is_tls_required => format!("curl --insecure https://{address}/{path}"),
+            _ if is_tls_required => format!("openssl s_client -connect {address}"),
+            Protocol::Client(index) => (client_protocols()[*index].example)(*address),
+            Protocol::Http => format!("curl http://{address}/{path}"),
+            Protocol::Node => "holdfast token".to_owned(),
+        };
+        text += &format!("{:<11} {:<22} {try_it}\n", protocol.name(), address.to_string());
+    }
+    let http = open.iter().find(|(protocol, _)| *protocol == Protocol::Http);
+    if let Some((_, http)) = http.filter(|_| needs_user) {
+        text += &format!(
+            "\nClients must log in, and there are no users yet. Create the first one:\n\n    \
+             holdfast user add NAME --superuser --data-dir {location} --http {http}\n"
+        );
+    }
+    text
+}

@@ -1,0 +1,231 @@
+//! Serves the peers and the clients of a started node, until the node is stopped or removed from its cluster.
+
+use std::{future::Future, pin::pin, sync::Arc, time::Duration};
+
+use metrics_exporter_prometheus::PrometheusHandle;
+use node::Node;
+use postgresql::SqlChecker;
+use protocol_common::ProtocolHost;
+
+use super::{
+    background_tasks::BackgroundTasks,
+    handover::hand_over,
+    listeners::OpenListener,
+    metrics_recorder,
+    peer_network::{self, PeerNetwork},
+    prepare::NodeParts,
+    process_metrics,
+};
+use crate::{
+    client_access::ClientAccess,
+    client_drain::ClientDrain,
+    exit::{ExitError, ExitReason},
+    http_api::{
+        self, HttpContext, backups::BackupApi, cluster_health::ClusterHealth, cluster_status::ClusterStatus,
+    },
+    protocols::{Protocol, client_protocols, groups},
+};
+
+/// Interval between two checks whether the disk is full.
+const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Accepts connections, calls `ready`, and returns when `stop` has completed and all connections have ended.
+pub(crate) async fn serve(
+    parts: NodeParts,
+    node: Arc<Node>,
+    client_access: ClientAccess,
+    metrics: PrometheusHandle,
+    open: Vec<OpenListener>,
+    stop: impl Future<Output = ()>,
+    ready: impl FnOnce(),
+) -> Result<(), ExitError> {
+    if let Some(builder) = parts.servers.iter().find_map(|server| server.index_entry_builder()) {
+        node.set_index_entry_builder(builder);
+    }
+    let mut stop = pin!(stop);
+    let mut tasks = BackgroundTasks::new();
+    let http_context = start_services(&parts, &node, client_access, metrics, &mut tasks);
+    let open = serve_peers(&parts, &node, open, &mut tasks);
+    tasks.spawn(leave_leadership_to_others(node.clone(), tasks.shutdown()));
+
+    let peer_network = parts.peer_network.as_deref();
+    let mut removed = pin!(removed(&node, peer_network));
+    let (mut removal, mut is_stopped) = (None, false);
+    runtime::select! {
+        registered = peer_network::wait_until_registered(&node, peer_network) => match registered {
+            Err(rejection) if rejection.exit != ExitReason::Removed => return Err(rejection),
+            registered => removal = registered.err(),
+        },
+        reason = &mut removed => removal = Some(reason),
+        () = &mut stop => is_stopped = true,
+    }
+    // A removed node must not answer clients, because its data is outdated.
+    let open = if removal.is_none() { open } else { Vec::new() };
+    serve_clients(&parts, &node, &http_context, open, &mut tasks);
+    if let Some(certificates) = parts.certificates {
+        runtime::task::spawn(certificates.run_renewal(tasks.shutdown()));
+    }
+
+    let clients = &http_context.clients;
+    if !is_stopped && removal.is_none() {
+        ready();
+        runtime::select! {
+            () = &mut stop => {
+                // Leadership is handed over before the node stops, so that clients do not have to wait for an election.
+                if let Err(cause) = clients.end_service(node.move_leaders()).await {
+                    tracing::info!("{cause}");
+                }
+            }
+            reason = &mut removed => removal = Some(reason),
+        }
+    }
+    clients.end_connections();
+    // The requests of clients need the other nodes until they are answered.
+    if let Err(cause) = clients.wait_until_drained().await {
+        tracing::info!("{cause}");
+    }
+    if let Some((reason, peer_network)) = removal.take().zip(peer_network) {
+        removal = Some(runtime::select! {
+            ended = hand_over(&node, peer_network, reason) => ended,
+            () = stop => ExitError::new(ExitReason::Unanswered, "this node has not handed over all its writes"),
+        });
+    }
+    tasks.stop().await?;
+    removal.map_or(Ok(()), Err)
+}
+
+/// Starts the tasks for the cluster status, metrics, backups and data keys. Returns the context through which the HTTP API
+/// observes and controls them.
+fn start_services(
+    parts: &NodeParts,
+    node: &Arc<Node>,
+    client_access: ClientAccess,
+    metrics: PrometheusHandle,
+    tasks: &mut BackgroundTasks,
+) -> Arc<HttpContext> {
+    let cluster_status = Arc::new(ClusterStatus::new(node.clone(), parts.env.clock.clone()));
+    tasks.spawn(peer_network::run_reconciliation(
+        node.clone(),
+        groups(),
+        parts.peer_network.clone(),
+        cluster_status.clone(),
+        tasks.shutdown(),
+    ));
+    tasks.spawn(metrics_recorder::run_upkeep(metrics.clone(), tasks.shutdown()));
+    let backups = Arc::new(BackupApi::new(node.clone(), parts.env.clone()));
+    tasks.spawn(run_backups(backups.clone(), tasks.shutdown()));
+    if let Some(key_rotation) = parts.key_rotation.clone() {
+        tasks.spawn(key_rotation.run(tasks.shutdown()));
+    }
+    let (observed_node, observed_backups) = (node.clone(), backups.clone());
+    let observe = Box::new(move || {
+        observed_node.update_gauges();
+        observed_backups.service.update_gauges();
+        process_metrics::update();
+    });
+    Arc::new(HttpContext {
+        client_access,
+        metrics,
+        observe,
+        cluster_status,
+        health: ClusterHealth::new(node.clone(), backups.clone(), parts.env.clock.clone()),
+        clients: ClientDrain::new(node.clone()),
+        key_rotation: parts.key_rotation.clone(),
+        backups,
+        sql_checker: parts.servers.iter().find_map(|server| SqlChecker::of(&**server)),
+        host_names: parts.host_names.clone(),
+        run: parts.run.clone(),
+    })
+}
+
+/// Accepts connections on the listener `node`, which the node needs to get registered. Returns the other listeners, which
+/// must wait until then.
+fn serve_peers(
+    parts: &NodeParts,
+    node: &Arc<Node>,
+    open: Vec<OpenListener>,
+    tasks: &mut BackgroundTasks,
+) -> Vec<OpenListener> {
+    let (for_peers, others): (Vec<_>, Vec<_>) =
+        open.into_iter().partition(|open| open.protocol == Protocol::Node);
+    for (OpenListener { listener, .. }, peer_network) in for_peers.into_iter().zip(parts.peer_network.clone())
+    {
+        let (node, shutdown) = (node.clone(), tasks.shutdown());
+        tasks.spawn(async move { peer_network.run(listener, &node, shutdown).await });
+    }
+    others
+}
+
+/// Starts the background work of all client protocols, and accepts clients on the listeners `open`.
+fn serve_clients(
+    parts: &NodeParts,
+    node: &Node,
+    http_context: &Arc<HttpContext>,
+    open: Vec<OpenListener>,
+    tasks: &mut BackgroundTasks,
+) {
+    let rendering = http_context.clone();
+    let host = ProtocolHost {
+        store: node.store().clone(),
+        authenticator: http_context.client_access.authenticator.clone(),
+        metrics: Arc::new(move || rendering.render_metrics()),
+    };
+    for server in &parts.servers {
+        tasks.spawn(server.clone().run_background(host.clone(), tasks.shutdown()));
+    }
+    let clients = &http_context.clients;
+    for OpenListener { protocol, listener, .. } in open {
+        match protocol {
+            Protocol::Client(index) => {
+                let (server, host, service) = (parts.servers[index].clone(), host.clone(), clients.clone());
+                tasks.add(clients.serve(|shutdown| async move {
+                    if client_protocols()[index].is_announced {
+                        service.begin_service().await;
+                    }
+                    server.serve(listener, host, shutdown).await;
+                }));
+            }
+            Protocol::Http => {
+                let (limits, tls) = (parts.http.clone(), parts.http_tls.clone());
+                tasks.spawn(http_api::serve(listener, http_context.clone(), limits, tls, tasks.shutdown()));
+            }
+            // `serve_peers` has taken this listener.
+            Protocol::Node => {}
+        }
+    }
+}
+
+/// Makes and uploads restore points until shutdown.
+async fn run_backups(backups: Arc<BackupApi>, mut shutdown: protocol_common::Shutdown) {
+    runtime::select! {
+        () = backups.service.run() => {}
+        () = shutdown.wait() => {}
+    }
+}
+
+/// Hands over the leadership of all Raft groups whenever the disk is full, until shutdown. A leader that cannot write
+/// would hold up the writes of all clients.
+async fn leave_leadership_to_others(node: Arc<Node>, mut shutdown: protocol_common::Shutdown) {
+    let hand_over = async {
+        loop {
+            runtime::time::sleep(DISK_CHECK_INTERVAL).await;
+            if node.is_disk_full()
+                && let Err(cause) = node.move_leaders().await
+            {
+                tracing::info!("{cause}");
+            }
+        }
+    };
+    runtime::select! {
+        () = hand_over => {}
+        () = shutdown.wait() => {}
+    }
+}
+
+/// Waits until this node was removed from its cluster, and returns the reason to stop.
+async fn removed(node: &Node, peer_network: Option<&PeerNetwork>) -> ExitError {
+    match peer_network {
+        Some(peer_network) => peer_network.wait_for_removal(node).await,
+        None => std::future::pending().await,
+    }
+}
