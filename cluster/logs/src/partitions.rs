@@ -9,7 +9,7 @@
 //! - `moves` brings the replicas to the nodes that the catalog has chosen.
 //! - `forwarding` passes the steps of transactions to the leaders on other nodes.
 //!
-//! This file admits appends, and writes the records of the replicas to the WAL.
+//! This file admits appends, and connects the replicas with their [`RaftDriver`].
 
 mod catch_up;
 mod compaction;
@@ -30,9 +30,14 @@ use std::{
 };
 
 use api::{Completion, TopicPartition, Topics};
-use core_types::{Error, GroupId, Lsn, MemoryPool, NodeId, StreamId};
+use core_types::{Error, GroupId, Lsn, MemoryPool, NodeId};
 use multi_raft::{
-    replica::{DurableEffect, RaftReplica, message::GroupMessage},
+    replica::{
+        DurableEffect, RaftReplica,
+        driver::{RaftDriver, ReplicaOutput, WalShare, append_records},
+        message::GroupMessage,
+        snapshot_transfer::SnapshotTask,
+    },
     wal_records::PARTITIONS,
 };
 use wal::LogWriter;
@@ -77,12 +82,7 @@ pub struct Partitions {
     /// The topics for which `replicas` was last updated.
     topics: Arc<Topics>,
     replicas: BTreeMap<GroupId, Partition>,
-    /// Partitions whose replicas may have work.
-    touched: BTreeSet<GroupId>,
-    /// Partitions with a record that the WAL has rejected.
-    stalled: BTreeSet<GroupId>,
-    /// Partitions whose replicas may need ticks.
-    awake: BTreeSet<GroupId>,
+    driver: RaftDriver,
     /// Number of the awake replicas that were leaders at the last tick.
     awake_leaders: usize,
     /// Partitions without other replicas that are not usable yet.
@@ -162,6 +162,8 @@ impl Partitions {
     ) -> Partitions {
         let files = Files::new(&recovered);
         context.publish_files(&recovered.files);
+        let append_bytes = MAX_UNSYNCED_BYTES.min(wal.max_append_bytes() / 2);
+        let driver = RaftDriver::new(wal.clone(), WalShare::Bulk(append_bytes));
         Partitions {
             context,
             wal,
@@ -169,9 +171,7 @@ impl Partitions {
             opening: Some(Opening::new(recovered, restored_cluster)),
             topics: Arc::default(),
             replicas: BTreeMap::new(),
-            touched: BTreeSet::new(),
-            stalled: BTreeSet::new(),
-            awake: BTreeSet::new(),
+            driver,
             awake_leaders: 0,
             recovering: BTreeSet::new(),
             waiters: Vec::new(),
@@ -215,9 +215,12 @@ impl Partitions {
             },
             Event::Durable { lsn, id, durable_effect } => {
                 self.durable_lsn = lsn;
-                let partition = self.touch(id.group).filter(|partition| partition.id == id);
-                if let (Some(partition), DurableEffect::Ready(number)) = (partition, durable_effect) {
-                    partition.replica.on_ready_durable(number);
+                if let Some(partition) = self.replicas.get_mut(&id.group).filter(|own| own.install.is_none())
+                {
+                    self.driver.touch(id.group);
+                    if partition.id == id {
+                        self.driver.on_durable(&mut partition.replica, durable_effect, lsn);
+                    }
                 }
             }
             Event::Send(to, group, message) => self.messages.push((to, group, message)),
@@ -247,7 +250,7 @@ impl Partitions {
             return self.reservations.clear();
         }
         while self.unsynced.pop_front_if(|(lsn, _)| *lsn <= self.durable_lsn).is_some() {}
-        self.touched.append(&mut self.stalled);
+        self.driver.touch_stalled();
         // Applied entries make room for further appends.
         self.pump_touched();
         self.admit_appends();
@@ -281,7 +284,7 @@ impl Partitions {
     /// Returns whether [`Partitions::advance`] must be called again soon, even without an event.
     pub fn needs_timer(&self) -> bool {
         self.opening.as_ref().is_some_and(Opening::is_needed)
-            || !self.stalled.is_empty()
+            || !self.driver.stalled().is_empty()
             || self.files.needs_timer()
     }
 
@@ -314,7 +317,7 @@ impl Partitions {
     /// Returns a partition whose replica may get input, and lets it work in the next pass.
     fn touch(&mut self, group: GroupId) -> Option<&mut Partition> {
         let partition = self.replicas.get_mut(&group).filter(|partition| partition.install.is_none())?;
-        self.touched.insert(group);
+        self.driver.touch(group);
         Some(partition)
     }
 
@@ -350,12 +353,12 @@ impl Partitions {
     }
 
     fn pump_touched(&mut self) {
-        while let Some(group) = self.touched.pop_first() {
+        while let Some(group) = self.driver.pop_touched() {
             self.pump(group);
         }
     }
 
-    /// Lets a replica work: it applies its committed entries, appends its records to the WAL, and queues its messages.
+    /// Lets a replica work, and follows the changes of its state and its role.
     fn pump(&mut self, group: GroupId) {
         let Some(partition) = self.replicas.get_mut(&group).filter(|partition| partition.install.is_none())
         else {
@@ -363,53 +366,63 @@ impl Partitions {
         };
         let (id, replica) = (partition.id, &mut partition.replica);
         let applied = replica.applied_index();
-        loop {
-            let outgoing = replica.next_records(MAX_UNSYNCED_BYTES.min(self.wal.max_append_bytes() / 2));
-            let mut durable_effect = DurableEffect::Nothing;
-            let records: Vec<Vec<u8>> = outgoing
-                .inspect(|outgoing| {
-                    durable_effect = outgoing.durable_effect.unwrap_or(DurableEffect::Nothing)
-                })
-                .map(|outgoing| wal_stream::encode_raft(id, &outgoing.record))
-                .collect();
-            if records.is_empty() {
-                break;
-            }
-            let durable = move |lsn| Event::Durable { lsn, id, durable_effect };
-            let Ok(first) = append(&self.wal, &self.context, &records, durable) else {
-                self.stalled.insert(group);
-                break;
-            };
-            replica.on_records_accepted(first, records.len());
-            self.files.on_appended(first, records.len());
-            self.files.mark_changed(group);
-        }
-        if replica.applied_index() != applied {
+        let Partitions { context, files, messages, .. } = self;
+        let appended = self.driver.pump(replica, &mut PartitionOutput { id, context, files, messages });
+        if appended.is_some() || replica.applied_index() != applied {
             self.files.mark_changed(group);
         }
         if !replica.is_single() || !replica.is_leader() {
-            self.awake.insert(group);
             // The awake partitions share the memory for entries that followers may still need. Leaders get most of it,
             // because a follower that has fetched the state needs all entries that have arrived since.
             let file_bytes = self.context.settings.file_bytes;
             let (bytes, sharers) = if replica.is_leader() {
                 (2 * file_bytes, self.awake_leaders)
             } else {
-                (file_bytes / 4, self.awake.len())
+                (file_bytes / 4, self.driver.awake().len())
             };
             replica.limit_retained_bytes(bytes / sharers.max(1));
         }
         if let Some(source) = replica.take_state_source() {
             self.catch_ups.request(group, source);
         }
-        if let Some(cause) = &replica.failed {
-            self.context.host.fail(cause.clone());
-        }
-        self.messages.extend(partition.take_messages());
         partition.count_unflushed(&mut self.unflushed_bytes);
         if partition.leading_epoch() != partition.leadership.as_ref().map(|leadership| leadership.epoch) {
             self.on_leadership_change(group);
         }
+    }
+}
+
+/// Takes the output of a partition's replica. All partitions share one stream of the WAL.
+struct PartitionOutput<'a> {
+    id: ReplicaId,
+    context: &'a Arc<LogsContext>,
+    files: &'a mut Files,
+    messages: &'a mut Vec<(NodeId, GroupId, GroupMessage)>,
+}
+
+impl ReplicaOutput for PartitionOutput<'_> {
+    fn append<'r>(
+        &mut self,
+        wal: &LogWriter,
+        records: impl Iterator<Item = &'r [u8]>,
+        durable_effect: DurableEffect,
+    ) -> Result<Lsn, Error> {
+        let id = self.id;
+        let records: Vec<_> = records.map(|record| wal_stream::encode_raft(id, record)).collect();
+        append(wal, self.context, &records, move |lsn| Event::Durable { lsn, id, durable_effect })
+            .inspect(|first| self.files.on_appended(*first, records.len()))
+    }
+
+    fn send(&mut self, to: NodeId, message: GroupMessage) {
+        self.messages.push((to, self.id.group, peers::with_tag(self.id, message)));
+    }
+
+    fn run_snapshot_task(&mut self, _: SnapshotTask) {
+        self.fail(Error::bug("a partition has no tree, and so cannot transfer a snapshot"));
+    }
+
+    fn fail(&mut self, cause: Error) {
+        self.context.host.fail(cause);
     }
 }
 
@@ -421,15 +434,8 @@ fn append(
     records: &[Vec<u8>],
     durable: impl FnOnce(Lsn) -> Event + Send + 'static,
 ) -> Result<Lsn, Error> {
-    let records: Vec<(StreamId, &[u8])> = records.iter().map(|record| (PARTITIONS, &record[..])).collect();
-    let (receiver, count) = (context.clone(), records.len() as u64);
-    // The callback gets an error only if the WAL has failed, which stops the node.
-    let callback = move |outcome: Result<Lsn, Error>| {
-        if let Ok(first) = outcome {
-            receiver.post(durable(Lsn(first.0 + count - 1)));
-        }
-    };
-    let first = wal.append_many(&records, Box::new(callback))?;
+    let (receiver, records) = (context.clone(), records.iter().map(Vec::as_slice));
+    let first = append_records(wal, PARTITIONS, records, move |lsn| receiver.post(durable(lsn)))?;
     context.host.on_log_grown(first);
     Ok(first)
 }

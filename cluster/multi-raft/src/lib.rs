@@ -2,8 +2,7 @@
 //!
 //! A [`replica::RaftReplica`] is one member of one Raft group, together with the state machine that the group
 //! replicates. Replicas perform no I/O. The event loop of the crate `node` passes messages, proposals and clock ticks
-//! to the replicas. It writes the records of the replicas to the WAL, reports to them which records are durable, and
-//! sends their messages.
+//! to the replicas. A [`replica::driver::RaftDriver`] passes their records to the WAL, and their messages to the node.
 //!
 //! - [`replica`]: consensus, proposals, linearizable reads, leases, membership changes.
 //! - [`snapshot`]: transfers the state of a state machine to another replica, in chunks.

@@ -11,6 +11,7 @@
 //! are sent at once, so that the followers write the entries at the same time as the leader. But even a leader's
 //! messages wait until the vote that made this replica the leader is durable.
 //!
+//! - [`driver`]: passes the output of replicas to the WAL and to the node, and runs their ticks.
 //! - `outgoing_records`: returns the records for the WAL, and holds messages until they are durable.
 //! - `proposals`: proposes entries, and answers proposals when their entries are applied.
 //! - [`apply`]: applies committed entries to the state machine.
@@ -37,6 +38,7 @@
 pub mod apply;
 mod checkpoint;
 mod creation;
+pub mod driver;
 pub(crate) mod forwarded_proposals;
 mod leader_notifications;
 mod leadership;
@@ -75,7 +77,7 @@ use crate::{
 };
 
 pub use self::checkpoint::Checkpoint;
-pub use self::outgoing_records::{DurableEffect, OutgoingRecord};
+pub use self::outgoing_records::DurableEffect;
 pub use self::recovery::{EntryLocation, RecoveredReplica};
 pub use self::shared_status::ReplicaShared;
 use self::{
@@ -86,6 +88,7 @@ use self::{
     lease::Leases,
     membership::Members,
     message::GroupMessage,
+    outgoing_records::OutgoingRecord,
     proposals::PendingProposal,
     read_index::PendingReads,
     snapshot_transfer::SnapshotTransfer,
@@ -206,7 +209,7 @@ pub struct RaftReplica {
     /// The leader that has offered its state to this replica without a tree.
     state_source: Option<NodeId>,
     /// Error after which the node must stop, for example because the state cannot be read or written.
-    pub failed: Option<Error>,
+    failed: Option<Error>,
     /// Index and term of the last entry up to which all changes are in SSTs.
     truncated_state: (u64, u64),
     /// Index in the last truncated state record that was written, which may not be durable yet.

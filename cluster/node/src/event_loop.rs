@@ -11,23 +11,24 @@
 //! call [`EventLoop::process_events`] themselves, between steps of the log, and thereby control the order of events.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     sync::{Arc, atomic::Ordering},
     time::Duration,
 };
 
 use api::{CATALOG_GROUP, Completion, TopicPartition};
 use bytes::Bytes;
-use core_types::{Error, GroupId, Lsn, MemoryReservation, NodeId, StreamId};
+use core_types::{Error, GroupId, Lsn, MemoryReservation, NodeId};
 use logs::{LogsEvent, NodeRole, Partitions};
 use multi_raft::{
     TICK,
     failure_detector::PeerStatus,
     replica::{
-        DurableEffect, OutgoingRecord, RaftReplica, ReplicaStatus,
+        DurableEffect, RaftReplica, ReplicaStatus,
+        driver::{RaftDriver, ReplicaOutput, WalShare, append_records},
         membership::Members,
-        message::{Incarnation, NodeFrame},
-        snapshot_transfer::StagingTicket,
+        message::{GroupMessage, Incarnation, NodeFrame},
+        snapshot_transfer::{SnapshotTask, StagingTicket},
     },
     snapshot::SnapshotChunk,
     wal_records,
@@ -35,7 +36,7 @@ use multi_raft::{
 use rpc::Rpc;
 use tables::{PaxosDriver, TablesEvent};
 use transport::IncomingMessage;
-use wal::{AppendCallback, AppendRejected, LogWriter};
+use wal::LogWriter;
 
 use crate::{
     context::{NodeContext, no_state_machine},
@@ -123,6 +124,7 @@ pub(crate) struct EventLoop {
     context: Arc<NodeContext>,
     log: LogWriter,
     groups: BTreeMap<GroupId, RaftReplica>,
+    driver: RaftDriver,
     paxos: PaxosDriver,
     partitions: Partitions,
     inbox: Vec<Event>,
@@ -142,6 +144,7 @@ impl EventLoop {
         let inbox = Vec::new();
         EventLoop {
             context,
+            driver: RaftDriver::new(log.clone(), WalShare::All),
             log,
             groups: BTreeMap::new(),
             paxos,
@@ -243,7 +246,7 @@ impl EventLoop {
             || self.paxos.has_timers()
             || self.partitions.needs_timer()
             || self.context.rpc.has_timers()
-            || self.groups.values().any(RaftReplica::is_stalled)
+            || !self.driver.stalled().is_empty()
     }
 
     /// Runs the ticks that are due according to the clock.
@@ -270,14 +273,13 @@ impl EventLoop {
         for node in lost {
             self.groups.values_mut().for_each(|group| group.on_node_lost(node));
         }
-        let (mut awake, cluster) = (Vec::new(), self.context.published.cluster());
-        for (id, group) in &mut self.groups {
+        let cluster = self.context.published.cluster();
+        for id in self.driver.begin_tick() {
+            let Some(group) = self.groups.get_mut(&id) else { continue };
             group.publish_cut_off(|node| cluster.is_live(node));
-            if group.tick() {
-                awake.push(*id);
-            }
+            self.driver.tick(group, |_| true);
         }
-        awake.into_iter().for_each(|group| self.pump(group));
+        self.pump_touched();
         self.partitions.tick(NodeRole {
             leads_catalog: self.groups.get(&CATALOG_GROUP).is_some_and(RaftReplica::is_leader),
             is_drained: self.context.is_drained.load(Ordering::Relaxed),
@@ -295,11 +297,8 @@ impl EventLoop {
 
     /// Retries appends that the log has rejected.
     pub(crate) fn retry_rejected_records(&mut self) {
-        let stalled: Vec<_> =
-            self.groups.iter().filter(|(_, group)| group.is_stalled()).map(|(id, _)| *id).collect();
-        for group in stalled {
-            self.pump(group);
-        }
+        self.driver.touch_stalled();
+        self.pump_touched();
     }
 
     /// Handles an event. Returns the group that may have work now.
@@ -331,15 +330,7 @@ impl EventLoop {
                 if let Some(raft_transport) = &mut self.raft_transport {
                     raft_transport.on_durable(lsn);
                 }
-                let replica = self.groups.get_mut(&group)?;
-                match durable_effect {
-                    DurableEffect::Ready(number) => replica.on_ready_durable(number),
-                    DurableEffect::TruncatedState => {
-                        let up_to = replica.on_truncated_state_durable(lsn);
-                        self.log.trim(wal_records::stream_of(group), up_to);
-                    }
-                    DurableEffect::Nothing => {}
-                }
+                self.driver.on_durable(self.groups.get_mut(&group)?, durable_effect, lsn);
                 Some(group)
             }
             Event::ChunkRead { group, generation, to, chunk } => {
@@ -365,8 +356,8 @@ impl EventLoop {
                 }
                 self.partitions.rewrite_records_before(floor);
                 self.groups.values_mut().for_each(|group| group.rewrite_records_before(floor));
-                let all: Vec<GroupId> = self.groups.keys().copied().collect();
-                all.into_iter().for_each(|group| self.pump(group));
+                self.groups.keys().for_each(|id| self.driver.touch(*id));
+                self.pump_touched();
                 None
             }
             Event::Frame { from, incarnation, frame, received } => {
@@ -452,7 +443,6 @@ impl EventLoop {
             self.groups.values_mut().for_each(|group| group.on_node_lost(from));
             self.partitions.on_node_lost(from);
         }
-        let mut touched = BTreeSet::new();
         for (id, message) in accepted.messages {
             if id > TopicPartition::GROUPS {
                 self.partitions.step(from, id, message);
@@ -462,87 +452,63 @@ impl EventLoop {
             // replica.
             let Some(group) = self.groups.get_mut(&id) else { continue };
             group.step(from, message);
-            touched.insert(id);
+            self.driver.touch(id);
         }
-        touched.into_iter().for_each(|group| self.pump(group));
+        self.pump_touched();
         self.context.update_state_machine_memory();
     }
 
-    /// Lets a group work: appends its records to the log, sends its messages and starts its snapshot tasks.
-    fn pump(&mut self, id: GroupId) {
-        let Some(group) = self.groups.get_mut(&id) else { return };
-        let mut last = None;
-        loop {
-            let records: Vec<&OutgoingRecord> = group.next_records(self.log.max_append_bytes()).collect();
-            let mut count = records.len();
-            if count == 0 {
-                break;
-            }
-            let mut offered = offer(&self.log, &self.context, id, &records);
-            if offered.is_err() && count > 1 {
-                // If the log has no space for all records, it may have space for one.
-                count = 1;
-                offered = offer(&self.log, &self.context, id, &records[..1]);
-            }
-            match offered {
-                Ok(lsn) => {
-                    last = Some(last_of(lsn, count));
-                    group.on_records_accepted(lsn, count);
-                    if let Some(raft_transport) = &mut self.raft_transport {
-                        raft_transport.on_append();
-                    }
-                }
-                Err(rejected) => {
-                    group.on_record_rejected(&rejected.error, !self.log.stats().has_reserve);
-                    break;
-                }
-            }
+    fn pump_touched(&mut self) {
+        while let Some(group) = self.driver.pop_touched() {
+            self.pump(group);
         }
-        group.publish_lease();
-        group.publish_raft_status();
-        if let Some(raft_transport) = &mut self.raft_transport {
-            group.take_messages().for_each(|(to, message)| raft_transport.queue(to, id, &message));
-        }
-        for task in group.take_snapshot_tasks() {
-            snapshot_tasks::run(&self.context, id, task);
-        }
-        if let Some(up_to) = group.take_trim_point() {
-            self.log.trim(wal_records::stream_of(id), up_to);
-        }
-        if let Some(cause) = &group.failed {
-            self.context.tables.fail(cause.clone());
-        }
-        if let Some(lsn) = last {
+    }
+
+    fn pump(&mut self, group: GroupId) {
+        let Some(replica) = self.groups.get_mut(&group) else { return };
+        let mut output = GroupOutput { group, context: &self.context, transport: &mut self.raft_transport };
+        if let Some(lsn) = self.driver.pump(replica, &mut output) {
             self.context.tables.on_log_grown(lsn);
         }
     }
 }
 
-/// Appends records of a group to the log. Only the last record may have a `durable_effect`. Returns the LSN of the
-/// first record.
-fn offer(
-    log: &LogWriter,
-    context: &Arc<NodeContext>,
+/// Takes the output of a state machine's replica, which has its own stream in the log.
+struct GroupOutput<'a> {
     group: GroupId,
-    run: &[&OutgoingRecord],
-) -> Result<Lsn, AppendRejected> {
-    let stream = wal_records::stream_of(group);
-    let records: Vec<(StreamId, &[u8])> = run.iter().map(|outgoing| (stream, &*outgoing.record)).collect();
-    let count = records.len();
-    let durable_effect = run.last().and_then(|last| last.durable_effect).unwrap_or(DurableEffect::Nothing);
-    let shared = context.clone();
-    // The callback gets an error only if the log has failed. The node stops in this case, so no event is needed.
-    let done: Box<dyn AppendCallback> = Box::new(move |outcome: Result<Lsn, Error>| {
-        if let Ok(first) = outcome {
-            shared.post(Event::GroupDurable { group, durable_effect, lsn: last_of(first, count) });
-        }
-    });
-    log.append_many(&records, done)
+    context: &'a Arc<NodeContext>,
+    transport: &'a mut Option<RaftTransport>,
 }
 
-/// Returns the LSN of the last of `count` records.
-fn last_of(first: Lsn, count: usize) -> Lsn {
-    Lsn(first.0 + count as u64 - 1)
+impl ReplicaOutput for GroupOutput<'_> {
+    fn append<'r>(
+        &mut self,
+        wal: &LogWriter,
+        records: impl Iterator<Item = &'r [u8]>,
+        durable_effect: DurableEffect,
+    ) -> Result<Lsn, Error> {
+        let (group, context) = (self.group, self.context.clone());
+        let on_durable = move |lsn| context.post(Event::GroupDurable { group, durable_effect, lsn });
+        let first = append_records(wal, wal_records::stream_of(group), records, on_durable)?;
+        if let Some(transport) = self.transport {
+            transport.on_append();
+        }
+        Ok(first)
+    }
+
+    fn send(&mut self, to: NodeId, message: GroupMessage) {
+        if let Some(transport) = self.transport {
+            transport.queue(to, self.group, &message);
+        }
+    }
+
+    fn run_snapshot_task(&mut self, task: SnapshotTask) {
+        snapshot_tasks::run(self.context, self.group, task);
+    }
+
+    fn fail(&mut self, cause: Error) {
+        self.context.tables.fail(cause);
+    }
 }
 
 impl Drop for EventLoop {

@@ -126,7 +126,7 @@ impl Partitions {
         }
         log.add_fetched(fetched.first_offset, fetched.runs);
         self.files.mark_changed(group);
-        self.touched.insert(group);
+        self.driver.touch(group);
         let Some((checkpoint, mut state)) = fetched.state else {
             return self.catch_ups.waiting.push_front(group);
         };

@@ -207,7 +207,7 @@ impl Partitions {
             is_transferring |= !suitable.is_empty();
             if !suitable.is_empty() && !partition.replica.is_changing() {
                 partition.replica.transfer_leadership(*suitable[nth % suitable.len()], on_completion(drop));
-                self.touched.insert(group);
+                self.driver.touch(group);
             }
         }
         if lacks_successor && !is_transferring {

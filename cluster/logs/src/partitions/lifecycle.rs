@@ -16,7 +16,7 @@ use multi_raft::{
     wal_records::RaftRecord,
 };
 
-use super::{Partition, Partitions};
+use super::{Partition, Partitions, peers::with_tag};
 use crate::{
     context::Event,
     partition_log::{PartitionLog, SharedLog},
@@ -206,7 +206,7 @@ impl Partitions {
             rewrite: None,
         };
         self.replicas.insert(group, partition);
-        self.touched.insert(group);
+        self.driver.touch(group);
         Ok(())
     }
 
@@ -246,7 +246,8 @@ impl Partitions {
         partition.replica = replica;
         if is_injected!(self.context.settings.injected_bug, InjectedBug::FetchedStateNotDurable) {
             source.into_iter().for_each(|source| partition.replica.acknowledge_state(source));
-            self.messages.extend(partition.take_messages());
+            let messages = partition.replica.take_messages();
+            self.messages.extend(messages.map(|(to, message)| (to, group, with_tag(partition.id, message))));
         }
         partition.install = Some(Box::new(Install { file: self.files.request_file(group), source }));
         partition.count_unflushed(&mut self.unflushed_bytes);
@@ -265,7 +266,7 @@ impl Partitions {
             Some(leader) => partition.replica.acknowledge_state(leader),
             None => partition.replica.campaign_if_sole(),
         }
-        self.touched.insert(group);
+        self.driver.touch(group);
         true
     }
 

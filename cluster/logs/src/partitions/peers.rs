@@ -9,8 +9,8 @@ use multi_raft::{
     settings::InjectedBug,
 };
 
-use super::{Partition, Partitions};
-use crate::{entry, message::PartitionMessage};
+use super::Partitions;
+use crate::{entry, message::PartitionMessage, partition_state::ReplicaId};
 
 /// Number of ticks between two rounds of the work that concerns all partitions: half a second.
 pub(super) const ROUND_TICKS: u64 = 10;
@@ -29,17 +29,12 @@ fn tag_of(added_by: u32) -> Bytes {
     if added_by == 0 { Bytes::new() } else { Bytes::copy_from_slice(&added_by.to_le_bytes()) }
 }
 
-impl Partition {
-    /// Returns the messages of the Raft replica, each with its receiver and its group.
-    pub(super) fn take_messages(&mut self) -> impl Iterator<Item = (NodeId, GroupId, GroupMessage)> {
-        let id = self.id;
-        self.replica.take_messages().map(move |(to, mut message)| {
-            if let Some(tag) = message.append_response_tag() {
-                *tag = tag_of(id.added_by);
-            }
-            (to, id.group, message)
-        })
+/// Adds the tag of the replica `id` to its message, if the message answers an append.
+pub(super) fn with_tag(id: ReplicaId, mut message: GroupMessage) -> GroupMessage {
+    if let Some(tag) = message.append_response_tag() {
+        *tag = tag_of(id.added_by);
     }
+    message
 }
 
 impl Partitions {
@@ -48,7 +43,7 @@ impl Partitions {
         match message {
             // The leader will send these batches again.
             GroupMessage::Raft(raft)
-                if (!self.has_memory() || self.stalled.contains(&group))
+                if (!self.has_memory() || self.driver.stalled().contains(&group))
                     && raft.entries.iter().any(|entry| entry::is_append(&entry.data)) => {}
             GroupMessage::Raft(_) | GroupMessage::Quiesce { .. } => {
                 let is_outdated =
@@ -127,7 +122,7 @@ impl Partitions {
         {
             if partition.replica.other_members().any(|member| member == node) {
                 action(&mut partition.replica);
-                self.touched.insert(*group);
+                self.driver.touch(*group);
             }
         }
     }
@@ -138,19 +133,15 @@ impl Partitions {
         self.follow_live_nodes();
         let (local, is_round) = (self.local(), self.ticks.is_multiple_of(ROUND_TICKS));
         self.awake_leaders = 0;
-        for group in mem::take(&mut self.awake) {
+        for group in self.driver.begin_tick() {
             let Some(partition) =
                 self.replicas.get_mut(&group).filter(|partition| partition.install.is_none())
             else {
                 continue;
             };
-            let is_awake =
-                partition.replica.tick_among(|node| node == local || self.live_nodes.contains(&node));
-            if is_awake {
-                self.awake_leaders += usize::from(partition.replica.is_leader());
-                self.awake.insert(group);
-                self.touched.insert(group);
-            }
+            let is_live = |node| node == local || self.live_nodes.contains(&node);
+            let is_awake = self.driver.tick(&mut partition.replica, is_live);
+            self.awake_leaders += usize::from(is_awake && partition.replica.is_leader());
             if is_round || !is_awake {
                 self.check_followers(group);
             }

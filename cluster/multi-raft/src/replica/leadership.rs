@@ -82,13 +82,7 @@ impl TickState {
 
 impl RaftReplica {
     /// Handles a clock tick of 50 ms. Returns `false` if the replica is idle and needs no ticks.
-    pub fn tick(&mut self) -> bool {
-        self.tick_among(|_| true)
-    }
-
-    /// Like [`RaftReplica::tick`], but the group may quiesce without the members for which `is_live` is false. The caller
-    /// must call [`RaftReplica::on_connected`] when a node returns, and also when it fails.
-    pub fn tick_among(&mut self, is_live: impl Fn(NodeId) -> bool) -> bool {
+    pub(super) fn tick(&mut self, is_live: impl Fn(NodeId) -> bool) -> bool {
         self.tick_repair();
         let has_requests = !self.forwarded_proposals.is_empty()
             || !self.reads.is_empty()

@@ -210,7 +210,7 @@ impl RaftReplica {
     /// Publishes the time until which other threads may read the state without going through the event loop. This time
     /// is zero while this replica has not applied all committed entries. Must be called before any message reports
     /// newly committed entries to other replicas.
-    pub fn publish_lease(&self) {
+    pub(super) fn publish_lease(&self) {
         let is_applied = self.core.raft.raft_log.committed == self.applied;
         let is_sound = !is_injected!(
             self.injected_bug,

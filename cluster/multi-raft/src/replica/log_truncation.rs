@@ -63,7 +63,7 @@ impl RaftReplica {
 
     /// Called when the truncated state record at `lsn` is durable. Returns the LSN up to which the WAL can drop the
     /// records of the group.
-    pub fn on_truncated_state_durable(&mut self, lsn: Lsn) -> Lsn {
+    pub(super) fn on_truncated_state_durable(&mut self, lsn: Lsn) -> Lsn {
         self.is_writing_truncated_state = false;
         self.truncated_state_lsn = self.truncated_state_lsn.max(lsn);
         self.repaired();

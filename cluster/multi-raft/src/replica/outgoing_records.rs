@@ -24,34 +24,32 @@ use crate::{
 const RECORD_BYTES: usize = 20;
 
 /// A record for the WAL.
-pub struct OutgoingRecord {
+pub(super) struct OutgoingRecord {
     /// The encoded [`RaftRecord`].
-    pub record: Bytes,
+    pub(super) record: Bytes,
     /// Index and term of the entry, if the record is an entry.
     pub(super) entry: Option<(u64, u64)>,
     /// `true` if the record is a [`RaftRecord::SnapshotInstalled`].
     pub(super) installs: bool,
     /// Event to report when the record is durable, if there is one.
-    pub durable_effect: Option<DurableEffect>,
+    pub(super) durable_effect: Option<DurableEffect>,
 }
 
 /// Event that the caller must report to the replica when a record is durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DurableEffect {
-    /// All records of the `Ready` with this number are durable. See [`RaftReplica::on_ready_durable`].
+    /// All records of the `Ready` with this number are durable.
     Ready(u64),
-    /// A truncated state record is durable. See [`RaftReplica::on_truncated_state_durable`].
+    /// A truncated state record is durable.
     TruncatedState,
     /// Nothing to report to the replica. But the WAL may now have space for a record that it has rejected before.
     Nothing,
 }
 
 impl RaftReplica {
-    /// Processes the output of the `raft` crate and returns the next records for the WAL: as many as fit into `bytes`
-    /// bytes, but at least one if there is any. A record with a `durable_effect` is always the last one returned. The
-    /// caller offers all returned records or only the first one to the WAL, and then calls
-    /// [`RaftReplica::on_records_accepted`] or [`RaftReplica::on_record_rejected`].
-    pub fn next_records(&mut self, bytes: usize) -> impl ExactSizeIterator<Item = &OutgoingRecord> {
+    /// Processes the output of the `raft` crate, and returns how many outgoing records the next append has: as many as
+    /// fit into `bytes` bytes, but at least one if there is any. A record with a `durable_effect` is always the last one.
+    pub(super) fn prepare_records(&mut self, bytes: usize) -> usize {
         self.offer_snapshot();
         while self.outgoing.is_empty() && self.core.has_ready() {
             self.take_ready();
@@ -68,7 +66,7 @@ impl RaftReplica {
                 break;
             }
         }
-        self.outgoing.range(..count)
+        count
     }
 
     fn take_ready(&mut self) {
@@ -209,9 +207,8 @@ impl RaftReplica {
         self.messages.drain(..)
     }
 
-    /// Called when the WAL has accepted the first `count` records that [`RaftReplica::next_records`] has returned.
-    /// `lsn` is the LSN of the first record.
-    pub fn on_records_accepted(&mut self, lsn: Lsn, count: usize) {
+    /// Called when the WAL has accepted the first `count` outgoing records. `lsn` is the LSN of the first record.
+    pub(super) fn on_records_accepted(&mut self, lsn: Lsn, count: usize) {
         self.shared.stalled.store(false, Ordering::Release);
         for nth in 0..count as u64 {
             self.record_location(Lsn(lsn.0 + nth));
@@ -230,9 +227,9 @@ impl RaftReplica {
         self.entry_locations.push_back(EntryLocation { index, term, lsn });
     }
 
-    /// Called when the WAL has no space for the first record that [`RaftReplica::next_records`] has returned.
+    /// Called when the WAL has no space for the first outgoing record.
     /// `disk_is_full` says that there will be no space until other files on the disk are deleted.
-    pub fn on_record_rejected(&mut self, error: &Error, disk_is_full: bool) {
+    pub(super) fn on_record_rejected(&mut self, error: &Error, disk_is_full: bool) {
         if !self.shared.stalled.swap(true, Ordering::AcqRel) {
             tracing::warn!("the log refused a record of a Raft group: {error}");
         }
@@ -243,13 +240,8 @@ impl RaftReplica {
         }
     }
 
-    /// Returns whether the WAL has rejected a record that the replica must offer again later.
-    pub fn is_stalled(&self) -> bool {
-        self.shared.stalled.load(Ordering::Acquire)
-    }
-
     /// Called when all records of the `Ready` with this `number` are durable.
-    pub fn on_ready_durable(&mut self, number: u64) {
+    pub(super) fn on_ready_durable(&mut self, number: u64) {
         self.persisting -= 1;
         // If no `Ready` with records is left, all later `Ready`s have no records, so they are complete as well.
         self.durable(if self.persisting == 0 { self.last_ready } else { number });

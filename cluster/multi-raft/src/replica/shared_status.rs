@@ -62,7 +62,7 @@ impl RaftReplica {
     }
 
     /// Publishes the status in the Raft group, for [`ReplicaShared::raft_status`].
-    pub fn publish_raft_status(&self) {
+    pub(super) fn publish_raft_status(&self) {
         let raft = &self.core.raft;
         self.shared.term.store(raft.term, Ordering::Relaxed);
         let previous_leader = self.shared.leader.load(Ordering::Relaxed);

@@ -96,9 +96,8 @@ pub(super) struct SnapshotTransfer {
     taken: Option<LsmStateStore>,
     /// Installed snapshots whose WAL records are not durable yet.
     installs: VecDeque<PendingInstall>,
-    /// LSN up to which the WAL can drop records of the group, if it has changed since the last call of
-    /// [`RaftReplica::take_trim_point`].
-    trims: Option<Lsn>,
+    /// LSN up to which the WAL can drop records of the group, until the driver has told the WAL.
+    pub(super) trims: Option<Lsn>,
     next_generation: u64,
     chunk_bytes: usize,
     pub(super) tasks: Vec<SnapshotTask>,
@@ -121,16 +120,6 @@ impl SnapshotTransfer {
 }
 
 impl RaftReplica {
-    /// Returns the file operations that the caller must run now.
-    pub fn take_snapshot_tasks(&mut self) -> std::vec::Drain<'_, SnapshotTask> {
-        self.snapshot_transfer.tasks.drain(..)
-    }
-
-    /// Returns the LSN up to which the WAL can drop records of the group, if it has changed since the last call.
-    pub fn take_trim_point(&mut self) -> Option<Lsn> {
-        self.snapshot_transfer.trims.take()
-    }
-
     // Sending snapshots.
 
     /// Provides a snapshot if the `raft` crate has asked for one and none was available. The `raft` crate will ask
