@@ -116,12 +116,14 @@ impl<T> Receiver<T> {
         loop {
             // Registers for notifications before reading the version, so that no change in between is missed.
             let notify = self.shared.notify.notified();
+            // Another thread may send a last value and close the channel between these two reads.
+            let is_closed = self.shared.is_closed.load(SeqCst);
             let version = self.shared.version.load(SeqCst);
             if version != self.seen {
                 self.seen = version;
                 return Ok(());
             }
-            if self.shared.is_closed.load(SeqCst) {
+            if is_closed {
                 return Err(Closed);
             }
             notify.await;
@@ -130,9 +132,10 @@ impl<T> Receiver<T> {
 
     pub async fn wait_for(&mut self, mut is_match: impl FnMut(&T) -> bool) -> Result<Ref<'_, T>, Closed> {
         loop {
+            let version = self.shared.version.load(SeqCst);
             let found = is_match(&self.borrow());
             if found {
-                self.seen = self.shared.version.load(SeqCst);
+                self.seen = version;
                 return Ok(self.borrow());
             }
             self.changed().await?;
