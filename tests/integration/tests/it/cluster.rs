@@ -202,6 +202,7 @@ fn builds_of_two_versions_work_together_during_an_upgrade() {
             "the cluster uses a version that some nodes do not support"
         );
         nodes[at].stop("TERM");
+        nodes[at].use_debug_build();
         nodes[at].set_flag("--pretend-version", "4");
         nodes[at].restart();
         make(&nodes[(at + 1) % 3], &format!("with_{at}"));

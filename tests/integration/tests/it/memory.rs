@@ -44,7 +44,7 @@ fn tables_may_be_larger_than_memory() {
         connection.must(&format!("INSERT INTO filled.t (id, v) VALUES ({n}, '{}')", value(n)));
     }
     check(&mut connection);
-    let limit = 4 * BUDGET_BYTES;
+    let limit = 3 * BUDGET_BYTES;
     assert!(
         server.resident_bytes() < limit,
         "{} bytes resident, at most {limit} expected",
@@ -94,7 +94,7 @@ async fn znodes_may_be_larger_than_memory() {
         }
     }
     check_znodes(&server).await;
-    let limit = 5 * BUDGET_BYTES;
+    let limit = 4 * BUDGET_BYTES;
     assert!(
         server.resident_bytes() < limit,
         "{} bytes resident, at most {limit} expected",

@@ -288,6 +288,11 @@ impl Server {
         }
     }
 
+    /// Uses the debug build for the following starts. Only this build has the flags for tests.
+    pub(crate) fn use_debug_build(&mut self) {
+        self.server_options.program = built_with_tests("holdfast");
+    }
+
     /// Sets environment variables for the following starts.
     pub(crate) fn set_environment(&mut self, variables: &[(&'static str, &'static str)]) {
         self.server_options.environment.extend(variables.iter().copied());
@@ -361,9 +366,10 @@ impl Server {
         self.server_options.listen.values_mut().for_each(|address| *address = free_address().to_string());
     }
 
+    /// Returns the memory of the process without its code. How much of the code is mapped depends on the page cache.
     pub(crate) fn resident_bytes(&self) -> u64 {
         let status = fs::read_to_string(format!("/proc/{}/status", self.pid())).unwrap();
-        let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).unwrap();
+        let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:")).unwrap();
         line.trim().trim_end_matches(" kB").trim().parse::<u64>().unwrap() * 1024
     }
 
