@@ -8,7 +8,10 @@ use std::{
     process::{Command, ExitCode},
 };
 
-use self::{packages::Packages, selection::Selection};
+use self::{
+    packages::Packages,
+    selection::{INTEGRATION_TESTS, Selection},
+};
 use crate::{
     run,
     test::{self, Built, report::Report, slow_tests::SlowTests},
@@ -51,12 +54,23 @@ fn select(root: &Path, base: &str) -> Result<Selection, String> {
     let packages = Packages::parse(&metadata).ok_or("cannot read the output of `cargo metadata`")?;
     let mut selection = Selection::new(packages);
     for file in &changed {
-        // Tests name their client programs and documents at the end of a string. Git fails if it finds nothing.
-        let quoted = format!("{}\"", file.rsplit('/').next().unwrap_or(file));
-        let readers = git(root, &["grep", "--untracked", "-lF", "-e", &quoted, "--", "*.rs"]);
-        selection.add(file, &readers.unwrap_or_default());
+        selection.add(file, &readers(root, file));
     }
     Ok(selection)
+}
+
+/// Returns the Rust files that name `file` at the end of a string, and the integration tests that import from its module.
+fn readers(root: &Path, file: &str) -> Vec<String> {
+    // Git fails if it finds nothing.
+    let grep = |pattern: String, files| {
+        git(root, &["grep", "--untracked", "-lE", "-e", &pattern, "--", files]).unwrap_or_default()
+    };
+    let Some(path) = file.strip_suffix(".rs") else {
+        return grep(format!("[\"/]{}\"", file.rsplit('/').next().unwrap_or(file)), "*.rs");
+    };
+    let Some(path) = path.strip_prefix(INTEGRATION_TESTS) else { return Vec::new() };
+    let module = path.split('/').take(2).last().unwrap_or(path);
+    [grep(format!("\\b{module}::"), INTEGRATION_TESTS), grep(format!("it/{path}.rs\""), "*.rs")].concat()
 }
 
 /// Returns the lines that a command of Git prints.

@@ -129,7 +129,7 @@ impl Built {
                 installation.join().map_err(|_| "the installation of the clients panicked")?
             })?;
             let folder = target(root).join("debug");
-            let test_dir = ram_disk::folder(queue::integration_slots());
+            let test_dir = needs_clients.then(queue::integration_slots).and_then(ram_disk::folder);
             Some(Built { programs, clients, server: folder.join("holdfast"), folder, test_dir })
         })
     }

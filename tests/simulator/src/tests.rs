@@ -63,8 +63,17 @@ const DIRECTED_SEEDS: u64 = 200;
 
 #[test]
 fn every_bug_is_found_in_its_own_scenario() {
+    find_in_own_scenarios(|bug| bug.as_injected_kafka_bug().is_none());
+}
+
+#[test]
+fn every_bug_of_kafka_is_found_in_its_own_scenario() {
+    find_in_own_scenarios(|bug| bug.as_injected_kafka_bug().is_some());
+}
+
+fn find_in_own_scenarios(is_selected: fn(&&Bug) -> bool) {
     silence_panics();
-    for bug in Bug::ALL {
+    for bug in Bug::ALL.iter().filter(is_selected) {
         let violation = |seed, bug: Option<Bug>, scenario: &Bug| {
             run_with::<ManualNode>(&scenario.scenario(seed), Options { bug, ..Options::default() }).violation
         };

@@ -16,11 +16,15 @@ use super::packages::Packages;
 const WORKSPACE_FILES: [&str; 3] = ["Cargo.toml", "Cargo.lock", ".cargo/config.toml"];
 
 /// Folder of the modules with integration tests.
-const INTEGRATION_TESTS: &str = "tests/integration/tests/it/";
+pub(crate) const INTEGRATION_TESTS: &str = "tests/integration/tests/it/";
 
 /// Protocols that have clients in a simulator, and the beginning of the names of these simulations.
-const SIMULATIONS: [(&str, &str); 3] =
-    [("kafka", "simulator --kafka"), ("zookeeper", "simulated-servers"), ("etcd", "simulated-servers")];
+const SIMULATIONS: [(&str, &str); 4] = [
+    ("kafka", "simulator --kafka"),
+    ("kafka", "simulator::tests::every_bug_of_kafka"),
+    ("zookeeper", "simulated-servers"),
+    ("etcd", "simulated-servers"),
+];
 
 /// Maximum recorded time of a test over all protocols that runs after a change of one protocol, in seconds.
 const SHARED_SECONDS: u64 = 20;
@@ -41,17 +45,15 @@ impl Selection {
 
     /// Selects the tests for a changed file. `readers` are the Rust files that name it.
     pub(crate) fn add(&mut self, file: &str, readers: &[String]) {
-        let is_rust = file.ends_with(".rs");
-        if !is_rust {
-            readers.iter().for_each(|reader| self.add_tests_in(reader));
-        }
+        readers.iter().for_each(|reader| self.add_tests_in(reader));
         if WORKSPACE_FILES.contains(&file) {
             self.prefixes.insert(String::new());
         } else if file.ends_with(".md") {
             // Only its readers depend on a document.
         } else if !file.starts_with("tests/integration/") {
             self.add_users_of(file);
-        } else if is_rust || !readers.iter().any(|reader| reader.starts_with(INTEGRATION_TESTS)) {
+        } else if file.ends_with(".rs") || !readers.iter().any(|reader| reader.starts_with(INTEGRATION_TESTS))
+        {
             self.add_tests_in(file);
         }
     }
@@ -62,7 +64,10 @@ impl Selection {
         if let Some(module) = module.filter(|module| !["main", "harness"].contains(module)) {
             self.prefixes.insert(format!("it::{module}::"));
         } else if let Some(package) = self.packages.owner(file) {
-            self.prefixes.extend(package.targets.iter().map(|target| format!("{target}::")));
+            // The name of a batch of seeds continues with a space.
+            self.prefixes.extend(
+                package.targets.iter().flat_map(|target| [format!("{target}::"), format!("{target} ")]),
+            );
         }
     }
 
@@ -97,7 +102,10 @@ impl Selection {
         };
         match path.split("::").find(|module| self.packages.is_protocol(module)) {
             Some(protocol) => self.protocols.contains(protocol),
-            None => seconds.is_none_or(|seconds| seconds <= SHARED_SECONDS),
+            None => {
+                path.starts_with("example_programs::")
+                    || seconds.is_none_or(|seconds| seconds <= SHARED_SECONDS)
+            }
         }
     }
 

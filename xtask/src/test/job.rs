@@ -70,6 +70,11 @@ impl JobOutcome {
 }
 
 impl Job {
+    /// Returns whether the job starts a thread for each core.
+    pub(crate) fn uses_all_cores(&self) -> bool {
+        self.command.get_args().any(|argument| argument == "--at-least")
+    }
+
     /// Runs the job for at most `limit`. Its output passes through the file `log`, because a server that outlives its
     /// test would keep a pipe open.
     pub(crate) fn run(mut self, log: &Path, limit: Duration) -> JobOutcome {
@@ -102,7 +107,7 @@ fn run_to_end(command: &mut Command, log: &Path, limit: Duration, cpu: &mut Dura
             break;
         }
         if started.elapsed() > limit {
-            child.kill()?;
+            kill_with_descendants(child.id())?;
             child.wait()?;
             return Err(io::Error::other(format!("killed after {limit:?}")));
         }
@@ -112,10 +117,29 @@ fn run_to_end(command: &mut Command, log: &Path, limit: Duration, cpu: &mut Dura
     if status.success() { Ok(()) } else { Err(io::Error::other(status.to_string())) }
 }
 
-/// Returns whether a process has ended, and its processor time with that of its ended children. See proc_pid_stat(5).
-fn process_state(pid: u32) -> Option<(bool, Duration)> {
+/// Kills a test with its servers and clients. They have no process group of their own, so that Ctrl-C reaches them.
+fn kill_with_descendants(pid: u32) -> io::Result<()> {
+    let processes =
+        fs::read_dir("/proc")?.flatten().filter_map(|entry| entry.file_name().to_str()?.parse().ok());
+    let parents: Vec<(u32, String)> =
+        processes.filter_map(|pid| Some((pid, stat_fields(pid)?.into_iter().nth(1)?))).collect();
+    let (mut family, mut next) = (vec![pid.to_string()], 0);
+    while let Some(member) = family.get(next).cloned() {
+        family.extend(parents.iter().filter(|(_, parent)| *parent == member).map(|(pid, _)| pid.to_string()));
+        next += 1;
+    }
+    Command::new("sh").args(["-c", r#"kill -KILL "$@""#, "sh"]).args(family).status().map(drop)
+}
+
+/// Returns the fields of proc_pid_stat(5) that follow the name: the state, the parent, and so on.
+fn stat_fields(pid: u32) -> Option<Vec<String>> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    let fields: Vec<&str> = stat.rsplit_once(") ")?.1.split(' ').collect();
+    Some(stat.rsplit_once(") ")?.1.split(' ').map(str::to_owned).collect())
+}
+
+/// Returns whether a process has ended, and its processor time with that of its ended children.
+fn process_state(pid: u32) -> Option<(bool, Duration)> {
+    let fields = stat_fields(pid)?;
     let ticks: Option<u32> = fields.get(11..15)?.iter().map(|field| field.parse::<u32>().ok()).sum();
     Some((fields[0] == "Z", TICK * ticks?))
 }
@@ -163,6 +187,17 @@ mod tests {
             let outcome = run("fails", script, limit);
             assert!(outcome.count.failed == 1 && outcome.output.contains(reason), "{}", outcome.output);
         }
+    }
+
+    #[test]
+    fn the_children_of_a_test_are_killed_with_it() -> io::Result<()> {
+        let script = "(sleep 600 & echo; wait; echo survived); true";
+        let mut test = Command::new("sh").args(["-c", script]).stdout(Stdio::piped()).spawn()?;
+        io::Read::read_exact(test.stdout.as_mut().expect("a pipe"), &mut [0])?;
+        kill_with_descendants(test.id())?;
+        // The pipe stays open while any of the three processes runs.
+        assert_eq!(test.wait_with_output()?.stdout, b"");
+        Ok(())
     }
 
     #[test]

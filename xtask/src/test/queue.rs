@@ -10,18 +10,22 @@ const JOB_LIMIT: Duration = Duration::from_secs(25 * 60);
 /// Maximum number of cores that the queue uses. Each integration test needs memory for its servers and clients.
 const CORES_MAX: usize = 8;
 
+/// Tests that saturate all cores themselves, and check that nodes still keep their timeouts. Each runs without other tests.
+const ALONE: [&str; 1] = ["it::kafka::a_busy_producer_causes_no_election_and_ends_no_session"];
+
 /// Jobs of one kind, in the order in which they start.
 struct Lane {
     queued: VecDeque<Job>,
-    running: usize,
+    used_slots: usize,
 }
 
 impl Lane {
-    /// Returns the next job if fewer than `slots` are running.
-    fn next(&mut self, slots: usize) -> Option<Job> {
-        let job = (self.running < slots).then(|| self.queued.pop_front())??;
-        self.running += 1;
-        Some(job)
+    /// Returns the next job and the number of slots that it takes, unless `slots` are in use.
+    fn next(&mut self, slots: usize) -> Option<(Job, usize)> {
+        let job = (self.used_slots < slots).then(|| self.queued.pop_front())??;
+        let taken = if job.uses_all_cores() { cores() } else { 1 };
+        self.used_slots += taken;
+        Some((job, taken))
     }
 }
 
@@ -38,26 +42,35 @@ pub(crate) fn integration_slots() -> usize {
 pub(crate) fn run(jobs: Vec<Job>, logs: &Path) -> Vec<JobOutcome> {
     // Without the folder, each job fails with the reason.
     let _ = fs::create_dir_all(logs);
-    let (cores, waiting_slots, total) = (cores(), integration_slots(), jobs.len());
-    let (waiting, computing) = jobs.into_iter().partition(|job| job.part == Part::Integration);
-    let [mut waiting, mut computing] = [waiting, computing].map(|queued| Lane { queued, running: 0 });
-    let (sender, receiver) = mpsc::channel();
-    let (mut outcomes, mut started) = (Vec::new(), 0);
-    while outcomes.len() < total {
-        let computing_slots = if waiting.queued.is_empty() { cores } else { cores.div_ceil(2) };
-        if let Some(job) = waiting.next(waiting_slots).or_else(|| computing.next(computing_slots)) {
-            started += 1;
-            let (sender, log) = (sender.clone(), logs.join(format!("job-{}-{started}", std::process::id())));
-            thread::spawn(move || sender.send(job.run(&log, JOB_LIMIT)));
-            continue;
-        }
-        let outcome = receiver.recv().expect("this function holds a sender");
-        let lane = if outcome.part == Part::Integration { &mut waiting } else { &mut computing };
-        lane.running -= 1;
-        print(&outcome, outcomes.len() + 1, total);
-        outcomes.push(outcome);
+    let (total, mut outcomes) = (jobs.len(), Vec::new());
+    let (alone, others): (Vec<_>, _) = jobs.into_iter().partition(|job| ALONE.contains(&job.name.as_str()));
+    for group in alone.into_iter().map(|job| vec![job]).chain([others]) {
+        run_together(group, logs, |outcome| {
+            print(&outcome, outcomes.len() + 1, total);
+            outcomes.push(outcome);
+        });
     }
     outcomes
+}
+
+fn run_together(jobs: Vec<Job>, logs: &Path, mut on_outcome: impl FnMut(JobOutcome)) {
+    let (cores, waiting_slots) = (cores(), integration_slots());
+    let (waiting, computing) = jobs.into_iter().partition(|job| job.part == Part::Integration);
+    let [mut waiting, mut computing] = [waiting, computing].map(|queued| Lane { queued, used_slots: 0 });
+    let (sender, receiver) = mpsc::channel();
+    for step in 0.. {
+        let computing_slots = if waiting.queued.is_empty() { cores } else { cores.div_ceil(2) };
+        if let Some((job, slots)) = waiting.next(waiting_slots).or_else(|| computing.next(computing_slots)) {
+            let (sender, log) = (sender.clone(), logs.join(format!("job-{}-{step}", std::process::id())));
+            thread::spawn(move || drop(sender.send((job.run(&log, JOB_LIMIT), slots))));
+        } else if waiting.used_slots + computing.used_slots == 0 {
+            return;
+        } else if let Ok((outcome, slots)) = receiver.recv() {
+            let lane = if outcome.part == Part::Integration { &mut waiting } else { &mut computing };
+            lane.used_slots -= slots;
+            on_outcome(outcome);
+        }
+    }
 }
 
 fn print(outcome: &JobOutcome, number: usize, total: usize) {

@@ -1,6 +1,6 @@
 //! Reads and writes the list of the slow tests. The queue starts them first, so that none of them runs alone at the end.
 //!
-//! `cargo xtask test --record` writes the list. An outdated list only costs time.
+//! `cargo xtask test --record` writes the list. `cargo xtask check` leaves out some slow tests, so record on a quiet machine.
 
 use std::{collections::BTreeMap, fs, path::Path};
 
