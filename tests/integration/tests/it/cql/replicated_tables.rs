@@ -143,6 +143,7 @@ fn a_node_that_is_cut_off_serves_only_requests_that_need_one_replica() {
     assert!(ask(alone, QUORUM, "SELECT v FROM s.t WHERE id = 1").is_err());
     assert!(ask(alone, QUORUM, create).is_err());
     ask(alone, ONE, &insert(3, "early")).unwrap();
+    assert_eq!(values(alone, ONE), ["deleted", "early", "kept"]);
 
     ask(&others[0], QUORUM, create).unwrap();
     ask(&others[0], QUORUM, &insert(3, "late")).unwrap();
@@ -151,7 +152,8 @@ fn a_node_that_is_cut_off_serves_only_requests_that_need_one_replica() {
     for (id, node) in (10..).zip(&cluster.nodes) {
         assert!(ask(node, ALL, &insert(1, "kept")).is_err());
         ask(node, ONE, &insert(id, "one")).unwrap();
-        assert!(values(node, ONE).contains(&"one".to_owned()));
+        // Another replica may have acknowledged the row while this node still syncs it.
+        eventually("the row is read", LIMIT, || values(node, ONE).contains(&"one".to_owned()).then_some(()));
     }
 
     cluster.proxy_network.heal();
