@@ -10,10 +10,11 @@ use std::{
     collections::HashMap,
     fmt,
     net::IpAddr,
-    sync::{Arc, OnceLock, PoisonError, RwLock},
+    sync::{Arc, OnceLock},
 };
 
 use core_types::{Error, ErrorKind, GroupId, KeyspaceId, RoleId, TableId};
+use runtime::sync::RwLock;
 
 use crate::{AccessChange, Permission, ResourceName, Schema, SchemaChange};
 
@@ -405,7 +406,7 @@ impl Rules {
     fn allows(&self, login: &Login, action: Action, target: Resource) -> bool {
         let schema = (self.schema)();
         let key = (login.role, action, target);
-        let known = self.decisions.read().unwrap_or_else(PoisonError::into_inner);
+        let known = self.decisions.read();
         if known.epoch == schema.epoch
             && let Some(is_allowed) = known.allowed.get(&key)
         {
@@ -418,7 +419,7 @@ impl Rules {
             _ => needed(&schema, action, target)
                 .is_some_and(|(permission, resource)| self.has(&schema, login, permission, &resource)),
         };
-        let mut known = self.decisions.write().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.decisions.write();
         // Another thread may already know a newer schema.
         if known.epoch < schema.epoch || known.allowed.len() >= DECISIONS_MAX {
             *known = Decisions { epoch: schema.epoch.max(known.epoch), ..Decisions::default() };

@@ -3,6 +3,9 @@
 //! A client connection has one queue for all its requests in flight and identifies each request by a tag, so thousands
 //! of requests share one allocation and one wake-up. Code that makes one request at a time uses [`completion()`]
 //! instead.
+//!
+//! A completion remembers the [`ClientScope`] in which it was created. So a panic in the code that receives the answer
+//! closes only that client's connection, even on the thread of the WAL.
 
 use std::{
     future::Future,
@@ -12,6 +15,7 @@ use std::{
 };
 
 use core_types::Error;
+use runtime::panics::ClientScope;
 use tokio::sync::oneshot;
 
 /// Receives the answers to requests. Each request is answered once, from any thread, possibly before the call that made
@@ -40,12 +44,13 @@ pub trait CompletionQueue<T>: Send + Sync {
 pub struct Completion<T: 'static> {
     completions: Option<Arc<dyn CompletionQueue<T>>>,
     tag: u64,
+    scope: Option<ClientScope>,
 }
 
 impl<T: 'static> Completion<T> {
     /// Creates a completion that delivers its answer to `queue` under `tag`.
     pub fn new(queue: Arc<dyn CompletionQueue<T>>, tag: u64) -> Completion<T> {
-        Completion { completions: Some(queue), tag }
+        Completion { completions: Some(queue), tag, scope: ClientScope::current() }
     }
 
     /// Returns whether the caller still waits for the answer ([`CompletionQueue::is_open`]). The request must be
@@ -57,22 +62,30 @@ impl<T: 'static> Completion<T> {
     /// Reports that the request's entry is applied next ([`CompletionQueue::before_apply`]).
     pub fn before_apply(&self) {
         if let Some(queue) = &self.completions {
-            queue.before_apply(self.tag);
+            ClientScope::contain_in(self.scope.as_ref(), || queue.before_apply(self.tag));
         }
     }
 
     /// Delivers the answer.
     pub fn complete(mut self, answer: Result<T, Error>) {
+        self.deliver(answer);
+    }
+
+    fn deliver(&mut self, answer: Result<T, Error>) {
         if let Some(queue) = self.completions.take() {
-            queue.complete(self.tag, answer);
+            let tag = self.tag;
+            ClientScope::contain_in(self.scope.as_ref(), move || queue.complete(tag, answer));
         }
     }
 }
 
 impl<T: 'static> Drop for Completion<T> {
     fn drop(&mut self) {
-        if let Some(queue) = self.completions.take() {
-            queue.complete(self.tag, Err(Error::uncertain("the node stopped before the outcome was known")));
+        // While its own panic unwinds, the client may still hold the lock that its queue needs.
+        let is_unwinding =
+            || std::thread::panicking() && self.scope.as_ref().is_some_and(ClientScope::has_panicked);
+        if self.completions.is_some() && !is_unwinding() {
+            self.deliver(Err(Error::uncertain("the node stopped before the outcome was known")));
         }
     }
 }
@@ -80,7 +93,10 @@ impl<T: 'static> Drop for Completion<T> {
 /// Creates a [`Completion`] and the future that receives its answer.
 pub fn completion<T: Send + 'static>() -> (Completion<T>, CompletionFuture<T>) {
     let (sender, receiver) = oneshot::channel();
-    (Completion::new(Arc::new(Single(std::sync::Mutex::new(Some(sender)))), 0), CompletionFuture(receiver))
+    (
+        Completion::new(Arc::new(Single(runtime::sync::ConnectionMutex::new(Some(sender)))), 0),
+        CompletionFuture(receiver),
+    )
 }
 
 /// Returns a [`Completion`] that calls `next` with the answer, on the thread that delivers it. `next` must not block.
@@ -89,25 +105,25 @@ where
     T: 'static,
     F: FnOnce(Result<T, Error>) + Send + 'static,
 {
-    Completion::new(Arc::new(Continuation(std::sync::Mutex::new(Some(next)))), 0)
+    Completion::new(Arc::new(Continuation(runtime::sync::ConnectionMutex::new(Some(next)))), 0)
 }
 
-struct Continuation<F>(std::sync::Mutex<Option<F>>);
+struct Continuation<F>(runtime::sync::ConnectionMutex<Option<F>>);
 
 impl<T, F: FnOnce(Result<T, Error>) + Send> CompletionQueue<T> for Continuation<F> {
     fn complete(&self, _tag: u64, answer: Result<T, Error>) {
-        let next = self.0.lock().unwrap_or_else(|poisoned| poisoned.into_inner()).take();
+        let next = self.0.lock().take();
         if let Some(next) = next {
             next(answer);
         }
     }
 }
 
-struct Single<T>(std::sync::Mutex<Option<oneshot::Sender<Result<T, Error>>>>);
+struct Single<T>(runtime::sync::ConnectionMutex<Option<oneshot::Sender<Result<T, Error>>>>);
 
 impl<T: Send> CompletionQueue<T> for Single<T> {
     fn complete(&self, _tag: u64, answer: Result<T, Error>) {
-        let sender = self.0.lock().unwrap_or_else(|poisoned| poisoned.into_inner()).take();
+        let sender = self.0.lock().take();
         if let Some(sender) = sender {
             // An error means that the receiver was dropped, so nobody needs the answer.
             let _ = sender.send(answer);

@@ -116,8 +116,9 @@ impl HttpService for HttpApi {
             let mut response = match body.read_all(max_bytes).await {
                 Ok(body) => {
                     // A task of its own completes a command even if the client disconnects.
-                    let answered =
-                        runtime::task::spawn(async move { http_context.answer(&client, &head, body).await });
+                    let answered = runtime::task::spawn_for_client(async move {
+                        http_context.answer(&client, &head, body).await
+                    });
                     answered.await.unwrap_or_else(|_| text(StatusCode::INTERNAL_SERVER_ERROR, BUG))
                 }
                 Err(error) => {

@@ -37,6 +37,7 @@ pub use protocols::CLIENT_PROTOCOLS;
 /// Parses the command line, runs the command, and returns the exit code. Nodes serve the client protocols
 /// `protocols`, which must begin with [`CLIENT_PROTOCOLS`].
 pub fn main(protocols: &[&'static ProtocolSpec]) -> ExitCode {
+    runtime::panics::install_hook();
     protocols::install(protocols);
     let cli = commands::Cli::parse();
     tracing_subscriber::fmt()

@@ -31,13 +31,15 @@ pub(crate) mod serve;
 use std::sync::Arc;
 
 use node::Node;
-use runtime::{Clock, Disk, Entropy};
+use protocol_common::ProtocolSpec;
+use runtime::{Clock, Disk, Entropy, task::ProtocolRuntime};
 
-use self::{args::StartArgs, prepare::PreparedNode};
+use self::{args::StartArgs, listeners::OpenListener, prepare::PreparedNode};
 use crate::{
     client_access::ClientAccess,
     data_directory::{listen_json, operator_token},
     exit::{ExitError, ExitReason, system, unusable},
+    protocols::{Protocol, client_protocols},
     settings::Settings,
 };
 
@@ -75,7 +77,7 @@ pub(crate) fn start(options: StartArgs) -> Result<(), ExitError> {
         false => Disk::real(&options.data_dir).map_err(unusable),
     };
     let prepared = prepare::prepare(&options, &settings, components, (clock.clone(), Entropy::real()), disk);
-    let PreparedNode { parts, open, node_config, _lock } = runtime.block_on(prepared)?;
+    let PreparedNode { mut parts, open, node_config, _lock } = runtime.block_on(prepared)?;
     let env = parts.env.clone();
     let started = Node::start_in_cluster(
         &env,
@@ -95,6 +97,8 @@ pub(crate) fn start(options: StartArgs) -> Result<(), ExitError> {
         // Only scripts need this file. The error must not prevent a node with a full disk from serving reads.
         tracing::warn!("cannot write listen.json: {error}");
     }
+    let protocol_runtimes = start_protocol_runtimes(&open).map_err(system)?;
+    parts.protocol_runtimes = protocol_runtimes.iter().map(ProtocolRuntime::handle).collect();
     let policy = parts.policy.clone();
     let observed = node.clone();
     let ready = || {
@@ -113,7 +117,7 @@ pub(crate) fn start(options: StartArgs) -> Result<(), ExitError> {
         serve::serve(parts, node.clone(), client_access.clone(), rendered, open, stop, ready).await
     });
     // All connections have ended. All requests have taken effect durably, or were rejected.
-    drop(runtime);
+    drop((protocol_runtimes, runtime));
     if let Some(audit_log) = client_access.audit_log {
         audit_log.stop();
     }
@@ -123,6 +127,16 @@ pub(crate) fn start(options: StartArgs) -> Result<(), ExitError> {
     }
     node.stop()?;
     served
+}
+
+/// Starts the worker threads of each client protocol. A protocol without a listener needs only one, for its background work.
+fn start_protocol_runtimes(open: &[OpenListener]) -> std::io::Result<Vec<ProtocolRuntime>> {
+    let cores = runtime::task::cores();
+    let start = |(index, spec): (usize, &&ProtocolSpec)| {
+        let has_listener = open.iter().any(|open| open.protocol == Protocol::Client(index));
+        ProtocolRuntime::start(spec.name, if has_listener { cores } else { 1 })
+    };
+    client_protocols().iter().enumerate().map(start).collect()
 }
 
 /// Returns true if there is a role with which clients can log in.

@@ -1,12 +1,9 @@
 //! Ensures that each node has at most one inbound connection of each type.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use core_types::NodeId;
-use runtime::watch;
+use runtime::{sync::Mutex, watch};
 use tokio::sync::MutexGuard;
 
 use crate::{flow_control::ReceiveWindows, frame::ConnectionType};
@@ -36,7 +33,7 @@ pub(crate) struct SlotGuard<'a> {
 impl InboundRegistry {
     /// Returns the slot of `node` for `connection_type`, creating it if needed.
     pub(crate) fn slot(&self, node: NodeId, connection_type: ConnectionType) -> Arc<InboundSlot> {
-        let mut slots = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut slots = self.0.lock();
         let slot = || InboundSlot {
             receive_windows: Arc::default(),
             lock: tokio::sync::Mutex::default(),
@@ -46,7 +43,7 @@ impl InboundRegistry {
     }
 
     pub(crate) fn is_connected(&self, node: NodeId) -> bool {
-        let slots = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let slots = self.0.lock();
         // A connection holds the lock of its slot until it ends.
         let is_used = |slot: &Arc<InboundSlot>| slot.lock.try_lock().is_err();
         ConnectionType::ALL.into_iter().filter_map(|kind| slots.get(&(node, kind))).any(is_used)
@@ -54,7 +51,7 @@ impl InboundRegistry {
 
     /// Ends the inbound connections of `node`.
     pub(crate) fn evict(&self, node: NodeId) {
-        let slots = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let slots = self.0.lock();
         for connection_type in ConnectionType::ALL {
             if let Some(slot) = slots.get(&(node, connection_type)) {
                 slot.claims.send_modify(|claims| *claims += 1);

@@ -11,11 +11,12 @@
 //!
 //! The connection's task also receives credit from the peer, and waits when the socket is full.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use runtime::{
     deferred_wakeups::{self, DeferredWakeup},
+    sync::{Mutex, MutexGuard},
     task,
 };
 use rustls::client::UnbufferedClientConnection;
@@ -118,7 +119,7 @@ impl PeerSender {
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<FrameWriter<UnbufferedClientConnection>>> {
-        self.writer.lock().unwrap_or_else(PoisonError::into_inner)
+        self.writer.lock()
     }
 }
 
@@ -126,7 +127,7 @@ impl PeerSender {
 impl DeferredWakeup for PeerSender {
     fn wake(self: Arc<Self>, _: bool) {
         // If the connection is broken, its task notices this and ends.
-        if task::is_worker() || !matches!(self.send(), Ok(false)) {
+        if task::is_node_worker() || !matches!(self.send(), Ok(false)) {
             self.wake_task.notify_one();
         }
     }

@@ -4,13 +4,10 @@
 //! parts. If the sender has found the queue empty, the caller that queues the next message must wake the sender.
 //! Messages that are queued before the sender runs need no further wake-up.
 
-use std::{
-    collections::VecDeque,
-    mem,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::VecDeque, mem};
 
 use bytes::Bytes;
+use runtime::sync::{Mutex, MutexGuard};
 
 use crate::{
     MessageClass, SendError, Settings,
@@ -61,7 +58,7 @@ impl SendQueue {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// Appends a message to the queue of its class. Returns true if the caller must wake the sender.

@@ -3,18 +3,11 @@
 //! The transport is created before the node, because the node sends messages with it. The transport opens and accepts
 //! connections only after [`TcpTransport::run`] has received the node's message handler.
 
-use std::{
-    collections::BTreeMap,
-    future::Future,
-    net::SocketAddr,
-    pin::pin,
-    sync::{Arc, PoisonError, RwLock},
-    time::Duration,
-};
+use std::{collections::BTreeMap, future::Future, net::SocketAddr, pin::pin, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use core_types::NodeId;
-use runtime::{Clock, Entropy, net::Listener, task::JoinHandle, watch};
+use runtime::{Clock, Entropy, net::Listener, sync::RwLock, task::JoinHandle, watch};
 use tls::Certificates;
 use tokio::sync::Semaphore;
 
@@ -87,7 +80,7 @@ impl StopSignal {
 
 impl Transport for TcpTransport {
     fn send(&self, to: NodeId, class: MessageClass, message: Bytes) -> Result<(), SendError> {
-        let peers = self.peers.read().unwrap_or_else(PoisonError::into_inner);
+        let peers = self.peers.read();
         let peer = peers.get(&to).ok_or(SendError::UnknownPeer)?;
         let sent = peer.senders[ConnectionType::of(class) as usize].push(class, message);
         if sent == Err(SendError::Disconnected) && self.inbound.is_connected(to) {
@@ -115,7 +108,7 @@ impl TcpTransport {
     /// Connections from a node that is no longer in the list are closed. The [`PeerAuthorizer`] decides whether such a
     /// node may connect again.
     pub fn set_peers(&self, addresses: &BTreeMap<NodeId, SocketAddr>) {
-        let mut peers = self.peers.write().unwrap_or_else(PoisonError::into_inner);
+        let mut peers = self.peers.write();
         let stays = |node: &NodeId, peer: &mut OutboundPeer| addresses.get(node) == Some(&peer.address);
         peers.retain(|node, peer| stays(node, peer));
         for (node, address) in addresses {
@@ -191,7 +184,7 @@ impl TcpTransport {
         dialers: &mut BTreeMap<NodeId, OutboundTasks>,
     ) {
         let wanted: BTreeMap<NodeId, (SocketAddr, PeerSenders)> = {
-            let peers = self.peers.read().unwrap_or_else(PoisonError::into_inner);
+            let peers = self.peers.read();
             peers.iter().map(|(node, peer)| (*node, (peer.address, peer.senders.clone()))).collect()
         };
         let stays = |node: &NodeId, tasks: &OutboundTasks| {

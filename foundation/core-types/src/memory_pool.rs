@@ -6,6 +6,9 @@ use std::sync::{
     atomic::{AtomicUsize, Ordering::Relaxed},
 };
 
+/// A share grows only while it has at most this many times the bytes that stay free in its parent.
+const SHARE_FACTOR: usize = 3;
+
 /// Counts the bytes of its reservations. Clones share the count. The default pool has no limit.
 #[derive(Clone, Debug, Default)]
 pub struct MemoryPool(Arc<Counter>);
@@ -15,6 +18,8 @@ struct Counter {
     used_bytes: AtomicUsize,
     limit_bytes: Option<usize>,
     parent: Option<MemoryPool>,
+    /// True if the pool must leave a part of its parent to others.
+    is_share: bool,
 }
 
 impl MemoryPool {
@@ -26,6 +31,26 @@ impl MemoryPool {
     /// Creates a pool for a part of this one, such as one connection. Its reservations count in both pools.
     pub fn child(&self) -> MemoryPool {
         MemoryPool(Arc::new(Counter { parent: Some(self.clone()), ..Counter::default() }))
+    }
+
+    /// Creates a child that always leaves room for other children.
+    ///
+    /// The child grows only while it has at most three times the bytes that stay free. So the first child can take three
+    /// quarters of this pool, the second three quarters of the rest, and so on (Choudhury and Hahne, "Dynamic queue
+    /// length thresholds for shared-memory packet switches", 1998).
+    pub fn share(&self) -> MemoryPool {
+        MemoryPool(Arc::new(Counter { parent: Some(self.clone()), is_share: true, ..Counter::default() }))
+    }
+
+    /// Returns true if no other handle and no reservation refers to this pool.
+    pub(crate) fn is_abandoned(&self) -> bool {
+        Arc::strong_count(&self.0) == 1
+    }
+
+    /// Returns the number of bytes that the limits of this pool and of its parents still allow.
+    fn free(&self) -> usize {
+        let own = self.0.limit_bytes.map_or(usize::MAX, |limit| limit.saturating_sub(self.used()));
+        self.0.parent.as_ref().map_or(own, |parent| own.min(parent.free()))
     }
 
     /// Returns the number of reserved bytes.
@@ -46,8 +71,11 @@ impl MemoryPool {
     }
 
     fn try_add(&self, bytes: usize) -> bool {
-        let Counter { used_bytes, limit_bytes, parent } = &*self.0;
-        let limit_bytes = limit_bytes.unwrap_or(usize::MAX);
+        let Counter { used_bytes, limit_bytes, parent, is_share } = &*self.0;
+        let limit_bytes = match is_share {
+            true => self.free().saturating_sub(bytes).saturating_mul(SHARE_FACTOR),
+            false => limit_bytes.unwrap_or(usize::MAX),
+        };
         let add = |used: usize| used.checked_add(bytes).filter(|sum| *sum <= limit_bytes);
         if used_bytes.fetch_update(Relaxed, Relaxed, add).is_err() {
             return false;

@@ -54,7 +54,7 @@ const PASSWORD_CHARACTERS: &[u8] = b"abcdefghijkmnopqrstuvwxyzABCDEFGHJKLMNPQRST
 
 /// Returns all verifiers of a password, by kind. `random` must be new for each call.
 ///
-/// This takes 20 to 50 ms on purpose, so async tasks must call it with `runtime::task::spawn_blocking`.
+/// This takes 20 to 50 ms on purpose, so async tasks must call it with `runtime::compute::spawn`.
 pub fn password_verifiers(name: &str, password: &str, random: [u8; 16]) -> BTreeMap<String, String> {
     let salt = SaltString::encode_b64(&random).expect("a salt may have 16 bytes");
     let hash = Argon2::default().hash_password(password.as_bytes(), &salt);
@@ -72,7 +72,7 @@ pub fn password_verifiers(name: &str, password: &str, random: [u8; 16]) -> BTree
 /// Returns whether `verifier`, which is of the kind [`PASSWORD`], belongs to `password`. A verifier whose check would
 /// take more time or memory than usual belongs to no password.
 ///
-/// This takes 20 to 50 ms on purpose, so async tasks must call it with `runtime::task::spawn_blocking`.
+/// This takes 20 to 50 ms on purpose, so async tasks must call it with `runtime::compute::spawn`.
 pub fn matches_password(verifier: &str, password: &[u8]) -> bool {
     let Ok(hash) = PasswordHash::new(verifier) else { return false };
     password.len() <= MAX_PASSWORD_BYTES

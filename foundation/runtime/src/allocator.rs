@@ -1,10 +1,46 @@
-//! Allocates memory with mimalloc.
+//! Allocates memory with mimalloc, and counts it for [`crate::request_memory`].
 //!
 //! Requests allocate and free small objects on different threads. This takes more CPU time with the allocator of glibc.
 
-use std::ffi::c_int;
+use std::{
+    alloc::{GlobalAlloc, Layout},
+    ffi::c_int,
+};
 
-pub use mimalloc::MiMalloc as Allocator;
+use mimalloc::MiMalloc;
+
+use crate::request_memory::count;
+
+/// The global allocator of the server.
+pub struct Allocator;
+
+#[allow(unsafe_code, reason = "an allocator has no safe interface")]
+// SAFETY: Each method passes its arguments to mimalloc, which has the same contract. Counting allocates nothing.
+unsafe impl GlobalAlloc for Allocator {
+    #[inline]
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        count(layout.size().cast_signed());
+        unsafe { MiMalloc.alloc(layout) }
+    }
+
+    #[inline]
+    unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        count(layout.size().cast_signed());
+        unsafe { MiMalloc.alloc_zeroed(layout) }
+    }
+
+    #[inline]
+    unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
+        count(-layout.size().cast_signed());
+        unsafe { MiMalloc.dealloc(pointer, layout) }
+    }
+
+    #[inline]
+    unsafe fn realloc(&self, pointer: *mut u8, layout: Layout, new_size: usize) -> *mut u8 {
+        count(new_size.cast_signed() - layout.size().cast_signed());
+        unsafe { MiMalloc.realloc(pointer, layout, new_size) }
+    }
+}
 
 /// Option `mi_option_purge_delay`: the time after which unused memory is returned to the operating system, in
 /// milliseconds.

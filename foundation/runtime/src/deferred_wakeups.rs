@@ -11,6 +11,8 @@
 
 use std::{cell::RefCell, mem, sync::Arc};
 
+use crate::{panics, request_memory};
+
 /// A receiver whose wake-up can be deferred.
 pub trait DeferredWakeup: Send + Sync {
     /// Wakes the receiver. This method is called at the end of the scope, or at once if no scope is open.
@@ -54,8 +56,13 @@ pub fn defer_wakeup(wakeup: Arc<dyn DeferredWakeup>) {
         None
     });
     if let Some(wakeup) = now {
-        wakeup.wake(false);
+        as_node(|| wakeup.wake(false));
     }
+}
+
+/// Runs `wake` apart from the client for which this thread works, because receivers do the work of others too.
+fn as_node(wake: impl FnOnce()) {
+    panics::critical(|| request_memory::unmeasured(wake));
 }
 
 /// Ends a scope, even after a panic, because other threads may depend on the deferred wake-ups.
@@ -74,9 +81,7 @@ impl Drop for WakeupScopeEnd {
                 return;
             }
             let is_only = pending.len() == 1;
-            for wakeup in pending.drain(..) {
-                wakeup.wake(is_only);
-            }
+            as_node(|| pending.drain(..).for_each(|wakeup| wakeup.wake(is_only)));
         }
     }
 }

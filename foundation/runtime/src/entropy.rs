@@ -1,6 +1,8 @@
 //! Random numbers, either from the operating system or from a seed.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
+
+use crate::sync::Mutex;
 
 /// A source of random numbers. Clones of a seeded source share one sequence of numbers.
 #[derive(Clone, Debug)]
@@ -31,7 +33,7 @@ impl Entropy {
         match &self.0 {
             Kind::Real => getrandom::fill(bytes).expect("the operating system provides random numbers"),
             Kind::Sim(state) => {
-                let mut state = state.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut state = state.lock();
                 for chunk in bytes.chunks_mut(8) {
                     chunk.copy_from_slice(&splitmix64(&mut state).to_le_bytes()[..chunk.len()]);
                 }

@@ -11,6 +11,7 @@
 
 mod allocator;
 mod clock;
+pub mod compute;
 pub mod deferred_wakeups;
 mod disk;
 mod entropy;
@@ -18,9 +19,12 @@ pub mod fuzz_inputs;
 mod hybrid_clock;
 pub mod net;
 pub mod operator_files;
+pub mod panics;
 pub mod process;
+pub mod request_memory;
 #[cfg(feature = "simulation")]
 pub mod simulation;
+pub mod sync;
 pub mod task;
 pub mod temp_dir;
 pub mod terminal;

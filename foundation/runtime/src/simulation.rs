@@ -32,7 +32,7 @@ use std::{
     panic::{AssertUnwindSafe, catch_unwind, resume_unwind},
     path::{Path, PathBuf},
     pin::Pin,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     task::{Context, Poll, Waker},
 };
 
@@ -44,6 +44,7 @@ pub(crate) use sockets::{connect, listen};
 
 #[cfg(doc)]
 use crate::Clock;
+use crate::sync::{Mutex, MutexGuard};
 
 /// Files that the operator provides to a process, by path. In a simulation, [`crate::operator_files`] reads these files
 /// instead of real ones.
@@ -110,7 +111,7 @@ impl Process {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.state.lock()
     }
 
     /// Runs `future` as a task of the process.

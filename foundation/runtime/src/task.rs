@@ -1,6 +1,7 @@
 //! Async tasks and named threads.
 
 use std::{
+    cell::Cell,
     future::{self, Future},
     io, mem,
     sync::atomic::{AtomicUsize, Ordering},
@@ -10,7 +11,14 @@ use std::{
 
 pub use tokio::task::JoinHandle;
 
-/// Runs `future` as a task on the current async runtime.
+use crate::panics::{self, ClientScope};
+
+thread_local! {
+    /// True on the threads of protocols and on compute threads.
+    static SERVES_CLIENTS: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Runs `future` as a task on the current async runtime. A panic of the task is fatal.
 pub fn spawn<F>(future: F) -> JoinHandle<F::Output>
 where
     F: Future<Output: Send> + Send + 'static,
@@ -22,8 +30,24 @@ where
     tokio::spawn(future)
 }
 
-/// Runs `body` on a thread for blocking work. Use it for calculations that take milliseconds, because they would delay
-/// all connections of a worker thread. The caller limits how many run at the same time.
+/// Runs `future` as a task in the caller's [`ClientScope`]. If the task panics, the client's connection is closed, and
+/// the handle returns an error. So no other client may depend on the task.
+pub fn spawn_for_client<F>(future: F) -> JoinHandle<F::Output>
+where
+    F: Future<Output: Send> + Send + 'static,
+{
+    let Some(scope) = ClientScope::current() else { return spawn(future) };
+    // Without the box, the task would have room for the future twice.
+    let mut future = Box::pin(future);
+    spawn(future::poll_fn(move |context| {
+        scope
+            .step(|| future.as_mut().poll(context))
+            .map(|output| output.unwrap_or_else(|| panics::fail_task()))
+    }))
+}
+
+/// Runs `body` on a thread that may wait, for example for the disk. The caller limits how many run at the same time.
+/// Computations for clients belong to [`crate::compute`].
 ///
 /// A simulated process has no such threads. There, `body` runs as a task.
 pub fn spawn_blocking<T: Send + 'static>(body: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
@@ -48,10 +72,15 @@ pub async fn yield_now() {
     .await;
 }
 
-/// Returns whether this thread runs async tasks. If so, a task that it wakes can run on this thread as soon as the
-/// current task yields, and no other thread has to be woken.
-pub fn is_worker() -> bool {
-    tokio::runtime::Handle::try_current().is_ok()
+/// Returns whether this thread runs the node's own async tasks. If so, such a task that it wakes can run on this thread
+/// as soon as the current task yields, and no other thread has to be woken.
+pub fn is_node_worker() -> bool {
+    !SERVES_CLIENTS.get() && tokio::runtime::Handle::try_current().is_ok()
+}
+
+/// Marks this thread as one that runs none of the node's own tasks.
+pub(crate) fn leave_node_runtime() {
+    SERVES_CLIENTS.set(true);
 }
 
 /// Handle of an async runtime. Threads that do not belong to the runtime can use the handle to start tasks there.
@@ -66,8 +95,39 @@ impl RuntimeHandle {
 
     /// Calls `body`. If `body` calls [`spawn`], the task runs on this runtime.
     pub fn enter<T>(&self, body: impl FnOnce() -> T) -> T {
-        let _context = self.0.enter();
+        let _context = self.context();
         body()
+    }
+
+    pub(crate) fn context(&self) -> tokio::runtime::EnterGuard<'_> {
+        self.0.enter()
+    }
+}
+
+/// The worker threads of one protocol. No other protocol can occupy them.
+#[derive(Debug)]
+pub struct ProtocolRuntime(Option<tokio::runtime::Runtime>);
+
+impl ProtocolRuntime {
+    /// Starts `workers` threads that have the name of `protocol`.
+    pub fn start(protocol: &str, workers: usize) -> io::Result<ProtocolRuntime> {
+        let mut builder = tokio::runtime::Builder::new_multi_thread();
+        builder.worker_threads(workers).thread_name(protocol).on_thread_start(leave_node_runtime);
+        builder.enable_all().build().map(|runtime| ProtocolRuntime(Some(runtime)))
+    }
+
+    /// Returns the handle with which tasks start on these threads.
+    pub fn handle(&self) -> RuntimeHandle {
+        RuntimeHandle(self.0.as_ref().expect("only `drop` takes the runtime").handle().clone())
+    }
+}
+
+/// Ends the tasks, but waits only for a second for a thread that is stuck.
+impl Drop for ProtocolRuntime {
+    fn drop(&mut self) {
+        if let Some(runtime) = self.0.take() {
+            runtime.shutdown_timeout(std::time::Duration::from_secs(1));
+        }
     }
 }
 
@@ -84,7 +144,7 @@ pub fn spawn_thread<T: Send + 'static>(
     thread::Builder::new().name(name.to_owned()).spawn(body)
 }
 
-/// Creates an async runtime with `workers` threads, for client connections and the network.
+/// Creates an async runtime with `workers` threads, for the node itself or for a command.
 pub fn runtime(workers: usize) -> io::Result<tokio::runtime::Runtime> {
     tokio::runtime::Builder::new_multi_thread()
         .worker_threads(workers)

@@ -30,7 +30,7 @@ use credentials::{
     CERTIFICATE, DIGEST_MD5, MAX_PASSWORD_BYTES, PASSWORD, ScramExchange, ScramMechanism, ScramVerifier,
     SessionToken, TOKEN,
 };
-use runtime::{Clock, Entropy, task, time};
+use runtime::{Clock, Entropy, compute, time};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use login_throttle::{LoginThrottle, Outcome};
@@ -91,7 +91,7 @@ impl Authenticator {
         clock: Clock,
         entropy: &Entropy,
     ) -> Arc<Authenticator> {
-        let checks = (task::cores() / 2).clamp(1, CHECKS_MAX);
+        let checks = (runtime::task::cores() / 2).clamp(1, CHECKS_MAX);
         Arc::new(Authenticator {
             authorizer,
             schema: Box::new(schema),
@@ -208,7 +208,7 @@ impl Authenticator {
             return known;
         }
         let (verifier, password) = (check.verifier.to_owned(), check.password.to_vec());
-        let result = task::spawn_blocking(move || {
+        let result = compute::spawn(move || {
             // The thread keeps the permit even if the client closes the connection.
             let _permit = permit;
             credentials::matches_password(&verifier, &password)
@@ -231,7 +231,7 @@ impl Authenticator {
     ) -> Result<BTreeMap<String, String>, Error> {
         let permits = (acquire(&self.hash_permit).await, acquire(&self.check_permits).await);
         let (name, password) = (name.to_owned(), password.to_owned());
-        let result = task::spawn_blocking(move || {
+        let result = compute::spawn(move || {
             let _permits = permits;
             credentials::password_verifiers(&name, &password, random)
         });

@@ -160,7 +160,7 @@ impl ConnectionDriver<'_> {
     ) -> DisconnectReason {
         let mut buffers = Buffers { input: first, read_size: READ_MIN, ..Buffers::default() };
         let users = self.users;
-        let reason = runtime::select! {
+        runtime::select! {
             () = users.revoked() => {
                 self.handler.on_revoked();
                 // The connection ends even if the client reads nothing, or has requests in flight.
@@ -168,9 +168,7 @@ impl ConnectionDriver<'_> {
                 DisconnectReason::ClosedByServer(REVOKED)
             }
             ended = self.run_loop(&mut buffers, login, shutdown) => ended.err().unwrap_or(DisconnectReason::Graceful),
-        };
-        self.outbox.finish();
-        reason
+        }
     }
 
     async fn run_loop(
@@ -398,6 +396,12 @@ impl ConnectionDriver<'_> {
             buffers.sent += channel.encrypt(&buffers.output[buffers.sent..])?;
         }
         Ok(true)
+    }
+}
+
+impl Drop for ConnectionDriver<'_> {
+    fn drop(&mut self) {
+        self.outbox.finish();
     }
 }
 

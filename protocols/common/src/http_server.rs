@@ -37,7 +37,7 @@ use std::{
     io,
     net::SocketAddr,
     pin::{Pin, pin},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
@@ -47,6 +47,7 @@ use hyper::{
     server::conn::{http1, http2},
     service::service_fn,
 };
+use runtime::sync::ConnectionMutex;
 
 use crate::{
     ConnectionLimits, Shutdown,
@@ -136,8 +137,12 @@ pub(crate) async fn run_http_connection(
         login.extend(HTTP2_LOGIN_FACTOR * limits.login_timeout_ms);
     }
     let socket = SharedSocket::new(socket);
-    let connection =
-        Arc::new(HttpConnection { service: service.clone(), client, memory, upgrade: Mutex::new(None) });
+    let connection = Arc::new(HttpConnection {
+        service: service.clone(),
+        client,
+        memory,
+        upgrade: ConnectionMutex::new(None),
+    });
     let respond = {
         let connection = connection.clone();
         service_fn(move |request| {
@@ -201,7 +206,7 @@ struct HttpConnection {
     client: Arc<HttpClient>,
     memory: Arc<ConnectionMemory>,
     /// Serves the connection after the response with the status 101 (Switching Protocols).
-    upgrade: Mutex<Option<Upgrade>>,
+    upgrade: ConnectionMutex<Option<Upgrade>>,
 }
 
 impl HttpConnection {
@@ -222,7 +227,7 @@ impl HttpConnection {
         };
         response.map(|mut body| {
             if let Some(upgrade) = body.take_upgrade() {
-                *self.upgrade.lock().unwrap_or_else(PoisonError::into_inner) = Some(upgrade);
+                *self.upgrade.lock() = Some(upgrade);
             }
             OutgoingBody::new(body, memory)
         })
@@ -248,7 +253,7 @@ impl HttpConnection {
     }
 
     fn take_upgrade(&self) -> Option<Upgrade> {
-        self.upgrade.lock().unwrap_or_else(PoisonError::into_inner).take()
+        self.upgrade.lock().take()
     }
 }
 
@@ -258,7 +263,7 @@ struct TaskExecutor;
 
 impl<F: Future<Output: Send> + Send + 'static> hyper::rt::Executor<F> for TaskExecutor {
     fn execute(&self, future: F) {
-        runtime::task::spawn(future);
+        runtime::task::spawn_for_client(future);
     }
 }
 

@@ -21,7 +21,7 @@
 
 use std::{
     mem,
-    sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
+    sync::{Arc, Weak},
     task::{Context, Poll, Waker},
 };
 
@@ -29,6 +29,9 @@ use core_types::MemoryReservation;
 use runtime::{
     deferred_wakeups::{self, DeferredWakeup},
     net::WriteHalf,
+    panics::ClientScope,
+    request_memory,
+    sync::{ConnectionMutex, ConnectionMutexGuard},
 };
 use tokio::sync::Notify;
 
@@ -48,7 +51,9 @@ pub struct Outbox {
     /// See [`crate::ConnectionLimits::read_pause_bytes`].
     pause: usize,
     direct_writer: Option<DirectWriter>,
-    state: Mutex<State>,
+    /// After a panic in this scope, the responses may be incomplete or wrong, and are not sent.
+    scope: Option<ClientScope>,
+    state: ConnectionMutex<State>,
     /// Wakes the tasks in [`Outbox::wait_for_room`].
     room: Notify,
 }
@@ -142,7 +147,15 @@ impl Outbox {
             awaited_bytes: None,
         };
         budget.join();
-        Outbox { budget, limit, pause, direct_writer, state: Mutex::new(state), room: Notify::new() }
+        Outbox {
+            budget,
+            limit,
+            pause,
+            direct_writer,
+            scope: ClientScope::current(),
+            state: ConnectionMutex::new(state),
+            room: Notify::new(),
+        }
     }
 
     /// Creates an outbox without a connection, for tests of connection handlers. [`Outbox::drain`] returns the pushed
@@ -170,7 +183,7 @@ impl Outbox {
     /// copy if the response is built piece by piece. `encode` must only append, and runs while the outbox is locked.
     pub fn write<R>(self: &Arc<Self>, encode: impl FnOnce(&mut Vec<u8>) -> R) -> R {
         let mut state = self.lock();
-        let before = state.waiting.len();
+        let (before, capacity) = (state.waiting.len(), state.waiting.capacity());
         if let Some(sealer) = state.sealer
             && state.sealed == before
         {
@@ -197,6 +210,8 @@ impl Outbox {
                 false
             }
         };
+        // The buffer counts in the budget of the connections, and another task frees it.
+        request_memory::exclude(state.waiting.capacity().cast_signed() - capacity.cast_signed());
         drop(state);
         if must_wake {
             deferred_wakeups::defer_wakeup(self.clone());
@@ -394,8 +409,13 @@ impl Outbox {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> ConnectionMutexGuard<'_, State> {
+        let mut state = self.state.lock();
+        if self.scope.as_ref().is_some_and(ClientScope::has_panicked) {
+            state.close_state = CloseState::Gone;
+            self.drop_waiting(&mut state);
+        }
+        state
     }
 }
 
@@ -405,7 +425,10 @@ impl DeferredWakeup for Outbox {
         let mut state = self.lock();
         state.is_wakeup_deferred = false;
         let nothing_to_do = state.waiting.is_empty() && state.close_state == CloseState::Open;
-        if nothing_to_do || alone && self.send(&mut state) {
+        // Sending may call the protocol's sealer.
+        let mut send =
+            || ClientScope::contain_in(self.scope.as_ref(), || self.send(&mut state)) == Some(true);
+        if nothing_to_do || alone && send() {
             return;
         }
         let wake = state.sleeper.take();

@@ -7,14 +7,12 @@
 //! The request task is dropped when the connection ends. The connection is closed when the request task returns or is
 //! dropped.
 
-use std::{
-    mem,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{mem, sync::Arc};
 
 use api::Principal;
 use bytes::BytesMut;
 use core_types::MemoryReservation;
+use runtime::sync::{ConnectionMutex, ConnectionMutexGuard};
 use tokio::sync::{Notify, mpsc, oneshot};
 
 use crate::{CloseReason, ConnectionContext, ConnectionHandler, Outbox};
@@ -49,12 +47,15 @@ pub fn spawn_request_task<S: RequestSplitter, F: Future<Output = ()> + Send>(
     answer: impl FnOnce(Inbox<S::Request>) -> F + Send + 'static,
 ) -> Box<dyn ConnectionHandler> {
     let load = Load { requests: 0, memory: context.budget.pool().reserve(0), is_awaited: false };
-    let backlog =
-        Arc::new(Backlog { load: Mutex::new(load), shrunk: Notify::new(), outbox: context.outbox.clone() });
+    let backlog = Arc::new(Backlog {
+        load: ConnectionMutex::new(load),
+        shrunk: Notify::new(),
+        outbox: context.outbox.clone(),
+    });
     let ((sender, requests), (is_open, closed)) = (mpsc::unbounded_channel(), oneshot::channel());
     let inbox = Inbox { requests, backlog: backlog.clone() };
     let close = CloseOnDrop(context.outbox.clone());
-    runtime::task::spawn(async move {
+    runtime::task::spawn_for_client(async move {
         let _close = close;
         runtime::select! {
             () = answer(inbox) => {}
@@ -144,7 +145,7 @@ impl Drop for RequestGuard {
 
 /// Counts the requests in flight, for both tasks.
 struct Backlog {
-    load: Mutex<Load>,
+    load: ConnectionMutex<Load>,
     shrunk: Notify,
     outbox: Arc<Outbox>,
 }
@@ -164,8 +165,8 @@ impl Backlog {
         load.requests
     }
 
-    fn lock(&self) -> MutexGuard<'_, Load> {
-        self.load.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> ConnectionMutexGuard<'_, Load> {
+        self.load.lock()
     }
 }
 

@@ -15,7 +15,7 @@ mod tests;
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicU64, Ordering},
     },
     time::Duration,
@@ -23,6 +23,7 @@ use std::{
 
 use api::{Authorizer, Principal, Store};
 use core_types::RoleId;
+use runtime::sync::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 /// Time between two checks.
@@ -79,7 +80,7 @@ impl ListenerUsers {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<RoleId, ConnectedUser>> {
-        self.users.lock().unwrap_or_else(PoisonError::into_inner)
+        self.users.lock()
     }
 }
 
@@ -101,7 +102,7 @@ impl ConnectionUsers {
     /// Adds `principal` if it is a user.
     pub(crate) fn add(&self, principal: &Principal) {
         let Principal::User(login) = principal else { return };
-        if self.roles.lock().unwrap_or_else(PoisonError::into_inner).insert(login.role) {
+        if self.roles.lock().insert(login.role) {
             let new_user = || ConnectedUser { principal: principal.clone(), connections: BTreeMap::new() };
             let mut users = self.listener.lock();
             let user = users.entry(login.role).or_insert_with(new_user);
@@ -117,7 +118,7 @@ impl ConnectionUsers {
 
 impl Drop for ConnectionUsers {
     fn drop(&mut self) {
-        for role in self.roles.get_mut().unwrap_or_else(PoisonError::into_inner).iter() {
+        for role in self.roles.get_mut().iter() {
             let mut users = self.listener.lock();
             let Some(user) = users.get_mut(role) else { continue };
             user.connections.remove(&self.connection);

@@ -4,6 +4,7 @@ use std::{net::SocketAddr, pin::pin, sync::Arc, time::Duration};
 
 use api::Authorizer;
 use bytes::BytesMut;
+use runtime::panics::ClientScope;
 use tokio::sync::Semaphore;
 
 use crate::{
@@ -160,8 +161,11 @@ impl Acceptor {
             return;
         }
         self.context.metrics.connections.increment(1.0);
-        let reason = match self.run_connection(stream, peer, shutdown).await {
-            Ok(reason) | Err(reason) => reason,
+        let scope = ClientScope::new(self.protocol);
+        let reason = match scope.run_connection(|| self.run_connection(stream, peer, shutdown)).await {
+            Some(Ok(reason) | Err(reason)) => reason,
+            // Any answer could be wrong. To every client, a closed connection means that the outcome is unknown.
+            None => DisconnectReason::ClosedByServer("a bug in the server"),
         };
         self.context.metrics.connections.decrement(1.0);
         match reason {

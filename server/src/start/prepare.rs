@@ -49,6 +49,8 @@ pub(crate) struct NodeParts {
     pub(super) peer_network: Option<Arc<PeerNetwork>>,
     /// Server of each client protocol, in the order of [`crate::protocols::client_protocols`].
     pub(super) servers: Vec<Arc<dyn ProtocolServer>>,
+    /// Threads of each client protocol, in the same order. Empty in a simulation, which has only one thread.
+    pub(super) protocol_runtimes: Vec<runtime::task::RuntimeHandle>,
     pub(super) http: protocol_common::ConnectionLimits,
     pub(super) http_tls: protocol_common::TlsPolicy,
     /// Host names that clients may use for this node.
@@ -58,6 +60,16 @@ pub(crate) struct NodeParts {
     pub(super) certificates: Option<LoadedCertificates>,
     /// `None` if the files of the node are not encrypted.
     pub(super) key_rotation: Option<Arc<KeyRotation>>,
+}
+
+impl NodeParts {
+    /// Calls `body`. Tasks that `body` starts run on the threads of the client protocol at position `index`.
+    pub(super) fn in_protocol<T>(&self, index: usize, body: impl FnOnce() -> T) -> T {
+        match self.protocol_runtimes.get(index) {
+            Some(runtime) => runtime.enter(body),
+            None => body(),
+        }
+    }
 }
 
 /// Reads the certificates, locks the data directory, opens the listeners, and joins a cluster if the options say so.
@@ -148,6 +160,7 @@ pub(crate) async fn prepare(
         env: Env { clock, entropy, disk },
         peer_network: peer_network.map(Arc::new),
         servers,
+        protocol_runtimes: Vec::new(),
         http: component_settings.http,
         http_tls,
         host_names,

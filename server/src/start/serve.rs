@@ -170,20 +170,23 @@ fn serve_clients(
         authenticator: http_context.client_access.authenticator.clone(),
         metrics: Arc::new(move || rendering.render_metrics()),
     };
-    for server in &parts.servers {
-        tasks.spawn(server.clone().run_background(host.clone(), tasks.shutdown()));
+    for (index, server) in parts.servers.iter().enumerate() {
+        parts.in_protocol(index, || {
+            tasks.spawn(server.clone().run_background(host.clone(), tasks.shutdown()))
+        });
     }
     let clients = &http_context.clients;
     for OpenListener { protocol, listener, .. } in open {
         match protocol {
             Protocol::Client(index) => {
                 let (server, host, service) = (parts.servers[index].clone(), host.clone(), clients.clone());
-                tasks.add(clients.serve(|shutdown| async move {
+                let serve = |shutdown| async move {
                     if client_protocols()[index].is_announced {
                         service.begin_service().await;
                     }
                     server.serve(listener, host, shutdown).await;
-                }));
+                };
+                tasks.add(parts.in_protocol(index, || clients.serve(serve)));
             }
             Protocol::Http => {
                 let (limits, tls) = (parts.http.clone(), parts.http_tls.clone());

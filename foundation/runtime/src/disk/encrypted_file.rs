@@ -22,10 +22,7 @@
 
 use std::{
     mem,
-    sync::{
-        Mutex, PoisonError, RwLock, RwLockReadGuard,
-        atomic::{AtomicBool, AtomicU64, Ordering},
-    },
+    sync::atomic::{AtomicBool, AtomicU64, Ordering},
 };
 
 use ring::{
@@ -37,7 +34,10 @@ use super::{
     DiskError, DiskKeys, File, FileId, FileKind,
     file_cipher::{BLOCK, FileCipher},
 };
-use crate::Entropy;
+use crate::{
+    Entropy,
+    sync::{Mutex, RwLock, RwLockReadGuard},
+};
 
 /// Offset of the content, in bytes. A page of the content is thus also a page of the file.
 const HEADER: u64 = 4096;
@@ -354,7 +354,7 @@ impl EncryptedFile {
     }
 
     fn stored(&self) -> RwLockReadGuard<'_, StoredFile> {
-        self.stored.read().unwrap_or_else(PoisonError::into_inner)
+        self.stored.read()
     }
 
     pub(super) fn id(&self) -> FileId {
@@ -421,7 +421,7 @@ impl EncryptedFile {
         if self.is_written() {
             return Ok(());
         }
-        let is_uncertain = self.is_uncertain.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_uncertain = self.is_uncertain.lock();
         if *is_uncertain {
             let why = "an error has interrupted the replacement of this file by a copy with a newer data key";
             return Err(DiskError::failed("write", self.stored().below.location(), why));
@@ -437,12 +437,12 @@ impl EncryptedFile {
         &self,
         replace: impl FnOnce() -> Result<StoredFile, DiskError>,
     ) -> Result<bool, DiskError> {
-        let mut is_uncertain = self.is_uncertain.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut is_uncertain = self.is_uncertain.lock();
         if self.is_written() {
             return Ok(false);
         }
         let copy = replace().inspect_err(|_| *is_uncertain = true)?;
-        let old = mem::replace(&mut *self.stored.write().unwrap_or_else(PoisonError::into_inner), copy);
+        let old = mem::replace(&mut *self.stored.write(), copy);
         // Closing the old file frees its space. This takes time, so readers must not wait for it.
         drop(old);
         *is_uncertain = false;
@@ -452,7 +452,7 @@ impl EncryptedFile {
 
 impl Drop for EncryptedFile {
     fn drop(&mut self) {
-        let stored = self.stored.get_mut().unwrap_or_else(PoisonError::into_inner);
+        let stored = self.stored.get_mut();
         self.keys.forget_open_file(stored.id);
     }
 }

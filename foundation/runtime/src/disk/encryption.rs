@@ -17,7 +17,7 @@ use std::{
     collections::BTreeMap,
     fmt,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard, Weak,
+        Arc, Weak,
         atomic::{AtomicBool, Ordering},
     },
 };
@@ -29,7 +29,10 @@ use super::{
     folder_of,
     key_ring::{KeyRing, LoadedKeyRing, MasterKey},
 };
-use crate::Entropy;
+use crate::{
+    Entropy,
+    sync::{Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuard},
+};
 
 /// Names of the two files with the encrypted data keys of a data directory. Either is enough to read the directory.
 pub const KEY_FILES: [&str; 2] = ["KEYS", "KEYS.copy"];
@@ -157,7 +160,7 @@ impl DiskKeys {
     /// If a file cannot be copied. The next call continues with another file.
     pub fn reencrypt_next(&self, disk: &Disk, folder: &str) -> Result<bool, DiskError> {
         let disk = EncryptedDisk { below: disk.below().clone(), keys: self.clone() };
-        let mut found = self.0.found.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut found = self.0.found.lock();
         // An interrupted call may have left a copy.
         match disk.remove(&in_folder(folder, COPY)) {
             Ok(()) | Err(DiskError::NotFound { .. }) => {}
@@ -265,25 +268,25 @@ impl DiskKeys {
         let stored = key_ring.store(&self.0.disk, self.entropy());
         self.0.is_complete.store(stored.is_ok(), Ordering::Relaxed);
         stored?;
-        *self.0.key_ring.write().unwrap_or_else(PoisonError::into_inner) = key_ring;
+        *self.0.key_ring.write() = key_ring;
         Ok(())
     }
 
     fn key_ring(&self) -> RwLockReadGuard<'_, KeyRing> {
-        self.0.key_ring.read().unwrap_or_else(PoisonError::into_inner)
+        self.0.key_ring.read()
     }
 
     fn lock_names(&self) -> RwLockWriteGuard<'_, ()> {
-        self.0.names.write().unwrap_or_else(PoisonError::into_inner)
+        self.0.names.write()
     }
 
     fn open_files(&self) -> MutexGuard<'_, BTreeMap<FileId, Weak<EncryptedFile>>> {
-        self.0.open_files.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.open_files.lock()
     }
 
     /// Prevents that data keys change, or that a copy replaces a file, while a name is used or changed.
     pub(super) fn share_names(&self) -> RwLockReadGuard<'_, ()> {
-        self.0.names.read().unwrap_or_else(PoisonError::into_inner)
+        self.0.names.read()
     }
 
     pub(super) fn master_key(&self) -> MasterKey {

@@ -9,7 +9,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     mem,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 
 use super::{
@@ -20,7 +20,10 @@ use super::{
     folder_of,
     pages::Pages,
 };
-use crate::Entropy;
+use crate::{
+    Entropy,
+    sync::{Mutex, MutexGuard},
+};
 
 /// A disk in memory, shared by its handles.
 #[derive(Clone, Debug)]
@@ -123,7 +126,7 @@ impl SharedMemoryDisk {
 
     pub(super) fn state(&self) -> MutexGuard<'_, MemoryDisk> {
         // The data is valid even if another thread has panicked while it held the lock.
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     pub(super) fn make_folder(&self, name: &str) -> Result<(), DiskError> {

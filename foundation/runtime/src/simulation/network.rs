@@ -12,7 +12,7 @@ use std::{
     hash::{DefaultHasher, Hasher},
     io,
     net::{IpAddr, SocketAddr},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     task::Waker,
     time::Duration,
 };
@@ -21,7 +21,7 @@ use bytes::{Bytes, BytesMut};
 use tokio::{sync::Notify, time::Instant};
 
 use super::{OperatorFiles, Process};
-use crate::Entropy;
+use crate::{Entropy, sync::Mutex};
 
 /// Size of the send window in bytes: maximum amount of data that one endpoint has sent and the other endpoint has not
 /// read.
@@ -225,7 +225,7 @@ impl Network {
 
     /// Runs `action` on the locked network, and wakes the affected tasks after the lock is released.
     pub(super) fn with<T>(&self, action: impl FnOnce(&mut Net) -> T) -> T {
-        let mut net = self.net.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut net = self.net.lock();
         let first = net.due.first_key_value().map(|(key, _)| *key);
         let done = action(&mut net);
         let is_sooner = net.due.first_key_value().map(|(key, _)| *key) != first;

@@ -4,10 +4,12 @@
 use std::{
     ops::Deref,
     sync::{
-        Arc, PoisonError, RwLock, RwLockReadGuard,
+        Arc,
         atomic::{AtomicBool, AtomicU64, Ordering::SeqCst},
     },
 };
+
+use crate::sync::{RwLock, RwLockReadGuard};
 
 use tokio::sync::Notify;
 
@@ -70,7 +72,7 @@ impl<T> Sender<T> {
     }
 
     pub fn send_modify(&self, modify: impl FnOnce(&mut T)) {
-        modify(&mut self.0.value.write().unwrap_or_else(PoisonError::into_inner));
+        modify(&mut self.0.value.write());
         self.0.version.fetch_add(1, SeqCst);
         self.0.notify.notify_waiters();
     }
@@ -98,7 +100,7 @@ impl<T> Clone for Receiver<T> {
 #[expect(missing_docs, reason = "same as tokio's methods")]
 impl<T> Receiver<T> {
     pub fn borrow(&self) -> Ref<'_, T> {
-        Ref(self.shared.value.read().unwrap_or_else(PoisonError::into_inner))
+        Ref(self.shared.value.read())
     }
 
     pub fn has_changed(&self) -> Result<bool, Closed> {

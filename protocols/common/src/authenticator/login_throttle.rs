@@ -20,11 +20,15 @@ use std::{
     collections::BTreeMap,
     hash::{DefaultHasher, Hash, Hasher},
     net::{IpAddr, Ipv6Addr},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
-use runtime::{Clock, time};
+use runtime::{
+    Clock,
+    sync::{Mutex, MutexGuard},
+    time,
+};
 use tokio::sync::OwnedMutexGuard;
 
 /// Number of failures without a delay, because people mistype passwords.
@@ -213,7 +217,7 @@ impl LoginThrottle {
     }
 
     fn records(&self) -> MutexGuard<'_, Records> {
-        self.records.lock().unwrap_or_else(PoisonError::into_inner)
+        self.records.lock()
     }
 }
 

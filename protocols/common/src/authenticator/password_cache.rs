@@ -4,13 +4,9 @@
 //! then checked once. The cache contains no passwords, but their hashes with a random key that never leaves the
 //! process. A hash also covers the verifier, so a result is no longer found when the password of the role changes.
 
-use std::{
-    collections::BTreeSet,
-    net::IpAddr,
-    sync::{Mutex, PoisonError},
-};
+use std::{collections::BTreeSet, net::IpAddr};
 
-use runtime::Entropy;
+use runtime::{Entropy, sync::Mutex};
 use sha2::{Digest, Sha256};
 
 use super::login_throttle::Outcome;
@@ -48,7 +44,7 @@ impl PasswordCache {
     /// Returns the result of an earlier check, if it is known.
     pub(super) fn get(&self, check: &PasswordCheck<'_>) -> Option<Outcome> {
         let (accepted, refused) = (self.hash(check, true), self.hash(check, false));
-        let results = self.results.lock().unwrap_or_else(PoisonError::into_inner);
+        let results = self.results.lock();
         if results.accepted.contains(&accepted) {
             Some(Outcome::Accepted)
         } else {
@@ -58,7 +54,7 @@ impl PasswordCache {
 
     pub(super) fn insert(&self, check: &PasswordCheck<'_>, is_accepted: bool) {
         let hash = self.hash(check, is_accepted);
-        let mut results = self.results.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut results = self.results.lock();
         let hashes = if is_accepted { &mut results.accepted } else { &mut results.refused };
         if hashes.len() >= RESULTS_MAX {
             hashes.clear();
@@ -122,7 +118,7 @@ mod tests {
         for number in 0..=RESULTS_MAX {
             cache.insert(&PasswordCheck { name: &number.to_string(), ..CHECK }, false);
         }
-        assert_eq!(cache.results.lock().map_or(0, |results| results.refused.len()), 1);
+        assert_eq!(cache.results.lock().refused.len(), 1);
         assert_eq!(cache.get(&CHECK), Some(Outcome::Accepted), "wrong passwords displace no logins");
     }
 }

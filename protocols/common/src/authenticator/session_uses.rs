@@ -3,10 +3,9 @@
 //!
 //! Each node knows only the tokens that it has received itself.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::collections::BTreeMap;
+
+use runtime::sync::{Mutex, MutexGuard};
 
 use super::SESSION_S;
 
@@ -29,7 +28,7 @@ struct Uses {
 
 impl SessionUses {
     fn lock(&self) -> MutexGuard<'_, Uses> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Returns whether a token was used within the last [`SESSION_S`] seconds.

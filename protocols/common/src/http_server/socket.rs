@@ -11,13 +11,16 @@ use std::{
     io,
     mem::{self, MaybeUninit},
     pin::Pin,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     task::{Context, Poll, ready},
 };
 
 use bytes::{Buf, BytesMut};
 use hyper::rt::{Read, ReadBufCursor, Write};
-use runtime::net::Stream;
+use runtime::{
+    net::Stream,
+    sync::{ConnectionMutex, ConnectionMutexGuard},
+};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
 
 use super::memory::ConnectionMemory;
@@ -224,11 +227,11 @@ fn free_if_large(buffer: &mut BytesMut) {
 /// The socket, which hyper and [`SharedSocket::poll_connection`] share. Both run in the connection's task, which
 /// therefore never waits for the lock.
 #[derive(Clone)]
-pub(super) struct SharedSocket(Arc<Mutex<HttpSocket>>);
+pub(super) struct SharedSocket(Arc<ConnectionMutex<HttpSocket>>);
 
 impl SharedSocket {
     pub(super) fn new(socket: HttpSocket) -> SharedSocket {
-        SharedSocket(Arc::new(Mutex::new(socket)))
+        SharedSocket(Arc::new(ConnectionMutex::new(socket)))
     }
 
     /// Lets hyper do all that it can do, and then writes what hyper has produced. Returns hyper's result when hyper has
@@ -267,7 +270,7 @@ impl SharedSocket {
     /// Sends the rest of the output and closes the connection. hyper must have finished.
     pub(super) async fn close(self) -> Result<(), DisconnectReason> {
         let Some(socket) = Arc::into_inner(self.0) else { return Ok(()) };
-        let mut socket = socket.into_inner().unwrap_or_else(PoisonError::into_inner);
+        let mut socket = socket.into_inner();
         poll_fn(|context| socket.poll_send(context)).await?;
         if let Encryption::Tls(channel) = &mut socket.encryption {
             channel.close();
@@ -278,8 +281,8 @@ impl SharedSocket {
         Ok(())
     }
 
-    pub(super) fn lock(&self) -> MutexGuard<'_, HttpSocket> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(super) fn lock(&self) -> ConnectionMutexGuard<'_, HttpSocket> {
+        self.0.lock()
     }
 }
 

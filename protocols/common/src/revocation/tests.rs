@@ -47,14 +47,14 @@ impl Roles {
     fn set(&self, roles: impl IntoIterator<Item = Role>) {
         let roles = roles.into_iter().map(|role| (role.name.clone(), Arc::new(role))).collect();
         let access = Arc::new(AccessRules { roles, ..AccessRules::default() });
-        *self.0.lock().unwrap() = Arc::new(Schema { access, ..Schema::default() });
+        *self.0.lock() = Arc::new(Schema { access, ..Schema::default() });
     }
 
     /// Creates the users 1 to 4, and a listener for them.
     fn setup(&self, listener: Listener, shutdown: Shutdown) -> ListenerSetup {
         self.set((1..=4).map(role));
         let roles = self.clone();
-        let authorizer = Arc::new(Authorizer::with_roles(move || roles.0.lock().unwrap().clone()));
+        let authorizer = Arc::new(Authorizer::with_roles(move || roles.0.lock().clone()));
         ListenerSetup {
             authorizer,
             ..open_listener("test", listener, ConnectionLimits::default(), TlsPolicy::Off, shutdown)
