@@ -7,11 +7,14 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     mem,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 
 use bytes::Bytes;
-use runtime::Clock;
+use runtime::{
+    Clock,
+    sync::{Mutex, MutexGuard},
+};
 use tokio::sync::Notify;
 
 use crate::{
@@ -55,7 +58,7 @@ impl NodeLocks {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     pub(crate) fn is_leader(&self) -> bool {

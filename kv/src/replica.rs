@@ -7,7 +7,7 @@
 use std::{
     mem,
     sync::{
-        Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard,
+        Arc,
         atomic::{AtomicU64, Ordering::SeqCst},
     },
 };
@@ -15,6 +15,7 @@ use std::{
 use api::{EmptyStateStore, ReadError, ReadTier, StateChanges, StateIterator, StateStore};
 use bytes::Bytes;
 use core_types::{Error, is_injected};
+use runtime::sync::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 use tokio::sync::Notify;
 
 use crate::{
@@ -83,11 +84,11 @@ impl Replica {
     }
 
     fn read(&self) -> RwLockReadGuard<'_, State> {
-        self.state.read().unwrap_or_else(PoisonError::into_inner)
+        self.state.read()
     }
 
     fn write(&self) -> RwLockWriteGuard<'_, State> {
-        self.state.write().unwrap_or_else(PoisonError::into_inner)
+        self.state.write()
     }
 
     /// Returns the timestamp of the newest snapshot.

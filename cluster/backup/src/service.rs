@@ -3,14 +3,17 @@
 use std::{
     collections::BTreeMap,
     net::{IpAddr, SocketAddr},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
 use api::BackupSchedule;
 use core_types::{Error, NodeId};
 use node::{CapturedPoint, Node, PointReceiver, UploadStatus};
-use runtime::Env;
+use runtime::{
+    Env,
+    sync::{Mutex, MutexGuard},
+};
 
 use crate::{
     listing::list_points, part::folder_of, retention, schedule_change::ScheduleChange, scheduler,
@@ -35,7 +38,7 @@ struct CurrentSession(Mutex<Option<Arc<Session>>>);
 
 impl CurrentSession {
     fn lock(&self) -> MutexGuard<'_, Option<Arc<Session>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     fn of(&self, schedule: u64) -> Option<Arc<Session>> {

@@ -1,14 +1,14 @@
 //! Holds the state of a node's backups under one schedule. The scheduler, the uploads and other nodes use it.
 
-use std::{
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::time::Duration;
 
 use api::BackupSchedule;
 use core_types::Error;
 use node::{CapturedPoint, UploadFailure, UploadStatus};
-use runtime::Clock;
+use runtime::{
+    Clock,
+    sync::{Mutex, MutexGuard},
+};
 use tokio::sync::Notify;
 
 use crate::listing::ListedPoint;
@@ -159,6 +159,6 @@ impl Session {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }

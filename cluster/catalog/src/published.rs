@@ -4,13 +4,14 @@
 use std::{
     collections::BTreeMap,
     sync::{
-        Arc, PoisonError, RwLock,
+        Arc,
         atomic::{AtomicI32, Ordering},
     },
 };
 
 use api::{Cluster, LiveNode, Schema, SchemaEvent, Topics};
 use core_types::NodeId;
+use runtime::sync::RwLock;
 use tokio::sync::broadcast;
 
 /// Number of events that are kept for a slow subscriber. A subscriber that lags behind by more events misses the oldest
@@ -45,20 +46,20 @@ impl PublishedCatalog {
 
     /// Returns the keyspaces, tables and roles.
     pub fn schema(&self) -> Arc<Schema> {
-        self.schema.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.schema.read().clone()
     }
 
     /// Returns the nodes, groups and settings.
     pub fn cluster(&self) -> Arc<Cluster> {
-        self.cluster.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.cluster.read().clone()
     }
 
     pub fn topics(&self) -> Arc<Topics> {
-        self.topics.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.topics.read().clone()
     }
 
     pub(crate) fn publish_topics(&self, topics: Arc<Topics>) {
-        *self.topics.write().unwrap_or_else(PoisonError::into_inner) = topics;
+        *self.topics.write() = topics;
     }
 
     /// Returns the leader epoch that belongs to the first Raft term of a partition. Each restoration raises it from 0.
@@ -80,7 +81,7 @@ impl PublishedCatalog {
     }
 
     pub(crate) fn publish_schema(&self, schema: Arc<Schema>) {
-        *self.schema.write().unwrap_or_else(PoisonError::into_inner) = schema;
+        *self.schema.write() = schema;
     }
 
     /// Publishes what the catalog says about the cluster. The live nodes stay the same.
@@ -104,7 +105,7 @@ impl PublishedCatalog {
             return;
         }
         let cluster = Arc::new(cluster);
-        *self.cluster.write().unwrap_or_else(PoisonError::into_inner) = cluster.clone();
+        *self.cluster.write() = cluster.clone();
         // Sending fails if there are no subscribers, which is not an error.
         let _ = self.cluster_changes.send(cluster);
     }

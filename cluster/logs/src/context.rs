@@ -1,9 +1,6 @@
 //! State that the event loop shares with the threads of protocols, and the events that these threads send to it.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, PoisonError, RwLock, RwLockWriteGuard},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use api::{CompactionPolicy, Completion, PartitionLeader};
 use bytes::Bytes;
@@ -14,7 +11,10 @@ use multi_raft::{
     replica::{DurableEffect, ReplicaShared, message::GroupMessage},
     settings::{InjectedBug, RaftSettings},
 };
-use runtime::{DiskError, Env};
+use runtime::{
+    DiskError, Env,
+    sync::{RwLock, RwLockWriteGuard},
+};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -178,12 +178,12 @@ impl LogsContext {
     /// Returns the paths of complete batch files. They include all files that the last durable manifest names. A file
     /// is deleted only after it has left this list.
     pub fn batch_files(&self) -> Vec<String> {
-        let numbers = self.files.read().unwrap_or_else(PoisonError::into_inner);
+        let numbers = self.files.read();
         numbers.iter().copied().map(crate::batch_file::path).collect()
     }
 
     pub(crate) fn publish_files(&self, sizes: &BTreeMap<u64, u64>) {
-        *self.files.write().unwrap_or_else(PoisonError::into_inner) = sizes.keys().copied().collect();
+        *self.files.write() = sizes.keys().copied().collect();
     }
 
     pub(crate) fn post(&self, event: Event) {
@@ -191,19 +191,19 @@ impl LogsContext {
     }
 
     pub(crate) fn led(&self, group: GroupId) -> Result<LedPartition, Error> {
-        self.led.read().unwrap_or_else(PoisonError::into_inner).get(&group).cloned().ok_or_else(not_leader)
+        self.led.read().get(&group).cloned().ok_or_else(not_leader)
     }
 
     pub(crate) fn led_mut(&self) -> RwLockWriteGuard<'_, BTreeMap<GroupId, LedPartition>> {
-        self.led.write().unwrap_or_else(PoisonError::into_inner)
+        self.led.write()
     }
 
     pub(crate) fn leader(&self, group: GroupId) -> Option<PartitionLeader> {
-        self.leaders.read().unwrap_or_else(PoisonError::into_inner).get(&group).cloned()
+        self.leaders.read().get(&group).cloned()
     }
 
     pub(crate) fn leaders_mut(&self) -> RwLockWriteGuard<'_, BTreeMap<GroupId, PartitionLeader>> {
-        self.leaders.write().unwrap_or_else(PoisonError::into_inner)
+        self.leaders.write()
     }
 
     /// Returns the bytes of a run. If they are damaged, also asks for the run's repair.

@@ -5,7 +5,7 @@
 
 use std::{
     collections::VecDeque,
-    sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
+    sync::{Arc, Weak},
 };
 
 use api::{
@@ -15,6 +15,7 @@ use api::{
 use bytes::Bytes;
 use core_types::{DecodeError, Error};
 use record_batch::RecordBatchHeader;
+use runtime::sync::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use crate::{
@@ -275,7 +276,7 @@ impl SharedLog {
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, PartitionLog> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

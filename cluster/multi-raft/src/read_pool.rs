@@ -6,14 +6,11 @@
 //! pool. (Running every read in the pool would cost two thread wake-ups per read. These wake-ups would take about as
 //! long as all the rest of the request.)
 
-use std::{
-    collections::VecDeque,
-    sync::{Arc, Condvar, Mutex, PoisonError},
-    thread::JoinHandle,
-};
+use std::{collections::VecDeque, sync::Arc, thread::JoinHandle};
 
 use api::BlockingTask;
 use core_types::Error;
+use runtime::sync::{Condvar, Mutex};
 
 /// Number of threads, and therefore of concurrent disk reads on one node. Disks have a higher throughput with several
 /// concurrent reads.
@@ -99,13 +96,13 @@ impl ReadPool {
             } else if queue.closed {
                 return;
             } else {
-                queue = self.wakeup.wait(queue).unwrap_or_else(PoisonError::into_inner);
+                queue = self.wakeup.wait(queue);
             }
         }
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, Queue> {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> runtime::sync::MutexGuard<'_, Queue> {
+        self.queue.lock()
     }
 }
 

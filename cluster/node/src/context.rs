@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeMap,
     sync::{
-        Arc, PoisonError, RwLock,
+        Arc,
         atomic::{AtomicBool, AtomicUsize, Ordering},
     },
 };
@@ -12,7 +12,7 @@ use catalog::PublishedCatalog;
 use core_types::{Error, GroupId};
 use multi_raft::{read_pool::ReadPool, replica::ReplicaShared};
 use rpc::{IncarnationKey, Rpc};
-use runtime::{Clock, Env};
+use runtime::{Clock, Env, sync::RwLock};
 use tables::{RecoveredTables, TablesContext, TablesEvent, TablesHost};
 use transport::Transport;
 
@@ -105,23 +105,23 @@ impl NodeContext {
     }
 
     pub(crate) fn register_group(&self, id: GroupId, group: Arc<ReplicaShared>) {
-        self.groups.write().unwrap_or_else(PoisonError::into_inner).insert(id, group);
+        self.groups.write().insert(id, group);
     }
 
     pub(crate) fn group(&self, id: GroupId) -> Result<Arc<ReplicaShared>, Error> {
-        let groups = self.groups.read().unwrap_or_else(PoisonError::into_inner);
+        let groups = self.groups.read();
         groups.get(&id).cloned().ok_or_else(|| no_state_machine(id))
     }
 
     /// Returns this node's Raft groups, each with the generation of its state machine's tree.
     pub(crate) fn group_trees(&self) -> Vec<(GroupId, u64)> {
-        let groups = self.groups.read().unwrap_or_else(PoisonError::into_inner);
+        let groups = self.groups.read();
         groups.iter().map(|(id, group)| (*id, group.generation.load(Ordering::Acquire))).collect()
     }
 
     /// Adds up the memory of all state machines. Must be called after entries were applied.
     pub(crate) fn update_state_machine_memory(&self) {
-        let groups = self.groups.read().unwrap_or_else(PoisonError::into_inner);
+        let groups = self.groups.read();
         let bytes: usize = groups.values().map(|group| group.memory_bytes.load(Ordering::Relaxed)).sum();
         self.tables.set_state_machine_bytes(bytes + self.partitions_bytes.load(Ordering::Relaxed));
     }

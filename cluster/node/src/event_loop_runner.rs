@@ -16,12 +16,12 @@
 //! The event loop also has its own thread for timers and retries. No thread runs the event loop for long, because no
 //! event handler waits for the disk.
 
-use std::{
-    sync::{Arc, Condvar, Mutex, PoisonError, TryLockError},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
-use runtime::deferred_wakeups::{self, DeferredWakeup};
+use runtime::{
+    deferred_wakeups::{self, DeferredWakeup},
+    sync::{Condvar, Mutex},
+};
 
 use crate::{
     context::NodeContext,
@@ -71,17 +71,13 @@ impl EventLoopRunner {
 
     /// Installs the event loop, so that it can run.
     pub(crate) fn install(&self, event_loop: EventLoop) {
-        *self.event_loop.lock().unwrap_or_else(PoisonError::into_inner) = Some(event_loop);
+        *self.event_loop.lock() = Some(event_loop);
     }
 
     /// Runs the event loop, unless another thread is running it. Called after an event was added to the mailbox.
     fn run(&self) {
         for _ in 0..BORROWED_TURNS_MAX {
-            let mut slot = match self.event_loop.try_lock() {
-                Ok(slot) => slot,
-                Err(TryLockError::Poisoned(poisoned)) => poisoned.into_inner(),
-                Err(TryLockError::WouldBlock) => return,
-            };
+            let Some(mut slot) = self.event_loop.try_lock() else { return };
             let Some(event_loop) = slot.as_mut() else { return };
             event_loop.process_events();
             let needs_thread = event_loop.needs_own_thread();
@@ -112,7 +108,7 @@ impl EventLoopRunner {
     /// the event loop was stopped.
     pub(crate) fn check_clock(&self) -> Option<bool> {
         deferred_wakeups::coalesce_wakeups(|| {
-            let mut slot = self.event_loop.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut slot = self.event_loop.lock();
             let event_loop = slot.as_mut()?;
             event_loop.process_events();
             event_loop.retry_rejected_records();
@@ -131,22 +127,22 @@ impl EventLoopRunner {
 
     /// Stops the event loop. Unfinished requests get an uncertain outcome.
     pub(crate) fn stop(&self) {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner).stopped = true;
+        self.state.lock().stopped = true;
         self.wakeup.notify_all();
-        let event_loop = self.event_loop.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let event_loop = self.event_loop.lock().take();
         drop(event_loop);
     }
 
     /// Makes sure that the event loop's own thread wakes up regularly.
     fn ensure_timer(&self) {
-        let timed = self.state.lock().unwrap_or_else(PoisonError::into_inner).timed;
+        let timed = self.state.lock().timed;
         if !timed {
             self.wake_thread();
         }
     }
 
     fn wake_thread(&self) {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
         if !std::mem::replace(&mut state.wanted, true) {
             self.wakeup.notify_one();
         }
@@ -155,15 +151,10 @@ impl EventLoopRunner {
     /// Waits until another thread wakes this one, or until the time `limit` has passed. Returns `false` if the event
     /// loop was stopped.
     fn wait(&self, limit: Option<Duration>) -> bool {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
         state.timed = limit.is_some();
         let idle = |state: &mut State| !state.wanted && !state.stopped;
-        let mut state = match limit {
-            None => self.wakeup.wait_while(state, idle).unwrap_or_else(PoisonError::into_inner),
-            Some(limit) => {
-                self.wakeup.wait_timeout_while(state, limit, idle).unwrap_or_else(PoisonError::into_inner).0
-            }
-        };
+        let mut state = self.wakeup.wait_while(state, limit, idle);
         state.wanted = false;
         !state.stopped
     }

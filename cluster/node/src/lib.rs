@@ -87,10 +87,7 @@ mod tests;
 mod verify;
 mod wake_signal;
 
-use std::{
-    sync::{Arc, Mutex, PoisonError},
-    thread::JoinHandle,
-};
+use std::{sync::Arc, thread::JoinHandle};
 
 use api::{
     Action, CompletionFuture, IndexEntryBuilder, NodeDescriptor, NodeState, Permit, Resource, StateMachine,
@@ -98,7 +95,7 @@ use api::{
 };
 use catalog::{CatalogCommand, CommandProposer};
 use core_types::{Error, ErrorKind, GroupId, TableId, Token};
-use runtime::Env;
+use runtime::{Env, sync::Mutex};
 use wal::{LogWorker, LogWriter};
 
 pub use admin_commands::AdminCommand;
@@ -331,7 +328,7 @@ impl Node {
     /// Stops the event loop, then closes the log and records the clean shutdown in the log. Acknowledged changes are
     /// durable. Requests in flight get an uncertain outcome. A second call does nothing.
     pub fn stop(&self) -> Result<(), Error> {
-        let threads = std::mem::take(&mut *self.threads.lock().unwrap_or_else(PoisonError::into_inner));
+        let threads = std::mem::take(&mut *self.threads.lock());
         if threads.is_empty() {
             return Ok(());
         }

@@ -2,7 +2,7 @@
 //! items, and items that are added later are dropped as well. When an item is dropped, its sender learns that nobody
 //! will process it.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use runtime::sync::{Mutex, MutexGuard};
 
 /// Queue of events. The thread that runs the event loop takes the events out.
 #[derive(Debug)]
@@ -51,6 +51,6 @@ impl<T> Mailbox<T> {
     }
 
     fn lock(&self) -> MutexGuard<'_, Queue<T>> {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+        self.queue.lock()
     }
 }

@@ -48,7 +48,7 @@ impl Node {
         // Handle the events that arrived before the event loop was installed.
         context.runner.check_clock();
         Ok((
-            Node { node_core, own, threads: Vec::new().into() },
+            Node { node_core, own, threads: runtime::sync::Mutex::new(Vec::new()) },
             ManualDriver { event_loop: InstalledEventLoop(context), log, maintenance_worker },
         ))
     }

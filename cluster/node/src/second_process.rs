@@ -9,14 +9,12 @@
 //! If the node is not running, its disk may still have been set back to an older state. Such a process does not get its
 //! address into the catalog either.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::collections::BTreeMap;
 
 use catalog::join::{self, NodeStart};
 use core_types::{Error, NodeId};
 use multi_raft::failure_detector::PeerStatus;
+use runtime::sync::{Mutex, MutexGuard};
 
 use crate::{context::NodeContext, identity::add_advice};
 
@@ -34,7 +32,7 @@ impl ConnectedStarts {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<NodeId, u64>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -1,9 +1,8 @@
 //! Lets the maintenance thread sleep until there may be something to do.
 
-use std::{
-    sync::{Condvar, Mutex, PoisonError},
-    time::Duration,
-};
+use std::time::Duration;
+
+use runtime::sync::{Condvar, Mutex};
 
 /// Time without writes after which the newest sorted runs are merged.
 const QUIET: Duration = Duration::from_secs(1);
@@ -47,7 +46,7 @@ struct WakeSignalState {
 impl WakeSignal {
     /// Wakes the thread, because there may be something to do.
     pub(crate) fn notify(&self) {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
         if !std::mem::replace(&mut state.wanted, true) {
             self.rung.notify_one();
         }
@@ -55,27 +54,21 @@ impl WakeSignal {
 
     /// Tells the maintenance thread to stop, without waiting for its end.
     pub(crate) fn stop(&self) {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner).stopped = true;
+        self.state.lock().stopped = true;
         self.rung.notify_one();
     }
 
     /// Waits after a step with the given result. If `until_quiet` is `true`, the wait also ends after some time without
     /// writes.
     pub(crate) fn wait(&self, maintenance_result: MaintenanceResult, until_quiet: bool) -> WakeReason {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
         let idle = |state: &mut WakeSignalState| !state.wanted && !state.stopped;
         state = match maintenance_result {
             MaintenanceResult::More => state,
-            MaintenanceResult::Done if until_quiet => {
-                let waited = self.rung.wait_timeout_while(state, QUIET, idle);
-                waited.unwrap_or_else(PoisonError::into_inner).0
-            }
-            MaintenanceResult::Done => {
-                self.rung.wait_while(state, idle).unwrap_or_else(PoisonError::into_inner)
-            }
+            MaintenanceResult::Done if until_quiet => self.rung.wait_while(state, Some(QUIET), idle),
+            MaintenanceResult::Done => self.rung.wait_while(state, None, idle),
             MaintenanceResult::DiskFull => {
-                let waited = self.rung.wait_timeout_while(state, FULL_DISK_POLL, |state| !state.stopped);
-                waited.unwrap_or_else(PoisonError::into_inner).0
+                self.rung.wait_while(state, Some(FULL_DISK_POLL), |state| !state.stopped)
             }
         };
         let wanted = std::mem::take(&mut state.wanted) || maintenance_result != MaintenanceResult::Done;

@@ -30,7 +30,7 @@ mod table_check;
 use std::{
     collections::{BTreeMap, BTreeSet},
     mem,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
@@ -40,6 +40,7 @@ use catalog::CommandProposer;
 use core_types::{Error, Hlc, Mutation, NodeId, TableId};
 use message::{RepairRequest, RequestContent, SessionResult};
 use rpc::ServiceId;
+use runtime::sync::{Mutex, MutexGuard};
 use tables::{
     TablesContext, background_task,
     hint_delivery::needs_rows,
@@ -334,7 +335,7 @@ impl Repairer {
     }
 
     fn schedule(&self) -> MutexGuard<'_, Schedule> {
-        self.schedule.lock().unwrap_or_else(PoisonError::into_inner)
+        self.schedule.lock()
     }
 }
 

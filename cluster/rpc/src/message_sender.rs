@@ -1,15 +1,10 @@
 //! Sends the messages of calls.
 
-use std::{
-    collections::VecDeque,
-    mem,
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use std::{collections::VecDeque, mem, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use core_types::NodeId;
-use runtime::HybridClock;
+use runtime::{HybridClock, sync::Mutex};
 use transport::{MessageClass, SendError, Transport};
 
 use crate::{
@@ -89,7 +84,7 @@ impl MessageSender {
     /// Keeps a message for [`MessageSender::send_delayed`]. If too many others wait, the message is dropped, and the
     /// caller waits until its time limit.
     fn delay(&self, message: DelayedMessage) {
-        let mut delayed = self.delayed.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut delayed = self.delayed.lock();
         let bytes = delayed.bytes + message.message.len();
         if delayed.messages.is_empty() || bytes <= DELAYED_BYTES_MAX {
             delayed.bytes = bytes;
@@ -99,7 +94,7 @@ impl MessageSender {
 
     /// Sends the messages that wait for a connection, as far as there is one at the time `now`.
     pub(crate) fn send_delayed(&self, now: Duration) {
-        let mut delayed = self.delayed.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut delayed = self.delayed.lock();
         let waiting = mem::take(&mut *delayed).messages;
         drop(delayed);
         for delayed in waiting.into_iter().filter(|delayed| delayed.deadline > now) {

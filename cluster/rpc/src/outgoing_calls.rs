@@ -1,13 +1,10 @@
 //! Keeps the calls to one node that wait for their answers.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, time::Duration};
 
 use api::Completion;
 use bytes::Bytes;
+use runtime::sync::{Mutex, MutexGuard};
 
 /// Maximum size of the requests to one node that wait for their answers, in bytes. This is half of the flow-control
 /// window for messages about rows ([`transport::Settings`]), so that requests never hold up answers. A single request
@@ -68,7 +65,7 @@ impl OutgoingCalls {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -1,12 +1,10 @@
 //! Defines [`PeerTable`], which tells the threads that serve requests what the failure detector knows about the other
 //! nodes.
 
-use std::{
-    collections::BTreeMap,
-    sync::{PoisonError, RwLock, RwLockReadGuard},
-};
+use std::collections::BTreeMap;
 
 use core_types::NodeId;
+use runtime::sync::{RwLock, RwLockReadGuard};
 
 /// Identifies an incarnation of a node: the number of its start, and the random number that was drawn at this start
 /// (the nonce).
@@ -46,12 +44,12 @@ impl PeerTable {
 
     /// Replaces the entries of these nodes.
     pub fn update(&self, entries: impl Iterator<Item = PeerEntry>) {
-        let mut peers = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut peers = self.0.write();
         peers.extend(entries.map(|entry| (entry.node, entry)));
     }
 
     fn read(&self) -> RwLockReadGuard<'_, BTreeMap<NodeId, PeerEntry>> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner)
+        self.0.read()
     }
 }
 

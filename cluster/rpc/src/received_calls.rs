@@ -1,6 +1,6 @@
 //! Remembers which calls another node has made, so that no request is handled twice.
 
-use std::sync::{Mutex, PoisonError};
+use runtime::sync::Mutex;
 
 use crate::IncarnationKey;
 
@@ -25,7 +25,7 @@ struct State {
 impl ReceivedCalls {
     /// Returns whether a request may be handled: it has not arrived before.
     pub(crate) fn begin(&self, caller: IncarnationKey, number: u64) -> bool {
-        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.0.lock();
         state.remembers(caller, number) && state.begun.insert(number)
     }
 }

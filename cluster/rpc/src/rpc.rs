@@ -4,7 +4,7 @@ use std::{
     collections::BTreeMap,
     mem,
     sync::{
-        Arc, PoisonError, RwLock,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -13,7 +13,7 @@ use std::{
 use api::Completion;
 use bytes::Bytes;
 use core_types::{Error, ErrorKind, NodeId};
-use runtime::{Clock, HybridClock, deferred_wakeups};
+use runtime::{Clock, HybridClock, deferred_wakeups, sync::RwLock};
 use transport::{IncomingMessage, SendError, Transport};
 
 use crate::{
@@ -69,7 +69,7 @@ impl Rpc {
 
     /// Passes requests for `service` to `handler` from now on. Until then, they fail as unavailable.
     pub fn register(&self, service: ServiceId, handler: Arc<dyn Service>) {
-        self.services.write().unwrap_or_else(PoisonError::into_inner).insert(service, handler);
+        self.services.write().insert(service, handler);
     }
 
     // Outgoing calls.
@@ -187,7 +187,7 @@ impl Rpc {
     }
 
     fn handle(&self, from: NodeId, service: u8, request: IncomingMessage, responder: Responder) {
-        let services = self.services.read().unwrap_or_else(PoisonError::into_inner);
+        let services = self.services.read();
         let handler = ServiceId::of(service).and_then(|service| services.get(&service)).cloned();
         drop(services);
         match handler {
@@ -249,7 +249,7 @@ impl Rpc {
     /// fail.
     pub fn close(&self) {
         self.is_closed.store(true, Ordering::Relaxed);
-        let services = mem::take(&mut *self.services.write().unwrap_or_else(PoisonError::into_inner));
+        let services = mem::take(&mut *self.services.write());
         drop(services);
         self.timers.close();
         for (_, calls) in self.all_calls() {
@@ -258,16 +258,14 @@ impl Rpc {
     }
 
     fn all_calls(&self) -> Vec<(NodeId, Arc<PeerCalls>)> {
-        let calls = self.calls.read().unwrap_or_else(PoisonError::into_inner);
+        let calls = self.calls.read();
         calls.iter().map(|(node, calls)| (*node, calls.clone())).collect()
     }
 
     /// Returns the calls between this node and another one.
     fn calls_with(&self, node: NodeId) -> Arc<PeerCalls> {
-        let known = self.calls.read().unwrap_or_else(PoisonError::into_inner).get(&node).cloned();
-        known.unwrap_or_else(|| {
-            self.calls.write().unwrap_or_else(PoisonError::into_inner).entry(node).or_default().clone()
-        })
+        let known = self.calls.read().get(&node).cloned();
+        known.unwrap_or_else(|| self.calls.write().entry(node).or_default().clone())
     }
 }
 

@@ -1,11 +1,8 @@
 //! Runs actions after a delay.
 
-use std::{
-    collections::BTreeMap,
-    mem,
-    sync::{Mutex, MutexGuard, OnceLock, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, mem, sync::OnceLock, time::Duration};
+
+use runtime::sync::{Mutex, MutexGuard};
 
 /// Function that a timer calls when it is due.
 type TimerAction = Box<dyn FnOnce() + Send>;
@@ -69,6 +66,6 @@ impl Timers {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }

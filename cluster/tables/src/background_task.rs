@@ -7,12 +7,14 @@ use std::{
     future::Future,
     pin::Pin,
     sync::{
-        Arc, Mutex, PoisonError, Weak,
+        Arc, Weak,
         atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst},
     },
     task::{Context, Wake, Waker},
     time::Duration,
 };
+
+use runtime::sync::Mutex;
 
 use crate::context::TablesContext;
 
@@ -84,7 +86,7 @@ impl RunningTask {
     fn step(self: Arc<Self>) {
         let handled = self.wakeups.load(SeqCst);
         let waker = Waker::from(Arc::new(TaskWaker(Arc::downgrade(&self))));
-        let mut future = self.future.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut future = self.future.lock();
         let finished = future.take_if(|task| task.as_mut().poll(&mut Context::from_waker(&waker)).is_ready());
         self.is_finished.fetch_or(finished.is_some(), SeqCst);
         drop((future, finished));

@@ -4,12 +4,10 @@
 //! the batch was accepted, because it may hide these parts. Heartbeats tell the other nodes the time of the oldest
 //! batch. Batches that are only some seconds old are not counted. Deletions are kept for longer in any case.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::collections::BTreeMap;
 
 use core_types::{Hlc, NodeId};
+use runtime::sync::{Mutex, MutexGuard};
 
 /// The oldest unfinished batches of all live nodes.
 #[derive(Default)]
@@ -55,7 +53,7 @@ impl UnfinishedBatches {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -4,7 +4,7 @@ use std::{
     collections::BTreeMap,
     ops::RangeInclusive,
     sync::{
-        Arc, Mutex, OnceLock, PoisonError, RwLock,
+        Arc, OnceLock,
         atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering},
     },
     time::Duration,
@@ -22,7 +22,10 @@ use lsm::{
 };
 use multi_raft::{read_pool::ReadPool, settings::InjectedBug};
 use rpc::{IncarnationKey, PeerTable, Rpc};
-use runtime::{Clock, Env, HybridClock};
+use runtime::{
+    Clock, Env, HybridClock,
+    sync::{Mutex, RwLock},
+};
 use transport::{NoPeers, Transport};
 use wal::LogWriter;
 
@@ -283,14 +286,14 @@ impl TablesContext {
 
     /// Returns the properties of a table or index, or an error if it does not exist.
     pub fn table_info(&self, table: TableId) -> Result<Arc<TableInfo>, Error> {
-        let infos = self.infos.read().unwrap_or_else(PoisonError::into_inner);
+        let infos = self.infos.read();
         infos.get(&table).cloned().ok_or_else(table_dropped)
     }
 
     /// Passes the properties of a table to `get`, and returns its result. This costs less than a counted reference,
     /// which all threads would change.
     pub fn with_info<T>(&self, table: TableId, get: impl FnOnce(&TableInfo) -> T) -> Result<T, Error> {
-        let infos = self.infos.read().unwrap_or_else(PoisonError::into_inner);
+        let infos = self.infos.read();
         infos.get(&table).map(|info| get(info)).ok_or_else(table_dropped)
     }
 
@@ -367,7 +370,7 @@ impl TablesContext {
 
     /// Returns the properties of all existing tables and indexes.
     pub fn all_tables(&self) -> BTreeMap<TableId, Arc<TableInfo>> {
-        self.infos.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.infos.read().clone()
     }
 
     /// Replaces the set of existing tables and indexes. `epoch` is that of the schema that contains them.
@@ -377,7 +380,7 @@ impl TablesContext {
         self.infos_epoch.store(epoch, Ordering::Release);
         let has_lost_ranges = infos.values().any(|info| !info.ring.lost_ranges.is_empty());
         self.has_lost_ranges.store(has_lost_ranges, Ordering::Release);
-        *self.infos.write().unwrap_or_else(PoisonError::into_inner) = infos;
+        *self.infos.write() = infos;
     }
 
     /// Schedules a table and its Paxos state to be dropped. The maintenance thread drops them, because dropping writes
@@ -393,12 +396,12 @@ impl TablesContext {
     }
 
     pub fn schedule_tree_drop(&self, tree: TreeId) {
-        self.scheduled_drops.lock().unwrap_or_else(PoisonError::into_inner).push(tree);
+        self.scheduled_drops.lock().push(tree);
     }
 
     /// Removes and returns the trees that are scheduled to be dropped.
     pub fn take_scheduled_drops(&self) -> Vec<TreeId> {
-        std::mem::take(&mut *self.scheduled_drops.lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut *self.scheduled_drops.lock())
     }
 
     /// Sets the memory of all state machines, which counts towards the memory budget.

@@ -15,7 +15,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet, btree_map::Entry},
-    sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
+    sync::{Arc, Weak},
 };
 
 use api::Increment;
@@ -28,6 +28,7 @@ use lsm::{
     RawPage, ReadSpec,
     tree::{ReadTier, TreeError},
 };
+use runtime::sync::{Mutex, MutexGuard};
 use wal::{AppendCallback, LogWriter};
 
 use crate::{
@@ -180,7 +181,7 @@ impl CounterWriter {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<PartitionId, Vec<CounterUpdate>>> {
-        self.partitions.lock().unwrap_or_else(PoisonError::into_inner)
+        self.partitions.lock()
     }
 }
 

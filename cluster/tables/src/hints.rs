@@ -13,11 +13,11 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     mem,
-    sync::{Mutex, MutexGuard, PoisonError},
 };
 
 use bytes::Bytes;
 use core_types::{Mutation, NodeId, PartitionChange, Slice, TableId};
+use runtime::sync::{Mutex, MutexGuard};
 
 /// Memory of a partition's hint and of each of its slices, in bytes, without their keys.
 const ENTRY_BYTES: usize = 128;
@@ -86,7 +86,7 @@ impl Hints {
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

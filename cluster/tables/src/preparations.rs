@@ -8,15 +8,14 @@
 //! are in between that have become too old.
 
 use std::{
-    sync::{
-        Mutex, MutexGuard, PoisonError,
-        atomic::{
-            AtomicUsize,
-            Ordering::{Relaxed, SeqCst},
-        },
+    sync::atomic::{
+        AtomicUsize,
+        Ordering::{Relaxed, SeqCst},
     },
     thread,
 };
+
+use runtime::sync::{Mutex, MutexGuard};
 
 /// Number of cache lines over which the threads are spread.
 const STRIPES: usize = 16;
@@ -54,13 +53,13 @@ impl Preparations {
     /// Begins a preparation that may wait for the disk, such as the installation of a file with rows. It ends when the
     /// result is dropped. The calling thread must be one that may wait.
     pub fn begin_slow(&self) -> MutexGuard<'_, ()> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+        self.waiting.lock()
     }
 
     /// Waits until all preparations have ended that began before this call. This takes a few milliseconds at most,
     /// unless a slow one is in progress. The calling thread must have none itself.
     pub(crate) fn wait_for_earlier(&self) {
-        let _alone = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
+        let _alone = self.waiting.lock();
         for earlier in [0, 1] {
             self.current.store(1 - earlier, Relaxed);
             while self.stripes.iter().any(|Stripe(counters)| counters[earlier].load(SeqCst) > 0) {

@@ -19,13 +19,11 @@
 //! Floors are only in memory. If a node restarts, it purges nothing until the next session. The same is true after each
 //! step of a change of the owners, because new owners must take part in a session too.
 
-use std::{
-    collections::BTreeMap,
-    sync::{PoisonError, RwLock},
-};
+use std::collections::BTreeMap;
 
 use api::{Ring, RingRange};
 use core_types::{Hlc, NodeId, TableId, Token};
+use runtime::sync::RwLock;
 
 /// Purge floors of the tables that this node stores together with other nodes.
 #[derive(Default)]
@@ -44,7 +42,7 @@ struct TableFloors {
 impl PurgeFloors {
     /// Raises the floor of the range whose last token is `last`. `local` is this node.
     pub fn raise(&self, table: TableId, ring: &Ring, local: NodeId, last: Token, floor: Hlc) {
-        let mut tables = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut tables = self.0.write();
         let floors = tables.entry(table).or_default();
         if floors.ring_version != ring.version {
             *floors = TableFloors { ring_version: ring.version, ..TableFloors::default() };
@@ -58,14 +56,14 @@ impl PurgeFloors {
 
     /// Returns the lowest floor of a table's ranges on this node; 0 if one of them has none in this ring version.
     pub fn lowest(&self, table: TableId, ring_version: u64) -> Hlc {
-        let tables = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        let tables = self.0.read();
         let floors = tables.get(&table).filter(|floors| floors.ring_version == ring_version);
         floors.map_or(Hlc(0), |floors| floors.lowest)
     }
 
     /// Forgets the floors of tables that do not exist any more.
     pub fn retain_tables(&self, exists: impl Fn(TableId) -> bool) {
-        self.0.write().unwrap_or_else(PoisonError::into_inner).retain(|table, _| exists(*table));
+        self.0.write().retain(|table, _| exists(*table));
     }
 }
 

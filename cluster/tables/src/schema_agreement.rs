@@ -12,7 +12,7 @@
 
 use std::{
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc,
         atomic::{AtomicUsize, Ordering},
     },
     time::Duration,
@@ -23,6 +23,7 @@ use bytes::Bytes;
 use core_types::{Decoder, Encoder, Error, Lsn, NodeId, TableId};
 use lsm::{TableStore, tree::TreeId};
 use rpc::{Responder, Service, ServiceId};
+use runtime::sync::Mutex;
 use transport::IncomingMessage;
 
 use crate::{context::TablesContext, host::TablesEvent, schema_waiters::Action};
@@ -196,7 +197,7 @@ impl Agreement {
         if self.unconfirmed.fetch_sub(1, Ordering::AcqRel) > 1 {
             return;
         }
-        let completion = self.completion.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let completion = self.completion.lock().take();
         if let Some(completion) = completion {
             completion.complete(Ok(self.schema.clone()));
         }

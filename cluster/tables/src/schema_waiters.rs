@@ -1,11 +1,9 @@
 //! Keeps the actions that wait for a newer schema.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::collections::BTreeMap;
 
 use core_types::Error;
+use runtime::sync::{Mutex, MutexGuard};
 
 /// Function that is called when the schema is known, or with an error if this takes too long.
 pub(crate) type Action = Box<dyn FnOnce(Result<(), Error>) + Send>;
@@ -39,6 +37,6 @@ impl SchemaWaiters {
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, Waiting> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }

@@ -1,12 +1,10 @@
 //! Answers the client of a batch that is written in several parts, because different nodes store its partitions.
 
-use std::{
-    iter,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::{iter, sync::Arc};
 
 use api::{Completion, CompletionQueue};
 use core_types::{Error, ErrorKind};
+use runtime::sync::Mutex;
 
 /// A batch whose parts are not all answered yet.
 struct WriteParts(Mutex<State>);
@@ -52,7 +50,7 @@ pub fn split_completion(completion: Completion<()>, parts: usize) -> Vec<Complet
 
 impl CompletionQueue<()> for WriteParts {
     fn complete(&self, part: u64, answer: Result<(), Error>) {
-        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.0.lock();
         state.unanswered -= 1;
         match answer {
             Ok(()) => state.is_written = true,

@@ -1,16 +1,13 @@
 //! Waits until enough owners have a write on disk, and then answers the clients.
 
-use std::{
-    mem, slice,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{mem, slice, sync::Arc, time::Duration};
 
 use api::{Completion, CompletionQueue, on_completion};
 use bytes::Bytes;
 use core_types::{Error, ErrorKind, Lsn, MemoryReservation, Mutation, NodeId, ReplicaFailures, TableId};
 use quorum::{WriteOutcome, WriteRound};
 use rpc::ServiceId;
+use runtime::sync::{Mutex, MutexGuard};
 
 use crate::{
     context::TablesContext,
@@ -101,7 +98,7 @@ pub(crate) fn limit_counter_time(
     let client = Arc::new(Mutex::new(Some(completion)));
     let late_client = Arc::downgrade(&client);
     let complete = |client: &Mutex<Option<Completion<()>>>, answer: Result<(), Error>| {
-        let client = client.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let client = client.lock().take();
         if let Some(client) = client {
             client.complete(answer);
         }
@@ -261,7 +258,7 @@ impl ReplicatedWrite {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

@@ -11,17 +11,15 @@
 //! wait for their answers therefore reach the limit only if the disk is full or hangs. A maximum of 50 ms was too
 //! short: a busy machine with slow flushes rejected even such clients.
 
-use std::{
-    collections::VecDeque,
-    sync::{Arc, Condvar, Mutex, PoisonError},
-    thread::JoinHandle,
-    time::Duration,
-};
+use std::{collections::VecDeque, sync::Arc, thread::JoinHandle, time::Duration};
 
 use api::Completion;
 use core_types::MemoryReservation;
 use lsm::tree::CompactionDebt;
-use runtime::Clock;
+use runtime::{
+    Clock,
+    sync::{Condvar, Mutex},
+};
 
 /// Number of sorted runs in level 0 of a tree at which the delay reaches its maximum. More runs would make reads slow.
 const LEVEL0_RUNS_MAX: f64 = 24.0;
@@ -138,17 +136,17 @@ impl WriteThrottle {
                 continue;
             }
             queue = match queue.held.front() {
-                None => self.bell.wait(queue).unwrap_or_else(PoisonError::into_inner),
+                None => self.bell.wait(queue),
                 Some((since, _)) => {
                     let wait = (*since + delay).saturating_sub(now).min(LOOK);
-                    self.bell.wait_timeout(queue, wait).unwrap_or_else(PoisonError::into_inner).0
+                    self.bell.wait_timeout(queue, wait).0
                 }
             };
         }
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, Queue> {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> runtime::sync::MutexGuard<'_, Queue> {
+        self.queue.lock()
     }
 }
 

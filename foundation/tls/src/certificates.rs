@@ -12,11 +12,14 @@ use std::{
     future::Future,
     path::{Path, PathBuf},
     pin::pin,
-    sync::{Arc, Mutex, PoisonError, RwLock},
+    sync::Arc,
     time::Duration,
 };
 
-use runtime::{Clock, Entropy};
+use runtime::{
+    Clock, Entropy,
+    sync::{Mutex, RwLock},
+};
 use rustls::{
     ClientConfig, ConfigBuilder, DigitallySignedStruct, RootCertStore, ServerConfig, SignatureScheme,
     client::{
@@ -197,7 +200,7 @@ impl Certificates {
         let (files, seen) = match &self.source {
             Source::Files { files, seen } => (files, seen),
             Source::Own { authority, entropy, made } => {
-                let mut made = made.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut made = made.lock();
                 let now_us = self.clock.wall_micros();
                 // After the clock was set back, the certificate seems to have been created in the future. It is then
                 // renewed too.
@@ -210,7 +213,7 @@ impl Certificates {
             }
         };
         let found = read(files).await;
-        let mut seen = seen.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut seen = seen.lock();
         if *seen == found {
             return None;
         }
@@ -225,24 +228,24 @@ impl Certificates {
     }
 
     fn set(&self, configs: TlsConfigs) {
-        *self.current.write().unwrap_or_else(PoisonError::into_inner) = configs;
+        *self.current.write() = configs;
     }
 
     /// Returns the configuration for new incoming connections.
     pub fn server_config(&self) -> Arc<ServerConfig> {
-        self.current.read().unwrap_or_else(PoisonError::into_inner).server.clone()
+        self.current.read().server.clone()
     }
 
     /// Returns the configuration for new incoming connections of HTTP. The client learns with ALPN that the server
     /// speaks HTTP/2 and HTTP/1.1.
     pub fn http_server_config(&self) -> Arc<ServerConfig> {
-        self.current.read().unwrap_or_else(PoisonError::into_inner).http_server.clone()
+        self.current.read().http_server.clone()
     }
 
     /// Returns the configuration for new outgoing connections; `None` unless the certificates are for connections
     /// between nodes ([`ClientAuth::Peer`]).
     pub fn client_config(&self) -> Option<Arc<ClientConfig>> {
-        self.current.read().unwrap_or_else(PoisonError::into_inner).client.clone()
+        self.current.read().client.clone()
     }
 }
 

@@ -8,7 +8,7 @@ use std::{
     collections::BTreeMap,
     net::SocketAddr,
     sync::{
-        Arc, Mutex, OnceLock, PoisonError,
+        Arc, OnceLock,
         atomic::{AtomicUsize, Ordering},
     },
 };
@@ -16,6 +16,7 @@ use std::{
 use api::{CompletionQueue, Consistency, Principal};
 use core_types::{Error, MemoryReservation};
 use protocol_common::{ClientOrigin, ConnectionContext, Outbox, certificate_subject};
+use runtime::sync::ConnectionMutex;
 
 use crate::{
     CqlServer,
@@ -117,14 +118,14 @@ pub(crate) struct Connection {
     peer: SocketAddr,
     outbox: Arc<Outbox>,
     /// Memory of all requests in flight. A tag is only a number, so it cannot own a reservation.
-    memory: Mutex<MemoryReservation>,
+    memory: ConnectionMutex<MemoryReservation>,
     in_flight: AtomicUsize,
     /// The client as the authorizer knows it. Not set until the client has logged in, if it must.
     principal: OnceLock<Principal>,
     /// Keyspace that the client has selected with `USE`.
-    keyspace: Mutex<Option<Arc<str>>>,
+    keyspace: ConnectionMutex<Option<Arc<str>>>,
     /// Traces of requests that are not answered yet, by stream id.
-    traces: Mutex<BTreeMap<i16, Trace>>,
+    traces: ConnectionMutex<BTreeMap<i16, Trace>>,
 }
 
 impl Connection {
@@ -143,11 +144,11 @@ impl Connection {
             server,
             peer,
             outbox,
-            memory: Mutex::new(budget.pool().reserve(0)),
+            memory: ConnectionMutex::new(budget.pool().reserve(0)),
             in_flight: AtomicUsize::new(0),
             principal: principal.map_or_else(OnceLock::new, OnceLock::from),
-            keyspace: Mutex::default(),
-            traces: Mutex::default(),
+            keyspace: ConnectionMutex::default(),
+            traces: ConnectionMutex::default(),
         }
     }
 
@@ -165,7 +166,7 @@ impl Connection {
     ) -> Result<RequestTag, ErrorResponse> {
         let bytes = u32::try_from(frame_bytes + REQUEST_OVERHEAD_BYTES)
             .expect("the size of frames is limited to less than 4 GiB");
-        let memory = &mut *self.memory.lock().unwrap_or_else(PoisonError::into_inner);
+        let memory = &mut *self.memory.lock();
         if !memory.try_resize(memory.bytes() + bytes as usize) {
             return Err(ErrorResponse::new(
                 ErrorCode::Overloaded,
@@ -203,7 +204,7 @@ impl Connection {
     }
 
     pub(crate) fn keyspace(&self) -> Option<Arc<str>> {
-        self.keyspace.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.keyspace.lock().clone()
     }
 
     pub(crate) fn outbox(&self) -> &Arc<Outbox> {
@@ -217,7 +218,7 @@ impl Connection {
 
     /// Keeps the trace of a request until the response is sent.
     pub(crate) fn add_trace(&self, stream: i16, trace: Trace) {
-        self.traces.lock().unwrap_or_else(PoisonError::into_inner).insert(stream, trace);
+        self.traces.lock().insert(stream, trace);
     }
 
     /// Ends the trace of a request, if it has one. Called before the response with this header is sent, because the
@@ -231,7 +232,7 @@ impl Connection {
     }
 
     fn take_trace(&self, stream: i16) -> Option<Trace> {
-        self.traces.lock().unwrap_or_else(PoisonError::into_inner).remove(&stream)
+        self.traces.lock().remove(&stream)
     }
 
     /// Returns the response for a failed statement.
@@ -244,7 +245,7 @@ impl Connection {
         let request_tag = RequestTag::of_tag(tag);
         match outcome.as_ref().map(|result| &result.body) {
             Ok(ResultBody::SetKeyspace(name)) => {
-                *self.keyspace.lock().unwrap_or_else(PoisonError::into_inner) = Some(name.as_str().into());
+                *self.keyspace.lock() = Some(name.as_str().into());
             }
             // Remove the prepared statements that use the changed table or keyspace before the response is sent. The
             // client may execute such a statement as soon as it has the response.
@@ -274,7 +275,7 @@ impl Connection {
     /// Sends the response to an accepted request. From then on, the request is no longer in flight.
     fn finish(&self, request_tag: RequestTag, encode: impl FnOnce(&mut Vec<u8>)) {
         {
-            let memory = &mut *self.memory.lock().unwrap_or_else(PoisonError::into_inner);
+            let memory = &mut *self.memory.lock();
             memory.resize(memory.bytes() - request_tag.bytes as usize);
         }
         self.send(|out| {

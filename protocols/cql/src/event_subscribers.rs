@@ -2,10 +2,11 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 
 use protocol_common::Outbox;
+use runtime::sync::{Mutex, MutexGuard};
 
 use crate::{messages::EventType, wire::Version};
 
@@ -75,7 +76,7 @@ impl EventSubscribers {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

@@ -9,12 +9,13 @@
 use std::{
     collections::BTreeMap,
     sync::{
-        Arc, PoisonError, RwLock,
+        Arc,
         atomic::{AtomicU64, Ordering},
     },
 };
 
 use core_types::token_of;
+use runtime::sync::RwLock;
 
 use crate::{
     cql_error::CqlError,
@@ -106,7 +107,7 @@ impl PlanCache {
         keyspace: Option<&Arc<str>>,
         text: &str,
     ) -> Option<Arc<PreparedStatement>> {
-        let plans = self.plans.read().unwrap_or_else(PoisonError::into_inner);
+        let plans = self.plans.read();
         let entry = plans.by_hash.get(&hash)?;
         let is_same = *entry.text == *text && entry.keyspace.as_ref() == keyspace;
         if !is_same || !executor.is_current(&entry.prepared) {
@@ -119,7 +120,7 @@ impl PlanCache {
     /// Adds a plan to the cache. Removes the least recently used plans if the cache is full.
     fn put(&self, hash: u64, keyspace: Option<Arc<str>>, text: &str, prepared: Arc<PreparedStatement>) {
         let last_use = AtomicU64::new(self.uses.fetch_add(1, Ordering::Relaxed));
-        let mut plans = self.plans.write().unwrap_or_else(PoisonError::into_inner);
+        let mut plans = self.plans.write();
         plans.bytes += text.len();
         let before = plans.by_hash.insert(hash, Entry { keyspace, text: text.into(), prepared, last_use });
         plans.bytes -= before.map_or(0, |before| before.text.len());
@@ -139,7 +140,7 @@ mod tests {
     use crate::tests::test_server;
 
     fn cached_texts(plan_cache: &PlanCache) -> Vec<String> {
-        let plans = plan_cache.plans.read().unwrap();
+        let plans = plan_cache.plans.read();
         assert_eq!(plans.bytes, plans.by_hash.values().map(|entry| entry.text.len()).sum::<usize>());
         let mut cached_texts: Vec<String> =
             plans.by_hash.values().map(|entry| entry.text.to_string()).collect();

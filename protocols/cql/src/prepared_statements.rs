@@ -11,11 +11,12 @@
 use std::{
     collections::BTreeMap,
     sync::{
-        Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard,
+        Arc,
         atomic::{AtomicU64, Ordering},
     },
 };
 
+use runtime::sync::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 use sha2::{Digest, Sha256};
 
 use crate::{
@@ -150,11 +151,11 @@ impl PreparedStatements {
     }
 
     fn read(&self) -> RwLockReadGuard<'_, StatementCache> {
-        self.cache.read().unwrap_or_else(PoisonError::into_inner)
+        self.cache.read()
     }
 
     fn write(&self) -> RwLockWriteGuard<'_, StatementCache> {
-        self.cache.write().unwrap_or_else(PoisonError::into_inner)
+        self.cache.write()
     }
 }
 

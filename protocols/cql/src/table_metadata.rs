@@ -3,15 +3,11 @@
 //! Stored tables and system tables, whose rows are computed, have the same kind of metadata. Therefore the same planner
 //! and executor can handle both.
 
-use std::{
-    borrow::Cow,
-    collections::BTreeMap,
-    fmt, iter,
-    sync::{Arc, PoisonError, RwLock},
-};
+use std::{borrow::Cow, collections::BTreeMap, fmt, iter, sync::Arc};
 
 use api::{ColumnKind, DroppedColumn, Index, Keyspace, Schema, Table};
 use core_types::{ColumnId, TableId};
+use runtime::sync::RwLock;
 
 use crate::cql_error::CqlError;
 pub(crate) use crate::syntax::IndexTarget;
@@ -343,7 +339,7 @@ impl TableMetadataCache {
             return Ok(metadata);
         }
         let metadata = Arc::new(TableMetadata::of(keyspace, table)?);
-        let mut cache = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut cache = self.0.write();
         if cache.0 < epoch {
             *cache = (epoch, BTreeMap::new());
         }
@@ -371,7 +367,7 @@ impl TableMetadataCache {
     }
 
     fn known(&self, epoch: u64, id: TableId) -> Option<Arc<TableMetadata>> {
-        let cache = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        let cache = self.0.read();
         cache.1.get(&id).filter(|_| cache.0 == epoch).cloned()
     }
 }

@@ -6,15 +6,13 @@
 //! A trace is only in the memory of the node that has answered the request. A restart deletes it. The id of the trace
 //! tells the other nodes where it is ([`may_be_on`]), so that clients can read it through every node.
 
-use std::{
-    collections::VecDeque,
-    net::IpAddr,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::VecDeque, net::IpAddr, sync::Arc, time::Duration};
 
 use core_types::NodeId;
-use runtime::{Clock, Entropy};
+use runtime::{
+    Clock, Entropy,
+    sync::{Mutex, MutexGuard},
+};
 
 use crate::types::uuid::TimeUuids;
 
@@ -135,7 +133,7 @@ impl Traces {
 
     /// Locks the traces, and removes those that have expired.
     fn current(&self) -> MutexGuard<'_, VecDeque<Trace>> {
-        let mut traces = self.traces.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut traces = self.traces.lock();
         let now = self.clock.time_since_boot();
         while traces.front().is_some_and(|trace| now.saturating_sub(trace.0.began) >= LIFETIME) {
             traces.pop_front();
@@ -206,7 +204,7 @@ impl Trace {
     }
 
     fn progress(&self) -> MutexGuard<'_, Progress> {
-        self.0.progress.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.progress.lock()
     }
 }
 

@@ -21,7 +21,7 @@ mod tests;
 mod transaction;
 mod view;
 
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 
 use api::{ReadError, ReadTier, StateChanges, StateStore};
 use bytes::Bytes;
@@ -29,7 +29,10 @@ use core_types::{Error, RoleId};
 use prost::Message;
 use protocol_common::{HttpClient, grpc::Code};
 use replicated_state::read_blocking;
-use runtime::watch;
+use runtime::{
+    sync::{Mutex, MutexGuard},
+    watch,
+};
 use tokio::sync::Semaphore;
 
 pub(crate) use self::{
@@ -89,7 +92,7 @@ impl KeyStore {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        view::lock(&self.state)
+        self.state.lock()
     }
 
     /// Replaces the state by that in `store`.

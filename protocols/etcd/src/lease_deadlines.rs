@@ -6,17 +6,17 @@
 
 pub(crate) mod leader_queries;
 
-use std::{
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::time::Duration;
 
 use api::RaftRole;
 use bytes::Bytes;
 use core_types::{Decoder, Encoder, is_injected};
 use metrics::{Gauge, gauge};
 use replicated_state::Deadlines;
-use runtime::Clock;
+use runtime::{
+    Clock,
+    sync::{Mutex, MutexGuard},
+};
 
 use crate::InjectedEtcdBug;
 use leader_queries::{LeaseQuery, QueryQueue, RemainingTime};
@@ -77,7 +77,7 @@ impl LeaseDeadlines {
     }
 
     fn lock(&self) -> MutexGuard<'_, Deadlines<i64>> {
-        self.deadlines.lock().unwrap_or_else(PoisonError::into_inner)
+        self.deadlines.lock()
     }
 
     fn now_ms(&self) -> u64 {

@@ -12,7 +12,7 @@ mod watcher_index;
 use std::{
     mem,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard,
+        Arc,
         atomic::{AtomicI64, Ordering},
     },
 };
@@ -20,7 +20,10 @@ use std::{
 use api::KeyInterval;
 use metrics::{Gauge, gauge};
 use prost::Message;
-use runtime::deferred_wakeups::{self, DeferredWakeup};
+use runtime::{
+    deferred_wakeups::{self, DeferredWakeup},
+    sync::{Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuard},
+};
 use tokio::sync::Notify;
 
 use crate::{key_store::RevisionEvents, messages::Event, settings::Settings};
@@ -124,7 +127,7 @@ impl EventQueue {
     }
 
     fn lock(&self) -> MutexGuard<'_, QueueState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// Adds the events of a revision for a watcher. `bytes` is their size.
@@ -177,11 +180,11 @@ impl WatchHub {
     }
 
     fn read(&self) -> RwLockReadGuard<'_, HubState> {
-        self.state.read().unwrap_or_else(PoisonError::into_inner)
+        self.state.read()
     }
 
     fn write(&self) -> RwLockWriteGuard<'_, HubState> {
-        self.state.write().unwrap_or_else(PoisonError::into_inner)
+        self.state.write()
     }
 
     /// Adds a watcher to a stream. From now on, the stream's queue receives the events of these keys under this `id`.

@@ -2,10 +2,9 @@
 //!
 //! This only saves requests to the coordinator. Each partition itself rejects the batches of a transaction that has ended.
 
-use std::{
-    collections::BTreeSet,
-    sync::{Mutex, PoisonError},
-};
+use std::collections::BTreeSet;
+
+use runtime::sync::Mutex;
 
 use crate::groups::{PartitionKey, Producer};
 
@@ -15,13 +14,13 @@ pub(crate) struct AddedPartitions(Mutex<(Producer, BTreeSet<PartitionKey>)>);
 
 impl AddedPartitions {
     pub(crate) fn contains(&self, producer: Producer, partition: PartitionKey) -> bool {
-        let (known, partitions) = &*self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let (known, partitions) = &*self.0.lock();
         *known == producer && partitions.contains(&partition)
     }
 
     /// Remembers partitions, and forgets those of any other transaction.
     pub(crate) fn extend(&self, producer: Producer, added: BTreeSet<PartitionKey>) {
-        let (known, partitions) = &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let (known, partitions) = &mut *self.0.lock();
         if std::mem::replace(known, producer) != producer {
             partitions.clear();
         }

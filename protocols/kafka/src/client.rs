@@ -6,7 +6,7 @@
 use std::{
     net::IpAddr,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -15,6 +15,7 @@ use std::{
 use api::{Action, KeyInterval, Permission, Permit, Principal, ResourceName, Topic};
 use core_types::GroupId;
 use protocol_common::{ClientOrigin, ConnectionContext, MemoryBudget, certificate_subject};
+use runtime::sync::{Mutex, MutexGuard};
 
 use crate::{
     NAME,
@@ -68,10 +69,6 @@ pub(crate) fn all_data() -> ResourceName {
     ResourceName::Data(NAME.to_owned(), KeyInterval::all())
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Client {
     /// Creates a client. It has logged in if its certificate belongs to a role.
     pub(crate) fn new(service: Arc<Service>, context: &ConnectionContext) -> Client {
@@ -97,17 +94,17 @@ impl Client {
 
     /// Returns whether the client has a valid login, or needs none.
     pub(crate) fn is_admitted(&self) -> bool {
-        let (authorizer, principal) = (&self.service.store.authorizer, lock(&self.principal));
+        let (authorizer, principal) = (&self.service.store.authorizer, self.principal.lock());
         !authorizer.requires_login()
             || (*principal != Principal::Anonymous && authorizer.is_valid(&principal))
     }
 
     pub(crate) fn principal(&self) -> Principal {
-        lock(&self.principal).clone()
+        self.principal.lock().clone()
     }
 
     pub(crate) fn sasl(&self) -> MutexGuard<'_, SaslLogin> {
-        lock(&self.sasl)
+        self.sasl.lock()
     }
 
     /// Takes the next message of a SASL login. Returns the answer, or `None` if the login has failed.
@@ -116,23 +113,23 @@ impl Client {
         let origin = ClientOrigin { protocol: NAME, address: self.address };
         let (next, login, answer) = step.take(&self.service, origin, message).await?;
         self.sasl().step = next;
-        login.into_iter().for_each(|principal| *lock(&self.principal) = principal);
+        login.into_iter().for_each(|principal| *self.principal.lock() = principal);
         Some(answer)
     }
 
     /// Counts bytes against the client's quota. Returns the time for which its next request waits, in milliseconds.
     pub(crate) fn charge(&self, client_id: &str, direction: Direction, bytes: usize) -> i32 {
         let Service { quotas, clock, .. } = &*self.service;
-        let Some(until) = quotas.charge(&lock(&self.principal), client_id, direction, bytes, clock) else {
+        let Some(until) = quotas.charge(&self.principal.lock(), client_id, direction, bytes, clock) else {
             return 0;
         };
-        *lock(&self.throttled_until) = Some(until);
+        *self.throttled_until.lock() = Some(until);
         clock.time_until(until).as_millis() as i32
     }
 
     /// Returns the time for which the next request must wait, if any.
     pub(crate) fn throttle_time(&self) -> Option<Duration> {
-        let mut until = lock(&self.throttled_until);
+        let mut until = self.throttled_until.lock();
         until.take_if(|until| self.service.clock.time_until(*until).is_zero());
         until.map(|until| self.service.clock.time_until(until))
     }
@@ -167,20 +164,20 @@ impl Client {
             Target::Group(_) => ErrorCode::GroupAuthorizationFailed,
             Target::Transaction(_) => ErrorCode::TransactionalIdAuthorizationFailed,
         };
-        let checked = authorizer.check(&lock(&self.principal), permission, &target.resource());
+        let checked = authorizer.check(&self.principal.lock(), permission, &target.resource());
         checked.map_err(|error| KafkaError::new(code, error.message))
     }
 
     pub(crate) fn check_cluster(&self, permission: Permission) -> Result<(), KafkaError> {
         let checked =
-            self.service.store.authorizer.check(&lock(&self.principal), permission, &ResourceName::Cluster);
+            self.service.store.authorizer.check(&self.principal.lock(), permission, &ResourceName::Cluster);
         checked.map_err(|error| KafkaError::new(ErrorCode::ClusterAuthorizationFailed, error.message))
     }
 
     /// Returns whether the client has a permission for which `is_wanted` is true. The audit log records nothing.
     pub(crate) fn has(&self, target: Target<'_>, is_wanted: impl Fn(Permission) -> bool) -> bool {
         let store = &self.service.store;
-        match &*lock(&self.principal) {
+        match &*self.principal.lock() {
             Principal::User(login) => store
                 .catalog
                 .schema()
@@ -228,7 +225,7 @@ impl Client {
         let partition = usize::try_from(index).ok().and_then(|index| partitions.get(index));
         let group = partition.ok_or(ErrorCode::UnknownTopicOrPartition)?.group;
         let permit =
-            self.service.store.authorizer.authorize_state(&lock(&self.principal), action, group, all_data);
+            self.service.store.authorizer.authorize_state(&self.principal.lock(), action, group, all_data);
         Ok((permit.map_err(KafkaError::of_partition)?, group))
     }
 }

@@ -7,10 +7,10 @@
 use std::{
     collections::BTreeSet,
     hash::{DefaultHasher, Hash, Hasher},
-    sync::{Mutex, PoisonError},
 };
 
 use record_batch::RecordBatchHeader;
+use runtime::sync::Mutex;
 
 use crate::messages::{PartitionProduceData, TopicProduceData, TopicProduceResponse};
 
@@ -33,7 +33,7 @@ impl FirstBatches {
         let header = partition.records.as_deref().and_then(RecordBatchHeader::parse);
         let Some(header) = header.filter(|header| header.producer_id >= 0) else { return false };
         let hash = hash_of((&topic.name, topic.topic_id, partition.index));
-        let mut pending = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut pending = self.0.lock();
         if header.base_sequence == 0 && pending.len() < MAX_PARTITIONS {
             pending.insert(hash);
         }
@@ -42,7 +42,7 @@ impl FirstBatches {
 
     /// Called when a partition has stored a batch, and so knows the producer.
     pub(crate) fn on_stored(&self, topic: &TopicProduceResponse, index: i32) {
-        let mut pending = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut pending = self.0.lock();
         if !pending.is_empty() {
             pending.remove(&hash_of((&topic.name, topic.topic_id, index)));
         }

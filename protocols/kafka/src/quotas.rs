@@ -1,13 +1,12 @@
 //! Limits the bytes that users and clients produce and fetch in a second. Each node counts for itself, as in Kafka.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use api::Principal;
-use runtime::Clock;
+use runtime::{
+    Clock,
+    sync::{Mutex, MutexGuard},
+};
 use serde::{Deserialize, Serialize};
 
 /// A client that was idle may use the bytes of this time at once.
@@ -88,7 +87,7 @@ impl QuotaState {
 
 impl Quotas {
     pub(crate) fn lock(&self) -> MutexGuard<'_, QuotaState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Returns the bytes that a client may fetch in a second, if they are limited.

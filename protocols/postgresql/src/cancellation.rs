@@ -3,12 +3,15 @@
 use std::{
     collections::BTreeMap,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
 };
 
-use runtime::Entropy;
+use runtime::{
+    Entropy,
+    sync::{Mutex, MutexGuard},
+};
 use sql::Canceller;
 
 /// The sessions of this node, by their process ids.
@@ -61,7 +64,7 @@ impl Cancellations {
     }
 
     fn sessions(&self) -> MutexGuard<'_, BTreeMap<i32, Target>> {
-        self.sessions.lock().unwrap_or_else(PoisonError::into_inner)
+        self.sessions.lock()
     }
 }
 

@@ -21,7 +21,7 @@ mod service;
 use std::{
     collections::VecDeque,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError, Weak,
+        Arc, Weak,
         atomic::{AtomicU64, Ordering},
     },
 };
@@ -30,6 +30,7 @@ use api::{CompletionQueue, ReadTier};
 use bytes::Bytes;
 use core_types::{Error, MemoryPool, MemoryReservation, is_injected};
 use protocol_common::ConnectionContext;
+use runtime::sync::{Mutex, MutexGuard};
 
 pub(crate) use self::{list::ConnectionList, login::RoleCredentials, service::Service};
 
@@ -218,13 +219,13 @@ impl ClientConnection {
     }
 
     fn lock(&self) -> MutexGuard<'_, RequestQueue> {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+        self.queue.lock()
     }
 
     /// Locks the acceptance of requests. The caller must hold the lock while it reads and proposes requests. Returns
     /// `None` if the connection accepts no more requests.
     pub(crate) fn accept_lock(&self) -> Option<MutexGuard<'_, ()>> {
-        let guard = self.accepting.lock().unwrap_or_else(PoisonError::into_inner);
+        let guard = self.accepting.lock();
         (!self.context.outbox.is_closed()).then_some(guard)
     }
 
@@ -232,8 +233,8 @@ impl ClientConnection {
     /// proposed before this call precede all later entries in the log.
     pub(crate) fn fence(&self) {
         self.context.outbox.close();
-        drop(self.accepting.lock().unwrap_or_else(PoisonError::into_inner));
-        *self.is_fenced.lock().unwrap_or_else(PoisonError::into_inner) = true;
+        drop(self.accepting.lock());
+        *self.is_fenced.lock() = true;
     }
 
     pub(crate) fn phase(&self) -> ConnectionPhase {

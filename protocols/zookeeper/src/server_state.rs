@@ -12,7 +12,7 @@
 
 use std::{
     sync::{
-        Arc, Mutex, MutexGuard, OnceLock, PoisonError,
+        Arc, OnceLock,
         atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering},
     },
     time::Duration,
@@ -20,7 +20,10 @@ use std::{
 
 use api::{EmptyStateStore, RaftRole, StateChanges, StateStore};
 use core_types::{Error, is_injected};
-use runtime::{Clock, Entropy};
+use runtime::{
+    Clock, Entropy,
+    sync::{Mutex, MutexGuard},
+};
 
 use crate::{
     InjectedSessionBug, Settings,
@@ -92,13 +95,13 @@ impl ServerState {
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, SharedState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// Locks the delivery of watch events. The state machine holds this lock until all events of an entry are
     /// delivered. The lock must be taken before the state's lock.
     pub(crate) fn event_delivery_lock(&self) -> MutexGuard<'_, ()> {
-        self.event_delivery.lock().unwrap_or_else(PoisonError::into_inner)
+        self.event_delivery.lock()
     }
 
     /// Locks the state once `watcher` has received the events of all changes that the state shows.

@@ -15,12 +15,13 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc,
         atomic::{AtomicU32, Ordering},
     },
 };
 
 use protocol_common::Outbox;
+use runtime::sync::Mutex;
 
 use crate::{
     acl::{self, Acl},
@@ -105,12 +106,12 @@ impl Watcher {
 
     /// Returns the current authentication ids of the connection.
     pub(crate) fn identity(&self) -> Arc<ConnectionIds> {
-        self.identity.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.identity.lock().clone()
     }
 
     /// Replaces the authentication ids, after the client has sent credentials.
     pub(crate) fn identify(&self, identity: ConnectionIds) {
-        *self.identity.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(identity);
+        *self.identity.lock() = Arc::new(identity);
     }
 
     /// Returns true if triggered events are still missing in the outbox. A read must wait for these events. Otherwise,

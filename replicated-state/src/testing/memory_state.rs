@@ -2,13 +2,16 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
-    sync::{Arc, Mutex, MutexGuard},
+    sync::Arc,
 };
 
 use api::{BlockingTask, ReadError, ReadTier, StateChanges, StateIterator, StateStore};
 use bytes::Bytes;
 use core_types::Error;
-use runtime::Entropy;
+use runtime::{
+    Entropy,
+    sync::{Mutex, MutexGuard},
+};
 
 /// A state store in memory, whose reads can behave as if the data were only on the disk. A clone is an independent copy.
 #[derive(Default)]
@@ -112,7 +115,7 @@ impl MemoryState {
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.0.lock().unwrap()
+        self.0.lock()
     }
 }
 

@@ -1,13 +1,14 @@
 //! Implements [`RoleCatalog`], a catalog whose roles tests can change.
 #![allow(clippy::unwrap_used)]
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use api::{
     AccessRules, Action, AnnouncedNode, Catalog, Cluster, Completion, MembershipChange, Permit, Resource,
     Schema, SchemaChange, SchemaEvent,
 };
 use core_types::{NodeId, RoleId};
+use runtime::sync::Mutex;
 use tokio::sync::broadcast;
 
 /// A catalog with roles, and without tables. Changes of the nodes take effect at once. Subscribers get no events.
@@ -25,7 +26,7 @@ impl RoleCatalog {
 
     /// Replaces all roles.
     pub fn set_roles(&self, access_rules: AccessRules) {
-        let mut schema = self.schema.lock().unwrap();
+        let mut schema = self.schema.lock();
         let epoch = schema.epoch + 1;
         *schema = Arc::new(Schema { epoch, access: Arc::new(access_rules), ..Schema::default() });
     }
@@ -33,11 +34,11 @@ impl RoleCatalog {
 
 impl Catalog for RoleCatalog {
     fn schema(&self) -> Arc<Schema> {
-        self.schema.lock().unwrap().clone()
+        self.schema.lock().clone()
     }
 
     fn cluster(&self) -> Arc<Cluster> {
-        self.cluster.lock().unwrap().clone()
+        self.cluster.lock().clone()
     }
 
     fn change_schema(
@@ -49,7 +50,7 @@ impl Catalog for RoleCatalog {
     ) {
         permit.check(Action::Alter, Resource::Cluster).unwrap();
         let SchemaChange::ChangeAccess(change) = change else { panic!("there are no tables") };
-        let mut current = self.schema.lock().unwrap();
+        let mut current = self.schema.lock();
         let mut schema = Schema::clone(&current);
         schema.epoch += 1;
         let changed = schema.access.after(&change, RoleId(schema.epoch));
@@ -67,7 +68,7 @@ impl Catalog for RoleCatalog {
         completion: Completion<Arc<Cluster>>,
     ) {
         permit.check(Action::Alter, Resource::Cluster).unwrap();
-        let mut current = self.cluster.lock().unwrap();
+        let mut current = self.cluster.lock();
         let mut cluster = Cluster::clone(&current);
         match change {
             MembershipChange::Announce { address, is_learner } => {

@@ -1,9 +1,6 @@
 //! A Raft group without a log and without other replicas.
 
-use std::{
-    collections::VecDeque,
-    sync::{Arc, Mutex, MutexGuard},
-};
+use std::{collections::VecDeque, sync::Arc};
 
 use api::{
     Action, Completion, Permit, Proposal, RaftRole, RaftStatus, Resource, StateChanges, StateMachine,
@@ -11,6 +8,7 @@ use api::{
 };
 use bytes::Bytes;
 use core_types::{Error, ErrorKind, GroupId, NodeId};
+use runtime::sync::{Mutex, MutexGuard};
 
 use super::MemoryState;
 
@@ -134,7 +132,7 @@ impl TestGroup {
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.0.lock().unwrap()
+        self.0.lock()
     }
 }
 

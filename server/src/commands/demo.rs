@@ -13,13 +13,14 @@ mod screen;
 use std::{
     net::{IpAddr, Ipv4Addr, SocketAddr},
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, PoisonError, atomic::AtomicU64, mpsc},
+    sync::{Arc, atomic::AtomicU64, mpsc},
     time::Duration,
 };
 
 use runtime::{
     Clock, Entropy,
     process::{ChildProcess, Signal, StopSignals},
+    sync::Mutex,
     temp_dir::TempDir,
     terminal::{self, RawTerminal},
 };
@@ -225,10 +226,7 @@ impl Node {
     }
 
     fn observed(&self) -> ObservedNode {
-        ObservedNode {
-            node_condition: self.node_condition,
-            ..self.observed_node.lock().unwrap_or_else(PoisonError::into_inner).clone()
-        }
+        ObservedNode { node_condition: self.node_condition, ..self.observed_node.lock().clone() }
     }
 
     fn kill_or_start(&mut self) -> Result<(), ExitError> {

@@ -11,7 +11,7 @@ use std::{
     io,
     net::IpAddr,
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc,
         atomic::{AtomicU64, Ordering},
         mpsc::{self, Receiver, RecvTimeoutError, SyncSender, TrySendError},
     },
@@ -19,7 +19,7 @@ use std::{
 };
 
 use api::{AccessObserver, Login, Permission, Principal, ResourceName, SchemaChange};
-use runtime::{Clock, Disk};
+use runtime::{Clock, Disk, sync::Mutex};
 
 use writer::AuditWriter;
 
@@ -115,7 +115,7 @@ impl AuditLog {
 
     /// Writes all waiting events, and ends the thread.
     pub(crate) fn stop(&self) {
-        let thread = self.thread.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let thread = self.thread.lock().take();
         // If the thread has ended already, both calls fail, and there is nothing to wait for.
         let _ = self.queue.send(Message::Stop);
         let _ = thread.map(JoinHandle::join);

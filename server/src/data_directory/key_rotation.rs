@@ -8,7 +8,7 @@
 
 use std::{
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicUsize, Ordering},
     },
     time::Duration,
@@ -16,7 +16,11 @@ use std::{
 
 use core_types::Error;
 use protocol_common::Shutdown;
-use runtime::{Clock, Disk, DiskError, DiskKeys, watch};
+use runtime::{
+    Clock, Disk, DiskError, DiskKeys,
+    sync::{Mutex, MutexGuard},
+    watch,
+};
 use serde_json::json;
 
 /// Time between two copies, as a multiple of the time that the first one took. The node needs the disk for its clients.
@@ -166,7 +170,7 @@ impl KeyRotation {
     }
 
     fn progress(&self) -> MutexGuard<'_, Progress> {
-        self.progress.lock().unwrap_or_else(PoisonError::into_inner)
+        self.progress.lock()
     }
 }
 

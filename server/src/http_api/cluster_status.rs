@@ -4,13 +4,13 @@
 mod owner_changes;
 mod topics;
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use api::{Action, Principal, Resource, Store};
 use core_types::{Error, NodeId, TableId, Token};
 use node::{AdminCommand, Node, NodeStatus, TableCheck, TableRepairStatus};
 use postgresql::SqlChecker;
-use runtime::Clock;
+use runtime::{Clock, sync::Mutex};
 use serde_json::{Value, json};
 
 use self::topics::TopicStatus;
@@ -34,13 +34,13 @@ impl ClusterStatus {
 
     /// Replaces the stored state of the Raft groups and the other nodes by a newer one.
     pub(crate) fn update(&self, node_status: NodeStatus) {
-        *self.node_status.lock().unwrap_or_else(PoisonError::into_inner) = node_status;
+        *self.node_status.lock() = node_status;
     }
 
     /// Returns the nodes of the cluster as JSON. The field `alive` is the opinion of this node's failure detector.
     pub(crate) fn nodes(&self) -> String {
         let cluster = self.store().catalog.cluster();
-        let node_status = self.node_status.lock().unwrap_or_else(PoisonError::into_inner);
+        let node_status = self.node_status.lock();
         let alive = |id| id == cluster.local || node_status.is_alive(id);
         let node = |node: &api::NodeDescriptor| {
             let peer = node_status.peers.iter().find(|peer| peer.node == node.id);
@@ -74,7 +74,7 @@ impl ClusterStatus {
     /// Returns the Raft groups as JSON, each with its planned members and with the actual members that this node knows.
     pub(crate) fn groups(&self) -> String {
         let cluster = self.store().catalog.cluster();
-        let node_status = self.node_status.lock().unwrap_or_else(PoisonError::into_inner);
+        let node_status = self.node_status.lock();
         let group = |group: &api::GroupDescriptor| {
             let here = node_status.groups.iter().find(|status| status.group == group.id);
             json!({

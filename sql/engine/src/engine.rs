@@ -1,15 +1,12 @@
 //! The engine of one node: its replica of all rows, and what its sessions share.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use api::{KeyInterval, StateMachine, Store};
 use core_types::GroupId;
 use kv::{KvClient, KvStore};
 use replicated_state::GroupClient;
-use runtime::{Clock, Entropy};
+use runtime::{Clock, Entropy, sync::Mutex};
 use tokio::sync::Semaphore;
 
 use crate::{limits::QueryMemory, privileges::resource, schema::DatabaseSchema, sequences::Sequences};
@@ -79,12 +76,12 @@ impl SqlEngine {
     }
 
     pub(crate) fn cached_schema(&self, database: u32, version: u64) -> Option<Arc<DatabaseSchema>> {
-        let schemas = self.schemas.lock().unwrap_or_else(PoisonError::into_inner);
+        let schemas = self.schemas.lock();
         schemas.get(&database).filter(|schema| schema.version == version).cloned()
     }
 
     pub(crate) fn cache_schema(&self, schema: Arc<DatabaseSchema>) {
-        let mut schemas = self.schemas.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut schemas = self.schemas.lock();
         if schemas.len() >= MAX_CACHED_SCHEMAS {
             schemas.clear();
         }

@@ -2,13 +2,11 @@
 //!
 //! So numbers never roll back, and the numbers that different nodes hand out are not in the order of time.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use core_types::ReadTier;
 use kv::{KvClient, KvError, RowLockMode};
+use runtime::sync::{Mutex, MutexGuard};
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use crate::{
@@ -75,7 +73,7 @@ pub(crate) struct Sequences {
 
 impl Sequences {
     fn reserved(&self) -> MutexGuard<'_, BTreeMap<StorageId, Reserved>> {
-        self.reserved.lock().unwrap_or_else(PoisonError::into_inner)
+        self.reserved.lock()
     }
 
     /// Forgets numbers that were reserved before a call of `setval` on another node.

@@ -3,12 +3,7 @@
 //! The library's own client, reqwest, would bypass `runtime` and bring a second library for cryptography. Its own
 //! retries are turned off, because they write to the log and cannot tell a refused connection from a long silence.
 
-use std::{
-    fmt,
-    net::Ipv4Addr,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{fmt, net::Ipv4Addr, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use core_types::Error;
@@ -17,7 +12,10 @@ use object_store::{
     ClientOptions,
     client::{HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService},
 };
-use runtime::Clock;
+use runtime::{
+    Clock,
+    sync::{Mutex, MutexGuard},
+};
 use tokio::sync::OnceCell;
 use tokio_rustls::TlsConnector;
 use url::{Position, Url};
@@ -133,7 +131,7 @@ impl Client {
     }
 
     fn idle(&self) -> MutexGuard<'_, Vec<IdleConnection>> {
-        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
+        self.idle.lock()
     }
 }
 

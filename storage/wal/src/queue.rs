@@ -2,10 +2,11 @@
 
 use std::{
     collections::{BTreeMap, VecDeque},
-    sync::{Condvar, Mutex, MutexGuard, PoisonError, atomic::AtomicUsize},
+    sync::atomic::AtomicUsize,
 };
 
 use core_types::{Error, Lsn, StreamId};
+use runtime::sync::{Condvar, Mutex, MutexGuard};
 
 use crate::{AppendCallback, LogStats, PauseCallback};
 
@@ -51,7 +52,7 @@ pub(crate) struct PendingAppend {
 
 impl SharedQueue {
     pub(crate) fn lock(&self) -> MutexGuard<'_, Queue> {
-        lock(&self.queue)
+        self.queue.lock()
     }
 
     /// Wakes the log's thread if it sleeps and the work for which it waits has arrived.
@@ -68,10 +69,4 @@ impl SharedQueue {
         queue.closing = true;
         self.notify(queue);
     }
-}
-
-/// Locks `mutex`, even if another thread has panicked with the lock held. The data behind these locks is valid after
-/// every statement that could panic.
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -13,7 +13,7 @@
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::{
-        Arc, Condvar, Mutex,
+        Arc,
         atomic::{AtomicUsize, Ordering},
     },
     thread::JoinHandle,
@@ -21,11 +21,14 @@ use std::{
 };
 
 use core_types::{Error, Lsn, StreamId};
-use runtime::Clock;
+use runtime::{
+    Clock,
+    sync::{Condvar, Mutex},
+};
 
 use crate::{
     Log, LogError, LogStats, LogWorker, PauseCallback, format,
-    queue::{PendingAppend, Queue, SharedQueue, lock},
+    queue::{PendingAppend, Queue, SharedQueue},
     writer_thread::WriterThread,
 };
 
@@ -91,7 +94,7 @@ impl LogWriter {
         let thread = WriterThread::new(worker, clock, max_wait);
         let joined = runtime::task::spawn_thread("holdfast-wal", move || thread.run())
             .map_err(|error| Error::busy(format!("cannot start the log's thread: {error}")))?;
-        *lock(&writer.0.thread) = Some(joined);
+        *writer.0.thread.lock() = Some(joined);
         Ok(writer)
     }
 
@@ -241,7 +244,7 @@ impl LogWriter {
     /// If the log could not be closed cleanly. Acknowledged records are durable even then.
     pub fn close(&self) -> Result<(), Error> {
         self.0.shared.close();
-        match lock(&self.0.thread).take().map(JoinHandle::join) {
+        match self.0.thread.lock().take().map(JoinHandle::join) {
             Some(Ok(closed)) => Ok(closed?),
             Some(Err(_)) => Err(Error::bug("the log's thread panicked")),
             None => Ok(()),

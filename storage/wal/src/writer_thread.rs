@@ -14,10 +14,7 @@
 //! clients would only waste processor time. The thread therefore records how often a wait for few appends succeeded
 //! ([`WaitHeuristic`]), and stops such waits if most of them fail.
 
-use std::{
-    sync::{PoisonError, atomic::Ordering},
-    time::Duration,
-};
+use std::{sync::atomic::Ordering, time::Duration};
 
 use runtime::Clock;
 
@@ -151,8 +148,7 @@ impl WriterThread {
             return;
         }
         queue.asleep = Some(expected);
-        let waited = shared.wakeup.wait_timeout(queue, limit);
-        waited.unwrap_or_else(PoisonError::into_inner).0.asleep = None;
+        shared.wakeup.wait_timeout(queue, limit).0.asleep = None;
     }
 
     /// Sleeps until there is something to do. Returns whether the log should be closed.
@@ -171,13 +167,12 @@ impl WriterThread {
             }
             queue.asleep = Some(0);
             if queue.stats.has_reserve && !is_disk_full {
-                queue = shared.wakeup.wait(queue).unwrap_or_else(PoisonError::into_inner);
+                queue = shared.wakeup.wait(queue);
             } else {
-                let waited = shared.wakeup.wait_timeout(queue, FULL_DISK_POLL);
-                let (woken, timeout) = waited.unwrap_or_else(PoisonError::into_inner);
+                let (woken, has_timed_out) = shared.wakeup.wait_timeout(queue, FULL_DISK_POLL);
                 queue = woken;
                 queue.asleep = None;
-                if timeout.timed_out() && !queue.closing {
+                if has_timed_out && !queue.closing {
                     return false;
                 }
             }

@@ -7,16 +7,16 @@
 //! ```
 //! The version of a note is the index of the entry that has written it. A ttl counts milliseconds.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use api::{RaftRole, ReadTier, StateChanges, StateMachine, StateStore};
 use bytes::Bytes;
 use core_types::{DecodeError, Decoder, Encoder, Error};
 use replicated_state::Deadlines;
-use runtime::Clock;
+use runtime::{
+    Clock,
+    sync::{Mutex, MutexGuard},
+};
 
 const WRITE: u8 = 1;
 const EXPIRE: u8 = 2;
@@ -106,7 +106,7 @@ impl Notes {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

@@ -2,20 +2,21 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
 use api::{Completion, on_completion};
 use core_types::Error;
 use rpc::Rpc;
+use runtime::sync::Mutex;
 
 /// The answers so far, and the function that receives them. Each open request has a reference to the collector.
 struct Collector<K, V, F: FnOnce(BTreeMap<K, V>)>(Mutex<Option<(BTreeMap<K, V>, F)>>);
 
 impl<K, V, F: FnOnce(BTreeMap<K, V>)> Collector<K, V, F> {
     fn finish(&self) {
-        let unfinished = self.0.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let unfinished = self.0.lock().take();
         if let Some((answers, next)) = unfinished {
             next(answers);
         }
@@ -42,7 +43,7 @@ pub(super) fn collect<K: Copy + Ord + Send + 'static, V: Send + 'static>(
     for key in keys {
         let collector = collector.clone();
         let store = move |answer: Result<V, Error>| {
-            if let Some((answers, _)) = &mut *collector.0.lock().unwrap_or_else(PoisonError::into_inner) {
+            if let Some((answers, _)) = &mut *collector.0.lock() {
                 answers.extend(answer.map(|answer| (key, answer)));
             }
         };

@@ -112,9 +112,9 @@ impl PointCoordinator {
             return answer;
         }
         // The disk of this node may hang too. So a timer fails the request if it expires before the answer.
-        let completion = Arc::new(std::sync::Mutex::new(Some(completion)));
+        let completion = Arc::new(runtime::sync::Mutex::new(Some(completion)));
         let complete = move |outcome| {
-            let first = completion.lock().ok().and_then(|mut completion| completion.take());
+            let first = completion.lock().take();
             first.into_iter().zip([outcome]).for_each(|(completion, outcome)| completion.complete(outcome));
         };
         let on_timer = complete.clone();

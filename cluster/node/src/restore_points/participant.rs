@@ -2,7 +2,7 @@
 //! the coordinator does not continue.
 
 use std::{
-    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, atomic::Ordering},
+    sync::{Arc, OnceLock, atomic::Ordering},
     time::Duration,
 };
 
@@ -13,7 +13,10 @@ use core_types::{Error, NodeId, is_injected};
 use logs::LogsContext;
 use multi_raft::settings::InjectedBug;
 use rpc::{Responder, Service, ServiceId};
-use runtime::{Entropy, Env};
+use runtime::{
+    Entropy, Env,
+    sync::{Mutex, MutexGuard},
+};
 use transport::IncomingMessage;
 use wal::{LogPause, LogWriter};
 
@@ -267,7 +270,7 @@ impl Participant {
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<Attempt>> {
-        self.attempt.lock().unwrap_or_else(PoisonError::into_inner)
+        self.attempt.lock()
     }
 }
 

@@ -11,7 +11,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, MutexGuard, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
@@ -23,6 +23,7 @@ use catalog::{
 use core_types::{KeyspaceId, NodeId, TableId, Token, is_injected};
 use multi_raft::settings::InjectedBug;
 use quorum::majority;
+use runtime::sync::MutexGuard;
 use tables::background_task;
 
 use super::{
@@ -228,7 +229,7 @@ impl Repairer {
     }
 
     fn copy_sessions(&self) -> MutexGuard<'_, CopySessions> {
-        self.copy_sessions.lock().unwrap_or_else(PoisonError::into_inner)
+        self.copy_sessions.lock()
     }
 }
 

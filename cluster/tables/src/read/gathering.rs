@@ -1,13 +1,11 @@
 //! Collects the answers of the owners of some rows, until there are as many as the consistency level requires.
 
-use std::{
-    mem,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::{mem, sync::Arc};
 
 use api::Completion;
 use core_types::{Error, NodeId};
 use quorum::{ReadRound, ReadStep, Replicas, Requirement};
+use runtime::sync::Mutex;
 
 use super::{answer::ReplicaAnswer, ends_read, replica_request::ReplicaRequest, too_few_answers};
 
@@ -61,7 +59,7 @@ impl<A: ReplicaAnswer> Gathering<A> {
     }
 
     fn on_late(self: &Arc<Self>) {
-        let step = self.state.lock().unwrap_or_else(PoisonError::into_inner).round.answers_are_late();
+        let step = self.state.lock().round.answers_are_late();
         if let ReadStep::Ask(next) = step {
             metrics::counter!("holdfast_late_reads_total").increment(1);
             self.ask(next);
@@ -69,7 +67,7 @@ impl<A: ReplicaAnswer> Gathering<A> {
     }
 
     fn on_answer(self: &Arc<Self>, node: NodeId, answer: Result<A, Error>) {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
         let step = match answer {
             Ok(answer) => state.round.answered(node, answer),
             Err(cause) => {

@@ -10,13 +10,14 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     mem,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 
 use api::{Completion, Page, RingRange};
 use core_types::{ColumnId, Error, ErrorKind, NodeId};
 use lsm::{ReadSpec, merge_pages};
 use quorum::{ReplicaMask, Replicas, Requirement, Unavailable};
+use runtime::sync::{Mutex, MutexGuard};
 
 use super::{ReadJob, ends_read, replica_request::ReplicaRequest, too_few_answers};
 
@@ -129,7 +130,7 @@ impl IndexRead {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

@@ -5,11 +5,12 @@
 //! The rows are labelled with the ring version of the read, also on this node. Otherwise, an owner could store them
 //! after its range was copied, and the new owners would lack them.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use core_types::{Error, Mutation, NodeId, is_injected};
 use multi_raft::settings::InjectedBug;
 use quorum::{ReplicaMask, Replicas, Requirement};
+use runtime::sync::Mutex;
 
 use super::replica_request::ReplicaRequest;
 use crate::replica_writes::{planned_schema, send_planned, store_mutations};
@@ -79,7 +80,7 @@ pub(super) fn repair(
     for (node, mutations) in repairs {
         let pending = pending.clone();
         let repaired = move |outcome: Result<(), Error>| {
-            let mut pending = pending.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut pending = pending.lock();
             let Some(outcome) = pending.0.repaired(node, outcome) else { return };
             let done = pending.1.take();
             drop(pending);

@@ -17,15 +17,12 @@
 //! A query may have read the row from a node that has missed a change. So before an entry is removed, the row is read
 //! again, from all nodes that store it.
 
-use std::{
-    collections::BTreeSet,
-    sync::{Arc, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use api::{Consistency, ReadRequest, Row, Selection, completion};
 use bytes::Bytes;
 use core_types::{Cell, Element, Error, ErrorKind, Mutation, PartitionChange, TableId};
+use runtime::sync::MutexGuard;
 
 use super::{
     Executor,
@@ -118,7 +115,7 @@ pub(super) fn start(
 }
 
 fn cleaned_indexes(executor: &Executor) -> MutexGuard<'_, BTreeSet<TableId>> {
-    executor.cleaned_indexes.lock().unwrap_or_else(PoisonError::into_inner)
+    executor.cleaned_indexes.lock()
 }
 
 async fn remove(

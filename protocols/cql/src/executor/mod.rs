@@ -42,16 +42,16 @@ mod virtual_rows;
 mod write;
 mod write_size;
 
-use std::{
-    collections::BTreeSet,
-    sync::{Arc, Mutex, PoisonError, RwLock},
-    time::Duration,
-};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use api::{Action, Completion, Consistency, Page, ReadRequest, Schema, Store, completion};
 use core_types::{Error, ErrorKind, TableId};
 use protocol_common::Authenticator;
-use runtime::{Clock, Entropy, task::RuntimeHandle};
+use runtime::{
+    Clock, Entropy,
+    sync::{Mutex, RwLock},
+    task::RuntimeHandle,
+};
 
 pub(crate) use self::access_list::resource_path;
 pub(crate) use self::describe::{create_text, user_types_in_order};
@@ -378,7 +378,7 @@ impl Executor {
         prepared: &PreparedStatement,
     ) -> Result<Arc<BoundStatement>, CqlError> {
         {
-            let current = prepared.current.read().unwrap_or_else(PoisonError::into_inner);
+            let current = prepared.current.read();
             if current.0 == schema.definitions_epoch {
                 return Ok(current.1.clone());
             }
@@ -391,7 +391,7 @@ impl Executor {
             ));
         }
         let latest = (schema.definitions_epoch, bound.clone());
-        *prepared.current.write().unwrap_or_else(PoisonError::into_inner) = latest;
+        *prepared.current.write() = latest;
         Ok(bound)
     }
 

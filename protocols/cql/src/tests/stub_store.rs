@@ -4,7 +4,7 @@ use std::{
     collections::BTreeMap,
     net::IpAddr,
     sync::{
-        Arc, Mutex, OnceLock, PoisonError,
+        Arc, OnceLock,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -18,6 +18,7 @@ use api::{
 };
 use bytes::Bytes;
 use core_types::{ColumnId, Error, GroupId, KeyspaceId, NodeId, TableId};
+use runtime::sync::Mutex;
 use tokio::sync::broadcast;
 
 /// Error message of reads after a call of [`StubStore::corrupt`].
@@ -86,7 +87,7 @@ impl StubStore {
 
     pub(crate) fn set_roles(&self, roles: impl IntoIterator<Item = Role>) {
         let roles = roles.into_iter().map(|role| (role.name.clone(), Arc::new(role))).collect();
-        let mut schema = self.schema.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut schema = self.schema.lock();
         let (epoch, access) = (schema.epoch + 1, Arc::new(AccessRules { roles, ..AccessRules::default() }));
         *schema = Arc::new(Schema { epoch, access, ..Schema::clone(&schema) });
     }
@@ -127,7 +128,7 @@ fn busy() -> Error {
 
 impl Catalog for StubStore {
     fn schema(&self) -> Arc<Schema> {
-        self.schema.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.schema.lock().clone()
     }
     fn cluster(&self) -> Arc<Cluster> {
         self.cluster.clone()

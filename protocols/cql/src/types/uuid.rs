@@ -1,9 +1,7 @@
 //! Parses, orders and generates UUIDs. Cassandra has different orders for `uuid` and `timeuuid`. Generated UUIDs
 //! contain the time (RFC 9562, version 1).
 
-use std::sync::Mutex;
-
-use runtime::{Clock, Entropy};
+use runtime::{Clock, Entropy, sync::Mutex};
 
 /// Number of 100 ns intervals between 1582-10-15, when the time in UUIDs begins, and 1970-01-01.
 const EPOCH_TICKS: u64 = 0x01b2_1dd2_1381_4000;
@@ -123,7 +121,7 @@ impl TimeUuids {
 
     pub(crate) fn next(&self, clock: &Clock) -> u128 {
         let now = (clock.wall_micros() as i64).saturating_mul(10);
-        let mut last = self.last_ticks.lock().unwrap_or_else(|poisoned| poisoned.into_inner());
+        let mut last = self.last_ticks.lock();
         *last = now.max(*last + 1);
         from_unix_ticks(*last, self.lower)
     }

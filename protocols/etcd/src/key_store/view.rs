@@ -3,14 +3,12 @@
 //! A view holds the lock of the state only while it opens a scan. Keys that have changed since the view's revision are
 //! read from the history.
 
-use std::{
-    cell::Cell,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::cell::Cell;
 
 use api::{ReadError, ReadTier};
 use bytes::Bytes;
 use replicated_state::{Merge, Overlay};
+use runtime::sync::Mutex;
 
 use super::{
     Revisions,
@@ -62,10 +60,6 @@ impl From<QueryError> for EtcdError {
             QueryError::Rejected(error) => error,
         }
     }
-}
-
-pub(super) fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
-    state.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Returns how much a version counts towards the limits of a read.
@@ -128,10 +122,10 @@ impl<'a> View<'a> {
         };
         if self.tier == ReadTier::Disk {
             // Loads the data into memory, so that nobody has to wait for the lock while the disk is read.
-            let stored = Overlay::new(lock(state).records.store().clone());
+            let stored = Overlay::new(state.lock().records.store().clone());
             drop(read(&stored)?);
         }
-        let state = lock(state);
+        let state = state.lock();
         if state.is_restoring() {
             return Err(ReadError::Failed(core_types::Error::busy(RESTORING.message)));
         }

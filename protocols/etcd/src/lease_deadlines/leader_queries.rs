@@ -8,14 +8,12 @@
 //! answer       = (granted_s i64, remaining_ms i64)...
 //! ```
 
-use std::{
-    mem,
-    sync::{Arc, MutexGuard, PoisonError},
-};
+use std::{mem, sync::Arc};
 
 use api::completion;
 use core_types::{DecodeError, Decoder, Encoder, Error};
 use replicated_state::GroupClient;
+use runtime::sync::MutexGuard;
 use tokio::sync::oneshot;
 
 use super::LeaseDeadlines;
@@ -75,7 +73,7 @@ type PendingQuery = (LeaseQuery, oneshot::Sender<Result<RemainingTime, EtcdError
 
 impl LeaseDeadlines {
     fn lock_queries(&self) -> MutexGuard<'_, QueryQueue> {
-        self.queries.lock().unwrap_or_else(PoisonError::into_inner)
+        self.queries.lock()
     }
 }
 

@@ -4,7 +4,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
@@ -12,7 +12,10 @@ use api::{CompletionFuture, Principal, Proposal, Restoration, Store, Topics, com
 use bytes::Bytes;
 use core_types::{Error, NodeId};
 use replicated_state::{GroupClient, jump_ahead};
-use runtime::{Clock, deferred_wakeups};
+use runtime::{
+    Clock, deferred_wakeups,
+    sync::{Mutex, MutexGuard},
+};
 use tokio::sync::Notify;
 
 use super::{
@@ -90,7 +93,7 @@ impl GroupCoordinator {
     }
 
     fn lock(&self) -> MutexGuard<'_, ActiveGroups> {
-        self.active.lock().unwrap_or_else(PoisonError::into_inner)
+        self.active.lock()
     }
 
     fn now(&self) -> Now {

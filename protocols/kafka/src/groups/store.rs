@@ -13,12 +13,13 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 
 use api::{ReadTier, StateChanges, StateMachine, StateStore};
 use bytes::{Buf, Bytes};
 use core_types::{DecodeError, Error};
+use runtime::sync::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tokio::sync::Notify;
 
@@ -321,7 +322,7 @@ pub(crate) struct GroupStore {
 
 impl GroupStore {
     pub(super) fn lock(&self) -> MutexGuard<'_, StoredGroups> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

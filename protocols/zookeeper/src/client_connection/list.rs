@@ -2,8 +2,10 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
+    sync::{Arc, Weak},
 };
+
+use runtime::sync::{Mutex, MutexGuard};
 
 use super::ClientConnection;
 use crate::watches::ConnectionId;
@@ -31,6 +33,6 @@ impl ConnectionList {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<ConnectionId, Weak<ClientConnection>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }

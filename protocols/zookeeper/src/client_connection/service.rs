@@ -1,6 +1,6 @@
 //! The server's state and its access to the store, shared by all connections.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use api::{Completion, Principal, Proposal, Store};
 use bytes::Bytes;
@@ -87,8 +87,7 @@ impl Service {
         let service = self.clone();
         uncached.load_then(move |found| {
             let connection = from.as_ref().map(|(connection, _)| connection);
-            let is_fenced = connection
-                .map(|connection| connection.is_fenced.lock().unwrap_or_else(PoisonError::into_inner));
+            let is_fenced = connection.map(|connection| connection.is_fenced.lock());
             match found {
                 Ok(()) if is_fenced.as_deref() == Some(&true) => {
                     completion.complete(Err(Error::busy("the session has moved to another connection")));

@@ -4,14 +4,9 @@
 //! The client implements only the part of ZooKeeper's protocol that is needed to create a znode and set its data. See
 //! `zookeeper.jute` in ZooKeeper's sources.
 
-use std::{
-    io,
-    net::SocketAddr,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
-use runtime::{Clock, net::Stream};
+use runtime::{Clock, net::Stream, sync::Mutex};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::screen::ObservedNode;
@@ -34,7 +29,7 @@ const PATH: &str = "/demo";
 
 /// Probes the node forever, and stores the results in `observed_node`.
 pub(super) async fn watch(http: SocketAddr, observed_node: Arc<Mutex<ObservedNode>>, clock: Clock) {
-    let (address, mut client, mut last_status) = (lock(&observed_node).zookeeper, None, None);
+    let (address, mut client, mut last_status) = (observed_node.lock().zookeeper, None, None);
     loop {
         let began = clock.time_since_boot();
         if last_status.is_none_or(|last| began - last > STATUS_EVERY) {
@@ -45,25 +40,21 @@ pub(super) async fn watch(http: SocketAddr, observed_node: Arc<Mutex<ObservedNod
         let wrote = runtime::time::timeout(LIMIT, write(&mut client, address)).await;
         let now = clock.time_since_boot();
         match wrote {
-            Some(Ok(())) => lock(&observed_node).last = Some((now, now - began)),
+            Some(Ok(())) => observed_node.lock().last = Some((now, now - began)),
             _ => client = None,
         }
         runtime::time::sleep(WRITE_EVERY).await;
     }
 }
 
-pub(super) fn lock(observed_node: &Mutex<ObservedNode>) -> MutexGuard<'_, ObservedNode> {
-    observed_node.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 /// Stores the leaders of all Raft groups, as the node at `http` reports them.
 async fn update_status(http: SocketAddr, observed_node: &Mutex<ObservedNode>) {
     let response = runtime::time::timeout(LIMIT, get_json_async(http, "/groups")).await;
-    let Some(Ok(response)) = response else { return lock(observed_node).leaders.clear() };
+    let Some(Ok(response)) = response else { return observed_node.lock().leaders.clear() };
     let leader = |group: &serde_json::Value| {
         Some((group["name"].as_str()?.to_owned(), (group["term"].as_u64()?, group["leader"].as_u64()?)))
     };
-    let mut observed = lock(observed_node);
+    let mut observed = observed_node.lock();
     observed.id = response["seen_by"].as_u64();
     observed.leaders = response["groups"].as_array().into_iter().flatten().filter_map(leader).collect();
 }

@@ -7,17 +7,16 @@ use std::{
     io,
     net::SocketAddr,
     sync::{
-        Arc, Mutex,
+        Arc,
         atomic::{AtomicU64, Ordering},
     },
     time::Duration,
 };
 
-use runtime::Clock;
+use runtime::{Clock, sync::Mutex};
 
 use super::{
     cql_client::{CqlClient, Level},
-    prober::lock,
     screen::{LEVELS, ObservedNode},
 };
 use crate::commands::common::node_client::get_json_async;
@@ -87,7 +86,7 @@ impl RowProber {
             if tested.is_err() {
                 client = None;
             }
-            lock(&self.observed_node).rows.insert(level, tested.ok().map(|()| took));
+            self.observed_node.lock().rows.insert(level, tested.ok().map(|()| took));
             runtime::time::sleep(PAUSE).await;
         }
     }
@@ -130,7 +129,7 @@ impl RowProber {
                     last_missing + written.iter().sum::<u64>() - last_written.iter().sum::<u64>()
                 }
             };
-            lock(&self.observed_node).missing_rows = missing;
+            self.observed_node.lock().missing_rows = missing;
         }
     }
 

@@ -1,10 +1,8 @@
 //! Parses and prepares statements, and keeps their plans until the schema changes.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
+use runtime::sync::Mutex;
 use sql_syntax::ast::Statement;
 use sql_types::{SqlError, SqlResult, SqlState, SqlType};
 
@@ -232,7 +230,7 @@ impl SqlSession {
         let parsed =
             prepared.parsed.0.as_ref().ok_or_else(|| SqlError::internal("an empty statement has no plan"))?;
         let (schema_version, search_path) = (self.state.schema.version, self.state.variables.search_path());
-        let mut cached = parsed.plan.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cached = parsed.plan.lock();
         let key = (schema_version, search_path, &prepared.declared_types);
         if let Some(known) =
             cached.as_ref().filter(|c| (c.schema_version, &c.search_path, &c.declared_types) == key)

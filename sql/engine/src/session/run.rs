@@ -9,11 +9,7 @@
 //!
 //! A run that fails because of the rows it has found takes the same steps. Its error counts only if step 3 confirms them.
 
-use std::{
-    future::Future,
-    sync::{Arc, PoisonError},
-    time::Duration,
-};
+use std::{future::Future, sync::Arc, time::Duration};
 
 use core_types::ReadTier;
 use kv::{KvError, KvTransaction, RowLockMode};
@@ -141,7 +137,7 @@ impl SqlSession {
                 .index_build
                 .clone()
                 .map_or_else(|| self.job(prepared), |step| Ok(Job::IndexBuild(step)))?;
-            self.state.deferred_settings.get_mut().unwrap_or_else(PoisonError::into_inner).clear();
+            self.state.deferred_settings.get_mut().clear();
             let is_plan = matches!(job, Job::Plan(_));
             let (output, mut effects) = match tier {
                 ReadTier::Memory => {
@@ -324,8 +320,7 @@ impl SqlSession {
         for (sequence, number, is_used) in effects.set_values {
             Box::pin(self.engine.sequences.set(&self.client, &sequence, number, is_used)).await?;
         }
-        let settings =
-            std::mem::take(self.state.deferred_settings.get_mut().unwrap_or_else(PoisonError::into_inner));
+        let settings = std::mem::take(self.state.deferred_settings.get_mut());
         for (name, value, is_local) in settings {
             self.change_variables(|variables| variables.set_text(&name, Some(&value), is_local))?;
         }

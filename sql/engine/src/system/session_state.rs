@@ -1,8 +1,8 @@
 //! The state of a session that statements read while they are planned and executed.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
-use runtime::{Clock, Entropy};
+use runtime::{Clock, Entropy, sync::Mutex};
 use sql_types::{BaseType, Datum, Environment, SessionZone, SqlError, SqlResult, SqlState, SqlType};
 
 use super::names::Names;
@@ -62,8 +62,7 @@ impl SessionState {
     /// Returns the variables as they will be after the running statement.
     pub(super) fn pending_variables(&self) -> SqlResult<Variables> {
         let mut variables = self.variables.clone();
-        for (name, value, is_local) in &*self.deferred_settings.lock().unwrap_or_else(PoisonError::into_inner)
-        {
+        for (name, value, is_local) in &*self.deferred_settings.lock() {
             variables.set_text(name, Some(value), *is_local)?;
         }
         Ok(variables)
@@ -74,7 +73,7 @@ impl SessionState {
         let mut variables = self.pending_variables()?;
         variables.set_text(name, value, is_local)?;
         let (name, value) = variables.show(name)?;
-        let mut deferred = self.deferred_settings.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut deferred = self.deferred_settings.lock();
         // Dropping the calls that this one overrides bounds the list, even if each row makes a call.
         deferred.retain(|(earlier, _, was_local)| *earlier != name || (is_local && !was_local));
         deferred.push((name, value.clone(), is_local));

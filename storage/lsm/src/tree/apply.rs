@@ -13,7 +13,7 @@ use core_types::{DecodeError, Lsn};
 use super::{
     TreeError, TreeId, filter,
     format::{MAX_KEY, MAX_VALUE},
-    lsm_store::{Inner, LsmStore, lock},
+    lsm_store::{Inner, LsmStore},
     memtable::WriteContext,
     merge_operator::MergeOperator,
     row_cache::RowCacheKey,
@@ -34,7 +34,7 @@ impl LsmStore {
     pub fn apply(&self, lsn: Lsn, mut batch: WriteBatch) -> Result<(), TreeError> {
         let inner = &self.inner;
         inner.check_writable()?;
-        let _writer = lock(&inner.writer);
+        let _writer = inner.writer.lock();
         let mut state = inner.state();
         if inner.check(&state, &batch)? {
             drop(state);
@@ -58,7 +58,7 @@ impl LsmStore {
 
     /// Works like [`LsmStore::request_flush`], but only for the trees for which `of` returns true.
     pub fn request_flush_of(&self, of: impl Fn(TreeId) -> bool, lsn: Lsn) {
-        let _writer = lock(&self.inner.writer);
+        let _writer = self.inner.writer.lock();
         let state = self.inner.state();
         let is_affected = |tree: &TreeState| tree.active().first_lsn().is_some_and(|first| first <= lsn.0);
         let trees = state.trees.iter().filter(|(id, tree)| of(**id) && is_affected(tree));

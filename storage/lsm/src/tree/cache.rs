@@ -21,10 +21,10 @@
 use std::{
     collections::{HashMap, VecDeque},
     hash::{BuildHasherDefault, Hasher},
-    sync::{Mutex, MutexGuard, PoisonError},
 };
 
 use bytes::Bytes;
+use runtime::sync::{Mutex, MutexGuard};
 
 use super::admission_filter::AdmissionFilter;
 
@@ -116,19 +116,19 @@ impl BlockCache {
     /// Removes the blocks of a deleted file.
     pub(crate) fn evict_file(&self, file_id: u64) {
         for shard in &self.parts {
-            lock(shard).evict_file(file_id);
+            shard.lock().evict_file(file_id);
         }
     }
 
     /// Returns the memory of all entries, in bytes.
     pub(crate) fn bytes(&self) -> usize {
-        self.parts.iter().map(|shard| lock(shard).bytes).sum()
+        self.parts.iter().map(|shard| shard.lock().bytes).sum()
     }
 }
 
 fn lock(cache_shard: &Mutex<CacheShard>) -> MutexGuard<'_, CacheShard> {
     // A shard is still usable after a panic. At worst, its byte count is wrong.
-    cache_shard.lock().unwrap_or_else(PoisonError::into_inner)
+    cache_shard.lock()
 }
 
 #[derive(Debug)]
@@ -299,7 +299,7 @@ mod tests {
             assert_eq!(cache.get(1, 1).map(|block| block.len()), Some(0));
             assert_eq!(cache.bytes(), ENTRY_COST);
         }
-        assert_eq!(lock(&cache.parts[0]).queue.len(), 1);
+        assert_eq!(cache.parts[0].lock().queue.len(), 1);
         cache.replace((1, 1), block(10 * ONE), || true);
         assert_eq!(cache.bytes(), 0, "the entry exceeded the budget");
     }

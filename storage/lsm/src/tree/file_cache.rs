@@ -10,10 +10,13 @@
 
 use std::{
     collections::{BTreeMap, VecDeque},
-    sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
+    sync::{Arc, Weak},
 };
 
-use runtime::{Disk, File};
+use runtime::{
+    Disk, File,
+    sync::{Mutex, MutexGuard},
+};
 
 use super::{ReadTier, TreeError, cache::BlockCache, format::file_name, row_cache::RowCache};
 
@@ -41,11 +44,11 @@ pub(crate) struct OpenFile(Mutex<Weak<File>>);
 
 impl OpenFile {
     fn get(&self) -> Option<Arc<File>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).upgrade()
+        self.0.lock().upgrade()
     }
 
     fn set(&self, file: &Arc<File>) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Arc::downgrade(file);
+        *self.0.lock() = Arc::downgrade(file);
     }
 }
 
@@ -98,7 +101,7 @@ impl FileCache {
 
     fn lock(&self) -> MutexGuard<'_, OpenFiles> {
         // The list is still usable after a panic. At worst, a file stays open for too long.
-        self.open.lock().unwrap_or_else(PoisonError::into_inner)
+        self.open.lock()
     }
 }
 

@@ -15,7 +15,7 @@ use super::{
     apply::check,
     background_job::ReplacedInputs,
     compaction_picker::level_for_new_file,
-    lsm_store::{LsmStore, lock},
+    lsm_store::LsmStore,
     maintenance::{FlushedMemtables, MaintenanceState, replaced, sync_names},
     range_tombstones::RangeTombstones,
     run_writer::RunWriter,
@@ -132,7 +132,7 @@ fn add_to_tree(
     // disables the row cache for this tree until the SST is installed.
     super_version.row_cache_valid_from.store(u64::MAX, SeqCst);
     let committed = maintenance.commit(inner, *id, runs, Some(flushed));
-    let _writer = lock(&inner.writer);
+    let _writer = inner.writer.lock();
     super_version.row_cache_valid_from.store(inner.snapshots.visible_sequence() + 1, SeqCst);
     committed.map(|()| true)
 }

@@ -21,7 +21,7 @@ use super::{
     TreeId,
     compaction_picker::{CompactionPick, SortedRun},
     job_planner::CompactionChoice,
-    lsm_store::{Inner, LsmStore, lock},
+    lsm_store::{Inner, LsmStore},
     range_tombstones::RangeTombstones,
     sst_reader::{SstMeta, SstReader},
     state::SuperVersion,
@@ -62,7 +62,7 @@ impl LsmStore {
         // Held until the end, so that nothing is removed before `confirm` has returned.
         let mut maintenance = inner.maintenance();
         let sequence = {
-            let _writer = lock(&inner.writer);
+            let _writer = inner.writer.lock();
             inner.freeze(vec![tree]);
             inner.snapshots.visible_sequence()
         };

@@ -21,14 +21,17 @@
 use std::{
     fmt,
     sync::{
-        Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard,
+        Arc, OnceLock,
         atomic::{AtomicU64, Ordering::SeqCst},
     },
 };
 
 use bytes::Bytes;
 use core_types::{Lsn, ReadTier};
-use runtime::Disk;
+use runtime::{
+    Disk,
+    sync::{Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuard},
+};
 
 use super::{
     TreeError, TreeId,
@@ -222,18 +225,18 @@ impl fmt::Debug for LsmStore {
 
 impl Inner {
     pub(crate) fn state(&self) -> RwLockReadGuard<'_, StoreState> {
-        self.state.read().expect(UNPOISONED)
+        self.state.read()
     }
 
     pub(crate) fn state_mut(&self) -> RwLockWriteGuard<'_, StoreState> {
-        self.state.write().expect(UNPOISONED)
+        self.state.write()
     }
 
     /// Locks the state of maintenance. A waiting thread gets the lock before the one that has just released it.
     /// Otherwise, a long compaction would lock it again after each step, and an ingest would wait until its end.
     pub(crate) fn maintenance(&self) -> MutexGuard<'_, MaintenanceState> {
-        let _next = lock(&self.maintenance_queue);
-        lock(&self.maintenance)
+        let _next = self.maintenance_queue.lock();
+        self.maintenance.lock()
     }
 
     pub(crate) fn check_writable(&self) -> Result<(), TreeError> {
@@ -344,11 +347,4 @@ impl Snapshot {
     ) -> Result<Scan, TreeError> {
         self.inner.view_or_empty(tree, Some(self.sequence())).scan(from.into(), to, backward, tier)
     }
-}
-
-const UNPOISONED: &str = "no code panics while it holds this lock";
-
-/// Locks a mutex whose data stays valid if a thread panics while it holds the lock.
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

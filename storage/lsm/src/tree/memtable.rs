@@ -13,13 +13,17 @@ use std::{
     collections::{BTreeMap, btree_map},
     ops::Bound,
     sync::{
-        Mutex, OnceLock, RwLock, RwLockReadGuard,
-        atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering::Acquire, Ordering::Release},
+        OnceLock,
+        atomic::{
+            AtomicBool, AtomicI64, AtomicU64, AtomicUsize,
+            Ordering::{Acquire, Release},
+        },
     },
 };
 
 use bytes::Bytes;
 use core_types::{DecodeError, MIN_TIMESTAMP};
+use runtime::sync::{Mutex, RwLock, RwLockReadGuard};
 use smallvec::SmallVec;
 
 use super::{
@@ -130,15 +134,13 @@ impl Memtable {
         value: Bytes,
     ) -> Result<isize, DecodeError> {
         let oldest = rule.min_timestamp(&value)?;
-        let copy_in = |key: &[u8], value: &[u8]| {
-            self.chunks.lock().expect(UNPOISONED).copy_in(key, value, self.bytes())
-        };
+        let copy_in = |key: &[u8], value: &[u8]| self.chunks.lock().copy_in(key, value, self.bytes());
         let grown = if let Some(shards) = self.shards.get() {
             let wanted = shards.heads.wanted(&key);
-            let mut keys = shards.of(&wanted).write().expect(UNPOISONED);
+            let mut keys = shards.of(&wanted).write();
             put(&mut keys, (&key, wanted), rule, write_context, value, copy_in)?
         } else {
-            let mut keys = self.few.write().expect(UNPOISONED);
+            let mut keys = self.few.write();
             let grown = put(
                 &mut keys,
                 (&key, KeyAbbreviator::PLAIN.wanted(&key)),
@@ -168,7 +170,7 @@ impl Memtable {
         to: Option<&[u8]>,
         deletion_time: DeletionTime,
     ) -> isize {
-        let mut deletions = self.deletions.write().expect(UNPOISONED);
+        let mut deletions = self.deletions.write();
         let before = deletions.bytes;
         deletions.bytes += deletions.range_tombstones.add(from, to, (write_context.sequence, deletion_time));
         if deletions.bytes >= deletions.fold_at.max(FOLD_BYTES) {
@@ -200,7 +202,7 @@ impl Memtable {
         if let Some(shards) = self.shards.get() {
             return Where::Shards(shards);
         }
-        let few = self.few.read().expect(UNPOISONED);
+        let few = self.few.read();
         // The keys may have been split while this thread waited for the lock, so `shards` must be checked again. While
         // the lock is held, the keys cannot be split.
         self.shards.get().map_or(Where::Few(few), Where::Shards)
@@ -211,7 +213,7 @@ impl Memtable {
         let (wanted, keys) = match self.keys() {
             Where::Shards(shards) => {
                 let wanted = shards.heads.wanted(key);
-                (wanted, shards.of(&wanted).read().expect(UNPOISONED))
+                (wanted, shards.of(&wanted).read())
             }
             Where::Few(few) => (KeyAbbreviator::PLAIN.wanted(key), few),
         };
@@ -255,7 +257,7 @@ impl Memtable {
                 let first = head_of(&wanted.0).map_or(0, shard_of);
                 let last = head_of(&wanted.1).map_or(shards.maps.len() - 1, shard_of);
                 let within = &shards.maps[first..=last];
-                let mut add = |shard: &Shard| add(&shard.read().expect(UNPOISONED));
+                let mut add = |shard: &Shard| add(&shard.read());
                 if backward {
                     within.iter().rev().all(&mut add)
                 } else {
@@ -270,7 +272,7 @@ impl Memtable {
     pub(crate) fn into_keys(self) -> impl Iterator<Item = btree_map::IntoIter<MemtableKey, VersionChain>> {
         let shards = self.shards.into_inner().map(|shards| shards.maps).unwrap_or_default();
         let shards = shards.into_iter().chain([self.few]);
-        shards.map(|shard| shard.into_inner().expect(UNPOISONED).into_iter())
+        shards.map(|shard| shard.into_inner().into_iter())
     }
 
     /// See [`RangeTombstones::deleted_at`].
@@ -325,7 +327,7 @@ impl Memtable {
     }
 
     fn deletions(&self) -> RwLockReadGuard<'_, Deletions> {
-        self.deletions.read().expect(UNPOISONED)
+        self.deletions.read()
     }
 }
 
@@ -397,5 +399,3 @@ fn last_of_stripes(versions: &[TombstoneVersion], watched: &[u64]) -> Vec<Tombst
     let stripes = versions.chunk_by(|a, b| stripe(watched, a.0) == stripe(watched, b.0));
     stripes.filter_map(|stripe| stripe.last().copied()).collect()
 }
-
-const UNPOISONED: &str = "no code panics while it holds this lock";

@@ -12,7 +12,7 @@ use super::{
     apply::check_entry,
     compaction_picker::SortedRun,
     format::file_name,
-    lsm_store::{Inner, lock},
+    lsm_store::Inner,
     merge_operator::MergeOperator,
     range_tombstones::RangeTombstones,
     sst_builder::SstBuilder,
@@ -34,7 +34,7 @@ pub(crate) struct RunWriter {
 impl RunWriter {
     /// Creates a writer. Its entries get a sequence number of their own, higher than that of all earlier batches.
     pub(crate) fn new(inner: &Arc<Inner>, tree: TreeId) -> RunWriter {
-        let _writer = lock(&inner.writer);
+        let _writer = inner.writer.lock();
         let sequence = inner.snapshots.visible_sequence() + 1;
         inner.snapshots.publish(sequence);
         let rule = (inner.merge_operators)(tree);

@@ -17,12 +17,15 @@
 use std::{
     collections::BTreeMap,
     sync::{
-        Arc, Mutex,
-        atomic::{AtomicU64, Ordering::Relaxed, Ordering::SeqCst},
+        Arc,
+        atomic::{
+            AtomicU64,
+            Ordering::{Relaxed, SeqCst},
+        },
     },
 };
 
-use super::lsm_store::lock;
+use runtime::sync::Mutex;
 
 /// Number of slots. There are usually far fewer readers at the same time. A reader that finds no free slot has to take
 /// a lock.
@@ -95,7 +98,7 @@ impl SnapshotTracker {
     /// Pins a sequence number for a snapshot: `sequence`, or the visible one if `sequence` is `None`. Compaction keeps
     /// the versions that the snapshot sees.
     pub(crate) fn take_snapshot(self: &Arc<Self>, sequence: Option<u64>) -> SnapshotPin {
-        let mut held = lock(&self.held);
+        let mut held = self.held.lock();
         // The visible sequence number is read under the lock. So each call of `snapshot_sequences` either comes later
         // and returns this snapshot, or comes earlier. In the second case, this snapshot sees every batch that was
         // visible at the time of the call.
@@ -115,7 +118,7 @@ impl SnapshotTracker {
     /// Returns the sequence numbers of all snapshots, ascending. Compaction keeps the versions at these sequence
     /// numbers.
     pub(crate) fn snapshot_sequences(&self) -> Vec<u64> {
-        lock(&self.held).keys().copied().collect()
+        self.held.lock().keys().copied().collect()
     }
 
     /// Returns all sequence numbers that readers use or may begin to use, ascending. Memtables keep the versions at
@@ -125,7 +128,7 @@ impl SnapshotTracker {
         // a slot yet will use this sequence number or a later one.
         let mut pinned = vec![self.visible_sequence()];
         pinned.extend(self.slots.iter().filter_map(|slot| slot.0.load(SeqCst).checked_sub(1)));
-        pinned.extend(lock(&self.held).keys());
+        pinned.extend(self.held.lock().keys());
         pinned.sort_unstable();
         pinned.dedup();
         pinned
@@ -150,7 +153,7 @@ impl Drop for SnapshotPin {
             self.snapshot_tracker.slots[slot].0.store(0, SeqCst);
             return;
         }
-        let mut held = lock(&self.snapshot_tracker.held);
+        let mut held = self.snapshot_tracker.held.lock();
         if let Some(count) = held.get_mut(&self.sequence) {
             *count -= 1;
             if *count == 0 {

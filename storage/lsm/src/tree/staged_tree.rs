@@ -9,7 +9,7 @@ use core_types::DecodeError;
 
 use super::{
     TreeError, TreeId,
-    lsm_store::{Inner, LsmStore, lock},
+    lsm_store::{Inner, LsmStore},
     maintenance::{FlushedMemtables, sync_names},
     range_tombstones::RangeTombstones,
     run_writer::RunWriter,
@@ -68,7 +68,7 @@ fn begin_tree(inner: &Inner, run_writer: &RunWriter) -> Result<(), TreeError> {
     let mut maintenance = inner.maintenance();
     {
         // Write batches create trees under this lock, so the id cannot be taken between check and creation.
-        let _writer = lock(&inner.writer);
+        let _writer = inner.writer.lock();
         let state = inner.state();
         if state.dropped.contains(&id) || state.trees.contains_key(&id) {
             return Err(TreeError::InvalidValue(DecodeError(

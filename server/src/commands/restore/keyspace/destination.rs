@@ -1,9 +1,9 @@
 //! Sends the steps that restore a keyspace to a node of the running cluster.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use cql::{KeyspaceStep, KeyspaceStepOutcome};
-use runtime::Entropy;
+use runtime::{Entropy, sync::Mutex};
 
 use crate::{
     commands::common::{node_args::NodeArgs, node_client::NodeClient},
@@ -50,14 +50,14 @@ impl Destination {
     /// Returns when the node has executed a step. Repeats the step while the node is busy or does not answer.
     pub(super) async fn execute(&self, step: KeyspaceStep) -> Result<KeyspaceStepOutcome, ExitError> {
         let sender = self.sender.clone();
-        let sent = runtime::task::spawn_blocking(move || lock(&sender).send(&step)).await;
+        let sent = runtime::task::spawn_blocking(move || sender.lock().send(&step)).await;
         sent.map_err(|_| ExitError::new(ExitReason::Bug, "the thread that sends the keyspace has panicked"))?
     }
 
     /// Drops the unfinished keyspace after the failure `cause`. Returns `cause` with the state of the keyspace. Must be
     /// called outside of an async runtime.
     pub(super) fn cancel(&self, cause: ExitError) -> ExitError {
-        let (mut sender, keyspace) = (lock(&self.sender), &self.keyspace);
+        let (mut sender, keyspace) = (self.sender.lock(), &self.keyspace);
         let state = match sender.has_begun.then(|| sender.send(&KeyspaceStep::Cancel)) {
             Some(Err(error)) => format!(
                 "an incomplete keyspace {keyspace} may remain ({}): repeat the command, or drop the keyspace",
@@ -68,10 +68,6 @@ impl Destination {
         };
         ExitError { message: format!("{}; {state}", cause.message), ..cause }
     }
-}
-
-fn lock(sender: &Mutex<StepSender>) -> MutexGuard<'_, StepSender> {
-    sender.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl StepSender {

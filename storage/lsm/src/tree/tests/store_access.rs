@@ -7,7 +7,6 @@ use core_types::Lsn;
 
 use crate::tree::{
     Corruption, LsmStore, ReadTier, Snapshot, TreeError, TreeId,
-    lsm_store::lock,
     manifest::{self, Manifest},
     settings::InjectedBug,
     sst_reader::SstReader,
@@ -26,7 +25,7 @@ impl LsmStore {
 
     /// Requests a flush of a tree's memtable, even if the memtable is not full.
     pub(crate) fn request_tree_flush(&self, tree: TreeId) {
-        let _writer = lock(&self.inner.writer);
+        let _writer = self.inner.writer.lock();
         self.inner.freeze(vec![tree]);
     }
 
