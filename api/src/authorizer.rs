@@ -29,6 +29,16 @@ pub enum Principal {
     User(Arc<Login>),
 }
 
+impl Principal {
+    /// Returns the name of a user who has logged in. Shares of memory and threads belong to this name.
+    pub fn user_name(&self) -> Option<&str> {
+        match self {
+            Principal::User(login) => Some(&login.name),
+            Principal::Anonymous | Principal::Node => None,
+        }
+    }
+}
+
 /// A login of a client, which is valid for one connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Login {

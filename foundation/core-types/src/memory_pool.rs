@@ -70,12 +70,22 @@ impl MemoryPool {
         self.try_add(bytes).then(|| MemoryReservation { pool: self.clone(), bytes })
     }
 
-    fn try_add(&self, bytes: usize) -> bool {
-        let Counter { used_bytes, limit_bytes, parent, is_share } = &*self.0;
-        let limit_bytes = match is_share {
+    /// Returns true if `bytes` could be reserved now. With 0 bytes, returns false if a limit is exceeded.
+    pub fn has_room(&self, bytes: usize) -> bool {
+        self.used().checked_add(bytes).is_some_and(|sum| sum <= self.limit_for(bytes))
+            && self.0.parent.as_ref().is_none_or(|parent| parent.has_room(bytes))
+    }
+
+    /// Returns the limit that applies after `bytes` more are reserved.
+    fn limit_for(&self, bytes: usize) -> usize {
+        match self.0.is_share {
             true => self.free().saturating_sub(bytes).saturating_mul(SHARE_FACTOR),
-            false => limit_bytes.unwrap_or(usize::MAX),
-        };
+            false => self.0.limit_bytes.unwrap_or(usize::MAX),
+        }
+    }
+
+    fn try_add(&self, bytes: usize) -> bool {
+        let (Counter { used_bytes, parent, .. }, limit_bytes) = (&*self.0, self.limit_for(bytes));
         let add = |used: usize| used.checked_add(bytes).filter(|sum| *sum <= limit_bytes);
         if used_bytes.fetch_update(Relaxed, Relaxed, add).is_err() {
             return false;
@@ -100,6 +110,14 @@ impl MemoryReservation {
     /// Returns the size of the reservation.
     pub fn bytes(&self) -> usize {
         self.bytes
+    }
+
+    /// Lets the reserved bytes count in `pool` from now on, even if they exceed its limit.
+    #[inline]
+    pub fn move_to(&mut self, pool: &MemoryPool) {
+        if !Arc::ptr_eq(&self.pool.0, &pool.0) {
+            *self = pool.reserve(self.bytes);
+        }
     }
 
     /// Changes the size to `bytes`, even if the pool then exceeds its limit.

@@ -1,10 +1,13 @@
 //! Runs the long computations of clients on threads with a lower priority than those that serve connections.
 //!
-//! Threads start when they are needed, and end after ten idle seconds. Each protocol limits its own jobs, so no protocol
-//! waits for the jobs of another.
+//! Threads start when they are needed, and end after ten idle seconds. Each protocol has its own [`ComputeQueue`], so no
+//! protocol waits for the jobs of another.
+
+mod queue;
 
 use std::{cell::Cell, sync::LazyLock};
 
+pub use self::queue::{ComputePermit, ComputeQueue};
 use crate::{
     panics::ClientScope,
     request_memory::RequestMeter,

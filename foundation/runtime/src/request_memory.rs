@@ -19,7 +19,7 @@ use core_types::{MemoryPool, MemoryReservation};
 use crate::sync::ConnectionMutex;
 
 /// Memory that each request may use without a reservation. So small requests still run while large ones fill the pool.
-const FREE_BYTES: usize = 1 << 20;
+pub const FREE_BYTES: usize = 1 << 20;
 /// Unit in which a request reserves memory.
 const UNIT_BYTES: usize = 64 << 10;
 

@@ -25,7 +25,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, Interest, Ready};
 use ::tls::{ServerChannel, TlsError};
 
 use crate::{
-    ConnectionHandler, ConnectionLimits, Outbox, Shutdown,
+    ConnectionHandler, ConnectionLimits, MemoryBudget, Outbox, Shutdown,
     connection_quota::{LoginDeadline, LoginFailure},
     counters::ConnectionMetrics,
     outbox::{CloseState, KEEP, WakeCondition},
@@ -133,6 +133,7 @@ pub(crate) struct ConnectionDriver<'a> {
     pub(crate) outbox: Arc<Outbox>,
     /// Memory of an incomplete message.
     pub(crate) input_memory: MemoryReservation,
+    pub(crate) budget: &'a MemoryBudget,
     pub(crate) users: &'a ConnectionUsers,
     pub(crate) limits: &'a ConnectionLimits,
     pub(crate) metrics: Arc<ConnectionMetrics>,
@@ -215,6 +216,7 @@ impl ConnectionDriver<'_> {
             // Some protocols allow a second login, as another user.
             if let Some(principal) = self.handler.principal() {
                 self.users.add(&principal);
+                self.budget.assign_to(&principal);
                 if let Some(login) = login.take() {
                     login.pending_login.finish();
                 }
@@ -334,6 +336,7 @@ impl ConnectionDriver<'_> {
             self.outbox.close();
             buffers.input.clear();
         }
+        self.input_memory.move_to(self.budget.pool());
         if !self.input_memory.try_resize(buffers.input.len().saturating_sub(READ_MAX)) {
             return Err(DisconnectReason::ClosedByServer("no memory for an unfinished message"));
         }

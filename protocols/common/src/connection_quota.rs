@@ -156,7 +156,7 @@ impl PendingLogin {
             let mut pending = quota.pending();
             pending.last += 1;
             let client = (protocol, pending.last);
-            let (disconnected, memory) = (disconnected.clone(), budget.before_login.reserve(0));
+            let (disconnected, memory) = (disconnected.clone(), budget.before_login().reserve(0));
             pending.clients.insert(client, PendingClient { disconnected, budget, memory });
             client
         };

@@ -123,7 +123,7 @@ pub(crate) async fn run_http_connection(
 ) -> Result<DisconnectReason, DisconnectReason> {
     let limits = &listener.limits;
     let is_encrypted = !matches!(accepted.encryption, Encryption::Plaintext);
-    let (budget, pending_login) = (listener.budget.clone(), login.pending_login.clone());
+    let (budget, pending_login) = (listener.budget.for_connection(), login.pending_login.clone());
     let memory = Arc::new(ConnectionMemory::new(budget, limits.max_unsent_bytes, pending_login));
     let users = ConnectionUsers::new(listener.users.clone());
     let client = Arc::new(HttpClient::new(peer, is_encrypted, accepted.certificate, memory.clone(), users));

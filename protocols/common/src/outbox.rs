@@ -219,8 +219,8 @@ impl Outbox {
         result
     }
 
-    /// Makes the connection's task look at its handler again, which may no longer be full.
-    pub(crate) fn report_handler_change(&self) {
+    /// Makes the connection's task look at its handler again, which may no longer be full or have requests in flight.
+    pub fn report_handler_change(&self) {
         let mut state = self.lock();
         state.has_handler_changed = true;
         let sleeper = state.sleeper.take();
@@ -403,6 +403,7 @@ impl Outbox {
     /// Updates the reservation after the number of unsent bytes has changed, and wakes the tasks that have room now.
     fn count_unsent(&self, state: &mut State) {
         let unsent = state.waiting.len() + state.taken;
+        state.memory.move_to(self.budget.pool());
         state.memory.resize(unsent);
         if state.awaited_bytes.take_if(|awaited| unsent <= *awaited).is_some() {
             self.room.notify_waiters();

@@ -15,7 +15,7 @@ use core_types::MemoryReservation;
 use runtime::sync::{ConnectionMutex, ConnectionMutexGuard};
 use tokio::sync::{Notify, mpsc, oneshot};
 
-use crate::{CloseReason, ConnectionContext, ConnectionHandler, Outbox};
+use crate::{CloseReason, ConnectionContext, ConnectionHandler, MemoryBudget, Outbox};
 
 /// Splits the bytes of a client into requests. The connection's own task calls these methods, so they must not block.
 pub trait RequestSplitter: Send + 'static {
@@ -51,6 +51,7 @@ pub fn spawn_request_task<S: RequestSplitter, F: Future<Output = ()> + Send>(
         load: ConnectionMutex::new(load),
         shrunk: Notify::new(),
         outbox: context.outbox.clone(),
+        budget: context.budget.clone(),
     });
     let ((sender, requests), (is_open, closed)) = (mpsc::unbounded_channel(), oneshot::channel());
     let inbox = Inbox { requests, backlog: backlog.clone() };
@@ -123,6 +124,7 @@ impl RequestGuard {
     fn new(backlog: &Arc<Backlog>, bytes: usize) -> RequestGuard {
         let load = &mut *backlog.lock();
         load.requests += 1;
+        load.memory.move_to(backlog.budget.pool());
         load.memory.resize(load.memory.bytes() + bytes);
         RequestGuard { backlog: backlog.clone(), bytes }
     }
@@ -148,6 +150,7 @@ struct Backlog {
     load: ConnectionMutex<Load>,
     shrunk: Notify,
     outbox: Arc<Outbox>,
+    budget: Arc<MemoryBudget>,
 }
 
 struct Load {

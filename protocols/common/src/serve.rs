@@ -213,13 +213,14 @@ impl Acceptor {
         let direct_writer = matches!(client.encryption, Encryption::Plaintext)
             .then(|| DirectWriter { socket: Arc::downgrade(&writer), metrics: self.context.metrics.clone() });
         let (limit, pause) = (self.context.limits.max_unsent_bytes, self.context.limits.read_pause_bytes);
-        let outbox = Arc::new(Outbox::new(self.context.budget.clone(), limit, pause, direct_writer));
+        let budget = self.context.budget.for_connection();
+        let outbox = Arc::new(Outbox::new(budget.clone(), limit, pause, direct_writer));
         let handler = make(ConnectionContext {
             peer,
             is_encrypted: !matches!(client.encryption, Encryption::Plaintext),
             certificate: client.certificate,
             outbox: outbox.clone(),
-            budget: self.context.budget.clone(),
+            budget: budget.clone(),
         });
         let users = ConnectionUsers::new(self.context.users.clone());
         let mut driver = ConnectionDriver {
@@ -228,7 +229,8 @@ impl Acceptor {
             encryption: client.encryption,
             handler,
             outbox,
-            input_memory: self.context.budget.pool().reserve(0),
+            input_memory: budget.pool().reserve(0),
+            budget: &budget,
             users: &users,
             limits: &self.context.limits,
             metrics: self.context.metrics.clone(),

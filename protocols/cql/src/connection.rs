@@ -4,6 +4,8 @@
 //! as a number, which the executor returns together with the result. Therefore a connection needs no table of its
 //! requests in flight. The thread that has a result encodes the response directly into the outbox.
 
+mod statements;
+
 use std::{
     collections::BTreeMap,
     net::SocketAddr,
@@ -15,8 +17,8 @@ use std::{
 
 use api::{CompletionQueue, Consistency, Principal};
 use core_types::{Error, MemoryReservation};
-use protocol_common::{ClientOrigin, ConnectionContext, Outbox, certificate_subject};
-use runtime::sync::ConnectionMutex;
+use protocol_common::{ClientOrigin, ConnectionContext, MemoryBudget, Outbox, certificate_subject};
+use runtime::{panics, sync::ConnectionMutex};
 
 use crate::{
     CqlServer,
@@ -117,6 +119,7 @@ pub(crate) struct Connection {
     server: Arc<CqlServer>,
     peer: SocketAddr,
     outbox: Arc<Outbox>,
+    budget: Arc<MemoryBudget>,
     /// Memory of all requests in flight. A tag is only a number, so it cannot own a reservation.
     memory: ConnectionMutex<MemoryReservation>,
     in_flight: AtomicUsize,
@@ -145,6 +148,7 @@ impl Connection {
             peer,
             outbox,
             memory: ConnectionMutex::new(budget.pool().reserve(0)),
+            budget,
             in_flight: AtomicUsize::new(0),
             principal: principal.map_or_else(OnceLock::new, OnceLock::from),
             keyspace: ConnectionMutex::default(),
@@ -167,6 +171,7 @@ impl Connection {
         let bytes = u32::try_from(frame_bytes + REQUEST_OVERHEAD_BYTES)
             .expect("the size of frames is limited to less than 4 GiB");
         let memory = &mut *self.memory.lock();
+        memory.move_to(self.budget.pool());
         if !memory.try_resize(memory.bytes() + bytes as usize) {
             return Err(ErrorResponse::new(
                 ErrorCode::Overloaded,
@@ -177,6 +182,10 @@ impl Connection {
         let has_trace = head.trace_id.is_some();
         let head = ResponseHeader { trace_id: None, ..head };
         Ok(RequestTag { head, has_trace, bytes, known_columns, is_read })
+    }
+
+    pub(crate) fn server(&self) -> &CqlServer {
+        &self.server
     }
 
     pub(crate) fn peer(&self) -> SocketAddr {
@@ -274,19 +283,22 @@ impl Connection {
 
     /// Sends the response to an accepted request. From then on, the request is no longer in flight.
     fn finish(&self, request_tag: RequestTag, encode: impl FnOnce(&mut Vec<u8>)) {
-        {
-            let memory = &mut *self.memory.lock();
-            memory.resize(memory.bytes() - request_tag.bytes as usize);
-        }
+        self.release_memory(request_tag);
         self.send(|out| {
             encode(out);
             self.in_flight.fetch_sub(1, Ordering::Release);
         });
     }
+
+    fn release_memory(&self, request_tag: RequestTag) {
+        let memory = &mut *self.memory.lock();
+        memory.resize(memory.bytes() - request_tag.bytes as usize);
+    }
 }
 
 impl CompletionQueue<StatementOutcome> for Connection {
     fn complete(&self, tag: u64, answer: Result<StatementOutcome, Error>) {
+        panics::inject("cql completion");
         self.answer(tag, answer.unwrap_or_else(|cause| Err(lost(cause, RequestTag::of_tag(tag).is_read))));
     }
 

@@ -7,6 +7,7 @@ use std::fmt;
 
 use api::Consistency;
 use core_types::Error;
+use runtime::request_memory::OutOfMemory;
 
 /// The error of a failed statement.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -75,6 +76,16 @@ impl CqlError {
     /// Returns the error for a CQL feature that Holdfast does not support yet.
     pub(crate) fn unsupported(feature: impl fmt::Display) -> CqlError {
         CqlError::Invalid(format!("{feature} is not supported yet"))
+    }
+}
+
+impl From<OutOfMemory> for CqlError {
+    fn from(error: OutOfMemory) -> CqlError {
+        CqlError::Store {
+            error: error.into(),
+            store_operation: StoreOperation::Read,
+            consistency: Consistency::One,
+        }
     }
 }
 

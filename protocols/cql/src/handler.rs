@@ -14,23 +14,20 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use api::{Completion, Principal};
+use api::Principal;
 use bytes::{Buf, BytesMut};
 use protocol_common::{CloseReason, ConnectionContext, ConnectionHandler};
+use runtime::panics;
 
 use crate::{
     CqlServer,
     clients::ClientEntry,
-    connection::{Connection, KnownColumns},
+    connection::Connection,
     event_subscribers::EventSubscription,
-    executor::PreparedStatement,
     limits::REQUESTS_PER_CONNECTION,
     long_frame::LongFrame,
-    messages::{BoundValue, Caller, EventType, StatementRequest},
-    ops::{self, OPERATIONS},
-    password_text::without_password,
-    syntax::BatchKind,
-    traces::{Trace, TraceRequest},
+    messages::EventType,
+    ops::{self, Handle, OPERATIONS},
     wire::{
         Version,
         compression::Compression,
@@ -148,132 +145,33 @@ impl CqlConnectionHandler {
         self.connection.outbox().seal_with(format.sealer());
     }
 
-    /// Returns the keyspace for a request: the one that the request names, or else the one that the client has selected
-    /// with `USE`.
-    ///
-    /// # Errors
-    /// Fails if the request names a keyspace that does not exist.
-    pub(crate) fn keyspace(&self, requested: Option<String>) -> Result<Option<Arc<str>>, ErrorResponse> {
-        let Some(keyspace) = requested else { return Ok(self.connection.keyspace()) };
-        let found = self.server.executor.require_keyspace(&keyspace);
-        found.map_err(|error| self.connection.error_response(error))?;
-        Ok(Some(keyspace.into()))
-    }
-
-    /// Returns the client, which sends a request to the executor. Begins the trace of the request if the client asks
-    /// for one. For the parameters, see [`CqlConnectionHandler::begin_trace`].
-    pub(crate) fn caller(
-        &self,
-        head: &mut ResponseHeader,
-        wants_trace: bool,
-        request: &str,
-        parameters: impl FnOnce() -> Vec<(&'static str, String)>,
-    ) -> Caller {
-        // All operations that need a caller come after the handshake.
-        let principal = self.connection.principal().cloned().unwrap_or(Principal::Anonymous);
-        Caller { principal, trace: self.begin_trace(head, wants_trace, request, parameters) }
-    }
-
-    /// Checks that the client's login is still valid, for operations that the executor does not check.
-    pub(crate) fn require_login(&self) -> Result<(), ErrorResponse> {
-        let principal = self.connection.principal().unwrap_or(&Principal::Anonymous);
-        let checked = self.server.executor.require_login(principal);
-        checked.map_err(|error| self.connection.error_response(error))
-    }
-
-    /// Begins the trace of a request if the client asks for one, and adds its id to the header of the response.
-    /// `request` and `parameters` describe the request.
-    pub(crate) fn begin_trace(
-        &self,
-        head: &mut ResponseHeader,
-        is_wanted: bool,
-        request: &str,
-        parameters: impl FnOnce() -> Vec<(&'static str, String)>,
-    ) -> Option<Trace> {
-        if !is_wanted {
-            return None;
-        }
-        let parameters = parameters().into_iter();
-        let trace = self.server.traces.begin(TraceRequest {
-            client: self.connection.peer().ip(),
-            request: request.to_owned(),
-            parameters: parameters.map(|(name, text)| (name, without_password(&text).into_owned())).collect(),
-        });
-        head.trace_id = Some(trace.id());
-        self.connection.add_trace(head.stream, trace.clone());
-        Some(trace)
-    }
-
     /// Subscribes the client to these types of events, in addition to earlier ones.
     pub(crate) fn subscribe(&mut self, version: Version, event_types: BTreeSet<EventType>) {
         let add = || self.server.subscribers.add(version, self.connection.outbox().clone());
         self.event_subscription.get_or_insert_with(add).extend(event_types);
     }
 
-    /// Accepts the request to execute a statement and passes the request to the executor, which sends the response
-    /// later.
-    ///
-    /// # Errors
-    /// Returns `Overloaded`, without executing the statement, if the memory budget is used up.
-    pub(crate) fn execute(
-        &self,
-        head: ResponseHeader,
-        frame_bytes: usize,
-        prepared: &Arc<PreparedStatement>,
-        request: StatementRequest,
-    ) -> Result<(), ErrorResponse> {
-        // A client that has not prepared the statement cannot know the columns.
-        let known_columns = KnownColumns::None;
-        let request_tag = self.connection.admit(head, frame_bytes, known_columns, prepared.is_read())?;
-        let completion = Completion::new(self.connection.clone(), request_tag.tag());
-        self.server.executor.execute(prepared, request, completion);
-        Ok(())
-    }
-
-    /// Accepts a BATCH and passes it to the executor, which sends the response later. `statements` contains each
-    /// statement with the values for its bind markers.
-    ///
-    /// # Errors
-    /// Returns `Overloaded`, without executing the batch, if the memory budget is used up.
-    pub(crate) fn execute_batch(
-        &self,
-        head: ResponseHeader,
-        frame_bytes: usize,
-        kind: BatchKind,
-        statements: Vec<(Arc<PreparedStatement>, Vec<BoundValue>)>,
-        request: StatementRequest,
-    ) -> Result<(), ErrorResponse> {
-        let request_tag = self.connection.admit(head, frame_bytes, KnownColumns::None, false)?;
-        let completion = Completion::new(self.connection.clone(), request_tag.tag());
-        self.server.executor.execute_batch(kind, statements, request, completion);
-        Ok(())
-    }
-
     fn response_header(&self, version: Version, stream: i16) -> ResponseHeader {
         ResponseHeader { version, stream, compression: self.compression, trace_id: None }
-    }
-
-    fn reject(&self, head: ResponseHeader, failure: &ErrorResponse) {
-        self.connection.end_trace(head);
-        self.connection.send(|out| response::error(out, head, failure));
     }
 
     /// Sends an error that does not belong to a request, and returns the reason to close the connection.
     fn fail(&self, message: String) -> CloseReason {
         let head = self.response_header(self.version.unwrap_or(Version::HIGHEST), 0);
-        self.reject(head, &ErrorResponse::protocol(message.clone()));
+        self.connection.reject(head, &ErrorResponse::protocol(message.clone()));
         CloseReason::because(message)
     }
 
     fn take(&mut self, frame: Frame) -> Result<(), CloseReason> {
+        panics::inject("cql decoder");
         let mut head = self.response_header(frame.version, frame.stream);
         if *self.version.get_or_insert(frame.version) != frame.version {
             let message = "Invalid message version, previous messages on this connection had another";
-            self.reject(head, &ErrorResponse::protocol(message));
+            self.connection.reject(head, &ErrorResponse::protocol(message));
             return Err(CloseReason::because(message));
         }
         if let Err(failure) = self.dispatch(&mut head, frame) {
-            self.reject(head, &failure);
+            self.connection.reject(head, &failure);
         }
         Ok(())
     }
@@ -295,7 +193,10 @@ impl CqlConnectionHandler {
         self.server.counters[index].increment(1);
         self.client.count_request();
         let frame = self.decompress(frame)?;
-        (operation.handle)(self, head, frame)
+        match operation.handle {
+            Handle::Connection(handle) => handle(self, head, frame),
+            Handle::Statement(handle) => self.connection.handle_statement(handle, head, frame),
+        }
     }
 
     /// Decompresses the body of a frame if the client has compressed it. If the connection uses no compression, the
@@ -325,7 +226,7 @@ impl CqlConnectionHandler {
     }
 
     fn reject_oversized(&mut self, head: ResponseHeader, body_bytes: usize) -> Result<(), CloseReason> {
-        self.reject(head, &self.too_big(body_bytes));
+        self.connection.reject(head, &self.too_big(body_bytes));
         if self.stage() != HandshakeStage::Ready {
             return Err(CloseReason::because("a frame of the handshake is too long"));
         }

@@ -28,3 +28,12 @@ pub(crate) const PLAN_CACHE_BYTES: usize = 1 << 20;
 /// Maximum length of a statement in the plan cache, in bytes. Longer statements are not cached, because they are
 /// unlikely to be sent twice.
 pub(crate) const CACHED_TEXT_BYTES_MAX: usize = 4 << 10;
+
+/// Maximum size of a request that a worker thread decodes and plans, in bytes. This takes about a millisecond.
+pub(crate) const SHORT_FRAME_BYTES: usize = 64 << 10;
+
+/// Maximum length of a statement that a worker thread executes, in bytes. A short request may execute a long statement.
+pub(crate) const SHORT_TEXT_BYTES: usize = 16 << 10;
+
+/// Memory for all requests on compute threads together, in bytes. The longest statement needs about a third of it.
+pub(crate) const LONG_WORK_BYTES: usize = 384 << 20;

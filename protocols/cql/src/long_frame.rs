@@ -1,5 +1,7 @@
 //! Defines [`LongFrame`], which collects the parts of a frame that a client sends in several segments.
 
+use std::sync::Arc;
+
 use bytes::BytesMut;
 use core_types::MemoryReservation;
 use protocol_common::{CloseReason, MemoryBudget};
@@ -8,12 +10,13 @@ use protocol_common::{CloseReason, MemoryBudget};
 pub(crate) struct LongFrame {
     /// Everything that was received and not processed yet.
     pub(crate) bytes: BytesMut,
+    budget: Arc<MemoryBudget>,
     memory: MemoryReservation,
 }
 
 impl LongFrame {
-    pub(crate) fn new(budget: &MemoryBudget) -> LongFrame {
-        LongFrame { bytes: BytesMut::new(), memory: budget.pool().reserve(0) }
+    pub(crate) fn new(budget: &Arc<MemoryBudget>) -> LongFrame {
+        LongFrame { bytes: BytesMut::new(), budget: budget.clone(), memory: budget.pool().reserve(0) }
     }
 
     /// Keeps `bytes` until the next part arrives.
@@ -21,6 +24,7 @@ impl LongFrame {
     /// # Errors
     /// Fails if the memory budget is used up.
     pub(crate) fn keep(&mut self, bytes: BytesMut) -> Result<(), CloseReason> {
+        self.memory.move_to(self.budget.pool());
         if !self.memory.try_resize(bytes.len()) {
             return Err(CloseReason::because("no memory for an unfinished message"));
         }
@@ -36,7 +40,7 @@ mod tests {
 
     #[test]
     fn the_kept_bytes_are_counted_in_the_budget() {
-        let budget = MemoryBudget::new(10);
+        let budget = Arc::new(MemoryBudget::new(10));
         let mut long_frame = LongFrame::new(&budget);
         for length in [4, 9, 2] {
             assert_eq!(long_frame.keep(BytesMut::zeroed(length)), Ok(()));

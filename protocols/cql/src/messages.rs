@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, future::Future, pin::Pin, sync::Arc};
 
 use api::{Consistency, Keyspace, Principal, SchemaChange};
 use bytes::Bytes;
-use core_types::Error;
+use core_types::{Error, MemoryPool};
 
 use crate::{cql_error::CqlError, table_metadata::TableMetadata, traces::Trace, types::CqlType};
 
@@ -35,12 +35,14 @@ pub(crate) struct Caller {
     pub(crate) principal: Principal,
     /// The trace of the client's request, if the client has asked for one.
     pub(crate) trace: Option<Trace>,
+    /// The pool in which a large result reserves its memory while it is built. `None` means no limit.
+    pub(crate) memory: Option<MemoryPool>,
 }
 
 impl Caller {
     /// Returns the node itself as the caller, for internal work that needs no permission of a client.
     pub(crate) fn node() -> Caller {
-        Caller { principal: Principal::Node, trace: None }
+        Caller { principal: Principal::Node, trace: None, memory: None }
     }
 }
 
@@ -74,7 +76,7 @@ impl Default for StatementRequest {
             paging_state: None,
             timestamp_micros: None,
             now_seconds: None,
-            caller: Caller { principal: Principal::Anonymous, trace: None },
+            caller: Caller { principal: Principal::Anonymous, trace: None, memory: None },
         }
     }
 }

@@ -13,9 +13,12 @@ mod query;
 mod register;
 mod startup;
 
+use std::sync::Arc;
+
 use api::Consistency;
 
 use crate::{
+    connection::Connection,
     errors,
     handler::{CqlConnectionHandler, HandshakeStage},
     messages::StatementRequest,
@@ -32,10 +35,20 @@ pub(crate) struct Operation {
     pub(crate) name: &'static str,
     /// The only stage of the handshake in which clients may send this operation. `None` allows all stages.
     pub(crate) stage: Option<HandshakeStage>,
-    /// Executes the request. The response may be sent after this function has returned. If the function returns an
-    /// error, the error is sent to the client as the response, with the given header.
-    pub(crate) handle: fn(&mut CqlConnectionHandler, &mut ResponseHeader, Frame) -> Result<(), ErrorResponse>,
+    pub(crate) handle: Handle,
 }
+
+/// The function that executes a request. The response may be sent after this function has returned. If the function
+/// returns an error, the error is sent to the client as the response, with the given header.
+pub(crate) enum Handle {
+    /// Changes or describes the connection, on the connection's own task.
+    Connection(fn(&mut CqlConnectionHandler, &mut ResponseHeader, Frame) -> Result<(), ErrorResponse>),
+    /// Plans or executes statements, on any thread.
+    Statement(HandleStatement),
+}
+
+pub(crate) type HandleStatement =
+    fn(&Arc<Connection>, &mut ResponseHeader, Frame) -> Result<(), ErrorResponse>;
 
 /// All operations of the supported protocol versions.
 pub(crate) const OPERATIONS: [Operation; 8] = [

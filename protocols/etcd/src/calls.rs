@@ -4,9 +4,14 @@ use std::sync::Arc;
 
 use api::Principal;
 use bytes::Bytes;
+use core_types::{MemoryPool, MemoryReservation};
 use protocol_common::{
     BoxFuture,
     grpc::{Call, Code, Requests, Responses, Status},
+};
+use runtime::{
+    panics,
+    request_memory::{self, RequestMeter},
 };
 
 use crate::{
@@ -26,10 +31,11 @@ impl EtcdService {
         let (service, calls) = (self.clone(), self.calls.clone());
         Box::pin(calls.measure(operation.path, call.timeout, async move {
             let caller = service.begin(operation, &call)?;
-            match operation.handler {
-                Handler::Unary(execute) => Ok(execute(service, caller, request).await?),
-                Handler::Streaming(_) => Err(wrong_method_kind()),
-            }
+            let Handler::Unary(execute) = operation.handler else { return Err(wrong_method_kind()) };
+            panics::inject("etcd handler");
+            let pool = service.read_memory.of(caller.principal.user_name());
+            let response = RequestMeter::new(&pool).measure_future(execute(service, caller, request)).await?;
+            Ok(keep_reserved(response, &pool))
         }))
     }
 
@@ -83,6 +89,23 @@ impl EtcdService {
         }
         Ok(Caller { principal, login_error, client: call.client.clone(), needs_leader })
     }
+}
+
+/// Lets a large response count in `pool` until it is sent. A client could otherwise open many connections, and read none.
+fn keep_reserved(bytes: Bytes, pool: &MemoryPool) -> Bytes {
+    struct Reserved {
+        bytes: Bytes,
+        _memory: MemoryReservation,
+    }
+    impl AsRef<[u8]> for Reserved {
+        fn as_ref(&self) -> &[u8] {
+            &self.bytes
+        }
+    }
+    if bytes.len() <= request_memory::FREE_BYTES {
+        return bytes;
+    }
+    Bytes::from_owner(Reserved { _memory: pool.reserve(bytes.len()), bytes })
 }
 
 /// Returns the error for a call that an operation's handler cannot execute. gRPC and the JSON gateway make no such

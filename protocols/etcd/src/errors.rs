@@ -90,6 +90,14 @@ pub(crate) const REQUEST_TOO_LARGE: EtcdError =
     known(Code::InvalidArgument, "etcdserver: request is too large");
 pub(crate) const TOO_MANY_REQUESTS: EtcdError =
     known(Code::ResourceExhausted, "etcdserver: too many requests");
+pub(crate) const RESPONSE_TOO_LARGE: EtcdError = known(
+    Code::ResourceExhausted,
+    "the response needs more memory than etcd.read_memory_bytes leaves; read the keys in pages",
+);
+pub(crate) const CHANGE_TOO_LARGE: EtcdError = known(
+    Code::InvalidArgument,
+    "the request changes or reads more keys than etcd.max_change_bytes allows; use smaller ranges",
+);
 
 // Leases.
 pub(crate) const LEASE_NOT_FOUND: EtcdError = known(Code::NotFound, "etcdserver: requested lease not found");

@@ -195,7 +195,7 @@ impl JsonLines {
 /// Returns a body that consists of a line and all that follow. Producing them ends when the client has gone.
 fn send_lines(first: String, mut rest: JsonLines) -> ResponseBody {
     let (sender, body) = ResponseBody::channel();
-    runtime::task::spawn(async move {
+    runtime::task::spawn_for_client(async move {
         let mut next = Some(first);
         while let Some(line) = next {
             if sender.send(line.into()).await.is_err() {

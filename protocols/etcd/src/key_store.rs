@@ -5,7 +5,7 @@
 //!
 //! One lock protects the state. The state machine holds it while it applies an entry. A reader holds it only to open a
 //! scan, and then reads one revision, whatever is applied meanwhile (`view`). Reads begin in the memory of the state
-//! store. If they need the disk, or take long, they start again on a thread that may wait.
+//! store. If they need the disk, they start again on a thread that may wait, and if they take long, on a compute thread.
 
 mod commands;
 mod history;
@@ -30,10 +30,11 @@ use prost::Message;
 use protocol_common::{HttpClient, grpc::Code};
 use replicated_state::read_blocking;
 use runtime::{
+    compute::ComputeQueue,
     sync::{Mutex, MutexGuard},
     watch,
 };
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, oneshot};
 
 pub(crate) use self::{
     history::{EventPage, RevisionEvents},
@@ -42,7 +43,7 @@ pub(crate) use self::{
     transaction::is_read_only,
 };
 use self::{
-    needed_keys::needed_keys,
+    needed_keys::{NeededKeys, load_within, needed_keys},
     ranges::Extent,
     records::KeyRange,
     state::State,
@@ -51,11 +52,14 @@ use self::{
 };
 use crate::{
     entry::{Command, Entry, Outcome, RemoveObsolete},
-    errors::EtcdError,
+    errors::{self, EtcdError},
     lease_deadlines::LeaseDeadlines,
     messages::{AlarmMember, RangeRequest, RangeResponse, TxnRequest, TxnResponse},
     watch_hub::WatchHub,
 };
+
+/// Number of long reads that run at the same time.
+const LONG_READS: usize = 8;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Revisions {
@@ -81,6 +85,7 @@ pub(crate) struct KeyStore {
     removed: watch::Sender<i64>,
     /// Allows one [`StoreSnapshot`] at a time.
     snapshot_permit: Semaphore,
+    long_reads: ComputeQueue,
 }
 
 /// Methods for the state machine.
@@ -88,7 +93,14 @@ impl KeyStore {
     /// Creates an empty store. It reports changes to `hub` and `deadlines`.
     pub(crate) fn new(hub: Arc<WatchHub>, deadlines: Arc<LeaseDeadlines>) -> KeyStore {
         let (state, (removed, _)) = (Mutex::new(State::empty()), watch::channel(-1));
-        KeyStore { state: Arc::new(state), hub, deadlines, removed, snapshot_permit: Semaphore::new(1) }
+        KeyStore {
+            state: Arc::new(state),
+            hub,
+            deadlines,
+            removed,
+            snapshot_permit: Semaphore::new(1),
+            long_reads: ComputeQueue::new(LONG_READS),
+        }
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
@@ -238,25 +250,30 @@ impl KeyStore {
 
     /// Loads the keys that a command needs into memory. Other clients then need not wait for the disk while the command
     /// is applied.
-    pub(crate) async fn load(&self, command: &Command) {
-        let keys = match command {
-            Command::LeaseRevoke(request) => {
-                let attached = self.lease_keys(request.id).await.unwrap_or_default();
-                attached.into_iter().map(|key| (key, Bytes::new())).collect()
-            }
-            command => needed_keys(command),
-        };
-        if self.lock().load(&keys) {
-            return;
+    ///
+    /// # Errors
+    /// If the keys cannot be read, or cost more than `max_bytes`. All protocols would wait while such an entry is applied.
+    pub(crate) async fn load(&self, command: &Command, max_bytes: usize) -> Result<(), EtcdError> {
+        if let Command::LeaseRevoke(request) = command {
+            self.load_lease(request.id).await;
+            return Ok(());
         }
-        let loaded = self.read(move |view| {
-            // The newest version of each key is needed, not that of the view.
-            let newest = Some(i64::MAX);
-            keys.iter().try_for_each(|(key, end)| view.visit(KeyRange::new(key, end), newest, |_| true))
-        });
-        if let Err(error) = loaded.await {
-            tracing::debug!(?error, "could not load the keys of an entry before it is applied");
+        self.load_keys(needed_keys(command), max_bytes).await
+    }
+
+    /// Loads the keys of a lease into memory. A lease must be able to end, so there is no limit and no error.
+    pub(crate) async fn load_lease(&self, id: i64) {
+        let attached = self.lease_keys(id).await.unwrap_or_default();
+        let keys = attached.iter().map(|key| NeededKeys::changed(key, &Bytes::new())).collect();
+        if let Err(error) = self.load_keys(keys, usize::MAX).await {
+            tracing::debug!(?error, "could not load the keys of a lease before it is revoked");
         }
+    }
+
+    async fn load_keys(&self, keys: Vec<NeededKeys>, max_bytes: usize) -> Result<(), EtcdError> {
+        let is_loaded = self.lock().load(&keys);
+        let fits = is_loaded || self.read(move |view| load_within(view, &keys, max_bytes)).await?;
+        if fits { Ok(()) } else { Err(errors::CHANGE_TOO_LARGE) }
     }
 
     /// Returns a hash of all keys at a revision, the revision of the last compaction, and the revision that was hashed.
@@ -268,7 +285,7 @@ impl KeyStore {
             let state = self.lock();
             (state.counters.compacted, state.counters.previously_compacted.unwrap_or(-1))
         };
-        self.read_blocking(move |view| {
+        self.read_long(move |view| {
             let at = view.check_revision(revision)?;
             let (mut hash, mut record) = (0_u64, Vec::new());
             view.visit(KeyRange::Many(&[], None), at, |version| {
@@ -297,7 +314,7 @@ impl KeyStore {
         if removed >= compacted {
             return Ok(None);
         }
-        self.read_blocking(move |view| history::obsolete(view, removed, max_bytes)).await.map(Some)
+        self.read_long(move |view| history::obsolete(view, removed, max_bytes)).await.map(Some)
     }
 
     /// Waits until the history before a revision is removed from the state store.
@@ -306,15 +323,14 @@ impl KeyStore {
         let _ = self.removed.subscribe().wait_for(|removed| *removed >= revision).await;
     }
 
-    /// Calls `query` with a view of the current state. If the data is not in memory, calls it again on a thread that
-    /// may wait for the disk.
+    /// Calls `query` with a view of the current state, and again on other threads if it cannot end on this one.
     async fn read<T: Send + 'static>(
         &self,
         query: impl Fn(&View<'_>) -> Result<T, QueryError> + Send + 'static,
     ) -> Result<T, EtcdError> {
-        match self.read_memory(&query) {
-            Some(result) => result,
-            None => self.read_blocking(query).await,
+        match self.read_short(None, query).await? {
+            Ok(output) => Ok(output),
+            Err(query) => self.read_long(query).await,
         }
     }
 
@@ -325,45 +341,64 @@ impl KeyStore {
         client: &HttpClient,
         query: impl Fn(&View<'_>) -> Result<T, QueryError> + Send + 'static,
     ) -> Result<T, EtcdError> {
-        if let Some(result) = self.read_memory(&query) {
-            return result;
-        }
-        // A small response must not wait only because its data is on the disk, or because many keys have to be counted.
-        let small = self.read_blocking(move |view| {
+        let query = match self.read_short(Some(client), query).await? {
+            Ok(response) => return Ok(response),
+            Err(query) => query,
+        };
+        // A small response must not wait only because many keys have to be counted.
+        let small = self.read_long(move |view| {
             view.forbid_large_response();
-            match query(view) {
-                Err(QueryError::Store(ReadError::WouldBlock)) => Ok(Err(query)),
-                result => result.map(Ok),
-            }
+            attempt(view, query)
         });
         match client.create_response(small).await? {
             Ok(response) => Ok(response),
-            Err(query) => client.create_large_response(self.read_blocking(query)).await,
+            Err(query) => client.create_large_response(self.read_long(query)).await,
         }
     }
 
-    /// Calls `query` with a view of the current state. Returns `None` if the data is not in memory, or if there is too
-    /// much of it.
-    fn read_memory<T>(
-        &self,
-        query: &impl Fn(&View<'_>) -> Result<T, QueryError>,
-    ) -> Option<Result<T, EtcdError>> {
-        match query(&View::of_client(&self.state, ReadTier::Memory)) {
-            Err(QueryError::Store(ReadError::WouldBlock)) => None,
-            result => Some(result.map_err(EtcdError::from)),
-        }
+    /// Tries `query` in memory, and then on a thread that may wait for the disk. Gives `query` back if it takes long,
+    /// because all protocols share these threads. `client` is set if the output is a response that may wait for others.
+    async fn read_short<T, Q>(&self, client: Option<&HttpClient>, query: Q) -> Result<Result<T, Q>, EtcdError>
+    where
+        T: Send + 'static,
+        Q: Fn(&View<'_>) -> Result<T, QueryError> + Send + 'static,
+    {
+        let query = {
+            let view = View::of_client(&self.state, ReadTier::Memory).short();
+            match attempt(&view, query)? {
+                Err(query) if !view.is_exhausted() => query,
+                attempted => return Ok(attempted),
+            }
+        };
+        let (state, store) = (self.state.clone(), self.lock().records.store().clone());
+        let reading = read_blocking(&store, move |is_cancelled| {
+            attempt(&View::of_client(&state, ReadTier::Disk).short().until(is_cancelled), query)
+        });
+        Ok(match client {
+            Some(client) => client.create_response(reading).await,
+            None => reading.await,
+        }??)
     }
 
-    /// Calls `query` on a thread that may wait for the disk. If the returned future is dropped, the query ends early.
-    async fn read_blocking<T: Send + 'static>(
+    /// Calls `query` on a compute thread. If the returned future is dropped, the query ends early.
+    async fn read_long<T: Send + 'static>(
         &self,
         query: impl FnOnce(&View<'_>) -> Result<T, QueryError> + Send + 'static,
     ) -> Result<T, EtcdError> {
-        let (state, store) = (self.state.clone(), self.lock().records.store().clone());
-        let result = read_blocking(&store, move |is_cancelled| {
-            query(&View::of_client(&state, ReadTier::Disk).until(is_cancelled))
-        });
-        Ok(result.await??)
+        let (state, (caller, _is_waiting)) = (self.state.clone(), oneshot::channel::<()>());
+        let job = move || query(&View::of_client(&state, ReadTier::Disk).until(&|| caller.is_closed()));
+        Ok(self.long_reads.run(None, job).await.ok_or(errors::STOPPED)??)
+    }
+}
+
+/// Returns the output of `query`, or `query` itself if it needs another thread or a view with higher limits.
+fn attempt<T, Q>(view: &View<'_>, query: Q) -> Result<Result<T, Q>, QueryError>
+where
+    Q: Fn(&View<'_>) -> Result<T, QueryError>,
+{
+    match query(view) {
+        Err(QueryError::Store(ReadError::WouldBlock)) => Ok(Err(query)),
+        result => result.map(Ok),
     }
 }
 

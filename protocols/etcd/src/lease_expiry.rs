@@ -20,7 +20,7 @@ pub(crate) async fn run_lease_expiry(service: Arc<EtcdService>) {
 async fn revoke_expired(service: Arc<EtcdService>, id: i64) {
     let command = Command::LeaseRevoke(LeaseRevokeRequest { id });
     // This may take a while. In the meantime, another node may have become the leader and renewed the lease.
-    service.keys.load(&command).await;
+    service.keys.load_lease(id).await;
     let deadlines = &service.deadlines;
     if deadlines.is_expired(id) {
         tracing::debug!(id, "revoking an expired lease");
@@ -37,7 +37,7 @@ pub(crate) async fn end_leases_of_revoked_users(service: Arc<EtcdService>) {
     let revoke = |id| {
         let (service, command) = (service.clone(), Command::LeaseRevoke(LeaseRevokeRequest { id }));
         runtime::task::spawn(async move {
-            service.keys.load(&command).await;
+            service.keys.load_lease(id).await;
             if let Err(error) = service.propose_as_leader(command).await {
                 tracing::debug!(id, ?error, "could not revoke a lease of a dropped user, will try again");
             }

@@ -104,6 +104,7 @@ impl Operation {
 }
 
 fn decode<M: Message + Default>(request: Bytes) -> Result<M, EtcdError> {
+    runtime::panics::inject("etcd decoder");
     let error = |error| EtcdError::new(Code::Internal, format!("the request cannot be decoded: {error}"));
     M::decode(request).map_err(error)
 }

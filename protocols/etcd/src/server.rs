@@ -8,6 +8,7 @@ use std::{sync::Arc, time::Duration};
 
 use api::{Authorizer, KeyInterval, ResourceName, Restoration, StateMachine, Store};
 use bytes::Bytes;
+use core_types::{MemoryPool, MemoryShares};
 use prost::Message;
 use protocol_common::{
     Authenticator, BoxFuture, HttpClient, HttpRequest, HttpResponse, HttpService, ListenerSetup,
@@ -161,6 +162,7 @@ impl EtcdServer {
         }
         Arc::new(EtcdService {
             group: GroupClient::new(&store, GROUP, || ResourceName::Keys(KeyInterval::all())),
+            read_memory: MemoryShares::new(MemoryPool::new(settings.read_memory_bytes)),
             store,
             is_login_optional,
             keys,

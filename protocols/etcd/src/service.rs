@@ -7,7 +7,7 @@ use api::{
     completion,
 };
 use bytes::Bytes;
-use core_types::{Error, ErrorKind, NodeId};
+use core_types::{Error, ErrorKind, MemoryShares, NodeId};
 use http::HeaderMap;
 use prost::Message;
 use protocol_common::{Authenticator, ClientOrigin, HttpClient, Shutdown};
@@ -39,6 +39,8 @@ pub(crate) struct EtcdService {
     pub(crate) hub: Arc<WatchHub>,
     pub(crate) deadlines: Arc<LeaseDeadlines>,
     pub(crate) settings: Settings,
+    /// Memory of the large responses that are being created or sent.
+    pub(crate) read_memory: MemoryShares,
     pub(crate) entropy: Entropy,
     /// Checks the credentials of clients.
     pub(crate) authenticator: Arc<Authenticator>,
@@ -125,12 +127,12 @@ impl EtcdService {
 
     /// Proposes a change for a client. Returns the revision after the change, and the response without its header.
     pub(crate) async fn propose(&self, caller: &Caller, command: Command) -> Result<(i64, Bytes), EtcdError> {
-        self.keys.load(&command).await;
+        self.keys.load(&command, self.settings.max_change_bytes).await?;
         self.propose_loaded(&caller.principal, command, false).await
     }
 
     /// Proposes a change that this node has decided as the leader. Fails if it is no longer the leader. The caller
-    /// loads the keys of the change before it decides ([`KeyStore::load`]).
+    /// loads the keys of the change before it decides ([`KeyStore::load_lease`]).
     pub(crate) async fn propose_as_leader(&self, command: Command) -> Result<(i64, Bytes), EtcdError> {
         self.propose_loaded(&Principal::Node, command, true).await
     }

@@ -12,6 +12,12 @@ pub struct Settings {
     /// Maximum number of operations in a transaction: etcd's `--max-txn-ops`. Default 128 (etcd's); 1 to 100,000. No
     /// other request of the etcd protocol is executed while a transaction is applied.
     pub max_txn_ops: usize,
+    /// Maximum cost of the stored keys that one change touches, in bytes. A key costs 1 KiB, its name and its value, and
+    /// four times as much if the change only reads it. Default 128 MiB; 1 MiB to 1 TiB. All protocols of a node wait while
+    /// a change is applied.
+    pub max_change_bytes: usize,
+    /// Memory for all responses above 1 MiB, until they are sent, in bytes. Default 1 GiB; 16 MiB to 1 TiB.
+    pub read_memory_bytes: usize,
     /// Shortest time to live of a lease, in seconds. Default 2, as in etcd; 1 to 3,600. No lease can be renewed during
     /// an election, and clients give up a lease that they could not renew in time.
     pub min_lease_ttl_s: i64,
@@ -56,6 +62,8 @@ impl Default for Settings {
         Settings {
             max_request_bytes: 3 << 19,
             max_txn_ops: 128,
+            max_change_bytes: 128 << 20,
+            read_memory_bytes: 1 << 30,
             min_lease_ttl_s: 2,
             auto_compaction_ms: 3_600_000,
             watch_queue_bytes: 1 << 20,
@@ -79,6 +87,8 @@ impl Settings {
         let is_age = |ms: &u64| *ms == 0 || within(1_000, 31_536_000_000)(ms);
         section.read("max_request_bytes", &mut settings.max_request_bytes, within(64 << 10, 7 << 20))?;
         section.read("max_txn_ops", &mut settings.max_txn_ops, within(1, 100_000))?;
+        section.read("max_change_bytes", &mut settings.max_change_bytes, within(1 << 20, 1 << 40))?;
+        section.read("read_memory_bytes", &mut settings.read_memory_bytes, within(16 << 20, 1 << 40))?;
         section.read("min_lease_ttl_s", &mut settings.min_lease_ttl_s, within(1, 3_600))?;
         section.read("auto_compaction_ms", &mut settings.auto_compaction_ms, is_age)?;
         section.read("watch_queue_bytes", &mut settings.watch_queue_bytes, within(64 << 10, 1 << 30))?;

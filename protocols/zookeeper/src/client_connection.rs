@@ -28,9 +28,12 @@ use std::{
 
 use api::{CompletionQueue, ReadTier};
 use bytes::Bytes;
-use core_types::{Error, MemoryPool, MemoryReservation, is_injected};
+use core_types::{Error, MemoryReservation, is_injected};
 use protocol_common::ConnectionContext;
-use runtime::sync::{Mutex, MutexGuard};
+use runtime::{
+    panics,
+    sync::{ConnectionMutex, ConnectionMutexGuard},
+};
 
 pub(crate) use self::{list::ConnectionList, login::RoleCredentials, service::Service};
 
@@ -159,8 +162,6 @@ const TRIES: u8 = 4;
 pub(crate) struct ClientConnection {
     pub(crate) id: ConnectionId,
     pub(crate) context: ConnectionContext,
-    /// The part of the memory budget that the requests in flight use.
-    pub(crate) memory: MemoryPool,
     pub(crate) watcher: Arc<Watcher>,
     /// Counters of requests and responses.
     pub(crate) request_stats: RequestStats,
@@ -169,12 +170,12 @@ pub(crate) struct ClientConnection {
     /// Time at which the client connected, in milliseconds since 1970.
     pub(crate) since_ms: i64,
     pub(crate) service: Arc<Service>,
-    queue: Mutex<RequestQueue>,
+    queue: ConnectionMutex<RequestQueue>,
     /// Held while requests are read from the input and proposed.
-    accepting: Mutex<()>,
+    accepting: ConnectionMutex<()>,
     /// `true` if requests of this connection may no longer be proposed, not even requests that were already accepted.
     /// The lock is held while a request that had to wait for the disk is proposed.
-    is_fenced: Mutex<bool>,
+    is_fenced: ConnectionMutex<bool>,
     own: Weak<ClientConnection>,
 }
 
@@ -193,14 +194,13 @@ impl ClientConnection {
         let identity = ConnectionIds::of(context.peer.ip(), context.certificate.take().as_deref());
         let listener = Arc::new(Watcher::new(context.outbox.clone(), identity));
         let (request_stats, since_ms) = (RequestStats::default(), service.server.wall_ms());
-        let queue = Mutex::new(queue);
+        let queue = ConnectionMutex::new(queue);
         let last = LastResponse::default();
-        let (accepting, is_fenced) = (Mutex::new(()), Mutex::new(false));
+        let (accepting, is_fenced) = (ConnectionMutex::new(()), ConnectionMutex::new(false));
         let connection = Arc::new_cyclic(|own| {
             let own = own.clone();
             ClientConnection {
                 id,
-                memory: context.budget.pool().child(),
                 context,
                 watcher: listener,
                 request_stats,
@@ -218,13 +218,13 @@ impl ClientConnection {
         connection
     }
 
-    fn lock(&self) -> MutexGuard<'_, RequestQueue> {
+    fn lock(&self) -> ConnectionMutexGuard<'_, RequestQueue> {
         self.queue.lock()
     }
 
     /// Locks the acceptance of requests. The caller must hold the lock while it reads and proposes requests. Returns
     /// `None` if the connection accepts no more requests.
-    pub(crate) fn accept_lock(&self) -> Option<MutexGuard<'_, ()>> {
+    pub(crate) fn accept_lock(&self) -> Option<ConnectionMutexGuard<'_, ()>> {
         let guard = self.accepting.lock();
         (!self.context.outbox.is_closed()).then_some(guard)
     }
@@ -328,7 +328,7 @@ impl ClientConnection {
     }
 
     /// Sends the responses of the requests at the front of the queue, up to the first request that is not ready.
-    fn answer_ready(&self, mut queue: MutexGuard<'_, RequestQueue>) {
+    fn answer_ready(&self, mut queue: ConnectionMutexGuard<'_, RequestQueue>) {
         let mut now_ms = None;
         while queue.pending.front().is_some_and(PendingRequest::is_ready) {
             let Some(mut pending) = queue.pending.pop_front() else { return };
@@ -371,6 +371,10 @@ impl ClientConnection {
     fn try_read(&self, queue: &RequestQueue, pending: &mut PendingRequest) -> Option<BlockingWork> {
         let PendingRequest { xid, step, answer: answer @ Some(Ok(_)), .. } = pending else { return None };
         let RequestStep::Read { opcode, read, record, identity, tries } = step else { return None };
+        // A client could queue many large reads and leave. They would hold the lock that `apply` needs.
+        if self.context.outbox.is_closed() {
+            return None;
+        }
         let opcode = *opcode;
         *tries += 1;
         let tier = if *tries < TRIES { ReadTier::Memory } else { ReadTier::Disk };
@@ -552,6 +556,7 @@ impl ClientConnection {
     ) -> Result<(), ReadBlocked> {
         let session = if let ConnectionPhase::Live(live) = &queue.phase { live.session } else { 0 };
         let mut state = self.service.server.lock_for(&self.watcher);
+        panics::inject("shared lock");
         state.replica.tree.set_read_tier(tier);
         let zxid = state.replica.zxid;
         self.note_zxid(zxid);
@@ -682,6 +687,7 @@ struct SessionReattach {
 /// Receives the results of writes from the state machine.
 impl CompletionQueue<Bytes> for ClientConnection {
     fn complete(&self, tag: u64, answer: Result<Bytes, Error>) {
+        panics::inject("zookeeper completion");
         ClientConnection::deliver(self, tag, answer);
     }
 

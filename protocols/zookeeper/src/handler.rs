@@ -12,6 +12,7 @@ use api::{Action, Completion, Principal, ResourceName};
 use bytes::{Buf, Bytes, BytesMut};
 use core_types::{MemoryReservation, is_injected};
 use protocol_common::{CloseReason, ConnectionContext, ConnectionHandler};
+use runtime::panics;
 
 use crate::{
     InjectedSessionBug,
@@ -232,6 +233,7 @@ impl ZkConnectionHandler {
 
     fn request(&mut self, session: i64, body: &[u8], now_ms: u64) -> Result<(), JuteError> {
         let mut input = JuteReader::new(body);
+        panics::inject("zookeeper decoder");
         let header = request::header(&mut input)?;
         if !matches!(header.opcode, opcode::AUTH | opcode::SASL) && !self.is_logged_in() {
             self.end(header, ErrorCode::SESSION_CLOSED_REQUIRE_SASL_AUTH, 0, now_ms);
@@ -344,6 +346,7 @@ impl ZkConnectionHandler {
         mut record: JuteReader<'_>,
         now_ms: u64,
     ) {
+        panics::inject("zookeeper handler");
         let identity = self.connection.watcher.identity();
         let znode_access =
             ZnodeAccess { authorizer: &self.service().store.authorizer, principal: identity.principal() };
@@ -422,7 +425,7 @@ impl ZkConnectionHandler {
     /// Reserves memory for a request until its response. If the memory budget is used up, rejects the request and
     /// returns `None`.
     fn reserve_memory(&self, header: RequestHeader, bytes: usize, now_ms: u64) -> Option<MemoryReservation> {
-        let reserved = self.connection.memory.try_reserve(bytes);
+        let reserved = self.connection.context.budget.pool().try_reserve(bytes);
         if reserved.is_none() {
             self.reject(header, ErrorCode::THROTTLED, now_ms);
         }

@@ -17,6 +17,9 @@ mod state;
 
 use std::process::ExitCode;
 
+#[global_allocator]
+static ALLOCATOR: runtime::Allocator = runtime::Allocator;
+
 fn main() -> ExitCode {
     server::main(&[server::CLIENT_PROTOCOLS, &[&protocol::PROTOCOL]].concat())
 }

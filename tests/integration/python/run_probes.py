@@ -11,6 +11,7 @@ import pathlib
 import random
 import sys
 import threading
+import time
 import traceback
 from concurrent.futures import ThreadPoolExecutor
 
@@ -38,6 +39,7 @@ class ProbeRunner:
         self.protocol, self.new_probe = protocol, probe_class(protocol)
         self.probe, self.writer, self.stopping = None, None, threading.Event()
         self.numbers, self.sizes, self.acknowledged, self.errors = itertools.count(), {}, set(), []
+        self.forget_delays()
 
     def connect(self, nodes, login):
         """Replaces the client. `nodes` has the addresses of each node by protocol."""
@@ -65,10 +67,12 @@ class ProbeRunner:
         """Writes items of this size until `stop`."""
         def write_on():
             while not self.stopping.wait(0.1):
+                began = time.monotonic()
                 try:
                     self.write(size)
                 except Exception as error:
                     self.errors.append(repr(error))
+                self.slowest_s = max(self.slowest_s, time.monotonic() - began)
 
         self.stopping.clear()
         self.size, self.writer = size, threading.Thread(target=write_on, daemon=True)
@@ -85,6 +89,16 @@ class ProbeRunner:
         first = len(self.sizes)
         remainders = lambda: {number % 3 for number in range(first, len(self.sizes)) if number in self.acknowledged}
         soon("further writes are acknowledged", lambda: len(remainders()) == 3, limit_s)
+
+    def forget_delays(self):
+        self.slowest_s, self.earlier_errors = 0, len(self.errors)
+
+    def check_delays(self, limit_s, attacked):
+        """Checks that all writes since `forget_delays` have succeeded in time. The attacked protocol must only recover."""
+        self.advance(PATIENCE_S)
+        if self.protocol != attacked:
+            expect(self.errors[self.earlier_errors:], [], f"errors beside {attacked}")
+            assert self.slowest_s < limit_s, f"a write beside {attacked} took {self.slowest_s:.1f} s"
 
     def await_refusal(self):
         before = len(self.errors)

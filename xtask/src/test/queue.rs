@@ -11,7 +11,10 @@ const JOB_LIMIT: Duration = Duration::from_secs(25 * 60);
 const CORES_MAX: usize = 8;
 
 /// Tests that saturate all cores themselves, and check that nodes still keep their timeouts. Each runs without other tests.
-const ALONE: [&str; 1] = ["it::kafka::a_busy_producer_causes_no_election_and_ends_no_session"];
+const ALONE: [&str; 2] = [
+    "it::isolation::the_costliest_requests_of_one_protocol_delay_no_other",
+    "it::kafka::a_busy_producer_causes_no_election_and_ends_no_session",
+];
 
 /// Jobs of one kind, in the order in which they start.
 struct Lane {

@@ -53,6 +53,7 @@ impl HttpClient {
     /// The connection is closed when `principal` is dropped, or may not log in any more.
     pub fn confirm_login(&self, principal: &Principal) {
         self.users.add(principal);
+        self.memory.budget.assign_to(principal);
         self.memory.pending_login.finish();
     }
 

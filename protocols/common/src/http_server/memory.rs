@@ -34,7 +34,7 @@ const LARGE_RESPONSES: usize = 2;
 
 #[derive(Debug)]
 pub(super) struct ConnectionMemory {
-    budget: Arc<MemoryBudget>,
+    pub(super) budget: Arc<MemoryBudget>,
     /// Number of response bytes that hyper has not written yet. Large responses are not created while it exceeds
     /// [`crate::ConnectionLimits::max_unsent_bytes`].
     unsent: LimitedBytes,

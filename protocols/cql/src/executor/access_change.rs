@@ -21,7 +21,7 @@ pub(super) fn start(
     completion: Completion<StatementOutcome>,
 ) {
     let executor = executor.clone();
-    runtime::task::spawn(async move {
+    runtime::task::spawn_for_client(async move {
         let outcome = execute(&executor, &prepared, &principal).await;
         completion.complete(Ok(outcome));
     });

@@ -147,7 +147,7 @@ impl BatchExecution {
             return write_together(executor, mutations, consistency, is_atomic, &caller, answer);
         }
         let executor = executor.clone();
-        runtime::task::spawn(async move {
+        runtime::task::spawn_for_client(async move {
             let outcome = self.write(&executor, changes).await;
             self.complete(&executor, outcome, completion);
         });

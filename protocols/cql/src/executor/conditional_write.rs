@@ -178,7 +178,7 @@ impl ConditionalWrite {
                     let rows = row.map(|row| result.rows(&outcome, row.as_ref()));
                     completion.complete(Ok(rows.map(|rows| ResultBody::Rows(rows).into())));
                 };
-                on_runtime(runtime.as_ref(), || runtime::task::spawn(work));
+                on_runtime(runtime.as_ref(), || runtime::task::spawn_for_client(work));
             }
             Ok(outcome) => completion.complete(Ok(Ok(ResultBody::Rows(result.rows(&outcome, None)).into()))),
             Err(cause) if later_executor.has_new_table_id(&cause, &result.partition.table) => {

@@ -28,6 +28,7 @@ mod index_entries;
 mod index_key;
 mod index_read;
 mod keys;
+mod long_work;
 mod paging_state;
 mod partition_edit;
 mod read;
@@ -48,7 +49,7 @@ use api::{Action, Completion, Consistency, Page, ReadRequest, Schema, Store, com
 use core_types::{Error, ErrorKind, TableId};
 use protocol_common::Authenticator;
 use runtime::{
-    Clock, Entropy,
+    Clock, Entropy, panics, request_memory,
     sync::{Mutex, RwLock},
     task::RuntimeHandle,
 };
@@ -77,6 +78,9 @@ use crate::{
 /// and the cluster usually elects a new leader sooner.
 const CATALOG_LIMIT: Duration = Duration::from_secs(5);
 
+/// Memory that the parser usually needs for each byte of a statement.
+const BYTES_PER_TEXT_BYTE: usize = 32;
+
 pub(crate) struct Executor {
     store: Store,
     authenticator: Arc<Authenticator>,
@@ -86,6 +90,7 @@ pub(crate) struct Executor {
     virtual_tables: Arc<dyn VirtualTables>,
     /// The protocol's async runtime. `None` in tests that create the executor outside of a runtime.
     runtime: Option<RuntimeHandle>,
+    pub(crate) long_work: long_work::LongWork,
     metadata_cache: TableMetadataCache,
     time_uuids: TimeUuids,
     /// Running queries that search an index for a range of values. Outdated index entries are removed only after all
@@ -99,6 +104,8 @@ pub(crate) struct Executor {
 pub(crate) struct PreparedStatement {
     keyspace: Option<String>,
     parsed: Parsed,
+    /// True if the text is so long that the statement runs on a compute thread.
+    is_long: bool,
     /// Plan and metadata that were created when the statement was prepared. Clients have received this metadata.
     initial: Arc<BoundStatement>,
     /// [`Schema::definitions_epoch`] when the statement was prepared.
@@ -197,6 +204,7 @@ impl Executor {
             settings,
             virtual_tables,
             runtime: RuntimeHandle::current(),
+            long_work: long_work::LongWork::new(),
             metadata_cache: TableMetadataCache::default(),
             time_uuids,
             range_searches: Arc::default(),
@@ -215,7 +223,9 @@ impl Executor {
         text: &str,
         trace: Option<&Trace>,
     ) -> Result<Arc<PreparedStatement>, CqlError> {
+        request_memory::check_room(text.len().min(syntax::MAX_TEXT_BYTES) * BYTES_PER_TEXT_BYTE)?;
         let parsed = syntax::parse(text)?;
+        request_memory::check()?;
         if let Some(trace) = trace {
             trace.event("Parsed the statement");
         }
@@ -227,7 +237,14 @@ impl Executor {
         let initial_epoch = schema.definitions_epoch;
         let current = RwLock::new((initial_epoch, initial.clone()));
         let keyspace = keyspace.map(str::to_owned);
-        Ok(Arc::new(PreparedStatement { keyspace, parsed, initial, initial_epoch, current }))
+        Ok(Arc::new(PreparedStatement {
+            keyspace,
+            parsed,
+            is_long: text.len() > crate::limits::SHORT_TEXT_BYTES,
+            initial,
+            initial_epoch,
+            current,
+        }))
     }
 
     /// Checks that a keyspace exists, as `USE` does.
@@ -270,6 +287,12 @@ impl Executor {
         mut request: StatementRequest,
         completion: Completion<StatementOutcome>,
     ) {
+        if ready.prepared.is_long && self.long_work.must_leave_thread() {
+            let (executor, principal) = (self.clone(), request.caller.principal.clone());
+            let work = async move { executor.execute_ready(ready, request, completion) };
+            return self.long_work.spawn(&principal, work);
+        }
+        panics::inject("cql handler");
         let ReadyStatement { prepared, bound } = ready;
         if let Err(error) = self.authorize(&bound.plan, &request.caller.principal) {
             return completion.complete(Ok(Err(error)));

@@ -53,6 +53,9 @@ const MAX_STEP_ROWS: usize = 5000;
 /// Maximum size of the rows that the store returns for one request, in bytes.
 pub(super) const STEP_BYTES: usize = 1 << 20;
 
+/// Maximum size of a row, times the number of selected columns, that the thread of the store's answer encodes.
+const SHORT_RESULT_BYTES: u64 = 4 << 20;
+
 pub(super) struct SelectExecution {
     pub(super) executor: Arc<Executor>,
     pub(super) plan: Arc<SelectPlan>,
@@ -108,14 +111,20 @@ pub(super) fn start(
     if is_point && select_execution.resume.is_none() && select_execution.selections.len() == 1 {
         return point(Arc::new(select_execution), None, completion);
     }
-    runtime::task::spawn(async move {
+    let principal = select_execution.caller().principal.clone();
+    let work = async move {
         match select_execution.run(&completion).await {
             Err(CqlError::Store { error: cause, .. }) if select_execution.has_new_table_id(&cause) => {
                 select_execution.start_again(completion)
             }
             outcome => completion.complete(Ok(outcome)),
         }
-    });
+    };
+    if plan.only_copies_values() {
+        runtime::task::spawn_for_client(work);
+    } else {
+        executor.long_work.spawn(&principal, work);
+    }
 }
 
 /// Executes a SELECT of one row. `after` is the position at which the read continues, if it needs several requests.
@@ -133,11 +142,7 @@ fn point(
         Ok(page) if page.partitions.is_empty() && page.resume_from.is_some() => {
             point(select_execution, page.resume_from, completion)
         }
-        Ok(page) => {
-            let mut output = ResultBuilder::new(&select_execution);
-            let outcome = output.take(&page, true).and_then(|_| output.finish(None));
-            completion.complete(Ok(outcome.map(|rows| ResultBody::Rows(rows).into())));
-        }
+        Ok(page) => answer_point(select_execution, page, completion),
         Err(cause) if select_execution.has_new_table_id(&cause) => select_execution.start_again(completion),
         Err(cause) => {
             completion.complete(Ok(Err(failed(cause, StoreOperation::Read, select_execution.consistency))))
@@ -147,6 +152,32 @@ fn point(
         Ok(permit) => executor.store.tables.read(permit, read, trace_events::on_answer(event, answer)),
         Err(cause) => answer.complete(Err(cause)),
     }
+}
+
+/// Answers a SELECT of one row. The calling thread may belong to the node, so it encodes only short results itself.
+fn answer_point(
+    select_execution: Arc<SelectExecution>,
+    page: Page,
+    completion: Completion<StatementOutcome>,
+) {
+    let SelectExecution { executor, plan, .. } = &*select_execution;
+    let bytes = page.scanned_bytes.saturating_mul(plan.selected.len() as u64);
+    let is_short = plan.only_copies_values() && bytes <= SHORT_RESULT_BYTES;
+    if !is_short && executor.long_work.must_leave_thread() {
+        let execution = select_execution.clone();
+        let work = async move {
+            if completion.is_awaited() {
+                answer_point(execution, page, completion);
+            }
+        };
+        return executor.long_work.spawn(&select_execution.caller().principal, work);
+    }
+    let mut output = ResultBuilder::new(&select_execution);
+    if !is_short {
+        output.deadline = executor.clock.time_since_boot().saturating_add(executor.settings.read_limit);
+    }
+    let outcome = output.take(&page, true).and_then(|_| output.finish(None));
+    completion.complete(Ok(outcome.map(|rows| ResultBody::Rows(rows).into())));
 }
 
 impl SelectExecution {
@@ -226,13 +257,27 @@ impl SelectExecution {
         &self.retry_context.values
     }
 
-    fn caller(&self) -> &Caller {
+    pub(super) fn caller(&self) -> &Caller {
         &self.retry_context.request.caller
     }
 
     /// Returns the trace of the request, if the client has asked for one.
     pub(super) fn trace(&self) -> Option<&Trace> {
         self.caller().trace.as_ref()
+    }
+
+    /// Returns Cassandra's error for a read whose time limit has passed.
+    pub(super) fn timed_out(&self) -> CqlError {
+        self.given_up("time", "Operation timed out - received only 0 responses.")
+    }
+
+    fn given_up(&self, why: &'static str, message: &'static str) -> CqlError {
+        counter!("holdfast_cql_read_timeouts_total", "why" => why).increment(1);
+        // The replicas have answered all earlier requests, and the next one will not be sent.
+        let required =
+            self.executor.required_replicas(self.plan.table.id.unwrap_or_default(), self.consistency);
+        let error = Error::new(ErrorKind::Uncertain { received: 0, required }, message);
+        failed(error, StoreOperation::Read, self.consistency)
     }
 
     fn has_new_table_id(&self, error: &Error) -> bool {
@@ -285,6 +330,7 @@ impl SelectExecution {
             }
             loop {
                 deadline.check(self, output.grouped(), completion)?;
+                output.deadline = deadline.at;
                 let page = self.page(&mut source, selection, after.take(), output.wanted_rows()).await?;
                 self.check_budget(&mut budget_used, &page, began)?;
                 let is_last = page.resume_from.is_none() && index + 1 == self.selections.len();
@@ -495,20 +541,12 @@ impl Deadline {
         grouped: u64,
         completion: &Completion<StatementOutcome>,
     ) -> Result<(), CqlError> {
-        let over = |why: &'static str, message| {
-            counter!("holdfast_cql_read_timeouts_total", "why" => why).increment(1);
-            // The replicas have answered all earlier requests, and the next one will not be sent.
-            let SelectExecution { executor, plan, consistency, .. } = select_execution;
-            let required = executor.required_replicas(plan.table.id.unwrap_or_default(), *consistency);
-            let error = Error::new(ErrorKind::Uncertain { received: 0, required }, message);
-            Err(failed(error, StoreOperation::Read, *consistency))
-        };
         let now = select_execution.executor.clock.time_since_boot();
         if !completion.is_awaited() {
-            return over("client_gone", "the client has disconnected");
+            return Err(select_execution.given_up("client_gone", "the client has disconnected"));
         }
         if now >= self.at {
-            return over("time", "Operation timed out - received only 0 responses.");
+            return Err(select_execution.timed_out());
         }
         if grouped >= self.page_end {
             self.at = now.saturating_add(self.limit);

@@ -1,11 +1,12 @@
 //! Defines [`ResultBuilder`], which converts the rows from the store to the result of a SELECT. The builder filters the
 //! rows, and applies the limits and the page size.
 
-use std::borrow::Cow;
+use std::{borrow::Cow, time::Duration};
 
 use api::{Page, PagePosition, PartitionRows, Row, Slice};
 use bytes::Bytes;
-use core_types::Error;
+use core_types::{Error, MemoryReservation};
+use runtime::request_memory::OutOfMemory;
 
 use super::{
     failed,
@@ -26,6 +27,9 @@ use crate::{
 const PAGE_BYTES: usize = 8 << 20;
 /// Maximum size of a result without paging, and of each row of a result with paging, in bytes.
 pub(super) const WHOLE_BYTES: usize = 64 << 20;
+
+/// Maximum size of a result that needs no memory from the budget while it is built, in bytes.
+const FREE_BYTES: usize = 256 << 10;
 
 /// Tells how a SELECT continues after a page from the store.
 pub(super) enum PageFlow {
@@ -52,6 +56,10 @@ pub(super) struct ResultBuilder<'a> {
     unsorted: Vec<(Bytes, Vec<u8>)>,
     unsorted_bytes: usize,
     partition: CurrentPartition,
+    /// Memory of a large result. The outbox counts the result once it is complete.
+    memory: Option<MemoryReservation>,
+    /// Time since boot at which functions in the SELECT clause stop.
+    pub(super) deadline: Duration,
 }
 
 /// The partition whose rows the builder has received last.
@@ -84,6 +92,8 @@ impl<'a> ResultBuilder<'a> {
             unsorted: Vec::new(),
             unsorted_bytes: 0,
             partition: resumed.unwrap_or_default(),
+            memory: None,
+            deadline: Duration::MAX,
         }
     }
 
@@ -298,12 +308,7 @@ impl<'a> ResultBuilder<'a> {
         'a: 'p,
     {
         let execution = self.select_execution;
-        Projector {
-            executor: &execution.executor,
-            plan: &execution.plan,
-            values: execution.values(),
-            aggregates,
-        }
+        Projector { plan: &execution.plan, aggregates, execution, deadline: self.deadline }
     }
 
     /// Reduces the number of rows that PER PARTITION LIMIT still allows.
@@ -340,14 +345,25 @@ impl<'a> ResultBuilder<'a> {
         let used = if execution.page_size.is_some() { 0 } else { self.bytes() };
         let max_bytes = WHOLE_BYTES.saturating_sub(used);
         if !execution.merged {
-            return projector.put(&mut self.cells, key, parts, max_bytes);
+            projector.put(&mut self.cells, key, parts, max_bytes)?;
+            return self.reserve_memory();
         }
         let mut cells = Vec::new();
         projector.put(&mut cells, key, parts, max_bytes)?;
         let by = row.map_or(Ok(Bytes::new()), |row| self.key_prefix(row, execution.plan.order_width))?;
         self.unsorted_bytes += by.len() + cells.len();
         self.unsorted.push((by, cells));
-        Ok(())
+        self.reserve_memory()
+    }
+
+    /// Fails if the memory budget has no room for the result so far.
+    fn reserve_memory(&mut self) -> Result<(), CqlError> {
+        let bytes = self.bytes() / FREE_BYTES * FREE_BYTES;
+        let Some(pool) = self.select_execution.caller().memory.as_ref().filter(|_| bytes > 0) else {
+            return Ok(());
+        };
+        let fits = self.memory.get_or_insert_with(|| pool.reserve(0)).try_resize(bytes);
+        if fits { Ok(()) } else { Err(OutOfMemory.into()) }
     }
 
     /// Returns the part of a clustering key that belongs to the first `width` clustering columns.

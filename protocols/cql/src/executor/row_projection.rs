@@ -6,15 +6,14 @@ mod composite_value;
 mod filter;
 mod value_parts;
 
-use std::{borrow::Cow, cmp::Ordering};
+use std::{borrow::Cow, cmp::Ordering, time::Duration};
 
 use api::Row;
 use bytes::Bytes;
 use core_types::{Cell, ColumnId, Element, token_of};
 
 pub(super) use self::{collection::Entries, filter::RowFilter};
-use super::{Executor, keys, result_builder::WHOLE_BYTES};
-use crate::messages::BoundValue;
+use super::{keys, read::SelectExecution, result_builder::WHOLE_BYTES};
 use crate::{
     cql_error::CqlError,
     planner::{Evaluated, SelectPlan, SelectedColumn, evaluate, function_call},
@@ -134,9 +133,10 @@ impl<'a> RowParts<'a> {
 
 /// Encodes rows as the cells of a result.
 pub(super) struct Projector<'a> {
-    pub(super) executor: &'a Executor,
+    pub(super) execution: &'a SelectExecution,
     pub(super) plan: &'a SelectPlan,
-    pub(super) values: &'a [BoundValue],
+    /// Time since boot at which calls of functions fail.
+    pub(super) deadline: Duration,
     /// Results of the aggregates in the SELECT clause.
     pub(super) aggregates: &'a [Option<Bytes>],
 }
@@ -175,8 +175,9 @@ impl Projector<'_> {
         key: &Bytes,
         row: Option<&RowParts<'_>>,
     ) -> Result<Option<Bytes>, CqlError> {
+        runtime::request_memory::check()?;
         let metadata = &self.plan.table;
-        let context = || self.executor.evaluation_context(self.values);
+        let context = || self.execution.executor.evaluation_context(self.execution.values());
         let big = |number: i64| Bytes::copy_from_slice(&number.to_be_bytes());
         Ok(match selected {
             SelectedColumn::Column(index) => {
@@ -208,6 +209,9 @@ impl Projector<'_> {
             },
             SelectedColumn::Call { function, args } => {
                 let args = args.iter().map(|arg| self.value(arg, key, row)).collect::<Result<Vec<_>, _>>()?;
+                if self.execution.executor.clock.time_since_boot() >= self.deadline {
+                    return Err(self.execution.timed_out());
+                }
                 function_call(function, &args, &context())?
             }
             SelectedColumn::Aggregate(index) => self.aggregates.get(*index).cloned().flatten(),

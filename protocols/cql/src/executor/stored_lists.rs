@@ -60,7 +60,7 @@ pub(super) async fn read(
         now_seconds,
         consistency,
     };
-    let reader = Caller { principal: Principal::Node, trace: caller.trace.clone() };
+    let reader = Caller { principal: Principal::Node, ..caller.clone() };
     let (mut rows, mut bytes) = (Vec::new(), 0);
     loop {
         let page = executor.read_page(read.clone(), &write_plan.table, &reader).await.map_err(failed)?;

@@ -82,7 +82,7 @@ pub(super) fn run_in_task(
     work: impl Future<Output = Result<(), CqlError>> + Send + 'static,
 ) {
     let (executor, write_plan) = (executor.clone(), write_plan.clone());
-    runtime::task::spawn(async move {
+    runtime::task::spawn_for_client(async move {
         let outcome = work.await;
         complete(&executor, &write_plan, retry_context, outcome, completion);
     });

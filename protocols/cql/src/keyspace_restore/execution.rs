@@ -150,7 +150,7 @@ impl Restoration<'_> {
         let table = keyspace.tables.get(table).ok_or_else(missing)?;
         let (metadata, id) = (TableMetadata::of(keyspace, table).map_err(invalid)?, table.id);
         let is_large = part.len() > LARGE_PART_BYTES;
-        let decoded = runtime::task::spawn_blocking(move || decode_part(&metadata, id, &part)).await;
+        let decoded = runtime::compute::spawn(move || decode_part(&metadata, id, &part)).await;
         let batches = decoded.map_err(|_| Error::bug("the rows could not be checked"))??;
         let owners = levels::owners_of(&keyspace.ring);
         let strongest = levels::strongest(&[owners]).unwrap_or(Consistency::One);

@@ -4,7 +4,7 @@
 
 use protocol_common::ClientOrigin;
 
-use super::Operation;
+use super::{Handle, Operation};
 use crate::{
     connection::KnownColumns,
     handler::{CqlConnectionHandler, HandshakeStage},
@@ -20,7 +20,7 @@ pub(super) const ROW: Operation = Operation {
     opcode: opcode::AUTH_RESPONSE,
     name: "AUTH_RESPONSE",
     stage: Some(HandshakeStage::Authenticating),
-    handle,
+    handle: Handle::Connection(handle),
 };
 
 fn handle(
@@ -40,7 +40,7 @@ fn handle(
     let request_tag = connection.admit(*head, frame_bytes, KnownColumns::None, false)?;
     let authenticator = handler.server().authenticator.clone();
     let origin = ClientOrigin { protocol: crate::NAME, address: connection.peer().ip() };
-    runtime::task::spawn(async move {
+    runtime::task::spawn_for_client(async move {
         let outcome = authenticator.log_in(origin, &name, &password).await;
         let outcome = outcome.map_err(|_| {
             let message = format!("Provided username {name} and/or password are incorrect");

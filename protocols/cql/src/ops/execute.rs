@@ -1,13 +1,15 @@
 //! EXECUTE: executes a prepared statement.
 
+use std::sync::Arc;
+
 use api::Completion;
 use bytes::Bytes;
 use core_types::hex_digits;
 
-use super::{Operation, trace_parameters};
+use super::{Handle, Operation, trace_parameters};
 use crate::{
-    connection::KnownColumns,
-    handler::{CqlConnectionHandler, HandshakeStage},
+    connection::{Connection, KnownColumns},
+    handler::HandshakeStage,
     messages::{BoundValues, MarkerMetadata},
     wire::{
         frame::Frame,
@@ -17,24 +19,28 @@ use crate::{
     },
 };
 
-pub(super) const ROW: Operation =
-    Operation { opcode: opcode::EXECUTE, name: "EXECUTE", stage: Some(HandshakeStage::Ready), handle };
+pub(super) const ROW: Operation = Operation {
+    opcode: opcode::EXECUTE,
+    name: "EXECUTE",
+    stage: Some(HandshakeStage::Ready),
+    handle: Handle::Statement(handle),
+};
 
 fn handle(
-    handler: &mut CqlConnectionHandler,
+    connection: &Arc<Connection>,
     head: &mut ResponseHeader,
     frame: Frame,
 ) -> Result<(), ErrorResponse> {
     let (frame_bytes, wants_trace) = (frame.body.len(), frame.wants_trace());
     let Execute { id, metadata_id, parameters } = request::execute(frame)?;
     let Parameters { mut request, skip_metadata, .. } = parameters;
-    let (connection, server) = (handler.connection(), handler.server());
+    let server = connection.server();
     // If the columns or types have changed since the client prepared the statement, the client must prepare it again.
     let found = server.statements.get(&id);
     let ready =
         found.and_then(|(prepared, current_id)| Some((server.executor.ready(prepared).ok()?, current_id)));
     let Some((ready, current_id)) = ready else { return Err(unprepared(id)) };
-    request.caller = handler.caller(head, wants_trace, "Execute CQL3 prepared query", || {
+    request.caller = connection.caller(head, wants_trace, "Execute CQL3 prepared query", || {
         trace_parameters(&request, server.statements.text(&id).as_deref())
     });
     check_values(&request.values, ready.prepared.markers())?;

@@ -1,7 +1,7 @@
 //! OPTIONS: returns the options that the server supports. Drivers also use this request as a heartbeat, so it is
 //! answered even under overload.
 
-use super::Operation;
+use super::{Handle, Operation};
 use crate::{
     handler::CqlConnectionHandler,
     system_tables::CQL_VERSION,
@@ -14,7 +14,8 @@ use crate::{
     },
 };
 
-pub(super) const ROW: Operation = Operation { opcode: opcode::OPTIONS, name: "OPTIONS", stage: None, handle };
+pub(super) const ROW: Operation =
+    Operation { opcode: opcode::OPTIONS, name: "OPTIONS", stage: None, handle: Handle::Connection(handle) };
 
 /// Supported options with their possible values.
 const SUPPORTED: [(&str, &[&str]); 3] = [

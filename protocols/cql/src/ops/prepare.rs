@@ -1,8 +1,11 @@
 //! PREPARE: plans a statement and returns an id, with which EXECUTE can execute the statement.
 
-use super::Operation;
+use std::sync::Arc;
+
+use super::{Handle, Operation};
 use crate::{
-    handler::{CqlConnectionHandler, HandshakeStage},
+    connection::Connection,
+    handler::HandshakeStage,
     wire::{
         frame::Frame,
         opcode,
@@ -11,22 +14,26 @@ use crate::{
     },
 };
 
-pub(super) const ROW: Operation =
-    Operation { opcode: opcode::PREPARE, name: "PREPARE", stage: Some(HandshakeStage::Ready), handle };
+pub(super) const ROW: Operation = Operation {
+    opcode: opcode::PREPARE,
+    name: "PREPARE",
+    stage: Some(HandshakeStage::Ready),
+    handle: Handle::Statement(handle),
+};
 
 fn handle(
-    handler: &mut CqlConnectionHandler,
+    connection: &Arc<Connection>,
     head: &mut ResponseHeader,
     frame: Frame,
 ) -> Result<(), ErrorResponse> {
     let wants_trace = frame.wants_trace();
     let Prepare { text, keyspace } = request::prepare(frame)?;
-    handler.require_login()?;
+    connection.require_login()?;
     let text = text.as_str();
     let parameters = || vec![("query", text.to_owned())];
-    let trace = handler.begin_trace(head, wants_trace, "Preparing CQL3 query", parameters);
-    let keyspace = handler.keyspace(keyspace)?;
-    let (connection, server) = (handler.connection(), handler.server());
+    let trace = connection.begin_trace(head, wants_trace, "Preparing CQL3 query", parameters);
+    let keyspace = connection.keyspace_for(keyspace)?;
+    let server = connection.server();
     let prepared = server.executor.prepare(keyspace.as_deref(), text, trace.as_ref());
     let prepared = prepared.map_err(|error| connection.error_response(error))?;
     let (id, metadata_id) = server.statements.put(keyspace, text, prepared.clone());

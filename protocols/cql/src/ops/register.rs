@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::Operation;
+use super::{Handle, Operation};
 use crate::{
     handler::{CqlConnectionHandler, HandshakeStage},
     messages::EventType,
@@ -13,8 +13,12 @@ use crate::{
     },
 };
 
-pub(super) const ROW: Operation =
-    Operation { opcode: opcode::REGISTER, name: "REGISTER", stage: Some(HandshakeStage::Ready), handle };
+pub(super) const ROW: Operation = Operation {
+    opcode: opcode::REGISTER,
+    name: "REGISTER",
+    stage: Some(HandshakeStage::Ready),
+    handle: Handle::Connection(handle),
+};
 
 fn handle(
     handler: &mut CqlConnectionHandler,
@@ -27,7 +31,7 @@ fn handle(
     };
     let event_types: BTreeSet<EventType> =
         request::register(frame)?.iter().map(event_type).collect::<Result<_, _>>()?;
-    handler.require_login()?;
+    handler.connection().require_login()?;
     // Send the response before subscribing, because the first event may follow immediately.
     handler.connection().send(|out| response::ready(out, *head));
     handler.subscribe(head.version, event_types);

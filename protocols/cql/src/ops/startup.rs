@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use super::Operation;
+use super::{Handle, Operation};
 use crate::{
     handler::{CqlConnectionHandler, HandshakeStage},
     wire::{
@@ -16,8 +16,12 @@ use crate::{
     },
 };
 
-pub(super) const ROW: Operation =
-    Operation { opcode: opcode::STARTUP, name: "STARTUP", stage: Some(HandshakeStage::Established), handle };
+pub(super) const ROW: Operation = Operation {
+    opcode: opcode::STARTUP,
+    name: "STARTUP",
+    stage: Some(HandshakeStage::Established),
+    handle: Handle::Connection(handle),
+};
 
 /// Name of Cassandra's class that checks names and passwords. Drivers know it, and some accept no other class.
 const PASSWORD_AUTHENTICATOR: &str = "org.apache.cassandra.auth.PasswordAuthenticator";

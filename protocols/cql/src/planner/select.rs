@@ -276,6 +276,18 @@ fn column_ids(indexes: &[usize], metadata: &TableMetadata) -> Vec<ColumnId> {
 }
 
 impl SelectPlan {
+    /// Returns true if the result only copies what the store has. Other results may take long to compute.
+    pub(crate) fn only_copies_values(&self) -> bool {
+        let is_copied = |selected: &SelectedColumn| match selected {
+            SelectedColumn::Column(_) | SelectedColumn::Token => true,
+            SelectedColumn::Writetime(of) | SelectedColumn::Ttl(of) => {
+                matches!(**of, SelectedColumn::Column(_))
+            }
+            _ => false,
+        };
+        self.grouping == Grouping::None && self.selected.iter().all(is_copied)
+    }
+
     /// Returns true if the query reads a single row, which it selects by the whole primary key.
     pub(crate) fn is_point(&self) -> bool {
         let one = |choices: &[KeyValues]| !choices.iter().any(KeyValues::has_several);

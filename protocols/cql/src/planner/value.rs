@@ -128,6 +128,7 @@ pub(crate) enum Evaluated {
 /// Fails if a value sent by the client is invalid for its data type, or if a part of a literal or an argument of a
 /// function is null or unset but must not be.
 pub(crate) fn evaluate(value: &Value, context: &EvaluationContext<'_>) -> Result<Evaluated, CqlError> {
+    runtime::request_memory::check()?;
     match value {
         Value::Constant(None) => Ok(Evaluated::Null),
         Value::Constant(Some(bytes)) => Ok(Evaluated::Value(bytes.clone())),

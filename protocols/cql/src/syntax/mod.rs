@@ -20,5 +20,7 @@ pub(crate) use ast::{
     NEGATION, Operator, Password, Property, Relation, RelationValue, ResourceExpr, RoleOption, Select,
     Selector, Statement, TableAlteration, TableName, Term, TypeAlteration, TypeExpr, Update, Using,
 };
-pub(crate) use parser::{MAX_NESTING, MAX_TYPE_NESTING, Parsed, parse, parse_index_target, parse_type};
+pub(crate) use parser::{
+    MAX_NESTING, MAX_TEXT_BYTES, MAX_TYPE_NESTING, Parsed, parse, parse_index_target, parse_type,
+};
 pub(crate) use print::{quoted_name, quoted_string};

@@ -108,7 +108,7 @@ mod tests {
     fn open(service: &Arc<EtcdService>, path: &str) -> (mpsc::Sender<Bytes>, mpsc::Receiver<Bytes>) {
         let (head, ()) = http::Request::get(path).body(()).unwrap().into_parts();
         let ((sender, requests), (responses, receiver)) = (Requests::channel(1), Responses::channel(1));
-        runtime::task::spawn(serve(service.clone(), caller().client, head, requests, responses));
+        runtime::task::spawn_for_client(serve(service.clone(), caller().client, head, requests, responses));
         (sender, receiver)
     }
 

@@ -44,6 +44,7 @@ pub(super) fn range(
     let limits_scan = is_ordered && !has_filter(request);
     let max_bytes = if extent == Extent::Page { PAGE_BYTES } else { usize::MAX };
     let (mut kvs, mut more, mut seen, mut bytes) = (Vec::new(), false, 0, 0);
+    let mut added = Ok(());
     view.visit(keys, at, |version| {
         if bytes >= max_bytes {
             more = true;
@@ -53,10 +54,13 @@ pub(super) fn range(
         bytes += cost(&version);
         if is_selected(request, &version) {
             let needs_value = !request.keys_only || target == SortTarget::Value;
-            kvs.push(if needs_value { version } else { without_value(version) });
+            let version = if needs_value { version } else { without_value(version) };
+            added = view.add_to_response(&version);
+            kvs.push(version);
         }
-        !limits_scan || kvs.len() <= limit
+        added.is_ok() && (!limits_scan || kvs.len() <= limit)
     })?;
+    added?;
     let is_cut_off = limits_scan && kvs.len() > limit;
     if target != SortTarget::Key || order == SortOrder::Descend {
         kvs.sort_by(|one, other| {

@@ -10,6 +10,7 @@ use replicated_state::Overlay;
 
 use super::{
     Revisions,
+    needed_keys::NeededKeys,
     records::{self, COUNTERS, Change, Counters, EarlierVersion, KeyRange, Lease, decode},
     view::{QueryError, View},
 };
@@ -108,8 +109,8 @@ impl State {
 
     /// Loads the current versions of the keys that an entry will read. Returns false for a range, for more than
     /// [`MAX_LOADED_KEYS`] keys, or if a key is not in memory.
-    pub(super) fn load(&mut self, keys: &[(Bytes, Bytes)]) -> bool {
-        let load = |(key, range_end): &(Bytes, Bytes)| {
+    pub(super) fn load(&mut self, keys: &[NeededKeys]) -> bool {
+        let load = |NeededKeys { key, range_end, .. }: &NeededKeys| {
             range_end.is_empty() && self.records.load(records::of_key(records::CURRENT, key)).is_ok()
         };
         keys.len() <= MAX_LOADED_KEYS && keys.iter().all(load)

@@ -55,7 +55,7 @@ impl Replica {
 
     /// Loads the keys of a command and applies it, as the node that proposes it does.
     fn apply(&self, command: &Command) -> Outcome {
-        ready(self.keys.load(command));
+        let _ = ready(self.keys.load(command, usize::MAX));
         let entry = Entry::from(command.clone()).encode_to_vec();
         Outcome::decode(self.keys.apply(&entry).unwrap()).unwrap()
     }

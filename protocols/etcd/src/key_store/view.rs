@@ -8,7 +8,7 @@ use std::cell::Cell;
 use api::{ReadError, ReadTier};
 use bytes::Bytes;
 use replicated_state::{Merge, Overlay};
-use runtime::sync::Mutex;
+use runtime::{request_memory, sync::Mutex};
 
 use super::{
     Revisions,
@@ -16,15 +16,14 @@ use super::{
     state::State,
 };
 use crate::{
-    errors::{COMPACTED, EtcdError, FUTURE_REV, RESTORING},
+    errors::{COMPACTED, EtcdError, FUTURE_REV, RESPONSE_TOO_LARGE, RESTORING},
     messages::KeyValue,
 };
 
-/// Number of bytes that a read may take from memory. A longer read continues on a thread of its own, because it would
-/// delay other clients.
-const MEMORY_BYTES: usize = 1 << 20;
+/// Work that a read may do on a thread that other clients need too. A longer read starts again on a compute thread.
+const SHORT_WORK_BYTES: usize = 1 << 20;
 
-/// Maximum size of the values in a response that is not large.
+/// Maximum size of the keys and values in a response that is not large.
 const SMALL_RESPONSE_BYTES: usize = 1 << 20;
 
 /// Number of bytes that each record counts in addition to its key and value. Small records take time too.
@@ -71,8 +70,12 @@ pub(super) fn cost(version: &KeyValue) -> usize {
 pub(super) struct View<'a> {
     source: Source<'a>,
     tier: ReadTier,
-    /// Number of bytes that may still be read.
-    budget: Cell<usize>,
+    /// Size of the records that were read, each with [`RECORD_BYTES`] more.
+    work_bytes: Cell<usize>,
+    max_work_bytes: usize,
+    /// Size of the response so far.
+    response_bytes: Cell<usize>,
+    max_response_bytes: Cell<usize>,
     /// The store's revisions at the first read. Later reads of the view use them too.
     revisions: Cell<Option<Revisions>>,
     /// Returns true if nobody waits for the result any more. Scans then fail.
@@ -89,24 +92,65 @@ impl<'a> View<'a> {
     /// Creates a view of a snapshot, or for an entry that is being applied. It shows the changes that the entry has
     /// made so far, and may wait for the disk.
     pub(super) fn of_entry(state: &'a State) -> View<'a> {
-        let (source, tier) = (Source::Locked(state), ReadTier::Disk);
-        let (budget, revisions) = (Cell::new(usize::MAX), Cell::new(Some(state.revisions())));
-        View { source, tier, budget, revisions, is_cancelled: None }
+        let view = View::new(Source::Locked(state), ReadTier::Disk);
+        view.revisions.set(Some(state.revisions()));
+        view
     }
 
-    /// Creates a view for a client. With [`ReadTier::Memory`], long reads fail with [`ReadError::WouldBlock`].
+    /// Creates a view for a client.
     pub(super) fn of_client(state: &'a Mutex<State>, tier: ReadTier) -> View<'a> {
-        let budget = match tier {
-            ReadTier::Memory => MEMORY_BYTES,
-            ReadTier::Disk => usize::MAX,
-        };
-        let (budget, revisions) = (Cell::new(budget), Cell::default());
-        View { source: Source::Shared(state), tier, budget, revisions, is_cancelled: None }
+        View::new(Source::Shared(state), tier)
     }
 
-    /// Lets reads with [`ReadTier::Disk`] fail with [`ReadError::WouldBlock`] if the response becomes large.
+    fn new(source: Source<'a>, tier: ReadTier) -> View<'a> {
+        let (work_bytes, response_bytes, revisions) = Default::default();
+        let (max_work_bytes, max_response_bytes) = (usize::MAX, Cell::new(usize::MAX));
+        View {
+            source,
+            tier,
+            work_bytes,
+            max_work_bytes,
+            response_bytes,
+            max_response_bytes,
+            revisions,
+            is_cancelled: None,
+        }
+    }
+
+    /// Lets long reads fail with [`ReadError::WouldBlock`].
+    pub(super) fn short(self) -> View<'a> {
+        View { max_work_bytes: SHORT_WORK_BYTES, ..self }
+    }
+
+    /// Returns true if the reads of a [short](View::short) view are too long for it.
+    pub(super) fn is_exhausted(&self) -> bool {
+        self.work_bytes.get() > self.max_work_bytes
+    }
+
+    /// Returns the cost of all reads so far.
+    pub(super) fn work_bytes(&self) -> usize {
+        self.work_bytes.get()
+    }
+
+    fn add_work(&self, bytes: usize) {
+        self.work_bytes.set(self.work_bytes.get() + RECORD_BYTES + bytes);
+    }
+
+    /// Lets reads fail with [`ReadError::WouldBlock`] if the response becomes large.
     pub(super) fn forbid_large_response(&self) {
-        self.budget.set(SMALL_RESPONSE_BYTES);
+        self.max_response_bytes.set(SMALL_RESPONSE_BYTES);
+    }
+
+    /// Counts a version that becomes part of the response. Fails if a client's response has no memory for its encoding.
+    pub(super) fn add_to_response(&self, version: &KeyValue) -> Result<(), QueryError> {
+        let bytes = self.response_bytes.get() + version.key.len() + version.value.len();
+        self.response_bytes.set(bytes);
+        match self.source {
+            // An entry must have the same result on all nodes.
+            Source::Locked(_) => Ok(()),
+            Source::Shared(_) if bytes > self.max_response_bytes.get() => Err(ReadError::WouldBlock.into()),
+            Source::Shared(_) => request_memory::check_room(bytes).map_err(|_| RESPONSE_TOO_LARGE.into()),
+        }
     }
 
     /// Lets scans fail as soon as `is_cancelled` returns true.
@@ -155,7 +199,12 @@ impl<'a> View<'a> {
 
     /// Returns a record, and the revisions to which it belongs.
     pub(super) fn get(&self, key: &[u8]) -> Result<(Option<Bytes>, Revisions), ReadError> {
-        self.open(|records| records.get(key, self.tier))
+        if self.is_exhausted() {
+            return Err(ReadError::WouldBlock);
+        }
+        let (record, now) = self.open(|records| records.get(key, self.tier))?;
+        self.add_work(key.len() + record.as_ref().map_or(0, Bytes::len));
+        Ok((record, now))
     }
 
     /// Returns the records within `bounds`, and the revisions to which they belong.
@@ -169,13 +218,8 @@ impl<'a> View<'a> {
             if self.is_cancelled.is_some_and(|is_cancelled| is_cancelled()) {
                 return Err(ReadError::Failed(core_types::Error::busy("the read was cancelled")));
             }
-            let bytes = match self.tier {
-                ReadTier::Memory => RECORD_BYTES + key.len() + value.len(),
-                // The read may take long, so only the memory of the response counts.
-                ReadTier::Disk => value.len(),
-            };
-            self.budget.set(self.budget.get().checked_sub(bytes).ok_or(ReadError::WouldBlock)?);
-            Ok::<_, ReadError>((key, value))
+            self.add_work(key.len() + value.len());
+            if self.is_exhausted() { Err(ReadError::WouldBlock) } else { Ok((key, value)) }
         });
         Ok((counted, now))
     }

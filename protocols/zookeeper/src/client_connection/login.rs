@@ -57,7 +57,7 @@ impl ClientConnection {
         let tag = self.push(xid, RequestStep::Login, now_ms, None);
         self.mark_waiting(tag);
         let connection = self.clone();
-        runtime::task::spawn(async move {
+        runtime::task::spawn_for_client(async move {
             let result = match role_credentials {
                 RoleCredentials::Digest { credentials, identity } => {
                     connection.check_password(&credentials, identity).await

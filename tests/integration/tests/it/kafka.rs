@@ -313,11 +313,7 @@ fn replicas_are_chosen_and_shown_and_the_last_one_can_continue_alone() {
 fn a_busy_producer_causes_no_election_and_ends_no_session() {
     need_python!();
     let mut cluster = Cluster::plan("kafka-isolation", &["a", "b", "c"]);
-    let normal =
-        ["log.segment_bytes=67108864", "log.max_record_bytes=16777216", "log.retained_bytes=134217728"];
-    (0..3).for_each(|_| {
-        cluster.grow(|launch| launch.flags(&normal.map(|setting| ["--set", setting]).concat()))
-    });
+    (0..3).for_each(|_| cluster.grow(ServerOptions::large_files));
     cluster.settle();
     assert_eq!(Program::run(&cluster.nodes[0], "kafka_isolation.py", &[]).last().unwrap(), "done");
 }

@@ -45,11 +45,13 @@ fn every_protocol_has_a_probe() {
     let protocols = client_protocols();
     assert!(protocols.len() >= 5, "{protocols:?}");
     for protocol in protocols {
-        let path = format!("tests/integration/python/probes/{protocol}.py");
-        assert!(
-            root().join(&path).exists(),
-            "{path} is missing: see \"Adding a protocol\" in CONTRIBUTING.md"
-        );
+        for folder in ["probes", "costly"] {
+            let path = format!("tests/integration/python/{folder}/{protocol}.py");
+            assert!(
+                root().join(&path).exists(),
+                "{path} is missing: see \"Adding a protocol\" in CONTRIBUTING.md"
+            );
+        }
     }
 }
 

@@ -84,7 +84,7 @@ impl Projector<'_> {
         part: &str,
         selected: &SelectedColumn,
     ) -> Result<Option<Bytes>, CqlError> {
-        match evaluate(key, &self.executor.evaluation_context(self.values))? {
+        match evaluate(key, &self.execution.executor.evaluation_context(self.execution.values()))? {
             Evaluated::Value(bytes) => Ok(Some(bytes)),
             Evaluated::Unset => Ok(None),
             Evaluated::Null => Err(CqlError::Invalid(format!(

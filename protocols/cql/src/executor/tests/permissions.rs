@@ -89,7 +89,7 @@ impl TestNode {
     }
 
     fn execute(&self, principal: &Principal, statement: &str) -> StatementOutcome {
-        let caller = Caller { principal: principal.clone(), trace: None };
+        let caller = Caller { principal: principal.clone(), trace: None, memory: None };
         self.runner.execute(statement, StatementRequest { caller, ..StatementRequest::default() })
     }
 

@@ -21,7 +21,7 @@ use super::{
 use crate::cql_error::CqlError;
 
 /// Maximum length of a statement, in bytes.
-const MAX_TEXT_BYTES: usize = 4 << 20;
+pub(crate) const MAX_TEXT_BYTES: usize = 4 << 20;
 /// Maximum nesting depth of terms, selectors and relations.
 pub(crate) const MAX_NESTING: usize = 64;
 /// Maximum nesting depth of data types. It is higher, because a nested tuple has two levels: `frozen<tuple<...>>`.

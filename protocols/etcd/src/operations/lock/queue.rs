@@ -52,7 +52,7 @@ pub(crate) async fn enter(
 ) -> Result<Place, EtcdError> {
     let (mut answer, place) = oneshot::channel();
     // This task continues if the client disconnects. Otherwise, the key could be created after it was deleted.
-    runtime::task::spawn(async move {
+    runtime::task::spawn_for_client(async move {
         let (mut place, is_first) = match create_key(&client, &name, lease, value).await {
             Ok(created) => created,
             Err(error) => {

@@ -44,7 +44,7 @@ pub(crate) fn snapshot(
         service.check_admin(&caller)?;
         // This future does not run while the client accepts no responses. The task does, so that its time limit works.
         // Otherwise, a client that has stalled would hold up all that wait for the next snapshot.
-        let sending = runtime::task::spawn(async move {
+        let sending = runtime::task::spawn_for_client(async move {
             let client = responses.clone();
             runtime::select! {
                 result = send_database(&service, responses, max_duration) => result,

@@ -49,7 +49,8 @@ impl ServerOptions {
             test_dir: scratch,
             fork: None,
             flags: Vec::new(),
-            environment: BTreeMap::new(),
+            // A test must notice every panic, also one that would close only a connection.
+            environment: BTreeMap::from([("HOLDFAST_PANIC", "abort")]),
             listen,
             in_memory: false,
             data,
@@ -89,6 +90,13 @@ impl ServerOptions {
             "engine.level_bytes=262144",
         ];
         self.flags(&small.map(|setting| ["--set", setting]).concat())
+    }
+
+    /// Undoes [`ServerOptions::small_files`], for tests that write much or have large entries.
+    pub(crate) fn large_files(self) -> ServerOptions {
+        let large =
+            ["log.segment_bytes=67108864", "log.max_record_bytes=16777216", "log.retained_bytes=134217728"];
+        self.flags(&large.map(|setting| ["--set", setting]).concat()).files_for(256)
     }
 
     /// Scales the files of [`ServerOptions::small_files`], so that many megabytes do not make thousands of files.

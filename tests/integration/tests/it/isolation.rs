@@ -1,0 +1,152 @@
+//! Tests that no request stalls or ends a node, with the probes and the costliest requests of all protocols.
+
+use std::{
+    net::SocketAddr,
+    os::unix::process::ExitStatusExt,
+    slice, thread,
+    time::{Duration, Instant},
+};
+
+use serde_json::json;
+
+use crate::{
+    harness::{
+        Program, Server, ServerOptions,
+        cluster::{Cluster, await_health, groups},
+        http,
+        probes::{Probes, SMALL, client_protocols, selected_protocols},
+        users::{ADMIN, PASSWORD, operate},
+    },
+    need_python,
+};
+
+/// Time within which other clients must get their answers.
+const ANSWER_LIMIT: Duration = Duration::from_secs(1);
+/// The memory budget, and the memory for the requests of SQL and etcd.
+const SETTINGS: [&str; 3] = [
+    "memory.budget_bytes=268435456",
+    "postgresql.query_memory_bytes=134217728",
+    "etcd.read_memory_bytes=134217728",
+];
+/// The memory budget, and 512 MiB for the requests of one protocol.
+const RESIDENT_BYTES_MAX: u64 = 768 << 20;
+/// Resources that contain the data of all protocols.
+const ALL_DATA: [&str; 5] = ["keyspaces", "znodes:/", "keys:*", "data:kafka:*", "data:postgresql:*"];
+
+#[test]
+fn the_costliest_requests_of_one_protocol_delay_no_other() {
+    need_python!();
+    let mut cluster = Cluster::plan("isolation", &["a", "b", "c"]);
+    let settings = SETTINGS.map(|setting| ["--set", setting]).concat();
+    (0..3).for_each(|_| cluster.grow(|options| options.requires_login().large_files().flags(&settings)));
+    let node = &cluster.nodes[0];
+    cluster.settle();
+    await_health(node);
+    operate(node, &["user", "add", ADMIN, "--superuser"]);
+    for user in ["ungranted", "granted"] {
+        operate(node, &["user", "add", user]);
+    }
+    for resource in ALL_DATA {
+        operate(node, &["grant", "granted", "all", resource]);
+    }
+    let mut probes = Probes::start(&client_protocols(), &cluster.nodes, Some(ADMIN));
+    probes.write_megabytes(0);
+    probes.run(json!(["lock", 0]));
+    probes.start_writing(SMALL);
+    let terms =
+        || Vec::from_iter(groups(node.http()).unwrap().into_iter().map(|group| (group.name, group.term)));
+    let terms_before = terms();
+
+    for protocol in selected_protocols() {
+        for user in ["ungranted", "granted"] {
+            probes.run(json!(["forget_delays"]));
+            let (health_delay, resident_bytes) = observe(&cluster.nodes, || {
+                Program::start(node, "run_costly.py", &[&protocol, user, PASSWORD, user])
+                    .expect("done", Duration::from_secs(100));
+            });
+            let summary =
+                format!("{protocol}, {user}: /health {health_delay:?}, {} MiB", resident_bytes >> 20);
+            println!("{summary}");
+            assert!(health_delay < ANSWER_LIMIT && resident_bytes < RESIDENT_BYTES_MAX, "{summary}");
+            probes.run(json!(["check_delays", ANSWER_LIMIT.as_secs_f64(), protocol]));
+        }
+    }
+    assert_eq!(terms(), terms_before, "a leader has changed");
+    // The sessions, leases and locks of the probes have lasted.
+    Probes::start(&client_protocols(), &cluster.nodes, Some(ADMIN)).run(json!(["check_locked"]));
+    operate(node, &["user", "add", "late"]);
+    probes.stop_writing();
+
+    cluster.nodes[0].kill();
+    let began = Instant::now();
+    cluster.nodes[0].restart();
+    let (took, resident_bytes) = (began.elapsed(), cluster.nodes[0].resident_bytes());
+    assert!(
+        took < 10 * ANSWER_LIMIT && resident_bytes < RESIDENT_BYTES_MAX,
+        "{took:?}, {resident_bytes} bytes"
+    );
+    probes.check();
+}
+
+/// Runs `attack`. Returns the slowest answer to `/health` of the first node, and the most memory of any node.
+fn observe(nodes: &[Server], attack: impl FnOnce() + Send) -> (Duration, u64) {
+    let (mut slowest, mut resident_bytes) = (Duration::ZERO, 0);
+    thread::scope(|scope| {
+        let attack = scope.spawn(attack);
+        while !attack.is_finished() {
+            slowest = slowest.max(health_delay(nodes[0].http()));
+            resident_bytes = nodes.iter().map(Server::resident_bytes).fold(resident_bytes, u64::max);
+            thread::sleep(Duration::from_millis(20));
+        }
+    });
+    (slowest, resident_bytes)
+}
+
+fn health_delay(address: SocketAddr) -> Duration {
+    let began = Instant::now();
+    assert_eq!(http::get(address, "/health").unwrap().0, 200);
+    began.elapsed()
+}
+
+/// Starts a node that contains panics, and panics once at each of `places`.
+fn start_with_panics(name: &str, places: &[String]) -> Server {
+    let environment = [("HOLDFAST_PANIC", "contain"), ("HOLDFAST_INJECT_PANICS", places.join(",").leak())];
+    ServerOptions::new(name).program("holdfast").environment(&environment).start()
+}
+
+#[test]
+fn a_panic_in_the_work_for_a_client_closes_only_its_connection() {
+    need_python!();
+    let of_protocol = |protocol| ["decoder", "handler"].map(|place| format!("{protocol} {place}"));
+    let mut places: Vec<String> = client_protocols().into_iter().flat_map(of_protocol).collect();
+    places.extend(["cql completion", "zookeeper completion"].map(str::to_owned));
+    let mut node = start_with_panics("panics", &places);
+    let mut probes = Probes::start(&client_protocols(), slice::from_ref(&node), None);
+    probes.write_megabytes(1);
+    probes.check();
+    for place in &places {
+        assert!(node.said().contains(&format!("injected at {place}")), "no panic at {place}");
+    }
+    let closed = ["holdfast_panics_total", "holdfast_protocol_dropped_connections_total"];
+    assert_eq!(closed.map(|name| http::metric(node.http(), name)), [places.len() as f64; 2]);
+    drop(probes);
+    assert!(node.stop("TERM").success(), "{}", node.said());
+}
+
+#[test]
+fn a_panic_under_a_shared_lock_ends_the_node_and_loses_nothing() {
+    need_python!();
+    let mut node = ServerOptions::new("fatal-panic").program("holdfast").start();
+    let mut probes = Probes::start(&["zookeeper"], slice::from_ref(&node), None);
+    probes.write_megabytes(1);
+    node.kill();
+    node.set_environment(&[("HOLDFAST_PANIC", "contain"), ("HOLDFAST_INJECT_PANICS", "shared lock")]);
+    node.restart();
+    let reader = Program::start(&node, "lock_holder.py", &["10", "reader"]);
+    assert_eq!(node.wait_until_ended().signal(), Some(6), "{}", node.said());
+    assert!(node.said().contains("a bug ends the process"));
+    drop(reader);
+    node.set_environment(&[("HOLDFAST_INJECT_PANICS", "")]);
+    node.restart();
+    probes.check();
+}
