@@ -4,7 +4,7 @@ use std::{process::Command, time::Duration};
 
 use super::{Program, TestDir, optional_clients, root};
 
-/// Time limit for the Go compiler. On its first run, it also compiles Go's standard library.
+/// Time limit for the Go compiler. `cargo xtask test` has compiled the libraries before.
 const COMPILER_LIMIT: Duration = Duration::from_secs(300);
 
 /// Compiles the package in the repository's folder `source` into `folder`, and returns the command that runs it. If Go
