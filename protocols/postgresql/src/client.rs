@@ -2,13 +2,16 @@
 
 use bytes::Bytes;
 use protocol_common::MemoryBudget;
-use sql::{SqlSession, TransactionStatus};
-use sql_types::{SqlError, SqlResult, SqlState};
+use sql::{ResultRows, SqlSession, TransactionStatus};
+use sql_types::{Datum, SqlError, SqlResult, SqlState, count_long_work, count_steps};
 
 use crate::{
     backend, cancellation::CancelKey, cut_off, failure::Failure, input::Input, output::Output,
-    portal::Portals, service::Service,
+    portal::Portals, service::Service, values::RowEncoder,
 };
+
+/// Size from which a message or a row of COPY is decoded on a statement thread.
+const LONG_INPUT_BYTES: usize = 256 << 10;
 
 pub(crate) struct Client<'a> {
     pub(crate) service: &'a Service,
@@ -35,12 +38,57 @@ impl Client<'_> {
         Ok(message)
     }
 
+    /// Moves to a statement thread if decoding `bytes` is long work. Otherwise lets other clients run now and then.
+    pub(crate) async fn choose_thread(&mut self, bytes: usize) -> SqlResult<()> {
+        let supervisor = self.session.supervisor();
+        supervisor.share_worker().await;
+        if bytes >= LONG_INPUT_BYTES { supervisor.leave_worker().await } else { Ok(()) }
+    }
+
     /// Sends the rows so far. Fails if the client has cancelled the statement, unless that may have committed already.
     pub(crate) async fn send_rows(&mut self) -> SqlResult<()> {
         self.output.send().await;
         match self.session.status() {
             TransactionStatus::Idle => Ok(()),
             TransactionStatus::InTransaction | TransactionStatus::Failed => self.check_cancellation(),
+        }
+    }
+
+    /// Encodes and sends up to `max_rows` rows, and returns their number. `put_row` also gets the number of earlier rows.
+    pub(crate) async fn send_each_row(
+        &mut self,
+        rows: &mut ResultRows,
+        max_rows: u64,
+        put_row: impl Fn(&mut Vec<u8>, &RowEncoder<'_>, &[Datum], u64) -> SqlResult<()> + Sync,
+    ) -> SqlResult<u64> {
+        let (supervisor, has_committed) = (self.session.supervisor(), rows.has_committed());
+        let supervisor = if has_committed { supervisor.after_commit() } else { supervisor };
+        let (columns, mut count, mut is_large) = (rows.columns().clone(), 0, false);
+        loop {
+            let (environment, output) = (self.session.environment(), &mut *self.output);
+            let encoder = RowEncoder { columns: &columns, environment, budget: self.budget };
+            let fill_buffer = || {
+                is_large.then(count_long_work).transpose()?;
+                while let Some(row) = rows.peek_row().filter(|_| count < max_rows && !output.is_full()) {
+                    let (start, out) = (output.buffer.len(), &mut output.buffer);
+                    // The count fails if the encoding of a value has stopped early.
+                    put_row(out, &encoder, row, count)
+                        .and_then(|()| count_steps(1))
+                        .inspect_err(|_| out.truncate(start))?;
+                    rows.next_row();
+                    count += 1;
+                }
+                Ok(())
+            };
+            supervisor
+                .run(fill_buffer)
+                .await
+                .map_err(|error| if has_committed { lost_result(&error) } else { error })?;
+            if count == max_rows || !self.output.is_full() {
+                return Ok(count);
+            }
+            self.send_rows().await?;
+            is_large = !rows.is_finished();
         }
     }
 
@@ -60,7 +108,8 @@ impl Client<'_> {
     /// Tells the client of an error, and aborts the transaction. A fatal error is returned instead.
     pub(crate) fn report(&mut self, failure: Failure) -> Result<(), Failure> {
         self.put_notices();
-        if failure.is_fatal || cut_off::ends_connection(&self.service.store, &failure) {
+        let is_closed = failure.error.code == SqlState::ADMIN_SHUTDOWN;
+        if failure.is_fatal || is_closed || cut_off::ends_connection(&self.service.store, &failure) {
             return Err(failure);
         }
         backend::error_response(&mut self.output.buffer, &failure);
@@ -84,4 +133,10 @@ impl Client<'_> {
         self.output.send().await;
         Ok(())
     }
+}
+
+/// Returns the error for a result that cannot be sent after its commit. Clients take other codes for a rollback.
+fn lost_result(cause: &SqlError) -> SqlError {
+    let message = "the statement has committed, but its result cannot be sent";
+    SqlError::new(SqlState::TRANSACTION_RESOLUTION_UNKNOWN, message).with_detail(&cause.message)
 }

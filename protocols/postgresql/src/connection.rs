@@ -1,11 +1,12 @@
 //! Runs the request task of a connection, from the first message to the last error.
 //!
 //! The task is dropped when the connection ends. This rolls back the session's transaction, also while a statement
-//! waits for a lock.
+//! waits for a lock or runs on a statement thread.
 
 use std::{sync::Arc, time::Duration};
 
 use protocol_common::{ConnectionContext, ConnectionHandler, Shutdown, spawn_request_task};
+use sql::with_statement_threads;
 use sql_types::SqlState;
 
 use crate::{
@@ -26,15 +27,18 @@ pub(crate) fn start(context: ConnectionContext, service: Arc<Service>) -> Box<dy
     let principal = splitter.principal.clone();
     spawn_request_task(&context.clone(), splitter, |inbox| async move {
         let idle = inbox.wait_until_idle();
-        let (mut input, mut output) = (Input::new(inbox, principal), Output::new(context.outbox.clone()));
-        let result = runtime::select! {
-            result = serve(&service, &context, &mut input, &mut output) => result,
-            failure = wait_for_shutdown(service.shutdown.clone(), idle) => Err(failure),
+        let (shutdown, outbox) = (service.shutdown.clone(), context.outbox.clone());
+        let session = async move {
+            let (mut input, mut output) = (Input::new(inbox, principal), Output::new(context.outbox.clone()));
+            if let Err(failure) = serve(&service, &context, &mut input, &mut output).await {
+                backend::error_response(&mut output.buffer, &Failure { is_fatal: true, ..failure });
+            }
+            output.finish();
         };
-        if let Err(failure) = result {
-            backend::error_response(&mut output.buffer, &Failure { is_fatal: true, ..failure });
+        runtime::select! {
+            _ = with_statement_threads(session) => {}
+            failure = wait_for_shutdown(shutdown, idle) => outbox.write(|out| backend::error_response(out, &failure)),
         }
-        output.finish();
     })
 }
 

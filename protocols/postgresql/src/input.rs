@@ -54,6 +54,7 @@ impl RequestSplitter for BatchSplitter {
     const TASK_ENDS_ITSELF: bool = true;
 
     fn split(&mut self, input: &mut BytesMut) -> Result<Option<(Batch, usize)>, CloseReason> {
+        runtime::panics::inject("postgresql decoder");
         if self.has_failed {
             input.clear();
             return Ok(None);
@@ -68,8 +69,9 @@ impl RequestSplitter for BatchSplitter {
         })
     }
 
-    fn is_full(&self, _batches: usize, bytes: usize) -> bool {
-        if self.principal.get().is_some() { bytes >= MAX_WAITING_BYTES } else { bytes > 0 }
+    /// One batch never fills the connection, so that the server notices a client that leaves during a long statement.
+    fn is_full(&self, batches: usize, bytes: usize) -> bool {
+        if self.principal.get().is_some() { batches > 1 && bytes >= MAX_WAITING_BYTES } else { bytes > 0 }
     }
 
     fn principal(&self) -> Option<Principal> {

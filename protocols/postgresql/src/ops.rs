@@ -30,6 +30,7 @@ pub(crate) async fn answer_all(mut client: Client<'_>) -> Result<(), Failure> {
         }
         // A request that arrives between two messages has nothing to cancel.
         client.cancel_key.take_request();
+        client.session.begin_request();
         client.portals.enter_transaction(client.session.transaction_number());
         let is_extended = !matches!(tag, b'Q' | b'F');
         if let Err(failure) = answer(&mut client, &message).await {
@@ -61,6 +62,8 @@ async fn receive_in_time(client: &mut Client<'_>) -> Result<Option<Bytes>, Failu
 }
 
 async fn answer(client: &mut Client<'_>, message: &[u8]) -> Result<(), Failure> {
+    runtime::panics::inject("postgresql handler");
+    client.choose_thread(message.len()).await?;
     match Message::decode(message)? {
         Message::Query(query) => {
             simple_query::run(client, query).await.map_err(|failure| failure.in_query(query))
@@ -68,7 +71,7 @@ async fn answer(client: &mut Client<'_>, message: &[u8]) -> Result<(), Failure> 
         Message::Parse { name, query, type_oids } => extended_query::parse(client, name, query, &type_oids)
             .await
             .map_err(|failure| failure.in_query(query)),
-        Message::Bind(bind) => extended_query::bind(client, bind),
+        Message::Bind(bind) => extended_query::bind(client, bind).await,
         Message::Describe(object) => extended_query::describe(client, object),
         Message::Execute { portal, max_rows } => extended_query::execute(client, portal, max_rows).await,
         Message::Close(object) => {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use protocol_common::Outbox;
-use runtime::deferred_wakeups::coalesce_wakeups;
+use runtime::{compute::is_compute_thread, deferred_wakeups::coalesce_wakeups};
 
 /// Size at which collected messages are sent although the client has not asked for them yet.
 const SEND_BYTES: usize = 64 << 10;
@@ -37,7 +37,7 @@ impl Output {
         let was_full = self.is_full();
         self.buffer.clear();
         self.buffer.shrink_to(if was_full { 2 * SEND_BYTES } else { IDLE_BYTES });
-        if was_full {
+        if was_full && !is_compute_thread() {
             // A long result must not keep this thread from serving other clients.
             runtime::task::yield_now().await;
         }

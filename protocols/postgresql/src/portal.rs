@@ -14,8 +14,8 @@ pub(crate) struct Portal {
     pub(crate) prepared: Arc<PreparedSql>,
     pub(crate) result_formats: Formats,
     pub(crate) state: PortalState,
-    /// Memory of the name, the formats and the parameters.
-    pub(crate) _reservation: MemoryReservation,
+    /// Memory of the name, the formats, the parameters and small results.
+    pub(crate) reservation: MemoryReservation,
 }
 
 pub(crate) enum PortalState {

@@ -11,9 +11,9 @@ use sql_types::{SqlError, SqlState};
 use crate::{
     engine::SqlEngine,
     executor::referenced_key,
-    interruption::{Interruption, RunResult, on_thread, sql_error},
+    interruption::{Interruption, RunResult, sql_error},
     keys::{STORAGE_PREFIX_BYTES, entry_key, prefix_range, storage_prefix, unique_key},
-    limits::{Canceller, cancelled_error},
+    limits::{Canceller, CloseOnDrop},
     privileges::resource,
     rows::StoredRow,
     schema::{DatabaseSchema, Index, StorageId, Table},
@@ -42,15 +42,6 @@ pub struct CheckedSqlTable {
     pub examples: Vec<String>,
 }
 
-/// Stops the check's thread when nobody waits for its result any more.
-struct CancelOnDrop(Canceller);
-
-impl Drop for CancelOnDrop {
-    fn drop(&mut self) {
-        self.0.cancel();
-    }
-}
-
 impl SqlEngine {
     /// Checks all tables of all databases.
     ///
@@ -63,15 +54,12 @@ impl SqlEngine {
         principal: &Principal,
     ) -> Result<Vec<CheckedSqlTable>, Error> {
         store.authorizer.check(principal, Permission::Read, &resource(KeyInterval::all()))?;
-        let permit = self.threads.clone().acquire_owned().await;
         let transaction = self.client(store, group).begin().await.map_err(sql_error).map_err(incomplete)?;
-        let guard = CancelOnDrop(Canceller::default());
+        let guard = CloseOnDrop(Canceller::default());
         let snapshot = Snapshot { transaction, canceller: guard.0.clone() };
-        let checked = on_thread(move || {
-            let _permit = permit;
-            snapshot.check_all().map_err(Interruption::into_error)
-        });
-        checked.await.and_then(|result| result).map_err(incomplete)
+        let checked =
+            self.threads.run(None, move || snapshot.check_all().map_err(Interruption::into_error)).await;
+        checked.unwrap_or_else(|| Err(SqlError::internal("its thread has ended"))).map_err(incomplete)
     }
 }
 
@@ -125,9 +113,7 @@ impl Snapshot {
         let (from, to) = prefix_range(storage_prefix(storage));
         let mut count = 0;
         for found in self.transaction.scan(&from, &to, ReadTier::Disk)? {
-            if self.canceller.is_cancelled() {
-                return Err(cancelled_error().into());
-            }
+            self.canceller.check()?;
             let (key, value) = found?;
             visit(key, value)?;
             count += 1;

@@ -3,13 +3,12 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use api::{KeyInterval, StateMachine, Store};
-use core_types::GroupId;
+use core_types::{GroupId, MemoryPool, MemoryShares};
 use kv::{KvClient, KvStore};
 use replicated_state::GroupClient;
-use runtime::{Clock, Entropy, sync::Mutex};
-use tokio::sync::Semaphore;
+use runtime::{Clock, Entropy, compute::ComputeQueue, sync::Mutex};
 
-use crate::{limits::QueryMemory, privileges::resource, schema::DatabaseSchema, sequences::Sequences};
+use crate::{privileges::resource, schema::DatabaseSchema, sequences::Sequences};
 
 /// Number of statements that may run on threads of their own at the same time. Further ones wait.
 const MAX_THREADS: usize = 32;
@@ -38,9 +37,9 @@ pub struct SqlEngine {
     store: KvStore,
     pub(crate) clock: Clock,
     pub(crate) entropy: Entropy,
-    pub(crate) memory: QueryMemory,
+    pub(crate) memory: MemoryShares,
     pub(crate) sequences: Arc<Sequences>,
-    pub(crate) threads: Arc<Semaphore>,
+    pub(crate) threads: Arc<ComputeQueue>,
     /// The schema that was loaded last, by the OID of its database.
     schemas: Arc<Mutex<BTreeMap<u32, Arc<DatabaseSchema>>>>,
 }
@@ -53,9 +52,9 @@ impl SqlEngine {
             store: KvStore::new(clock.clone(), entropy.clone(), kv_settings),
             clock,
             entropy,
-            memory: QueryMemory::new(settings.query_memory_bytes),
+            memory: MemoryShares::new(MemoryPool::new(settings.query_memory_bytes)),
             sequences: Arc::default(),
-            threads: Arc::new(Semaphore::new(MAX_THREADS)),
+            threads: Arc::new(ComputeQueue::new(MAX_THREADS)),
             schemas: Arc::default(),
         }
     }

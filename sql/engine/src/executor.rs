@@ -18,7 +18,7 @@ mod store;
 mod window;
 
 use std::{
-    cell::{Cell, RefCell},
+    cell::RefCell,
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
     time::Duration,
@@ -26,7 +26,12 @@ use std::{
 
 use core_types::ReadTier;
 use kv::{KvTransaction, RowLockMode};
-use sql_types::{BaseType, Datum, SqlError, SqlResult, SqlType, pad, resolve_labels};
+use runtime::{Clock, compute::ComputeQueue};
+use sql_functions::ResolvedFunction;
+use sql_types::{
+    BaseType, Datum, SqlError, SqlResult, SqlType, count_bytes, count_long_work, count_steps, pad,
+    resolve_labels,
+};
 
 pub(crate) use self::index_build::{BuildStage, IndexBuild};
 use self::{
@@ -35,8 +40,8 @@ use self::{
 };
 pub(crate) use self::{references::referenced_key, sequence_calls::read_only_error};
 use crate::{
-    interruption::{Interruption, RunResult},
-    limits::{Canceller, QueryMemory, Reservation, StackLimit, check_stop},
+    interruption::RunResult,
+    limits::{Canceller, QueryMemory, Reservation, StackLimit},
     plan::{Action, Layout, Plan, PlannedQuery, Scalar},
     privileges::Protected,
     rows::StoredRow,
@@ -45,20 +50,18 @@ use crate::{
     system::SessionState,
 };
 
-/// Number of rows that a statement may handle on the thread of its connection, which other clients share.
-const INLINE_ROWS: usize = 4096;
+/// Work of handling one row, in the steps of [`count_steps`].
+const ROW_STEPS: usize = 32;
 
-/// Number of bytes of large values that count as the work of one row.
-const ROW_BYTES: usize = 256;
-
-/// Number of rows after which a statement checks whether it must stop.
-const ROWS_PER_CHECK: usize = 256;
-
-/// Holds the handles that all statements of a session use, also on other threads.
+/// Holds the handles that all statements of a session use.
 pub(crate) struct Services {
     pub(crate) memory: QueryMemory,
     pub(crate) sequences: Arc<Sequences>,
     pub(crate) canceller: Canceller,
+    pub(crate) clock: Clock,
+    pub(crate) threads: Arc<ComputeQueue>,
+    /// The user whose share of `threads` the session takes. `None` without a login.
+    pub(crate) user: Option<String>,
 }
 
 /// Holds the state that the writes of one transaction share.
@@ -98,8 +101,6 @@ pub(crate) struct Attempts {
     pub(crate) input: Vec<Vec<Datum>>,
     /// The step of `CREATE INDEX CONCURRENTLY` that runs instead of the statement.
     pub(crate) index_build: Option<IndexBuild>,
-    /// The time since boot at which the statement must stop.
-    pub(crate) deadline: Option<Duration>,
     /// Rows that `SKIP LOCKED` leaves out, because other transactions have locked them.
     pub(crate) skipped: BTreeSet<Vec<u8>>,
     pub(crate) sequence_values: Arc<SequenceValues>,
@@ -111,7 +112,7 @@ impl Attempts {
     /// Looks up the labels in parameters of enum types, which arrive as text.
     pub(crate) fn resolve_labels(&mut self, types: &[SqlType], state: &SessionState) -> SqlResult<()> {
         for (value, sql_type) in self.parameters.iter_mut().zip(types) {
-            *value = resolve_labels(std::mem::take(value), *sql_type, state)?;
+            *value = resolve_labels(value.clone(), *sql_type, state)?;
         }
         Ok(())
     }
@@ -172,7 +173,6 @@ pub(crate) struct Executor<'a> {
     /// Accounts for the effects, and for the rows that a schema change holds.
     memory: RefCell<Reservation>,
     large_values: RefCell<LargeValues>,
-    handled_rows: Cell<usize>,
     stack: StackLimit,
 }
 
@@ -186,7 +186,6 @@ impl<'a> Executor<'a> {
         tier: ReadTier,
     ) -> Executor<'a> {
         let (effects, memory) = (RefCell::default(), RefCell::new(services.memory.reservation()));
-        let (handled_rows, stack) = (Cell::new(0), StackLimit::here());
         Executor {
             transaction,
             state,
@@ -197,8 +196,7 @@ impl<'a> Executor<'a> {
             effects,
             memory,
             large_values: RefCell::new(LargeValues::new(&services.memory)),
-            handled_rows,
-            stack,
+            stack: StackLimit::here(),
         }
     }
 
@@ -231,7 +229,7 @@ impl<'a> Executor<'a> {
                 let elements = value.as_array().map_or(1, <[Datum]>::len);
                 let bytes = elements.saturating_mul(usize::try_from(column.modifier).unwrap_or(0));
                 memory.add(bytes)?;
-                self.count_rows(bytes / ROW_BYTES)?;
+                count_bytes(bytes)?;
                 *value = pad(std::mem::take(value), column.modifier);
             }
         }
@@ -298,7 +296,16 @@ impl<'a> Executor<'a> {
 
     /// Counts one row of work. Fails if the statement must stop, or must move to another thread.
     fn count_row(&self) -> RunResult<()> {
-        self.count_rows(1)
+        Ok(count_steps(ROW_STEPS)?)
+    }
+
+    /// Counts the work of a call before it begins.
+    fn count_call(&self, function: &ResolvedFunction, arguments: &[Datum]) -> SqlResult<()> {
+        if function.is_cheap {
+            count_bytes(arguments.iter().map(Datum::memory_bytes).sum())
+        } else {
+            count_long_work()
+        }
     }
 
     /// Counts the work and the memory of a value that was just computed or read.
@@ -310,20 +317,6 @@ impl<'a> Executor<'a> {
         if bytes >= LARGE_BYTES {
             self.large_values.borrow_mut().add(value, bytes)?;
         }
-        self.count_rows(bytes / ROW_BYTES)
-    }
-
-    fn count_rows(&self, rows: usize) -> RunResult<()> {
-        let earlier = self.handled_rows.get();
-        let count = earlier.saturating_add(rows);
-        self.handled_rows.set(count);
-        if count / ROWS_PER_CHECK == earlier / ROWS_PER_CHECK {
-            return Ok(());
-        }
-        check_stop(&self.services.canceller, &self.state.clock, self.attempts.deadline)?;
-        if self.tier == ReadTier::Memory && count >= INLINE_ROWS {
-            return Err(Interruption::NeedsThread);
-        }
-        Ok(())
+        Ok(count_bytes(bytes)?)
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use core_types::ReadTier;
 use kv::{KvError, KvTransaction};
-use sql_types::{SqlError, SqlResult, SqlState};
+use sql_types::{SqlError, SqlResult, SqlState, WorkStop};
 
 use crate::schema::Sequence;
 
@@ -23,6 +23,15 @@ pub(crate) type RunResult<T> = Result<T, Interruption>;
 impl From<SqlError> for Interruption {
     fn from(error: SqlError) -> Interruption {
         Interruption::Error(error)
+    }
+}
+
+impl From<WorkStop> for Interruption {
+    fn from(stop: WorkStop) -> Interruption {
+        match stop {
+            WorkStop::NeedsThread => Interruption::NeedsThread,
+            WorkStop::Error(error) => Interruption::Error(error),
+        }
     }
 }
 
@@ -66,7 +75,7 @@ pub(crate) fn sql_error(error: KvError) -> SqlError {
     }
 }
 
-/// Runs `read` from memory, or else on a thread that may wait for the disk. Returns the transaction with the result.
+/// Runs a short `read` from memory, or else on a thread that may wait for the disk. Returns the transaction with the result.
 pub(crate) async fn read_with<T: Send + 'static>(
     transaction: KvTransaction,
     read: impl Fn(&KvTransaction, ReadTier) -> RunResult<T> + Send + 'static,
@@ -75,15 +84,9 @@ pub(crate) async fn read_with<T: Send + 'static>(
         Err(Interruption::NeedsThread) => {}
         result => return Ok((transaction, result.map_err(Interruption::into_error))),
     }
-    on_thread(move || {
+    let reading = runtime::task::spawn_blocking(move || {
         let result = read(&transaction, ReadTier::Disk).map_err(Interruption::into_error);
         (transaction, result)
-    })
-    .await
-}
-
-pub(crate) async fn on_thread<T: Send + 'static>(body: impl FnOnce() -> T + Send + 'static) -> SqlResult<T> {
-    runtime::task::spawn_blocking(body)
-        .await
-        .map_err(|_| SqlError::internal("the statement's thread has ended"))
+    });
+    reading.await.map_err(|_| SqlError::internal("the thread that reads has ended"))
 }

@@ -12,6 +12,7 @@
 //! ```
 
 use core_types::key_encoding::after_prefix;
+use kv::MAX_KEY_BYTES;
 use sql_types::{Datum, write_key};
 
 use crate::schema::{Index, StorageId, Table};
@@ -62,6 +63,10 @@ pub(crate) fn index_prefix<'a>(
     let mut key = storage_prefix(index.storage.unwrap_or(table.storage));
     for value in values {
         write_key(value, &mut key);
+        // No key is so long. The columns may share one large value.
+        if key.len() > 2 * MAX_KEY_BYTES {
+            break;
+        }
     }
     key
 }

@@ -8,6 +8,7 @@
 //!    undoes the statement and repeats it on a newer snapshot (ADR 38).
 //!
 //! Schema changes pass through the same stages, with `ddl` instead of planner and executor.
+//! A stage that is not short moves to one of the `statement_threads` (ADR 45).
 
 #![warn(missing_docs)]
 #![cfg_attr(test, allow(clippy::disallowed_methods, clippy::disallowed_types, clippy::unwrap_used))]
@@ -28,6 +29,7 @@ mod schema;
 mod schema_store;
 mod sequences;
 mod session;
+mod statement_threads;
 mod system;
 #[cfg(test)]
 mod tests;
@@ -38,5 +40,7 @@ pub use engine::{Settings, SqlEngine};
 pub use limits::Canceller;
 pub use results::{Notice, ResultColumn, ResultRows};
 pub use session::{
-    CopyTarget, ParsedStatement, PreparedSql, SessionStart, SqlSession, StatementOutcome, TransactionStatus,
+    CopyTarget, ParsedStatement, PreparedSql, SessionStart, SqlSession, StatementOutcome, Supervisor,
+    TransactionStatus,
 };
+pub use statement_threads::with_statement_threads;

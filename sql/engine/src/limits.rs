@@ -6,28 +6,43 @@ use std::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
-    time::Duration,
 };
 
 use core_types::{MemoryPool, MemoryReservation};
-use runtime::Clock;
-use sql_types::{Datum, SqlError, SqlResult, SqlState};
+use runtime::request_memory::{self, RequestMeter};
+use sql_types::{Datum, SqlError, SqlResult, SqlState, out_of_query_memory};
 use tokio::sync::Notify;
 
 /// Unit in which a reservation takes memory from the pool. The first unit of each reservation is not counted, so small
 /// statements still run while a large one has emptied the pool.
 const UNIT_BYTES: usize = 64 << 10;
 
+/// Number of small prepared statements, cursors or savepoints that a session may keep even if the pool is empty.
+const GRANTED_ITEMS: usize = 16;
+
 /// Stack that planning or running a statement may use. Threads have 2 MiB.
 const MAX_STACK_BYTES: usize = 1 << 20;
 
-/// The memory that all statements and transactions of a node share.
+/// One user's share of the memory for the statements, transactions and sessions of a node.
 #[derive(Clone, Debug)]
 pub(crate) struct QueryMemory(MemoryPool);
 
 impl QueryMemory {
-    pub(crate) fn new(bytes: usize) -> QueryMemory {
-        QueryMemory(MemoryPool::new(bytes))
+    pub(crate) fn new(share: MemoryPool) -> QueryMemory {
+        QueryMemory(share)
+    }
+
+    /// Returns a meter for the memory that no [`Reservation`] counts.
+    pub(crate) fn meter(&self) -> RequestMeter {
+        RequestMeter::new(&self.0)
+    }
+
+    /// Reserves memory for an item that a session keeps in addition to a number of `others` of its kind.
+    pub(crate) fn keep(&self, bytes: usize, others: usize) -> SqlResult<MemoryReservation> {
+        if bytes < UNIT_BYTES && others < GRANTED_ITEMS {
+            return Ok(self.0.reserve(bytes));
+        }
+        self.0.try_reserve(bytes).ok_or_else(out_of_query_memory)
     }
 
     pub(crate) fn reservation(&self) -> Reservation {
@@ -35,7 +50,8 @@ impl QueryMemory {
     }
 }
 
-/// Adds up many small sizes, and reserves whole units of the [`QueryMemory`] for them.
+/// Adds up many small sizes, and reserves whole units of the [`QueryMemory`] for them. The statement's meter leaves
+/// these units out, so that no memory is reserved twice.
 #[derive(Debug)]
 pub(crate) struct Reservation {
     used_bytes: usize,
@@ -53,18 +69,31 @@ impl Reservation {
     }
 
     pub(crate) fn resize(&mut self, bytes: usize) -> SqlResult<()> {
+        let before = self.units.bytes();
         if !self.units.try_resize(bytes - bytes % UNIT_BYTES) {
-            return Err(SqlError::new(SqlState::OUT_OF_MEMORY, "out of memory")
-                .with_hint("All statements of a node share the setting postgresql.query_memory_bytes."));
+            return Err(out_of_query_memory());
         }
+        request_memory::exclude(self.units.bytes().cast_signed() - before.cast_signed());
         self.used_bytes = bytes;
         Ok(())
     }
 
-    /// Returns to the pool what is not needed for `bytes`.
-    pub(crate) fn shrink(&mut self, bytes: usize) {
-        self.units.resize(self.units.bytes().min(bytes - bytes % UNIT_BYTES));
-        self.used_bytes = bytes;
+    /// Returns all memory to the pool.
+    pub(crate) fn clear(&mut self) {
+        request_memory::exclude(-self.units.bytes().cast_signed());
+        self.units.resize(0);
+        self.used_bytes = 0;
+    }
+
+    /// Returns the number of bytes that fill no whole unit.
+    pub(crate) fn unreserved_bytes(&self) -> usize {
+        self.used_bytes % UNIT_BYTES
+    }
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        self.clear();
     }
 }
 
@@ -89,45 +118,67 @@ impl StackLimit {
 
 /// Ends the running statement of one session with the error 57014.
 #[derive(Clone, Debug, Default)]
-pub struct Canceller(Arc<(AtomicBool, Notify)>);
+pub struct Canceller(Arc<CancelState>);
+
+#[derive(Debug, Default)]
+struct CancelState {
+    is_cancelled: AtomicBool,
+    /// `true` once nobody waits for the session's results. It then stays `true`.
+    is_closed: AtomicBool,
+    changed: Notify,
+}
 
 impl Canceller {
     /// Cancels the running statement. Without one, the call has no effect.
     pub fn cancel(&self) {
-        self.0.0.store(true, Ordering::SeqCst);
-        self.0.1.notify_waiters();
+        self.0.is_cancelled.store(true, Ordering::SeqCst);
+        self.0.changed.notify_waiters();
     }
 
     pub(crate) fn reset(&self) {
-        self.0.0.store(false, Ordering::SeqCst);
+        self.0.is_cancelled.store(false, Ordering::SeqCst);
     }
 
-    pub(crate) fn is_cancelled(&self) -> bool {
-        self.0.0.load(Ordering::SeqCst)
+    /// Fails if nobody waits for the session's results any more.
+    pub(crate) fn check_open(&self) -> SqlResult<()> {
+        if self.0.is_closed.load(Ordering::SeqCst) {
+            return Err(SqlError::new(
+                SqlState::ADMIN_SHUTDOWN,
+                "terminating connection due to administrator command",
+            ));
+        }
+        Ok(())
     }
 
-    pub(crate) async fn cancelled(&self) {
-        let mut notified = pin!(self.0.1.notified());
-        notified.as_mut().enable();
-        if !self.is_cancelled() {
-            notified.await;
+    /// Fails also if the statement was cancelled.
+    pub(crate) fn check(&self) -> SqlResult<()> {
+        self.check_open()?;
+        if self.0.is_cancelled.load(Ordering::SeqCst) {
+            return Err(SqlError::new(SqlState::QUERY_CANCELED, "canceling statement due to user request"));
+        }
+        Ok(())
+    }
+
+    /// Waits until the statement is cancelled, and returns its error.
+    pub(crate) async fn cancelled(&self) -> SqlError {
+        loop {
+            let mut notified = pin!(self.0.changed.notified());
+            notified.as_mut().enable();
+            match self.check() {
+                Ok(()) => notified.await,
+                Err(error) => return error,
+            }
         }
     }
 }
 
-/// Fails if the statement was cancelled, or if the time since boot has reached its `deadline`.
-pub(crate) fn check_stop(canceller: &Canceller, clock: &Clock, deadline: Option<Duration>) -> SqlResult<()> {
-    if canceller.is_cancelled() {
-        return Err(cancelled_error());
-    }
-    if deadline.is_some_and(|deadline| clock.time_since_boot() >= deadline) {
-        return Err(timeout_error());
-    }
-    Ok(())
-}
+/// Stops the work on a statement thread when nobody waits for its result any more.
+pub(crate) struct CloseOnDrop(pub(crate) Canceller);
 
-pub(crate) fn cancelled_error() -> SqlError {
-    SqlError::new(SqlState::QUERY_CANCELED, "canceling statement due to user request")
+impl Drop for CloseOnDrop {
+    fn drop(&mut self) {
+        self.0.0.is_closed.store(true, Ordering::SeqCst);
+    }
 }
 
 pub(crate) fn timeout_error() -> SqlError {

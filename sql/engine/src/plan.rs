@@ -26,6 +26,8 @@ pub(crate) struct Plan {
     pub(crate) parameter_types: Vec<SqlType>,
     /// `None` if the statement returns no rows.
     pub(crate) columns: Option<Arc<[ResultColumn]>>,
+    /// Estimated memory of the parts that a short text can make large: slots, copied expressions and the rules of tables.
+    pub(crate) expanded_bytes: usize,
 }
 
 /// The plan of a query that is part of a schema change.

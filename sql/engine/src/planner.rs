@@ -18,12 +18,12 @@ mod window;
 use std::{cell::Cell, ops::Range};
 
 use sql_syntax::ast::{self, Statement};
-use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType};
+use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType, count_steps};
 
 use self::{query::BoundQuery, scope::Level};
 use crate::{
     limits::StackLimit,
-    plan::{Action, Layout, Plan, PlannedQuery, Rows, Scalar},
+    plan::{Action, EXPRESSION_BYTES, Layout, Plan, PlannedQuery, Rows, Scalar},
     results::ResultColumn,
     schema::{ColumnDefault, Table},
     system::SessionState,
@@ -108,9 +108,16 @@ pub(crate) fn plan_statement(
         Statement::Explain(explained) => return plan_statement(state, explained, declared),
         _ => return Err(SqlError::internal("the statement has no plan")),
     };
+    let expanded_bytes = planner.expanded_bytes();
     let parameters = planner.parameters.into_iter().flatten();
     let parameter_types = parameters.map(|known| known.unwrap_or(SqlType::TEXT)).collect();
-    Ok(Plan { action, layout: planner.layout, parameter_types, columns: columns.map(Into::into) })
+    Ok(Plan {
+        action,
+        layout: planner.layout,
+        parameter_types,
+        columns: columns.map(Into::into),
+        expanded_bytes,
+    })
 }
 
 fn is_generated(state: &SessionState, output: &Output) -> bool {
@@ -237,7 +244,16 @@ impl<'a> Planner<'a> {
                 "the statement is too complex to plan",
             ));
         }
-        Ok(())
+        count_steps(4 * expressions)
+    }
+
+    fn expanded_bytes(&self) -> usize {
+        let of_rules = self.layout.rules.values().flat_map(|rules| {
+            let (generated, checks) = (rules.generated.iter(), rules.checks.iter());
+            rules.defaults.iter().chain(generated.map(|pair| &pair.1)).chain(checks.map(|pair| &pair.1))
+        });
+        EXPRESSION_BYTES * (self.work.get() + self.next_slot())
+            + of_rules.map(Scalar::memory_bytes).sum::<usize>()
     }
 
     fn copy(&self, value: &Typed) -> SqlResult<Typed> {
@@ -255,6 +271,7 @@ impl<'a> Planner<'a> {
             let message = format!("a statement can use at most {MAX_SLOTS} columns");
             return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
         }
+        count_steps(16 * count)?;
         self.layout.is_used.resize(slots.end, false);
         Ok(slots)
     }

@@ -58,13 +58,24 @@ pub struct ResultRows {
     pub(crate) tag: CommandTag,
     pub(crate) has_committed: bool,
     /// Shared by a cursor and the rows that were fetched from it.
-    pub(crate) memory: Option<Arc<Reservation>>,
+    pub(crate) memory: Arc<Reservation>,
 }
 
 impl ResultRows {
     /// Returns the columns of each row.
     pub fn columns(&self) -> &Arc<[ResultColumn]> {
         &self.columns
+    }
+
+    /// Returns the next row, and keeps it.
+    pub fn peek_row(&self) -> Option<&[Datum]> {
+        self.rows.front().map(Vec::as_slice)
+    }
+
+    /// Returns the memory that the engine does not count, because small results must not fail. The owner of many
+    /// results must count it.
+    pub fn unreserved_bytes(&self) -> usize {
+        self.memory.unreserved_bytes() + 2 * size_of_val(&*self.columns)
     }
 
     /// Removes and returns the next row.
@@ -77,7 +88,7 @@ impl ResultRows {
         self.rows.is_empty()
     }
 
-    /// Returns whether the statement has changed rows and has already committed, so that no error can undo it.
+    /// Returns whether the statement's transaction has already committed changes, so that no error can undo it.
     pub fn has_committed(&self) -> bool {
         self.has_committed
     }

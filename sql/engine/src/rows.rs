@@ -1,7 +1,8 @@
 //! Encodes a row as the value of its key: the stored form of each column, in the order of the table's columns.
 
 use bytes::Bytes;
-use sql_types::{Datum, SqlResult, read_stored, skip_stored, write_stored};
+use kv::MAX_VALUE_BYTES;
+use sql_types::{Datum, SqlError, SqlResult, SqlState, count_bytes, read_stored, skip_stored, write_stored};
 
 use crate::schema::Table;
 
@@ -20,12 +21,17 @@ impl StoredRow {
     }
 }
 
-pub(crate) fn encode(values: &[Datum]) -> Vec<u8> {
+/// Fails as soon as the row is too large. Its columns may share one large value.
+pub(crate) fn encode(values: &[Datum]) -> SqlResult<Vec<u8>> {
     let mut stored = Vec::with_capacity(16 * values.len());
     for value in values {
         write_stored(value, &mut stored);
+        if stored.len() > MAX_VALUE_BYTES {
+            let message = format!("a row may have at most {MAX_VALUE_BYTES} bytes");
+            return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
+        }
     }
-    stored
+    count_bytes(stored.len()).map(|()| stored)
 }
 
 /// Decodes the columns for which `is_needed` returns `true`. A row lacks the columns that were added after it.
@@ -35,6 +41,7 @@ pub(crate) fn decode_into(
     values: &mut [Datum],
     is_needed: impl Fn(usize) -> bool,
 ) -> SqlResult<()> {
+    count_bytes(stored.len())?;
     for (position, (column, value)) in table.columns.iter().zip(values).enumerate() {
         match (stored.is_empty(), is_needed(position)) {
             (false, true) => *value = read_stored(&mut stored)?,

@@ -7,7 +7,7 @@ use std::{borrow::Cow, collections::BTreeMap, sync::Arc};
 use core_types::ReadTier;
 use kv::KvTransaction;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use sql_types::{SqlError, SqlResult, SqlState};
+use sql_types::{SqlError, SqlResult, SqlState, count_steps};
 
 use crate::{
     interruption::RunResult,
@@ -145,7 +145,9 @@ pub(crate) fn load_schema(
     schema.namespaces.clear();
     let (_, to) = prefix_range(schema_key(database.oid));
     for entry in transaction.scan(&definition_key(database.oid, 0), &to, tier)? {
-        match decode(&entry?.1)? {
+        let stored = entry?.1;
+        count_steps(stored.len())?;
+        match decode(&stored)? {
             Definition::Namespace(namespace) => {
                 schema.namespaces.insert(namespace.oid, Arc::new(namespace.into_owned()));
             }

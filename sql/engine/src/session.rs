@@ -1,29 +1,33 @@
 //! A session: the statements of one client, one after the other.
 //!
 //! `prepared` caches statements and plans, `control` begins and ends transactions, `run` runs statements that read or
-//! change data, and `commands` answers the others.
+//! change data, and `commands` answers the others. `supervisor` applies the limits of time and memory.
 
 mod commands;
 mod control;
 mod index_build;
 mod prepared;
 mod run;
+mod supervisor;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use api::{Principal, Store};
-use core_types::GroupId;
+use core_types::{GroupId, MemoryReservation};
 use kv::KvClient;
 use sql_syntax::ast::{CopyOptions, RoleAction, Statement};
 use sql_types::{Datum, Environment, SqlError, SqlResult, SqlState};
 
-pub use self::prepared::{ParsedStatement, PreparedSql};
 use self::{control::Block, prepared::StatementCache};
+pub use self::{
+    prepared::{ParsedStatement, PreparedSql},
+    supervisor::Supervisor,
+};
 use crate::{
     engine::SqlEngine,
     executor::{Attempts, SequenceValues, Services},
     interruption::{read_with, sql_error},
-    limits::Canceller,
+    limits::{Canceller, QueryMemory},
     privileges::Rights,
     results::{Notice, ResultColumn, ResultRows},
     schema::DatabaseSchema,
@@ -108,11 +112,13 @@ struct Cursor {
     is_committed: bool,
     /// `true` if the cursor stays open after the commit.
     is_held: bool,
+    _memory: MemoryReservation,
 }
 
 /// The session of one client. Dropping it rolls its transaction back.
 ///
-/// After every error, the caller must call [`SqlSession::fail`]. If a future of the session is dropped before it is
+/// The caller runs in [`crate::with_statement_threads`], and calls [`SqlSession::begin_request`] for each message of the
+/// client. After every error, the caller must call [`SqlSession::fail`]. If a future of the session is dropped before it is
 /// complete, the session must be dropped too.
 pub struct SqlSession {
     engine: SqlEngine,
@@ -122,6 +128,10 @@ pub struct SqlSession {
     /// The current transaction, explicit or implicit.
     block: Option<Block>,
     transaction_number: u64,
+    /// `true` if the transaction of the last commit had changes.
+    has_committed_changes: bool,
+    /// Accounts for the variables, with the earlier values that a rollback or a report needs.
+    variables_memory: MemoryReservation,
     /// The time since boot at which the current statement must stop.
     deadline: Option<Duration>,
     statements: StatementCache,
@@ -150,6 +160,14 @@ impl SqlEngine {
             find_database(transaction, &name, tier)?.ok_or_else(|| undefined_database(&name).into())
         };
         let database = read_with(client.begin().await.map_err(sql_error)?, find).await?.1?;
+        let services = Services {
+            memory: QueryMemory::new(self.memory.of(principal.user_name())),
+            sequences: self.sequences.clone(),
+            canceller: Canceller::default(),
+            clock: self.clock.clone(),
+            threads: self.threads.clone(),
+            user: principal.user_name().map(str::to_owned),
+        };
         let state = SessionState {
             schema: Arc::new(DatabaseSchema::new(database)),
             variables,
@@ -162,17 +180,17 @@ impl SqlEngine {
             entropy: self.entropy.clone(),
             deferred_settings: Default::default(),
         };
-        let canceller = Canceller::default();
-        let (memory, sequences) = (self.memory.clone(), self.sequences.clone());
         Ok(SqlSession {
             engine: self.clone(),
             client,
-            services: Arc::new(Services { memory, sequences, canceller }),
             state,
             block: None,
             transaction_number: 0,
             deadline: None,
-            statements: StatementCache::new(&self.memory),
+            has_committed_changes: false,
+            variables_memory: services.memory.keep(0, 0)?,
+            statements: StatementCache::new(&services.memory),
+            services: Arc::new(services),
             cursors: BTreeMap::new(),
             sequence_values: Arc::default(),
             notices: Vec::new(),
@@ -202,6 +220,7 @@ impl SqlSession {
         is_last: bool,
     ) -> SqlResult<StatementOutcome> {
         let Some(statement) = prepared.statement() else { return Ok(StatementOutcome::Empty) };
+        self.supervisor().share_worker().await;
         self.begin_statement(statement)?;
         let outcome = match statement {
             Statement::Query(_) | Statement::Insert(_) | Statement::Update(_) | Statement::Delete(_) => {
@@ -233,12 +252,29 @@ impl SqlSession {
             let message = format!("role \"{}\" is no longer permitted to log in", self.state.user);
             return Err(SqlError::new(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, message));
         }
-        self.services.canceller.reset();
+        if !ends_failure {
+            self.services.canceller.check()?;
+        }
         self.state.statement_time = self.state.now();
-        let timeout = self.state.variables.statement_timeout();
-        self.deadline = timeout.map(|timeout| self.state.clock.time_since_boot() + timeout);
+        self.start_clock();
         self.block();
         Ok(())
+    }
+
+    fn start_clock(&mut self) {
+        let timeout = self.state.variables.statement_timeout();
+        self.deadline = timeout.map(|timeout| self.state.clock.time_since_boot() + timeout);
+    }
+
+    /// Begins the work for a message of the client. An earlier request to cancel has no effect on this work.
+    pub fn begin_request(&mut self) {
+        self.services.canceller.reset();
+        self.start_clock();
+    }
+
+    /// Returns the supervisor of the current statement or message.
+    pub fn supervisor(&self) -> Supervisor {
+        Supervisor::new(self.services.clone(), self.deadline)
     }
 
     /// Returns the time zone and the other facts that the text formats of values need.
@@ -282,12 +318,5 @@ impl SqlSession {
 
     fn warn(&mut self, code: SqlState, message: impl Into<String>) {
         self.notices.push(Notice { severity: "WARNING", error: SqlError::new(code, message) });
-    }
-}
-
-impl Drop for SqlSession {
-    /// Stops a statement that is still running on another thread.
-    fn drop(&mut self) {
-        self.services.canceller.cancel();
     }
 }

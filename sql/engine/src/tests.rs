@@ -10,6 +10,7 @@ mod plans;
 mod privileges;
 mod schema_changes;
 mod scripts;
+mod threads;
 
 use api::{Principal, Store};
 use core_types::GroupId;
@@ -17,6 +18,9 @@ use runtime::{Clock, Entropy};
 use sql_types::{SqlResult, to_text};
 
 use crate::{ResultRows, SessionStart, Settings, SqlEngine, SqlSession, StatementOutcome};
+
+#[global_allocator]
+static ALLOCATOR: runtime::Allocator = runtime::Allocator;
 
 struct TestEngine {
     engine: SqlEngine,
@@ -43,7 +47,8 @@ impl TestEngine {
 /// Runs a text as a simple query, and returns the outcome of its last statement.
 async fn execute(session: &mut SqlSession, text: &str) -> SqlResult<StatementOutcome> {
     let result = async {
-        let statements = session.parse(text)?;
+        session.begin_request();
+        let statements = session.parse(text).await?;
         let mut outcome = StatementOutcome::Empty;
         for (number, statement) in statements.iter().enumerate() {
             outcome = session.execute_parsed(statement.clone(), number + 1 == statements.len()).await?;

@@ -22,6 +22,8 @@ pub(crate) use self::{
 const MAX_CUSTOM_VARIABLES: usize = 256;
 /// Limits the name and the value of one variable together.
 const MAX_VARIABLE_BYTES: usize = 16 << 10;
+/// Memory of a variable or of a name in `search_path`, without its text.
+const ITEM_BYTES: usize = 64;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Isolation {
@@ -53,6 +55,11 @@ impl Values {
 
     fn text(&self, name: &str) -> &str {
         self.get(name).unwrap_or_default()
+    }
+
+    fn memory_bytes(&self) -> usize {
+        let texts = self.texts.iter().map(|(name, value)| name.len() + value.len());
+        texts.chain(self.search_path.iter().map(String::len)).map(|bytes| ITEM_BYTES + bytes).sum()
     }
 
     /// Stores a value that has been checked.
@@ -215,6 +222,17 @@ impl Variables {
         if let Some(later) = self.after_transaction.take() {
             self.current = later;
         }
+    }
+
+    /// Estimates the memory of the values that `other` does not keep too.
+    pub(crate) fn memory_bytes_beyond(&self, other: Option<&Variables>) -> usize {
+        let is_shared =
+            |own: &Arc<Values>| other.is_some_and(|other| other.changed().any(|kept| Arc::ptr_eq(own, kept)));
+        self.changed().filter(|own| !is_shared(own)).map(|own| own.memory_bytes()).sum()
+    }
+
+    fn changed(&self) -> impl Iterator<Item = &Arc<Values>> {
+        [&self.current].into_iter().chain(&self.after_transaction)
     }
 
     /// Returns the usual spelling of a variable's name, and its value.

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::iter::once;
 
-use sql_types::{Datum, SqlError, SqlResult, SqlState};
+use sql_types::{Datum, SqlError, SqlResult, SqlState, sort_in_steps};
 
 use crate::call::{FunctionCall, Rows, single_column};
 use crate::formatting::{join, output};
@@ -108,7 +108,7 @@ fn find_each<'a>(
 ) -> SqlResult<impl Iterator<Item = bool> + 'a> {
     check_comparable(call)?;
     let mut sorted: Vec<&Datum> = call.array(searched)?.iter().filter(|element| !element.is_null()).collect();
-    sorted.sort_unstable();
+    sort_in_steps(&mut sorted, Ord::cmp)?;
     Ok(call.array(wanted)?.iter().map(move |element| sorted.binary_search(&element).is_ok()))
 }
 

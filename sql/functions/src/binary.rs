@@ -3,12 +3,14 @@
 use base64ct::{Base64, Encoding};
 use md5::Md5;
 use sha2::{Digest, Sha224, Sha256, Sha384, Sha512};
-use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType, check_value_size, parse_binary, parse_text};
+use sql_types::{
+    Datum, SqlError, SqlResult, SqlState, SqlType, check_value_size, count_bytes, parse_binary, parse_text,
+};
 
 use crate::call::FunctionCall;
 use crate::errors::invalid_parameter;
 use crate::integers::fit;
-use crate::limits::{Steps, checked_text};
+use crate::limits::checked_text;
 use crate::signature::{BYTEA, INT4, NAME, Signatures, TEXT};
 use crate::strings::substring_range;
 
@@ -59,13 +61,12 @@ fn substring(call: &FunctionCall<'_>) -> SqlResult<Datum> {
 
 fn position(call: &FunctionCall<'_>) -> SqlResult<Datum> {
     let (bytes, wanted) = (call.bytes(0)?, call.bytes(1)?);
-    let mut steps = Steps::default();
     for offset in 0..=bytes.len() {
         let common = bytes[offset..].iter().zip(wanted).take_while(|(byte, wanted)| byte == wanted).count();
         if common == wanted.len() {
             return Ok(Datum::Int(offset as i64 + 1));
         }
-        steps.count(common)?;
+        count_bytes(common)?;
     }
     Ok(Datum::Int(0))
 }

@@ -16,6 +16,8 @@ pub struct ResolvedFunction {
     pub is_volatile: bool,
     /// The result depends only on the arguments, and not on the session or the time.
     pub is_immutable: bool,
+    /// A call takes time in proportion to its arguments, or counts its steps. Every other call is long work.
+    pub is_cheap: bool,
     /// The named output columns of a set-returning function. Empty if its only column has no name.
     pub columns: Vec<(&'static str, SqlType)>,
     pub body: FunctionBody,

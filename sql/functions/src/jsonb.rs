@@ -5,12 +5,12 @@
 use std::collections::BTreeSet;
 use std::slice;
 
-use sql_types::{Datum, Jsonb, SqlError, SqlResult, SqlState, write_json_string};
+use sql_types::{Datum, Jsonb, SqlError, SqlResult, SqlState, count_steps, write_json_string};
 
 use crate::call::FunctionCall;
 use crate::errors::invalid_parameter;
 use crate::json_access::{parse_index, position};
-use crate::limits::{Steps, append};
+use crate::limits::append;
 use crate::signature::{BOOL, INT4, JSONB, Signatures, TEXT, TEXT_ARRAY};
 
 pub(crate) fn declare(table: &mut Signatures) {
@@ -57,15 +57,15 @@ fn document_contains(whole: &Jsonb, part: &Jsonb) -> SqlResult<Datum> {
     if is_scalar(part) {
         return Ok(elements(whole).contains(part).into());
     }
-    contains(whole, part, &mut Steps::default()).map(Datum::Bool)
+    contains(whole, part).map(Datum::Bool)
 }
 
-fn contains(whole: &Jsonb, part: &Jsonb, steps: &mut Steps) -> SqlResult<bool> {
-    steps.count(1)?;
+fn contains(whole: &Jsonb, part: &Jsonb) -> SqlResult<bool> {
+    count_steps(1)?;
     match (whole, part) {
         (Jsonb::Object(whole), Jsonb::Object(part)) => {
             for (key, part) in part.iter() {
-                if !whole.value(key).map_or(Ok(false), |whole| contains(whole, part, steps))? {
+                if !whole.value(key).map_or(Ok(false), |whole| contains(whole, part))? {
                     return Ok(false);
                 }
             }
@@ -73,7 +73,7 @@ fn contains(whole: &Jsonb, part: &Jsonb, steps: &mut Steps) -> SqlResult<bool> {
         (Jsonb::Array(whole), Jsonb::Array(part)) => {
             'parts: for part in part.iter() {
                 for whole in whole.iter() {
-                    if contains(whole, part, steps)? {
+                    if contains(whole, part)? {
                         continue 'parts;
                     }
                 }
@@ -94,8 +94,8 @@ fn has_key(tree: &Jsonb, key: &str) -> bool {
 
 fn find_keys<'a>(call: &FunctionCall<'a>) -> SqlResult<impl Iterator<Item = bool> + use<'a>> {
     let (tree, keys) = (call.jsonb(0)?, call.array(1)?);
-    Steps::default().count(elements(tree).len() * keys.len())?;
-    Ok(keys.iter().filter_map(Datum::as_str).map(move |key| has_key(tree, key)))
+    let search = move |key| count_steps(elements(tree).len()).ok().map(|()| has_key(tree, key));
+    Ok(keys.iter().filter_map(Datum::as_str).map_while(search))
 }
 
 fn concatenate(call: &FunctionCall<'_>) -> SqlResult<Datum> {

@@ -1,9 +1,9 @@
 //! LIKE and ILIKE, in a time of at most the length of the text times the length of the pattern.
 
-use sql_types::{Datum, SqlError, SqlResult, SqlState};
+use sql_types::{Datum, SqlError, SqlResult, SqlState, count_steps};
 
 use crate::call::FunctionCall;
-use crate::limits::{Steps, checked_text};
+use crate::limits::checked_text;
 use crate::signature::{BOOL, BYTEA, Signatures, TEXT};
 
 pub(crate) fn declare(table: &mut Signatures) {
@@ -40,7 +40,6 @@ fn like(
 ) -> SqlResult<bool> {
     let (mut in_text, mut in_pattern) = (0, 0);
     let mut after_percent = None;
-    let mut steps = Steps::default();
     while let Some(byte) = text.get(in_text) {
         match pattern.get(in_pattern..).unwrap_or_default() {
             [b'%'] => return Ok(true),
@@ -61,7 +60,7 @@ fn like(
             }
             _ => {
                 let Some((start, resume)) = after_percent else { return Ok(false) };
-                steps.count(in_pattern + 1 - resume)?;
+                count_steps(in_pattern + 1 - resume)?;
                 (in_text, in_pattern) = (start + character_bytes(text[start]), resume);
                 after_percent = Some((in_text, in_pattern));
             }

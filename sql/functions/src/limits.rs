@@ -1,23 +1,6 @@
-//! Limits the size of the texts and arrays that functions build, and the work of their searches.
+//! Limits the size of the texts and arrays that functions build.
 
-use sql_types::{Datum, SqlError, SqlResult, SqlState, check_value_size};
-
-/// Counts the comparisons of a search that can take quadratic time, because a call cannot be cancelled.
-#[derive(Default)]
-pub(crate) struct Steps(usize);
-
-impl Steps {
-    /// This many comparisons take a few seconds.
-    const MAX: usize = 1 << 29;
-
-    pub(crate) fn count(&mut self, steps: usize) -> SqlResult<()> {
-        self.0 += steps;
-        if self.0 > Self::MAX {
-            return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "search needs too many comparisons"));
-        }
-        Ok(())
-    }
-}
+use sql_types::{Datum, SqlResult, check_value_size};
 
 pub(crate) fn append(text: &mut String, more: &str) -> SqlResult<()> {
     check_value_size(text.len() + more.len())?;

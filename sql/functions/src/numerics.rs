@@ -17,8 +17,6 @@ pub(crate) fn declare(table: &mut Signatures) {
     binary(&["/"], |call| combine(call, Numeric::divide));
     binary(&["%", "mod"], |call| combine(call, Numeric::remainder));
     binary(&["div"], |call| combine(call, Numeric::divide_truncated));
-    binary(&["^", "power", "pow"], |call| combine(call, Numeric::power));
-    binary(&["log"], |call| combine(call, |base, number| number.log(base)));
 
     let mut unary = |names: &[&'static str], body| {
         for name in names {
@@ -34,10 +32,6 @@ pub(crate) fn declare(table: &mut Signatures) {
         apply(call, |number| Ok(if number.is_nan() { Numeric::NAN } else { number.signum().into() }))
     });
     unary(&["trim_scale"], |call| apply(call, |number| Ok(number.trim_scale())));
-    unary(&["sqrt"], |call| apply(call, Numeric::sqrt));
-    unary(&["exp"], |call| apply(call, Numeric::exp));
-    unary(&["ln"], |call| apply(call, Numeric::ln));
-    unary(&["log", "log10"], |call| apply(call, |number| number.log(&10_i64.into())));
 
     for parameters in [&[NUMERIC][..], &[NUMERIC, INT4]] {
         table.scalar("round", parameters, NUMERIC, |call| {
@@ -50,6 +44,20 @@ pub(crate) fn declare(table: &mut Signatures) {
     table.scalar("scale", &[NUMERIC], INT4, |call| Ok(scale(call.numeric(0)?)));
     table.scalar("min_scale", &[NUMERIC], INT4, |call| Ok(scale(&call.numeric(0)?.trim_scale())));
     table.scalar("width_bucket", &[NUMERIC, NUMERIC, NUMERIC, INT4], INT4, width_bucket);
+}
+
+/// Declares the functions that sum series or approximate roots.
+pub(crate) fn declare_powers(table: &mut Signatures) {
+    for name in ["^", "power", "pow"] {
+        table.scalar(name, &[NUMERIC, NUMERIC], NUMERIC, |call| combine(call, Numeric::power));
+    }
+    table.scalar("log", &[NUMERIC, NUMERIC], NUMERIC, |call| combine(call, |base, number| number.log(base)));
+    table.scalar("sqrt", &[NUMERIC], NUMERIC, |call| apply(call, Numeric::sqrt));
+    table.scalar("exp", &[NUMERIC], NUMERIC, |call| apply(call, Numeric::exp));
+    table.scalar("ln", &[NUMERIC], NUMERIC, |call| apply(call, Numeric::ln));
+    for name in ["log", "log10"] {
+        table.scalar(name, &[NUMERIC], NUMERIC, |call| apply(call, |number| number.log(&10_i64.into())));
+    }
 }
 
 fn apply(call: &FunctionCall<'_>, function: impl Fn(&Numeric) -> SqlResult<Numeric>) -> SqlResult<Datum> {

@@ -179,6 +179,7 @@ pub(crate) fn instantiate(overload: &Signature, arguments: &[SqlType]) -> SqlRes
         is_strict: overload.is_strict,
         is_volatile: overload.volatility == Volatility::Volatile,
         is_immutable: overload.volatility == Volatility::Immutable,
+        is_cheap: overload.is_cheap,
         columns: overload.columns.clone(),
         body: overload.body,
     })

@@ -1,25 +1,21 @@
 //! Compiles regular expressions, keeps the latest few, and finds their matches.
-//!
-//! PostgreSQL takes the longest match, and `regex-lite` takes the first alternative that matches. Where the
-//! extent of a match matters, each alternative therefore gets a turn as the first one, and the longest
-//! match wins.
 
 use std::cell::RefCell;
-use std::cmp::Reverse;
 use std::ops::Range;
 use std::rc::Rc;
 
-use regex_lite::{Regex, RegexBuilder};
-use sql_types::{SqlError, SqlResult};
+use sql_types::{SqlError, SqlResult, count_steps};
 
-use crate::regex_syntax::{Flags, invalid_pattern, translate};
+use crate::regex_automaton::Automaton;
+use crate::regex_program::Program;
+use crate::regex_syntax::{Flags, parse, too_complex};
 
 const CACHED_PATTERNS: usize = 8;
+/// Maximum [size](Program::size) of the programs that a thread keeps in addition to the latest one.
+const MAX_CACHED_SIZE: usize = 1 << 12;
 const MAX_PATTERN_BYTES: usize = 32 << 10;
-/// A search needs memory in proportion to the compiled size times the number of groups, so both are limited.
-const MAX_COMPILED_BYTES: usize = 512 << 10;
+/// A search needs memory in proportion to the size of the program times the number of groups.
 const MAX_GROUPS: usize = 32;
-const MAX_ALTERNATIVES: usize = 32;
 
 thread_local! {
     /// The most recently used pattern comes first.
@@ -38,8 +34,8 @@ pub(crate) struct Matcher {
     pattern: String,
     flags: Flags,
     purpose: Purpose,
-    rotations: Vec<Regex>,
-    group_names: Vec<String>,
+    program: RefCell<Program>,
+    automaton: RefCell<Automaton>,
 }
 
 pub(crate) struct Match<'a> {
@@ -58,53 +54,44 @@ impl Matcher {
                 None => Rc::new(Self::compile(pattern, flags, purpose)?),
             };
             cache.truncate(CACHED_PATTERNS - 1);
+            while cache.iter().map(|old| old.program.borrow().size()).sum::<usize>() > MAX_CACHED_SIZE {
+                cache.pop();
+            }
             cache.insert(0, Rc::clone(&matcher));
             Ok(matcher)
         })
     }
 
-    fn compile(pattern: &str, flags: Flags, purpose: Purpose) -> SqlResult<Self> {
-        let too_complex = || invalid_pattern("regular expression is too complex");
-        if pattern.len() > MAX_PATTERN_BYTES {
+    fn compile(text: &str, flags: Flags, purpose: Purpose) -> SqlResult<Self> {
+        if text.len() > MAX_PATTERN_BYTES {
             return Err(too_complex());
         }
-        let translate =
-            |rotation| translate(pattern, flags, (purpose == Purpose::Locate).then_some(rotation));
-        let first = translate(0)?;
-        let count = if purpose == Purpose::Locate { first.most_alternatives.max(1) } else { 1 };
-        if first.groups > MAX_GROUPS || count > MAX_ALTERNATIVES {
+        count_steps(text.len())?;
+        let (tree, pattern) = parse(text, flags, purpose == Purpose::Locate)?;
+        if pattern.groups > MAX_GROUPS {
             return Err(too_complex());
         }
-        // PostgreSQL makes a whole pattern greedy or lazy, and `regex-lite` decides for each quantifier.
-        if purpose == Purpose::Locate && first.has_lazy && (first.has_greedy || count > 1) {
+        // PostgreSQL makes a whole pattern greedy or lazy, and a program decides for each quantifier.
+        if purpose == Purpose::Locate && pattern.has_lazy && (pattern.has_greedy || pattern.has_choice) {
             let feature =
                 "a regular expression that mixes non-greedy quantifiers with greedy ones or with \"|\"";
             return Err(SqlError::unsupported(feature));
         }
-        let build = |rotation| {
-            let mut builder = RegexBuilder::new(&translate(rotation)?.text);
-            builder.size_limit(MAX_COMPILED_BYTES / count).build().map_err(|_| too_complex())
-        };
-        Ok(Self {
-            pattern: pattern.to_owned(),
-            flags,
-            purpose,
-            rotations: (0..count).map(build).collect::<SqlResult<_>>()?,
-            group_names: (1..=first.groups).map(|number| format!("g{number}")).collect(),
-        })
+        let program = RefCell::new(Program::compile(&tree, pattern)?);
+        Ok(Self { pattern: text.to_owned(), flags, purpose, program, automaton: RefCell::default() })
     }
 
-    pub(crate) fn is_match(&self, text: &str) -> bool {
-        self.rotations.iter().any(|regex| regex.is_match(text))
+    pub(crate) fn is_match(&self, text: &str) -> SqlResult<bool> {
+        Ok(self.automaton.borrow_mut().search(&mut self.program.borrow_mut(), text, 0)?.is_some())
     }
 
-    fn find_at<'a>(&self, text: &'a str, start: usize) -> Option<Match<'a>> {
-        let found = self.rotations.iter().filter_map(|regex| regex.captures_at(text, start));
-        let best = found.min_by_key(|captures| Reverse(captures.get(0).map(|whole| whole.end())))?;
-        let whole = best.get(0)?;
-        let groups =
-            self.group_names.iter().map(|name| best.name(name).map(|group| group.as_str())).collect();
-        Some(Match { range: whole.range(), text: whole.as_str(), groups })
+    /// Returns `None` also if the work must stop.
+    fn find_at<'a>(&self, text: &'a str, from: usize) -> Option<Match<'a>> {
+        let program = &mut *self.program.borrow_mut();
+        let earliest = self.automaton.borrow_mut().search(program, text, from).ok()??;
+        let (path, end) = program.locate(text, earliest).ok()??;
+        let groups = (0..program.pattern.groups).map(|number| text.get(path.group(number)?)).collect();
+        Some(Match { range: path.start..end, text: &text[path.start..end], groups })
     }
 
     /// Finds the matches from a byte offset on. An empty match may directly follow another match.

@@ -1,16 +1,15 @@
-//! Translates PostgreSQL's regular expressions into the syntax of `regex-lite`.
+//! Parses PostgreSQL's regular expressions into trees.
 //!
-//! Back references and lookaround have no translation, because `regex-lite` matches in linear time.
+//! Back references and lookaround are refused, because an automaton cannot match them. Only ASCII characters have a
+//! case or belong to a class, as in the locale "C".
 
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use crate::errors::invalid_parameter;
 
 const MAX_REPETITIONS: u32 = 255;
-const CLASSES: [&str; 14] = [
-    "alnum", "alpha", "ascii", "blank", "cntrl", "digit", "graph", "lower", "print", "punct", "space",
-    "upper", "word", "xdigit",
-];
+/// Parentheses nest at most this deep, because the code that walks a tree is recursive.
+const MAX_DEPTH: usize = 50;
 
 /// The options that letters select, in an argument or at the start of a pattern.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
@@ -53,62 +52,152 @@ pub(crate) fn invalid_pattern(problem: &str) -> SqlError {
     SqlError::new(SqlState::INVALID_REGULAR_EXPRESSION, format!("invalid regular expression: {problem}"))
 }
 
-/// A translated pattern, with the facts that decide whether both libraries would choose the same match.
+pub(crate) fn too_complex() -> SqlError {
+    invalid_pattern("regular expression is too complex")
+}
+
+/// A part of a pattern.
+pub(crate) enum Node {
+    /// One character of the set with this index in [`Pattern::sets`].
+    Set(usize),
+    Assertion(Assertion),
+    /// A pair of parentheses. Each alternative is a sequence. Groups that capture have numbers from 0 on.
+    Group {
+        number: Option<usize>,
+        alternatives: Vec<Vec<Node>>,
+    },
+    Repetition {
+        node: Box<Node>,
+        least: u32,
+        most: Option<u32>,
+        is_greedy: bool,
+    },
+}
+
+/// A condition on the characters before and after a position.
+#[derive(Clone, Copy)]
+pub(crate) enum Assertion {
+    TextStart,
+    TextEnd,
+    LineStart,
+    LineEnd,
+    WordStart,
+    WordEnd,
+    WordBoundary,
+    NoWordBoundary,
+}
+
+/// A set of characters.
 #[derive(Default)]
-pub(crate) struct Translation {
-    pub(crate) text: String,
+pub(crate) struct CharacterSet {
+    /// One bit for each ASCII character.
+    ascii: u128,
+    /// The first and last characters of the ranges beyond ASCII. In a complete set, both ascend.
+    ranges: Vec<(char, char)>,
+    is_negated: bool,
+}
+
+impl CharacterSet {
+    pub(crate) fn contains(&self, character: char) -> bool {
+        let is_listed = if character.is_ascii() {
+            self.ascii >> u32::from(character) & 1 == 1
+        } else {
+            let begun = self.ranges.partition_point(|range| range.0 <= character);
+            self.ranges[..begun].last().is_some_and(|range| character <= range.1)
+        };
+        is_listed != self.is_negated
+    }
+
+    fn add_range(&mut self, first: char, last: char) {
+        (first..=last.min('\x7f')).for_each(|character| self.ascii |= 1 << u32::from(character));
+        self.ranges.extend((!last.is_ascii()).then_some((first, last)));
+    }
+
+    fn add_class(&mut self, Class { contains, is_negated }: Class) {
+        (0..0x80).filter(|byte| contains(byte) != is_negated).for_each(|byte| self.ascii |= 1 << byte);
+        self.ranges.extend(is_negated.then_some(('\u{80}', char::MAX)));
+    }
+
+    fn complete(&mut self, ignores_case: bool) {
+        if ignores_case {
+            let letters = (self.ascii >> b'A' | self.ascii >> b'a') & ((1 << 26) - 1);
+            self.ascii |= letters << b'A' | letters << b'a';
+        }
+        self.ranges.sort_unstable();
+        for index in 1..self.ranges.len() {
+            self.ranges[index].1 = self.ranges[index].1.max(self.ranges[index - 1].1);
+        }
+    }
+}
+
+/// A class of ASCII characters, or all characters outside of it.
+#[derive(Clone, Copy)]
+struct Class {
+    contains: fn(&u8) -> bool,
+    is_negated: bool,
+}
+
+pub(crate) fn is_word_byte(byte: &u8) -> bool {
+    byte.is_ascii_alphanumeric() || *byte == b'_'
+}
+
+fn class(name: &str, is_negated: bool) -> SqlResult<Item> {
+    let contains: fn(&u8) -> bool = match name {
+        "alnum" => u8::is_ascii_alphanumeric,
+        "alpha" => u8::is_ascii_alphabetic,
+        "ascii" => u8::is_ascii,
+        "blank" => |byte| matches!(byte, b' ' | b'\t'),
+        "cntrl" => u8::is_ascii_control,
+        "digit" => u8::is_ascii_digit,
+        "graph" => u8::is_ascii_graphic,
+        "lower" => u8::is_ascii_lowercase,
+        "print" => |byte| matches!(byte, b' '..=b'~'),
+        "punct" => u8::is_ascii_punctuation,
+        "space" => |byte| matches!(byte, b' ' | b'\t'..=b'\r'),
+        "upper" => u8::is_ascii_uppercase,
+        "word" => is_word_byte,
+        "xdigit" => u8::is_ascii_hexdigit,
+        _ => return Err(invalid_pattern("invalid character class")),
+    };
+    Ok(Item::Class(Class { contains, is_negated }))
+}
+
+/// The facts about a pattern that its tree does not show at once.
+#[derive(Default)]
+pub(crate) struct Pattern {
+    pub(crate) sets: Vec<CharacterSet>,
     pub(crate) groups: usize,
-    /// The largest number of alternatives within one pair of parentheses.
-    pub(crate) most_alternatives: usize,
+    pub(crate) has_choice: bool,
     pub(crate) has_greedy: bool,
     pub(crate) has_lazy: bool,
 }
 
-/// Translates a pattern. With a `rotation`, each choice tries that alternative first, and group N has the
-/// name `gN`. Without one, no group captures.
-pub(crate) fn translate(pattern: &str, flags: Flags, rotation: Option<usize>) -> SqlResult<Translation> {
-    let mut translator = Translator { rest: pattern, flags, rotation, result: Translation::default() };
-    translator.read_options()?;
-    let flags = translator.flags;
-    let body =
-        if flags.is_literal { translator.rest.chars().map(literal).collect() } else { translator.body()? };
-    let options =
-        [(flags.ignores_case, "(?i)"), (!flags.stops_at_newline, "(?s)"), (flags.anchors_at_newline, "(?m)")];
-    let options: String = options.iter().filter(|(is_set, _)| *is_set).map(|(_, option)| *option).collect();
-    Ok(Translation { text: format!("{options}(?:{body})"), ..translator.result })
-}
-
-fn literal(character: char) -> String {
-    if character.is_ascii_alphanumeric() {
-        character.into()
+/// Parses a pattern. Without `captures`, no group gets a number.
+pub(crate) fn parse(pattern: &str, flags: Flags, captures: bool) -> SqlResult<(Node, Pattern)> {
+    let mut parser = Parser { rest: pattern, flags, captures, result: Pattern::default() };
+    parser.read_options()?;
+    let alternatives = if parser.flags.is_literal {
+        vec![parser.rest.chars().map(|character| parser.node(Item::Character(character))).collect()]
     } else {
-        format!("\\x{{{:x}}}", u32::from(character))
-    }
+        parser.alternatives(0)?
+    };
+    Ok((Node::Group { number: None, alternatives }, parser.result))
 }
 
 enum Item {
     Character(char),
-    /// A set of characters, in a form that is also valid between brackets.
-    Class(String),
-    Assertion(&'static str),
+    Class(Class),
+    Assertion(Assertion),
 }
 
-/// A pair of parentheses whose end has not been read yet.
-#[derive(Default)]
-struct OpenGroup {
-    opening: String,
-    alternatives: Vec<String>,
-    current: String,
-}
-
-struct Translator<'a> {
+struct Parser<'a> {
     rest: &'a str,
     flags: Flags,
-    rotation: Option<usize>,
-    result: Translation,
+    captures: bool,
+    result: Pattern,
 }
 
-impl<'a> Translator<'a> {
+impl<'a> Parser<'a> {
     fn skip(&mut self, prefix: &str) -> bool {
         self.rest.strip_prefix(prefix).inspect(|rest| self.rest = rest).is_some()
     }
@@ -150,114 +239,136 @@ impl<'a> Translator<'a> {
         Ok(())
     }
 
-    fn body(&mut self) -> SqlResult<String> {
-        let unbalanced = || invalid_pattern("parentheses () not balanced");
-        let mut outer = Vec::new();
-        let mut group = OpenGroup::default();
-        let mut can_repeat = false;
-        while let Some(character) = self.next() {
-            let (text, is_atom) = match character {
-                ' ' | '\t'..='\r' if self.flags.ignores_spaces => continue,
-                '#' if self.flags.ignores_spaces => {
-                    self.take_while(usize::MAX, |&byte| byte != b'\n');
+    /// Reads up to the end of the pattern, or past the parenthesis that ends a group at this depth.
+    fn alternatives(&mut self, depth: usize) -> SqlResult<Vec<Vec<Node>>> {
+        let (mut alternatives, mut sequence) = (Vec::new(), Vec::new());
+        loop {
+            let node = match (self.next(), depth) {
+                (None, 0) | (Some(')'), 1..) => break,
+                (None | Some(')'), _) => return Err(invalid_pattern("parentheses () not balanced")),
+                (Some('|'), _) => {
+                    self.result.has_choice = true;
+                    alternatives.push(std::mem::take(&mut sequence));
                     continue;
                 }
-                '(' if self.skip("?#") => {
-                    self.take_while(usize::MAX, |&byte| byte != b')');
-                    self.next();
-                    continue;
+                (Some(character), _) if self.skip_comment(character) => continue,
+                (Some('{'), _) if !self.rest.starts_with(|next: char| next.is_ascii_digit()) => {
+                    self.node(Item::Character('{'))
                 }
-                '(' => {
-                    let inner = OpenGroup { opening: self.opening()?, ..OpenGroup::default() };
-                    outer.push(std::mem::replace(&mut group, inner));
-                    (String::new(), false)
-                }
-                ')' => {
-                    let closed = std::mem::replace(&mut group, outer.pop().ok_or_else(unbalanced)?);
-                    (self.close(closed) + ")", true)
-                }
-                '|' => {
-                    group.alternatives.push(std::mem::take(&mut group.current));
-                    (String::new(), false)
-                }
-                '{' if !self.rest.starts_with(|next: char| next.is_ascii_digit()) => (literal('{'), true),
-                '*' | '+' | '?' | '{' if can_repeat => (self.quantifier(character)?, false),
-                '*' | '+' | '?' | '{' => return Err(invalid_pattern("quantifier operand invalid")),
-                '^' | '$' => (character.into(), false),
-                '.' => (character.into(), true),
-                '[' if self.skip("[:<:]]") => (r"\b{start}".into(), false),
-                '[' if self.skip("[:>:]]") => (r"\b{end}".into(), false),
-                '[' => (self.brackets()?, true),
-                '\\' => match self.escape()? {
-                    Item::Character(character) => (literal(character), true),
-                    Item::Class(class) => (class, true),
-                    Item::Assertion(assertion) => (assertion.into(), false),
+                (Some(first @ ('*' | '+' | '?' | '{')), _) => match sequence.pop() {
+                    Some(node @ (Node::Set(_) | Node::Group { .. })) => self.repetition(node, first)?,
+                    _ => return Err(invalid_pattern("quantifier operand invalid")),
                 },
-                _ => (literal(character), true),
+                (Some('('), _) => self.group(depth + 1)?,
+                (Some(character), _) => self.atom(character)?,
             };
-            group.current += &text;
-            can_repeat = is_atom;
+            sequence.push(node);
         }
-        if outer.is_empty() { Ok(self.close(group)) } else { Err(unbalanced()) }
+        alternatives.push(sequence);
+        Ok(alternatives)
     }
 
-    fn opening(&mut self) -> SqlResult<String> {
+    /// Returns true if `first` is white space that is ignored, or begins a comment.
+    fn skip_comment(&mut self, first: char) -> bool {
+        let end = match first {
+            ' ' | '\t'..='\r' => return self.flags.ignores_spaces,
+            '#' if self.flags.ignores_spaces => b'\n',
+            '(' if self.skip("?#") => b')',
+            _ => return false,
+        };
+        self.take_while(usize::MAX, |&byte| byte != end);
+        self.next();
+        true
+    }
+
+    fn group(&mut self, depth: usize) -> SqlResult<Node> {
         if ["?=", "?!", "?<=", "?<!"].iter().any(|prefix| self.rest.starts_with(prefix)) {
             return Err(SqlError::unsupported("lookahead or lookbehind in a regular expression"));
         }
-        if self.skip("?:") || self.rotation.is_none() {
-            return Ok("(?:".into());
+        if depth > MAX_DEPTH {
+            return Err(too_complex());
         }
-        self.result.groups += 1;
-        Ok(format!("(?P<g{}>", self.result.groups))
+        let number = (!self.skip("?:") && self.captures).then_some(self.result.groups);
+        self.result.groups += usize::from(number.is_some());
+        Ok(Node::Group { number, alternatives: self.alternatives(depth)? })
     }
 
-    fn close(&mut self, group: OpenGroup) -> String {
-        let OpenGroup { opening, mut alternatives, current } = group;
-        alternatives.push(current);
-        let count = alternatives.len();
-        self.result.most_alternatives = self.result.most_alternatives.max(count);
-        alternatives.rotate_left(self.rotation.unwrap_or(0) % count);
-        opening + &alternatives.join("|")
+    fn atom(&mut self, first: char) -> SqlResult<Node> {
+        let is_multiline = self.flags.anchors_at_newline;
+        let item = match first {
+            '^' => Item::Assertion(if is_multiline { Assertion::LineStart } else { Assertion::TextStart }),
+            '$' => Item::Assertion(if is_multiline { Assertion::LineEnd } else { Assertion::TextEnd }),
+            '.' => return Ok(self.add_set(self.all_characters())),
+            '[' if self.skip("[:<:]]") => Item::Assertion(Assertion::WordStart),
+            '[' if self.skip("[:>:]]") => Item::Assertion(Assertion::WordEnd),
+            '[' => return self.brackets(),
+            '\\' => self.escape()?,
+            _ => Item::Character(first),
+        };
+        Ok(self.node(item))
     }
 
-    fn quantifier(&mut self, first: char) -> SqlResult<String> {
-        let mut text = String::from(first);
-        if first == '{' {
-            let bounds = self.take_until("}").ok_or_else(|| invalid_pattern("braces {} not balanced"))?;
-            let count = |digits: &str| digits.parse().ok().filter(|&count: &u32| count <= MAX_REPETITIONS);
-            let invalid = || invalid_pattern("invalid repetition count(s)");
-            let Some((least, most)) = bounds.split_once(',') else {
-                // A fixed count is neither greedy nor lazy.
-                self.skip("?");
-                return Ok(format!("{{{}}}", count(bounds).ok_or_else(invalid)?));
-            };
-            text = match (count(least), count(most)) {
-                (Some(least), _) if most.is_empty() => format!("{{{least},}}"),
-                (Some(least), Some(most)) if least <= most => format!("{{{least},{most}}}"),
-                _ => return Err(invalid()),
-            };
+    /// Returns the negated set that `.` stands for.
+    fn all_characters(&self) -> CharacterSet {
+        let ascii = u128::from(self.flags.stops_at_newline) << b'\n';
+        CharacterSet { ascii, ranges: Vec::new(), is_negated: true }
+    }
+
+    fn node(&mut self, item: Item) -> Node {
+        let mut set = CharacterSet::default();
+        match item {
+            Item::Character(character) => set.add_range(character, character),
+            Item::Class(class) => set.add_class(class),
+            Item::Assertion(assertion) => return Node::Assertion(assertion),
         }
-        if self.skip("?") {
-            self.result.has_lazy = true;
-            text.push('?');
-        } else {
-            self.result.has_greedy = true;
+        self.add_set(set)
+    }
+
+    fn add_set(&mut self, mut set: CharacterSet) -> Node {
+        set.complete(self.flags.ignores_case);
+        self.result.sets.push(set);
+        Node::Set(self.result.sets.len() - 1)
+    }
+
+    fn repetition(&mut self, node: Node, first: char) -> SqlResult<Node> {
+        let (least, most, is_fixed) = match first {
+            '*' => (0, None, false),
+            '+' => (1, None, false),
+            '?' => (0, Some(1), false),
+            _ => self.bounds()?,
+        };
+        let is_greedy = !self.skip("?");
+        // A fixed count is neither greedy nor lazy.
+        self.result.has_greedy |= is_greedy && !is_fixed;
+        self.result.has_lazy |= !is_greedy && !is_fixed;
+        Ok(Node::Repetition { node: Box::new(node), least, most, is_greedy })
+    }
+
+    /// Reads the counts between braces. Also returns true if there is no comma.
+    fn bounds(&mut self) -> SqlResult<(u32, Option<u32>, bool)> {
+        let bounds = self.take_until("}").ok_or_else(|| invalid_pattern("braces {} not balanced"))?;
+        let count = |digits: &str| digits.parse().ok().filter(|&count: &u32| count <= MAX_REPETITIONS);
+        let (least, most) = bounds.split_once(',').unwrap_or((bounds, bounds));
+        match (count(least), count(most)) {
+            (Some(least), _) if most.is_empty() => Ok((least, None, false)),
+            (Some(least), Some(most)) if least <= most => Ok((least, Some(most), !bounds.contains(','))),
+            _ => Err(invalid_pattern("invalid repetition count(s)")),
         }
-        Ok(text)
     }
 
     fn escape(&mut self) -> SqlResult<Item> {
         let invalid = || invalid_pattern("invalid escape \\ sequence");
         let letter = self.next().ok_or_else(invalid)?;
         Ok(Item::Character(match letter {
-            'd' | 'D' | 's' | 'S' | 'w' | 'W' => return Ok(Item::Class(format!("\\{letter}"))),
-            'A' => return Ok(Item::Assertion(r"\A")),
-            'Z' => return Ok(Item::Assertion(r"\z")),
-            'm' => return Ok(Item::Assertion(r"\b{start}")),
-            'M' => return Ok(Item::Assertion(r"\b{end}")),
-            'y' => return Ok(Item::Assertion(r"\b")),
-            'Y' => return Ok(Item::Assertion(r"\B")),
+            'd' | 'D' => return class("digit", letter == 'D'),
+            's' | 'S' => return class("space", letter == 'S'),
+            'w' | 'W' => return class("word", letter == 'W'),
+            'A' => return Ok(Item::Assertion(Assertion::TextStart)),
+            'Z' => return Ok(Item::Assertion(Assertion::TextEnd)),
+            'm' => return Ok(Item::Assertion(Assertion::WordStart)),
+            'M' => return Ok(Item::Assertion(Assertion::WordEnd)),
+            'y' => return Ok(Item::Assertion(Assertion::WordBoundary)),
+            'Y' => return Ok(Item::Assertion(Assertion::NoWordBoundary)),
             '1'..='9' => return Err(SqlError::unsupported("a back reference in a regular expression")),
             'a' => '\x07',
             'b' => '\x08',
@@ -284,25 +395,22 @@ impl<'a> Translator<'a> {
         char::from_u32(code).filter(|_| digits.len() >= least_digits)
     }
 
-    fn brackets(&mut self) -> SqlResult<String> {
-        let mut text = String::from("[");
-        if self.skip("^") {
-            text += if self.flags.stops_at_newline { "^\\n" } else { "^" };
-        }
+    fn brackets(&mut self) -> SqlResult<Node> {
+        let mut set = if self.skip("^") { self.all_characters() } else { CharacterSet::default() };
         loop {
             let first = self.bracket_item()?;
             let is_range = !self.rest.starts_with("-]") && self.skip("-");
             match (first, if is_range { Some(self.bracket_item()?) } else { None }) {
-                (Item::Character(first), None) => text += &literal(first),
-                (Item::Class(class), None) => text += &class,
+                (Item::Character(first), None) => set.add_range(first, first),
+                (Item::Class(class), None) => set.add_class(class),
                 (Item::Character(first), Some(Item::Character(last))) if first <= last => {
-                    text += &format!("{}-{}", literal(first), literal(last));
+                    set.add_range(first, last)
                 }
                 (Item::Assertion(_), _) => return Err(invalid_pattern("invalid escape \\ sequence")),
                 _ => return Err(invalid_pattern("invalid character range")),
             }
             if self.skip("]") {
-                return Ok(text + "]");
+                return Ok(self.add_set(set));
             }
         }
     }
@@ -311,10 +419,7 @@ impl<'a> Translator<'a> {
         let unbalanced = || invalid_pattern("brackets [] not balanced");
         match self.next().ok_or_else(unbalanced)? {
             '\\' => self.escape(),
-            '[' if self.skip(":") => match self.take_until(":]").ok_or_else(unbalanced)? {
-                name if CLASSES.contains(&name) => Ok(Item::Class(format!("[:{name}:]"))),
-                _ => Err(invalid_pattern("invalid character class")),
-            },
+            '[' if self.skip(":") => class(self.take_until(":]").ok_or_else(unbalanced)?, false),
             '[' if self.rest.starts_with(['.', '=']) => {
                 Err(SqlError::unsupported("a collating element in a regular expression"))
             }

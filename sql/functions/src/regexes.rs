@@ -27,7 +27,7 @@ pub(crate) fn declare(table: &mut Signatures) {
         table.scalar("regexp_like", parameters, BOOL, |call| {
             let matcher =
                 Matcher::cached(call.text(1)?, single_flags(call, 2, "regexp_like")?, Purpose::Test)?;
-            Ok(matcher.is_match(call.text(0)?).into())
+            Ok(matcher.is_match(call.text(0)?)?.into())
         });
         table.scalar("regexp_match", parameters, TEXT_ARRAY, |call| {
             let found = matches(call, single_flags(call, 2, "regexp_match")?, 0)?.next();
@@ -71,8 +71,7 @@ pub(crate) fn declare(table: &mut Signatures) {
 }
 
 fn test(call: &FunctionCall<'_>, letters: &str) -> SqlResult<bool> {
-    Ok(Matcher::cached(call.text(1)?, Flags::default().with(letters)?, Purpose::Test)?
-        .is_match(call.text(0)?))
+    Matcher::cached(call.text(1)?, Flags::default().with(letters)?, Purpose::Test)?.is_match(call.text(0)?)
 }
 
 fn flags(call: &FunctionCall<'_>, index: usize) -> SqlResult<Flags> {

@@ -32,7 +32,6 @@ pub(crate) static SIGNATURES: LazyLock<Signatures> = LazyLock::new(|| {
     crate::formatting::declare(&mut table);
     crate::binary::declare(&mut table);
     crate::like::declare(&mut table);
-    crate::regexes::declare(&mut table);
     crate::arrays::declare(&mut table);
     crate::datetimes::declare(&mut table);
     crate::date_builders::declare(&mut table);
@@ -45,6 +44,9 @@ pub(crate) static SIGNATURES: LazyLock<Signatures> = LazyLock::new(|| {
     crate::series::declare(&mut table);
     crate::random::declare(&mut table);
     crate::aggregates::declare(&mut table);
+    table.mark_all_cheap();
+    crate::numerics::declare_powers(&mut table);
+    crate::regexes::declare(&mut table);
     table
 });
 
@@ -103,6 +105,7 @@ fn cast_function(name: &str, arguments: &[SqlType]) -> Option<ResolvedFunction> 
         is_strict: true,
         is_volatile: false,
         is_immutable: is_independent(from) && is_independent(result) && !parses_date,
+        is_cheap: true,
         columns: Vec::new(),
         body: FunctionBody::Scalar(|call| {
             cast(call.value(0).clone(), call.argument_type(0)?, call.result, call.environment)

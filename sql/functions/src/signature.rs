@@ -46,6 +46,7 @@ pub(crate) struct Signature {
     pub(crate) result: Declared,
     pub(crate) is_variadic: bool,
     pub(crate) is_strict: bool,
+    pub(crate) is_cheap: bool,
     pub(crate) volatility: Volatility,
     pub(crate) columns: Vec<(&'static str, SqlType)>,
     pub(crate) body: FunctionBody,
@@ -105,6 +106,12 @@ pub(crate) struct Signatures {
 }
 
 impl Signatures {
+    /// Marks the overloads that were declared so far as [cheap](crate::ResolvedFunction::is_cheap).
+    pub(crate) fn mark_all_cheap(&mut self) {
+        let overloads = self.functions.values_mut().chain(self.operators.values_mut()).flatten();
+        overloads.for_each(|overload| overload.is_cheap = true);
+    }
+
     /// Declares a function, or an operator if the name does not begin with a letter.
     pub(crate) fn scalar(
         &mut self,
@@ -152,6 +159,7 @@ impl Signatures {
             result,
             is_variadic: false,
             is_strict: true,
+            is_cheap: false,
             volatility: Volatility::Immutable,
             columns: Vec::new(),
             body,

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType, cast, check_value_size};
+use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType, cast, check_value_size, count_steps};
 
 use crate::call::FunctionCall;
 use crate::errors::invalid_parameter;
@@ -141,10 +141,12 @@ fn overlay(call: &FunctionCall<'_>) -> SqlResult<Datum> {
 fn trimmed(call: &FunctionCall<'_>) -> impl Fn(char) -> bool {
     let characters = call.optional_text(1).map(|characters| {
         let mut set = BTreeSet::new();
-        set.extend(characters.chars());
+        set.extend(characters.chars().take_while(|_| count_steps(1).is_ok()));
         set
     });
-    move |character| characters.as_ref().map_or(character == ' ', |set| set.contains(&character))
+    move |character| {
+        characters.as_ref().map_or(character == ' ', |set| count_steps(1).is_ok() && set.contains(&character))
+    }
 }
 
 /// Returns the text, cut to the wanted length, and the padding that brings it to that length.
@@ -180,6 +182,7 @@ fn translate(call: &FunctionCall<'_>) -> SqlResult<Datum> {
     let mut replacements = BTreeMap::new();
     let mut targets = call.text(2)?.chars();
     for source in call.text(1)?.chars() {
+        count_steps(1)?;
         replacements.entry(source).or_insert(targets.next());
     }
     let mut result = String::new();

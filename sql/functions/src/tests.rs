@@ -7,8 +7,8 @@
 
 use regex_lite::Regex;
 use sql_types::{
-    BaseType, Datum, Environment, SessionZone, SqlError, SqlResult, SqlState, SqlType, cast, parse_text,
-    to_text,
+    BaseType, Datum, Environment, SessionZone, SqlError, SqlResult, SqlState, SqlType, WorkStop, cast,
+    parse_text, supervise, to_text,
 };
 
 use crate::call::{FunctionBody, FunctionCall, ResolvedFunction};
@@ -230,6 +230,48 @@ fn patterns_take_no_exponential_time() {
         check(&format!(
             "'a' ~ '{pattern}' => 2201B invalid regular expression: regular expression is too complex"
         ));
+    }
+}
+
+#[test]
+fn nested_counts_take_few_steps_for_each_character() {
+    let limit = |steps| if steps < 3_000_000 { Ok(()) } else { Err(WorkStop::NeedsThread) };
+    let text = "a".repeat(400_000);
+    let (function, session) =
+        (resolve_operator("~", Some(SqlType::TEXT), SqlType::TEXT).unwrap(), Session::new());
+    for (end, expected) in [("", false), ("b", true)] {
+        let row = vec![format!("{text}{end}").into(), "(a{1,100}){1,50}b".into()];
+        assert_eq!(
+            supervise(limit, || run(&function, &[row], &session)),
+            Ok(Ok(vec![vec![expected.into()]]))
+        );
+    }
+}
+
+#[test]
+fn the_longest_match_wins() {
+    check(
+        "substring('x.tar.gz', '\\w+(?:\\.tar)?(?:\\.tar\\.gz)?') => text [x.tar.gz]\n\
+         substring('abcd', 'bcd|a|abc') => text [abc]",
+    );
+}
+
+#[test]
+fn long_searches_and_calculations_stop() {
+    let limit = |steps| if steps < 200_000 { Ok(()) } else { Err(WorkStop::NeedsThread) };
+    let (tokens, session, long, numbers) = (tokenizer(), Session::new(), "a".repeat(5000), "1,".repeat(1000));
+    for case in [
+        format!("'{long}{long}' ~~ '%{long}b'"),
+        format!("'{long}' ~ '(a{{100}}){{50}}b'"),
+        format!("regexp_count('{long}', 'a.*b|a')"),
+        format!("position('{long}{long}'::bytea, '{long}b'::bytea)"),
+        format!("'[{numbers}2]'::jsonb @> '[{}2]'::jsonb", "2,".repeat(1000)),
+        format!("'[{numbers}2]'::jsonb ?| '{{{numbers}2}}'::text[]"),
+        "ln(2.5)".to_owned(),
+        "'1e131000'::numeric / 7.0".to_owned(),
+    ] {
+        let result = supervise(limit, || evaluate(&case, &tokens, &session));
+        assert_eq!(result, Err(WorkStop::NeedsThread), "{}", &case[case.len() - 7..]);
     }
 }
 

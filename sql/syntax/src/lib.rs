@@ -10,10 +10,13 @@ mod lexer;
 mod parser;
 mod quoting;
 
-use sql_types::SqlResult;
+use sql_types::{SqlResult, count_steps};
 
 use crate::parser::Parser;
 pub use crate::{lexer::MAX_TOKENS, parser::MAX_DEPTH};
+
+/// Work of parsing and planning one byte of a text. So a text of 4 KiB is long work.
+pub const STEPS_PER_TEXT_BYTE: usize = 32;
 
 /// Parses statements that are separated by semicolons. Empty statements are left out.
 pub fn parse(text: &str) -> SqlResult<Vec<ast::Statement>> {
@@ -40,6 +43,7 @@ pub fn parse_object_name(text: &str) -> SqlResult<ast::ObjectName> {
 }
 
 fn parse_whole<T>(text: &str, rule: impl FnOnce(&mut Parser<'_>) -> SqlResult<T>) -> SqlResult<T> {
+    count_steps(STEPS_PER_TEXT_BYTE * text.len())?;
     let folded = text.to_ascii_lowercase();
     let mut parser = Parser::new(text, &folded);
     let result = rule(&mut parser)?;

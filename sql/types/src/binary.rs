@@ -4,12 +4,13 @@ use crate::calendar::{
     Interval, MICROS_PER_DAY, check_date, check_timestamp, is_finite_date, is_finite_timestamp,
 };
 use crate::datum::Datum;
-use crate::error::{SqlError, SqlResult, check_value_size};
+use crate::error::{SqlError, SqlResult};
 use crate::json::{Jsonb, validate_json};
 use crate::numeric::Numeric;
 use crate::scan::{append, check_consumed, decode_utf8, take_array};
 use crate::sql_state::SqlState;
 use crate::sql_type::{BaseType, SqlType};
+use crate::supervision::{check_value_size, count_bytes};
 use crate::text::{MAX_NAME_BYTES, byte_to_char, char_to_byte, string_value};
 
 const JSONB_VERSION: u8 = 1;
@@ -19,6 +20,7 @@ const NULL_LENGTH: i32 = -1;
 ///
 /// The labels of an enum type stay text until [`resolve_labels`](crate::resolve_labels) looks them up.
 pub fn parse_binary(sql_type: SqlType, bytes: &[u8]) -> SqlResult<Datum> {
+    count_bytes(bytes.len())?;
     let base = sql_type.base;
     if sql_type.is_array {
         return parse_array(base.into(), bytes);
@@ -146,6 +148,9 @@ fn parse_array(element_type: SqlType, mut bytes: &[u8]) -> SqlResult<Datum> {
 
 /// Appends a value without its length. NULL appends nothing.
 pub fn write_binary(datum: &Datum, sql_type: SqlType, out: &mut Vec<u8>) {
+    if count_bytes(datum.own_bytes()).is_err() {
+        return;
+    }
     match (datum, sql_type.base) {
         (Datum::Null, _) => {}
         (Datum::Bool(value), _) => out.push((*value).into()),

@@ -6,11 +6,12 @@ use crate::calendar::{
 use crate::coercion::{cast_context, cast_keeps_value};
 use crate::datum::Datum;
 use crate::environment::Environment;
-use crate::error::{SqlError, SqlResult, check_value_size};
+use crate::error::{SqlError, SqlResult};
 use crate::json::Jsonb;
 use crate::numeric::Numeric;
 use crate::sql_state::SqlState;
 use crate::sql_type::{BaseType, SqlType};
+use crate::supervision::check_value_size;
 use crate::text::{byte_to_char, char_to_byte, parse_float, parse_text, string_value, to_text};
 
 /// Converts a value as an explicit cast does, without applying a modifier. NULL stays NULL.

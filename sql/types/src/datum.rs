@@ -5,9 +5,10 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use crate::calendar::Interval;
-use crate::error::{SqlError, SqlResult, check_value_size};
+use crate::error::{SqlError, SqlResult};
 use crate::json::Jsonb;
 use crate::numeric::Numeric;
+use crate::supervision::check_value_size;
 
 /// A value of SQL. Several types share a variant, so code that needs the type gets it separately.
 ///
@@ -142,6 +143,14 @@ impl Datum {
                 Self::Array(array) => COUNTER_BYTES + array.iter().map(Self::memory_bytes).sum::<usize>(),
                 _ => 0,
             }
+    }
+
+    /// Estimates the size without the values in an array or a document, in constant time.
+    pub fn own_bytes(&self) -> usize {
+        match self {
+            Self::Jsonb(_) | Self::Array(_) => size_of::<Self>(),
+            _ => self.memory_bytes(),
+        }
     }
 
     /// Returns whether the value is a text, bytes, `jsonb` or an array of which no clone exists.

@@ -118,12 +118,3 @@ impl fmt::Display for SqlError {
 }
 
 impl std::error::Error for SqlError {}
-
-/// Fails if a value of this size would exceed [`MAX_VALUE_BYTES`].
-pub fn check_value_size(size_bytes: usize) -> SqlResult<()> {
-    if size_bytes > MAX_VALUE_BYTES {
-        let message = format!("value exceeds the maximum size of {MAX_VALUE_BYTES} bytes");
-        return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
-    }
-    Ok(())
-}

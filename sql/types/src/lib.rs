@@ -17,6 +17,7 @@ mod scan;
 mod sql_state;
 mod sql_type;
 mod stored;
+mod supervision;
 #[cfg(test)]
 mod tests;
 mod text;
@@ -27,7 +28,7 @@ pub use cast::{cast, resolve_labels};
 pub use coercion::{CastContext, cast_context, cast_keeps_value, common_type};
 pub use datum::{Datum, EnumValue, SqlArray};
 pub use environment::Environment;
-pub use error::{ErrorFields, MAX_VALUE_BYTES, SqlError, SqlResult, check_value_size};
+pub use error::{ErrorFields, MAX_VALUE_BYTES, SqlError, SqlResult};
 pub use json::{JsonText, Jsonb, JsonbObject, MAX_JSON_DEPTH, validate_json, write_json_string};
 pub use key::write_key;
 pub use keywords::{WordClass, classify_word};
@@ -38,4 +39,8 @@ pub use scan::decode_utf8;
 pub use sql_state::SqlState;
 pub use sql_type::{BaseType, SqlType, precision_and_scale};
 pub use stored::{read_stored, skip_stored, write_stored};
+pub use supervision::{
+    LONG_WORK_STEPS, WorkStop, check_value_size, count_bytes, count_long_work, count_steps,
+    out_of_query_memory, sort_in_steps, supervise,
+};
 pub use text::{MAX_NAME_BYTES, parse_text, to_text, write_text};

@@ -41,6 +41,7 @@ const JSONB: u8 = 0x63;
 const ARRAY: u8 = 0x64;
 const VECTOR: u8 = 0x65;
 const ENUM: u8 = 0x66;
+const SHIFTED_NUMERIC: u8 = 0x67;
 // Tags that occur only within a JSON document, before a number of items. Its scalars use the tags above.
 const JSON_ARRAY: u8 = 0x70;
 const JSON_OBJECT: u8 = 0x71;
@@ -111,8 +112,12 @@ fn write_numeric(number: &Numeric, out: &mut Vec<u8>) {
     match number.small_coefficient() {
         Some(coefficient) => write_integers(SMALL_NUMERIC, &[number.scale().into(), coefficient], out),
         None if number.is_finite() => {
-            let scale = (number.scale() as u16).to_be_bytes();
-            write_bytes(LARGE_NUMERIC, &[&scale, &*number.coefficient().to_signed_bytes_be()].concat(), out);
+            let (coefficient, scale) = number.parts();
+            let coefficient = coefficient.to_signed_bytes_be();
+            match u16::try_from(scale) {
+                Ok(scale) => write_bytes(LARGE_NUMERIC, &[&scale.to_be_bytes(), &*coefficient].concat(), out),
+                Err(_) => write_bytes(SHIFTED_NUMERIC, &[&scale.to_be_bytes(), &*coefficient].concat(), out),
+            }
         }
         None if number.is_nan() => out.push(NOT_A_NUMBER),
         None => out.push(if number.is_negative() { NEGATIVE_INFINITY } else { INFINITY }),
@@ -219,6 +224,11 @@ fn read_numeric(tag: u8, decoder: &mut Decoder<'_>) -> Result<Numeric, DecodeErr
         SMALL_NUMERIC => {
             let scale = read_integer(decoder)?;
             Ok(Numeric::from_scaled(read_integer(decoder)?, scale))
+        }
+        SHIFTED_NUMERIC => {
+            let (scale, coefficient) = decoder.bytes(WHAT)?.split_first_chunk().ok_or(MALFORMED)?;
+            let coefficient = BigInt::from_signed_bytes_be(coefficient);
+            Numeric::from_parts(coefficient, i32::from_be_bytes(*scale)).map_err(|_| MALFORMED)
         }
         LARGE_NUMERIC => {
             let (scale, coefficient) = decoder.bytes(WHAT)?.split_first_chunk().ok_or(MALFORMED)?;

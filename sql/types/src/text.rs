@@ -20,12 +20,14 @@ use crate::numeric::Numeric;
 use crate::scan::{append, decode_utf8, is_space};
 use crate::sql_state::SqlState;
 use crate::sql_type::{BaseType, SqlType};
+use crate::supervision::count_bytes;
 
 /// Identifiers and values of the type `name` are cut to this length.
 pub const MAX_NAME_BYTES: usize = 63;
 
 /// Reads a value from its text, without applying a modifier.
 pub fn parse_text(sql_type: SqlType, text: &str, environment: &dyn Environment) -> SqlResult<Datum> {
+    count_bytes(text.len())?;
     parse_checked(sql_type, decode_utf8(text.as_bytes())?, environment)
 }
 
@@ -86,6 +88,9 @@ fn parse_vector(element: BaseType, text: &str) -> SqlResult<Datum> {
 
 /// Appends the text of a value, which is always UTF-8. NULL has no text and appends nothing.
 pub fn write_text(datum: &Datum, sql_type: SqlType, environment: &dyn Environment, out: &mut Vec<u8>) {
+    if count_bytes(datum.own_bytes()).is_err() {
+        return;
+    }
     let base = sql_type.base;
     match datum {
         Datum::Null => {}

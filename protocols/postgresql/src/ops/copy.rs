@@ -2,9 +2,9 @@
 
 use std::mem;
 
-use sql::{CopyTarget, ResultRows};
+use sql::{CopyTarget, ResultColumn, ResultRows};
 use sql_syntax::ast::{CopyFormat, CopyOptions};
-use sql_types::{Datum, Environment, SqlResult, SqlState};
+use sql_types::{Datum, SqlResult, SqlState};
 
 use crate::{
     backend::{self, CopyResponse, Signal},
@@ -33,6 +33,7 @@ pub(super) async fn receive(client: &mut Client<'_>, target: &CopyTarget) -> Res
         let message = client.receive().await?;
         let message = message.ok_or_else(|| Failure::violation("the client has left during COPY"))?;
         client.check_cancellation()?;
+        client.choose_thread(message.len()).await?;
         match Message::decode(&message)? {
             Message::CopyData(data) => {
                 resize_reservation(&mut reservation, reader.unread_bytes() + data.len() + batch_bytes)?;
@@ -52,11 +53,12 @@ pub(super) async fn receive(client: &mut Client<'_>, target: &CopyTarget) -> Res
                 return Err(Failure::violation(message));
             }
         }
-        while let Some(row) = next_row(&mut reader, is_done, target, client.session.environment())? {
+        while let Some(row) = next_row(client, &mut reader, is_done, target).await? {
             batch_bytes += size_of::<Vec<Datum>>() + row.iter().map(Datum::memory_bytes).sum::<usize>();
             count += 1;
             rows.push(row);
             if batch_bytes >= BATCH_BYTES {
+                resize_reservation(&mut reservation, reader.unread_bytes() + batch_bytes)?;
                 client.session.copy_rows(target, mem::take(&mut rows)).await?;
                 batch_bytes = 0;
             }
@@ -69,12 +71,13 @@ pub(super) async fn receive(client: &mut Client<'_>, target: &CopyTarget) -> Res
     Ok(count)
 }
 
-fn next_row(
+async fn next_row(
+    client: &mut Client<'_>,
     reader: &mut CopyReader<'_>,
     is_done: bool,
     target: &CopyTarget,
-    environment: &dyn Environment,
 ) -> Result<Option<Vec<Datum>>, Failure> {
+    client.choose_thread(reader.unread_bytes()).await?;
     let fields: SqlResult<Option<Fields>> = reader.next_row(is_done);
     let place = || format!("COPY, line {}", reader.line());
     let Some(fields) = fields.map_err(|error| Failure::from(error).with_context(place()))? else {
@@ -84,13 +87,15 @@ fn next_row(
         let message = format!("missing data for column \"{}\"", missing.name);
         return Err(Failure::new(SqlState::BAD_COPY_FILE_FORMAT, message).with_context(place()));
     }
-    let is_binary = target.options.format == CopyFormat::Binary;
-    let row = fields.iter().zip(target.columns.iter()).map(|(field, column)| {
+    let (is_binary, environment) =
+        (target.options.format == CopyFormat::Binary, client.session.environment());
+    let parse = |(field, column): (&Option<Vec<u8>>, &ResultColumn)| {
         values::parse(field.as_deref(), column.sql_type, is_binary, environment).map_err(|error| {
             Failure::from(error).with_context(format!("{}, column {}", place(), column.name))
         })
-    });
-    row.collect::<Result<_, _>>().map(Some)
+    };
+    let parse_all = || fields.iter().zip(target.columns.iter()).map(parse).collect();
+    client.session.supervisor().run(parse_all).await.map(Some)
 }
 
 /// Sends all rows, each in its own message, and returns their number.
@@ -110,29 +115,17 @@ pub(super) async fn send(
         });
     }
     // Drivers expect the header of the binary format in the same message as the first row.
-    let mut header: &[u8] = if is_binary { BINARY_HEADER } else { &[] };
-    let mut count = 0;
-    while let Some(row) = rows.next_row() {
-        let (environment, out) = (client.session.environment(), &mut client.output.buffer);
-        let (encoder, start) =
-            (RowEncoder { columns: &columns, environment, budget: client.budget }, out.len());
-        let written = put_message(out, COPY_DATA, |out| {
-            out.extend_from_slice(mem::take(&mut header));
-            if is_binary {
-                encoder.put_row(out, &row, |_| true)
-            } else {
-                put_line(out, &encoder, options, &row)
-            }
-        });
-        written.inspect_err(|_| out.truncate(start))?;
-        count += 1;
-        if client.output.is_full() {
-            client.send_rows().await?;
-        }
-    }
+    let header = |earlier_rows| if is_binary && earlier_rows == 0 { BINARY_HEADER } else { &[] };
+    let put_row = |out: &mut Vec<u8>, encoder: &RowEncoder<'_>, row: &[Datum], earlier_rows| {
+        put_message(out, COPY_DATA, |out| {
+            out.extend_from_slice(header(earlier_rows));
+            if is_binary { encoder.put_row(out, row, |_| true) } else { put_line(out, encoder, options, row) }
+        })
+    };
+    let count = client.send_each_row(&mut rows, u64::MAX, put_row).await?;
     if is_binary {
         put_message(&mut client.output.buffer, COPY_DATA, |out| {
-            out.extend([header, BINARY_TRAILER].concat())
+            out.extend([header(count), BINARY_TRAILER].concat())
         });
     }
     backend::signal(&mut client.output.buffer, Signal::CopyDone);

@@ -25,7 +25,7 @@ pub(super) async fn parse(
     if name.is_empty() {
         client.session.remove_prepared(name);
     }
-    let mut statements = client.session.parse(query)?;
+    let mut statements = client.session.parse(query).await?;
     if statements.len() > 1 {
         let message = "cannot insert multiple commands into a prepared statement";
         return Err(Failure::new(SqlState::SYNTAX_ERROR, message));
@@ -48,7 +48,7 @@ fn parameter_type(oid: u32) -> SqlResult<Option<SqlType>> {
     known.map(Some)
 }
 
-pub(super) fn bind(client: &mut Client<'_>, bind: Bind<'_>) -> Result<(), Failure> {
+pub(super) async fn bind(client: &mut Client<'_>, bind: Bind<'_>) -> Result<(), Failure> {
     let prepared = client.session.prepared(bind.statement)?;
     let (types, result_formats) = (prepared.parameter_types(), bind.result_formats);
     // The message itself is valid in these two cases. Drivers pass on such mistakes, so the connection stays.
@@ -71,20 +71,23 @@ pub(super) fn bind(client: &mut Client<'_>, bind: Bind<'_>) -> Result<(), Failur
     }
     client.portals.check_new(bind.portal)?;
 
-    let (mut reservation, mut bytes) =
-        (client.budget.pool().reserve(0), bind.portal.len() + result_formats.count());
-    resize_reservation(&mut reservation, bytes)?;
-    let mut parameters = Vec::with_capacity(types.len());
-    for (index, (value, sql_type)) in bind.parameters.into_iter().zip(types).enumerate() {
-        let is_binary = bind.parameter_formats.is_binary(index);
-        let datum = values::parse_parameter(value, *sql_type, is_binary, client.session.environment())
-            .map_err(|error| Failure::from(error).with_context(format!("parameter ${}", index + 1)))?;
-        bytes += datum.memory_bytes();
+    let (mut reservation, environment) = (client.budget.pool().reserve(0), client.session.environment());
+    let parse_all = || {
+        let mut bytes = bind.portal.len() + result_formats.count();
         resize_reservation(&mut reservation, bytes)?;
-        parameters.push(datum);
-    }
-    let state = PortalState::Bound(parameters);
-    client.portals.insert(bind.portal, Portal { prepared, result_formats, state, _reservation: reservation });
+        let mut parameters = Vec::with_capacity(types.len());
+        for (index, (value, sql_type)) in bind.parameters.iter().zip(types).enumerate() {
+            let is_binary = bind.parameter_formats.is_binary(index);
+            let datum = values::parse_parameter(*value, *sql_type, is_binary, environment)
+                .map_err(|error| Failure::from(error).with_context(format!("parameter ${}", index + 1)))?;
+            bytes += datum.memory_bytes();
+            resize_reservation(&mut reservation, bytes)?;
+            parameters.push(datum);
+        }
+        Ok::<_, Failure>(parameters)
+    };
+    let state = PortalState::Bound(client.session.supervisor().run(parse_all).await?);
+    client.portals.insert(bind.portal, Portal { prepared, result_formats, state, reservation });
     backend::signal(&mut client.output.buffer, Signal::BindComplete);
     Ok(())
 }
@@ -166,7 +169,18 @@ async fn take_outcome(
         return Err(SqlError::new(SqlState::IN_FAILED_SQL_TRANSACTION, message));
     }
     match mem::replace(&mut portal.state, PortalState::Done) {
-        PortalState::Bound(parameters) => client.session.execute(&portal.prepared, parameters, is_last).await,
+        PortalState::Bound(parameters) => {
+            let outcome = client.session.execute(&portal.prepared, parameters, is_last).await?;
+            // A transaction has many named portals, and each may keep its rows.
+            if let StatementOutcome::Rows(rows) = &outcome
+                && !name.is_empty()
+                && !rows.has_committed()
+            {
+                let bytes = portal.reservation.bytes() + rows.unreserved_bytes();
+                resize_reservation(&mut portal.reservation, bytes)?;
+            }
+            Ok(outcome)
+        }
         PortalState::Suspended(rows) => Ok(StatementOutcome::Rows(rows)),
         PortalState::Exhausted(tag) => {
             portal.state = PortalState::Exhausted(tag.clone());

@@ -1,7 +1,7 @@
 //! Sends the outcome of a statement, for simple and for extended queries.
 
 use sql::{ResultRows, StatementOutcome};
-use sql_types::{SqlError, SqlResult, SqlState};
+use sql_types::{Datum, SqlResult};
 
 use super::{copy, roles};
 use crate::{
@@ -56,29 +56,14 @@ pub(super) async fn send_rows(
     formats: &Formats,
     max_rows: u64,
 ) -> SqlResult<bool> {
-    let mut count = 0;
-    while let Some(row) = rows.next_row() {
-        let (environment, out) = (client.session.environment(), &mut client.output.buffer);
-        let (encoder, start) =
-            (RowEncoder { columns: rows.columns(), environment, budget: client.budget }, out.len());
-        put_message(out, b'D', |out| encoder.put_row(out, &row, |index| formats.is_binary(index)))
-            .inspect_err(|_| out.truncate(start))
-            .map_err(|error| if rows.has_committed() { lost_result(&error) } else { error })?;
-        count += 1;
-        if count == max_rows {
-            backend::signal(out, Signal::PortalSuspended);
-            return Ok(false);
-        }
-        if client.output.is_full() {
-            client.send_rows().await?;
-        }
+    let put_row = |out: &mut Vec<u8>, encoder: &RowEncoder<'_>, row: &[Datum], _| {
+        put_message(out, b'D', |out| encoder.put_row(out, row, |index| formats.is_binary(index)))
+    };
+    let count = client.send_each_row(rows, if max_rows == 0 { u64::MAX } else { max_rows }, put_row).await?;
+    if max_rows > 0 && count == max_rows {
+        backend::signal(&mut client.output.buffer, Signal::PortalSuspended);
+        return Ok(false);
     }
     backend::command_complete(&mut client.output.buffer, &rows.tag(count));
     Ok(true)
-}
-
-/// Returns the error for a result that cannot be sent after its commit. Clients take other codes for a rollback.
-fn lost_result(cause: &SqlError) -> SqlError {
-    let message = "the statement has committed, but its result cannot be sent";
-    SqlError::new(SqlState::TRANSACTION_RESOLUTION_UNKNOWN, message).with_detail(&cause.message)
 }

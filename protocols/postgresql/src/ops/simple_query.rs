@@ -15,7 +15,7 @@ use crate::{
 pub(super) async fn run(client: &mut Client<'_>, query: &str) -> Result<(), Failure> {
     client.portals.remove("");
     client.session.remove_prepared("");
-    let mut statements = client.session.parse(query)?.into_iter();
+    let mut statements = client.session.parse(query).await?.into_iter();
     if statements.as_slice().is_empty() {
         backend::signal(&mut client.output.buffer, Signal::EmptyQueryResponse);
     }

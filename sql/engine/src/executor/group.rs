@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, btree_map::Entry};
 
 use sql_functions::{Accumulator, FunctionBody};
-use sql_types::{Datum, SqlError, SqlResult};
+use sql_types::{Datum, SqlError, SqlResult, sort_in_steps};
 
 use super::{
     Executor,
@@ -111,6 +111,7 @@ impl Executor<'_> {
         arguments: &[Datum],
         memory: &mut Reservation,
     ) -> SqlResult<()> {
+        self.count_call(&call.function, arguments)?;
         let before = accumulator.memory_bytes();
         accumulator.add(&self.function_call(&call.function, arguments))?;
         memory.add(accumulator.memory_bytes().saturating_sub(before))
@@ -124,10 +125,10 @@ impl Executor<'_> {
     ) -> SqlResult<Datum> {
         let (AggregateState { mut accumulator, mut waiting }, keys) = (state, aggregate.order.len());
         if aggregate.is_distinct {
-            waiting.sort_by(|left, right| left[keys..].cmp(&right[keys..]));
+            sort_in_steps(&mut waiting, |left, right| left[keys..].cmp(&right[keys..]))?;
             waiting.dedup_by(|left, right| left[keys..] == right[keys..]);
         }
-        waiting.sort_by(|left, right| compare_keys(&aggregate.order, left, right));
+        sort_in_steps(&mut waiting, |left, right| compare_keys(&aggregate.order, left, right))?;
         for row in waiting {
             self.accumulate(&aggregate.call, &mut *accumulator, &row[keys..], memory)?;
         }

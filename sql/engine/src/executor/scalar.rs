@@ -3,10 +3,13 @@
 use std::time::Duration;
 
 use sql_functions::{FunctionBody, FunctionCall, ResolvedFunction};
-use sql_types::{Datum, SqlError, SqlState, apply_modifier, cast, check_value_size};
+use sql_types::{
+    Datum, SqlError, SqlState, apply_modifier, cast, check_value_size, count_long_work, count_steps,
+    sort_in_steps,
+};
 
 use super::{
-    Executor, ROW_BYTES,
+    Executor,
     frame::{Flow, Frame},
 };
 use crate::{
@@ -33,6 +36,7 @@ fn combine(decisive: bool, values: impl Iterator<Item = RunResult<Option<bool>>>
 
 impl Executor<'_> {
     pub(super) fn value(&self, scalar: &Scalar, frame: &mut Frame<'_>) -> RunResult<Datum> {
+        count_steps(1)?;
         match scalar {
             Scalar::Constant(value) => Ok(value.clone()),
             Scalar::Slot(slot) => Ok(frame.slots[*slot].clone()),
@@ -63,6 +67,10 @@ impl Executor<'_> {
             }
             Scalar::System(function, arguments) => {
                 let values = self.values(arguments, frame)?;
+                // Functions with arguments search the schema or the settings.
+                if !values.is_empty() {
+                    count_long_work()?;
+                }
                 let is_null = function.0.is_strict && values.iter().any(Datum::is_null);
                 Ok(if is_null { Datum::Null } else { (function.0.body)(self.state, &values)? })
             }
@@ -139,7 +147,7 @@ impl Executor<'_> {
         if function.is_strict && values.iter().any(Datum::is_null) {
             return Ok(Datum::Null);
         }
-        self.count_rows(values.iter().map(Datum::memory_bytes).sum::<usize>() / ROW_BYTES)?;
+        self.count_call(function, values)?;
         let value = body(&self.function_call(function, values))?;
         self.count_value(&value).map(|()| value)
     }
@@ -228,7 +236,7 @@ impl Executor<'_> {
                     Ok(Flow::Continue)
                 })?;
                 if *kind == SubqueryKind::SortedArray {
-                    elements.sort_unstable();
+                    sort_in_steps(&mut elements, Datum::cmp)?;
                 }
                 if *kind == SubqueryKind::Value {
                     elements.pop().unwrap_or_default()

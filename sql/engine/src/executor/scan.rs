@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use core_types::key_encoding::after_prefix;
-use sql_types::{Datum, SqlError, SqlState, write_key};
+use sql_types::{Datum, SqlError, SqlState, count_bytes, sort_in_steps, write_key};
 
 use super::{
     Executor, ReadCheck,
@@ -147,6 +147,8 @@ impl Executor<'_> {
             if values.iter().chain(lower.iter().chain(&upper).map(|(value, _)| value)).any(Datum::is_null) {
                 return Ok(Flow::Continue);
             }
+            let bounds = lower.iter().chain(&upper).map(|(value, _)| value);
+            count_bytes(values.iter().chain(bounds).map(Datum::memory_bytes).sum())?;
             let prefix = index_prefix(table, index, values);
             if index.is_unique() && values.len() == index.columns.len() {
                 return for_each(self.find_unique(table, index, prefix)?, |(key, stored)| visit(key, stored));
@@ -157,7 +159,7 @@ impl Executor<'_> {
             return look_up(&values);
         };
         let mut list = values[list_position].as_array().unwrap_or_default().to_vec();
-        list.sort_unstable();
+        sort_in_steps(&mut list, Datum::cmp)?;
         list.dedup();
         for_each(list, |element| {
             values[list_position] = element;

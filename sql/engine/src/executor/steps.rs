@@ -9,7 +9,7 @@ use std::{
 use kv::RowLockMode;
 use sql_functions::FunctionBody;
 use sql_syntax::ast::{LockWait, SetOperator};
-use sql_types::{Datum, SqlError, SqlState};
+use sql_types::{Datum, SqlError, SqlState, count_long_work, sort_in_steps};
 
 use super::{
     Executor, ReadCheck,
@@ -118,6 +118,7 @@ impl Executor<'_> {
         if let Some(rows) = frame.system_rows.get(&relation.oid) {
             return Ok(rows.clone());
         }
+        count_long_work()?;
         let view = CatalogView { state: self.state, databases: &|| databases(self.transaction, self.tier) };
         let mut buffer = RowBuffer::new(&self.services.memory);
         relation.rows(&view)?.into_iter().try_for_each(|row| buffer.push(row))?;
@@ -145,6 +146,7 @@ impl Executor<'_> {
         let mut sets = Vec::new();
         for (call, slots) in &expand.calls {
             let values = self.values(&call.arguments, frame)?;
+            self.count_call(&call.function, &values)?;
             let is_empty = call.function.is_strict && values.iter().any(Datum::is_null);
             let rows = match call.function.body {
                 FunctionBody::Set(body) if !is_empty => body(&self.function_call(&call.function, &values))?,
@@ -186,8 +188,8 @@ impl Executor<'_> {
     ) -> RunResult<Flow> {
         let mut buffer = RowBuffer::new(&self.services.memory);
         let shorten = |rows: &mut Vec<Vec<Datum>>| {
-            rows.sort_by(|left, right| compare_keys(&sort.keys, left, right));
-            rows.truncate(needed);
+            sort_in_steps(rows, |left, right| compare_keys(&sort.keys, left, right))
+                .map(|()| rows.truncate(needed))
         };
         self.run(&sort.input, frame, &mut |frame| {
             let mut row: Vec<_> =
@@ -195,13 +197,13 @@ impl Executor<'_> {
             row.append(&mut frame.save(&sort.slots));
             buffer.push(row)?;
             if buffer.rows.len() > needed.saturating_mul(2).saturating_add(256) {
-                shorten(&mut buffer.rows);
-                buffer.memory.shrink(0);
+                shorten(&mut buffer.rows)?;
+                buffer.memory.clear();
                 buffer.rows.iter().try_for_each(|row| buffer.memory.add_row(row))?;
             }
             Ok(Flow::Continue)
         })?;
-        shorten(&mut buffer.rows);
+        shorten(&mut buffer.rows)?;
         for_each(buffer.rows, |row| {
             self.count_row()?;
             frame.restore(&sort.slots, &row[sort.keys.len()..]);
@@ -296,7 +298,10 @@ impl Executor<'_> {
         let RowBuffer { rows, mut memory } =
             if is_union { RowBuffer::new(&self.services.memory) } else { self.collect(right, frame)? };
         let mut unmatched: BTreeMap<Vec<Datum>, usize> = BTreeMap::new();
-        rows.into_iter().for_each(|row| *unmatched.entry(row).or_default() += 1);
+        for row in rows {
+            self.count_row()?;
+            *unmatched.entry(row).or_default() += 1;
+        }
         let mut seen = BTreeSet::new();
         for_each([left].into_iter().chain(is_union.then_some(right)), |side| {
             self.run(&side.node, frame, &mut |frame| {
@@ -327,7 +332,7 @@ impl Executor<'_> {
         let mut round = self.collect(&recursive.initial, frame)?;
         loop {
             if !recursive.is_all {
-                round.rows.retain(|row| seen.insert(row.clone()));
+                round.rows.retain(|row| self.count_row().is_ok() && seen.insert(row.clone()));
                 round.rows.iter().try_for_each(|row| memory.add_row(row))?;
             }
             let flow = self.produce(&round.rows, recursive.first_slot, frame, consume)?;

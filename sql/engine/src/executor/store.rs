@@ -90,7 +90,7 @@ impl Executor<'_> {
             }
             self.add_entry(table, index, values, &key)?;
         }
-        self.write(key.clone(), Some(encode(values)))?;
+        self.write(key.clone(), Some(encode(values)?))?;
         Ok(key.into())
     }
 

@@ -5,7 +5,7 @@
 use std::ops::Range;
 
 use sql_functions::{Accumulator, FunctionBody};
-use sql_types::{Datum, SqlError, SqlResult, SqlState};
+use sql_types::{Datum, SqlError, SqlResult, SqlState, count_bytes, sort_in_steps};
 
 use super::{
     Executor,
@@ -59,7 +59,7 @@ impl Executor<'_> {
             buffer.push(row)?;
             Ok(Flow::Continue)
         })?;
-        buffer.rows.sort_by(|left, right| compare_keys(keys, left, right));
+        sort_in_steps(&mut buffer.rows, |left, right| compare_keys(keys, left, right))?;
         let partitions =
             buffer.rows.chunk_by(|left, right| left[..partition_keys] == right[..partition_keys]);
         for_each(partitions, |partition| {
@@ -83,11 +83,13 @@ impl Executor<'_> {
         let groups = partition.chunk_by(|left, right| left[..keys] == right[..keys]);
         for_each(groups.enumerate(), |(peer_group, rows)| {
             peers = peers.end..peers.end + rows.len();
-            result_memory.shrink(0);
+            result_memory.clear();
             for ((call, _), state) in window.calls.iter().zip(&mut states) {
                 if let WindowCall::Aggregate { call, .. } = call {
                     self.extend_aggregate(call, state, rows, &mut memory)?;
-                    result_memory.add(state.aggregate.memory_bytes())?;
+                    let bytes = state.aggregate.memory_bytes();
+                    count_bytes(bytes)?;
+                    result_memory.add(bytes)?;
                 }
             }
             for_each(peers.clone(), |row| {

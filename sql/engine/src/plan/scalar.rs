@@ -3,9 +3,12 @@
 use std::{cmp::Ordering, mem::discriminant, ops::Range, sync::Arc};
 
 use sql_functions::ResolvedFunction;
-use sql_types::{BaseType, Datum, SqlType};
+use sql_types::{BaseType, Datum, SqlType, count_bytes, write_stored};
 
 use crate::{schema::Sequence, system::SystemFunction};
+
+/// Estimated memory of an expression without its operands.
+pub(crate) const EXPRESSION_BYTES: usize = 128;
 
 /// An expression that yields one value. Both sides of a comparison have the same type.
 #[derive(Clone, Debug)]
@@ -53,10 +56,16 @@ pub(crate) enum Scalar {
 impl PartialEq for Scalar {
     fn eq(&self, other: &Scalar) -> bool {
         use Scalar::*;
-        let stored = |value| crate::rows::encode(std::slice::from_ref(value));
+        let stored = |value| {
+            let mut stored = Vec::new();
+            write_stored(value, &mut stored);
+            stored
+        };
         let is_same_kind = match (self, other) {
             (Constant(one), Constant(other)) => {
-                discriminant(one) == discriminant(other) && stored(one) == stored(other)
+                discriminant(one) == discriminant(other)
+                    && count_bytes(one.memory_bytes() + other.memory_bytes()).is_ok()
+                    && stored(one) == stored(other)
             }
             (Slot(one), Slot(other)) | (Parameter(one), Parameter(other)) => one == other,
             (Call(one), Call(other)) => return one == other,
@@ -251,6 +260,12 @@ impl Scalar {
     /// Returns the number of expressions that this one consists of.
     pub(crate) fn size(&self) -> usize {
         1 + self.own_slots().len() / 8 + self.children().into_iter().map(Scalar::size).sum::<usize>()
+    }
+
+    /// Estimates the memory of the expression and its constants.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        let own = if let Scalar::Constant(value) = self { value.memory_bytes() } else { EXPRESSION_BYTES };
+        own + self.children().into_iter().map(Scalar::memory_bytes).sum::<usize>()
     }
 
     /// Returns whether the expression reads any of these slots.

@@ -1,7 +1,7 @@
 //! Plans expressions. Comparisons and calls have files of their own.
 
 use sql_syntax::ast::{Expr, ExprKind, IsTest, Literal, Query, QueryBody, TypeName};
-use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType, parse_text};
+use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType, count_steps, parse_text};
 
 use super::{Output, Planner, Typed, error_at, query::BoundQuery, resolve_type};
 use crate::plan::{Rows, Scalar, SpecialFunction, Subplan, Subquery, SubqueryKind};
@@ -9,6 +9,7 @@ use crate::plan::{Rows, Scalar, SpecialFunction, Subplan, Subquery, SubqueryKind
 impl Planner<'_> {
     pub(super) fn expression(&mut self, expr: &Expr) -> SqlResult<Typed> {
         self.stack.check()?;
+        count_steps(32)?;
         let at = expr.position;
         match &expr.kind {
             ExprKind::Literal(literal) => self.literal(literal, at),

@@ -8,7 +8,7 @@ use sql_types::{Datum, SqlError, SqlResult, SqlState};
 
 use super::{
     CopyTarget, Cursor, ParsedStatement, PreparedSql, SqlSession, StatementOutcome, TransactionStatus,
-    run::lost_error,
+    control::OpenTransaction, run::lost_error,
 };
 use crate::{
     ddl::must_run_alone,
@@ -68,6 +68,8 @@ impl SqlSession {
                 let named = self.prepared(name)?;
                 prepared.check_columns(named.columns())?;
                 let parameters = self.evaluate_arguments(name, &named, arguments).await?;
+                let _memory =
+                    self.services.memory.keep(parameters.iter().map(Datum::memory_bytes).sum(), 0)?;
                 self.run_statement(&named, Attempts::with(parameters, Vec::new()), is_last).await
             }
             Statement::Declare { name, with_hold, .. } => {
@@ -90,10 +92,11 @@ impl SqlSession {
             }
             Statement::Explain(_) => {
                 self.take_snapshot().await?;
-                let plan = self.plan(prepared)?;
+                let plan = self.plan(prepared).await?;
                 for (table, privilege) in &plan.layout.accesses {
                     self.state.rights.require(&self.state.schema, Protected::table(table), *privilege)?;
                 }
+                self.supervisor().leave_worker().await?;
                 let lines = explain(&plan).into_iter().map(|line| vec![line.into()]);
                 self.text_rows(statement, lines.collect(), "EXPLAIN")
             }
@@ -213,12 +216,14 @@ impl SqlSession {
     ) -> SqlResult<StatementOutcome> {
         let (columns, tag) =
             (self.command_columns(statement)?.unwrap_or_default(), CommandTag::Fixed(tag.to_owned()));
+        let mut memory = self.services.memory.reservation();
+        rows.iter().try_for_each(|row| memory.add_row(row))?;
         Ok(StatementOutcome::Rows(ResultRows {
             columns,
             rows: rows.into(),
             tag,
             has_committed: false,
-            memory: None,
+            memory: Arc::new(memory),
         }))
     }
 
@@ -275,24 +280,22 @@ impl SqlSession {
             return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
         }
         self.take_snapshot().await?;
-        let scalars = plan_arguments(&self.state, arguments, prepared.parameter_types())?;
-        if scalars.iter().any(|scalar| scalar.is_volatile()) {
-            return Err(SqlError::unsupported("a volatile function as an argument of EXECUTE"));
-        }
-        let open = self.block.as_mut().and_then(|block| block.open.as_mut()).ok_or_else(lost_error)?;
-        let (state, attempts) = (&self.state, Attempts::default());
-        let executor = Executor::new(
-            &mut open.transaction,
-            &mut open.writer,
-            state,
-            &self.services,
-            &attempts,
-            ReadTier::Disk,
-        );
-        scalars
-            .iter()
-            .map(|scalar| executor.evaluate(scalar, &[]).map_err(Interruption::into_error))
-            .collect()
+        let (supervisor, state, services) = (self.supervisor(), &self.state, &*self.services);
+        let OpenTransaction { transaction, writer, .. } =
+            self.block.as_mut().and_then(|block| block.open.as_mut()).ok_or_else(lost_error)?;
+        let evaluate = || {
+            let (scalars, attempts) =
+                (plan_arguments(state, arguments, prepared.parameter_types())?, Attempts::default());
+            if scalars.iter().any(|scalar| scalar.is_volatile()) {
+                return Err(SqlError::unsupported("a volatile function as an argument of EXECUTE"));
+            }
+            let executor = Executor::new(transaction, writer, state, services, &attempts, ReadTier::Disk);
+            scalars
+                .iter()
+                .map(|scalar| executor.evaluate(scalar, &[]).map_err(Interruption::into_error))
+                .collect()
+        };
+        supervisor.run(evaluate).await
     }
 
     async fn declare(
@@ -316,7 +319,8 @@ impl SqlSession {
             return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
         }
         let rows = into_rows(self.run_statement(query, attempts, false).await?)?;
-        self.cursors.insert(name.to_owned(), Cursor { rows, is_committed: false, is_held });
+        let memory = self.services.memory.keep(rows.unreserved_bytes(), self.cursors.len())?;
+        self.cursors.insert(name.to_owned(), Cursor { rows, is_committed: false, is_held, _memory: memory });
         Ok(StatementOutcome::done("DECLARE CURSOR"))
     }
 

@@ -2,6 +2,7 @@
 //!
 //! Every statement runs in a transaction. Without `BEGIN`, that transaction is implicit, and ends at the next sync.
 
+use core_types::MemoryReservation;
 use kv::{KvSavepoint, KvTransaction};
 use sql_syntax::ast::{IsolationLevel, TransactionModes};
 use sql_types::{SqlError, SqlResult, SqlState};
@@ -15,6 +16,10 @@ use crate::{
 
 /// Maximum number of savepoints that a transaction has at one time.
 const MAX_SAVEPOINTS: usize = 100_000;
+/// Memory of a savepoint without its variables.
+const SAVEPOINT_BYTES: usize = 256;
+/// Number of versions of the variables that a session keeps: the current one, the reported one, and that for a rollback.
+const VARIABLE_VERSIONS: usize = 3;
 
 /// A transaction, as the session sees it.
 pub(super) struct Block {
@@ -41,6 +46,7 @@ struct Savepoint {
     /// `None` if the transaction had no snapshot yet.
     position: Option<KvSavepoint>,
     variables: Variables,
+    _memory: MemoryReservation,
 }
 
 impl SqlSession {
@@ -79,7 +85,7 @@ impl SqlSession {
     /// # Errors
     /// 40001 after a conflict, 57P03 without a majority, and 08007 if the outcome is unknown.
     pub async fn sync(&mut self) -> SqlResult<()> {
-        self.statements.last_text.shrink(0);
+        self.statements.last_text.clear();
         if self.status() == TransactionStatus::Idle { self.commit_block().await } else { Ok(()) }
     }
 
@@ -98,7 +104,9 @@ impl SqlSession {
     }
 
     pub(super) async fn commit_block(&mut self) -> SqlResult<()> {
-        let result = match self.block.as_mut().and_then(|block| block.open.take()) {
+        let open = self.block.as_mut().and_then(|block| block.open.take());
+        self.has_committed_changes = open.as_ref().is_some_and(|open| open.transaction.has_changes());
+        let result = match open {
             Some(open) => open.transaction.commit().await.map_err(sql_error),
             None => Ok(()),
         };
@@ -112,6 +120,9 @@ impl SqlSession {
             self.state.variables = block.variables_at_start;
         }
         self.state.variables.end_transaction();
+        if self.variables_memory.bytes() > 0 {
+            self.variables_memory.resize(VARIABLE_VERSIONS * self.state.variables.memory_bytes_beyond(None));
+        }
         self.cursors.retain(|_, cursor| {
             cursor.is_committed |= has_committed;
             cursor.is_committed && cursor.is_held
@@ -176,6 +187,11 @@ impl SqlSession {
             let message = "the mode of a transaction must be set before any query or savepoint";
             return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, message));
         }
+        // The reservation shrinks only at the end of the transaction, because a rollback restores larger values.
+        let bytes = VARIABLE_VERSIONS * changed.memory_bytes_beyond(None);
+        if bytes > self.variables_memory.bytes() {
+            self.variables_memory = self.services.memory.keep(bytes, 0)?;
+        }
         self.state.variables = changed;
         Ok(())
     }
@@ -197,14 +213,17 @@ impl SqlSession {
     }
 
     pub(super) fn add_savepoint(&mut self, name: &str) -> SqlResult<StatementOutcome> {
-        let variables = self.state.variables.clone();
+        let (variables, memory) = (self.state.variables.clone(), self.services.memory.clone());
         let block = self.require_explicit("SAVEPOINT")?;
         if block.savepoints.len() >= MAX_SAVEPOINTS {
             let message = format!("a transaction can have at most {MAX_SAVEPOINTS} savepoints");
             return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
         }
+        let earlier = block.savepoints.last().map_or(&block.variables_at_start, |last| &last.variables);
+        let bytes = SAVEPOINT_BYTES + variables.memory_bytes_beyond(Some(earlier));
+        let memory = memory.keep(bytes, block.savepoints.len())?;
         let position = block.open.as_mut().map(|open| open.transaction.savepoint());
-        block.savepoints.push(Savepoint { name: name.to_owned(), position, variables });
+        block.savepoints.push(Savepoint { name: name.to_owned(), position, variables, _memory: memory });
         Ok(StatementOutcome::done("SAVEPOINT"))
     }
 

@@ -36,7 +36,7 @@ impl SqlSession {
 
     async fn run_build_steps(&mut self, statement: &PreparedSql, mut step: IndexBuild) -> SqlResult<()> {
         loop {
-            self.check_stop()?;
+            self.supervisor().check_stop()?;
             let mut attempts = Attempts::default();
             attempts.index_build = Some(step);
             let JobOutput::IndexBuild(next) = self.run_job(statement, attempts, true).await? else {

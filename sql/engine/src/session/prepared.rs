@@ -2,9 +2,10 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use runtime::sync::Mutex;
-use sql_syntax::ast::Statement;
-use sql_types::{SqlError, SqlResult, SqlState, SqlType};
+use core_types::MemoryReservation;
+use runtime::sync::ConnectionMutex;
+use sql_syntax::{STEPS_PER_TEXT_BYTE, ast::Statement};
+use sql_types::{SqlError, SqlResult, SqlState, SqlType, count_steps};
 
 use super::SqlSession;
 use crate::{
@@ -31,7 +32,7 @@ pub struct ParsedStatement(Option<Arc<Parsed>>);
 struct Parsed {
     statement: Statement,
     text_bytes: usize,
-    plan: Mutex<Option<CachedPlan>>,
+    plan: ConnectionMutex<Option<CachedPlan>>,
 }
 
 /// A plan, with everything that it depends on.
@@ -41,6 +42,8 @@ struct CachedPlan {
     schema_version: u64,
     search_path: Arc<[String]>,
     declared_types: Option<Vec<Option<SqlType>>>,
+    /// Accounts for the parts of the plan that the estimate for its text does not cover.
+    _memory: MemoryReservation,
 }
 
 impl ParsedStatement {
@@ -59,7 +62,7 @@ impl ParsedStatement {
     }
 
     pub(super) fn new(statement: Statement, text_bytes: usize) -> ParsedStatement {
-        ParsedStatement(Some(Arc::new(Parsed { statement, text_bytes, plan: Mutex::new(None) })))
+        ParsedStatement(Some(Arc::new(Parsed { statement, text_bytes, plan: ConnectionMutex::new(None) })))
     }
 }
 
@@ -71,12 +74,14 @@ pub struct PreparedSql {
     declared_types: Option<Vec<Option<SqlType>>>,
     parameter_types: Vec<SqlType>,
     pub(super) columns: Option<Arc<[ResultColumn]>>,
+    /// Accounts for the statement as long as a name or a portal refers to it.
+    memory: Option<Arc<MemoryReservation>>,
 }
 
 impl PreparedSql {
     /// Returns a statement without parameters whose result has not been described to the client.
     pub(super) fn undescribed(parsed: ParsedStatement) -> PreparedSql {
-        PreparedSql { parsed, declared_types: None, parameter_types: Vec::new(), columns: None }
+        PreparedSql { parsed, declared_types: None, parameter_types: Vec::new(), columns: None, memory: None }
     }
 
     /// Returns the type of each parameter.
@@ -95,7 +100,7 @@ impl PreparedSql {
 
     fn memory_bytes(&self) -> usize {
         let text_bytes = self.parsed.0.as_ref().map_or(0, |parsed| parsed.text_bytes);
-        estimated_memory(text_bytes) + 8 * self.parameter_types.len()
+        estimated_memory(text_bytes) + 32 * self.parameter_types.len()
     }
 
     /// Fails unless the values of a result have the types that the client expects.
@@ -116,9 +121,8 @@ fn result_type_changed() -> SqlError {
 
 /// The statements that a session remembers.
 pub(super) struct StatementCache {
-    named: BTreeMap<String, Arc<PreparedSql>>,
-    named_bytes: usize,
-    memory: Reservation,
+    /// The statements, each with the memory of its name.
+    named: BTreeMap<String, (Arc<PreparedSql>, MemoryReservation)>,
     recent: BTreeMap<String, Vec<ParsedStatement>>,
     recent_bytes: usize,
     /// Accounts for the statements of the last text, until the next text or sync.
@@ -129,8 +133,6 @@ impl StatementCache {
     pub(super) fn new(pool: &QueryMemory) -> StatementCache {
         StatementCache {
             named: BTreeMap::new(),
-            named_bytes: 0,
-            memory: pool.reservation(),
             recent: BTreeMap::new(),
             recent_bytes: 0,
             last_text: pool.reservation(),
@@ -152,13 +154,17 @@ impl SqlSession {
     ///
     /// # Errors
     /// 42601 for wrong syntax, 0A000 for unsupported syntax, and 54001 or 54000 if the text is too complex.
-    pub fn parse(&mut self, text: &str) -> SqlResult<Vec<ParsedStatement>> {
-        let cache = &mut self.statements;
-        if let Some(statements) = cache.recent.get(text) {
+    pub async fn parse(&mut self, text: &str) -> SqlResult<Vec<ParsedStatement>> {
+        if let Some(statements) = self.statements.recent.get(text) {
             return Ok(statements.clone());
         }
-        cache.last_text.resize(estimated_memory(text.len()))?;
-        let statements = sql_syntax::parse(text)?;
+        let (supervisor, cache) = (self.supervisor(), &mut self.statements);
+        cache.last_text.clear();
+        let parse = || {
+            cache.last_text.resize(estimated_memory(text.len()))?;
+            sql_syntax::parse(text)
+        };
+        let statements = supervisor.run(parse).await?;
         let statements: Vec<_> =
             statements.into_iter().map(|one| ParsedStatement::new(one, text.len())).collect();
         // A text without parameters has its values inside, and rarely comes again.
@@ -182,8 +188,14 @@ impl SqlSession {
         let declared: Vec<_> =
             parameter_types.iter().map(|given| given.filter(|t| *t != SqlType::UNKNOWN)).collect();
         let parameter_types = declared.iter().map(|given| given.unwrap_or(SqlType::TEXT)).collect();
-        let mut prepared =
-            PreparedSql { parsed: statement, declared_types: Some(declared), parameter_types, columns: None };
+        let mut prepared = PreparedSql {
+            parsed: statement,
+            declared_types: Some(declared),
+            parameter_types,
+            columns: None,
+            memory: None,
+        };
+        prepared.memory = Some(Arc::new(self.services.memory.keep(prepared.memory_bytes(), 0)?));
         let parsed = prepared.parsed.clone();
         let Some(statement) = parsed.0.as_ref().map(|parsed| &parsed.statement) else {
             return Ok(Arc::new(prepared));
@@ -201,7 +213,7 @@ impl SqlSession {
                     format!("type with OID {oid} does not exist"),
                 ));
             }
-            let plan = self.cached_plan(&prepared)?;
+            let plan = self.cached_plan(&prepared).await?;
             prepared.parameter_types.clone_from(&plan.parameter_types);
             if !matches!(
                 statement,
@@ -214,11 +226,11 @@ impl SqlSession {
     }
 
     /// Returns the plan for the schema of the current snapshot, with the types that the client was told.
-    pub(super) fn plan(&self, prepared: &PreparedSql) -> SqlResult<Arc<Plan>> {
-        let mut plan = self.cached_plan(prepared)?;
+    pub(super) async fn plan(&self, prepared: &PreparedSql) -> SqlResult<Arc<Plan>> {
+        let mut plan = self.cached_plan(prepared).await?;
         if plan.parameter_types != prepared.parameter_types {
             let declared_types = Some(prepared.parameter_types.iter().copied().map(Some).collect());
-            plan = self.cached_plan(&PreparedSql { declared_types, ..prepared.clone() })?;
+            plan = self.cached_plan(&PreparedSql { declared_types, ..prepared.clone() }).await?;
         }
         if !matches!(prepared.statement(), Some(Statement::Explain(_))) {
             prepared.check_columns(plan.columns.as_deref())?;
@@ -226,21 +238,37 @@ impl SqlSession {
         Ok(plan)
     }
 
-    fn cached_plan(&self, prepared: &PreparedSql) -> SqlResult<Arc<Plan>> {
+    async fn cached_plan(&self, prepared: &PreparedSql) -> SqlResult<Arc<Plan>> {
         let parsed =
             prepared.parsed.0.as_ref().ok_or_else(|| SqlError::internal("an empty statement has no plan"))?;
         let (schema_version, search_path) = (self.state.schema.version, self.state.variables.search_path());
-        let mut cached = parsed.plan.lock();
         let key = (schema_version, search_path, &prepared.declared_types);
-        if let Some(known) =
-            cached.as_ref().filter(|c| (c.schema_version, &c.search_path, &c.declared_types) == key)
+        if let Some(known) = parsed
+            .plan
+            .lock()
+            .as_ref()
+            .filter(|c| (c.schema_version, &c.search_path, &c.declared_types) == key)
         {
             return Ok(known.plan.clone());
         }
-        let plan = plan_statement(&self.state, &parsed.statement, prepared.declared_types.as_deref());
-        let plan = Arc::new(plan.map_err(|error| self.state.schema.name_types(error))?);
+        let plan = || {
+            count_steps(STEPS_PER_TEXT_BYTE * parsed.text_bytes)?;
+            plan_statement(&self.state, &parsed.statement, prepared.declared_types.as_deref())
+        };
+        let plan =
+            Arc::new(self.supervisor().run(plan).await.map_err(|error| self.state.schema.name_types(error))?);
+        let covered_bytes = estimated_memory(parsed.text_bytes) / 2;
+        let path_bytes: usize = search_path.iter().map(|name| size_of::<String>() + name.len()).sum();
+        let memory =
+            self.services.memory.keep((plan.expanded_bytes + path_bytes).saturating_sub(covered_bytes), 0)?;
         let (search_path, declared_types) = (search_path.clone(), prepared.declared_types.clone());
-        *cached = Some(CachedPlan { plan: plan.clone(), schema_version, search_path, declared_types });
+        *parsed.plan.lock() = Some(CachedPlan {
+            plan: plan.clone(),
+            schema_version,
+            search_path,
+            declared_types,
+            _memory: memory,
+        });
         Ok(plan)
     }
 
@@ -257,16 +285,16 @@ impl SqlSession {
             let message = format!("prepared statement \"{name}\" already exists");
             return Err(SqlError::new(SqlState::DUPLICATE_PREPARED_STATEMENT, message));
         }
-        let bytes = cache.named_bytes + name.len() + prepared.memory_bytes();
-        cache.memory.resize(bytes)?;
-        cache.named_bytes = bytes;
-        cache.named.insert(name.to_owned(), prepared);
+        // The unnamed statement replaces the one before, so it must not fail for the number of others.
+        let others = if name.is_empty() { 0 } else { cache.named.len() };
+        let memory = self.services.memory.keep(size_of::<PreparedSql>() + name.len(), others)?;
+        cache.named.insert(name.to_owned(), (prepared, memory));
         Ok(())
     }
 
     /// Returns the statement with this name, or the error 26000.
     pub fn prepared(&self, name: &str) -> SqlResult<Arc<PreparedSql>> {
-        self.statements.named.get(name).cloned().ok_or_else(|| {
+        self.statements.named.get(name).map(|named| named.0.clone()).ok_or_else(|| {
             SqlError::new(
                 SqlState::INVALID_SQL_STATEMENT_NAME,
                 format!("prepared statement \"{name}\" does not exist"),
@@ -276,14 +304,10 @@ impl SqlSession {
 
     /// Forgets the statement with this name, if there is one.
     pub fn remove_prepared(&mut self, name: &str) {
-        let cache = &mut self.statements;
-        if let Some(removed) = cache.named.remove(name) {
-            cache.named_bytes -= name.len() + removed.memory_bytes();
-            cache.memory.shrink(cache.named_bytes);
-        }
+        self.statements.named.remove(name);
     }
 
     pub(super) fn remove_all_prepared(&mut self) {
-        self.statements = StatementCache::new(&self.engine.memory);
+        self.statements = StatementCache::new(&self.services.memory);
     }
 }

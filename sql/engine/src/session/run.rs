@@ -9,10 +9,11 @@
 //!
 //! A run that fails because of the rows it has found takes the same steps. Its error counts only if step 3 confirms them.
 
-use std::{future::Future, sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use core_types::ReadTier;
 use kv::{KvError, KvTransaction, RowLockMode};
+use runtime::{compute::is_compute_thread, request_memory::unmeasured};
 use sql_syntax::ast::{SchemaStatement, Statement};
 use sql_types::{SqlError, SqlResult, SqlState};
 
@@ -23,9 +24,8 @@ use crate::{
         Attempts, BuildStage, Effects, Executor, IndexBuild, PlanOutput, Services, WriterState,
         read_only_error,
     },
-    interruption::{Interruption, RunResult, on_thread, read_with, sql_error},
+    interruption::{Interruption, RunResult, sql_error},
     keys::schema_key,
-    limits::{cancelled_error, check_stop, timeout_error},
     plan::{Action, Plan},
     results::{CommandTag, Notice, ResultRows},
     schema_store::{load_schema, schema_version},
@@ -83,7 +83,9 @@ impl SqlSession {
         is_last: bool,
     ) -> SqlResult<StatementOutcome> {
         Ok(match self.run_job(prepared, attempts, is_last).await? {
-            JobOutput::Plan(plan, output) => plan_outcome(&plan, output, self.block.is_none()),
+            JobOutput::Plan(plan, output) => {
+                plan_outcome(&plan, output, self.block.is_none() && self.has_committed_changes)
+            }
             JobOutput::SchemaChange(SchemaChangeOutcome { tag, .. }) => StatementOutcome::Done { tag },
             JobOutput::IndexBuild(_) => return Err(SqlError::internal("the index is not complete")),
         })
@@ -96,7 +98,7 @@ impl SqlSession {
         mut attempts: Attempts,
         is_last: bool,
     ) -> SqlResult<JobOutput> {
-        (attempts.deadline, attempts.sequence_values) = (self.deadline, self.sequence_values.clone());
+        attempts.sequence_values = self.sequence_values.clone();
         let commits = is_last && !self.block().is_explicit;
         let may_retry = commits && !self.block().has_statements;
         loop {
@@ -123,7 +125,10 @@ impl SqlSession {
         attempts: &mut Attempts,
     ) -> SqlResult<(JobOutput, Effects)> {
         self.take_snapshot().await?;
-        attempts.resolve_labels(prepared.parameter_types(), &self.state)?;
+        let types = prepared.parameter_types();
+        if types.iter().any(|sql_type| sql_type.enum_oid().is_some()) {
+            self.supervisor().run(|| attempts.resolve_labels(types, &self.state)).await?;
+        }
         let mut tier = ReadTier::Memory;
         let fills_index =
             matches!(attempts.index_build, Some(IndexBuild { stage: BuildStage::Fill { .. }, .. }));
@@ -133,20 +138,16 @@ impl SqlSession {
         }
         let start = self.transaction()?.savepoint();
         loop {
-            let job = attempts
-                .index_build
-                .clone()
-                .map_or_else(|| self.job(prepared), |step| Ok(Job::IndexBuild(step)))?;
+            let job = match attempts.index_build.clone() {
+                Some(step) => Job::IndexBuild(step),
+                None => self.job(prepared).await?,
+            };
             self.state.deferred_settings.get_mut().clear();
             let is_plan = matches!(job, Job::Plan(_));
-            let (output, mut effects) = match tier {
-                ReadTier::Memory => {
-                    let open =
-                        self.block.as_mut().and_then(|block| block.open.as_mut()).ok_or_else(lost_error)?;
-                    run_once(&job, open, &self.state, &self.services, attempts, tier)
-                }
-                ReadTier::Disk => Box::pin(self.run_on_thread(job, attempts)).await?,
-            };
+            if tier == ReadTier::Disk {
+                self.supervisor().leave_worker().await?;
+            }
+            let (output, mut effects) = self.run_supervised(&job, attempts, tier)?;
             let has_failed = output.is_err();
             let has_conflict = match output {
                 Err(Interruption::Error(error)) if !(is_plan && depends_on_rows(&error)) => {
@@ -170,7 +171,7 @@ impl SqlSession {
                 Err(Interruption::Error(error)) => return Err(self.state.schema.name_types(error)),
             };
             self.transaction()?.undo(start);
-            self.check_stop()?;
+            self.supervisor().check_stop()?;
             if has_conflict {
                 if !self.may_refresh() {
                     return Err(sql_error(KvError::Conflict));
@@ -180,11 +181,11 @@ impl SqlSession {
         }
     }
 
-    fn job(&self, prepared: &PreparedSql) -> SqlResult<Job> {
+    async fn job(&self, prepared: &PreparedSql) -> SqlResult<Job> {
         if matches!(prepared.statement(), Some(Statement::Schema(_))) {
             return Ok(Job::SchemaChange(prepared.clone()));
         }
-        let plan = self.plan(prepared)?;
+        let plan = self.plan(prepared).await?;
         match plan.action {
             _ if !self.state.variables.is_read_only() => Ok(Job::Plan(plan)),
             Action::Select(_) if plan.layout.locks_rows => Err(read_only_error("SELECT FOR UPDATE")),
@@ -193,21 +194,19 @@ impl SqlSession {
         }
     }
 
-    async fn run_on_thread(
+    /// Runs a job once on this thread.
+    fn run_supervised(
         &mut self,
-        job: Job,
-        attempts: &mut Attempts,
+        job: &Job,
+        attempts: &Attempts,
+        tier: ReadTier,
     ) -> SqlResult<(RunResult<JobOutput>, Effects)> {
-        let permit = self.waiting(None).wait_for(self.engine.threads.clone().acquire_owned()).await?;
-        let mut open = self.block().open.take().ok_or_else(lost_error)?;
-        let (state, services, moved) = (self.state.copy(), self.services.clone(), std::mem::take(attempts));
-        let (result, open, state, moved) = on_thread(move || {
-            let _permit = permit;
-            (run_once(&job, &mut open, &state, &services, &moved, ReadTier::Disk), open, state, moved)
-        })
-        .await?;
-        (self.block().open, self.state, *attempts) = (Some(open), state, moved);
-        Ok(result)
+        let (supervisor, tier) = (self.supervisor(), if is_compute_thread() { ReadTier::Disk } else { tier });
+        let open = self.block.as_mut().and_then(|block| block.open.as_mut()).ok_or_else(lost_error)?;
+        let run = || run_once(job, open, &self.state, &self.services, attempts, tier);
+        Ok(supervisor
+            .attempt(tier == ReadTier::Memory, run)
+            .unwrap_or_else(|stop| (Err(stop.into()), Effects::default())))
     }
 
     fn transaction(&mut self) -> SqlResult<&mut KvTransaction> {
@@ -216,14 +215,14 @@ impl SqlSession {
 
     /// Gives the transaction the snapshot for its next statement, and the session the schema of that snapshot.
     pub(super) async fn take_snapshot(&mut self) -> SqlResult<()> {
-        let waiting = self.waiting(None);
+        let supervisor = self.supervisor();
         if self.block().open.is_none() {
-            let mut transaction = waiting.wait_for(self.client.begin()).await?.map_err(sql_error)?;
+            let mut transaction = supervisor.wait_for(self.client.begin(), None).await?.map_err(sql_error)?;
             let (start, writer) =
-                (transaction.savepoint(), WriterState::new(&self.state, &self.engine.memory));
+                (transaction.savepoint(), WriterState::new(&self.state, &self.services.memory));
             self.block().open = Some(OpenTransaction { transaction, writer, start });
         } else if self.state.variables.isolation() == Isolation::ReadCommitted || !self.block().has_results {
-            waiting.wait_for(self.transaction()?.barrier()).await?.map_err(sql_error)?;
+            supervisor.wait_for(self.transaction()?.barrier(), None).await?.map_err(sql_error)?;
             return self.refresh().await;
         }
         self.load_schema().await
@@ -245,19 +244,27 @@ impl SqlSession {
         {
             return Ok(());
         }
-        let (engine, open) = (self.engine.clone(), self.block().open.take().ok_or_else(lost_error)?);
-        let load = move |transaction: &KvTransaction, tier| {
-            let version = schema_version(transaction, &known.database, tier)?;
-            if let Some(schema) = engine.cached_schema(known.database.oid, version) {
-                return Ok(schema);
-            }
-            let schema = Arc::new(load_schema(transaction, &known.database, tier)?);
-            engine.cache_schema(schema.clone());
-            Ok(schema)
+        let (engine, supervisor, transaction) =
+            (self.engine.clone(), self.supervisor(), &*self.transaction()?);
+        let load = |tier| -> RunResult<_> {
+            let read = || {
+                let version = schema_version(transaction, &known.database, tier)?;
+                if let Some(schema) = engine.cached_schema(known.database.oid, version) {
+                    return Ok(schema);
+                }
+                let schema = Arc::new(load_schema(transaction, &known.database, tier)?);
+                engine.cache_schema(schema.clone());
+                Ok(schema)
+            };
+            // All sessions share the schema, so it is not this user's memory.
+            supervisor.attempt(tier == ReadTier::Memory, || unmeasured(read))?
         };
-        let (transaction, schema) = Box::pin(read_with(open.transaction, load)).await?;
-        self.block().open = Some(OpenTransaction { transaction, ..open });
-        self.state.schema = schema?;
+        let mut schema = load(ReadTier::Memory);
+        if matches!(schema, Err(Interruption::NeedsThread)) {
+            supervisor.leave_worker().await?;
+            schema = load(ReadTier::Disk);
+        }
+        self.state.schema = schema.map_err(Interruption::into_error)?;
         Ok(())
     }
 
@@ -276,8 +283,9 @@ impl SqlSession {
         if locks.is_empty() {
             return Ok(Vec::new());
         }
-        let waiting = self.waiting(self.state.variables.lock_timeout().filter(|_| should_wait));
-        waiting.wait_for(self.transaction()?.lock(locks, should_wait)).await?.map_err(sql_error)
+        let (supervisor, timeout) =
+            (self.supervisor(), self.state.variables.lock_timeout().filter(|_| should_wait));
+        supervisor.wait_for(self.transaction()?.lock(locks, should_wait), timeout).await?.map_err(sql_error)
     }
 
     /// Takes the locks of a run. Returns `false` if the statement must run again, to skip rows that others have locked.
@@ -325,44 +333,9 @@ impl SqlSession {
             self.change_variables(|variables| variables.set_text(&name, Some(&value), is_local))?;
         }
         if !effects.sleep.is_zero() {
-            self.waiting(None).wait_for(runtime::time::sleep(effects.sleep)).await?;
+            self.supervisor().wait_for(runtime::time::sleep(effects.sleep), None).await?;
         }
         Ok(())
-    }
-
-    pub(super) fn check_stop(&self) -> SqlResult<()> {
-        check_stop(&self.services.canceller, &self.state.clock, self.deadline)
-    }
-
-    fn waiting(&self, lock_timeout: Option<Duration>) -> Waiting {
-        let time_left = self.deadline.map(|deadline| self.state.clock.time_until(deadline));
-        Waiting { services: self.services.clone(), time_left, lock_timeout }
-    }
-}
-
-/// The limits of one wait of a statement.
-struct Waiting {
-    services: Arc<Services>,
-    time_left: Option<Duration>,
-    lock_timeout: Option<Duration>,
-}
-
-impl Waiting {
-    async fn wait_for<T>(self, future: impl Future<Output = T>) -> SqlResult<T> {
-        let after = |time: Option<Duration>| async move {
-            match time {
-                Some(time) => runtime::time::sleep(time).await,
-                None => std::future::pending().await,
-            }
-        };
-        runtime::select! {
-            output = future => Ok(output),
-            () = self.services.canceller.cancelled() => Err(cancelled_error()),
-            () = after(self.time_left) => Err(timeout_error()),
-            () = after(self.lock_timeout) => {
-                Err(SqlError::new(SqlState::LOCK_NOT_AVAILABLE, "canceling statement due to lock timeout"))
-            }
-        }
     }
 }
 
@@ -375,7 +348,7 @@ pub(super) fn lost_error() -> SqlError {
     SqlError::internal("the transaction has no snapshot")
 }
 
-fn plan_outcome(plan: &Plan, output: PlanOutput, has_ended: bool) -> StatementOutcome {
+fn plan_outcome(plan: &Plan, output: PlanOutput, has_committed: bool) -> StatementOutcome {
     let PlanOutput { rows, memory, changed } = output;
     let tag = match plan.action {
         Action::Select(_) => CommandTag::Counted("SELECT"),
@@ -390,7 +363,7 @@ fn plan_outcome(plan: &Plan, output: PlanOutput, has_ended: bool) -> StatementOu
         columns,
         rows: rows.into(),
         tag,
-        has_committed: has_ended && changed > 0,
-        memory: Some(Arc::new(memory)),
+        has_committed,
+        memory: Arc::new(memory),
     })
 }

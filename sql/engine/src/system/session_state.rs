@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use runtime::{Clock, Entropy, sync::Mutex};
+use runtime::{Clock, Entropy, sync::ConnectionMutex};
 use sql_types::{BaseType, Datum, Environment, SessionZone, SqlError, SqlResult, SqlState, SqlType};
 
 use super::names::Names;
@@ -24,24 +24,10 @@ pub(crate) struct SessionState {
     pub(crate) entropy: Entropy,
     /// The name, value and `is_local` of the running statement's calls of `set_config`. A statement may be
     /// run several times, so the session passes them to `Variables::set_text` only after the last run.
-    pub(crate) deferred_settings: Mutex<Vec<(String, String, bool)>>,
+    pub(crate) deferred_settings: ConnectionMutex<Vec<(String, String, bool)>>,
 }
 
 impl SessionState {
-    /// Returns a copy for a statement that runs on another thread. It has no deferred settings.
-    pub(crate) fn copy(&self) -> SessionState {
-        SessionState {
-            schema: self.schema.clone(),
-            variables: self.variables.clone(),
-            user: self.user.clone(),
-            rights: self.rights.clone(),
-            clock: self.clock.clone(),
-            entropy: self.entropy.clone(),
-            deferred_settings: Mutex::default(),
-            ..*self
-        }
-    }
-
     pub(crate) fn search_path(&self) -> &[String] {
         self.variables.search_path()
     }

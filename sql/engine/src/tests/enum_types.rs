@@ -14,7 +14,7 @@ async fn session_with_table(engine: &TestEngine) -> SqlSession {
 }
 
 async fn prepare(session: &mut SqlSession, text: &str, types: &[Option<SqlType>]) -> Arc<PreparedSql> {
-    let statement = session.parse(text).unwrap().remove(0);
+    let statement = session.parse(text).await.unwrap().remove(0);
     let prepared = session.prepare(statement, types).await.unwrap();
     session.sync().await.unwrap();
     prepared

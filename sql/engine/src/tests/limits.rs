@@ -112,3 +112,56 @@ async fn a_short_statement_cannot_make_a_huge_plan() {
         assert_eq!(ask(&mut session, &statement).await, "54001", "{}", &statement[..40]);
     }
 }
+
+#[tokio::test]
+async fn the_meter_finds_memory_that_nothing_counts_by_hand() {
+    let engine = TestEngine::new(Settings { query_memory_bytes: 16 << 20, ..Settings::default() });
+    let mut session = engine.session().await;
+    let calls =
+        |count| Vec::from_iter((0..count).map(|n| format!("string_to_table(a, ',', '{n}')"))).join(", ");
+    let source = "FROM (SELECT repeat(repeat('x', 999) || ',', 1000) a OFFSET 0) z LIMIT 1";
+    assert_eq!(ask(&mut session, &format!("SELECT {} {source}", calls(40))).await, "53200");
+    run(&mut session, &format!("SELECT {} {source}", calls(4))).await;
+    let zeros = "SELECT length(('[' || repeat('1e131000,', 400) || '1]')::jsonb::text)";
+    assert_eq!(ask(&mut session, zeros).await, "53200");
+    assert_eq!(engine.engine.memory.of(None).used(), 0);
+}
+
+#[tokio::test]
+async fn a_row_whose_columns_share_a_large_value_fails_before_it_is_complete() {
+    let engine = TestEngine::new(Settings { query_memory_bytes: 32 << 20, ..Settings::default() });
+    let mut session = engine.session().await;
+    let list = |item: &str| Vec::from_iter((1..=500).map(|n| item.replace('#', &n.to_string()))).join(", ");
+    run(
+        &mut session,
+        &format!("CREATE TABLE t (id int PRIMARY KEY, {}); INSERT INTO t VALUES (1)", list("c# text")),
+    )
+    .await;
+    let upsert = "INSERT INTO t VALUES (1, repeat('x', 1000000)) ON CONFLICT (id) DO UPDATE SET";
+    assert_eq!(ask(&mut session, &format!("{upsert} {}", list("c# = excluded.c1"))).await, "54000");
+}
+
+#[tokio::test]
+async fn the_state_of_a_session_counts_until_the_session_ends() {
+    let engine = TestEngine::new(Settings { query_memory_bytes: 4 << 20, ..Settings::default() });
+    let default = format!("CREATE TABLE t (x text DEFAULT '{}')", "x".repeat(20_000));
+    run(&mut engine.session().await, &default).await;
+    for text in [
+        "SELECT set_config('search_path', repeat('a,', 4000) || 'a#', false); SAVEPOINT s",
+        "SELECT set_config('a.b#', repeat('a', 16000), false)",
+        "DECLARE c# CURSOR FOR SELECT repeat('a', 30000)",
+        "PREPARE p# AS INSERT INTO t VALUES ('a')",
+    ] {
+        let (mut session, mut answer) = (engine.session().await, String::new());
+        run(&mut session, "BEGIN").await;
+        for number in 0..250 {
+            answer = ask(&mut session, &text.replace('#', &number.to_string())).await;
+            if answer == "53200" {
+                break;
+            }
+        }
+        assert_eq!(answer, "53200", "{text}");
+        drop(session);
+        assert_eq!(engine.engine.memory.of(None).used(), 0);
+    }
+}

@@ -50,7 +50,7 @@ async fn parameters_get_their_types_from_their_use() {
         ("SELECT $1 FROM a WHERE x = ANY ($2) AND name LIKE $3 LIMIT $4", "text _int8 text int8"),
         ("UPDATE b SET note = $2 WHERE id IN ($1, $3) AND $4", "int4 text int4 bool"),
     ] {
-        let parsed = session.parse(statement).unwrap().remove(0);
+        let parsed = session.parse(statement).await.unwrap().remove(0);
         let prepared = session.prepare(parsed, &[]).await.unwrap();
         let names: Vec<_> = prepared.parameter_types().iter().map(|sql_type| sql_type.name()).collect();
         assert_eq!(names.join(" "), expected, "{statement}");
@@ -63,7 +63,7 @@ async fn a_cached_plan_follows_the_schema_changes_of_other_sessions() {
     let (mut reader, mut changer) = (engine.session().await, engine.session().await);
     run(&mut changer, "CREATE TABLE t (id int PRIMARY KEY, note text); INSERT INTO t VALUES (1, 'old')")
         .await;
-    let parsed = reader.parse("SELECT note FROM t WHERE id = $1").unwrap().remove(0);
+    let parsed = reader.parse("SELECT note FROM t WHERE id = $1").await.unwrap().remove(0);
     let prepared = reader.prepare(parsed, &[Some(SqlType::INT8)]).await.unwrap();
     for (change, expected) in [
         ("SELECT", "old"),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use api::{AccessRules, Authorizer, Catalog, Login, Permission, Principal, Role};
-use core_types::{ErrorKind, GroupId, RoleId};
+use core_types::{ErrorKind, GroupId, MemoryPool, MemoryShares, RoleId};
 use replicated_state::testing::RoleCatalog;
 
 use super::{TestEngine, ask, execute, run};
@@ -224,4 +224,19 @@ async fn the_catalog_shows_the_roles_that_the_client_may_see() {
             "{query}"
         );
     }
+}
+
+#[tokio::test]
+async fn a_user_who_has_taken_all_its_memory_leaves_some_to_others() {
+    let (mut setup, ..) = Setup::new().await;
+    setup.test.engine.memory = MemoryShares::new(MemoryPool::new(32 << 20));
+    let (mut ann, mut bob) = (setup.log_in("ann").await, setup.log_in("bob").await);
+    let declare = |number| format!("DECLARE c{number} CURSOR WITH HOLD FOR SELECT repeat('a', 500000)");
+    let mut cursors = 0;
+    while ask(&mut ann, &declare(cursors)).await != "53200" {
+        cursors += 1;
+    }
+    assert!((40..=52).contains(&cursors), "{cursors}");
+    assert_eq!(ask(&mut ann, "SELECT 1").await, "1");
+    assert_eq!(ask(&mut bob, "SELECT length(repeat('a', 2000000))").await, "2000000");
 }

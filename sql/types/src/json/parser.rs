@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use super::tree::{Jsonb, MAX_JSON_DEPTH, too_deep};
-use crate::error::{SqlError, SqlResult, check_value_size};
+use crate::error::{SqlError, SqlResult};
 use crate::numeric::Numeric;
 use crate::scan::{take_prefix, take_while};
 use crate::sql_state::SqlState;
+use crate::supervision::{check_value_size, count_bytes};
 
 impl Jsonb {
     pub fn parse(text: &str) -> SqlResult<Self> {
@@ -173,6 +174,7 @@ impl<'a> Parser<'a> {
                 (word.len().max(1), matches!(word, "true" | "false" | "null"))
             }
         };
+        count_bytes(length)?;
         let (token, rest) = self.rest.split_at(length);
         self.rest = rest;
         if is_valid { Ok(token) } else { Err(invalid_token(token)) }

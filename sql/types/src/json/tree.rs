@@ -5,9 +5,10 @@ use std::fmt;
 use std::ops::Deref;
 use std::sync::Arc;
 
-use crate::error::{SqlError, SqlResult, check_value_size};
+use crate::error::{SqlError, SqlResult};
 use crate::numeric::Numeric;
 use crate::sql_state::SqlState;
+use crate::supervision::{check_value_size, count_bytes};
 
 /// Arrays and objects nest at most this deep, because the code that walks them is recursive.
 pub const MAX_JSON_DEPTH: usize = 256;
@@ -180,6 +181,10 @@ impl Eq for Jsonb {}
 
 impl fmt::Display for Jsonb {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // `to_string` would panic on an error.
+        if count_bytes(self.own_bytes()).is_err() {
+            return Ok(());
+        }
         match self {
             Self::Null => formatter.write_str("null"),
             Self::String(text) => write_quoted(text, formatter),

@@ -2,7 +2,7 @@
 
 use num_bigint::{BigInt, Sign};
 
-use super::number::{Form, MAX_INTEGER_DIGITS, MAX_SCALE, Numeric, power_of_ten};
+use super::number::{Form, MAX_INTEGER_DIGITS, MAX_SCALE, Numeric, count_digits, power_of_ten};
 use crate::error::{SqlError, SqlResult};
 use crate::sql_state::SqlState;
 
@@ -23,6 +23,7 @@ impl Numeric {
             Form::NegativeInfinity => Self::INFINITY,
             Form::Small(small, scale) => Self::from_scaled(-i128::from(*small), *scale),
             Form::Large(large, scale) => Self::from_bounded_parts(-&**large, *scale),
+            Form::Shifted(first, zeros) => Self(Form::Shifted((-&**first).into(), *zeros)),
             Form::Infinity => Self::NEGATIVE_INFINITY,
             Form::NotANumber => Self::NAN,
         }
@@ -38,6 +39,7 @@ impl Numeric {
         }
         match (self.is_finite(), other.is_finite()) {
             (true, true) => {
+                self.count_calculation(other)?;
                 let scale = self.scale().max(other.scale());
                 Self::from_parts(&*self.coefficient_at(scale) + &*other.coefficient_at(scale), scale)
             }
@@ -59,11 +61,13 @@ impl Numeric {
         if !self.is_finite() || !other.is_finite() {
             return Ok(Self::infinity_with_sign(self.signum() * other.signum()));
         }
+        self.count_calculation(other)?;
         Self::from_rounded_parts(&*self.coefficient() * &*other.coefficient(), scale, scale.min(MAX_SCALE))
     }
 
     /// Divides with at least 16 significant digits, and with no smaller scale than either operand has.
     pub fn divide(&self, other: &Self) -> SqlResult<Self> {
+        self.count_calculation(other)?;
         let ((left_weight, left_group), (right_weight, right_group)) =
             (self.leading_group(), other.leading_group());
         let weight = left_weight - right_weight - i32::from(left_group <= right_group);
@@ -89,6 +93,7 @@ impl Numeric {
             (false, true) => Ok(Self::infinity_with_sign(self.signum() * other.signum())),
             (true, false) => Ok(Self::ZERO),
             (true, true) => {
+                self.count_calculation(other)?;
                 let shift = scale + other.scale() - self.scale();
                 let dividend = self.coefficient_at(self.scale() + shift.max(0));
                 let divisor = other.coefficient_at(other.scale() - shift.min(0));
@@ -105,6 +110,7 @@ impl Numeric {
             (false, _) => Ok(Self::NAN),
             (true, false) => Ok(self.clone()),
             (true, true) => {
+                self.count_calculation(other)?;
                 let scale = self.scale().max(other.scale());
                 Self::from_parts(&*self.coefficient_at(scale) % &*other.coefficient_at(scale), scale)
             }
@@ -150,6 +156,8 @@ impl Numeric {
             };
             return Ok(Self::from_scaled(coefficient, scale as u16));
         }
+        self.count_calculation(&Self::ONE)?;
+        count_digits(scale.abs_diff(self.scale()) as usize)?;
         Self::from_parts(shift_digits(&self.coefficient(), scale - self.scale(), rounding), scale)
     }
 

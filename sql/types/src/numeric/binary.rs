@@ -6,7 +6,7 @@
 use num_bigint::BigInt;
 
 use super::arithmetic::{Rounding, shift_digits};
-use super::number::{Form, MAX_SCALE, Numeric};
+use super::number::{Form, MAX_SCALE, Numeric, count_digits};
 use crate::error::{SqlError, SqlResult};
 use crate::scan::{check_consumed, take_array};
 use crate::sql_state::SqlState;
@@ -42,6 +42,7 @@ impl Numeric {
         }
         check_consumed(bytes)?;
         digits.truncate(4 * kept_groups as usize);
+        count_digits(digits.len())?;
         let magnitude = BigInt::parse_bytes(&digits, 10).unwrap_or_default();
         let coefficient = match sign {
             POSITIVE => magnitude,
@@ -52,6 +53,10 @@ impl Numeric {
             _ => return Err(invalid("sign")),
         };
         let shift = 4 * (i32::from(weight) + 1 - kept_groups) + scale;
+        if scale == 0 && shift > 0 {
+            return Self::from_parts(coefficient, -shift);
+        }
+        count_digits(shift.unsigned_abs() as usize)?;
         Self::from_parts(shift_digits(&coefficient, shift, Rounding::TowardZero), scale)
     }
 

@@ -8,11 +8,14 @@ use num_bigint::{BigInt, Sign};
 
 use crate::error::{SqlError, SqlResult};
 use crate::sql_state::SqlState;
+use crate::supervision::count_steps;
 
 /// A number has at most this many digits before the decimal point.
 pub(super) const MAX_INTEGER_DIGITS: i32 = 131_072;
 /// A number has at most this many digits after the decimal point.
 pub(super) const MAX_SCALE: i32 = 16_383;
+/// An exponent adds at most this many zeros to a coefficient. More zeros are only counted.
+const MAX_ADDED_ZEROS: i32 = 1000;
 
 /// A decimal number of arbitrary precision, an infinity, or NaN.
 ///
@@ -27,6 +30,8 @@ pub(super) enum Form {
     Small(i64, u16),
     /// The coefficient does not fit into an `i64`.
     Large(Arc<BigInt>, u16),
+    /// An integer, as its first digits and a large number of zeros after them. Its coefficient takes milliseconds to compute.
+    Shifted(Arc<BigInt>, i32),
     Infinity,
     NotANumber,
 }
@@ -55,10 +60,14 @@ impl Numeric {
         if !(-MAX_INTEGER_DIGITS..=MAX_SCALE).contains(&scale) {
             return Err(overflow());
         }
+        count_digits(coefficient.bits() as usize / 3)?;
         // A digit needs more than three bits, so most numbers pass without counting their digits.
         let max_digits = MAX_INTEGER_DIGITS + scale;
         if coefficient.bits() > 3 * max_digits as u64 && digit_count(&coefficient) > max_digits {
             return Err(overflow());
+        }
+        if scale < -MAX_ADDED_ZEROS {
+            return Ok(Self(Form::Shifted(Arc::new(coefficient), -scale)));
         }
         let coefficient = if scale < 0 { coefficient * power_of_ten(-scale) } else { coefficient };
         Ok(Self::from_bounded_parts(coefficient, scale.max(0) as u16))
@@ -72,12 +81,27 @@ impl Numeric {
     }
 
     /// Returns the number without its decimal point, or zero if it is not finite.
-    pub(crate) fn coefficient(&self) -> Cow<'_, BigInt> {
+    pub(super) fn coefficient(&self) -> Cow<'_, BigInt> {
+        self.coefficient_at(self.scale())
+    }
+
+    /// Returns the arguments for [`Numeric::from_parts`], without any computation.
+    pub(crate) fn parts(&self) -> (Cow<'_, BigInt>, i32) {
         match &self.0 {
-            Form::Small(coefficient, _) => Cow::Owned((*coefficient).into()),
-            Form::Large(coefficient, _) => Cow::Borrowed(coefficient),
-            _ => Cow::Owned(BigInt::ZERO),
+            Form::Small(small, _) => (Cow::Owned((*small).into()), self.scale()),
+            Form::Large(large, _) => (Cow::Borrowed(large), self.scale()),
+            Form::Shifted(first, zeros) => (Cow::Borrowed(first), -zeros),
+            _ => (Cow::Owned(BigInt::ZERO), 0),
         }
+    }
+
+    /// Counts the work of a calculation with two numbers, before it begins.
+    pub(super) fn count_calculation(&self, other: &Self) -> SqlResult<()> {
+        let digits = |number: &Self| match &number.0 {
+            Form::Shifted(_, zeros) => number.memory_bytes() + *zeros as usize,
+            _ => number.memory_bytes(),
+        };
+        count_digits(digits(self) + digits(other))
     }
 
     /// Returns the coefficient of a finite number if it fits into an `i64`.
@@ -98,7 +122,7 @@ impl Numeric {
     }
 
     pub fn is_finite(&self) -> bool {
-        matches!(self.0, Form::Small(..) | Form::Large(..))
+        matches!(self.0, Form::Small(..) | Form::Large(..) | Form::Shifted(..))
     }
 
     pub fn is_zero(&self) -> bool {
@@ -114,8 +138,8 @@ impl Numeric {
         match &self.0 {
             Form::NegativeInfinity => -1,
             Form::Small(coefficient, _) => coefficient.signum(),
-            Form::Large(coefficient, _) if coefficient.sign() == Sign::Minus => -1,
-            Form::Large(..) | Form::Infinity => 1,
+            Form::Large(large, _) | Form::Shifted(large, _) if large.sign() == Sign::Minus => -1,
+            Form::Large(..) | Form::Shifted(..) | Form::Infinity => 1,
             Form::NotANumber => 0,
         }
     }
@@ -125,24 +149,27 @@ impl Numeric {
         let digits = match &self.0 {
             Form::Small(small, _) => small.unsigned_abs().checked_ilog10().map_or(0, |log| log as i32 + 1),
             Form::Large(large, _) => digit_count(large),
+            Form::Shifted(first, zeros) => digit_count(first) + zeros,
             _ => 0,
         };
         digits - self.scale()
     }
 
-    /// Estimates the size beyond 16 bytes, as the larger of the sizes in memory and as text.
+    /// Estimates the size beyond 16 bytes, as the larger of the sizes in memory and as text. Zeros that are only
+    /// counted have no size.
     pub fn memory_bytes(&self) -> usize {
         match &self.0 {
             Form::Large(large, scale) => 48 + (large.bits() as usize / 3).max(usize::from(*scale)),
+            Form::Shifted(first, _) => 48 + first.bits() as usize / 3,
             _ => (self.scale() as usize).saturating_sub(16),
         }
     }
 
-    /// Returns the coefficient for a scale that is at least the number's own.
+    /// Returns the coefficient for a scale that is at least that of [`Numeric::parts`].
     pub(super) fn coefficient_at(&self, scale: i32) -> Cow<'_, BigInt> {
-        match scale - self.scale() {
-            0 => self.coefficient(),
-            shift => Cow::Owned(&*self.coefficient() * power_of_ten(shift)),
+        match self.parts() {
+            (coefficient, own_scale) if own_scale == scale => coefficient,
+            (coefficient, own_scale) => Cow::Owned(&*coefficient * power_of_ten(scale - own_scale)),
         }
     }
 
@@ -168,6 +195,11 @@ impl Numeric {
             _ => self.signum(),
         }
     }
+}
+
+/// Counts the work of multiplying, dividing or converting a number with this many digits.
+pub(super) fn count_digits(digits: usize) -> SqlResult<()> {
+    count_steps(digits / 4 + digits.saturating_mul(digits) / 256)
 }
 
 pub(super) fn overflow() -> SqlError {
@@ -205,7 +237,23 @@ impl Ord for Numeric {
             return left.cmp(&right);
         }
         self.rank().cmp(&other.rank()).then_with(|| {
-            let scale = self.scale().max(other.scale());
+            if self.is_zero() || !self.is_finite() {
+                return Ordering::Equal;
+            }
+            let ((left, left_scale), (right, right_scale)) = (self.parts(), other.parts());
+            // Most numbers differ so much in size that they need no common scale, which takes long to reach.
+            let more_bits = left.bits() as f64 - right.bits() as f64;
+            let more_digits = more_bits * std::f64::consts::LOG10_2 - f64::from(left_scale - right_scale);
+            if more_digits.abs() > 1.0 {
+                return if (more_digits > 0.0) == self.is_negative() {
+                    Ordering::Less
+                } else {
+                    Ordering::Greater
+                };
+            }
+            // A comparison must stay consistent, so only the caller's next count stops the work.
+            let _ = count_digits(left_scale.abs_diff(right_scale) as usize);
+            let scale = left_scale.max(right_scale);
             self.coefficient_at(scale).cmp(&other.coefficient_at(scale))
         })
     }

@@ -8,10 +8,11 @@ use super::arithmetic::{MAX_INEXACT_SCALE, MIN_SIGNIFICANT_DIGITS, Rounding, shi
 use super::number::{MAX_INTEGER_DIGITS, Numeric, overflow, power_of_ten};
 use crate::error::{SqlError, SqlResult};
 use crate::sql_state::SqlState;
+use crate::supervision::count_long_work;
 
 /// Series use this many extra digits, which absorb their rounding errors.
 const GUARD_DIGITS: i32 = 30;
-/// Series use at most this many digits, because a statement cannot be cancelled while one is summed.
+/// Series use at most this many digits, so that each of their terms takes little time.
 const MAX_SERIES_DIGITS: i32 = 5000;
 /// Powers of `e` overflow from this exponent on.
 const MAX_EXPONENT: f64 = 6000.0;
@@ -172,8 +173,8 @@ impl Numeric {
     fn fixed_logarithm(&self, digits: i32) -> SqlResult<BigInt> {
         let one = series_unit(digits)?;
         let exponent = self.magnitude() - 1;
-        let logarithm = logarithm_series(self.fixed(digits - exponent), &one);
-        Ok(if exponent == 0 { logarithm } else { logarithm + logarithm_series(&one * 10, &one) * exponent })
+        let logarithm = logarithm_series(self.fixed(digits - exponent), &one)?;
+        Ok(if exponent == 0 { logarithm } else { logarithm + logarithm_series(&one * 10, &one)? * exponent })
     }
 }
 
@@ -195,7 +196,7 @@ fn series_unit(digits: i32) -> SqlResult<BigInt> {
 }
 
 /// Takes roots until a number from 1 to 10 is close to 1, and then sums the series of `2 artanh`.
-fn logarithm_series(mut number: BigInt, one: &BigInt) -> BigInt {
+fn logarithm_series(mut number: BigInt, one: &BigInt) -> SqlResult<BigInt> {
     const ROOTS: u8 = 8;
     for _ in 0..ROOTS {
         number = (number * one).sqrt();
@@ -204,11 +205,12 @@ fn logarithm_series(mut number: BigInt, one: &BigInt) -> BigInt {
     let square = &power * &power / one;
     let (mut sum, mut divisor) = (BigInt::ZERO, 1u32);
     while power.sign() != Sign::NoSign {
+        count_long_work()?;
         sum += &power / divisor;
         power = power * &square / one;
         divisor += 2;
     }
-    sum << (ROOTS + 1)
+    Ok(sum << (ROOTS + 1))
 }
 
 /// Raises `e` to a power, which gives about `10^weight`. The callback returns the exponent times `10^digits`.
@@ -225,6 +227,7 @@ fn exponential(weight: f64, scale: i32, exponent: impl Fn(i32) -> SqlResult<BigI
     let reduced = exponent(digits)? >> HALVINGS;
     let (mut sum, mut term, mut index) = (BigInt::ZERO, one.clone(), 0u32);
     while term.sign() != Sign::NoSign {
+        count_long_work()?;
         sum += &term;
         index += 1;
         term = term * &reduced / &one / index;

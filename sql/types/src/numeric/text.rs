@@ -4,9 +4,10 @@ use std::fmt;
 
 use num_bigint::BigInt;
 
-use super::number::{Form, MAX_INTEGER_DIGITS, MAX_SCALE, Numeric, overflow};
+use super::number::{Form, MAX_INTEGER_DIGITS, MAX_SCALE, Numeric, count_digits, overflow};
 use crate::error::{SqlError, SqlResult};
 use crate::scan::{split_sign, trim_space};
+use crate::supervision::count_bytes;
 
 impl Numeric {
     /// Reads a number such as `-1.50`, `.5e3`, `NaN` or `Infinity`.
@@ -41,6 +42,7 @@ impl Numeric {
         if digits.len() > (MAX_INTEGER_DIGITS + MAX_SCALE) as usize {
             return Err(overflow());
         }
+        count_digits(digits.len())?;
         let large = BigInt::parse_bytes(&digits, 10).unwrap_or_default();
         Self::from_parts(if is_negative { -large } else { large }, scale)
     }
@@ -71,11 +73,18 @@ impl Numeric {
         self.truncate((self.scale() - zeros as i32).max(0)).unwrap_or_else(|_| self.clone())
     }
 
-    /// Returns the digits of the coefficient, without a sign.
+    /// Returns the digits of the coefficient, without a sign. Returns none if the work must stop.
     pub(crate) fn digits(&self) -> String {
         match &self.0 {
             Form::Small(small, _) => small.unsigned_abs().to_string(),
-            _ => self.coefficient().magnitude().to_string(),
+            _ => {
+                let (first, scale) = self.parts();
+                let zeros = usize::try_from(-scale).unwrap_or(0);
+                match count_digits(first.bits() as usize / 3).and_then(|()| count_bytes(zeros)) {
+                    Ok(()) => first.magnitude().to_string() + &"0".repeat(zeros),
+                    Err(_) => String::new(),
+                }
+            }
         }
     }
 }
@@ -87,7 +96,7 @@ impl fmt::Display for Numeric {
             Form::NotANumber => formatter.write_str("NaN"),
             Form::Infinity | Form::NegativeInfinity => write!(formatter, "{sign}Infinity"),
             Form::Small(small, 0) => write!(formatter, "{small}"),
-            Form::Large(_, 0) => write!(formatter, "{sign}{}", self.digits()),
+            Form::Large(_, 0) | Form::Shifted(..) => write!(formatter, "{sign}{}", self.digits()),
             Form::Small(_, scale) | Form::Large(_, scale) => {
                 let (digits, scale) = (self.digits(), usize::from(scale));
                 let (whole, fraction) = digits.split_at(digits.len().saturating_sub(scale));

@@ -18,6 +18,7 @@ const CASES: &[(&str, &str, &str, &str)] = &[
     ("numeric", "-1.5", "3801defeefff", "20021d"),
     ("numeric", "0.00", "3802", "200400"),
     ("numeric", "1e19", "380321140b00", "620b0000008ac7230489e80000"),
+    ("numeric", "1e2000", "38032207d10b00", "6705fffff83001"),
     ("numeric", "-inf", "3800", "05"),
     ("numeric", "inf", "3804", "04"),
     ("numeric", "NaN", "3805", "03"),

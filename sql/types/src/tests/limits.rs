@@ -84,3 +84,52 @@ fn json_text_keeps_its_spelling() {
     assert_eq!(JsonText::parse(r#""\n""#).unwrap(), JsonText::String("\n".into()));
     assert_eq!(JsonText::parse(" 1.0 ").unwrap(), JsonText::Literal("1.0"));
 }
+
+#[test]
+fn a_number_with_a_large_exponent_is_short_work() {
+    let until_long = |steps| if steps < LONG_WORK_STEPS { Ok(()) } else { Err(WorkStop::NeedsThread) };
+    let store_and_compare = || {
+        let (document, mut bytes) =
+            (value("jsonb", &format!("[{}1]", "1e131000,".repeat(1000))).unwrap(), Vec::new());
+        write_stored(&document, &mut bytes);
+        bytes.len() < 10_000 && read_stored(&mut &bytes[..]).unwrap() == document
+    };
+    assert_eq!(supervise(until_long, store_and_compare), Ok(true));
+    let large = Numeric::parse("1e131000").unwrap();
+    assert_eq!(supervise(until_long, || large.add(&Numeric::ONE)), Err(WorkStop::NeedsThread));
+}
+
+#[test]
+fn a_number_with_a_large_exponent_behaves_like_its_digits() {
+    let number = |text: &str| Numeric::parse(text).unwrap();
+    let digits = format!("-15{}", "0".repeat(1999));
+    let (short, long) = (number("-1.5e2000"), number(&digits));
+    let forms = |number: &Numeric| {
+        let (datum, mut key, mut binary) = (Datum::Numeric(number.clone()), Vec::new(), Vec::new());
+        write_key(&datum, &mut key);
+        write_binary(&datum, SqlType::NUMERIC, &mut binary);
+        assert_eq!(parse_binary(SqlType::NUMERIC, &binary).unwrap(), datum);
+        let results = [
+            number.add(&number.abs()),
+            number.multiply(number),
+            number.divide(&7_i64.into()),
+            number.round(2),
+        ];
+        (number.to_string(), key, binary, results.map(|result| result.unwrap().to_string()))
+    };
+    assert_eq!(forms(&short), forms(&long));
+    let ascending = [
+        "-1e2001",
+        &format!("{digits}.1"),
+        "-1.5e2000",
+        "-1e2000",
+        "-1",
+        "0e-99",
+        "1e-99",
+        "9e1999",
+        "1e2000",
+    ];
+    for pair in ascending.map(number).windows(2) {
+        assert!(pair[0] < pair[1] && pair[1] > pair[0] && short == long);
+    }
+}

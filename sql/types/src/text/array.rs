@@ -1,9 +1,10 @@
 //! The text of arrays with one dimension, such as `{1,NULL,"a b"}`.
 
 use crate::datum::Datum;
-use crate::error::{SqlError, SqlResult, check_value_size};
+use crate::error::{SqlError, SqlResult};
 use crate::scan::{append, is_space, take_prefix, trim_space};
 use crate::sql_state::SqlState;
+use crate::supervision::check_value_size;
 
 pub(super) fn parse(text: &str, parse_element: impl Fn(&str) -> SqlResult<Datum>) -> SqlResult<Datum> {
     let malformed = |detail: &str| {

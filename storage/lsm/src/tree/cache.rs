@@ -24,7 +24,10 @@ use std::{
 };
 
 use bytes::Bytes;
-use runtime::sync::{Mutex, MutexGuard};
+use runtime::{
+    request_memory,
+    sync::{Mutex, MutexGuard},
+};
 
 use super::admission_filter::AdmissionFilter;
 
@@ -173,6 +176,8 @@ impl CacheShard {
         if entry.bytes() > self.budget_bytes {
             return false;
         }
+        // The cache has its own budget, so its blocks do not count for the request that has read or evicted them.
+        request_memory::exclude(entry.bytes().cast_signed());
         self.bytes += entry.bytes();
         self.queue.push_back(key);
         self.entries.insert(key, entry);
@@ -183,6 +188,7 @@ impl CacheShard {
     /// Replaces the block of an entry, if there is one.
     fn exchange(&mut self, key: CacheKey, block: Bytes) {
         let Some(entry) = self.entries.get_mut(&key) else { return };
+        request_memory::exclude(block.len().cast_signed() - entry.block.len().cast_signed());
         self.bytes -= entry.bytes();
         entry.block = block;
         self.bytes += entry.bytes();
@@ -197,6 +203,7 @@ impl CacheShard {
                 entry.uses -= 1;
                 self.queue.push_back(key);
             } else {
+                request_memory::exclude(-entry.bytes().cast_signed());
                 self.bytes -= entry.bytes();
                 self.entries.remove(&key);
             }

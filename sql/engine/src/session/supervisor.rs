@@ -1,0 +1,131 @@
+//! Runs the pieces of a statement's work within its limits, and decides on which thread each piece runs.
+//!
+//! A piece begins on the connection's worker thread. If it turns out to be long, it is repeated on a statement thread.
+
+use std::{future::Future, sync::Arc, time::Duration};
+
+use runtime::{compute::is_compute_thread, task};
+use sql_types::{LONG_WORK_STEPS, SqlError, SqlResult, SqlState, WorkStop, supervise};
+
+use crate::{
+    executor::Services,
+    interruption::Interruption,
+    limits::timeout_error,
+    statement_threads::{is_turn_over, move_to_thread},
+};
+
+/// Number of steps from which work on a worker thread also reads the clock. A read by key has fewer.
+const TIMED_STEPS: usize = 2048;
+/// Time after which work leaves its worker thread, even if it has counted few steps.
+const MAX_WORKER_TIME: Duration = Duration::from_millis(5);
+
+/// Applies the limits of one statement or message: its time, its memory, and requests to cancel it.
+#[derive(Clone)]
+pub struct Supervisor {
+    services: Arc<Services>,
+    /// The time since boot at which the work must stop.
+    deadline: Option<Duration>,
+    /// `false` if only the end of the connection stops the work.
+    is_cancellable: bool,
+}
+
+impl Supervisor {
+    pub(super) fn new(services: Arc<Services>, deadline: Option<Duration>) -> Supervisor {
+        Supervisor { services, deadline, is_cancellable: true }
+    }
+
+    /// Returns the supervisor for work after a commit, which neither a timeout nor a request to cancel may stop.
+    pub fn after_commit(self) -> Supervisor {
+        Supervisor { deadline: None, is_cancellable: false, ..self }
+    }
+
+    /// Runs `work`, which counts its steps with [`sql_types::count_steps`]. A first call of `work` may be stopped at any
+    /// count, and is then followed by a second call on a statement thread.
+    ///
+    /// # Errors
+    /// Those of `work`, 57014 after a cancellation or a timeout, and 53200 if memory is short.
+    pub async fn run<T, E: From<SqlError>>(&self, mut work: impl FnMut() -> Result<T, E>) -> Result<T, E> {
+        self.share_worker().await;
+        match self.attempt(!is_compute_thread(), &mut work) {
+            Ok(result) => return result,
+            Err(WorkStop::Error(error)) => return Err(error.into()),
+            Err(WorkStop::NeedsThread) => {}
+        }
+        self.leave_worker().await?;
+        self.attempt(false, work).unwrap_or_else(|stop| Err(Interruption::from(stop).into_error().into()))
+    }
+
+    /// Runs `work` once on this thread, with a meter for its memory.
+    pub(super) fn attempt<T>(&self, must_be_short: bool, work: impl FnOnce() -> T) -> Result<T, WorkStop> {
+        let (supervisor, mut timed_since) = (self.clone(), None);
+        let check = move |steps| {
+            supervisor.check_stop().map_err(WorkStop::Error)?;
+            if !must_be_short || steps < TIMED_STEPS {
+                return Ok(());
+            }
+            let now = supervisor.services.clock.time_since_boot();
+            let is_long =
+                steps >= LONG_WORK_STEPS || now >= *timed_since.get_or_insert(now) + MAX_WORKER_TIME;
+            if is_long { Err(WorkStop::NeedsThread) } else { Ok(()) }
+        };
+        self.services.memory.meter().measure(|| supervise(check, work))
+    }
+
+    /// Lets other sessions run, if this one has had its worker thread for long enough.
+    pub async fn share_worker(&self) {
+        if is_turn_over(&self.services.clock) {
+            task::yield_now().await;
+        }
+    }
+
+    /// Returns on a statement thread, as soon as the user may take one. The next wait of the caller ends its stay.
+    ///
+    /// # Errors
+    /// 57014 after a cancellation or a timeout.
+    pub async fn leave_worker(&self) -> SqlResult<()> {
+        if !is_compute_thread() {
+            let Services { threads, user, canceller, .. } = &*self.services;
+            // The future is large, and most statements do not need it.
+            let permit = Box::pin(self.wait_for(threads.acquire(user.as_deref()), None)).await?;
+            move_to_thread(permit, canceller.clone()).await;
+        }
+        Ok(())
+    }
+
+    /// Fails if the statement must stop.
+    pub(super) fn check_stop(&self) -> SqlResult<()> {
+        let Services { canceller, clock, .. } = &*self.services;
+        if self.is_cancellable {
+            canceller.check()?
+        } else {
+            canceller.check_open()?
+        }
+        if self.deadline.is_some_and(|deadline| clock.time_since_boot() >= deadline) {
+            return Err(timeout_error());
+        }
+        Ok(())
+    }
+
+    /// Waits for `future`, unless the statement must stop or `lock_timeout` passes before.
+    pub(super) async fn wait_for<T>(
+        &self,
+        future: impl Future<Output = T>,
+        lock_timeout: Option<Duration>,
+    ) -> SqlResult<T> {
+        let after = |time: Option<Duration>| async move {
+            match time {
+                Some(time) => runtime::time::sleep(time).await,
+                None => std::future::pending().await,
+            }
+        };
+        let time_left = self.deadline.map(|deadline| self.services.clock.time_until(deadline));
+        runtime::select! {
+            output = future => Ok(output),
+            error = self.services.canceller.cancelled(), if self.is_cancellable => Err(error),
+            () = after(time_left) => Err(timeout_error()),
+            () = after(lock_timeout) => {
+                Err(SqlError::new(SqlState::LOCK_NOT_AVAILABLE, "canceling statement due to lock timeout"))
+            }
+        }
+    }
+}
