@@ -2,6 +2,7 @@
 tells its clients why."""
 
 from checks import expect, say, wait_for_line
+from costly.postgresql import ENDLESS
 from postgresql_checks import Wire, connect, message, rejects, rows, value
 
 db = connect()
@@ -21,10 +22,11 @@ rejects(db, "INSERT INTO notes (text) VALUES ('note 7')", "23505")
 assert value(db, "INSERT INTO notes (text) VALUES ('new') RETURNING id") > 50
 db.execute("UPDATE notes SET text = 'committed' WHERE id = 1")
 
-idle, busy = Wire(), Wire()
-busy.send(message("Q", "SELECT pg_sleep(600)"))
+idle, waiting, busy = Wire(), Wire(), Wire()
+waiting.send(message("Q", "SELECT pg_sleep(600)"))
+busy.send(message("Q", ENDLESS))
 say("stop")
-expect([idle.ask(), busy.ask()], ["57P01 closed"] * 2)
+expect([idle.ask(), waiting.ask(), busy.ask()], ["57P01 closed"] * 3)
 wait_for_line("restarted")
 expect(value(connect(), "SELECT text FROM notes WHERE id = 1"), "committed")
 say("done")

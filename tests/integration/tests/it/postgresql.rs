@@ -7,7 +7,7 @@ use std::{process::Command, time::Duration};
 
 use crate::{
     harness::{
-        Program, Server,
+        Program, Server, ServerOptions,
         cluster::{Cluster, LIMIT, tool},
         http,
         server::verify,
@@ -51,6 +51,17 @@ fn row_locks_and_isolation_levels_behave_as_in_postgresql() {
 #[test]
 fn rare_messages_are_answered_and_wrong_ones_do_no_harm() {
     passes("postgresql_wire.py");
+}
+
+#[test]
+fn long_work_can_be_stopped_and_its_panic_closes_only_its_connection() {
+    need_python!();
+    let environment =
+        [("HOLDFAST_PANIC", "contain"), ("HOLDFAST_INJECT_PANICS", "postgresql statement thread")];
+    let server =
+        ServerOptions::new("postgresql-long-work").program("holdfast").environment(&environment).start();
+    assert_eq!(Program::run(&server, "postgresql_long_work.py", &[]), ["done"]);
+    assert_eq!(http::metric(server.http(), "holdfast_panics_total"), 1.0);
 }
 
 #[test]
