@@ -1,20 +1,21 @@
-"""Stops statements that run on a statement thread. The server panics in the first job of such a thread."""
+"""Stops statements that run on a statement thread. After a restart, the server panics in the first job of such a thread."""
 
 import select
 import struct
 
-from checks import expect
+from checks import expect, say, wait_for_line
 from costly.postgresql import ENDLESS
 from postgresql_checks import Wire, connect, fails, message, rejects, run_checks, value
 
 LOCK = "BEGIN; SELECT FROM t FOR UPDATE"
 
 
-def check_a_panic_closes_the_connection():
-    db = connect()
-    expect(Wire().ask(message("Q", "SELECT 'a' ~ 'a'")), "closed")
+def check_a_panic_closes_the_connection_and_frees_its_locks():
+    db, wire = connect(), Wire()
+    expect(wire.ask(message("Q", LOCK)), "C T D C Z")
+    expect(wire.ask(message("Q", "SELECT 'a' ~ 'a'")), "closed")
+    db.execute(f"SET lock_timeout = '20s'; {LOCK}; ROLLBACK")
     expect(value(db, "SELECT 'a' ~ 'a'"), True)
-    db.execute("CREATE TABLE t (id int PRIMARY KEY, doc jsonb); INSERT INTO t VALUES (1)")
 
 
 def check_a_request_to_cancel_ends_a_call():
@@ -46,4 +47,7 @@ def check_large_exponents_are_stored():
     expect(value(db, "SELECT doc ->> 999 FROM t WHERE id = 2"), "1" + "0" * 131_000)
 
 
+connect().execute("CREATE TABLE t (id int PRIMARY KEY, doc jsonb); INSERT INTO t VALUES (1)")
+say("restart")
+wait_for_line("restarted")
 run_checks(globals())

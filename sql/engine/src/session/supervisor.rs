@@ -45,7 +45,6 @@ impl Supervisor {
     /// # Errors
     /// Those of `work`, 57014 after a cancellation or a timeout, and 53200 if memory is short.
     pub async fn run<T, E: From<SqlError>>(&self, mut work: impl FnMut() -> Result<T, E>) -> Result<T, E> {
-        self.share_worker().await;
         match self.attempt(!is_compute_thread(), &mut work) {
             Ok(result) => return result,
             Err(WorkStop::Error(error)) => return Err(error.into()),

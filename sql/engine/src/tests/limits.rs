@@ -124,6 +124,7 @@ async fn the_meter_finds_memory_that_nothing_counts_by_hand() {
     run(&mut session, &format!("SELECT {} {source}", calls(4))).await;
     let zeros = "SELECT length(('[' || repeat('1e131000,', 400) || '1]')::jsonb::text)";
     assert_eq!(ask(&mut session, zeros).await, "53200");
+    assert_eq!(ask(&mut session, "SELECT repeat('a.', 1000000)::regclass").await, "53200");
     assert_eq!(engine.engine.memory.of(None).used(), 0);
 }
 
@@ -164,4 +165,14 @@ async fn the_state_of_a_session_counts_until_the_session_ends() {
         drop(session);
         assert_eq!(engine.engine.memory.of(None).used(), 0);
     }
+}
+
+#[tokio::test]
+async fn work_that_changes_threads_leaves_no_incomplete_value() {
+    let engine = TestEngine::new(Settings::default());
+    let mut session = engine.session().await;
+    run(&mut session, "CREATE TABLE t (n numeric PRIMARY KEY); INSERT INTO t VALUES (1e9000 + 1)").await;
+    run(&mut session, "PREPARE p (numeric) AS SELECT length(n::text), right(n::text, 2) FROM t WHERE n = $1")
+        .await;
+    assert_eq!(ask(&mut session, "EXECUTE p (1e9000 + 1)").await, "9001|01");
 }

@@ -1,6 +1,6 @@
 //! Checks the values of variables, and converts between their stored and their shown spelling.
 
-use sql_types::{MAX_NAME_BYTES, SessionZone, SqlError, SqlResult, SqlState};
+use sql_types::{MAX_NAME_BYTES, SessionZone, SqlError, SqlResult, SqlState, count_steps};
 
 use super::definitions::{Definition, Domain};
 
@@ -152,6 +152,7 @@ pub(crate) fn split_identifiers(text: &str, separator: char) -> Option<Vec<Strin
     let mut names = Vec::new();
     let mut rest = text.trim_ascii();
     while !rest.is_empty() {
+        count_steps(8).ok()?;
         if !names.is_empty() {
             rest = rest.strip_prefix(separator)?.trim_ascii_start();
         }

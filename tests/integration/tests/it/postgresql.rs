@@ -56,11 +56,17 @@ fn rare_messages_are_answered_and_wrong_ones_do_no_harm() {
 #[test]
 fn long_work_can_be_stopped_and_its_panic_closes_only_its_connection() {
     need_python!();
-    let environment =
-        [("HOLDFAST_PANIC", "contain"), ("HOLDFAST_INJECT_PANICS", "postgresql statement thread")];
-    let server =
-        ServerOptions::new("postgresql-long-work").program("holdfast").environment(&environment).start();
-    assert_eq!(Program::run(&server, "postgresql_long_work.py", &[]), ["done"]);
+    let mut server = ServerOptions::new("postgresql-long-work").program("holdfast").start();
+    let mut program = Program::start(&server, "postgresql_long_work.py", &[]);
+    program.expect("restart", LIMIT);
+    server.kill();
+    server.set_environment(&[
+        ("HOLDFAST_PANIC", "contain"),
+        ("HOLDFAST_INJECT_PANICS", "postgresql statement thread"),
+    ]);
+    server.restart();
+    program.tell("restarted");
+    assert_eq!(program.finish().last().unwrap(), "done");
     assert_eq!(http::metric(server.http(), "holdfast_panics_total"), 1.0);
 }
 
