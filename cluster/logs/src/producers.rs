@@ -3,7 +3,7 @@
 //! A producer numbers its records for each partition. It has at most five batches in flight, and sends them again if
 //! their answers are lost. The rules are those of Kafka.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use api::AppendOutcome;
 use core_types::{DecodeError, Decoder, Encoder};
@@ -18,7 +18,11 @@ pub(crate) const MAX_PRODUCERS: usize = 5000;
 
 /// The last batches of the producers of one partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Producers(BTreeMap<i64, Producer>);
+pub(crate) struct Producers {
+    by_id: BTreeMap<i64, Producer>,
+    /// The time of each producer's last batch, and its id. So a batch of a new producer needs no search of all others.
+    by_time: BTreeSet<(u64, i64)>,
+}
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Producer {
@@ -44,7 +48,7 @@ impl Producers {
     /// Returns the outcome for a batch that must not be appended. See [`api::NewBatch::follows_first`].
     pub(crate) fn check(&self, header: &RecordBatchHeader, follows_first: bool) -> Option<AppendOutcome> {
         // An unknown producer may begin with any number, because it may have been forgotten.
-        let Some(producer) = self.0.get(&header.producer_id) else {
+        let Some(producer) = self.by_id.get(&header.producer_id) else {
             return follows_first.then_some(AppendOutcome::OutOfSequence);
         };
         if header.producer_epoch < producer.epoch {
@@ -66,10 +70,12 @@ impl Producers {
         if header.producer_id < 0 {
             return;
         }
-        if !self.0.contains_key(&header.producer_id) {
+        if !self.by_id.contains_key(&header.producer_id) {
             self.forget_idle(time_ms);
         }
-        let producer = self.0.entry(header.producer_id).or_default();
+        let producer = self.by_id.entry(header.producer_id).or_default();
+        self.by_time.remove(&(producer.appended_ms, header.producer_id));
+        self.by_time.insert((time_ms, header.producer_id));
         if producer.epoch != header.producer_epoch {
             producer.batches.clear();
         }
@@ -82,17 +88,17 @@ impl Producers {
     }
 
     fn forget_idle(&mut self, now_ms: u64) {
-        self.0.retain(|_, producer| now_ms.saturating_sub(producer.appended_ms) < PRODUCER_EXPIRY_MS);
-        if self.0.len() >= MAX_PRODUCERS
-            && let Some((&idlest, _)) = self.0.iter().min_by_key(|(_, producer)| producer.appended_ms)
+        while let Some(&(appended_ms, idlest)) = self.by_time.first()
+            && (now_ms.saturating_sub(appended_ms) >= PRODUCER_EXPIRY_MS || self.by_id.len() >= MAX_PRODUCERS)
         {
-            self.0.remove(&idlest);
+            self.by_time.pop_first();
+            self.by_id.remove(&idlest);
         }
     }
 
     pub(crate) fn encode(&self, out: &mut Encoder) {
-        out.varint(self.0.len() as u64);
-        for (id, producer) in &self.0 {
+        out.varint(self.by_id.len() as u64);
+        for (id, producer) in &self.by_id {
             out.i64(*id);
             out.u32(producer.epoch as u32);
             out.varint(producer.appended_ms);
@@ -115,7 +121,8 @@ impl Producers {
             })?;
             Ok((id, Producer { epoch, appended_ms, batches }))
         })?;
-        Ok(Producers(producers.into_iter().collect()))
+        let by_time = producers.iter().map(|(id, producer)| (producer.appended_ms, *id)).collect();
+        Ok(Producers { by_id: producers.into_iter().collect(), by_time })
     }
 }
 
@@ -163,6 +170,6 @@ mod tests {
         for id in 0..MAX_PRODUCERS as i64 {
             producers.record(&header(10 + id, 0, 0), 4, PRODUCER_EXPIRY_MS + 1);
         }
-        assert!(producers.0.len() == MAX_PRODUCERS && !producers.0.contains_key(&2));
+        assert!(producers.by_id.len() == MAX_PRODUCERS && !producers.by_id.contains_key(&2));
     }
 }
