@@ -13,7 +13,7 @@ pub const ZSTD: u16 = 4;
 pub const NAMES: [&str; 6] = ["uncompressed", "gzip", "snappy", "lz4", "zstd", "producer"];
 
 /// Maximum size of the decompressed records of a batch, in bytes.
-const MAX_BYTES: usize = 64 << 20;
+pub const MAX_BYTES: usize = 64 << 20;
 /// Start of Snappy data from Java's library. Two versions of four bytes follow, then blocks with their lengths.
 const XERIAL_MAGIC: &[u8] = b"\x82SNAPPY\0";
 /// Start of a frame of LZ4, and the flags in the next byte.
@@ -50,33 +50,34 @@ pub fn compress(codec: u16, records: &[u8]) -> io::Result<Vec<u8>> {
 /// Decompresses `bytes` into `records`. After an error, the length of `records` shows how much work was done.
 ///
 /// # Errors
-/// `FileTooLarge` if the records have more than 64 MiB. Another kind if the bytes are damaged, or have a form that some
-/// consumers cannot read, such as a second member of gzip.
-pub fn decompress(codec: u16, mut bytes: &[u8], records: &mut Vec<u8>) -> io::Result<()> {
+/// `FileTooLarge` if the records have more than `max_bytes`. Another kind if the bytes are damaged, or have a form that
+/// some consumers cannot read, such as a second member of gzip.
+pub fn decompress(codec: u16, mut bytes: &[u8], max_bytes: usize, records: &mut Vec<u8>) -> io::Result<()> {
     match codec {
-        NONE => read_all(&mut bytes, records),
-        GZIP => read_all(flate2::bufread::GzDecoder::new(&mut bytes), records),
-        SNAPPY => return decompress_snappy(bytes, records),
+        NONE => read_all(&mut bytes, max_bytes, records),
+        GZIP => read_all(flate2::bufread::GzDecoder::new(&mut bytes), max_bytes, records),
+        SNAPPY => return decompress_snappy(bytes, max_bytes, records),
         LZ4 => {
             find_lz4_end(bytes)
                 .ok_or_else(|| io::Error::other("expected a whole frame of independent blocks"))?;
-            read_all(lz4_flex::frame::FrameDecoder::new(&mut bytes), records)
+            read_all(lz4_flex::frame::FrameDecoder::new(&mut bytes), max_bytes, records)
         }
-        ZSTD => read_all(zstd::Decoder::with_buffer(&mut bytes)?, records),
+        ZSTD => read_all(zstd::Decoder::with_buffer(&mut bytes)?, max_bytes, records),
         _ => Err(io::Error::other("unknown codec")),
     }?;
     if bytes.is_empty() { Ok(()) } else { Err(io::Error::other("other bytes follow the compressed records")) }
 }
 
-fn check_size(bytes: usize) -> io::Result<()> {
-    if bytes > MAX_BYTES {
-        return Err(io::Error::new(io::ErrorKind::FileTooLarge, "the records have more than 64 MiB"));
+fn check_size(bytes: usize, max_bytes: usize) -> io::Result<()> {
+    if bytes > max_bytes {
+        let why = format!("the records have more than {max_bytes} bytes");
+        return Err(io::Error::new(io::ErrorKind::FileTooLarge, why));
     }
     Ok(())
 }
 
-fn read_all(decoder: impl Read, records: &mut Vec<u8>) -> io::Result<()> {
-    check_size(decoder.take(MAX_BYTES as u64 + 1).read_to_end(records)?)
+fn read_all(decoder: impl Read, max_bytes: usize, records: &mut Vec<u8>) -> io::Result<()> {
+    check_size(decoder.take(max_bytes as u64 + 1).read_to_end(records)?, max_bytes)
 }
 
 /// Finds the end mark of a frame of independent blocks. Our decoder also reads other frames, but Java's clients do not.
@@ -96,10 +97,10 @@ fn find_lz4_end(bytes: &[u8]) -> Option<()> {
     }
 }
 
-fn decompress_snappy(bytes: &[u8], records: &mut Vec<u8>) -> io::Result<()> {
+fn decompress_snappy(bytes: &[u8], max_bytes: usize, records: &mut Vec<u8>) -> io::Result<()> {
     let mut add_block = |block: &[u8]| {
         let (start, length) = (records.len(), snap::raw::decompress_len(block)?);
-        check_size(start + length)?;
+        check_size(start + length, max_bytes)?;
         records.resize(start + length, 0);
         snap::raw::Decoder::new().decompress(block, &mut records[start..])?;
         io::Result::Ok(())

@@ -82,7 +82,7 @@ pub fn open<'a>(header: &RecordBatchHeader, batch: &'a [u8]) -> Result<Cow<'a, [
         return Ok(Cow::Borrowed(body));
     }
     let mut records = Vec::new();
-    compression::decompress(codec, body, &mut records)
+    compression::decompress(codec, body, compression::MAX_BYTES, &mut records)
         .map_err(|_| DecodeError("compressed records, which may have 64 MiB"))?;
     Ok(Cow::Owned(records))
 }
@@ -120,15 +120,16 @@ pub fn visit<'a>(
     records.end("number of records")
 }
 
-/// Returns the offset and the timestamp of the first record from `offset` on whose timestamp is at least `timestamp`.
+/// Returns the offset and the timestamp of the first of the uncompressed `records` from `offset` on whose timestamp is
+/// at least `timestamp`.
 pub fn find(
     header: &RecordBatchHeader,
-    batch: &[u8],
+    records: &[u8],
     offset: i64,
     timestamp: i64,
 ) -> Result<Option<(i64, i64)>, DecodeError> {
     let mut found = None;
-    visit(header, &open(header, batch)?, |record| {
+    visit(header, records, |record| {
         if record.offset >= offset && record.timestamp >= timestamp {
             found.get_or_insert((record.offset, record.timestamp));
         }
@@ -188,8 +189,9 @@ mod tests {
             let header = RecordBatchHeader::parse(&batch).unwrap();
             assert_eq!((header.attributes, header.records, header.end_offset()), (codec, 1, 13));
             assert_eq!(header.checksum, RecordBatchHeader::checksum_of(&batch));
+            let kept = open(&header, &batch).unwrap();
             assert_eq!(
-                (find(&header, &batch, 0, 0), find(&header, &batch, 12, 0)),
+                (find(&header, &kept, 0, 0), find(&header, &kept, 12, 0)),
                 (Ok(Some((11, 0))), Ok(None))
             );
         }

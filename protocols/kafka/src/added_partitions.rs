@@ -4,13 +4,13 @@
 
 use std::collections::BTreeSet;
 
-use runtime::sync::Mutex;
+use runtime::sync::ConnectionMutex;
 
 use crate::groups::{PartitionKey, Producer};
 
 /// The producer's epoch identifies the transaction, because each transaction of version 2 has its own.
 #[derive(Default)]
-pub(crate) struct AddedPartitions(Mutex<(Producer, BTreeSet<PartitionKey>)>);
+pub(crate) struct AddedPartitions(ConnectionMutex<(Producer, BTreeSet<PartitionKey>)>);
 
 impl AddedPartitions {
     pub(crate) fn contains(&self, producer: Producer, partition: PartitionKey) -> bool {

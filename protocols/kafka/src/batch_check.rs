@@ -2,13 +2,14 @@
 //!
 //! Like Kafka, it corrects the highest timestamp in the header, on which searches by time depend.
 
-use std::{borrow::Cow, io};
-
 use bytes::Bytes;
 use core_types::DecodeError;
 use record_batch::{RecordBatchHeader, compression, records};
 
-use crate::errors::{ErrorCode, KafkaError};
+use crate::{
+    codec_threads::Allowance,
+    errors::{ErrorCode, KafkaError},
+};
 
 /// Position of the version, which is the same in all formats of batches.
 const VERSION_AT: usize = 16;
@@ -16,15 +17,22 @@ const VERSION_AT: usize = 16;
 const NO_TIMESTAMP: i64 = -1;
 /// Maximum number of invalid records that a response names for one batch.
 const MAX_NAMED_RECORDS: usize = 100;
-
-/// Size of the uncompressed records in one request above which no further batch is opened, in bytes.
-const MAX_OPENED_BYTES: usize = 64 << 20;
+/// Maximum number of batches in a response whose rejection has more than a code.
+const MAX_EXPLAINED_BATCHES: usize = 100;
 
 /// The reason why a batch is not appended.
 pub(crate) struct Rejection {
     pub(crate) error: KafkaError,
     /// Positions of the first records that lack a necessary key, or whose timestamp is not allowed.
     pub(crate) records: Vec<i32>,
+}
+
+impl Rejection {
+    /// Counts the rejection in `rejected`. Keeps only its code if many batches of the request were rejected before.
+    pub(crate) fn counted(self, rejected: &mut usize) -> Rejection {
+        *rejected += 1;
+        if *rejected <= MAX_EXPLAINED_BATCHES { self } else { KafkaError::from(self.error.code).into() }
+    }
 }
 
 impl From<KafkaError> for Rejection {
@@ -55,12 +63,6 @@ pub(crate) struct BatchRules {
     pub(crate) timestamps: (i64, i64),
 }
 
-/// Returns whether [`check`] would compress or decompress records, which may take long.
-pub(crate) fn needs_codec(batch: &[u8], rules: BatchRules) -> bool {
-    let sent = RecordBatchHeader::parse(batch).map(|header| compression::codec(header.attributes));
-    [sent, rules.codec].into_iter().flatten().any(|codec| codec != compression::NONE)
-}
-
 /// Returns the header of exactly one batch that is not damaged.
 fn parse(batch: &[u8], rules: BatchRules) -> Result<RecordBatchHeader, KafkaError> {
     if batch.get(VERSION_AT) != Some(&2) {
@@ -80,17 +82,15 @@ fn parse(batch: &[u8], rules: BatchRules) -> Result<RecordBatchHeader, KafkaErro
     Ok(header)
 }
 
-/// Returns the batch as it is to be stored. `opened_bytes` counts what the server has decompressed for the request.
-pub(crate) fn check(batch: &Bytes, rules: BatchRules, opened_bytes: &mut usize) -> Result<Bytes, Rejection> {
+/// Returns the batch as it is to be stored. All batches of a request have one `allowance`.
+pub(crate) fn check(batch: &Bytes, rules: BatchRules, allowance: &mut Allowance) -> Result<Bytes, Rejection> {
+    allowance.spend_on_check(batch)?;
     let header = parse(batch, rules)?;
     let sent_codec = compression::codec(header.attributes);
     let codec = rules.codec.unwrap_or(sent_codec);
     let attributes = (header.attributes - sent_codec + codec) & !RecordBatchHeader::APPEND_TIME;
     let (mut stored, body) = (RecordBatchHeader { attributes, ..header }, &batch[RecordBatchHeader::BYTES..]);
-    let records = match sent_codec {
-        compression::NONE => Cow::Borrowed(body),
-        _ => Cow::Owned(open(sent_codec, body, opened_bytes)?),
-    };
+    let records = allowance.open(&header, batch)?;
     stored.max_timestamp = check_records(&stored, &records, rules)?;
     if let Some(now) = rules.append_time {
         (stored.attributes, stored.max_timestamp) = (attributes | RecordBatchHeader::APPEND_TIME, now);
@@ -98,25 +98,10 @@ pub(crate) fn check(batch: &Bytes, rules: BatchRules, opened_bytes: &mut usize) 
     if codec == sent_codec {
         return Ok(if stored == header { batch.clone() } else { stored.encode(body).into() });
     }
+    allowance.spend_on_codec(&records)?;
     let body = compression::compress(codec, &records).map_err(|error| invalid(&error.to_string()))?;
     check_size(RecordBatchHeader::BYTES + body.len(), rules)?;
     Ok(stored.encode(&body).into())
-}
-
-fn open(codec: u16, body: &[u8], opened_bytes: &mut usize) -> Result<Vec<u8>, KafkaError> {
-    if *opened_bytes >= MAX_OPENED_BYTES {
-        return Err(KafkaError::new(
-            ErrorCode::RequestTimedOut,
-            "the request has too much to decompress: send the batch again",
-        ));
-    }
-    let mut records = Vec::new();
-    let outcome = compression::decompress(codec, body, &mut records);
-    *opened_bytes += records.len();
-    let Err(error) = outcome else { return Ok(records) };
-    let is_too_large = error.kind() == io::ErrorKind::FileTooLarge;
-    let code = if is_too_large { ErrorCode::MessageTooLarge } else { ErrorCode::InvalidRecord };
-    Err(KafkaError::new(code, format!("cannot decompress the batch: {error}")))
 }
 
 fn invalid(why: &str) -> KafkaError {

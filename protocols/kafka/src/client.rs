@@ -4,6 +4,7 @@
 //! lets a client see one.
 
 use std::{
+    fmt,
     net::IpAddr,
     sync::{
         Arc,
@@ -15,16 +16,21 @@ use std::{
 use api::{Action, KeyInterval, Permission, Permit, Principal, ResourceName, Topic};
 use core_types::GroupId;
 use protocol_common::{ClientOrigin, ConnectionContext, MemoryBudget, certificate_subject};
-use runtime::sync::{Mutex, MutexGuard};
+use runtime::{
+    request_memory,
+    sync::{ConnectionMutex, ConnectionMutexGuard},
+};
 
 use crate::{
     NAME,
     added_partitions::AddedPartitions,
     errors::{ErrorCode, KafkaError},
     first_batches::FirstBatches,
+    groups::PartitionKey,
     quotas::Direction,
     sasl::{SaslLogin, SaslStep},
     service::Service,
+    time_slice::TimeSlice,
 };
 
 /// The client of one connection.
@@ -35,10 +41,11 @@ pub(crate) struct Client {
     /// Memory of all connections.
     pub(crate) budget: Arc<MemoryBudget>,
     pub(crate) first_batches: FirstBatches,
-    principal: Mutex<Principal>,
-    sasl: Mutex<SaslLogin>,
+    pub(crate) time_slice: TimeSlice,
+    principal: ConnectionMutex<Principal>,
+    sasl: ConnectionMutex<SaslLogin>,
     /// Time since the boot before which no further request begins, because the client has exceeded a quota.
-    throttled_until: Mutex<Option<Duration>>,
+    throttled_until: ConnectionMutex<Option<Duration>>,
     /// `true` if the connection ends after the present response.
     is_dismissed: AtomicBool,
     /// `true` if the request that has just begun lets the next one begin before its response.
@@ -79,14 +86,15 @@ impl Client {
             .and_then(certificate_subject)
             .and_then(|subject| authenticator.log_in_with_certificate(origin, &subject));
         Client {
-            principal: Mutex::new(login.unwrap_or(Principal::Anonymous)),
+            principal: ConnectionMutex::new(login.unwrap_or(Principal::Anonymous)),
             service,
             address,
             budget: context.budget.clone(),
             added_partitions: AddedPartitions::default(),
             first_batches: FirstBatches::default(),
-            sasl: Mutex::default(),
-            throttled_until: Mutex::default(),
+            time_slice: TimeSlice::default(),
+            sasl: ConnectionMutex::default(),
+            throttled_until: ConnectionMutex::default(),
             is_dismissed: AtomicBool::new(false),
             lets_next_begin: AtomicBool::new(false),
         }
@@ -103,7 +111,30 @@ impl Client {
         self.principal.lock().clone()
     }
 
-    pub(crate) fn sasl(&self) -> MutexGuard<'_, SaslLogin> {
+    /// Returns the name of the user whose shares of memory and threads the client takes, if it has logged in.
+    pub(crate) fn user(&self) -> Option<String> {
+        self.principal.lock().user_name().map(str::to_owned)
+    }
+
+    /// Lets other requests run if this one has had its time. Each loop over the elements of a request or of the state
+    /// calls this method. A request with too much memory does not continue after it.
+    pub(crate) async fn pause(&self) {
+        if self.time_slice.is_over(self.service.clock.time_since_boot()) || request_memory::check().is_err() {
+            runtime::task::yield_now().await;
+        }
+    }
+
+    /// Fails if a partition has no memory to remember one more producer of this client's user.
+    pub(crate) fn admit_producer(&self, partition: PartitionKey, producer_id: i64) -> Result<(), KafkaError> {
+        let Service { producers, clock, .. } = &*self.service;
+        producers.admit(self.principal.lock().user_name(), (partition, producer_id), clock.wall_millis())
+    }
+
+    pub(crate) fn log_closing(&self, error: &impl fmt::Display) {
+        tracing::info!(address = %self.address, %error, "closing the connection of a client of Kafka");
+    }
+
+    pub(crate) fn sasl(&self) -> ConnectionMutexGuard<'_, SaslLogin> {
         self.sasl.lock()
     }
 

@@ -5,8 +5,8 @@
 //! response = length i32 | correlation id i32 | body
 //! ```
 //! A task executes the requests of a connection one after the other, as Kafka does. But it begins Produce requests
-//! before earlier ones are answered, so that they share a sync of the disk. Only a request that adds partitions to a
-//! transaction holds back the later ones.
+//! before earlier ones are answered, so that they share a sync of the disk. Only a large request, or one that adds
+//! partitions to a transaction, holds back the later ones.
 
 use std::{
     collections::VecDeque,
@@ -18,7 +18,8 @@ use std::{
 };
 
 use api::Principal;
-use bytes::{Buf, BufMut, Bytes, BytesMut};
+use bytes::{Buf, Bytes, BytesMut};
+use core_types::MemoryReservation;
 use protocol_common::{
     CloseReason, ConnectionContext, ConnectionHandler, Inbox, Outbox, RequestGuard, RequestSplitter,
     spawn_request_task,
@@ -28,8 +29,8 @@ use crate::{
     client::Client,
     cut_off::MIN_CONNECTION_AGE,
     ops::{self, Counters, Execution, Response},
+    request_work::SHORT_RESPONSE_BYTES,
     service::Service,
-    wire::Writer,
 };
 
 /// Limits for the requests of a connection that have no response yet. Beyond them, the server reads no further ones.
@@ -104,6 +105,8 @@ impl Connection {
         let mut executions: VecDeque<(Execution, RequestGuard)> = VecDeque::new();
         let service = &self.client.service;
         let kept_until = service.clock.time_since_boot() + MIN_CONNECTION_AGE;
+        // The outbox counts only unsent bytes, but keeps the whole buffer of a response until its last byte is sent.
+        let mut large_response: Option<MemoryReservation> = None;
         while !self.client.is_dismissed() {
             let throttle_time = self.client.throttle_time();
             let takes_requests = throttle_time.is_none()
@@ -116,8 +119,12 @@ impl Connection {
             runtime::select! {
                 response = first_response => {
                     let Some((execution, _guard)) = executions.pop_front() else { return };
-                    self.answer(&execution, response);
-                    if execution.needs_majority && service.is_cut_off() && service.clock.time_until(kept_until).is_zero() {
+                    let needs_majority = execution.needs_majority;
+                    let bytes = self.answer(execution, response).await;
+                    if bytes > large_response.as_ref().map_or(SHORT_RESPONSE_BYTES, MemoryReservation::bytes) {
+                        large_response = Some(self.client.budget.pool().reserve(bytes));
+                    }
+                    if needs_majority && service.is_cut_off() && service.clock.time_until(kept_until).is_zero() {
                         return;
                     }
                 }
@@ -125,6 +132,7 @@ impl Connection {
                     executions.push_back((ops::begin(&self.client, request, counters).await, guard));
                 }
                 () = async { runtime::time::sleep(throttle_time.unwrap_or_default()).await }, if throttle_time.is_some() => {}
+                () = self.outbox.wait_for_room(0), if large_response.is_some() => large_response = None,
             }
         }
     }
@@ -135,20 +143,26 @@ impl Connection {
         }
     }
 
-    fn answer(&self, execution: &Execution, response: Response) {
+    /// Passes a response to the outbox, and returns its size.
+    async fn answer(&self, Execution { format, work, .. }: Execution, response: Response) -> usize {
         self.check_login();
-        let Some(response) = response else { return };
-        self.outbox.write(|out| {
-            let start = out.len();
-            out.put_u32(0);
-            execution.write_header(out);
-            response.encode(&mut Writer {
-                out,
-                version: execution.version,
-                is_flexible: execution.is_flexible,
+        let Some(body) = response else { return 0 };
+        if body.max_field_bytes() <= SHORT_RESPONSE_BYTES {
+            return self.outbox.write(|out| {
+                let start = out.len();
+                format.write(&*body, out);
+                out.len() - start
             });
-            let length = (out.len() - start - 4) as u32;
-            out[start..][..4].copy_from_slice(&length.to_be_bytes());
-        });
+        }
+        let Some((encoded, _memory)) =
+            Box::pin(work.encode(body, move |body, out| format.write(body, out))).await
+        else {
+            self.client.dismiss();
+            return 0;
+        };
+        let bytes = encoded.len();
+        self.outbox
+            .write(|out| if out.is_empty() { *out = encoded } else { out.extend_from_slice(&encoded) });
+        bytes
     }
 }

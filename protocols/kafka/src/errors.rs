@@ -4,6 +4,9 @@ use core_types::{Error, ErrorKind};
 
 use crate::wire::{Encode, Writer};
 
+/// Maximum size of the text of an error, in bytes. A text may quote a long name, and a response may have many texts.
+const MAX_MESSAGE_BYTES: usize = 512;
+
 /// An error code. The names are those of Kafka.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub(crate) enum ErrorCode {
@@ -92,6 +95,10 @@ impl Encode for ErrorCode {
     fn encode(&self, writer: &mut Writer<'_>) {
         (*self as i16).encode(writer);
     }
+
+    fn max_field_bytes(&self) -> usize {
+        size_of::<i16>()
+    }
 }
 
 /// An error code with its text, for the responses that have one. The default is no error.
@@ -102,8 +109,20 @@ pub(crate) struct KafkaError {
 }
 
 impl KafkaError {
+    /// Creates an error. A long message loses its middle.
     pub(crate) fn new(code: ErrorCode, message: impl Into<String>) -> KafkaError {
-        KafkaError { code, message: Some(message.into()) }
+        let mut message = message.into();
+        if message.len() > MAX_MESSAGE_BYTES {
+            let start = &message[..message.floor_char_boundary(MAX_MESSAGE_BYTES / 2)];
+            let end = &message[message.ceil_char_boundary(message.len() - MAX_MESSAGE_BYTES / 4)..];
+            message = format!("{start}...{end}");
+        }
+        KafkaError { code, message: Some(message) }
+    }
+
+    /// Returns the error for a partition whose batches find no memory. Clients repeat their request after it.
+    pub(crate) fn short_of_memory() -> KafkaError {
+        KafkaError::new(ErrorCode::RequestTimedOut, "the node has no memory for this request now")
     }
 
     /// Maps the error of a request to a partition. Producers repeat a request after all errors but `MessageTooLarge`.
@@ -155,5 +174,18 @@ impl From<ErrorCode> for KafkaError {
 impl From<KafkaError> for ErrorCode {
     fn from(error: KafkaError) -> ErrorCode {
         error.code
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_message_does_not_repeat_a_long_name() {
+        let message = KafkaError::invalid(format!("topic {} is unknown", "€".repeat(10_000))).message;
+        let message = message.unwrap_or_default();
+        assert!(message.len() <= MAX_MESSAGE_BYTES);
+        assert!(message.starts_with("topic €") && message.ends_with("€ is unknown"), "{message}");
     }
 }

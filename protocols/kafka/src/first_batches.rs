@@ -10,41 +10,43 @@ use std::{
 };
 
 use record_batch::RecordBatchHeader;
-use runtime::sync::Mutex;
+use runtime::sync::ConnectionMutex;
 
-use crate::messages::{PartitionProduceData, TopicProduceData, TopicProduceResponse};
+use crate::messages::{PartitionProduceData, TopicProduceData};
 
 /// Maximum number of partitions that a connection remembers.
 const MAX_PARTITIONS: usize = 10_000;
 
-/// Hashes of partitions as the requests name them, because this node may not know their topics yet.
-#[derive(Default)]
-pub(crate) struct FirstBatches(Mutex<BTreeSet<u64>>);
+/// The hash of a topic as a request names it, because this node may not know the topic yet.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct TopicHash(u64);
 
-fn hash_of(partition: (&str, u128, i32)) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    partition.hash(&mut hasher);
-    hasher.finish()
+impl TopicHash {
+    pub(crate) fn of(topic: &TopicProduceData) -> TopicHash {
+        let mut hasher = DefaultHasher::new();
+        (&topic.name, topic.topic_id).hash(&mut hasher);
+        TopicHash(hasher.finish())
+    }
 }
+
+/// The partitions whose first batch is in flight.
+#[derive(Default)]
+pub(crate) struct FirstBatches(ConnectionMutex<BTreeSet<(TopicHash, i32)>>);
 
 impl FirstBatches {
     /// Called for each batch, in the order of the requests. Returns [`api::NewBatch::follows_first`].
-    pub(crate) fn on_batch(&self, topic: &TopicProduceData, partition: &PartitionProduceData) -> bool {
+    pub(crate) fn on_batch(&self, topic: TopicHash, partition: &PartitionProduceData) -> bool {
         let header = partition.records.as_deref().and_then(RecordBatchHeader::parse);
         let Some(header) = header.filter(|header| header.producer_id >= 0) else { return false };
-        let hash = hash_of((&topic.name, topic.topic_id, partition.index));
         let mut pending = self.0.lock();
         if header.base_sequence == 0 && pending.len() < MAX_PARTITIONS {
-            pending.insert(hash);
+            pending.insert((topic, partition.index));
         }
-        header.base_sequence != 0 && pending.contains(&hash)
+        header.base_sequence != 0 && pending.contains(&(topic, partition.index))
     }
 
     /// Called when a partition has stored a batch, and so knows the producer.
-    pub(crate) fn on_stored(&self, topic: &TopicProduceResponse, index: i32) {
-        let mut pending = self.0.lock();
-        if !pending.is_empty() {
-            pending.remove(&hash_of((&topic.name, topic.topic_id, index)));
-        }
+    pub(crate) fn on_stored(&self, topic: TopicHash, index: i32) {
+        self.0.lock().remove(&(topic, index));
     }
 }

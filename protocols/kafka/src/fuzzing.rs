@@ -6,6 +6,7 @@ use runtime::fuzz_inputs::FuzzTarget;
 
 use crate::{
     batch_check::{self, BatchRules},
+    codec_threads::Allowance,
     messages::{
         CreateTopicsRequest, FetchRequest, IncrementalAlterConfigsRequest, JoinGroupRequest, MetadataRequest,
         OffsetCommitRequest, OffsetFetchRequest, ProduceRequest,
@@ -82,13 +83,13 @@ fn batch(bytes: &[u8]) -> bool {
         append_time: None,
         timestamps: (i64::MIN, i64::MAX),
     };
-    let Ok(stored) = batch_check::check(&batch.into(), rules, &mut 0) else { return false };
-    assert_eq!(batch_check::check(&stored, rules, &mut 0).ok(), Some(stored.clone()));
+    let Ok(stored) = batch_check::check(&batch.into(), rules, &mut Allowance::full()) else { return false };
+    assert_eq!(batch_check::check(&stored, rules, &mut Allowance::full()).ok(), Some(stored.clone()));
     let header = RecordBatchHeader::parse(&stored).expect("a checked batch has a header");
     let header = RecordBatchHeader { base_offset: 0, ..header };
-    let found = records::find(&header, &stored, 0, header.max_timestamp);
-    let filtered = records::open(&header, &stored)
-        .and_then(|opened| records::filter(&header, &opened, |record| record.offset > 0));
+    let opened = records::open(&header, &stored).expect("a checked batch can be opened");
+    let found = records::find(&header, &opened, 0, header.max_timestamp);
+    let filtered = records::filter(&header, &opened, |record| record.offset > 0);
     assert!(filtered.is_ok() && matches!(found, Ok(Some(_))));
     true
 }

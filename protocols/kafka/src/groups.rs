@@ -1,27 +1,32 @@
 //! Coordinates consumer groups and transactions. The leader of one Raft group does this for all of them.
 //!
 //! - `store` is the replicated state: offsets, the last complete generation of each group, and the quotas.
+//!   `stored_group` is one of its groups, `records` defines what is stored, and `account` counts it for a user.
 //! - `group` is a group of either protocol, with the rules by which members join, get assignments and leave.
 //!   `classic` has those of the classic protocol, and `consumer` and `assignors` those of the consumer protocol.
 //! - `transaction` has the rules by which transactions begin and end. They are a part of the replicated state.
 //! - `coordinator` connects them, and runs the timers.
 
+mod account;
 mod assignors;
 mod classic;
 mod consumer;
 mod consumer_record;
 mod coordinator;
 mod group;
+mod records;
 mod store;
+mod stored_group;
 mod transaction;
 
 pub(crate) use self::{
     assignors::{ASSIGNORS, Partitions},
-    classic::{Join, MemberName, Now},
+    classic::{Join, MemberName},
     consumer::{Heartbeat, JOINING},
     consumer_record::{Profile, Subscription},
-    coordinator::GroupCoordinator,
+    coordinator::{GroupCoordinator, Leadership},
     group::Group,
-    store::{Change, CommittedOffset, GroupStore, MemberRecord, PartitionKey},
+    records::{Change, CommittedOffset, MemberRecord, PartitionKey},
+    store::GroupStore,
     transaction::{Producer, TransactionChange, TransactionStatus},
 };

@@ -2,6 +2,7 @@
 //!
 //! - `connection` splits the bytes of a client into requests, and answers them in order.
 //! - `ops` lists the APIs with their versions, and executes them. `messages` defines their fields.
+//! - `request_work` limits the memory of a request, and moves a large one to compute threads.
 //! - `batch_check` and `records` look into record batches.
 //! - `groups` coordinates consumer groups and transactions, and stores them in a Raft group.
 //! - `markers` tells partitions of the transactions.
@@ -27,7 +28,9 @@ mod listed_nodes;
 mod markers;
 mod messages;
 mod ops;
+mod producer_memory;
 mod quotas;
+mod request_work;
 mod retention;
 mod sasl;
 mod server;
@@ -35,6 +38,7 @@ mod service;
 mod settings;
 #[cfg(feature = "simulator-access")]
 pub mod simulator_access;
+mod time_slice;
 mod topic_settings;
 
 pub use server::PROTOCOL;

@@ -45,7 +45,7 @@ pub(crate) async fn complete(service: &Service, id: &str) {
         // After an error, the markers are written again.
         let _ = service
             .coordinator
-            .change_transaction(id, &TransactionChange::Finish { number: status.number })
+            .change_transaction((id, None), &TransactionChange::Finish { number: status.number })
             .await;
     }
 }
@@ -58,8 +58,10 @@ pub(crate) async fn run_transactions(service: &Service) {
         let finish = |(id, timed_out): (String, Option<u64>)| async move {
             if let Some(number) = timed_out {
                 // The next search finds what is left undone.
-                let _ =
-                    service.coordinator.change_transaction(&id, &TransactionChange::TimeOut { number }).await;
+                let _ = service
+                    .coordinator
+                    .change_transaction((&id, None), &TransactionChange::TimeOut { number })
+                    .await;
             }
             complete(service, &id).await;
         };

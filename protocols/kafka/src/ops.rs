@@ -6,6 +6,7 @@ mod acls;
 mod admin;
 mod call;
 mod consumers;
+mod counted_read;
 mod fetch;
 mod group_admin;
 mod implicit_add;
@@ -26,6 +27,7 @@ use bytes::{BufMut, Bytes};
 use core_types::DecodeError;
 use metrics::Counter;
 use protocol_common::{BoxFuture, request_counter};
+use runtime::panics;
 
 pub(crate) use self::call::Response;
 use self::call::{Call, respond};
@@ -34,7 +36,8 @@ use crate::{
     client::Client,
     errors::ErrorCode,
     messages::{ApiVersion, ApiVersionsRequest, ApiVersionsResponse, Feature},
-    wire::Reader,
+    request_work::RequestWork,
+    wire::{Encode, Reader, Writer},
 };
 
 const PRODUCE: i16 = 0;
@@ -45,8 +48,17 @@ const BEFORE_LOGIN: [i16; 3] = [API_VERSIONS, 17, 36];
 const FOR_RECORDS: [i16; 5] = [PRODUCE, 1, 2, 21, 23];
 const NEVER: i16 = i16::MAX;
 
-/// The future response to a request that has begun, or the reason why the request is not valid.
-type Begun = Result<BoxFuture<Response>, DecodeError>;
+/// Limits of a request that a worker thread executes: its size, and its [`Reader::cost`].
+const SHORT_REQUEST_BYTES: usize = 4 << 20;
+const SHORT_COST: usize = 4096;
+/// Cost above which a request first lets the other connections of its worker thread run.
+const YIELDING_COST: usize = 256;
+/// A request with fewer bytes for each element holds back the next one. An element takes far more memory than that, and
+/// the connection limits only the bytes of its requests in flight.
+const PIPELINED_ELEMENT_BYTES: usize = 16;
+
+/// Begins a decoded request, and returns its future response.
+type Start = BoxFuture<BoxFuture<Response>>;
 
 struct Api {
     key: i16,
@@ -54,8 +66,8 @@ struct Api {
     versions: RangeInclusive<i16>,
     /// First flexible version.
     flexible_from: i16,
-    /// Decodes the body of a request, and begins its execution.
-    begin: fn(Call, Reader) -> BoxFuture<Begun>,
+    /// Decodes the body of a request.
+    decode: fn(Call, &mut Reader) -> Result<Start, DecodeError>,
 }
 
 /// Defines [`APIS`]. A row has the key, the name, the versions, the first flexible version, and the function.
@@ -67,11 +79,14 @@ macro_rules! apis {
             name: $name,
             versions: $versions,
             flexible_from: $flexible_from,
-            begin: |call, mut reader| Box::pin(async move {
+            decode: |call, reader| {
                 let request = reader.read()?;
-                $(let request = $prepare(&call, request).await;)?
-                Begun::Ok(Box::pin($execute(call, request)))
-            }),
+                Ok(Box::pin(async move {
+                    panics::inject("kafka handler");
+                    $(let request = $prepare(&call, request).await;)?
+                    Box::pin($execute(call, request)) as BoxFuture<Response>
+                }))
+            },
         }),*];
     };
 }
@@ -129,70 +144,84 @@ impl Counters {
     }
 }
 
-/// A request that has begun. Only a Produce request does anything before its response is polled.
-pub(crate) struct Execution {
-    pub(crate) response: BoxFuture<Response>,
-    /// `true` if the next request may begin before this one is answered.
-    pub(crate) lets_next_begin: bool,
-    /// `true` if the client should ask another node next time, if this one is cut off.
-    pub(crate) needs_majority: bool,
+/// The header and the version of a response. The default is version 0 without a header.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct ResponseFormat {
     pub(crate) version: i16,
     pub(crate) is_flexible: bool,
-    /// `None` if the response has no header.
     correlation_id: Option<i32>,
     has_flexible_header: bool,
 }
 
-impl Execution {
-    /// Creates an execution whose response has version 0.
-    fn plain(correlation_id: Option<i32>, response: BoxFuture<Response>) -> Execution {
-        Execution {
-            response,
-            lets_next_begin: false,
-            needs_majority: false,
-            version: 0,
-            is_flexible: false,
-            correlation_id,
-            has_flexible_header: false,
-        }
-    }
-
-    pub(crate) fn write_header(&self, out: &mut Vec<u8>) {
+impl ResponseFormat {
+    /// Appends a response with its length and its header.
+    pub(crate) fn write(self, body: &dyn Encode, out: &mut Vec<u8>) {
+        let start = out.len();
+        out.put_u32(0);
         self.correlation_id.into_iter().for_each(|id| out.put_i32(id));
         if self.has_flexible_header {
             out.push(0);
         }
+        body.encode(&mut Writer { out, version: self.version, is_flexible: self.is_flexible });
+        let length = (out.len() - start - 4) as u32;
+        out[start..][..4].copy_from_slice(&length.to_be_bytes());
     }
 }
 
-/// Begins to execute a request. If it is not valid, the connection ends after the responses to the earlier ones.
-pub(crate) async fn begin(client: &Arc<Client>, request: Bytes, counters: &Counters) -> Execution {
-    if client.sasl().expects_bare_message() {
-        return Execution::plain(None, Box::pin(login::bare_message(client.clone(), request)));
+/// A request that has begun. Only a Produce request does anything before its response is polled.
+pub(crate) struct Execution {
+    pub(crate) response: BoxFuture<Response>,
+    pub(crate) format: ResponseFormat,
+    pub(crate) work: RequestWork,
+    /// `true` if the next request may begin before this one is answered.
+    pub(crate) lets_next_begin: bool,
+    /// `true` if the client should ask another node next time, if this one is cut off.
+    pub(crate) needs_majority: bool,
+}
+
+impl Execution {
+    /// Creates an execution whose response has version 0.
+    fn plain(client: &Arc<Client>, correlation_id: Option<i32>, response: BoxFuture<Response>) -> Execution {
+        let format = ResponseFormat { correlation_id, ..ResponseFormat::default() };
+        let work = RequestWork::new(client, false);
+        Execution { response, format, work, lets_next_begin: false, needs_majority: false }
     }
-    decode(client, Reader::new(request), counters).await.unwrap_or_else(|error| {
-        tracing::info!(address = %client.address, %error, "closing the connection of a client of Kafka");
-        let client = client.clone();
-        let dismissal = async move {
-            client.dismiss();
+
+    /// Creates an execution that ends the connection after the responses to the earlier requests.
+    fn dismissal(client: &Arc<Client>) -> Execution {
+        let dismissed = client.clone();
+        let response = async move {
+            dismissed.dismiss();
             None
         };
-        Execution::plain(None, Box::pin(dismissal))
-    })
+        Execution::plain(client, None, Box::pin(response))
+    }
 }
 
+/// Begins to execute a request. A request that is not valid, or that needs too much memory, ends the connection.
+pub(crate) async fn begin(client: &Arc<Client>, request: Bytes, counters: &Counters) -> Execution {
+    if client.sasl().expects_bare_message() {
+        return Execution::plain(client, None, Box::pin(login::bare_message(client.clone(), request)));
+    }
+    let begun = decode(client, request, counters).await.inspect_err(|error| client.log_closing(error));
+    begun.ok().flatten().unwrap_or_else(|| Execution::dismissal(client))
+}
+
+/// Decodes and begins a request. Returns `None` as [`RequestWork::run`] does.
 async fn decode(
     client: &Arc<Client>,
-    mut reader: Reader,
+    request: Bytes,
     counters: &Counters,
-) -> Result<Execution, DecodeError> {
+) -> Result<Option<Execution>, DecodeError> {
+    panics::inject("kafka decoder");
+    let (request_bytes, mut reader) = (request.len(), Reader::new(request));
     let (key, version, correlation_id): (i16, i16, i32) = (reader.read()?, reader.read()?, reader.read()?);
     let (api, counter) =
         APIS.iter().zip(&counters.0).find(|(api, _)| api.key == key).ok_or(DecodeError("API"))?;
     if !api.versions.contains(&version) {
         let versions = (key == API_VERSIONS).then(|| list_apis(ErrorCode::UnsupportedVersion));
         let response = versions.ok_or(DecodeError("version of the API"))?;
-        return Ok(Execution::plain(Some(correlation_id), Box::pin(async { response })));
+        return Ok(Some(Execution::plain(client, Some(correlation_id), Box::pin(async { response }))));
     }
     if !BEFORE_LOGIN.contains(&key) && !client.is_admitted() {
         return Err(DecodeError("request without a login"));
@@ -202,18 +231,56 @@ async fn decode(
     let call = Call { client: client.clone(), version, client_id: reader.read()? };
     let is_flexible = version >= api.flexible_from;
     (reader.version, reader.is_flexible) = (version, is_flexible);
-    reader.skip_tagged_fields()?;
-    let response = (api.begin)(call, reader).await?;
-    Ok(Execution {
-        response,
-        lets_next_begin: client.take_lets_next_begin(),
+    let mut work = RequestWork::new(client, request_bytes > SHORT_REQUEST_BYTES);
+    let Some((start, elements)) = decode_body(api, call, reader, &mut work).await? else { return Ok(None) };
+    let Some(response) = work.run(start).await else { return Ok(None) };
+    let (client, finishing) = (client.clone(), work.clone());
+    let may_pipeline = !work.is_long && elements * PIPELINED_ELEMENT_BYTES <= request_bytes;
+    Ok(Some(Execution {
+        lets_next_begin: client.take_lets_next_begin() && may_pipeline,
+        response: Box::pin(async move {
+            finishing.run(response).await.unwrap_or_else(|| {
+                client.dismiss();
+                None
+            })
+        }),
+        format: ResponseFormat {
+            version,
+            is_flexible,
+            correlation_id: Some(correlation_id),
+            // A client must be able to read this header before it knows the versions.
+            has_flexible_header: is_flexible && key != API_VERSIONS,
+        },
+        work,
         needs_majority: !BEFORE_LOGIN.contains(&key) && !FOR_RECORDS.contains(&key),
-        version,
-        is_flexible,
-        correlation_id: Some(correlation_id),
-        // A client must be able to read this header before it knows the versions.
-        has_flexible_header: is_flexible && key != API_VERSIONS,
-    })
+    }))
+}
+
+/// Returns the start of a request, and the number of its elements. Marks `work` as long if the body is not short.
+async fn decode_body(
+    api: &'static Api,
+    call: Call,
+    reader: Reader,
+    work: &mut RequestWork,
+) -> Result<Option<(Start, usize)>, DecodeError> {
+    let read = move |call, reader: &mut Reader| {
+        reader.skip_tagged_fields()?;
+        Ok(((api.decode)(call, reader)?, reader.elements))
+    };
+    if !work.is_long {
+        let mut short = reader.clone();
+        short.max_cost = SHORT_COST;
+        let decoded = work.measure(|| read(call.clone(), &mut short));
+        if short.cost <= SHORT_COST {
+            if short.cost > YIELDING_COST {
+                runtime::task::yield_now().await;
+            }
+            return decoded.map(Some);
+        }
+        work.is_long = true;
+    }
+    let mut long = reader;
+    work.run(async move { read(call, &mut long) }).await.transpose()
 }
 
 async fn api_versions(_: Call, _: ApiVersionsRequest) -> Response {

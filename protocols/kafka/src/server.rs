@@ -9,7 +9,7 @@ use protocol_common::{
     Shutdown,
 };
 use replicated_state::GroupClient;
-use runtime::{Clock, Entropy, net::Listener};
+use runtime::{Clock, Entropy, compute::ComputeQueue, net::Listener, task::cores};
 
 use crate::{
     NAME,
@@ -18,6 +18,7 @@ use crate::{
     groups::{GroupCoordinator, GroupStore},
     markers::run_transactions,
     ops::Counters,
+    producer_memory::ProducerMemory,
     retention::run_retention,
     service::Service,
     settings::Settings,
@@ -35,7 +36,7 @@ pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
     is_announced: false,
     has_data_permissions: true,
     example: |address| format!("echo hello | kcat -b {address} -P -t greetings"),
-    configure: |section, _| Ok(Box::new(Settings::read(section)?)),
+    configure: |section, node| Ok(Box::new(Settings::read(section, node)?)),
 };
 
 impl ProtocolSettings for Settings {
@@ -51,6 +52,7 @@ pub(crate) struct KafkaServer {
     pub(crate) clock: Clock,
     pub(crate) entropy: Entropy,
     groups: GroupStore,
+    producers: Arc<ProducerMemory>,
     /// Created when the node runs.
     coordinator: OnceLock<Arc<GroupCoordinator>>,
 }
@@ -62,8 +64,9 @@ impl KafkaServer {
         clock: Clock,
         entropy: Entropy,
     ) -> KafkaServer {
-        let (groups, coordinator) = Default::default();
-        KafkaServer { raft_group, settings, clock, entropy, groups, coordinator }
+        let (groups, producers) =
+            (GroupStore::new(settings.state_bytes), Arc::new(ProducerMemory::new(settings.producer_bytes)));
+        KafkaServer { raft_group, settings, clock, entropy, groups, producers, coordinator: OnceLock::new() }
     }
 
     pub(crate) fn service(
@@ -87,7 +90,10 @@ impl KafkaServer {
             entropy,
             shutdown,
             listed_nodes: Default::default(),
+            producers: self.producers.clone(),
             codec_threads: Default::default(),
+            long_requests: ComputeQueue::new(2 * cores()),
+            pattern_threads: ComputeQueue::new(2 * cores()),
         }
     }
 }

@@ -9,7 +9,7 @@ use api::{
 use base64ct::{Base64UrlUnpadded, Encoding};
 use core_types::{ErrorKind, NodeId};
 use protocol_common::{Authenticator, Shutdown};
-use runtime::{Clock, Entropy};
+use runtime::{Clock, Entropy, compute::ComputeQueue};
 
 use crate::{
     NAME,
@@ -17,6 +17,7 @@ use crate::{
     errors::{ErrorCode, KafkaError},
     groups::GroupCoordinator,
     listed_nodes::ListedNodes,
+    producer_memory::ProducerMemory,
     quotas::Quotas,
     settings::Settings,
 };
@@ -37,7 +38,12 @@ pub(crate) struct Service {
     pub(crate) entropy: Entropy,
     pub(crate) shutdown: Shutdown,
     pub(crate) listed_nodes: ListedNodes,
+    pub(crate) producers: Arc<ProducerMemory>,
     pub(crate) codec_threads: CodecThreads,
+    /// Runs large requests, and encodes large responses. Its jobs may wait for the other queues, but not for this one.
+    pub(crate) long_requests: ComputeQueue,
+    /// Matches the patterns of subscriptions.
+    pub(crate) pattern_threads: ComputeQueue,
 }
 
 /// A node that serves the protocol, or has just failed.

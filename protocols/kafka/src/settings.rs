@@ -1,7 +1,7 @@
 //! The settings of the protocol. `docs/settings.md` lists their ranges.
 
 use core_types::Error;
-use protocol_common::{ConnectionLimits, SettingsSection, TlsPolicy, any_value, within};
+use protocol_common::{ConnectionLimits, NodeLimits, SettingsSection, TlsPolicy, any_value, within};
 
 /// Maximum number of partitions of one topic.
 pub(crate) const MAX_PARTITIONS: i32 = 10_000;
@@ -26,6 +26,10 @@ pub(crate) struct Settings {
     pub(crate) consumer_session_timeout_ms: u64,
     pub(crate) consumer_heartbeat_interval_ms: i32,
     pub(crate) max_request_bytes: usize,
+    /// Memory for the consumer groups, their offsets, and the transactions of all users.
+    pub(crate) state_bytes: usize,
+    /// Memory in which the partitions remember the idempotent producers of all users.
+    pub(crate) producer_bytes: usize,
     pub(crate) connections: ConnectionLimits,
     pub(crate) tls: TlsPolicy,
     /// Bug to inject, for the simulator. Release builds ignore it.
@@ -56,6 +60,8 @@ impl Default for Settings {
             consumer_session_timeout_ms: 45_000,
             consumer_heartbeat_interval_ms: 5_000,
             max_request_bytes: 32 << 20,
+            state_bytes: 64 << 20,
+            producer_bytes: 128 << 20,
             connections: ConnectionLimits { budget_bytes: 256 << 20, ..ConnectionLimits::default() },
             tls: TlsPolicy::Off,
             injected_bug: None,
@@ -65,8 +71,9 @@ impl Default for Settings {
 
 impl Settings {
     /// Reads the section of the settings file. A value that is missing has its default.
-    pub(crate) fn read(section: &mut SettingsSection) -> Result<Settings, Error> {
-        let mut settings = Settings::default();
+    pub(crate) fn read(section: &mut SettingsSection, node: NodeLimits) -> Result<Settings, Error> {
+        let (state_bytes, producer_bytes) = (node.memory_budget_bytes / 8, node.memory_budget_bytes / 4);
+        let mut settings = Settings { state_bytes, producer_bytes, ..Settings::default() };
         section.read("auto_create_topics", &mut settings.auto_create_topics, any_value)?;
         section.read("partitions", &mut settings.partitions, within(1, MAX_PARTITIONS))?;
         section.read("retention_ms", &mut settings.retention_ms, within(-1, i64::MAX))?;
@@ -94,6 +101,8 @@ impl Settings {
             ));
         }
         section.read("max_request_bytes", &mut settings.max_request_bytes, within(64 << 10, 100 << 20))?;
+        section.read("state_bytes", &mut settings.state_bytes, within(64 << 10, usize::MAX))?;
+        section.read("producer_bytes", &mut settings.producer_bytes, within(64 << 10, usize::MAX))?;
         section.read("connections", &mut settings.connections.max_connections, within(1, 1_000_000))?;
         Ok(settings)
     }

@@ -85,16 +85,16 @@ impl ManualBroker {
     /// Begins a request, which lacks its length. Returns the future body of the response, if there is one.
     ///
     /// # Panics
-    /// If the request has a compressed batch.
+    /// If the request is large, or has a compressed batch.
     pub fn execute(
         &self,
         connection: &ManualBrokerConnection,
         request: Bytes,
     ) -> impl Future<Output = Option<Bytes>> + use<> {
-        let ops::Execution { response, version, is_flexible, .. } =
+        let ops::Execution { response, format: ops::ResponseFormat { version, is_flexible, .. }, .. } =
             ops::begin(&connection.0, request, &self.counters)
                 .now_or_never()
-                .expect("only compressed batches wait for another thread");
+                .expect("only large requests and compressed batches wait");
         async move {
             let mut out = Vec::new();
             response.await?.encode(&mut Writer { out: &mut out, version, is_flexible });

@@ -8,24 +8,38 @@ use core_types::DecodeError;
 
 /// Maximum number of array elements in one request. An element takes far more memory than bytes on the wire.
 const MAX_ELEMENTS: usize = 200_000;
+/// Size of a piece of a string that takes about as much time as one element, if an error quotes it.
+const TEXT_PIECE_BYTES: usize = 16;
 const MAX_STRING_BYTES: usize = i16::MAX as usize;
+/// Maximum size of a length or count.
+const MAX_LENGTH_BYTES: usize = 5;
 
 /// Reads a request.
+#[derive(Clone)]
 pub(crate) struct Reader {
     bytes: Bytes,
     pub(crate) version: i16,
     pub(crate) is_flexible: bool,
-    elements: usize,
+    pub(crate) elements: usize,
+    /// Estimates the work for the request so far. An array element, a tagged field, and a piece of a string each cost 1.
+    pub(crate) cost: usize,
+    /// Reading fails before the cost exceeds this limit.
+    pub(crate) max_cost: usize,
 }
 
 impl Reader {
     /// Creates a reader for version 0.
     pub(crate) fn new(bytes: Bytes) -> Reader {
-        Reader { bytes, version: 0, is_flexible: false, elements: 0 }
+        Reader { bytes, version: 0, is_flexible: false, elements: 0, cost: 0, max_cost: usize::MAX }
     }
 
     pub(crate) fn read<T: Decode>(&mut self) -> Result<T, DecodeError> {
         T::decode(self)
+    }
+
+    fn add_cost(&mut self, cost: usize) -> Result<(), DecodeError> {
+        self.cost += cost;
+        if self.cost > self.max_cost { Err(DecodeError("length of a short request")) } else { Ok(()) }
     }
 
     fn varint(&mut self) -> Result<u32, DecodeError> {
@@ -53,6 +67,7 @@ impl Reader {
 
     pub(crate) fn skip_tagged_fields(&mut self) -> Result<(), DecodeError> {
         for _ in 0..if self.is_flexible { self.varint()? } else { 0 } {
+            self.add_cost(1)?;
             let (_tag, length) = (self.varint()?, self.varint()? as usize);
             if length > self.bytes.len() {
                 return Err(DecodeError("tagged field"));
@@ -109,6 +124,9 @@ pub(crate) trait Decode: Sized {
 
 pub(crate) trait Encode: Send {
     fn encode(&self, writer: &mut Writer<'_>);
+
+    /// Returns a bound for the encoded size in any version. It leaves out [`Pieces`], whose memory is counted apart.
+    fn max_field_bytes(&self) -> usize;
 }
 
 macro_rules! numbers {
@@ -124,6 +142,10 @@ macro_rules! numbers {
         impl Encode for $number {
             fn encode(&self, writer: &mut Writer<'_>) {
                 writer.out.extend_from_slice(&self.to_be_bytes());
+            }
+
+            fn max_field_bytes(&self) -> usize {
+                size_of::<$number>()
             }
         }
     )*};
@@ -141,11 +163,16 @@ impl Encode for bool {
     fn encode(&self, writer: &mut Writer<'_>) {
         writer.out.push(u8::from(*self));
     }
+
+    fn max_field_bytes(&self) -> usize {
+        1
+    }
 }
 
 impl Decode for Option<String> {
     fn decode(reader: &mut Reader) -> Result<Option<String>, DecodeError> {
         let Some(length) = reader.length::<i16>()? else { return Ok(None) };
+        reader.add_cost(length / TEXT_PIECE_BYTES)?;
         let text = std::str::from_utf8(&reader.bytes[..length]).ok().filter(|_| length <= MAX_STRING_BYTES);
         let text = text.ok_or(DecodeError("string"))?.to_owned();
         reader.bytes.advance(length);
@@ -162,6 +189,7 @@ impl Decode for Option<Bytes> {
 impl<T: Decode> Decode for Option<Vec<T>> {
     fn decode(reader: &mut Reader) -> Result<Option<Vec<T>>, DecodeError> {
         let Some(count) = reader.length::<i32>()? else { return Ok(None) };
+        reader.add_cost(count)?;
         reader.elements += count;
         if reader.elements > MAX_ELEMENTS {
             return Err(DecodeError("number of elements"));
@@ -197,6 +225,10 @@ impl Encode for String {
         writer.length(text.len() as i64, 2);
         writer.out.extend_from_slice(text.as_bytes());
     }
+
+    fn max_field_bytes(&self) -> usize {
+        MAX_LENGTH_BYTES + self.len()
+    }
 }
 
 impl Encode for Option<String> {
@@ -206,12 +238,20 @@ impl Encode for Option<String> {
             None => writer.length(-1, 2),
         }
     }
+
+    fn max_field_bytes(&self) -> usize {
+        self.as_ref().map_or(MAX_LENGTH_BYTES, Encode::max_field_bytes)
+    }
 }
 
 impl Encode for Bytes {
     fn encode(&self, writer: &mut Writer<'_>) {
         writer.length(self.len() as i64, 4);
         writer.out.extend_from_slice(self);
+    }
+
+    fn max_field_bytes(&self) -> usize {
+        MAX_LENGTH_BYTES + self.len()
     }
 }
 
@@ -233,12 +273,20 @@ impl Encode for Pieces {
         writer.out.reserve(bytes + 256);
         self.0.iter().for_each(|piece| writer.out.extend_from_slice(piece));
     }
+
+    fn max_field_bytes(&self) -> usize {
+        MAX_LENGTH_BYTES
+    }
 }
 
 impl<T: Encode> Encode for Vec<T> {
     fn encode(&self, writer: &mut Writer<'_>) {
         writer.length(self.len() as i64, 4);
         self.iter().for_each(|element| element.encode(writer));
+    }
+
+    fn max_field_bytes(&self) -> usize {
+        MAX_LENGTH_BYTES + self.iter().map(Encode::max_field_bytes).sum::<usize>()
     }
 }
 
@@ -248,6 +296,10 @@ impl<T: Encode> Encode for Option<Vec<T>> {
             Some(elements) => elements.encode(writer),
             None => writer.length(-1, 4),
         }
+    }
+
+    fn max_field_bytes(&self) -> usize {
+        self.as_ref().map_or(MAX_LENGTH_BYTES, Encode::max_field_bytes)
     }
 }
 
@@ -259,6 +311,10 @@ impl<T: Encode> Encode for Nullable<T> {
     fn encode(&self, writer: &mut Writer<'_>) {
         writer.out.put_i8(if self.0.is_some() { 1 } else { -1 });
         self.0.iter().for_each(|structure| structure.encode(writer));
+    }
+
+    fn max_field_bytes(&self) -> usize {
+        1 + self.0.as_ref().map_or(0, Encode::max_field_bytes)
     }
 }
 
@@ -311,6 +367,29 @@ macro_rules! responses {
                 })*
                 writer.tagged_fields(&[]);
             }
+
+            fn max_field_bytes(&self) -> usize {
+                1 $(+ $crate::wire::Encode::max_field_bytes(&self.$field))*
+            }
         }
     )*};
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reader_stops_before_an_array_or_a_string_that_costs_too_much() {
+        let cost = |strings: Vec<String>| {
+            let mut out = Vec::new();
+            strings.encode(&mut Writer { out: &mut out, version: 0, is_flexible: false });
+            assert!(out.len() <= strings.max_field_bytes());
+            let mut reader = Reader { max_cost: 10, ..Reader::new(out.into()) };
+            (reader.read::<Vec<String>>().is_ok(), reader.cost)
+        };
+        assert_eq!(cost(vec!["a".repeat(16); 5]), (true, 10));
+        assert_eq!(cost(vec!["a".repeat(16); 11]), (false, 11));
+        assert_eq!(cost(vec!["a".repeat(160)]), (false, 11));
+    }
 }

@@ -17,8 +17,7 @@ ADMIN, PASSWORD = sys.argv[1:]
 
 def log_in(user, password=PASSWORD):
     wire = Connection()
-    wire.call("SaslHandshake", 1, Mechanism="PLAIN")
-    return wire, errors(wire.call("SaslAuthenticate", 2, AuthBytes=f"\0{user}\0{password}".encode()))
+    return wire, wire.log_in(user, password)
 
 
 def login_of(user, mechanism, password=PASSWORD):

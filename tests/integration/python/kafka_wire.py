@@ -117,8 +117,8 @@ def encode(api, version, **fields):
 
 
 class Connection:
-    def __init__(self):
-        self.socket = socket.create_connection(address("kafka"), timeout=30)
+    def __init__(self, broker=None):
+        self.socket = socket.create_connection(broker or address("kafka"), timeout=30)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.input = self.socket.makefile("rb")
 
@@ -147,6 +147,15 @@ class Connection:
     def call(self, api, version, **fields):
         return self.send(encode(api, version, **fields)).receive(api, version)
 
+    def log_in(self, user, password):
+        """Returns the errors of a login."""
+        self.call("SaslHandshake", 1, Mechanism="PLAIN")
+        return errors(self.call("SaslAuthenticate", 2, AuthBytes=f"\0{user}\0{password}".encode()))
+
+    def close(self):
+        self.input.close()
+        self.socket.close()
+
 
 def find(message, name):
     """Returns all values of the fields with this name, at any depth."""
@@ -159,10 +168,10 @@ def errors(response):
     return set(find(response, "ErrorCode") + find(response, "PartitionErrorCode")) - {0}
 
 
-def batch(values, producer=-1, epoch=-1, sequence=-1, is_transactional=False):
-    builder = DefaultRecordBatchBuilder(2, 0, is_transactional, producer, epoch, sequence, 1 << 30)
+def batch(values, producer=-1, epoch=-1, sequence=-1, is_transactional=False, codec=0, key=None):
+    builder = DefaultRecordBatchBuilder(2, codec, is_transactional, producer, epoch, sequence, 1 << 30)
     for offset, value in enumerate(values):
-        builder.append(offset, 1000, None, value, [])
+        builder.append(offset, 1000, key, value, [])
     return bytes(builder.build())
 
 

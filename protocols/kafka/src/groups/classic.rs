@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use tokio::sync::oneshot;
 
 pub(super) use self::description::CONSUMER;
-use super::store::{Generation, MemberRecord};
+use super::records::{Generation, MemberRecord};
 use crate::{
     errors::ErrorCode,
     messages::{JoinGroupResponse, SyncGroupRequest, SyncGroupResponse},
@@ -156,7 +156,27 @@ impl ClassicGroup {
 
     pub(super) fn memory_bytes(&self) -> usize {
         self.members.values().map(|member| member.record.memory_bytes()).sum::<usize>()
+            + self.protocol_type.len()
             + 256 * self.reserved_ids.len()
+    }
+
+    /// Returns the memory that the group needs in addition after a join. A member that returns unchanged needs none.
+    pub(crate) fn growth_by_join(&self, join: &Join) -> usize {
+        let replaced =
+            join.member.instance_id.as_deref().and_then(|instance_id| self.static_member(instance_id));
+        let previous = self.members.get(replaced.unwrap_or(&join.member_id)).map(|member| &member.record);
+        let previous_bytes = previous.map_or(0, |record| record.memory_bytes() - record.assignment.len());
+        (join.member.memory_bytes() + join.protocol_type.len())
+            .saturating_sub(previous_bytes + self.protocol_type.len())
+    }
+
+    /// Returns the memory that the group needs in addition for the assignments in a request.
+    pub(crate) fn growth_by_sync(&self, request: &SyncGroupRequest) -> usize {
+        let given: usize = request.assignments.iter().map(|given| given.assignment.len()).sum();
+        if given == 0 {
+            return 0;
+        }
+        given.saturating_sub(self.members.values().map(|member| member.record.assignment.len()).sum())
     }
 
     pub(crate) fn join(&mut self, join: Join, now: Now) -> Result<Answer<JoinGroupResponse>, ErrorCode> {
@@ -413,8 +433,14 @@ impl ClassicGroup {
         }
     }
 
+    /// Only one generation with members is stored at a time, because a short request can cause a large entry.
     pub(super) fn take_generation(&mut self, wall_ms: u64) -> Option<Generation> {
-        if !std::mem::take(&mut self.must_store) {
+        let may_store = match self.phase {
+            Phase::Empty => true,
+            Phase::Joining { .. } | Phase::Syncing { .. } => false,
+            Phase::Storing | Phase::Stable => self.storing == 0,
+        };
+        if !may_store || !std::mem::take(&mut self.must_store) {
             return None;
         }
         self.storing += 1;
@@ -435,7 +461,7 @@ impl ClassicGroup {
             Phase::Empty => self.must_store |= !is_stored,
             Phase::Joining { .. } | Phase::Syncing { .. } => {}
             Phase::Storing | Phase::Stable if !is_stored => self.rebalance(now, 0),
-            Phase::Storing | Phase::Stable if self.storing > 0 => {}
+            Phase::Storing | Phase::Stable if self.storing > 0 || self.must_store => {}
             Phase::Storing | Phase::Stable => {
                 self.phase = Phase::Stable;
                 self.answer_syncs(now);

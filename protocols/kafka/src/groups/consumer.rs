@@ -21,8 +21,8 @@ use tokio::sync::oneshot;
 use super::{
     assignors::{self, ASSIGNORS, Partitions},
     classic::{CONSUMER, MAX_BYTES, MemberName, Now},
-    consumer_record::{ConsumerRecord, Profile, Subscription},
-    store::Generation,
+    consumer_record::{ConsumerRecord, PARTITION_BYTES, Profile, Subscription},
+    records::Generation,
 };
 use crate::errors::ErrorCode;
 
@@ -114,8 +114,25 @@ impl ConsumerGroup {
         self.is_empty() && !self.must_store && self.storing.is_none()
     }
 
+    /// Returns the memory of the group when all its partitions are assigned.
     pub(super) fn memory_bytes(&self) -> usize {
-        self.records().map(|(_, record)| record.memory_bytes()).sum()
+        let partitions = self.counts.values().sum::<i32>() as usize;
+        self.records().map(|(_, record)| record.base_bytes()).sum::<usize>()
+            + 2 * PARTITION_BYTES * partitions
+    }
+
+    /// Returns the memory that the group needs in addition after a heartbeat. `count` is as for the heartbeat itself.
+    pub(crate) fn growth(&self, beat: &Heartbeat, count: impl Fn(u128) -> Option<i32>) -> usize {
+        let known = self.members.get(&beat.member_id).map(|member| &member.record);
+        let profile = match known {
+            _ if beat.epoch == JOINING => &beat.profile,
+            Some(record) if beat.epoch > JOINING => &record.profile,
+            _ => return 0,
+        };
+        let own = profile.memory_bytes() + beat.subscription.memory_bytes();
+        let new_topics = beat.subscription.topics.iter().filter(|id| !self.counts.contains_key(id));
+        let partitions = new_topics.filter_map(|id| count(*id)).sum::<i32>() as usize;
+        own.saturating_sub(known.map_or(0, ConsumerRecord::base_bytes)) + 2 * PARTITION_BYTES * partitions
     }
 
     /// Returns Kafka's name for the state of the group.

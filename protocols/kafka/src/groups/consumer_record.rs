@@ -6,6 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use super::assignors::Partitions;
 
+/// Memory of a partition in a set. A partition is in the target of one member, and is used by at most one.
+pub(super) const PARTITION_BYTES: usize = 48;
+
 /// The topics that a member wants, and its assignor.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Subscription {
@@ -69,6 +72,6 @@ impl ConsumerRecord {
     }
 
     pub(super) fn memory_bytes(&self) -> usize {
-        self.base_bytes() + 48 * (self.target.len() + self.assigned.len() + self.revoking.len())
+        self.base_bytes() + PARTITION_BYTES * (self.target.len() + self.assigned.len() + self.revoking.len())
     }
 }

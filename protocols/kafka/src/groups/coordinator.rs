@@ -4,11 +4,12 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    ops::Bound,
     sync::Arc,
     time::Duration,
 };
 
-use api::{CompletionFuture, Principal, Proposal, Restoration, Store, Topics, completion};
+use api::{CompletionFuture, Principal, Proposal, Restoration, Store, Topics, completion, on_completion};
 use bytes::Bytes;
 use core_types::{Error, NodeId};
 use replicated_state::{GroupClient, jump_ahead};
@@ -16,12 +17,15 @@ use runtime::{
     Clock, deferred_wakeups,
     sync::{Mutex, MutexGuard},
 };
-use tokio::sync::Notify;
+use tokio::sync::{Notify, Semaphore};
 
 use super::{
+    account::Account,
     classic::Now,
     group::{Group, GroupSummary},
-    store::{self, Change, CommittedOffset, GroupStore, PartitionKey, StoredGroup},
+    records::{Change, CommittedOffset, PartitionKey, decode},
+    store::{self, GroupStore},
+    stored_group::StoredGroup,
     transaction::{Stage, Transaction, TransactionChange, TransactionStatus},
 };
 use crate::{
@@ -32,8 +36,12 @@ use crate::{
 const TICK: Duration = Duration::from_millis(100);
 /// If two ticks are further apart, the process was suspended, and heartbeats may still wait in the sockets.
 const MAX_PAUSE_MS: u64 = 3000;
-/// Maximum memory of all members, in bytes.
-const MAX_MEMBERS_BYTES: usize = 64 << 20;
+/// Size of a transaction's record above which its changes take turns, because even a short entry rewrites the record.
+const LARGE_TRANSACTION_BYTES: usize = 64 << 10;
+/// Maximum number of offsets that one entry removes because they have expired.
+const MAX_EXPIRED_OFFSETS: usize = 50_000;
+/// Maximum number of groups that are listed under the lock of the state, for which `apply` waits.
+const LISTED_GROUPS: usize = 128;
 /// Time for which a group without members and offsets is kept, in milliseconds.
 const UNUSED_GROUP_MS: u64 = 600_000;
 
@@ -48,6 +56,8 @@ pub(crate) struct GroupCoordinator {
     active: Mutex<ActiveGroups>,
     /// Notified when a group becomes active.
     activated: Notify,
+    /// Allows one change of a large transaction at a time.
+    large_transactions: Arc<Semaphore>,
 }
 
 /// The groups that have members, or are getting some.
@@ -55,9 +65,26 @@ pub(crate) struct GroupCoordinator {
 struct ActiveGroups {
     /// Term in which this node has loaded the groups; 0 if it has not.
     term: u64,
-    groups: BTreeMap<String, Group>,
-    memory_bytes: usize,
+    groups: BTreeMap<String, ActiveGroup>,
 }
+
+struct ActiveGroup {
+    group: Group,
+    /// Counts what the stored group needs in addition if the present members are stored.
+    account: Account,
+}
+
+impl ActiveGroup {
+    fn new(stored: &StoredGroup, now: Now) -> ActiveGroup {
+        ActiveGroup {
+            group: Group::new(stored.generation.clone(), now),
+            account: stored.account.of_same_user(),
+        }
+    }
+}
+
+/// Fails unless the user may enlarge a group by this number of bytes.
+pub(crate) type Admission<'a> = &'a dyn Fn(usize) -> Result<(), ErrorCode>;
 
 /// Gives access to the groups, after this node has been confirmed as the leader of a term.
 pub(crate) struct Leadership<'a> {
@@ -79,6 +106,7 @@ impl GroupCoordinator {
             clock,
             active: Mutex::default(),
             activated: Notify::new(),
+            large_transactions: Arc::new(Semaphore::new(1)),
         }
     }
 
@@ -100,16 +128,12 @@ impl GroupCoordinator {
         self.clock.time_since_boot().as_millis() as u64
     }
 
-    /// Fails if there is no memory for a member of this size.
-    pub(crate) fn admit(&self, bytes: usize) -> Result<(), ErrorCode> {
-        let mut active = self.lock();
-        if active.memory_bytes + bytes > MAX_MEMBERS_BYTES {
-            return Err(ErrorCode::CoordinatorNotAvailable);
-        }
-        // The next tick counts the memory exactly.
-        active.memory_bytes += bytes;
-        self.activated.notify_one();
-        Ok(())
+    /// Updates the account of a group after a change by `user`.
+    fn count(&self, id: &str, user: Option<&str>, ActiveGroup { group, account }: &mut ActiveGroup) {
+        let stored_bytes =
+            self.store.lock().groups.get(id).map_or(0, |stored| stored.bytes_without_offsets(id));
+        let bytes = StoredGroup::base_bytes(id) + group.memory_bytes();
+        account.set(&self.store.shares, user, bytes.saturating_sub(stored_bytes));
     }
 
     /// Returns when this node has applied all acknowledged changes.
@@ -137,7 +161,7 @@ impl GroupCoordinator {
         let frees_memory = rates.iter().all(|(_, rate)| rate.is_none());
         let proposal =
             Proposal { entry: store::quotas_entry(entity, rates), frees_memory, leader_only: false };
-        self.submit(proposal).await.map(drop)
+        self.submit(proposal, ()).await.map(drop)
     }
 
     /// Fails unless this node is the coordinator. The stored groups then contain all acknowledged changes.
@@ -152,9 +176,8 @@ impl GroupCoordinator {
         if active.term < term {
             let (stored, now) = (self.store.lock(), self.now());
             let with_members = stored.groups.iter().filter(|(_, group)| group.generation.has_members());
-            let groups =
-                with_members.map(|(id, group)| (id.clone(), Group::new(group.generation.clone(), now)));
-            *active = ActiveGroups { term, groups: groups.collect(), memory_bytes: 0 };
+            let groups = with_members.map(|(id, group)| (id.clone(), ActiveGroup::new(group, now)));
+            *active = ActiveGroups { term, groups: groups.collect() };
             self.activated.notify_one();
         }
         Ok(Leadership { coordinator: self, term })
@@ -165,32 +188,44 @@ impl GroupCoordinator {
         deferred_wakeups::coalesce_wakeups(|| act(&mut self.lock()))
     }
 
-    fn propose(&self, group_id: &str, change: Change) -> CompletionFuture<Bytes> {
+    fn propose(
+        &self,
+        (id, user): (&str, Option<&str>),
+        change: Change,
+        held: impl Send + 'static,
+    ) -> CompletionFuture<Bytes> {
         let frees_memory = change.frees_memory();
-        self.submit(Proposal { entry: change.entry(group_id), frees_memory, leader_only: true })
+        let entry = store::group_entry(id, user, change);
+        self.submit(Proposal { entry, frees_memory, leader_only: true }, held)
     }
 
-    fn submit(&self, proposal: Proposal) -> CompletionFuture<Bytes> {
+    /// Proposes an entry. Keeps `held` until the entry is applied or has failed, even if its client leaves.
+    fn submit(&self, proposal: Proposal, held: impl Send + 'static) -> CompletionFuture<Bytes> {
         let (completion, applied) = completion();
-        self.raft_group.propose(&Principal::Node, proposal, completion);
+        let finish = move |result| {
+            drop(held);
+            completion.complete(result);
+        };
+        self.raft_group.propose(&Principal::Node, proposal, on_completion(finish));
         applied
     }
 
     /// Proposes the generation of a group, if it has changed.
-    fn store_generation(self: &Arc<Self>, term: u64, id: &str, group: &mut Group) {
-        let Some(generation) = group.take_generation(self.clock.wall_millis()) else { return };
-        let applied = self.propose(id, Change::SetGeneration(generation));
+    fn store_generation(self: &Arc<Self>, term: u64, id: &str, active: &mut ActiveGroup) {
+        let Some(generation) = active.group.take_generation(self.clock.wall_millis()) else { return };
+        let applied = self.propose((id, active.account.user()), Change::SetGeneration(generation), ());
         let (coordinator, id) = (self.clone(), id.to_owned());
         runtime::task::spawn(async move {
             let is_stored = applied.await.is_ok();
             coordinator.with_active(|active| {
                 if active.term == term
-                    && let Some(group) = active.groups.get_mut(&id)
+                    && let Some(stored) = active.groups.get_mut(&id)
                 {
-                    group.on_stored(is_stored, coordinator.now());
+                    stored.group.on_stored(is_stored, coordinator.now());
+                    coordinator.count(&id, None, stored);
                     // After a failure, the next tick tries again.
                     if is_stored {
-                        coordinator.store_generation(term, &id, group);
+                        coordinator.store_generation(term, &id, stored);
                     }
                 }
             });
@@ -220,16 +255,15 @@ impl GroupCoordinator {
                 // The members that wait are told to find their coordinator again.
                 *active = ActiveGroups::default();
             }
-            for (id, group) in &mut active.groups {
+            for (id, ticked) in &mut active.groups {
                 if was_suspended {
-                    group.renew_sessions(now);
+                    ticked.group.renew_sessions(now);
                 }
-                group.tick(now);
-                self.store_generation(active.term, id, group);
+                ticked.group.tick(now);
+                self.count(id, None, ticked);
+                self.store_generation(active.term, id, ticked);
             }
-            active.groups.retain(|_, group| !group.is_idle());
-            active.memory_bytes =
-                active.groups.iter().map(|(id, group)| id.len() + group.memory_bytes()).sum();
+            active.groups.retain(|_, ticked| !ticked.group.is_idle());
             !active.groups.is_empty()
         })
     }
@@ -240,10 +274,10 @@ impl GroupCoordinator {
     }
 
     /// Changes a transaction durably. Any node may propose `Add` and `Finish`, because Produce needs them. The other
-    /// changes fail unless this node is the coordinator.
+    /// changes fail unless this node is the coordinator. A change fails too if the share of `user` has no room for it.
     pub(crate) async fn change_transaction(
         &self,
-        id: &str,
+        (id, user): (&str, Option<&str>),
         change: &TransactionChange,
     ) -> Result<TransactionStatus, ErrorCode> {
         use TransactionChange::{Add, AddOffsets, Finish, Init};
@@ -252,10 +286,25 @@ impl GroupCoordinator {
             self.check_leading()?;
         }
         let frees_memory = !matches!(change, Init { .. } | Add { .. } | AddOffsets { .. });
-        let entry = store::transaction_entry(id, self.clock.wall_millis(), change.clone());
-        let applied = self.submit(Proposal { entry, frees_memory, leader_only });
+        let (growth, record_bytes) = {
+            let stored = self.store.lock();
+            let transaction = stored.transactions.get(id);
+            (Transaction::growth(transaction, id, change), transaction.map_or(0, Transaction::record_bytes))
+        };
+        let refusal = match change {
+            AddOffsets { .. } => ErrorCode::InvalidCommitOffsetSize,
+            _ => ErrorCode::CoordinatorNotAvailable,
+        };
+        let memory = self.store.admit(user, growth, refusal)?;
+        let turn = if record_bytes > LARGE_TRANSACTION_BYTES {
+            self.large_transactions.clone().acquire_owned().await.ok()
+        } else {
+            None
+        };
+        let entry = store::transaction_entry(id, user, self.clock.wall_millis(), change.clone());
+        let applied = self.submit(Proposal { entry, frees_memory, leader_only }, (memory, turn));
         let result = applied.await.map_err(|_| ErrorCode::CoordinatorNotAvailable)?;
-        store::decode(&result).map_err(|_| ErrorCode::UnknownServerError)?
+        decode(&result).map_err(|_| ErrorCode::UnknownServerError)?
     }
 
     /// Returns the status, the outcome and the partitions of a transaction whose markers are not all written.
@@ -294,7 +343,7 @@ impl GroupCoordinator {
             |(id, transaction): (&String, &Transaction)| transaction.has_expired(now_ms).then(|| id.clone());
         let ids: Vec<String> = self.store.lock().transactions.iter().filter_map(expired).collect();
         for id in ids {
-            if self.change_transaction(&id, &TransactionChange::Expire).await.is_err() {
+            if self.change_transaction((&id, None), &TransactionChange::Expire).await.is_err() {
                 return;
             }
         }
@@ -325,7 +374,7 @@ impl GroupCoordinator {
             let decide = |group: &mut Group, _| {
                 if had_members || group.is_empty() { Ok(change) } else { Err(ErrorCode::NonEmptyGroup) }
             };
-            if let Err(code) = leadership.change(&id, decide).await {
+            if let Err(code) = leadership.change((&id, None), decide).await {
                 tracing::debug!(id, ?code, "could not remove the expired offsets of a consumer group");
             }
         }
@@ -341,8 +390,10 @@ fn expiry(group: &StoredGroup, topics: &Topics, now_ms: u64, retention_ms: u64) 
             .then_some(Change::DeleteIfUnused);
     }
     let old = group.offsets.iter().filter(|(_, offset)| offset.committed_ms < before_ms).map(|(key, _)| *key);
-    let partitions: Vec<_> =
-        old.filter(|(topic, _)| is_empty_since(before_ms) || topics.with_id(*topic).is_none()).collect();
+    let partitions: Vec<_> = old
+        .filter(|(topic, _)| is_empty_since(before_ms) || topics.with_id(*topic).is_none())
+        .take(MAX_EXPIRED_OFFSETS)
+        .collect();
     (!partitions.is_empty()).then_some(Change::DeleteOffsets { partitions, before_ms })
 }
 
@@ -353,34 +404,75 @@ impl Leadership<'_> {
         id: &str,
         act: impl FnOnce(&mut Group, Now) -> Result<T, ErrorCode>,
     ) -> Result<T, ErrorCode> {
+        self.with_active_group(id, |active, now| act(&mut active.group, now))
+    }
+
+    /// Calls `act` as [`Leadership::with_group`] does. Before `act` enlarges the group, it must ask for admission.
+    pub(crate) fn enlarge_group<T>(
+        &self,
+        (id, user): (&str, Option<&str>),
+        act: impl FnOnce(&mut Group, Now, Admission<'_>) -> Result<T, ErrorCode>,
+    ) -> Result<T, ErrorCode> {
+        let coordinator = self.coordinator;
+        self.with_active_group(id, |active, now| {
+            let is_new = active.group.is_idle() && !coordinator.store.lock().groups.contains_key(id);
+            let base_bytes = if is_new { StoredGroup::base_bytes(id) } else { 0 };
+            let admit = |bytes: usize| {
+                coordinator
+                    .store
+                    .admit(user, base_bytes + bytes, ErrorCode::CoordinatorNotAvailable)
+                    .map(drop)
+            };
+            let result = act(&mut active.group, now, &admit)?;
+            coordinator.count(id, user, active);
+            Ok(result)
+        })
+    }
+
+    fn with_active_group<T>(
+        &self,
+        id: &str,
+        act: impl FnOnce(&mut ActiveGroup, Now) -> Result<T, ErrorCode>,
+    ) -> Result<T, ErrorCode> {
         let coordinator = self.coordinator;
         coordinator.with_active(|active| {
             if active.term != self.term {
                 return Err(ErrorCode::NotCoordinator);
             }
             let now = coordinator.now();
-            let mut group = active.groups.remove(id).unwrap_or_else(|| {
-                let stored = coordinator.store.lock().groups.get(id).map(|group| group.generation.clone());
-                Group::new(stored.unwrap_or_default(), now)
+            let mut changed = active.groups.remove(id).unwrap_or_else(|| {
+                ActiveGroup::new(
+                    coordinator.store.lock().groups.get(id).unwrap_or(&StoredGroup::default()),
+                    now,
+                )
             });
-            let result = act(&mut group, now);
-            coordinator.store_generation(self.term, id, &mut group);
-            if !group.is_idle() {
-                active.groups.insert(id.to_owned(), group);
+            let result = act(&mut changed, now);
+            coordinator.store_generation(self.term, id, &mut changed);
+            if !changed.group.is_idle() {
+                active.groups.insert(id.to_owned(), changed);
                 coordinator.activated.notify_one();
             }
             result
         })
     }
 
-    /// Makes the change that `decide` returns for a group. Returns when it is durable.
+    /// Makes the change that `decide` returns for a group. Returns when it is durable. A commit fails if the share of
+    /// `user` has no room for it.
     pub(crate) async fn change(
         &self,
-        id: &str,
+        (id, user): (&str, Option<&str>),
         decide: impl FnOnce(&mut Group, Now) -> Result<Change, ErrorCode>,
     ) -> Result<(), ErrorCode> {
-        let applied =
-            self.with_group(id, |group, now| Ok(self.coordinator.propose(id, decide(group, now)?)))?;
+        let store = &self.coordinator.store;
+        let applied = self.with_group(id, |group, now| {
+            let change = decide(group, now)?;
+            let growth = match &change {
+                Change::Commit { offsets, .. } => store.lock().growth_by_commit(id, offsets),
+                _ => 0,
+            };
+            let memory = store.admit(user, growth, ErrorCode::InvalidCommitOffsetSize)?;
+            Ok(self.coordinator.propose((id, user), change, memory))
+        })?;
         match applied.await {
             Ok(result) if result.is_empty() => Ok(()),
             Ok(_) => Err(ErrorCode::IllegalGeneration),
@@ -395,25 +487,38 @@ impl Leadership<'_> {
             .ok_or(ErrorCode::GroupIdNotFound)
     }
 
-    /// Returns the offsets of a group, and the partitions for which an open transaction has other ones.
-    pub(crate) fn offsets(
-        &self,
-        id: &str,
-    ) -> (BTreeMap<PartitionKey, CommittedOffset>, BTreeSet<PartitionKey>) {
+    /// Returns the partitions for which a group has offsets, in ascending order.
+    pub(crate) fn committed_partitions(&self, id: &str) -> Vec<PartitionKey> {
         let stored = self.coordinator.store.lock();
-        let pending =
-            stored.transactions.values().filter_map(|transaction| transaction.offsets.get(id)).flatten();
-        (
-            stored.groups.get(id).map(|group| group.offsets.clone()).unwrap_or_default(),
-            pending.map(|(key, _)| *key).collect(),
-        )
+        stored.groups.get(id).map(|group| group.offsets.keys().copied().collect()).unwrap_or_default()
     }
 
-    /// Returns all groups with their ids.
-    pub(crate) fn list(&self) -> Vec<(String, GroupSummary)> {
+    /// Returns the offset of a group for a partition. If the offset `must_be_stable`, fails while an open transaction
+    /// has another one.
+    pub(crate) fn offset(
+        &self,
+        id: &str,
+        key: PartitionKey,
+        must_be_stable: bool,
+    ) -> Result<Option<CommittedOffset>, ErrorCode> {
+        let stored = self.coordinator.store.lock();
+        if must_be_stable && stored.is_pending(id, key) {
+            return Err(ErrorCode::UnstableOffsetCommit);
+        }
+        Ok(stored.groups.get(id).and_then(|group| group.offsets.get(&key)).cloned())
+    }
+
+    /// Returns the first groups whose ids follow `after`, with these ids. The result is empty at the end of the list.
+    pub(crate) fn list(&self, after: Option<&str>) -> Vec<(String, GroupSummary)> {
         let (active, stored) = (self.coordinator.lock(), self.coordinator.store.lock());
-        let idle = stored.groups.iter().filter(|(id, _)| !active.groups.contains_key(*id));
-        let idle = idle.map(|(id, group)| (id.clone(), Group::new(group.generation.clone(), 0).summary()));
-        idle.chain(active.groups.iter().map(|(id, group)| (id.clone(), group.summary()))).collect()
+        let later = (after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
+        let of_stored = stored.groups.range::<str, _>(later).take(LISTED_GROUPS).map(|(id, _)| id);
+        let of_active = active.groups.range::<str, _>(later).take(LISTED_GROUPS).map(|(id, _)| id);
+        let summary = |id: &String| match active.groups.get(id) {
+            Some(active) => active.group.summary(),
+            None => Group::new(stored.groups[id].generation.clone(), 0).summary(),
+        };
+        let ids: BTreeSet<_> = of_stored.chain(of_active).collect();
+        ids.into_iter().take(LISTED_GROUPS).map(|id| (id.clone(), summary(id))).collect()
     }
 }

@@ -7,7 +7,7 @@ use api::Topics;
 use super::{
     classic::{CONSUMER, ClassicGroup, MemberName, Now},
     consumer::ConsumerGroup,
-    store::Generation,
+    records::Generation,
 };
 use crate::errors::ErrorCode;
 

@@ -6,15 +6,24 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use core_types::MemoryShares;
 use serde::{Deserialize, Serialize};
 
-use super::store::{CommittedOffset, ITEM_BYTES, PartitionKey};
+use super::{
+    account::Account,
+    records::{CommittedOffset, GROUP_BYTES, ITEM_BYTES, PartitionKey},
+};
 use crate::errors::ErrorCode;
 
 /// Highest epoch that a producer gets. The marker that fences it needs one more.
 const MAX_EPOCH: i16 = i16::MAX - 1;
 /// Maximum memory of one transaction, in bytes. Its record must fit into the state store.
 const MAX_BYTES: usize = 4 << 20;
+/// Maximum number of partitions of one transaction, for the same reason. Only deleted topics let it have that many.
+const MAX_PARTITIONS: usize = 150_000;
+/// Memory of a transaction without its name, partitions and offsets, and that of one partition.
+const BASE_BYTES: usize = 4 * ITEM_BYTES;
+const PARTITION_BYTES: usize = ITEM_BYTES / 8;
 /// Time after which an unused transactional id is forgotten, in milliseconds: a week, as in Kafka.
 const EXPIRY_MS: u64 = 7 * 86_400_000;
 
@@ -84,7 +93,7 @@ pub(crate) enum TransactionChange {
 }
 
 /// The state of a transactional id.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Transaction {
     pub(super) status: TransactionStatus,
     /// A producer that may still ask for the present epoch: it has timed out, or may have missed the answer to
@@ -92,10 +101,13 @@ pub(super) struct Transaction {
     predecessor: Option<Producer>,
     pub(super) stage: Stage,
     pub(super) partitions: BTreeSet<PartitionKey>,
+    /// The caller of [`Transaction::apply`] takes these offsets when the transaction is no longer open.
     pub(super) offsets: PendingOffsets,
     timeout_ms: u64,
     /// Time of the last change of the stage or the producer, in milliseconds since 1970.
     changed_ms: u64,
+    #[serde(default)]
+    pub(super) account: Account,
 }
 
 impl Transaction {
@@ -120,26 +132,55 @@ impl Transaction {
         self.status.producer.id < 0 || (!self.is_active() && now_ms > self.changed_ms + EXPIRY_MS)
     }
 
-    pub(super) fn memory_bytes(&self) -> usize {
-        let offsets =
-            self.offsets.values().flatten().map(|(_, offset)| ITEM_BYTES / 2 + offset.metadata.len());
+    /// Returns a bound for the size of the record.
+    pub(super) fn record_bytes(&self) -> usize {
+        let offsets = self.offsets.values().flatten().map(|(_, offset)| offset.memory_bytes());
         let groups = self.offsets.keys().map(|id| ITEM_BYTES + id.len());
-        ITEM_BYTES + self.partitions.len() * ITEM_BYTES / 8 + offsets.chain(groups).sum::<usize>()
+        ITEM_BYTES + self.partitions.len() * PARTITION_BYTES + offsets.chain(groups).sum::<usize>()
     }
 
-    /// Applies a change. Returns the offsets that are committed by it. Even after an error, the state may have changed.
-    pub(super) fn apply(
-        &mut self,
-        change: TransactionChange,
-        now_ms: u64,
-    ) -> Result<PendingOffsets, ErrorCode> {
+    /// Updates the account after a change by `user`. It includes the groups that the commit may create.
+    pub(super) fn count(&mut self, id: &str, user: Option<&str>, shares: &MemoryShares) {
+        let bytes = BASE_BYTES + id.len() + self.record_bytes() + GROUP_BYTES * self.offsets.len();
+        self.account.set(shares, user, bytes);
+    }
+
+    /// Returns about the memory that a change adds to a transaction, which may not exist yet.
+    pub(super) fn growth(stored: Option<&Transaction>, id: &str, change: &TransactionChange) -> usize {
+        match (stored, change) {
+            (None, TransactionChange::Init { .. }) => BASE_BYTES + id.len(),
+            (_, TransactionChange::Add { partitions, .. }) => {
+                stored.map_or(partitions.len(), |stored| stored.count_new(partitions)) * PARTITION_BYTES
+            }
+            (_, TransactionChange::AddOffsets { group_id, offsets, .. }) => {
+                let offsets: usize = offsets.iter().map(|(_, offset)| offset.memory_bytes()).sum();
+                GROUP_BYTES + group_id.len() + offsets
+            }
+            _ => 0,
+        }
+    }
+
+    fn count_new(&self, partitions: &BTreeSet<PartitionKey>) -> usize {
+        partitions.iter().filter(|key| !self.partitions.contains(key)).count()
+    }
+
+    /// Returns a value that differs after each change, unless the change has only added offsets.
+    pub(super) fn summary(&self) -> impl Eq + use<> {
+        (self.status, self.predecessor, self.stage, self.partitions.len(), self.timeout_ms, self.changed_ms)
+    }
+
+    /// Applies a change. Even after an error, the state may have changed.
+    pub(super) fn apply(&mut self, change: TransactionChange, now_ms: u64) -> Result<(), ErrorCode> {
         match change {
             TransactionChange::Init { new_id, timeout_ms, known } => {
                 self.init(new_id, timeout_ms, known, now_ms)?
             }
-            TransactionChange::Add { producer, mut partitions } => {
+            TransactionChange::Add { producer, partitions } => {
                 self.check(producer)?;
                 match self.stage {
+                    Stage::Open if self.partitions.len() + self.count_new(&partitions) > MAX_PARTITIONS => {
+                        return Err(ErrorCode::PolicyViolation);
+                    }
                     Stage::Open => {}
                     Stage::Ending { .. } => return Err(ErrorCode::ConcurrentTransactions),
                     Stage::Unused | Stage::Ended { .. } => {
@@ -147,7 +188,7 @@ impl Transaction {
                         (self.stage, self.changed_ms) = (Stage::Open, now_ms);
                     }
                 }
-                self.partitions.append(&mut partitions);
+                self.partitions.extend(partitions);
             }
             TransactionChange::AddOffsets { producer, group_id, offsets, .. } => {
                 self.add_offsets(producer, group_id, offsets)?
@@ -155,7 +196,7 @@ impl Transaction {
             TransactionChange::End { producer, is_committed } => {
                 self.check(producer)?;
                 match self.stage {
-                    Stage::Open => return Ok(self.decide(is_committed, now_ms)),
+                    Stage::Open => self.decide(is_committed, now_ms),
                     Stage::Ending { is_committed: was } | Stage::Ended { is_committed: was }
                         if was == is_committed => {}
                     _ => return Err(ErrorCode::InvalidTxnState),
@@ -181,7 +222,7 @@ impl Transaction {
             | TransactionChange::Finish { .. }
             | TransactionChange::Expire => {}
         }
-        Ok(PendingOffsets::new())
+        Ok(())
     }
 
     /// Aborts the open transaction and uses up the epochs of the producer id, because the cluster was restored.
@@ -243,8 +284,8 @@ impl Transaction {
         if self.stage != Stage::Open {
             return Err(ErrorCode::InvalidTxnState);
         }
-        let new_bytes: usize = offsets.iter().map(|(_, offset)| ITEM_BYTES / 2 + offset.metadata.len()).sum();
-        if self.memory_bytes() + new_bytes > MAX_BYTES {
+        let new_bytes: usize = offsets.iter().map(|(_, offset)| offset.memory_bytes()).sum();
+        if self.record_bytes() + new_bytes > MAX_BYTES {
             return Err(ErrorCode::InvalidCommitOffsetSize);
         }
         let replaced: BTreeSet<PartitionKey> = offsets.iter().map(|(key, _)| *key).collect();
@@ -254,25 +295,19 @@ impl Transaction {
         Ok(())
     }
 
-    fn end_epoch(
-        &mut self,
-        producer: Producer,
-        is_committed: bool,
-        now_ms: u64,
-    ) -> Result<PendingOffsets, ErrorCode> {
+    fn end_epoch(&mut self, producer: Producer, is_committed: bool, now_ms: u64) -> Result<(), ErrorCode> {
         self.check(producer)?;
-        let offsets = match self.stage {
+        match self.stage {
             Stage::Open => self.decide(is_committed, now_ms),
             Stage::Ending { .. } => return Err(ErrorCode::ConcurrentTransactions),
             _ if is_committed => return Err(ErrorCode::InvalidTxnState),
             // No request of the transaction has arrived. The next epoch fences those that are still on their way.
             Stage::Unused | Stage::Ended { .. } => {
                 (self.stage, self.changed_ms) = (Stage::Ended { is_committed }, now_ms);
-                PendingOffsets::new()
             }
-        };
+        }
         (self.status.producer.epoch, self.predecessor) = (producer.epoch + 1, Some(producer));
-        Ok(offsets)
+        Ok(())
     }
 
     /// Confirms the last outcome to the predecessor. So a producer that has timed out can abort, and then continue.
@@ -301,11 +336,8 @@ impl Transaction {
         self.decide(false, now_ms);
     }
 
-    /// Returns the offsets that count from now on.
-    fn decide(&mut self, is_committed: bool, now_ms: u64) -> PendingOffsets {
+    fn decide(&mut self, is_committed: bool, now_ms: u64) {
         (self.stage, self.changed_ms) = (Stage::Ending { is_committed }, now_ms);
-        let offsets = std::mem::take(&mut self.offsets);
-        if is_committed { offsets } else { PendingOffsets::new() }
     }
 }
 
@@ -340,7 +372,7 @@ mod tests {
         steps: [(TransactionChange, Result<i16, ErrorCode>); N],
     ) {
         for (line, (change, result)) in steps.into_iter().enumerate() {
-            let epoch = transaction.apply(change, 0).map(|_| transaction.status.producer.epoch);
+            let epoch = transaction.apply(change, 0).map(|()| transaction.status.producer.epoch);
             assert_eq!(epoch, result, "line {line}");
         }
     }

@@ -57,6 +57,11 @@ impl Encode for ApiVersionsResponse {
         }
         writer.tagged_fields(&[&self.features, &FEATURES_EPOCH, &self.features]);
     }
+
+    fn max_field_bytes(&self) -> usize {
+        // The constant is for the numbers, and for the tags with their lengths.
+        64 + self.api_keys.max_field_bytes() + 2 * self.features.max_field_bytes()
+    }
 }
 
 responses! {

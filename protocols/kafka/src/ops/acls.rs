@@ -48,6 +48,7 @@ pub(super) async fn describe_acls(call: Call, filter: AclFilter) -> Response {
 pub(super) async fn create_acls(call: Call, request: CreateAclsRequest) -> Response {
     let mut results = Vec::new();
     for acl in request.creations {
+        call.pause().await;
         let KafkaError { code, message } = create(&call, acl).await.err().unwrap_or_default();
         results.push(AclCreationResult { error_code: code, error_message: message });
     }
@@ -65,6 +66,7 @@ async fn create(call: &Call, acl: AclFilter) -> Result<(), KafkaError> {
 pub(super) async fn delete_acls(call: Call, request: DeleteAclsRequest) -> Response {
     let mut filter_results = Vec::new();
     for filter in request.filters {
+        call.pause().await;
         let mut matching_acls = Vec::new();
         let KafkaError { code, message } =
             delete(&call, &filter, &mut matching_acls).await.err().unwrap_or_default();
@@ -84,6 +86,7 @@ async fn delete(
     deleted: &mut Vec<DeleteAclsMatchingAcl>,
 ) -> Result<(), KafkaError> {
     for grant in find(call, filter)? {
+        call.pause().await;
         let Grant { pattern, role, resource, permissions } = grant.clone();
         change(call, AccessChange::Revoke { role, resource, permissions }).await?;
         deleted.extend(grant.operations().map(|operation| DeleteAclsMatchingAcl {

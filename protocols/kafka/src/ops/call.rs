@@ -5,6 +5,7 @@ use std::{collections::BTreeSet, ops::Deref, sync::Arc};
 use crate::{client::Client, wire::Encode};
 
 /// The sender and the version of a request.
+#[derive(Clone)]
 pub(crate) struct Call {
     pub(crate) client: Arc<Client>,
     pub(crate) version: i16,

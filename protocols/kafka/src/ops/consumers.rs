@@ -1,6 +1,9 @@
 //! Executes ConsumerGroupHeartbeat and ConsumerGroupDescribe, for groups with `group.protocol=consumer`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    pin::pin,
+};
 
 use api::{Permission, Topics};
 use regex_lite::RegexBuilder;
@@ -11,6 +14,7 @@ use crate::{
     errors::{ErrorCode, KafkaError},
     groups::{ASSIGNORS, Group, Heartbeat, JOINING, Partitions, Profile, Subscription},
     messages::*,
+    request_work::within_memory,
     wire::Nullable,
 };
 
@@ -42,21 +46,14 @@ async fn heartbeat(
     let known = leadership
         .with_group(&request.group_id, |group, _| Ok(group.consumer()?.subscription_of(&request.member_id)));
     let known = known.map_err(explain)?.filter(|_| !is_joining).unwrap_or_default();
-    let known_bytes = known.memory_bytes();
     let beat = heartbeat_of(call, &request, subscription_of(call, &request, known).await?);
-    let new_member_bytes = if is_joining { request.group_id.len() + beat.profile.memory_bytes() } else { 0 };
-    let added_bytes = new_member_bytes + beat.subscription.memory_bytes().saturating_sub(known_bytes);
-    if added_bytes > 0 {
-        service.coordinator.admit(added_bytes)?;
-    }
-    let topics = service.store.logs.topics();
+    let (topics, user) = (service.store.logs.topics(), call.user());
+    let count = |id| Some(topics.with_id(id)?.partitions.len() as i32);
     let (progress, stored) = leadership
-        .with_group(&request.group_id, |group, now| {
+        .enlarge_group((&request.group_id, user.as_deref()), |group, now, admit| {
             let group = group.consumer()?;
-            Ok((
-                group.heartbeat(beat, |id| Some(topics.with_id(id)?.partitions.len() as i32), now)?,
-                group.stored(),
-            ))
+            admit(group.growth(&beat, count))?;
+            Ok((group.heartbeat(beat, count, now)?, group.stored()))
         })
         .map_err(explain)?;
     stored.await.map_err(|_| ErrorCode::CoordinatorNotAvailable)?;
@@ -120,26 +117,35 @@ async fn subscription_of(
         request.subscribed_topic_names.as_ref().map_or(known.names, |names| names.iter().cloned().collect());
     let (regex, all) =
         (request.subscribed_topic_regex.clone().unwrap_or(known.regex), call.service.store.logs.topics());
-    names.iter().try_for_each(|name| call.check_visible(Target::Topic(name)))?;
+    for name in &names {
+        call.pause().await;
+        call.check_visible(Target::Topic(name))?;
+    }
     let mut topics: BTreeSet<_> = names.iter().filter_map(|name| Some(all.named(name)?.id)).collect();
     if !regex.is_empty() {
         let (client, regex) = (call.client.clone(), regex.clone());
-        let matching = runtime::task::spawn_blocking(move || matching_topics(&client, &regex, &all)).await;
-        topics.extend(matching.map_err(|_| ErrorCode::UnknownServerError)??);
+        let search =
+            async move { within_memory(&client, pin!(matching_topics(&client, &regex, &all))).await };
+        let matching = call.service.pattern_threads.run_future(call.user().as_deref(), search).await;
+        topics.extend(matching.and_then(Result::ok).ok_or(ErrorCode::CoordinatorNotAvailable)??);
     }
     Ok(Subscription { names, regex, assignor: request.server_assignor.clone().or(known.assignor), topics })
 }
 
 /// Returns the ids of the topics whose whole names match, and that the client may see.
-fn matching_topics(client: &Client, regex: &str, topics: &Topics) -> Result<Vec<u128>, KafkaError> {
+async fn matching_topics(client: &Client, regex: &str, topics: &Topics) -> Result<Vec<u128>, KafkaError> {
     let build = |regex: &str| RegexBuilder::new(regex).size_limit(MAX_REGEX_BYTES).build();
     let whole = build(regex).and_then(|_| build(&format!("^(?:{regex})$")));
     let whole =
         whole.map_err(|error| KafkaError::new(ErrorCode::InvalidRegularExpression, error.to_string()))?;
-    let matching = topics
-        .iter()
-        .filter(|topic| client.may_see(Target::Topic(&topic.name)) && whole.is_match(&topic.name));
-    Ok(matching.map(|topic| topic.id).collect())
+    let mut matching = Vec::new();
+    for topic in topics.iter() {
+        client.pause().await;
+        if client.may_see(Target::Topic(&topic.name)) && whole.is_match(&topic.name) {
+            matching.push(topic.id);
+        }
+    }
+    Ok(matching)
 }
 
 fn heartbeat_of(
@@ -180,6 +186,7 @@ fn by_topic(partitions: &Partitions) -> impl Iterator<Item = (u128, Vec<i32>)> {
 pub(super) async fn consumer_group_describe(call: Call, request: ConsumerGroupDescribeRequest) -> Response {
     let mut groups = Vec::new();
     for group_id in distinct(request.group_ids, String::clone) {
+        call.pause().await;
         let described = describe(&call, &group_id)
             .await
             .unwrap_or_else(|error_code| DescribedConsumerGroup { error_code, ..Default::default() });

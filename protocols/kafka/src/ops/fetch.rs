@@ -7,12 +7,13 @@ use std::{
     time::Duration,
 };
 
-use api::{Action, BatchSelection, FoundBatches, PartitionBounds, Permission, Topic, completion};
+use api::{Action, BatchSelection, FoundBatches, PartitionBounds, Permission, Topic};
 use core_types::MemoryReservation;
 use tokio::sync::Notify;
 
 use super::{
     call::{Call, Response, respond},
+    counted_read::CountedBatches,
     list_offsets::{READ_COMMITTED, Searched},
 };
 use crate::{
@@ -22,7 +23,7 @@ use crate::{
         PartitionData,
     },
     quotas::Direction,
-    wire::Pieces,
+    wire::{Encode, Pieces, Writer},
 };
 
 /// Maximum size of the batches in a response, unless the first batch is larger.
@@ -30,13 +31,36 @@ const MAX_BYTES: usize = 8 << 20;
 /// The same limit while less than [`SCARCE_BYTES`] of memory are free for all connections.
 const MAX_BYTES_IF_SCARCE: usize = 256 << 10;
 const SCARCE_BYTES: usize = 128 << 20;
+/// Time after which a request that has found no memory for its batches reads them again.
+const MEMORY_RETRY: Duration = Duration::from_secs(1);
 
-/// One pass over the partitions of a request. While it exists, `max_bytes` count in the memory of all connections.
+/// A response whose batches count in the memory of all connections until it is encoded.
+struct CountedResponse {
+    response: FetchResponse,
+    _memory: MemoryReservation,
+}
+
+impl Encode for CountedResponse {
+    fn encode(&self, writer: &mut Writer<'_>) {
+        self.response.encode(writer);
+    }
+
+    fn max_field_bytes(&self) -> usize {
+        self.response.max_field_bytes()
+    }
+}
+
+/// One pass over the partitions of a request.
 struct Pass<'a> {
     call: &'a Call,
     max_bytes: usize,
-    _memory: MemoryReservation,
+    /// Counts the batches of the response, but at least `max_bytes`.
+    memory: MemoryReservation,
     bytes: usize,
+    /// Size of the batches that were read, but did not fit into the response or into the memory.
+    discarded_bytes: usize,
+    /// `true` if batches were left out for lack of memory.
+    lacks_memory: bool,
     /// `true` if the consumer reads only what is committed.
     is_stable: bool,
     /// `true` if waiting is useless: a partition has an error, or more batches than fit.
@@ -66,8 +90,10 @@ pub(super) async fn fetch(call: Call, request: FetchRequest) -> Response {
             || shutdown.is_given()
         {
             let throttle_time_ms = call.charge(&call.client_id, Direction::Fetch, pass.bytes);
-            return respond(FetchResponse { throttle_time_ms, responses, ..Default::default() });
+            let response = FetchResponse { throttle_time_ms, responses, ..Default::default() };
+            return respond(CountedResponse { response, _memory: pass.memory });
         }
+        let wait = if pass.lacks_memory { wait.min(MEMORY_RETRY) } else { wait };
         drop((responses, pass));
         runtime::select! {
             () = appended.notified() => {}
@@ -89,8 +115,10 @@ impl<'a> Pass<'a> {
         Pass {
             call,
             max_bytes,
-            _memory: call.budget.pool().reserve(max_bytes),
+            memory: call.budget.pool().reserve(max_bytes),
             bytes: 0,
+            discarded_bytes: 0,
+            lacks_memory: false,
             is_stable: request.isolation_level == READ_COMMITTED,
             is_final: false,
             waiter,
@@ -100,9 +128,11 @@ impl<'a> Pass<'a> {
     async fn read_all(&mut self, request: &FetchRequest) -> Vec<FetchableTopicResponse> {
         let mut responses = Vec::new();
         for wanted in &request.topics {
+            self.call.pause().await;
             let topic = self.call.topic(&wanted.topic, wanted.topic_id, Some(Permission::Read));
             let mut partitions = Vec::new();
             for partition in &wanted.partitions {
+                self.call.pause().await;
                 let data = match self.read(&topic, partition).await {
                     Ok(found) => self.take(found, partition),
                     Err(error) => {
@@ -132,8 +162,8 @@ impl<'a> Pass<'a> {
         &self,
         topic: &Result<Arc<Topic>, KafkaError>,
         wanted: &FetchPartition,
-    ) -> Result<FoundBatches, KafkaError> {
-        let logs = &self.call.service.store.logs;
+    ) -> Result<CountedBatches, KafkaError> {
+        let (logs, pool) = (&*self.call.service.store.logs, self.call.budget.pool());
         let (permit, group) = self.call.partition(topic, wanted.partition, Action::Read)?;
         let searched = Searched { call: self.call, topic, index: wanted.partition };
         let bounds = searched.bounds(wanted.current_leader_epoch)?;
@@ -146,24 +176,28 @@ impl<'a> Pass<'a> {
             // A later leader may have this offset. The consumer must not give up its position then.
             searched.bounds_after(searched.barrier(), wanted.current_leader_epoch).await?;
         }
-        if self.is_final && self.bytes > 0 && self.max_bytes.saturating_sub(self.bytes) < self.max_bytes / 8 {
-            // The response is nearly full, so reading further files would mostly be in vain.
+        let is_nearly_full =
+            self.is_final && self.bytes > 0 && self.max_bytes.saturating_sub(self.bytes) < self.max_bytes / 8;
+        if is_nearly_full || self.discarded_bytes > MAX_BYTES {
+            // Reading further files would mostly be in vain.
             let PartitionBounds { offsets, stable_end, .. } = searched.bounds(wanted.current_leader_epoch)?;
-            return Ok(FoundBatches { offsets, stable_end, ..Default::default() });
+            return Ok(CountedBatches::new(FoundBatches { offsets, stable_end, ..Default::default() }, pool));
         }
         // The waiter must be known before the read, or it could miss a batch.
         logs.notify_on_append(group, self.waiter.clone());
-        let (completion, found) = completion();
         let selection = BatchSelection::From {
             offset: wanted.fetch_offset,
             max_bytes: self.room(wanted),
             is_stable: self.is_stable,
         };
-        logs.read(permit, group, selection, completion);
-        found.await.map_err(KafkaError::of_partition)
+        CountedBatches::read(logs, (permit, group), selection, pool.clone())
+            .await
+            .map_err(KafkaError::of_partition)
     }
 
-    fn take(&mut self, found: FoundBatches, wanted: &FetchPartition) -> PartitionData {
+    fn take(&mut self, read: CountedBatches, wanted: &FetchPartition) -> PartitionData {
+        let CountedBatches { found, memory, bytes } = read;
+        self.lacks_memory |= memory.is_none();
         let (offsets, mut records) = (found.offsets, Pieces(found.pieces));
         self.is_final |= found.has_more;
         // Only the first batch of a response may exceed the limits.
@@ -171,6 +205,8 @@ impl<'a> Pass<'a> {
             (records, self.is_final) = (Pieces::default(), true);
         }
         self.bytes += records.bytes();
+        self.discarded_bytes += bytes - records.bytes();
+        self.memory.resize(self.bytes.max(self.max_bytes));
         let aborted = found
             .aborted
             .into_iter()

@@ -6,7 +6,7 @@ use super::call::{Call, Response, distinct, respond};
 use crate::{
     client::Target,
     errors::ErrorCode,
-    groups::{Change, Group},
+    groups::{Change, Group, Leadership},
     messages::{
         DeletableGroupResult, DeleteGroupsRequest, DeleteGroupsResponse, DescribeGroupsRequest,
         DescribeGroupsResponse, DescribedGroup, ListGroupsRequest, ListGroupsResponse, ListedGroup,
@@ -15,8 +15,8 @@ use crate::{
 
 /// Lists the groups that this node coordinates. Clients ask all brokers.
 pub(super) async fn list_groups(call: Call, request: ListGroupsRequest) -> Response {
-    let mut groups = match call.service.coordinator.confirm_leadership().await {
-        Ok(leadership) => leadership.list(),
+    let groups = match call.service.coordinator.confirm_leadership().await {
+        Ok(leadership) => list(&call, &leadership, &request).await,
         // An empty list would be wrong while no node coordinates the groups.
         Err(_) if call.service.coordinator.leader().is_some_and(|leader| leader != call.service.local()) => {
             Vec::new()
@@ -28,26 +28,39 @@ pub(super) async fn list_groups(call: Call, request: ListGroupsRequest) -> Respo
             });
         }
     };
+    respond(ListGroupsResponse { groups, ..Default::default() })
+}
+
+/// Returns the groups that the client asks for and may see.
+async fn list(call: &Call, leadership: &Leadership<'_>, request: &ListGroupsRequest) -> Vec<ListedGroup> {
     let passes = |filter: &[String], value| {
         filter.is_empty() || filter.iter().any(|name| name.eq_ignore_ascii_case(value))
     };
-    groups.retain(|(id, group)| {
-        passes(&request.types_filter, group.group_type)
-            && passes(&request.states_filter, group.state)
-            && call.may_see(Target::Group(id))
-    });
-    let groups = groups.into_iter().map(|(group_id, group)| ListedGroup {
-        group_id,
-        protocol_type: group.protocol_type,
-        group_state: group.state.to_owned(),
-        group_type: group.group_type.to_owned(),
-    });
-    respond(ListGroupsResponse { groups: groups.collect(), ..Default::default() })
+    let (mut listed, mut groups) = (Vec::new(), leadership.list(None));
+    while let Some((last_id, _)) = groups.last() {
+        let later = leadership.list(Some(last_id));
+        for (group_id, group) in std::mem::replace(&mut groups, later) {
+            call.pause().await;
+            if passes(&request.types_filter, group.group_type)
+                && passes(&request.states_filter, group.state)
+                && call.may_see(Target::Group(&group_id))
+            {
+                listed.push(ListedGroup {
+                    group_id,
+                    protocol_type: group.protocol_type,
+                    group_state: group.state.to_owned(),
+                    group_type: group.group_type.to_owned(),
+                });
+            }
+        }
+    }
+    listed
 }
 
 pub(super) async fn describe_groups(call: Call, request: DescribeGroupsRequest) -> Response {
     let mut groups = Vec::new();
     for group_id in distinct(request.groups, String::clone) {
+        call.pause().await;
         let described = match describe(&call, &group_id).await {
             Ok(described) => described,
             Err(ErrorCode::GroupIdNotFound) if call.version < 6 => {
@@ -75,6 +88,7 @@ async fn describe(call: &Call, group_id: &str) -> Result<DescribedGroup, ErrorCo
 pub(super) async fn delete_groups(call: Call, request: DeleteGroupsRequest) -> Response {
     let mut results = Vec::new();
     for group_id in request.groups_names {
+        call.pause().await;
         results.push(DeletableGroupResult {
             error_code: ErrorCode::of(delete(&call, &group_id).await),
             group_id,
@@ -88,9 +102,8 @@ async fn delete(call: &Call, group_id: &str) -> Result<(), ErrorCode> {
     let leadership = call.service.coordinator.confirm_leadership().await?;
     leadership.check_exists(group_id)?;
     leadership
-        .change(
-            group_id,
-            |group, _| if group.is_empty() { Ok(Change::Delete) } else { Err(ErrorCode::NonEmptyGroup) },
-        )
+        .change((group_id, None), |group, _| {
+            if group.is_empty() { Ok(Change::Delete) } else { Err(ErrorCode::NonEmptyGroup) }
+        })
         .await
 }

@@ -7,12 +7,13 @@ use std::{collections::BTreeSet, time::Duration};
 use api::{Action, Permission};
 use record_batch::RecordBatchHeader;
 
-use super::{call::Call, offsets::partition_key, transactions::add_partitions};
+use super::{
+    call::Call, offsets::partition_key, produce_check::CheckedRequest, transactions::add_partitions,
+};
 use crate::{
     client::Target,
     errors::{ErrorCode, KafkaError},
     groups::{PartitionKey, Producer},
-    messages::ProduceRequest,
 };
 
 /// First version of Produce that adds its partitions.
@@ -36,25 +37,27 @@ fn parse(call: &Call, batch: &[u8]) -> Option<(Producer, RecordBatchHeader)> {
 
 impl Addition {
     /// Checks the permission for the transactional id of a request, and finds the partitions to add, if there are any.
-    /// Leaves out damaged batches and partitions that the client cannot write here, because they get their own errors.
-    pub(super) fn find(call: &Call, request: &ProduceRequest) -> Result<Option<Addition>, KafkaError> {
+    /// Leaves out rejected batches and partitions that the client cannot write here, because they get their own errors.
+    pub(super) fn find(call: &Call, checked: &CheckedRequest) -> Result<Option<Addition>, KafkaError> {
+        let CheckedRequest { request, topics, batches } = checked;
         let Some(id) = &request.transactional_id else { return Ok(None) };
         call.check(Permission::Write, Target::Transaction(id))?;
         let (mut sender, mut partitions) = (None, BTreeSet::new());
-        for data in request.topic_data.iter().filter(|_| call.version >= ADDING_VERSION) {
-            let topic = call.topic(&data.name, data.topic_id, Some(Permission::Write));
-            for partition in &data.partition_data {
+        let mut batches = batches.iter();
+        for (data, topic) in request.topic_data.iter().zip(topics).filter(|_| call.version >= ADDING_VERSION)
+        {
+            for (partition, checked) in data.partition_data.iter().zip(&mut batches) {
                 let batch = partition.records.as_deref().unwrap_or_default();
-                let Some((producer, header)) = parse(call, batch) else { continue };
+                let Some((producer, _)) = parse(call, batch) else { continue };
                 if *sender.get_or_insert(producer) != producer {
                     let why = "all batches of a transaction must have the same producer id and epoch";
                     return Err(KafkaError::new(ErrorCode::InvalidRecord, why));
                 }
-                if let Ok(key) = partition_key(&topic, partition.index)
+                if let Ok(key) = partition_key(topic, partition.index)
                     && !call.added_partitions.contains(producer, key)
-                    && let Ok((permit, group)) = call.partition(&topic, partition.index, Action::Read)
+                    && let Ok((permit, group)) = call.partition(topic, partition.index, Action::Read)
                     && call.service.store.logs.bounds(permit, group).is_ok()
-                    && RecordBatchHeader::checksum_of(batch) == header.checksum
+                    && checked.is_ok()
                 {
                     partitions.insert(key);
                 }

@@ -4,10 +4,15 @@ use std::{ops::Range, sync::Arc};
 
 use api::{Action, BatchSelection, CompletionFuture, PartitionBounds, Topic, completion};
 use bytes::Bytes;
+use core_types::MemoryReservation;
 use record_batch::{RecordBatchHeader, records};
 
-use super::call::{Call, Response, respond};
+use super::{
+    call::{Call, Response, respond},
+    counted_read::CountedBatches,
+};
 use crate::{
+    codec_threads::Allowance,
     epoch_end,
     errors::{ErrorCode, KafkaError},
     messages::{
@@ -23,6 +28,9 @@ const EARLIEST: i64 = -2;
 const MAX_TIMESTAMP: i64 = -3;
 const EARLIEST_LOCAL: i64 = -4;
 
+/// Maximum number of barriers that a request passes to the event loop together.
+const MAX_BARRIERS: usize = 1024;
+
 /// The value of `isolation_level` for `read_committed`.
 pub(super) const READ_COMMITTED: i8 = 1;
 
@@ -37,18 +45,28 @@ pub(super) struct Searched<'a> {
 /// The answer of [`Logs::barrier`](api::Logs::barrier), unless the request is invalid.
 type Barrier = Result<CompletionFuture<()>, KafkaError>;
 
+/// Begins the barriers of up to [`MAX_BARRIERS`] partitions whenever the iterator reaches the first of them.
+fn with_barriers<'a, P: Sync>(
+    partitions: &'a [P],
+    searched: impl Fn(&P) -> Searched<'a> + Send,
+) -> impl Iterator<Item = (&'a P, Barrier)> + Send {
+    partitions.chunks(MAX_BARRIERS).flat_map(move |chunk| {
+        chunk.iter().map(|partition| (partition, searched(partition).barrier())).collect::<Vec<_>>()
+    })
+}
+
 pub(super) async fn list_offsets(call: Call, request: ListOffsetsRequest) -> Response {
     let mut topics = Vec::new();
     for wanted in request.topics {
+        call.pause().await;
         let (topic, mut partitions) = (call.topic(&wanted.name, 0, None), Vec::new());
         let searched = |wanted: &ListOffsetsPartition| Searched {
             call: &call,
             topic: &topic,
             index: wanted.partition_index,
         };
-        let barriers: Vec<Barrier> =
-            wanted.partitions.iter().map(|wanted| searched(wanted).barrier()).collect();
-        for (partition, barrier) in wanted.partitions.iter().zip(barriers) {
+        for (partition, barrier) in with_barriers(&wanted.partitions, searched) {
+            call.pause().await;
             let partition_index = partition.partition_index;
             let mut response = ListOffsetsPartitionResponse { partition_index, ..Default::default() };
             let found = async {
@@ -115,17 +133,23 @@ impl Searched<'_> {
             LATEST => return Ok(Some((offsets.end, -1))),
             EARLIEST | EARLIEST_LOCAL => return Ok(Some((offsets.start, -1))),
             MAX_TIMESTAMP => {
-                self.read(BatchSelection::Latest).await?.map_or(-1, |(header, _)| header.max_timestamp)
+                self.read(BatchSelection::Latest).await?.map_or(-1, |(header, ..)| header.max_timestamp)
             }
             timestamp => timestamp,
         };
         // The record with the highest timestamp of a batch may have been deleted, so the search may need further batches.
         let mut offset = offsets.start;
         while timestamp >= 0
-            && let Some((header, batch)) = self.read(BatchSelection::AtTime { timestamp, offset }).await?
+            && let Some((header, batch, _memory)) =
+                self.read(BatchSelection::AtTime { timestamp, offset }).await?
         {
-            let find = move || records::find(&header, &batch, offset, timestamp);
-            match self.call.service.codec_threads.run(find).await?.map_err(|_| ErrorCode::CorruptMessage)? {
+            self.call.pause().await;
+            let find = move |allowance: &mut Allowance| {
+                allowance.spend_on_check(&batch).ok()?;
+                records::find(&header, &allowance.open(&header, &batch).ok()?, offset, timestamp).ok()
+            };
+            let found = self.call.service.codec_threads.run(|| self.call.user(), find).await?;
+            match found.ok_or(ErrorCode::CorruptMessage)? {
                 Some(found) => return Ok(Some(found).filter(|(offset, _)| *offset < offsets.end)),
                 None => offset = header.end_offset(),
             }
@@ -148,17 +172,23 @@ impl Searched<'_> {
         }
         let batch_from = move |offset| async move {
             let found = self.read(BatchSelection::From { offset, max_bytes: 0, is_stable: false }).await;
-            found.map(|found| found.map(|(header, _)| header))
+            found.map(|found| found.map(|(header, ..)| header))
         };
         epoch_end::find(wanted.leader_epoch, bounds.offsets, batch_from).await.map(Some)
     }
 
-    async fn read(self, selection: BatchSelection) -> Result<Option<(RecordBatchHeader, Bytes)>, KafkaError> {
-        let (permit, group) = self.call.partition(self.topic, self.index, Action::Read)?;
-        let (completion, found) = completion();
-        self.call.service.store.logs.read(permit, group, selection, completion);
-        let pieces = found.await.map_err(KafkaError::of_partition)?.pieces;
-        Ok(pieces.into_iter().flat_map(RecordBatchHeader::split).next())
+    /// Returns the first batch that a read finds, with the reservation for its memory.
+    async fn read(
+        self,
+        selection: BatchSelection,
+    ) -> Result<Option<(RecordBatchHeader, Bytes, MemoryReservation)>, KafkaError> {
+        let (logs, pool) = (&*self.call.service.store.logs, self.call.budget.pool().clone());
+        let partition = self.call.partition(self.topic, self.index, Action::Read)?;
+        let read = CountedBatches::read(logs, partition, selection, pool);
+        let CountedBatches { found, memory, .. } = read.await.map_err(KafkaError::of_partition)?;
+        let memory = memory.ok_or_else(KafkaError::short_of_memory)?;
+        let first = found.pieces.into_iter().flat_map(RecordBatchHeader::split).next();
+        Ok(first.map(|(header, batch)| (header, batch, memory)))
     }
 }
 
@@ -167,15 +197,15 @@ impl Searched<'_> {
 pub(super) async fn offset_for_leader_epoch(call: Call, request: OffsetForLeaderEpochRequest) -> Response {
     let mut topics = Vec::new();
     for wanted in request.topics {
+        call.pause().await;
         let (topic, mut partitions) = (call.topic(&wanted.topic, 0, None), Vec::new());
         let searched = |wanted: &OffsetForLeaderPartition| Searched {
             call: &call,
             topic: &topic,
             index: wanted.partition,
         };
-        let barriers: Vec<Barrier> =
-            wanted.partitions.iter().map(|wanted| searched(wanted).barrier()).collect();
-        for (wanted, barrier) in wanted.partitions.iter().zip(barriers) {
+        for (wanted, barrier) in with_barriers(&wanted.partitions, searched) {
+            call.pause().await;
             let unknown = EpochEndOffset { partition: wanted.partition, ..Default::default() };
             partitions.push(match searched(wanted).end_of_epoch(barrier, wanted).await {
                 Ok(None) => unknown,

@@ -69,4 +69,8 @@ impl Encode for BareAnswer {
     fn encode(&self, writer: &mut Writer<'_>) {
         writer.out.extend_from_slice(self.0.as_bytes());
     }
+
+    fn max_field_bytes(&self) -> usize {
+        self.0.len()
+    }
 }

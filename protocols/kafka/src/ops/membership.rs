@@ -6,7 +6,7 @@ use super::call::{Call, Response, respond};
 use crate::{
     client::Target,
     errors::{ErrorCode, KafkaError},
-    groups::{Group, Join, MemberName, MemberRecord, Now},
+    groups::{Join, Leadership, MemberName, MemberRecord},
     messages::{
         Coordinator, FindCoordinatorRequest, FindCoordinatorResponse, HeartbeatRequest, HeartbeatResponse,
         JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, LeaveGroupResponse, MemberIdentity,
@@ -21,6 +21,8 @@ const TRANSACTION: i8 = 1;
 const MAX_SESSION_TIMEOUT_MS: i32 = 1_800_000;
 /// Maximum length of the client id within a member id, in bytes.
 const CLIENT_ID_BYTES: usize = 128;
+/// Maximum number of members that leave under the lock of the coordinator, for which all other groups wait.
+const LEAVING_TOGETHER: usize = 32;
 
 pub(super) async fn find_coordinator(call: Call, request: FindCoordinatorRequest) -> Response {
     let leader = call.service.coordinator.leader();
@@ -44,7 +46,11 @@ pub(super) async fn find_coordinator(call: Call, request: FindCoordinatorRequest
         },
     };
     if call.version >= 4 {
-        let coordinators = request.coordinator_keys.into_iter().map(find).collect();
+        let mut coordinators = Vec::new();
+        for key in request.coordinator_keys {
+            call.pause().await;
+            coordinators.push(find(key));
+        }
         return respond(FindCoordinatorResponse { coordinators, ..Default::default() });
     }
     let Coordinator { node_id, host, port, error_code, error_message, .. } = find(request.key);
@@ -66,17 +72,13 @@ fn check_coordinator<'b>(
     broker.ok_or_else(|| KafkaError::new(ErrorCode::CoordinatorNotAvailable, why))
 }
 
-/// Calls `act` with a group of which the client may be a member.
-async fn as_member<T>(
-    call: &Call,
-    group_id: &str,
-    act: impl FnOnce(&mut Group, Now) -> Result<T, ErrorCode>,
-) -> Result<T, ErrorCode> {
+/// Gives access to the groups, if the client may be a member of this one.
+async fn as_member<'a>(call: &'a Call, group_id: &str) -> Result<Leadership<'a>, ErrorCode> {
     call.check(Permission::Read, Target::Group(group_id))?;
     if group_id.is_empty() {
         return Err(ErrorCode::InvalidGroupId);
     }
-    call.service.coordinator.confirm_leadership().await?.with_group(group_id, act)
+    call.service.coordinator.confirm_leadership().await
 }
 
 pub(super) async fn join_group(call: Call, request: JoinGroupRequest) -> Response {
@@ -122,26 +124,38 @@ async fn join(call: &Call, request: JoinGroupRequest) -> Result<JoinGroupRespons
         can_skip_assignment: call.version >= 9,
         initial_delay_ms: service.settings.initial_rebalance_delay_ms,
     };
-    service.coordinator.admit(join.member.memory_bytes() + request.group_id.len())?;
-    let answer = as_member(call, &request.group_id, |group, now| group.classic()?.join(join, now)).await?;
+    let (leadership, user) = (as_member(call, &request.group_id).await?, call.user());
+    let answer = leadership.enlarge_group((&request.group_id, user.as_deref()), |group, now, admit| {
+        let group = group.classic()?;
+        admit(group.growth_by_join(&join))?;
+        group.join(join, now)
+    })?;
     answer.await.unwrap_or(Err(ErrorCode::NotCoordinator))
 }
 
 pub(super) async fn sync_group(call: Call, request: SyncGroupRequest) -> Response {
-    let group_id = request.group_id.clone();
-    let synced = match as_member(&call, &group_id, |group, now| group.classic()?.sync(request, now)).await {
-        Ok(answer) => answer.await.unwrap_or(Err(ErrorCode::NotCoordinator)),
-        Err(code) => Err(code),
-    };
+    let synced = sync(&call, request).await;
     respond(synced.unwrap_or_else(|error_code| SyncGroupResponse { error_code, ..Default::default() }))
+}
+
+async fn sync(call: &Call, request: SyncGroupRequest) -> Result<SyncGroupResponse, ErrorCode> {
+    let (group_id, user) = (request.group_id.clone(), call.user());
+    let leadership = as_member(call, &group_id).await?;
+    let answer = leadership.enlarge_group((&group_id, user.as_deref()), |group, now, admit| {
+        let group = group.classic()?;
+        admit(group.growth_by_sync(&request))?;
+        group.sync(request, now)
+    })?;
+    answer.await.unwrap_or(Err(ErrorCode::NotCoordinator))
 }
 
 pub(super) async fn heartbeat(call: Call, request: HeartbeatRequest) -> Response {
     let name = MemberName { id: &request.member_id, instance_id: request.group_instance_id.as_deref() };
-    let result = as_member(&call, &request.group_id, |group, now| {
-        group.classic()?.heartbeat(name, request.generation_id, now)
-    })
-    .await;
+    let result = as_member(&call, &request.group_id).await.and_then(|leadership| {
+        leadership.with_group(&request.group_id, |group, now| {
+            group.classic()?.heartbeat(name, request.generation_id, now)
+        })
+    });
     respond(HeartbeatResponse { error_code: ErrorCode::of(result), ..Default::default() })
 }
 
@@ -150,19 +164,31 @@ pub(super) async fn leave_group(call: Call, mut request: LeaveGroupRequest) -> R
     if is_single {
         request.members.push(MemberIdentity { member_id: request.member_id, ..Default::default() });
     }
-    let left = as_member(&call, &request.group_id, |group, now| {
-        let leave = |MemberIdentity { member_id, group_instance_id, .. }| {
-            let left =
-                group.leave(MemberName { id: &member_id, instance_id: group_instance_id.as_deref() }, now);
-            MemberResponse { error_code: ErrorCode::of(left), member_id, group_instance_id }
-        };
-        Ok(request.members.into_iter().map(leave).collect::<Vec<_>>())
-    });
-    respond(match left.await {
+    respond(match leave(&call, &request.group_id, request.members).await {
         Ok(members) if is_single => {
             LeaveGroupResponse { error_code: members[0].error_code, ..Default::default() }
         }
         Ok(members) => LeaveGroupResponse { members, ..Default::default() },
         Err(error_code) => LeaveGroupResponse { error_code, ..Default::default() },
     })
+}
+
+async fn leave(
+    call: &Call,
+    group_id: &str,
+    members: Vec<MemberIdentity>,
+) -> Result<Vec<MemberResponse>, ErrorCode> {
+    let (leadership, mut responses) = (as_member(call, group_id).await?, Vec::new());
+    for leaving in members.chunks(LEAVING_TOGETHER) {
+        call.pause().await;
+        leadership.with_group(group_id, |group, now| {
+            for MemberIdentity { member_id, group_instance_id, .. } in leaving.iter().cloned() {
+                let name = MemberName { id: &member_id, instance_id: group_instance_id.as_deref() };
+                let error_code = ErrorCode::of(group.leave(name, now));
+                responses.push(MemberResponse { error_code, member_id, group_instance_id });
+            }
+            Ok(())
+        })?;
+    }
+    Ok(responses)
 }

@@ -26,13 +26,17 @@ pub(super) async fn metadata(call: Call, request: MetadataRequest) -> Response {
     // Version 0 has no null, and asks for all topics with an empty list.
     match request.topics.filter(|named| call.version > 0 || !named.is_empty()) {
         None => {
-            let all = logs.topics();
-            let visible = all.iter().filter(|topic| call.may_see(Target::Topic(&topic.name)));
-            topics.extend(visible.map(|topic| describe(topic, logs, &brokers)));
+            for topic in logs.topics().iter() {
+                call.pause().await;
+                if call.may_see(Target::Topic(&topic.name)) {
+                    topics.push(describe(topic, logs, &brokers));
+                }
+            }
         }
         Some(named) => {
             let named = named.into_iter().map(by_name_or_id).collect();
             for named in distinct(named, |named| (named.name.clone(), named.topic_id)) {
+                call.pause().await;
                 topics.push(match find_or_create(&call, &named, request.allow_auto_topic_creation).await {
                     Ok(topic) => describe(&topic, logs, &brokers),
                     Err(KafkaError { code, .. }) => MetadataResponseTopic {

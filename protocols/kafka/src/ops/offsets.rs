@@ -10,7 +10,7 @@ use super::call::{Call, Response, distinct, respond};
 use crate::{
     client::Target,
     errors::{ErrorCode, KafkaError},
-    groups::{Change, CommittedOffset, MemberName, PartitionKey},
+    groups::{Change, CommittedOffset, Leadership, MemberName, PartitionKey},
     messages::*,
 };
 
@@ -35,15 +35,17 @@ pub(super) struct NewOffsets {
 }
 
 impl NewOffsets {
-    /// Checks the offsets of a request. If `allowed` is an error, all partitions get it.
-    pub(super) fn check(
+    /// Checks the offsets of a request. If `allowed` is an error, all partitions get it. Of several offsets for one
+    /// partition, the last one counts.
+    pub(super) async fn check(
         call: &Call,
         allowed: Result<(), KafkaError>,
         wanted: Vec<OffsetCommitRequestTopic>,
     ) -> NewOffsets {
         let (mut topics, mut accepted, committed_ms) =
-            (Vec::new(), Vec::new(), call.service.clock.wall_millis());
+            (Vec::new(), BTreeMap::new(), call.service.clock.wall_millis());
         for wanted in wanted {
+            call.pause().await;
             let topic = allowed
                 .clone()
                 .and_then(|()| call.topic(&wanted.name, wanted.topic_id, Some(Permission::Read)));
@@ -56,7 +58,7 @@ impl NewOffsets {
                 let result = fits.and(partition_key(&topic, partition_index)).map(|key| {
                     let (offset, leader_epoch) =
                         (partition.committed_offset, partition.committed_leader_epoch);
-                    accepted.push((key, CommittedOffset { offset, leader_epoch, metadata, committed_ms }));
+                    accepted.insert(key, CommittedOffset { offset, leader_epoch, metadata, committed_ms });
                 });
                 OffsetCommitResponsePartition { partition_index, error_code: ErrorCode::of(result) }
             };
@@ -67,7 +69,7 @@ impl NewOffsets {
                 partitions,
             });
         }
-        let mut checked = NewOffsets { accepted, topics };
+        let mut checked = NewOffsets { accepted: accepted.into_iter().collect(), topics };
         if checked.accepted.iter().map(|(_, offset)| offset.metadata.len() + 64).sum::<usize>()
             > MAX_COMMIT_BYTES
         {
@@ -87,7 +89,7 @@ impl NewOffsets {
 
 pub(super) async fn offset_commit(call: Call, mut request: OffsetCommitRequest) -> Response {
     let allowed = call.check(Permission::Read, Target::Group(&request.group_id));
-    let mut offsets = NewOffsets::check(&call, allowed, std::mem::take(&mut request.topics));
+    let mut offsets = NewOffsets::check(&call, allowed, std::mem::take(&mut request.topics)).await;
     if !offsets.accepted.is_empty() {
         let result = commit(&call, &request, std::mem::take(&mut offsets.accepted)).await;
         offsets.answer(result);
@@ -102,7 +104,8 @@ async fn commit(
 ) -> Result<(), ErrorCode> {
     let name = MemberName { id: &request.member_id, instance_id: request.group_instance_id.as_deref() };
     let leadership = call.service.coordinator.confirm_leadership().await?;
-    let committed = leadership.change(&request.group_id, |group, now| {
+    let user = call.user();
+    let committed = leadership.change((&request.group_id, user.as_deref()), |group, now| {
         Ok(Change::Commit {
             generation: group.check_commit(name, request.generation_id_or_member_epoch, now)?,
             offsets,
@@ -115,6 +118,7 @@ pub(super) async fn offset_fetch(call: Call, request: OffsetFetchRequest) -> Res
     if call.version >= 8 {
         let mut groups = Vec::new();
         for group in distinct(request.groups, |group| group.group_id.clone()) {
+            call.pause().await;
             let (topics, error_code) =
                 match fetch(&call, &group.group_id, group.topics, request.require_stable).await {
                     Ok(topics) => (topics, ErrorCode::None),
@@ -125,14 +129,20 @@ pub(super) async fn offset_fetch(call: Call, request: OffsetFetchRequest) -> Res
         return respond(OffsetFetchResponse { groups, ..Default::default() });
     }
     let wanted = request.topics;
-    let (topics, error_code) =
-        match fetch(&call, &request.group_id, wanted.clone(), request.require_stable).await {
-            Ok(topics) => (topics, ErrorCode::None),
-            // Version 1 has no field for the error of the group.
-            Err(code) => {
-                (wanted.into_iter().flatten().map(|topic| describe_all(topic, |_| Err(code))).collect(), code)
-            }
-        };
+    let (topics, error_code) = match fetch(&call, &request.group_id, wanted.clone(), request.require_stable)
+        .await
+    {
+        Ok(topics) => (topics, ErrorCode::None),
+        // Version 1 has no field for the error of the group.
+        Err(code) => {
+            let refuse = |topic: OffsetFetchRequestTopics| OffsetFetchResponseTopics {
+                partitions: topic.partition_indexes.iter().map(|index| describe(*index, Err(code))).collect(),
+                name: topic.name,
+                topic_id: topic.topic_id,
+            };
+            (wanted.into_iter().flatten().map(refuse).collect(), code)
+        }
+    };
     respond(OffsetFetchResponse { topics, error_code, ..Default::default() })
 }
 
@@ -144,30 +154,35 @@ async fn fetch(
     must_be_stable: bool,
 ) -> Result<Vec<OffsetFetchResponseTopics>, ErrorCode> {
     call.check_visible(Target::Group(group_id))?;
-    let (mut offsets, pending) = call.service.coordinator.confirm_leadership().await?.offsets(group_id);
+    let leadership = call.service.coordinator.confirm_leadership().await?;
     // A new coordinator may not know all topics yet. It would report no offsets for them, and consumers would start over.
     call.service.store.catalog_barrier().await.map_err(|_| ErrorCode::CoordinatorLoadInProgress)?;
-    let wanted = wanted.unwrap_or_else(|| visible_partitions(call, &offsets));
-    let wanted = distinct(wanted, |topic| (topic.name.clone(), topic.topic_id));
-    let describe_topic = |mut wanted: OffsetFetchRequestTopics| {
-        wanted.partition_indexes = distinct(wanted.partition_indexes, i32::clone);
-        let topic = call.topic(&wanted.name, wanted.topic_id, None);
-        describe_all(wanted, |index| match partition_key(&topic, index) {
-            Err(ErrorCode::UnknownTopicOrPartition) => Ok(None),
-            Ok(key) if must_be_stable && pending.contains(&key) => Err(ErrorCode::UnstableOffsetCommit),
-            key => Ok(offsets.remove(&key?)),
-        })
-    };
-    Ok(wanted.into_iter().map(describe_topic).collect())
+    let wanted = wanted.unwrap_or_else(|| visible_partitions(call, &leadership, group_id));
+    let mut topics = Vec::new();
+    for wanted in distinct(wanted, |topic| (topic.name.clone(), topic.topic_id)) {
+        call.pause().await;
+        let (topic, mut partitions) = (call.topic(&wanted.name, wanted.topic_id, None), Vec::new());
+        for index in distinct(wanted.partition_indexes, i32::clone) {
+            call.pause().await;
+            let offset = match partition_key(&topic, index) {
+                Err(ErrorCode::UnknownTopicOrPartition) => Ok(None),
+                key => key.and_then(|key| leadership.offset(group_id, key, must_be_stable)),
+            };
+            partitions.push(describe(index, offset));
+        }
+        topics.push(OffsetFetchResponseTopics { name: wanted.name, topic_id: wanted.topic_id, partitions });
+    }
+    Ok(topics)
 }
 
-/// Returns the partitions of `offsets` whose topics exist, and may be seen by the client.
+/// Returns the partitions with offsets of a group whose topics exist, and may be seen by the client.
 fn visible_partitions(
     call: &Call,
-    offsets: &BTreeMap<PartitionKey, CommittedOffset>,
+    leadership: &Leadership<'_>,
+    group_id: &str,
 ) -> Vec<OffsetFetchRequestTopics> {
-    let (keys, topics): (Vec<_>, _) = (offsets.keys().collect(), call.service.store.logs.topics());
-    let of_topic = |keys: &[&PartitionKey]| {
+    let (keys, topics) = (leadership.committed_partitions(group_id), call.service.store.logs.topics());
+    let of_topic = |keys: &[PartitionKey]| {
         let topic = topics.with_id(keys[0].0).filter(|topic| call.may_see(Target::Topic(&topic.name)))?;
         let partition_indexes = keys.iter().map(|(_, index)| *index).collect();
         Some(OffsetFetchRequestTopics { name: topic.name.clone(), topic_id: topic.id, partition_indexes })
@@ -175,29 +190,25 @@ fn visible_partitions(
     keys.chunk_by(|one, next| one.0 == next.0).filter_map(of_topic).collect()
 }
 
-fn describe_all(
-    topic: OffsetFetchRequestTopics,
-    mut offset_of: impl FnMut(i32) -> Result<Option<CommittedOffset>, ErrorCode>,
-) -> OffsetFetchResponseTopics {
-    let describe = |partition_index| {
-        let none = OffsetFetchResponsePartitions {
-            partition_index,
-            committed_offset: -1,
-            metadata: Some(String::new()),
-            ..Default::default()
-        };
-        match offset_of(partition_index) {
-            Ok(Some(found)) => OffsetFetchResponsePartitions {
-                committed_offset: found.offset,
-                committed_leader_epoch: found.leader_epoch,
-                metadata: Some(found.metadata),
-                ..none
-            },
-            result => OffsetFetchResponsePartitions { error_code: ErrorCode::of(result), ..none },
-        }
+fn describe(
+    partition_index: i32,
+    offset: Result<Option<CommittedOffset>, ErrorCode>,
+) -> OffsetFetchResponsePartitions {
+    let none = OffsetFetchResponsePartitions {
+        partition_index,
+        committed_offset: -1,
+        metadata: Some(String::new()),
+        ..Default::default()
     };
-    let partitions = topic.partition_indexes.into_iter().map(describe).collect();
-    OffsetFetchResponseTopics { name: topic.name, topic_id: topic.topic_id, partitions }
+    match offset {
+        Ok(Some(found)) => OffsetFetchResponsePartitions {
+            committed_offset: found.offset,
+            committed_leader_epoch: found.leader_epoch,
+            metadata: Some(found.metadata),
+            ..none
+        },
+        result => OffsetFetchResponsePartitions { error_code: ErrorCode::of(result), ..none },
+    }
 }
 
 pub(super) async fn offset_delete(call: Call, request: OffsetDeleteRequest) -> Response {
@@ -214,14 +225,19 @@ async fn delete(
     call.check(Permission::Drop, Target::Group(&request.group_id))?;
     let leadership = call.service.coordinator.confirm_leadership().await?;
     leadership.check_exists(&request.group_id)?;
-    let mut topics = Vec::new();
-    let deleted = leadership.change(&request.group_id, |group, _| {
+    let (mut topics, mut checked) = (Vec::new(), Vec::new());
+    // The checks of permissions may take long, so they need to be outside of the coordinator's lock.
+    for wanted in request.topics {
+        call.pause().await;
+        checked.push((call.topic(&wanted.name, 0, Some(Permission::Read)), wanted));
+    }
+    let deleted = leadership.change((&request.group_id, None), |group, _| {
         let (subscribed, mut partitions) = (
             group.subscribed_topics(&call.service.store.logs.topics()).ok_or(ErrorCode::NonEmptyGroup)?,
             Vec::new(),
         );
-        for wanted in request.topics {
-            let topic = match call.topic(&wanted.name, 0, Some(Permission::Read)) {
+        for (topic, wanted) in checked {
+            let topic = match topic {
                 Ok(_) if subscribed.contains(&wanted.name) => Err(ErrorCode::GroupSubscribedToTopic.into()),
                 topic => topic,
             };

@@ -1,9 +1,10 @@
 //! Executes Produce. With every value of `acks`, a majority has synced a batch before it counts.
 
-use std::sync::Arc;
+use std::{collections::VecDeque, sync::Arc};
 
 use api::{Action, AppendOutcome, CompletionFuture, NewBatch, Topic, completion};
 use futures_util::future::Either;
+use record_batch::RecordBatchHeader;
 use runtime::deferred_wakeups;
 
 use super::{
@@ -14,6 +15,7 @@ use super::{
 use crate::{
     batch_check::Rejection,
     errors::{ErrorCode, KafkaError},
+    first_batches::TopicHash,
     messages::{
         BatchIndexAndErrorMessage, PartitionProduceData, PartitionProduceResponse, ProduceResponse,
         TopicProduceResponse,
@@ -25,6 +27,11 @@ use crate::{
 /// The value of `acks` that asks for all replicas in sync.
 const ACKS_ALL: i16 = -1;
 
+/// Maximum number of batches that a request passes to the event loop together, because other protocols need it too.
+const MAX_APPENDS: usize = 1024;
+/// A request holds back the next one if another codec has made its batches this many times larger.
+const MAX_PIPELINED_GROWTH: usize = 8;
+
 /// A batch that waits for the disk.
 struct Append {
     outcome: CompletionFuture<AppendOutcome>,
@@ -32,73 +39,104 @@ struct Append {
     start_offset: i64,
 }
 
+/// A topic of the request, with the answers that its partitions have so far.
+struct ProducedTopic {
+    topic: Result<Arc<Topic>, KafkaError>,
+    hash: TopicHash,
+    response: TopicProduceResponse,
+}
+
+/// A request whose batches are being appended. The number with each batch is the position of its topic.
+struct Appends {
+    call: Call,
+    acks: i16,
+    throttle_time_ms: i32,
+    topics: Vec<ProducedTopic>,
+    waiting: VecDeque<(usize, PartitionProduceData, Result<CheckedBatch, Rejection>)>,
+    /// The batches that were passed on or rejected, each also with the number of its partition.
+    begun: Vec<(usize, i32, Result<Append, Rejection>)>,
+}
+
 /// Begins a request. If it must first add partitions to its transaction, the connection's later requests wait for it.
 pub(super) fn produce(call: Call, checked: CheckedRequest) -> impl Future<Output = Response> {
-    match Addition::find(&call, &checked.request) {
+    match Addition::find(&call, &checked) {
         Ok(Some(addition)) => Either::Left(Box::pin(async move {
             let added = addition.execute(&call).await;
-            append_all(call, checked, added).await
+            Appends::begin(call, checked, added).finish().await
         })),
         found => {
-            call.let_next_begin();
-            Either::Right(append_all(call, checked, found.map(drop)))
+            let stored_bytes: usize = checked.batches.iter().flatten().map(|batch| batch.bytes.len()).sum();
+            if checked.batches.len() <= MAX_APPENDS
+                && stored_bytes <= MAX_PIPELINED_GROWTH * checked.sent_bytes()
+            {
+                call.let_next_begin();
+            }
+            Either::Right(Appends::begin(call, checked, found.map(drop)).finish())
         }
     }
 }
 
-/// Appends the batches at once, so that they are in the order of the requests. Returns the future response.
-/// If `transaction` is an error, all batches fail with it.
-fn append_all(
-    call: Call,
-    checked: CheckedRequest,
-    transaction: Result<(), KafkaError>,
-) -> impl Future<Output = Response> {
-    let request = checked.request;
-    let acks = request.acks;
-    let batches =
-        request.topic_data.iter().flat_map(|topic| &topic.partition_data).flat_map(|data| &data.records);
-    let throttle_time_ms =
-        call.charge(&call.client_id, Direction::Produce, batches.map(|batch| batch.len()).sum());
-    let mut topics = Vec::new();
-    // The event loop gets all batches of the request together.
-    deferred_wakeups::coalesce_wakeups(|| {
-        for (data, checked) in request.topic_data.into_iter().zip(checked.topics) {
+impl Appends {
+    /// Appends the first batches at once, so that they are in the order of the requests. If `transaction` is an error,
+    /// all batches fail with it.
+    fn begin(call: Call, checked: CheckedRequest, transaction: Result<(), KafkaError>) -> Appends {
+        let throttle_time_ms = call.charge(&call.client_id, Direction::Produce, checked.sent_bytes());
+        let (acks, mut batches) = (checked.request.acks, checked.batches.into_iter());
+        let (mut topics, mut waiting) = (Vec::new(), VecDeque::with_capacity(batches.len()));
+        for (data, topic) in checked.request.topic_data.into_iter().zip(checked.topics) {
             let topic = match acks {
-                -1..=1 => transaction.clone().and(checked.topic),
+                -1..=1 => transaction.clone().and(topic),
                 _ => Err(ErrorCode::InvalidRequiredAcks.into()),
             };
-            let appends: Vec<_> = (data.partition_data.iter().zip(checked.batches))
-                .map(|(partition, batch)| {
-                    let follows_first = call.first_batches.on_batch(&data, partition);
-                    (partition.index, append(&call, (&topic, acks), partition, follows_first, batch))
-                })
-                .collect();
-            topics.push((
-                TopicProduceResponse { name: data.name, topic_id: data.topic_id, ..Default::default() },
-                appends,
-            ));
+            let hash = TopicHash::of(&data);
+            let partitions = data.partition_data.into_iter().zip(&mut batches);
+            waiting.extend(partitions.map(|(partition, batch)| (topics.len(), partition, batch)));
+            let response =
+                TopicProduceResponse { name: data.name, topic_id: data.topic_id, ..Default::default() };
+            topics.push(ProducedTopic { topic, hash, response });
         }
-    });
-    async move {
-        let (mut response, mut has_failed) =
-            (ProduceResponse { throttle_time_ms, ..Default::default() }, false);
-        for (mut topic, appends) in topics {
-            for (index, append) in appends {
-                let partition = finish(append).await.unwrap_or_else(failure);
-                match partition.error_code {
-                    ErrorCode::None => call.first_batches.on_stored(&topic, index),
-                    _ => has_failed = true,
+        let mut appends = Appends { call, acks, throttle_time_ms, topics, waiting, begun: Vec::new() };
+        appends.begin_next();
+        appends
+    }
+
+    fn begin_next(&mut self) {
+        let Appends { call, acks, topics, waiting, begun, .. } = self;
+        // The event loop gets these batches together.
+        deferred_wakeups::coalesce_wakeups(|| {
+            begun.extend(waiting.drain(..waiting.len().min(MAX_APPENDS)).map(|(nth, partition, batch)| {
+                let follows_first = call.first_batches.on_batch(topics[nth].hash, &partition);
+                let target = (&topics[nth].topic, *acks);
+                (nth, partition.index, append(call, target, &partition, follows_first, batch))
+            }));
+        });
+    }
+
+    async fn finish(mut self) -> Response {
+        let mut rejected = 0;
+        loop {
+            for (nth, index, append) in std::mem::take(&mut self.begun) {
+                let partition =
+                    finish(append).await.unwrap_or_else(|why| failure(why.counted(&mut rejected)));
+                let ProducedTopic { hash, response, .. } = &mut self.topics[nth];
+                if partition.error_code == ErrorCode::None {
+                    self.call.first_batches.on_stored(*hash, index);
                 }
-                topic.partition_responses.push(PartitionProduceResponse { index, ..partition });
+                response.partition_responses.push(PartitionProduceResponse { index, ..partition });
             }
-            response.responses.push(topic);
+            if self.waiting.is_empty() {
+                break;
+            }
+            self.call.pause().await;
+            self.begin_next();
         }
-        if acks != 0 {
-            return respond(response);
+        if self.acks != 0 {
+            let responses = self.topics.into_iter().map(|topic| topic.response).collect();
+            return respond(ProduceResponse { responses, throttle_time_ms: self.throttle_time_ms });
         }
         // A producer that reads no responses learns of an error only from the end of its connection.
-        if has_failed {
-            call.dismiss();
+        if rejected > 0 {
+            self.call.dismiss();
         }
         None
     }
@@ -122,6 +160,9 @@ fn append(
             .map_err(|error| KafkaError { code: ErrorCode::NotEnoughReplicas, ..error })?;
     }
     let CheckedBatch { bytes: batch, append_time } = checked?;
+    if let Some(header) = RecordBatchHeader::parse(&batch).filter(|header| header.producer_id >= 0) {
+        call.admit_producer((topic.id, data.index), header.producer_id)?;
+    }
     let (completion, outcome) = completion();
     let follows_first = implicit_add::check_batch(call, (topic.id, data.index), &batch)? || follows_first;
     logs.append(permit, group, NewBatch { bytes: &batch, follows_first }, completion);

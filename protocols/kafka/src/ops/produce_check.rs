@@ -8,25 +8,30 @@ use bytes::Bytes;
 use super::call::Call;
 use crate::{
     batch_check::{self, BatchRules, Rejection},
-    errors::KafkaError,
-    messages::{ProduceRequest, TopicProduceData},
+    codec_threads::Allowance,
+    errors::{ErrorCode, KafkaError},
+    messages::ProduceRequest,
     topic_settings,
 };
 
 /// First version of Produce that allows Zstandard.
 const ZSTD_VERSION: i16 = 7;
 
-/// A request, with the result of the check for each of its topics.
+/// A request, with the result of the check for each of its topics and batches.
 pub(super) struct CheckedRequest {
     pub(super) request: ProduceRequest,
-    pub(super) topics: Vec<CheckedTopic>,
+    /// Each topic, if it exists and the client may write to it.
+    pub(super) topics: Vec<Result<Arc<Topic>, KafkaError>>,
+    /// One result for each partition of each topic, in the order of the request.
+    pub(super) batches: Vec<Result<CheckedBatch, Rejection>>,
 }
 
-pub(super) struct CheckedTopic {
-    /// The topic, if it exists and the client may write to it.
-    pub(super) topic: Result<Arc<Topic>, KafkaError>,
-    /// One result for each partition in the request.
-    pub(super) batches: Vec<Result<CheckedBatch, Rejection>>,
+impl CheckedRequest {
+    /// Returns the size of the batches as the client has sent them.
+    pub(super) fn sent_bytes(&self) -> usize {
+        let partitions = self.request.topic_data.iter().flat_map(|topic| &topic.partition_data);
+        partitions.flat_map(|data| &data.records).map(Bytes::len).sum()
+    }
 }
 
 /// A batch as it is to be stored.
@@ -37,29 +42,28 @@ pub(super) struct CheckedBatch {
 
 /// The batches for one topic, before their check.
 struct SentBatches {
-    target: Result<(Arc<Topic>, BatchRules), KafkaError>,
+    rules: Result<BatchRules, ErrorCode>,
     batches: Vec<Bytes>,
 }
 
-/// Checks a request. Waits for another thread only if a batch needs a codec.
+/// Checks a request. Waits for another thread only if the batches have many records.
 pub(super) async fn check(call: &Call, request: ProduceRequest) -> CheckedRequest {
-    let find_target = |data: &TopicProduceData| {
-        let topic = call.topic(&data.name, data.topic_id, Some(Permission::Write))?;
-        let rules = rules_of(call, &request, &topic);
-        Ok((topic, rules))
-    };
-    let sent: Vec<_> =
-        request.topic_data.iter().map(|data| SentBatches::new(data, find_target(data))).collect();
-    let topics = if sent.iter().any(SentBatches::needs_codec) {
-        call.service.codec_threads.run(|| check_all(sent)).await.unwrap_or_else(|code| {
-            check_all(
-                request.topic_data.iter().map(|data| SentBatches::new(data, Err(code.into()))).collect(),
-            )
-        })
-    } else {
-        check_all(sent)
-    };
-    CheckedRequest { request, topics }
+    let (mut topics, mut sent) = (Vec::new(), Vec::new());
+    for data in &request.topic_data {
+        call.pause().await;
+        let topic = call.topic(&data.name, data.topic_id, Some(Permission::Write));
+        let rules = topic.as_ref().map(|topic| rules_of(call, &request, topic)).map_err(|error| error.code);
+        let batches =
+            data.partition_data.iter().map(|partition| partition.records.clone().unwrap_or_default());
+        sent.push(SentBatches { rules, batches: batches.collect() });
+        topics.push(topic);
+    }
+    let job = move |allowance: &mut Allowance| check_all(&sent, allowance);
+    let batches = call.service.codec_threads.run(|| call.user(), job).await.unwrap_or_else(|error| {
+        let (partitions, mut rejected) = (request.topic_data.iter().flat_map(|data| &data.partition_data), 0);
+        partitions.map(|_| Err(Rejection::from(error.clone()).counted(&mut rejected))).collect()
+    });
+    CheckedRequest { request, topics, batches }
 }
 
 fn rules_of(call: &Call, request: &ProduceRequest, topic: &Topic) -> BatchRules {
@@ -75,30 +79,38 @@ fn rules_of(call: &Call, request: &ProduceRequest, topic: &Topic) -> BatchRules 
     }
 }
 
-fn check_all(topics: Vec<SentBatches>) -> Vec<CheckedTopic> {
-    let mut opened_bytes = 0;
-    topics.into_iter().map(|sent| sent.check(&mut opened_bytes)).collect()
+fn check_all(topics: &[SentBatches], allowance: &mut Allowance) -> Vec<Result<CheckedBatch, Rejection>> {
+    let mut check_batch = |batch, rules: Result<BatchRules, ErrorCode>| {
+        let rules = rules.map_err(KafkaError::from)?;
+        let bytes = batch_check::check(batch, rules, allowance)?;
+        Ok(CheckedBatch { bytes, append_time: rules.append_time })
+    };
+    let mut rejected = 0;
+    let batches = topics.iter().flat_map(|sent| sent.batches.iter().map(|batch| (batch, sent.rules)));
+    batches
+        .map(|(batch, rules)| check_batch(batch, rules).map_err(|why: Rejection| why.counted(&mut rejected)))
+        .collect()
 }
 
-impl SentBatches {
-    fn new(data: &TopicProduceData, target: Result<(Arc<Topic>, BatchRules), KafkaError>) -> SentBatches {
-        let batches =
-            data.partition_data.iter().map(|partition| partition.records.clone().unwrap_or_default());
-        SentBatches { target, batches: batches.collect() }
-    }
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-    fn needs_codec(&self) -> bool {
-        let Ok((_, rules)) = &self.target else { return false };
-        self.batches.iter().any(|batch| batch_check::needs_codec(batch, *rules))
-    }
-
-    fn check(self, opened_bytes: &mut usize) -> CheckedTopic {
-        let check_batch = |batch| {
-            let (_, rules) = self.target.as_ref().map_err(|error| KafkaError::from(error.code))?;
-            let bytes = batch_check::check(batch, *rules, opened_bytes)?;
-            Ok(CheckedBatch { bytes, append_time: rules.append_time })
+    #[test]
+    fn only_the_first_rejected_batches_get_a_message() {
+        let rules = BatchRules {
+            max_bytes: 1000,
+            allows_zstd: true,
+            allows_transaction: false,
+            needs_keys: false,
+            codec: None,
+            append_time: None,
+            timestamps: (0, 0),
         };
-        let batches = self.batches.iter().map(check_batch).collect();
-        CheckedTopic { topic: self.target.map(|(topic, _)| topic), batches }
+        let sent = SentBatches { rules: Ok(rules), batches: vec![Bytes::new(); 1000] };
+        let checked = check_all(&[sent], &mut Allowance::full());
+        let errors: Vec<_> = checked.into_iter().filter_map(|batch| Some(batch.err()?.error)).collect();
+        assert_eq!(errors.iter().filter(|error| error.code == ErrorCode::InvalidRecord).count(), 1000);
+        assert_eq!(errors.iter().filter(|error| error.message.is_some()).count(), 100);
     }
 }

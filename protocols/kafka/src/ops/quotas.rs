@@ -74,6 +74,7 @@ fn matches(entity: &[DescribedEntity], request: &DescribeClientQuotasRequest) ->
 pub(super) async fn alter_client_quotas(call: Call, request: AlterClientQuotasRequest) -> Response {
     let mut entries = Vec::new();
     for alteration in request.entries {
+        call.pause().await;
         let KafkaError { code, message } =
             alter(&call, &alteration, request.validate_only).await.err().unwrap_or_default();
         let entity = alteration

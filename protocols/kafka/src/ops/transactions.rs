@@ -35,13 +35,20 @@ fn for_version(call: &Call, first_version: i16, code: ErrorCode) -> ErrorCode {
     }
 }
 
+async fn change_once(
+    call: &Call,
+    id: &str,
+    change: &TransactionChange,
+) -> Result<TransactionStatus, ErrorCode> {
+    call.service.coordinator.change_transaction((id, call.user().as_deref()), change).await
+}
+
 /// Changes a transaction. If the previous one is still being ended, first completes that one.
 async fn change(call: &Call, id: &str, change: TransactionChange) -> Result<TransactionStatus, ErrorCode> {
-    let coordinator = &call.service.coordinator;
-    match coordinator.change_transaction(id, &change).await {
+    match change_once(call, id, &change).await {
         Err(ErrorCode::ConcurrentTransactions) => {
             markers::complete(&call.service, id).await;
-            coordinator.change_transaction(id, &change).await
+            change_once(call, id, &change).await
         }
         result => result,
     }
@@ -98,7 +105,11 @@ pub(super) async fn add_partitions_to_txn(call: Call, request: AddPartitionsToTx
         let topic = allowed.clone().and_then(|()| call.topic(&wanted.name, 0, Some(Permission::Write)));
         wanted.partitions.iter().map(|index| partition_key(&topic, *index)).collect::<Vec<_>>()
     };
-    let keys: Vec<_> = request.topics.iter().map(keys_of).collect();
+    let mut keys = Vec::new();
+    for wanted in &request.topics {
+        call.pause().await;
+        keys.push(keys_of(wanted));
+    }
     let result = match keys.iter().flatten().copied().collect() {
         Ok(partitions) if allowed.is_ok() => match call.service.coordinator.check_leading() {
             Ok(()) => add_partitions(&call, id, producer, partitions).await,
@@ -125,6 +136,7 @@ pub(super) async fn add_partitions(
     producer: Producer,
     partitions: BTreeSet<PartitionKey>,
 ) -> Result<(), ErrorCode> {
+    partitions.iter().try_for_each(|partition| call.admit_producer(*partition, producer.id))?;
     let status =
         change(call, id, TransactionChange::Add { producer, partitions: partitions.clone() }).await?;
     markers::open(&call.service, status, partitions).await
@@ -153,7 +165,7 @@ pub(super) async fn txn_offset_commit(call: Call, mut request: TxnOffsetCommitRe
         topic_id: 0,
         partitions: topic.partitions.into_iter().map(Into::into).collect(),
     });
-    let mut offsets = NewOffsets::check(&call, allowed, wanted.collect());
+    let mut offsets = NewOffsets::check(&call, allowed, wanted.collect()).await;
     if !offsets.accepted.is_empty() {
         let result = add_offsets(&call, request, std::mem::take(&mut offsets.accepted)).await;
         // No version of this response has the newer code.
@@ -195,7 +207,7 @@ async fn add_offsets(
         change(call, &request.transactional_id, open).await?;
     }
     let change = TransactionChange::AddOffsets { producer, group_id: request.group_id, generation, offsets };
-    call.service.coordinator.change_transaction(&request.transactional_id, &change).await.map(drop)
+    change_once(call, &request.transactional_id, &change).await.map(drop)
 }
 
 pub(super) async fn end_txn(call: Call, request: EndTxnRequest) -> Response {
@@ -224,7 +236,7 @@ async fn end(call: &Call, request: EndTxnRequest) -> Result<Producer, ErrorCode>
     markers::complete(&call.service, id).await;
     if next.is_exhausted() {
         // Repeating the change assigns the new id, or makes the producer ask again while markers are missing.
-        return Ok(call.service.coordinator.change_transaction(id, &end).await?.producer);
+        return Ok(change_once(call, id, &end).await?.producer);
     }
     Ok(next)
 }

@@ -76,6 +76,7 @@ pub(super) async fn alter_user_scram_credentials(
     }
     let mut results = Vec::new();
     for (user, changes) in by_user {
+        call.pause().await;
         let KafkaError { code, message } = alter(&call, user, changes).await.err().unwrap_or_default();
         results.push(AlterUserScramCredentialsResult {
             user: user.to_owned(),

@@ -155,6 +155,16 @@ fn every_request_needs_a_login_and_a_permission() {
 }
 
 #[test]
+fn one_user_leaves_memory_for_the_groups_transactions_and_producers_of_others() {
+    need_python!();
+    let settings = ["kafka.state_bytes=1048576", "kafka.producer_bytes=65536"];
+    let server = options("kafka-shares", &settings).requires_login().start();
+    operate(&server, &["user", "add", ADMIN, "--superuser"]);
+    operate(&server, &["user", "add", "ann", "--superuser"]);
+    assert_eq!(Program::run(&server, "kafka_shares.py", &[ADMIN, PASSWORD]), ["done"]);
+}
+
+#[test]
 fn kills_neither_lose_nor_repeat_records() {
     need_python!();
     let mut server = options("kafka-kills", &[]).start();

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{ClassicGroup, Member, Phase};
 use crate::{
-    groups::store::MemberRecord,
+    groups::records::MemberRecord,
     messages::{DescribedGroup, DescribedGroupMember, JoinGroupResponse, JoinGroupResponseMember},
     wire::Reader,
 };

@@ -135,3 +135,27 @@ fn nobody_gets_an_assignment_that_could_not_be_stored() {
     group.on_stored(false, 10);
     assert_eq!(assigned.try_recv().unwrap().unwrap_err(), ErrorCode::RebalanceInProgress);
 }
+
+#[test]
+fn restarts_of_a_static_member_need_no_memory_and_share_their_writes() {
+    let mut group = ClassicGroup::new(Generation::default(), 0);
+    let start = |id: &str| {
+        let mut join = request(id, false, &["p"]);
+        join.member.instance_id = Some("static".to_owned());
+        join
+    };
+    assert!(group.growth_by_join(&start("a")) > 0);
+    group.join(start("a"), 0).unwrap();
+    sync(&mut group, "a");
+    store(&mut group);
+
+    assert_eq!(group.growth_by_join(&start("b")), 0);
+    group.join(start("b"), 0).unwrap();
+    assert!(group.take_generation(0).is_some());
+    let mut last = ["c", "d"].map(|id| group.join(start(id), 0).unwrap()).into_iter().next_back().unwrap();
+    assert_eq!(group.take_generation(0), None);
+    group.on_stored(true, 0);
+    assert!(last.try_recv().is_err(), "the id of the member is not stored yet");
+    assert!(store(&mut group).members.keys().eq(["d"]));
+    assert_eq!(last.try_recv().unwrap().unwrap().member_id, "d");
+}

@@ -101,3 +101,14 @@ fn a_static_member_is_succeeded_without_a_new_epoch() {
     assert_eq!([send("a", AWAY), send("b", JOINING)], [Ok((AWAY, 0)), Ok((1, 2))]);
     assert_eq!(send("a", 1), Err(ErrorCode::FencedInstanceId));
 }
+
+#[test]
+fn the_growth_of_a_group_includes_the_partitions_of_its_topics() {
+    let (mut group, none) = (ConsumerGroup::new(0, [].into(), 0), Partitions::new());
+    for id in ["a", "b"] {
+        let (before, growth) = (group.memory_bytes(), group.growth(&beat(id, JOINING, &none), |_| Some(2)));
+        let epoch = send(&mut group, beat(id, JOINING, &none), 0).unwrap().epoch;
+        assert_eq!(group.memory_bytes(), before + growth);
+        assert_eq!(group.growth(&beat(id, epoch, &none), |_| Some(2)), 0);
+    }
+}

@@ -40,6 +40,7 @@ pub(crate) async fn describe_configs(call: Call, request: DescribeConfigsRequest
     for resource in
         distinct(request.resources, |resource| (resource.resource_type, resource.resource_name.clone()))
     {
+        call.pause().await;
         let (mut configs, error) = match describe(&call, &resource).await {
             Ok(configs) => (configs, KafkaError::default()),
             Err(error) => (Vec::new(), error),
@@ -126,6 +127,7 @@ fn describe_node(service: &Service) -> Vec<DescribeConfigsResourceResult> {
 pub(crate) async fn alter_configs(call: Call, request: AlterConfigsRequest) -> Response {
     let mut responses = Vec::new();
     for resource in request.resources {
+        call.pause().await;
         let given = topic_settings::check_all(
             resource.configs.iter().map(|config| (&*config.name, config.value.as_deref())),
         );
@@ -152,6 +154,7 @@ pub(crate) async fn incremental_alter_configs(
 ) -> Response {
     let mut responses = Vec::new();
     for resource in request.resources {
+        call.pause().await;
         let changes = |topic: &Topic| {
             resource
                 .configs

@@ -21,6 +21,7 @@ use crate::{
 pub(crate) async fn create_topics(call: Call, request: CreateTopicsRequest) -> Response {
     let mut topics = Vec::new();
     for topic in distinct(request.topics, |topic| topic.name.clone()) {
+        call.pause().await;
         let result =
             create(&call, &topic, request.validate_only).await.unwrap_or_else(|error| CreatableTopicResult {
                 error_code: error.code,
@@ -138,6 +139,7 @@ fn assigned_nodes<'a>(
 pub(crate) async fn create_partitions(call: Call, request: CreatePartitionsRequest) -> Response {
     let mut results = Vec::new();
     for topic in request.topics {
+        call.pause().await;
         let error = add_partitions(&call, &topic, request.validate_only).await.err().unwrap_or_default();
         results.push(CreatePartitionsTopicResult {
             name: topic.name,

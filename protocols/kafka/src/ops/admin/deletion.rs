@@ -24,6 +24,7 @@ pub(crate) async fn delete_topics(call: Call, request: DeleteTopicsRequest) -> R
         request.topic_names.into_iter().map(|name| DeleteTopicState { name: Some(name), topic_id: 0 });
     let mut responses = Vec::new();
     for wanted in request.topics.into_iter().chain(named) {
+        call.pause().await;
         responses.push(match delete(&call, &wanted).await {
             Ok(topic) => DeletableTopicResult {
                 name: Some(topic.name.clone()),
@@ -56,8 +57,10 @@ async fn delete(call: &Call, wanted: &DeleteTopicState) -> Result<Arc<Topic>, Ka
 pub(crate) async fn delete_records(call: Call, request: DeleteRecordsRequest) -> Response {
     let mut topics = Vec::new();
     for wanted in request.topics {
+        call.pause().await;
         let (topic, mut partitions) = (call.topic(&wanted.name, 0, Some(Permission::Drop)), Vec::new());
         for partition in &wanted.partitions {
+            call.pause().await;
             let (low_watermark, error_code) = match trim(&call, &topic, partition).await {
                 Ok(start) => (start, ErrorCode::None),
                 Err(error) => (-1, error.code),
