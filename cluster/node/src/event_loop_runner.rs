@@ -162,6 +162,10 @@ impl EventLoopRunner {
 
 impl DeferredWakeup for EventLoopRunner {
     fn wake(self: Arc<Self>, _: bool) {
+        // A compute thread has a low priority, so it could hold the event loop while it waits for a core.
+        if runtime::compute::is_compute_thread() {
+            return self.wake_thread();
+        }
         deferred_wakeups::coalesce_wakeups(|| self.run());
     }
 }

@@ -27,6 +27,7 @@ use lsm::tree::{ReadTier, TreeError};
 use multi_raft::settings::InjectedBug;
 use quorum::WriteRound;
 use rpc::ServiceId;
+use runtime::panics::critical;
 use wal::LogWriter;
 
 use crate::{
@@ -204,7 +205,9 @@ impl api::Tables for TablesHandle {
 
     fn write(&self, permit: Permit, write: WriteRequest, completion: Completion<()>) {
         match permit.check(Action::Write, Resource::Table(write.mutation.table)) {
-            Ok(()) => self.begin_write(vec![write.mutation], write.consistency, true, completion),
+            Ok(()) => {
+                critical(|| self.begin_write(vec![write.mutation], write.consistency, true, completion))
+            }
             Err(cause) => completion.complete(Err(cause)),
         }
     }
@@ -212,7 +215,9 @@ impl api::Tables for TablesHandle {
     fn write_batch(&self, permits: Vec<Permit>, batch: BatchRequest, completion: Completion<()>) {
         match check_permits(&permits, &batch.mutations) {
             Ok(()) if batch.mutations.is_empty() => completion.complete(Ok(())),
-            Ok(()) => self.begin_write(batch.mutations, batch.consistency, batch.is_atomic, completion),
+            Ok(()) => {
+                critical(|| self.begin_write(batch.mutations, batch.consistency, batch.is_atomic, completion))
+            }
             Err(cause) => completion.complete(Err(cause)),
         }
     }
@@ -222,7 +227,7 @@ impl api::Tables for TablesHandle {
             Ok(()) if is_injected!(self.context.settings.injected_bug, InjectedBug::CounterRepeated) => {
                 self.add_repeatedly(request, completion);
             }
-            Ok(()) => self.begin_addition(request, completion),
+            Ok(()) => critical(|| self.begin_addition(request, completion)),
             Err(cause) => completion.complete(Err(cause)),
         }
     }

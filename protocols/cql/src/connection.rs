@@ -20,6 +20,7 @@ use core_types::{Error, MemoryReservation};
 use protocol_common::{ClientOrigin, ConnectionContext, MemoryBudget, Outbox, certificate_subject};
 use runtime::{panics, sync::ConnectionMutex};
 
+pub(crate) use self::statements::HandleStatement;
 use crate::{
     CqlServer,
     cql_error::{CqlError, StoreOperation},

@@ -13,12 +13,10 @@ mod query;
 mod register;
 mod startup;
 
-use std::sync::Arc;
-
 use api::Consistency;
 
 use crate::{
-    connection::Connection,
+    connection::HandleStatement,
     errors,
     handler::{CqlConnectionHandler, HandshakeStage},
     messages::StatementRequest,
@@ -46,9 +44,6 @@ pub(crate) enum Handle {
     /// Plans or executes statements, on any thread.
     Statement(HandleStatement),
 }
-
-pub(crate) type HandleStatement =
-    fn(&Arc<Connection>, &mut ResponseHeader, Frame) -> Result<(), ErrorResponse>;
 
 /// All operations of the supported protocol versions.
 pub(crate) const OPERATIONS: [Operation; 8] = [

@@ -81,6 +81,7 @@ macro_rules! apis {
             flexible_from: $flexible_from,
             decode: |call, reader| {
                 let request = reader.read()?;
+                #[allow(clippy::async_yields_async, reason = "the connection awaits the two steps at different times")]
                 Ok(Box::pin(async move {
                     panics::inject("kafka handler");
                     $(let request = $prepare(&call, request).await;)?

@@ -10,7 +10,6 @@ use crate::{
     executor::PreparedStatement,
     limits::SHORT_FRAME_BYTES,
     messages::{BoundValue, Caller, StatementRequest},
-    ops::HandleStatement,
     password_text::without_password,
     syntax::BatchKind,
     traces::{Trace, TraceRequest},
@@ -19,6 +18,10 @@ use crate::{
         response::{self, ErrorResponse, ResponseHeader},
     },
 };
+
+/// Plans or executes the statements of a request.
+pub(crate) type HandleStatement =
+    fn(&Arc<Connection>, &mut ResponseHeader, Frame) -> Result<(), ErrorResponse>;
 
 impl Connection {
     /// Calls `handle` with a request: at once if the request is short, and otherwise later on a compute thread.

@@ -7,12 +7,12 @@ use std::{
     time::{Duration, Instant},
 };
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::{
     harness::{
         Program, Server, ServerOptions,
-        cluster::{Cluster, await_health, groups},
+        cluster::{Cluster, await_health},
         http,
         probes::{Probes, SMALL, client_protocols, selected_protocols},
         users::{ADMIN, PASSWORD, operate},
@@ -40,7 +40,6 @@ fn the_costliest_requests_of_one_protocol_delay_no_other() {
     let settings = SETTINGS.map(|setting| ["--set", setting]).concat();
     (0..3).for_each(|_| cluster.grow(|options| options.requires_login().large_files().flags(&settings)));
     let node = &cluster.nodes[0];
-    cluster.settle();
     await_health(node);
     operate(node, &["user", "add", ADMIN, "--superuser"]);
     for user in ["ungranted", "granted"] {
@@ -53,9 +52,7 @@ fn the_costliest_requests_of_one_protocol_delay_no_other() {
     probes.write_megabytes(0);
     probes.run(json!(["lock", 0]));
     probes.start_writing(SMALL);
-    let terms =
-        || Vec::from_iter(groups(node.http()).unwrap().into_iter().map(|group| (group.name, group.term)));
-    let terms_before = terms();
+    let terms_before = terms(node);
 
     for protocol in selected_protocols() {
         for user in ["ungranted", "granted"] {
@@ -71,7 +68,7 @@ fn the_costliest_requests_of_one_protocol_delay_no_other() {
             probes.run(json!(["check_delays", ANSWER_LIMIT.as_secs_f64(), protocol]));
         }
     }
-    assert_eq!(terms(), terms_before, "a leader has changed");
+    assert_eq!(terms(node), terms_before, "a leader has changed");
     // The sessions, leases and locks of the probes have lasted.
     Probes::start(&client_protocols(), &cluster.nodes, Some(ADMIN)).run(json!(["check_locked"]));
     operate(node, &["user", "add", "late"]);
@@ -86,6 +83,12 @@ fn the_costliest_requests_of_one_protocol_delay_no_other() {
         "{took:?}, {resident_bytes} bytes"
     );
     probes.check();
+}
+
+/// Returns the term of each Raft group.
+fn terms(node: &Server) -> Vec<u64> {
+    let answer: Value = serde_json::from_str(&operate(node, &["groups", "--json"])).unwrap();
+    answer["groups"].as_array().unwrap().iter().map(|group| group["term"].as_u64().unwrap()).collect()
 }
 
 /// Runs `attack`. Returns the slowest answer to `/health` of the first node, and the most memory of any node.

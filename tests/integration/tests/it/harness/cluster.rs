@@ -161,7 +161,6 @@ pub(crate) struct GroupView {
     /// decision.
     pub(crate) leaving: Vec<u64>,
     pub(crate) leader: Option<u64>,
-    pub(crate) term: Option<u64>,
     /// Voters and learners that the catalog wants the group to have.
     wanted: [Vec<u64>; 2],
 }
@@ -191,7 +190,6 @@ pub(crate) fn groups(http: SocketAddr) -> Option<Vec<GroupView>> {
             learners: ids(&group["learners"])?,
             leaving: ids(&group["leaving"])?,
             leader: group["leader"].as_u64(),
-            term: group["term"].as_u64(),
             wanted: [ids(&group["wanted"]["voters"])?, ids(&group["wanted"]["learners"])?],
         })
     };
