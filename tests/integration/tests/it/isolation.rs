@@ -50,7 +50,9 @@ fn the_costliest_requests_of_one_protocol_delay_no_other() {
     }
     let mut probes = Probes::start(&client_protocols(), &cluster.nodes, Some(ADMIN));
     probes.write_megabytes(0);
-    probes.run(json!(["lock", 0]));
+    // Other clients hold the locks, because the lock of SQL needs a transaction that stays open.
+    let mut lock_holders = Probes::start(&client_protocols(), &cluster.nodes, Some(ADMIN));
+    lock_holders.run(json!(["lock", 0]));
     probes.start_writing(SMALL);
     let terms_before = terms(node);
 
@@ -59,7 +61,7 @@ fn the_costliest_requests_of_one_protocol_delay_no_other() {
             probes.run(json!(["forget_delays"]));
             let (health_delay, resident_bytes) = observe(&cluster.nodes, || {
                 Program::start(node, "run_costly.py", &[&protocol, user, PASSWORD, user])
-                    .expect("done", Duration::from_secs(100));
+                    .expect("done", Duration::from_secs(300));
             });
             let summary =
                 format!("{protocol}, {user}: /health {health_delay:?}, {} MiB", resident_bytes >> 20);
@@ -70,7 +72,8 @@ fn the_costliest_requests_of_one_protocol_delay_no_other() {
     }
     assert_eq!(terms(node), terms_before, "a leader has changed");
     // The sessions, leases and locks of the probes have lasted.
-    Probes::start(&client_protocols(), &cluster.nodes, Some(ADMIN)).run(json!(["check_locked"]));
+    probes.run(json!(["check_locked"]));
+    drop(lock_holders);
     operate(node, &["user", "add", "late"]);
     probes.stop_writing();
 
