@@ -88,7 +88,8 @@ def long_group_name(target):
 def many_members(target):
     """86 members of 780 KB have sessions of 30 minutes."""
     member = {"SessionTimeoutMs": 1_800_000, "Protocols": [{"Name": "p", "Metadata": bytes(780_000)}]}
-    with contextlib.closing(connect(target, coordinator(target))) as wire:
+    # `call` fails with an assertion if the server has closed the connection.
+    with contextlib.closing(connect(target, coordinator(target))) as wire, contextlib.suppress(OSError, AssertionError):
         joined = {group: wire.call("JoinGroup", 3, **{**join(group), **member}) for group in map("costly-{}".format, range(86))}
         # The next attack needs the user's memory.
         for group, response in joined.items():
