@@ -151,7 +151,12 @@ async fn send(client: &SendRequest<Bytes>, path: &str, body: Bytes) -> (Parts, R
 
 /// Requests a large response, of which the server can send only a small part until [`read_rest`] is called.
 async fn hold_response(client: &SendRequest<Bytes>, bytes: usize) -> RecvStream {
-    send(client, &format!("/zeros/{bytes}"), Bytes::new()).await.1
+    let mut body = send(client, &format!("/zeros/{bytes}"), Bytes::new()).await.1;
+    // The headers can arrive before the server has counted the body.
+    while body.flow_control().used_capacity() == 0 {
+        runtime::time::sleep(Duration::from_millis(1)).await;
+    }
+    body
 }
 
 /// Reads the rest of a response, and its trailers.
