@@ -8,7 +8,7 @@ use catalog::{CommandProposer, PublishedCatalog};
 use core_types::{Error, ErrorKind, GroupId, Lsn, NodeId};
 use multi_raft::{
     read_pool::ReadPool,
-    replica::{DurableEffect, ReplicaShared, message::GroupMessage},
+    replica::{DurableEffect, EntryId, ReplicaShared, message::GroupMessage},
     settings::{InjectedBug, RaftSettings},
 };
 use runtime::{
@@ -29,6 +29,8 @@ pub enum ReplicaFault {
     NoLeader,
     /// The replica is missing, lacks records, or does not know the final members yet.
     Behind,
+    /// The replica is halted before the entry with this index.
+    Halted(u64),
 }
 
 /// Limits of the partitions of a node.
@@ -59,6 +61,12 @@ pub trait LogsHost: Send + Sync {
 
     /// Called when a batch file has replaced records of the WAL, so that older ones of others should be removed too.
     fn wake_maintenance(&self);
+
+    /// Returns the entries of a partition that this node must not apply.
+    fn halting_entries(&self, group: GroupId) -> Vec<EntryId>;
+
+    /// Records that a partition has returned an error for `entry`. Only this method may wait for the disk.
+    fn record_failure(&self, entry: EntryId);
 
     /// Stops the node.
     fn fail(&self, cause: Error);

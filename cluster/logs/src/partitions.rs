@@ -33,7 +33,7 @@ use api::{Completion, TopicPartition, Topics};
 use core_types::{Error, GroupId, Lsn, MemoryPool, NodeId};
 use multi_raft::{
     replica::{
-        DurableEffect, RaftReplica,
+        DurableEffect, EntryId, RaftReplica, SkipStep,
         driver::{RaftDriver, ReplicaOutput, WalShare, append_records},
         message::GroupMessage,
         snapshot_transfer::SnapshotTask,
@@ -267,6 +267,22 @@ impl Partitions {
         }
     }
 
+    /// Passes a step to [`RaftReplica::execute_skip_step`]. Answers with `None` if this node has no replica.
+    pub fn execute_skip_step(
+        &mut self,
+        step: SkipStep,
+        entry: EntryId,
+        completion: Completion<Option<EntryId>>,
+    ) {
+        let has_none = !self.replicas.contains_key(&entry.group)
+            && !self.opening.as_ref().is_some_and(Opening::is_needed);
+        match self.touch(entry.group) {
+            Some(partition) => partition.replica.execute_skip_step(step, entry, completion),
+            None if has_none => completion.complete(Ok(None)),
+            None => completion.complete(Err(Error::busy("it is opening its partitions; try again"))),
+        }
+    }
+
     /// Returns the messages for other nodes.
     pub fn take_messages(&mut self) -> impl Iterator<Item = (NodeId, GroupId, GroupMessage)> {
         self.messages.drain(..)
@@ -419,6 +435,10 @@ impl ReplicaOutput for PartitionOutput<'_> {
 
     fn run_snapshot_task(&mut self, _: SnapshotTask) {
         self.fail(Error::bug("a partition has no tree, and so cannot transfer a snapshot"));
+    }
+
+    fn record_failure(&mut self, entry: EntryId) {
+        self.context.host.record_failure(entry);
     }
 
     fn fail(&mut self, cause: Error) {

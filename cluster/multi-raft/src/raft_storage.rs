@@ -60,6 +60,13 @@ impl RaftStorage {
         self.entries.range(self.entries.len() - count..)
     }
 
+    /// Removes the data of the entry at `index`, if this entry is in memory.
+    pub(crate) fn clear_data(&mut self, index: u64) {
+        if let Some(entry) = self.entries.iter_mut().find(|entry| entry.index == index) {
+            self.bytes -= std::mem::take(&mut entry.data).len();
+        }
+    }
+
     /// Removes the entries up to `index` from memory. `term` is the term of the entry at `index`.
     pub fn compact(&mut self, index: u64, term: u64) {
         while let Some(entry) = self.entries.pop_front_if(|entry| entry.index <= index) {
@@ -115,7 +122,7 @@ impl RaftStorage {
         self.entries.back().map_or(self.snapshot_term, |entry| entry.term)
     }
 
-    fn get(&self, index: u64) -> Option<&Entry> {
+    pub(crate) fn get(&self, index: u64) -> Option<&Entry> {
         let offset = index.checked_sub(self.snapshot_index + 1)?;
         self.entries.get(usize::try_from(offset).ok()?)
     }

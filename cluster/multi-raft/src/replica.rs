@@ -27,6 +27,8 @@
 //! - `shared_status`: publishes the status of the replica for other threads.
 //! - [`snapshot_transfer`]: sends and installs snapshots.
 //! - `state_repair`: replaces a corrupt state by a snapshot from another replica.
+//! - `halting`: stops the replica before an entry that has ended the node, and skips this entry for the operator.
+//! - `entry_copies`: writes the entries of a halted replica to the WAL again.
 //!
 //! The only voter of a group commits entries and answers reads without waiting for other replicas.
 //!
@@ -39,7 +41,9 @@ pub mod apply;
 mod checkpoint;
 mod creation;
 pub mod driver;
+mod entry_copies;
 pub(crate) mod forwarded_proposals;
+mod halting;
 mod leader_notifications;
 mod leadership;
 mod lease;
@@ -77,18 +81,20 @@ use crate::{
 };
 
 pub use self::checkpoint::Checkpoint;
+pub use self::halting::{EntryId, SkipStep};
 pub use self::outgoing_records::DurableEffect;
 pub use self::recovery::{EntryLocation, RecoveredReplica};
 pub use self::shared_status::ReplicaShared;
 use self::{
     apply::{AppliedBatch, MEMBERS_KEY},
+    entry_copies::EntryCopies,
     forwarded_proposals::{DedupTable, ForwardedProposals},
     leader_notifications::LeaderNotifications,
     leadership::{PendingChange, TickState},
     lease::Leases,
     membership::Members,
     message::GroupMessage,
-    outgoing_records::OutgoingRecord,
+    outgoing_records::{Content, OutgoingRecord},
     proposals::PendingProposal,
     read_index::PendingReads,
     snapshot_transfer::SnapshotTransfer,
@@ -110,6 +116,8 @@ pub struct ReplicaConfig {
     /// Index of the first entry after the recovery from the permanent loss of a majority, in which this node became the
     /// only member. 0 if there was no such recovery.
     pub recovered_from: u64,
+    /// Entries of the group that this node must not apply.
+    pub halting_entries: Vec<EntryId>,
     /// Seed for the random election timeouts and for the ids of snapshots.
     pub seed: u64,
     /// Clock that measures leases.
@@ -144,6 +152,8 @@ pub struct ReplicaStatus {
     pub match_indexes: Vec<(NodeId, u64)>,
     /// `true` if the state of this replica is corrupt. A snapshot from another replica will replace the state.
     pub is_corrupt: bool,
+    /// Index of the entry before which this replica is halted.
+    pub halted_before: Option<u64>,
 }
 
 /// Limits for the entries that are kept in memory for followers.
@@ -210,6 +220,8 @@ pub struct RaftReplica {
     state_source: Option<NodeId>,
     /// Error after which the node must stop, for example because the state cannot be read or written.
     failed: Option<Error>,
+    /// Entry for which the state machine has returned an error that the node has not recorded yet.
+    failed_entry: Option<EntryId>,
     /// Index and term of the last entry up to which all changes are in SSTs.
     truncated_state: (u64, u64),
     /// Index in the last truncated state record that was written, which may not be durable yet.
@@ -223,6 +235,7 @@ pub struct RaftReplica {
     settings: RaftSettings,
     snapshot_transfer: SnapshotTransfer,
     repair: StateRepair,
+    copies: EntryCopies,
     injected_bug: Option<InjectedBug>,
 }
 
@@ -272,7 +285,7 @@ impl RaftReplica {
             }
             None => (Ok((truncated.0, None, DedupTable::default())), StateRepair::default()),
         };
-        let (applied, members, dedup_table) = if repair.is_needed() {
+        let (applied, members, dedup_table) = if repair.is_corrupt() {
             (truncated.0, Some(ConfState::default()), DedupTable::default())
         } else {
             loaded?
@@ -336,6 +349,7 @@ impl RaftReplica {
             state,
             state_source: None,
             failed: None,
+            failed_entry: None,
             truncated_state: truncated,
             written_truncated_state: truncated.0,
             truncated_state_lsn: base_at,
@@ -349,11 +363,13 @@ impl RaftReplica {
             settings,
             snapshot_transfer: SnapshotTransfer::new(replica.seed, &settings, next_generation),
             repair,
+            copies: EntryCopies::default(),
             injected_bug: replica.injected_bug,
         };
         // The first batch must contain the members, because later batches contain them only when they change.
         group.save_members();
         group.set_timeout();
+        replica.halting_entries.into_iter().for_each(|entry| group.halt_before(entry));
         // If this replica was the only member, and no later entry changes the members, then no other replica can have
         // been the last leader. Otherwise this replica may have promised its vote to another leader before the restart.
         let (known, last) = (applied.max(replica.recovered_from), group.core.store().last());
@@ -408,7 +424,8 @@ impl RaftReplica {
             has_unsynced_members: self.members_in.is_some(),
             is_quiesced: self.tick_state.is_quiesced,
             match_indexes: matched,
-            is_corrupt: self.is_state_corrupt(),
+            is_corrupt: self.repair.is_corrupt(),
+            halted_before: self.halted_before(),
         }
     }
 
@@ -499,7 +516,7 @@ impl RaftReplica {
         if self.denies_vote(&message) {
             return;
         }
-        if message.msg_type == MessageType::MsgTimeoutNow && self.is_installing() {
+        if message.msg_type == MessageType::MsgTimeoutNow && (self.is_installing() || self.is_halted()) {
             return;
         }
         if message.msg_type == MessageType::MsgHeartbeatResponse {

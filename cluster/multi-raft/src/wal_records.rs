@@ -46,6 +46,8 @@ pub fn group_of(stream: StreamId) -> Option<GroupId> {
 /// 7 truncated state     index | term | members | hard state | generation | sole voter u8
 /// 8 entry               index | term | type u8 | context length | context | data
 /// 9 installed snapshot  the fields of kind 7
+/// 10 entry copy         a record of kind 2 or 8
+/// 11 end of copies
 /// members = voters | learners | outgoing voters | next learners | auto leave u8
 ///           each of the four lists is a count and the ids of nodes
 /// ```
@@ -61,6 +63,8 @@ pub fn group_of(stream: StreamId) -> Option<GroupId> {
 /// - An *installed snapshot* says that the replica has replaced its state with a snapshot from another replica. The
 ///   snapshot is in a new tree, whose number is `generation`. The record replaces all earlier records of the group (see
 ///   [`crate::snapshot`]).
+/// - *Entry copies* take effect as entries, all at once, if an *end of copies* follows them directly. So a crash between
+///   two copies loses no entry.
 #[derive(Debug, PartialEq)]
 pub enum RaftRecord {
     /// Creates the group on this replica.
@@ -76,6 +80,10 @@ pub enum RaftRecord {
     TruncatedState(TruncatedState),
     /// A snapshot from another replica has replaced the state and the log.
     SnapshotInstalled(TruncatedState),
+    /// Repeats a log entry, which may have lost its data.
+    EntryCopy(Entry),
+    /// Lets the preceding copies replace their entries.
+    EndOfCopies,
 }
 
 /// Describes the stored state of a group. The state contains the changes of all entries up to `index`, and the log
@@ -114,6 +122,8 @@ const HARD_STATE: u8 = 3;
 const TRUNCATED_STATE: u8 = 7;
 const ENTRY_WITH_CONTEXT: u8 = 8;
 const INSTALLED: u8 = 9;
+const ENTRY_COPY: u8 = 10;
+const END_OF_COPIES: u8 = 11;
 
 /// Maximum number of members with the same role, such as voters or learners. Placements need far fewer.
 const MEMBERS_MAX: usize = 64;
@@ -134,6 +144,11 @@ impl RaftRecord {
             }
             RaftRecord::TruncatedState(truncated_state) => truncated_state.put(TRUNCATED_STATE, &mut out),
             RaftRecord::SnapshotInstalled(truncated_state) => truncated_state.put(INSTALLED, &mut out),
+            RaftRecord::EntryCopy(entry) => {
+                out.u8(ENTRY_COPY);
+                put_entry(entry, &mut out);
+            }
+            RaftRecord::EndOfCopies => out.u8(END_OF_COPIES),
         }
         out.into_vec().into()
     }
@@ -149,6 +164,13 @@ impl RaftRecord {
             HARD_STATE => RaftRecord::HardState(take_hard_state(&mut reader)?),
             TRUNCATED_STATE => RaftRecord::TruncatedState(TruncatedState::take(&mut reader)?),
             INSTALLED => RaftRecord::SnapshotInstalled(TruncatedState::take(&mut reader)?),
+            ENTRY_COPY => match reader.u8("kind of a copied entry")? {
+                kind @ (ENTRY | ENTRY_WITH_CONTEXT) => {
+                    RaftRecord::EntryCopy(take_entry(&mut reader, kind == ENTRY_WITH_CONTEXT)?)
+                }
+                _ => return Err(DecodeError("kind of a copied entry")),
+            },
+            END_OF_COPIES => RaftRecord::EndOfCopies,
             _ => return Err(DecodeError("Raft record kind")),
         };
         reader.end("Raft record")?;

@@ -8,12 +8,13 @@ use std::time::Duration;
 
 use api::{Action, Keyspace, Permit, Resource};
 use catalog::{CatalogCommand, check_setting, removal_guard::AcceptedLosses, ring_change::RingStep};
-use core_types::{Error, NodeId};
+use core_types::{Error, GroupId, NodeId};
 use logs::LogsEvent;
 use multi_raft::TICK;
 
 use crate::{
     Node, NodeStatus, ReplicaStatus,
+    entry_skipping::EntrySkipper,
     event_loop::Event,
     node_removal::{confirmed_status, decommission, forget, is_alive},
 };
@@ -49,6 +50,13 @@ pub enum AdminCommand {
     AcceptLoss(String),
     /// Transfers the leadership of Raft groups from the node that executes the command to other nodes.
     MoveLeaders,
+    /// Discards the entry before which a Raft group is halted, on all nodes.
+    SkipEntry {
+        /// Id of the group of a state machine or of a partition.
+        group: GroupId,
+        /// Index of the entry.
+        index: u64,
+    },
 }
 
 impl Node {
@@ -71,6 +79,12 @@ impl Node {
                 Some(CatalogCommand::SetSetting { name, value })
             }
             AdminCommand::MoveLeaders => return self.move_leaders().await,
+            AdminCommand::SkipEntry { group, index } => {
+                self.store().catalog_barrier().await?;
+                let (completion, skipped) = api::completion();
+                EntrySkipper(self.shared().clone()).skip(group, index, completion);
+                return skipped.await;
+            }
             AdminCommand::Decommission(id) => decommission(&self.store().catalog.cluster(), id)?,
             AdminCommand::AcceptLoss(name) => {
                 self.store().catalog_barrier().await?;

@@ -22,7 +22,9 @@ use crate::{
     catalog_handle::CatalogHandle,
     census::report::Reporter,
     context::NodeContext,
+    entry_skipping::EntrySkipper,
     event_loop::EventLoop,
+    failed_entries::FailedEntries,
     identity::{add_advice, load_or_create_identity},
     incarnations,
     logs_host::NodeLogsHost,
@@ -47,6 +49,7 @@ pub(crate) fn assemble<L>(
     let settings = settings.for_node(identity.node);
     let recovery = QuorumLossRecovery::load(&env.disk, &identity)?;
     let restoration = restoration::load(&env.disk, &identity, &recovery)?;
+    let failed_entries = FailedEntries::load(env.disk.clone(), settings.build_id)?;
     let nonce = env.entropy.u64();
     let starts = incarnations::record_incarnation(&env.disk, nonce)?;
     let start = starts.count;
@@ -71,7 +74,9 @@ pub(crate) fn assemble<L>(
     };
     let published = Arc::new(PublishedCatalog::new(identity.node, &settings.cluster_name));
     let network = (transport.clone(), (start, nonce));
-    let context = Arc::new(NodeContext::new(env, settings, recovered_tables, published, network));
+    let context =
+        Arc::new(NodeContext::new(env, settings, recovered_tables, published, network, failed_entries));
+    context.failed_entries.record_panics();
 
     let tables = TablesHandle::new(context.tables.clone(), log.clone(), identity.node);
     let paxos = tables.paxos_driver(env);
@@ -128,6 +133,7 @@ pub(crate) fn assemble<L>(
             },
             known_nodes: other_nodes.clone(),
             recovered_from: recovery.from.get(&id).copied().unwrap_or(0),
+            halting_entries: context.failed_entries.halting(id),
             seed: env.entropy.u64(),
             clock: env.clock.clone(),
             settings: context.settings.groups,
@@ -145,6 +151,7 @@ pub(crate) fn assemble<L>(
     let repairer = start_table_work(&context, &log, &tables, catalog.clone());
     let participant = Participant::start(env, identity, (&context, logs.clone()), log.clone());
     context.rpc.register(ServiceId::Census, Arc::new(reporter));
+    context.rpc.register(ServiceId::SkipEntry, Arc::new(EntrySkipper(context.clone())));
     let store = Store {
         authorizer: Arc::new(create_authorizer(&context)),
         catalog: catalog.clone(),

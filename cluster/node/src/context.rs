@@ -17,8 +17,8 @@ use tables::{RecoveredTables, TablesContext, TablesEvent, TablesHost};
 use transport::Transport;
 
 use crate::{
-    event_loop::Event, event_loop_runner::EventLoopRunner, second_process::ConnectedStarts,
-    settings::Settings, wake_signal::WakeSignal,
+    event_loop::Event, event_loop_runner::EventLoopRunner, failed_entries::FailedEntries,
+    second_process::ConnectedStarts, settings::Settings, wake_signal::WakeSignal,
 };
 
 /// State that several threads use. All other state belongs to the event loop.
@@ -35,6 +35,7 @@ pub(crate) struct NodeContext {
     pub(crate) rpc: Arc<Rpc>,
     /// Starts of the nodes to which this node is connected.
     pub(crate) connected_starts: ConnectedStarts,
+    pub(crate) failed_entries: Arc<FailedEntries>,
     /// True if this node serves CQL clients. Heartbeats tell the other nodes.
     pub(crate) serves_clients: AtomicBool,
     /// `true` once this node has ended its service of clients for good.
@@ -74,6 +75,7 @@ impl NodeContext {
         recovered: RecoveredTables,
         published: Arc<PublishedCatalog>,
         network: (Option<Arc<dyn Transport>>, IncarnationKey),
+        failed_entries: FailedEntries,
     ) -> NodeContext {
         let (runner, maintenance) = (Arc::new(EventLoopRunner::new()), Arc::<WakeSignal>::default());
         let host = Arc::new(NodeThreads { runner: runner.clone(), maintenance: maintenance.clone() });
@@ -89,6 +91,7 @@ impl NodeContext {
             runner,
             maintenance,
             connected_starts: ConnectedStarts::default(),
+            failed_entries: Arc::new(failed_entries),
             serves_clients: AtomicBool::new(false),
             is_drained: AtomicBool::new(false),
             is_disk_full: AtomicBool::new(false),

@@ -24,7 +24,7 @@ use multi_raft::{
     TICK,
     failure_detector::PeerStatus,
     replica::{
-        DurableEffect, RaftReplica, ReplicaStatus,
+        DurableEffect, EntryId, RaftReplica, ReplicaStatus, SkipStep,
         driver::{RaftDriver, ReplicaOutput, WalShare, append_records},
         membership::Members,
         message::{GroupMessage, Incarnation, NodeFrame},
@@ -96,6 +96,8 @@ pub(crate) enum Event {
     ChangeMembers { group: GroupId, members: Members, completion: Completion<()> },
     /// A request to transfer the leadership of a group to the node `to`.
     TransferLeadership { group: GroupId, to: NodeId, completion: Completion<()> },
+    /// A step of skipping an entry, for the replica of a state machine or of a partition.
+    Skip { step: SkipStep, entry: EntryId, completion: Completion<Option<EntryId>> },
     /// A request for the status of the Raft groups and of the other nodes.
     GetStatus { completion: Completion<NodeStatus> },
 }
@@ -164,10 +166,10 @@ impl EventLoop {
         self.pump(id);
     }
 
-    /// Returns whether this node is the only voter and the leader of every group, and has applied all committed
-    /// entries.
+    /// Returns whether this node is the only voter and the leader of every group that is not halted, and has applied
+    /// all committed entries.
     pub(crate) fn is_ready(&self) -> bool {
-        self.groups.values().all(RaftReplica::is_ready)
+        self.groups.values().all(|replica| replica.is_ready() || replica.is_halted())
     }
 
     /// Returns whether this node is the only member of every group. If a group does not exist yet, it is not.
@@ -188,8 +190,9 @@ impl EventLoop {
         }
     }
 
-    pub(crate) fn groups(&self) -> Vec<GroupId> {
-        self.groups.keys().copied().collect()
+    /// Returns the groups that are not halted.
+    pub(crate) fn running_groups(&self) -> Vec<GroupId> {
+        self.groups.iter().filter(|(_, replica)| !replica.is_halted()).map(|(id, _)| *id).collect()
     }
 
     #[cfg(any(test, feature = "simulator-access"))]
@@ -406,6 +409,13 @@ impl EventLoop {
                 }
                 Some(group)
             }
+            Event::Skip { step, entry, completion } => {
+                match self.groups.get_mut(&entry.group) {
+                    Some(replica) => replica.execute_skip_step(step, entry, completion),
+                    None => self.partitions.execute_skip_step(step, entry, completion),
+                }
+                Some(entry.group)
+            }
             Event::GetStatus { completion } => {
                 completion.complete(Ok(self.status()));
                 None
@@ -504,6 +514,10 @@ impl ReplicaOutput for GroupOutput<'_> {
 
     fn run_snapshot_task(&mut self, task: SnapshotTask) {
         snapshot_tasks::run(self.context, self.group, task);
+    }
+
+    fn record_failure(&mut self, entry: EntryId) {
+        self.context.failed_entries.record_failure(entry);
     }
 
     fn fail(&mut self, cause: Error) {

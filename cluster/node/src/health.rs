@@ -4,6 +4,7 @@
 //! may then take away any one node, except for those in [`Health::warnings`]. Whatever no node has confirmed is a problem.
 
 mod groups;
+mod halted;
 mod nodes;
 mod partitions;
 mod rows;
@@ -41,7 +42,7 @@ impl Node {
 }
 
 fn judge(census: &Census) -> Health {
-    let kinds = [nodes::problems, groups::problems, rows::problems, partitions::problems];
+    let kinds = [halted::problems, nodes::problems, groups::problems, rows::problems, partitions::problems];
     let mut problems: Vec<String> = kinds.iter().flat_map(|find| find(census)).collect();
     if problems.is_empty() && !census.is_catalog_current {
         problems.push("the leader of the catalog has not answered in time".to_owned());

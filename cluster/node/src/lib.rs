@@ -50,10 +50,12 @@ mod census;
 mod cluster_controller;
 mod cluster_secret;
 mod context;
+mod entry_skipping;
 mod event_loop;
 mod event_loop_runner;
 #[cfg(any(test, feature = "simulator-access"))]
 mod explain;
+mod failed_entries;
 #[cfg(any(test, feature = "fuzzing"))]
 #[doc(hidden)]
 pub mod fuzzing;
@@ -196,7 +198,7 @@ impl Node {
     ) -> Result<Node, Error> {
         let run_log = |log| Ok((LogWriter::start(log, env.clock.clone())?, ()));
         let (node_core, event_loop, ()) = assemble(env, settings, machines, bootstrap_config, run_log)?;
-        let (groups, is_alone) = (event_loop.groups(), event_loop.is_alone());
+        let (groups, is_alone) = (event_loop.running_groups(), event_loop.is_alone());
         let threads = start_threads(env, &node_core, event_loop)
             .map_err(|error| Error::busy(format!("cannot start a thread: {error}")))?;
         let own = node_core.describe(addresses);

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use core_types::{Error, Lsn};
+use core_types::{Error, GroupId, Lsn};
 use logs::{LogsEvent, LogsHost};
+use multi_raft::replica::EntryId;
 
 use crate::{context::NodeContext, event_loop::Event};
 
@@ -20,6 +21,14 @@ impl LogsHost for NodeLogsHost {
 
     fn wake_maintenance(&self) {
         self.0.maintenance.notify();
+    }
+
+    fn halting_entries(&self, group: GroupId) -> Vec<EntryId> {
+        self.0.failed_entries.halting(group)
+    }
+
+    fn record_failure(&self, entry: EntryId) {
+        self.0.failed_entries.record_failure(entry);
     }
 
     fn fail(&self, cause: Error) {

@@ -43,6 +43,8 @@ pub struct Settings {
     /// Settings for comparing replicas, and for moving rows to other nodes.
     pub repair: RepairSettings,
     pub injected_bug: Option<InjectedBug>,
+    /// Identifies the program. An entry that fails twice with one id halts its Raft group. `None` counts no failures.
+    pub build_id: Option<u64>,
 }
 
 impl Default for Settings {
@@ -61,6 +63,7 @@ impl Default for Settings {
             row_age_max: Duration::from_secs(600),
             repair: RepairSettings::default(),
             injected_bug: None,
+            build_id: None,
         }
     }
 }

@@ -13,7 +13,7 @@ use runtime::{Disk, DiskError};
 use tables::table_info::{BATCH_LOG, data_table};
 use wal::LogFinding;
 
-use crate::{cluster_secret, identity, incarnations, quorum_loss, restoration, saved_peers};
+use crate::{cluster_secret, failed_entries, identity, incarnations, quorum_loss, restoration, saved_peers};
 
 /// A fault or another observation that [`verify`] reports. It is printed as one line.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -88,6 +88,8 @@ pub fn verify(disk: &Disk, report: &mut dyn FnMut(Finding)) -> Result<VerifyStat
         &mut verify_stats,
         report,
     )?;
+    let failed = |bytes: &[u8]| failed_entries::parse(bytes).map(drop);
+    verify_small(disk, failed_entries::FILE, failed, &mut verify_stats, report)?;
     let restored = |bytes: &[u8]| restoration::parse(bytes).map(drop);
     verify_small(disk, restoration::FILE, restored, &mut verify_stats, report)?;
     let recovery = |bytes: &[u8]| quorum_loss::QuorumLossRecovery::parse(bytes).map(drop);

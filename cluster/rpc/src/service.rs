@@ -28,6 +28,8 @@ pub enum ServiceId {
     RestorePoints = 7,
     /// Reports about the state of a node.
     Census = 8,
+    /// Steps that skip an entry of a halted Raft group.
+    SkipEntry = 9,
 }
 
 impl ServiceId {
@@ -41,6 +43,7 @@ impl ServiceId {
             ServiceId::Protocol,
             ServiceId::RestorePoints,
             ServiceId::Census,
+            ServiceId::SkipEntry,
         ];
         all.into_iter().find(|service| *service as u8 == code)
     }

@@ -18,13 +18,20 @@ use std::{
     marker::PhantomData,
     panic::{self, PanicHookInfo},
     thread,
+    time::Duration,
 };
 
-pub use self::{client_scope::ClientScope, injection::inject};
+pub use self::{
+    client_scope::ClientScope,
+    injection::{inject, inject_if},
+};
 use crate::sync::{Mutex, RwLock};
 
 /// If this environment variable is `abort`, every panic is fatal. Tests set it, and so can an operator who wants a core dump.
 const POLICY_VARIABLE: &str = "HOLDFAST_PANIC";
+
+/// Time after which the process aborts although the callbacks of [`on_fatal`] have not returned.
+const CALLBACK_LIMIT: Duration = Duration::from_secs(5);
 
 /// Callbacks of [`on_fatal`].
 static FATAL_CALLBACKS: RwLock<Vec<Box<dyn Fn() + Send + Sync>>> = RwLock::new(Vec::new());
@@ -48,6 +55,11 @@ pub fn install_hook() {
         }
         None => {
             log(info, "a bug ends the process");
+            // A callback may wait for a lock that this thread holds.
+            let _ = thread::Builder::new().spawn(|| {
+                thread::sleep(CALLBACK_LIMIT);
+                std::process::abort()
+            });
             FATAL_CALLBACKS.read().iter().for_each(|callback| callback());
             std::process::abort();
         }

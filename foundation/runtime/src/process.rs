@@ -158,6 +158,13 @@ pub fn resident_memory_bytes() -> Option<u64> {
     Some(size.trim().strip_suffix(" kB")?.parse::<u64>().ok()? * 1024)
 }
 
+/// Returns a number that changes when this program's file is replaced; `None` if the system does not report the file.
+pub fn build_id() -> Option<u64> {
+    let file = std::fs::metadata(std::env::current_exe().ok()?).ok()?;
+    let modified = file.modified().ok()?.duration_since(std::time::UNIX_EPOCH).ok()?;
+    Some(file.len().rotate_left(32) ^ modified.as_secs())
+}
+
 /// Returns the processor time that all threads of this process together have used.
 pub fn cpu_time() -> Duration {
     read_clock(libc::CLOCK_PROCESS_CPUTIME_ID)

@@ -1,7 +1,7 @@
 //! Implements `holdfast repair`, which lets a cluster continue after a permanent loss of nodes.
 //!
 //! `quorum-loss` turns one surviving node into a new cluster. `accept-loss` lets clients read a keyspace that has lost
-//! rows.
+//! rows. `skip-entry` lets a halted Raft group continue.
 
 use clap::Subcommand;
 use core_types::GroupId;
@@ -30,6 +30,10 @@ pub(crate) enum RepairCommand {
     ///
     /// Until then, reads that could miss such rows fail. Writes succeed, so the rows can be imported first.
     AcceptLoss(AcceptLossArgs),
+    /// Discard the entry before which a Raft group is halted, so that the group serves clients again.
+    ///
+    /// `holdfast status` prints this command with its arguments. The write in the entry is lost. All nodes must run.
+    SkipEntry(SkipEntryArgs),
 }
 
 /// Arguments of `holdfast repair quorum-loss`.
@@ -51,10 +55,22 @@ pub(crate) struct AcceptLossArgs {
     node_args: NodeArgs,
 }
 
+/// Arguments of `holdfast repair skip-entry`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct SkipEntryArgs {
+    /// Number of the Raft group.
+    group: u64,
+    /// Index of the entry.
+    index: u64,
+    #[command(flatten)]
+    node_args: NodeArgs,
+}
+
 pub(crate) fn repair(command: &RepairCommand) -> Result<(), ExitError> {
     match command {
         RepairCommand::QuorumLoss(options) => quorum_loss(options),
         RepairCommand::AcceptLoss(options) => accept_loss(options),
+        RepairCommand::SkipEntry(options) => skip_entry(options),
     }
 }
 
@@ -128,5 +144,12 @@ fn accept_loss(options: &AcceptLossArgs) -> Result<(), ExitError> {
     }
     NodeClient::new(&options.node_args)?.post(&format!("/keyspaces/{keyspace}/accept-loss"))?;
     println!("clients can read all rows of {keyspace} that still exist");
+    Ok(())
+}
+
+/// Discards the entry before which a Raft group is halted.
+fn skip_entry(SkipEntryArgs { group, index, node_args }: &SkipEntryArgs) -> Result<(), ExitError> {
+    NodeClient::new(node_args)?.post(&format!("/groups/{group}/skip-entry/{index}"))?;
+    println!("all nodes have discarded the entry {index} of Raft group {group}");
     Ok(())
 }

@@ -11,6 +11,7 @@
 //! /nodes/ID/forget/discard-rows    removes the node, even if rows or records are lost
 //! /nodes/ID/forget/discard-groups  removes the node, even if Raft groups lose their majority; may follow `discard-rows`
 //! /keyspaces/NAME/accept-loss      lets clients read the ranges whose rows were lost
+//! /groups/ID/skip-entry/INDEX      discards the entry before which the Raft group is halted
 //! /tables/ID/check/TOKEN    compares the replicas of the table for a few seconds, from the token on
 //! /sql/check                checks the rows, indexes and foreign keys of SQL on this node
 //! /etcd/restore/ID/STEP     executes a step of the restoration of etcd's keys, and returns the number of the next one
@@ -29,7 +30,7 @@ use std::sync::Arc;
 
 use api::Principal;
 use bytes::Bytes;
-use core_types::{Error, NodeId, TableId, Token};
+use core_types::{Error, GroupId, NodeId, TableId, Token};
 use etcd::RestoreStep;
 use node::{AcceptedLosses, AdminCommand};
 use postgresql::SqlChecker;
@@ -99,6 +100,9 @@ fn parse_command(parts: &[&str]) -> Option<AdminCommand> {
         },
         ["leaders", "move"] => AdminCommand::MoveLeaders,
         ["keyspaces", name, "accept-loss"] => AdminCommand::AcceptLoss(name.to_owned()),
+        ["groups", id, "skip-entry", index] => {
+            AdminCommand::SkipEntry { group: GroupId(id.parse().ok()?), index: index.parse().ok()? }
+        }
         ["nodes", id, "decommission"] => AdminCommand::Decommission(node(id)?),
         ["nodes", id, "forget"] => forget(id, false, false)?,
         ["nodes", id, "forget", "discard-rows"] => forget(id, true, false)?,
@@ -173,6 +177,7 @@ mod tests {
             ("/nodes/3/forget/discard-rows", forget(true, false)),
             ("/nodes/3/forget/discard-groups", forget(false, true)),
             ("/nodes/3/forget/discard-rows/discard-groups", forget(true, true)),
+            ("/groups/3/skip-entry/17", Some(AdminCommand::SkipEntry { group: GroupId(3), index: 17 })),
             ("/keyspaces/shop/accept-loss", Some(AdminCommand::AcceptLoss("shop".to_owned()))),
             ("/nodes/-3/forget", None),
             ("/nodes/3", None),

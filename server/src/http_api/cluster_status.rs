@@ -90,6 +90,7 @@ impl ClusterStatus {
                 "term": here.map(|here| here.term),
                 "applied": here.map(|here| here.applied_index),
                 "damaged": here.map(|here| here.is_corrupt),
+                "halted_before": here.and_then(|here| here.halted_before),
             })
         };
         let groups: Vec<Value> = cluster.groups.iter().map(group).collect();

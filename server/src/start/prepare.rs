@@ -82,6 +82,7 @@ pub(crate) async fn prepare(
 ) -> Result<PreparedNode, ExitError> {
     let policy = ListenerPolicy::new(options, settings)?;
     component_settings.node.requires_login = policy.requires_login;
+    component_settings.node.build_id = Some(runtime::process::build_id().unwrap_or_default());
     let own_certificate = match options.in_memory {
         true => None,
         false => certificate_files::server_path(&options.data_dir).await,

@@ -16,11 +16,14 @@ impl Partitions {
     }
 
     fn fault_of(&self, partition: &TopicPartition, cluster: &Cluster) -> Option<ReplicaFault> {
+        let own = self.replicas.get(&partition.group);
+        if let Some(index) = own.and_then(|own| own.replica.halted_before()) {
+            return Some(ReplicaFault::Halted(index));
+        }
         let Some(leader) = self.context.leader(partition.group).filter(|leader| cluster.is_live(leader.node))
         else {
             return Some(ReplicaFault::NoLeader);
         };
-        let own = self.replicas.get(&partition.group);
         // A replica counts votes by the members that it has applied, so it may still need a former member.
         let knows_members = own.is_some_and(|own| {
             let status = own.replica.status();

@@ -224,6 +224,7 @@ impl Partitions {
             initial_members: None,
             known_nodes,
             recovered_from: 0,
+            halting_entries: self.context.host.halting_entries(group),
             seed: self.context.env.entropy.u64(),
             clock: self.context.env.clock.clone(),
             settings: self.context.settings.raft,

@@ -11,9 +11,9 @@ use raft::{
     StateRole,
     eraftpb::{Entry, EntryType},
 };
-use std::sync::atomic::Ordering;
+use std::{cell::Cell, sync::atomic::Ordering};
 
-use super::{EntryLocation, RaftReplica};
+use super::{EntryId, EntryLocation, RaftReplica};
 use crate::{state_store::REPLICA_PREFIX, wal_records::put_members};
 
 /// A batch of applied entries. Their changes were written to the tree together.
@@ -26,12 +26,24 @@ pub(super) struct AppliedBatch {
 /// Key under which the state machine's tree contains the members of the group.
 pub const MEMBERS_KEY: [u8; 2] = [REPLICA_PREFIX, 1];
 
+/// Data for which a debug build panics, if tests have asked for a panic at the place `apply`.
+const INJECTED_PANIC_DATA: &[u8] = b"panic-in-apply";
+
+thread_local! {
+    /// The last entry that this thread has passed to a state machine, until its batch is finished.
+    static APPLYING: Cell<Option<EntryId>> = const { Cell::new(None) };
+}
+
+/// Returns the entry that a state machine applies on this thread. A panic hook uses it to name the cause of a panic.
+pub fn entry_being_applied() -> Option<EntryId> {
+    APPLYING.get()
+}
+
 impl RaftReplica {
     /// Applies the committed entries of one `Ready`.
     pub(super) fn apply(&mut self, committed: Vec<Entry>) {
-        if self.failed.is_some() || self.is_state_corrupt() {
-            // The entries stay in the log, and are applied later: after a restart, or when a snapshot has replaced the
-            // corrupt state.
+        if self.failed.is_some() || self.is_state_unusable() {
+            // The entries stay in the log, and are applied later: after a restart, a snapshot or a skipped entry.
             return;
         }
         let (Some(first), Some(last)) = (committed.first(), committed.last()) else { return };
@@ -39,11 +51,13 @@ impl RaftReplica {
         let mut changes = StateChanges::new();
         for entry in committed {
             if let Err(error) = self.apply_one(&entry, &mut changes) {
+                self.failed_entry = APPLYING.take().filter(|failed| failed.index == entry.index);
                 return self.on_state_error(error);
             }
         }
         self.machine.finish_batch(&mut changes);
         self.write_changes(first, (last, term), &mut changes);
+        APPLYING.set(None);
         self.core.advance_apply_to(last);
         self.shared.memory_bytes.store(self.machine.memory_bytes(), Ordering::Relaxed);
         let raft = &self.core.raft;
@@ -81,14 +95,27 @@ impl RaftReplica {
         self.replica_values.push((Bytes::from_static(&MEMBERS_KEY), out.into_vec().into()));
     }
 
+    /// Passes an entry to the state machine, and returns the result for its proposer.
+    pub(super) fn apply_to_machine(
+        &mut self,
+        entry: &Entry,
+        changes: &mut StateChanges,
+    ) -> Result<Bytes, Error> {
+        APPLYING.set(Some(EntryId { group: self.id, index: entry.index, term: entry.term }));
+        runtime::panics::inject_if("apply", || {
+            entry.data.windows(INJECTED_PANIC_DATA.len()).any(|bytes| bytes == INJECTED_PANIC_DATA)
+        });
+        self.machine.apply(entry.index, &entry.data, changes)
+    }
+
     fn apply_one(&mut self, entry: &Entry, changes: &mut StateChanges) -> Result<(), Error> {
         self.applied = entry.index;
         match entry.entry_type {
-            // The first entry of each leader is empty.
-            EntryType::EntryNormal if entry.data.is_empty() => Ok(()),
+            // The first entry of each leader is empty, and so is a skipped entry.
+            EntryType::EntryNormal if entry.data.is_empty() && entry.context.is_empty() => Ok(()),
             EntryType::EntryNormal if entry.context.is_empty() => {
                 self.before_apply(entry);
-                let result = self.machine.apply(entry.index, &entry.data, changes)?;
+                let result = self.apply_to_machine(entry, changes)?;
                 self.answer(entry, result);
                 Ok(())
             }

@@ -115,7 +115,7 @@ impl RaftReplica {
     /// Returns a checkpoint that also contains the unapplied entries. It replaces all records in the WAL.
     pub fn checkpoint_with_entries(&self) -> Checkpoint {
         let store = self.core.store();
-        let entries = store.last_entries((store.last() - self.applied) as usize).cloned().collect();
+        let entries = self.entries_from(self.applied + 1).cloned().collect();
         Checkpoint { entries, hard_state: store.hard_state.clone(), ..self.checkpoint() }
     }
 
@@ -130,15 +130,18 @@ impl RaftReplica {
     }
 
     /// Returns the checkpoint with which this replica can continue from the state of another one. Returns `None` if its
-    /// own log already leads to this state.
+    /// own log already leads to this state, and it can apply these entries.
     pub fn adapt_checkpoint(&self, other: &Checkpoint) -> Option<Checkpoint> {
         let (raft, index, term) = (&self.core.raft, other.index, other.term);
-        if index <= raft.raft_log.committed || raft.raft_log.match_term(index, term) {
+        let is_in_log = index <= raft.raft_log.committed || raft.raft_log.match_term(index, term);
+        if is_in_log && !(self.is_halted() && index >= self.least_state()) {
             return None;
         }
+        // The replica may have acknowledged the later entries, so it must keep them.
+        let entries = self.entries_from(index + 1).filter(|_| is_in_log).cloned().collect();
         let vote = if raft.term >= term { raft.vote } else { raft::INVALID_ID };
         let hard_state = HardState { term: raft.term.max(term), vote, commit: index, ..HardState::default() };
-        Some(Checkpoint { index, term, members: other.members.clone(), hard_state, entries: Vec::new() })
+        Some(Checkpoint { index, term, members: other.members.clone(), hard_state, entries })
     }
 
     /// Tells `leader` that the state from it is durable here, so that it sends the next entries.

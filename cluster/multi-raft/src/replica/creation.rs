@@ -6,7 +6,7 @@
 
 use raft::eraftpb::ConfState;
 
-use super::{OutgoingRecord, RaftReplica, membership::Members};
+use super::{Content, OutgoingRecord, RaftReplica, membership::Members};
 use crate::{
     raft_storage::RaftStorage,
     wal_records::{BOOTSTRAP_INDEX, BOOTSTRAP_TERM, RaftRecord, bootstrap_hard_state},
@@ -17,7 +17,7 @@ pub(super) fn begin_log(storage: &mut RaftStorage, initial_members: &ConfState) 
     storage.hard_state = bootstrap_hard_state();
     storage.compact(BOOTSTRAP_INDEX, BOOTSTRAP_TERM);
     let record = RaftRecord::Bootstrap { members: initial_members.clone() }.encode();
-    OutgoingRecord { record, entry: None, installs: false, durable_effect: None }
+    OutgoingRecord { record, content: Content::Other, durable_effect: None }
 }
 
 impl RaftReplica {

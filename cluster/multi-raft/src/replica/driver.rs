@@ -9,7 +9,7 @@ use std::{collections::BTreeSet, mem};
 use core_types::{Error, GroupId, Lsn, NodeId, StreamId};
 use wal::LogWriter;
 
-use super::{DurableEffect, RaftReplica, message::GroupMessage, snapshot_transfer::SnapshotTask};
+use super::{DurableEffect, EntryId, RaftReplica, message::GroupMessage, snapshot_transfer::SnapshotTask};
 use crate::wal_records::stream_of;
 
 /// Takes the output of one replica. No method may wait.
@@ -25,6 +25,9 @@ pub trait ReplicaOutput {
     fn send(&mut self, to: NodeId, message: GroupMessage);
 
     fn run_snapshot_task(&mut self, task: SnapshotTask);
+
+    /// Records that the state machine has returned an error for `entry`. Only this method may wait for the disk.
+    fn record_failure(&mut self, entry: EntryId);
 
     /// Stops the node.
     fn fail(&mut self, cause: Error);
@@ -105,6 +108,7 @@ impl RaftDriver {
             DurableEffect::TruncatedState => {
                 self.wal.trim(stream_of(replica.id), replica.on_truncated_state_durable(lsn));
             }
+            DurableEffect::Copies => replica.on_copies_durable(lsn),
             DurableEffect::Nothing => {}
         }
     }
@@ -119,6 +123,9 @@ impl RaftDriver {
         replica.snapshot_transfer.tasks.drain(..).for_each(|task| output.run_snapshot_task(task));
         if let Some(up_to) = replica.snapshot_transfer.trims.take() {
             self.wal.trim(stream_of(replica.id), up_to);
+        }
+        if let Some(entry) = replica.failed_entry.take() {
+            output.record_failure(entry);
         }
         if let Some(cause) = &replica.failed {
             output.fail(cause.clone());

@@ -113,7 +113,7 @@ impl RaftReplica {
     /// make it believe that its state is up to date.
     fn accept_notification(&mut self, from: NodeId, number: u64, note: Bytes, is_current: bool) {
         let is_member = from == self.node || self.other_members().any(|other| other == from);
-        if !is_member || !self.is_leader() || self.is_state_corrupt() {
+        if !is_member || !self.is_leader() || self.is_state_unusable() {
             return;
         }
         self.unquiesce();

@@ -102,7 +102,10 @@ impl RaftReplica {
         self.tick_pending_changes();
         // A tick can make the only voter leader at once, but the entries in its log must be durable first.
         let leads_too_early = self.is_sole_voter() && self.persisting > 0;
-        if !leads_too_early
+        if self.is_halted() {
+            // The replica starts no election, but its support for a silent leader must end.
+            self.core.raft.election_elapsed = (self.core.raft.election_elapsed + 1).min(ELECTION_TICKS.end);
+        } else if !leads_too_early
             && !self.is_installing()
             && !self.is_restarting_raft()
             && !self.must_not_campaign()
@@ -184,7 +187,7 @@ impl RaftReplica {
             && raft.leader_id == from.0
             && raft.raft_log.last_index() == index
             && self.applied == index
-            && !self.is_state_corrupt()
+            && !self.is_state_unusable()
             && self.persisting == 0;
         let has_requests = !self.forwarded_proposals.is_empty()
             || !self.reads.is_empty()
@@ -238,7 +241,7 @@ impl RaftReplica {
 
     /// Asks for pre-votes now, if the group has never had an election. Returns `false` if it has had one.
     pub fn campaign_if_new(&mut self) -> bool {
-        let is_new = self.core.raft.term == BOOTSTRAP_TERM;
+        let is_new = self.core.raft.term == BOOTSTRAP_TERM && !self.is_halted();
         if is_new {
             // This fails only for a replica that cannot become leader.
             let _ = self.core.campaign();

@@ -111,9 +111,9 @@ impl RaftReplica {
         message.context != CAMPAIGN_TRANSFER && self.supports_another(message.from)
     }
 
-    /// Returns whether this replica supports a leader, and must not vote for itself now.
+    /// Returns whether this replica must not vote for itself now, because it supports a leader or is halted.
     pub(super) fn must_not_campaign_yet(&self) -> bool {
-        self.supports_another(self.node.0)
+        self.supports_another(self.node.0) || self.is_halted()
     }
 
     /// Returns whether the next tick would start an election, although this replica must not vote for itself now.
@@ -179,7 +179,7 @@ impl RaftReplica {
             && !raft.has_pending_conf()
             && self.leases.term == raft.term
             && self.leases.handed_over != raft.term
-            && !self.is_state_corrupt();
+            && !self.is_state_unusable();
         if !may {
             return Duration::ZERO;
         }

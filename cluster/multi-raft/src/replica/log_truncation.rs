@@ -5,7 +5,7 @@
 
 use core_types::{Lsn, is_injected};
 
-use super::{DurableEffect, OutgoingRecord, RaftReplica};
+use super::{Content, DurableEffect, OutgoingRecord, RaftReplica};
 use crate::wal_records::{RaftRecord, TruncatedState};
 
 impl RaftReplica {
@@ -27,9 +27,16 @@ impl RaftReplica {
     }
 
     /// Called when the WAL is to drop all records before `floor`. Writes the truncated state record again if the last
-    /// one is before `floor`.
+    /// one is before `floor`. A halted replica also writes its entries again, because it may never apply them.
     pub fn rewrite_records_before(&mut self, floor: Lsn) {
-        if self.truncated_state_lsn < floor && self.truncated_state.0 > 0 {
+        let copies_entries = self.is_halted()
+            && self.truncated_state.0 == self.applied
+            && !self.is_writing_truncated_state
+            && self.first_unapplied_lsn().is_some_and(|lsn| lsn < floor);
+        if copies_entries {
+            self.copy_entries(self.applied + 1, None);
+        }
+        if (copies_entries || self.truncated_state_lsn < floor) && self.truncated_state.0 > 0 {
             self.write_truncated_state();
         }
     }
@@ -43,8 +50,7 @@ impl RaftReplica {
         let completes = Some(DurableEffect::TruncatedState);
         self.outgoing.push_back(OutgoingRecord {
             record: record.encode(),
-            entry: None,
-            installs: false,
+            content: Content::Other,
             durable_effect: completes,
         });
     }

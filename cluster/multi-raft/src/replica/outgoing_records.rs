@@ -27,12 +27,17 @@ const RECORD_BYTES: usize = 20;
 pub(super) struct OutgoingRecord {
     /// The encoded [`RaftRecord`].
     pub(super) record: Bytes,
-    /// Index and term of the entry, if the record is an entry.
-    pub(super) entry: Option<(u64, u64)>,
-    /// `true` if the record is a [`RaftRecord::SnapshotInstalled`].
-    pub(super) installs: bool,
+    pub(super) content: Content,
     /// Event to report when the record is durable, if there is one.
     pub(super) durable_effect: Option<DurableEffect>,
+}
+
+/// Describes a record whose LSN the replica must remember.
+pub(super) enum Content {
+    Entry { index: u64, term: u64 },
+    EntryCopy { index: u64, term: u64 },
+    InstalledSnapshot,
+    Other,
 }
 
 /// Event that the caller must report to the replica when a record is durable.
@@ -42,6 +47,8 @@ pub enum DurableEffect {
     Ready(u64),
     /// A truncated state record is durable.
     TruncatedState,
+    /// Copies of entries are durable, together with their end record.
+    Copies,
     /// Nothing to report to the replica. But the WAL may now have space for a record that it has rejected before.
     Nothing,
 }
@@ -51,10 +58,11 @@ impl RaftReplica {
     /// fit into `bytes` bytes, but at least one if there is any. A record with a `durable_effect` is always the last one.
     pub(super) fn prepare_records(&mut self, bytes: usize) -> usize {
         self.offer_snapshot();
-        while self.outgoing.is_empty() && self.core.has_ready() {
-            self.take_ready();
+        self.take_readies();
+        if self.is_restarting_raft() {
+            self.restart_raft();
+            self.take_readies();
         }
-        self.restart_raft();
         let (mut count, mut sum) = (0, 0);
         for outgoing in &self.outgoing {
             sum += outgoing.record.len() + RECORD_BYTES;
@@ -67,6 +75,13 @@ impl RaftReplica {
             }
         }
         count
+    }
+
+    /// Takes `Ready`s until one of them has records.
+    fn take_readies(&mut self) {
+        while self.outgoing.is_empty() && self.core.has_ready() {
+            self.take_ready();
+        }
     }
 
     fn take_ready(&mut self) {
@@ -96,8 +111,7 @@ impl RaftReplica {
         let written = encode_entries(self.core.store().last_entries(count));
         self.outgoing.extend(written.map(|(record, index, term)| OutgoingRecord {
             record,
-            entry: Some((index, term)),
-            installs: false,
+            content: Content::Entry { index, term },
             durable_effect: None,
         }));
         self.outgoing.extend(postponed);
@@ -153,8 +167,7 @@ impl RaftReplica {
         }
         let record_of = |commit| OutgoingRecord {
             record: RaftRecord::HardState(HardState { commit, ..hard_state.clone() }).encode(),
-            entry: None,
-            installs: false,
+            content: Content::Other,
             durable_effect: None,
         };
         // A crash may keep this record and lose the new entries. The replaced entries must not count as committed then.
@@ -218,13 +231,16 @@ impl RaftReplica {
     /// Removes the first outgoing record, because the WAL has stored it at `lsn`.
     fn record_location(&mut self, lsn: Lsn) {
         let Some(outgoing) = self.outgoing.pop_front() else { return };
-        if outgoing.installs {
-            self.truncated_state_lsn = lsn;
+        match outgoing.content {
+            Content::Entry { index, term } => {
+                // A new entry replaces all old entries from its index on.
+                while self.entry_locations.pop_back_if(|location| location.index >= index).is_some() {}
+                self.entry_locations.push_back(EntryLocation { index, term, lsn });
+            }
+            Content::EntryCopy { index, term } => self.copies.on_accepted(EntryLocation { index, term, lsn }),
+            Content::InstalledSnapshot => self.truncated_state_lsn = lsn,
+            Content::Other => {}
         }
-        let Some((index, term)) = outgoing.entry else { return };
-        // A new entry replaces all old entries from its index on.
-        while self.entry_locations.pop_back_if(|location| location.index >= index).is_some() {}
-        self.entry_locations.push_back(EntryLocation { index, term, lsn });
     }
 
     /// Called when the WAL has no space for the first outgoing record.

@@ -27,12 +27,16 @@ pub(super) struct PendingProposal {
 impl RaftReplica {
     /// Proposes an entry if this replica is the leader, and forwards it to the leader otherwise.
     pub fn propose(&mut self, entry: Bytes, completion: Completion<Bytes>, reservation: MemoryReservation) {
+        if let Err(error) = self.check_not_halted() {
+            return completion.complete(Err(error));
+        }
         // Even the only voter must restart its timers, because it may have learners that need the entry.
         self.unquiesce();
         let raft = &self.core.raft;
         if !self.is_sole_voter() || !self.forwarded_proposals.is_empty() {
-            let accepts =
-                raft.state == StateRole::Leader && raft.lead_transferee.is_none() && !self.is_state_corrupt();
+            let accepts = raft.state == StateRole::Leader
+                && raft.lead_transferee.is_none()
+                && !self.is_state_unusable();
             // Proposals that wait to be forwarded come first, so this one joins their queue.
             if !accepts || !self.forwarded_proposals.is_empty() {
                 self.forwarded_proposals.push(entry, completion, reservation);
@@ -53,7 +57,7 @@ impl RaftReplica {
         reservation: MemoryReservation,
     ) {
         self.unquiesce();
-        if !self.is_leader() || self.core.raft.lead_transferee.is_some() || self.is_state_corrupt() {
+        if !self.is_leader() || self.core.raft.lead_transferee.is_some() || self.is_state_unusable() {
             return completion
                 .complete(Err(Error::new(ErrorKind::Moved, "this node is not the leader of the group")));
         }
@@ -103,7 +107,7 @@ impl RaftReplica {
     /// As the leader, proposes an entry that a follower has forwarded, or that this replica wanted to forward before it
     /// became the leader. If this replica cannot propose the entry now, the entry is forwarded again later.
     pub(super) fn propose_forwarded(&mut self, id: ProposalId, entry: Bytes) {
-        let busy = self.core.raft.state != StateRole::Leader || self.lags() || self.is_state_corrupt();
+        let busy = self.core.raft.state != StateRole::Leader || self.lags() || self.is_state_unusable();
         if busy
             || (!is_injected!(self.injected_bug, InjectedBug::ApplyTwice)
                 && self.proposed.check(&id) != SequenceCheck::Next)
@@ -147,11 +151,15 @@ impl RaftReplica {
             check => check,
         };
         match check {
+            // The operator has skipped the entry. It still uses up its number, so that its duplicates are ignored.
+            SequenceCheck::Next if entry.data.is_empty() => {
+                self.forwarded_proposals.overtaken(&self.dedup_table)
+            }
             SequenceCheck::Next => {
                 if own {
                     self.forwarded_proposals.announce(id.number);
                 }
-                let result = self.machine.apply(entry.index, &entry.data, changes)?;
+                let result = self.apply_to_machine(entry, changes)?;
                 if own {
                     self.forwarded_proposals.applied(id.number, result);
                 }

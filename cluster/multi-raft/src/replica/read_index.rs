@@ -141,6 +141,9 @@ impl PendingReads {
 impl RaftReplica {
     /// Completes `completion` once the local state includes every entry that was acknowledged before this call.
     pub fn barrier(&mut self, completion: Completion<()>) {
+        if let Err(error) = self.check_not_halted() {
+            return completion.complete(Err(error));
+        }
         self.unquiesce();
         self.reads.push(ReadWaiter::Read(completion));
         self.send_read_index();
@@ -150,7 +153,7 @@ impl RaftReplica {
     /// is no leader, and while the leader has not committed an entry of its own term. Dropped requests are repeated
     /// later.
     pub(super) fn send_read_index(&mut self) {
-        if self.is_state_corrupt() {
+        if self.is_state_unusable() {
             return;
         }
         let Some(number) = self.reads.to_ask() else { return };
@@ -197,7 +200,7 @@ impl RaftReplica {
         let mut context = Decoder::new(context);
         let mut part = || context.u64("read");
         let (Ok(node), Ok(start), Ok(number)) = (part(), part(), part()) else { return };
-        if (node, start) == (self.node.0, self.incarnation) && !self.is_state_corrupt() {
+        if (node, start) == (self.node.0, self.incarnation) && !self.is_state_unusable() {
             self.reads.answered(number, index);
             self.complete_reads(self.applied);
             self.send_read_index();

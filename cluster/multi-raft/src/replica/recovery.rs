@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use core_types::{Error, GroupId, Lsn};
-use raft::eraftpb::ConfState;
+use raft::eraftpb::{ConfState, Entry};
 
 use crate::{
     raft_storage::RaftStorage,
@@ -29,6 +29,8 @@ pub struct RecoveredReplica {
     pub generation: u64,
     /// `true` if this replica was the only voter when the last truncated state was written.
     pub is_sole_voter: bool,
+    /// Copies of consecutive entries that wait for their end record.
+    pub(super) copies: Vec<(Lsn, Entry)>,
 }
 
 /// Location of a log entry in the WAL.
@@ -53,8 +55,25 @@ impl RecoveredReplica {
             truncated_state_lsn,
             generation: current_generation,
             is_sole_voter: was_sole_voter,
+            copies,
         } = self;
+        let mut earlier_copies = std::mem::take(copies);
         match record {
+            RaftRecord::EntryCopy(entry) => {
+                if earlier_copies
+                    .last()
+                    .is_some_and(|(_, last)| last.index.checked_add(1) != Some(entry.index))
+                {
+                    earlier_copies.clear();
+                }
+                earlier_copies.push((lsn, entry));
+                *copies = earlier_copies;
+            }
+            RaftRecord::EndOfCopies => {
+                for (lsn, entry) in earlier_copies {
+                    self.visit(lsn, RaftRecord::Entry(entry))?;
+                }
+            }
             RaftRecord::Bootstrap { members } => {
                 *initial_members = members;
                 storage.hard_state = wal_records::bootstrap_hard_state();
@@ -145,7 +164,7 @@ impl RecoveredReplica {
 
 #[cfg(test)]
 mod tests {
-    use raft::eraftpb::{Entry, HardState};
+    use raft::eraftpb::HardState;
 
     use super::*;
 
@@ -215,6 +234,24 @@ mod tests {
         assert_eq!(
             replayed.entry_locations.iter().map(|location| location.term).collect::<Vec<_>>(),
             [2, 2, 2]
+        );
+    }
+
+    #[test]
+    fn copies_replace_their_entries_only_when_they_are_complete() {
+        let copy = |index| RaftRecord::EntryCopy(Entry { index, term: 1, ..Entry::default() });
+        let lsns = |records| {
+            let replayed = replay(records).expect("the log is complete");
+            replayed.entry_locations.iter().map(|location| location.lsn.0).collect::<Vec<_>>()
+        };
+        let interrupted = || vec![truncated_state(3), entry(4), entry(5), copy(4)];
+        assert_eq!(lsns(interrupted()), [2, 3]);
+        let repeated = interrupted().into_iter().chain([copy(4), copy(5), RaftRecord::EndOfCopies]);
+        assert_eq!(lsns(repeated.collect()), [5, 6]);
+        // Truncation has dropped the first original.
+        assert_eq!(
+            lsns(vec![entry(5), copy(4), copy(5), RaftRecord::EndOfCopies, truncated_state(3)]),
+            [2, 3]
         );
     }
 

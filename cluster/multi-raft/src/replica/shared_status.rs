@@ -26,6 +26,7 @@ pub struct ReplicaShared {
     /// Generation of the LSM tree that contains the state.
     pub generation: AtomicU64,
     is_cut_off: AtomicBool,
+    is_halted: AtomicBool,
     term: AtomicU64,
     /// Id of the leader, or [`raft::INVALID_ID`].
     leader: AtomicU64,
@@ -44,7 +45,7 @@ impl ReplicaShared {
             leader: (leader != raft::INVALID_ID).then_some(NodeId(leader)),
             committed_index: self.committed_index.load(Ordering::Relaxed),
             applied_index,
-            is_cut_off: self.is_cut_off.load(Ordering::Relaxed),
+            is_cut_off: self.is_cut_off.load(Ordering::Relaxed) || self.is_halted.load(Ordering::Relaxed),
             leader_changes: self.leader_changes.load(Ordering::Relaxed),
         }
     }
@@ -64,6 +65,7 @@ impl RaftReplica {
     /// Publishes the status in the Raft group, for [`ReplicaShared::raft_status`].
     pub(super) fn publish_raft_status(&self) {
         let raft = &self.core.raft;
+        self.shared.is_halted.store(self.is_halted(), Ordering::Relaxed);
         self.shared.term.store(raft.term, Ordering::Relaxed);
         let previous_leader = self.shared.leader.load(Ordering::Relaxed);
         if raft.leader_id != previous_leader && raft.leader_id != raft::INVALID_ID {

@@ -19,7 +19,7 @@ use raft::{
 };
 
 use super::{
-    DedupTable, MEMBERS_KEY, OutgoingRecord, RaftReplica, forwarded_proposals, message::GroupMessage,
+    Content, DedupTable, MEMBERS_KEY, OutgoingRecord, RaftReplica, forwarded_proposals, message::GroupMessage,
 };
 use crate::{
     settings::{InjectedBug, RaftSettings},
@@ -256,7 +256,7 @@ impl RaftReplica {
         let is_newer = metadata.index > raft.raft_log.committed
             && !raft.raft_log.match_term(metadata.index, metadata.term);
         let is_needed = is_newer
-            || self.is_state_corrupt()
+            || self.is_state_unusable()
             || is_injected!(self.injected_bug, InjectedBug::StaleSnapshot);
         from != self.node && message.term >= raft.term && is_needed
     }
@@ -352,7 +352,7 @@ impl RaftReplica {
         let SnapshotMetadata { index, term, .. } = *message.get_snapshot().get_metadata();
         let state = self.tree().of_generation(generation);
         let is_expected = state.applied()? == index && state.replica_value(&MEMBERS_KEY)?.is_some();
-        if is_expected && self.is_state_corrupt() && self.log_continues_after(index, term) {
+        if is_expected && self.is_state_unusable() && self.log_continues_after(index, term) {
             self.schedule_repaired_state(state, index, term);
             return Ok(());
         }
@@ -405,7 +405,11 @@ impl RaftReplica {
             return;
         }
         let record = RaftRecord::SnapshotInstalled(self.truncated_state_at(self.truncated_state)).encode();
-        self.outgoing.push_back(OutgoingRecord { record, entry: None, installs: true, durable_effect: None });
+        self.outgoing.push_back(OutgoingRecord {
+            record,
+            content: Content::InstalledSnapshot,
+            durable_effect: None,
+        });
         self.snapshot_transfer.installs.push_back(PendingInstall { number, index, replaced });
     }
 

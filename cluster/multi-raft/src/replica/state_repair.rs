@@ -16,6 +16,8 @@
 //! no members, so that it never starts an election. The second `RawNode` has the new state. Before each step, all
 //! output of the old `RawNode` must be durable. Until then, messages to the old `RawNode` are ignored.
 //!
+//! A halted replica ([`super::halting`]) behaves in the same way, but keeps its members and its `RawNode`.
+//!
 //! There is no repair if this replica is the only voter, or if its node knows no other node: nobody can send a
 //! snapshot. Such a replica does not start, or it serves the intact part of its state.
 
@@ -28,7 +30,7 @@ use raft::{
 };
 
 use super::{
-    DurableEffect, OutgoingRecord, RaftReplica, ReplicaConfig,
+    Content, DurableEffect, EntryId, OutgoingRecord, RaftReplica, ReplicaConfig,
     apply::MEMBERS_KEY,
     config,
     membership::is_sole_voter,
@@ -57,13 +59,16 @@ enum RaftRestart {
     Nothing,
     /// The state after the entry at `index`, which has this `term`.
     State { state: LsmStateStore, index: u64, term: u64 },
+    /// The present state of a replica that is no longer halted.
+    Unchanged,
 }
 
 /// Progress of the repair.
 #[derive(Default)]
 pub(super) struct StateRepair {
-    /// `true` while the state cannot be used.
-    is_needed: bool,
+    is_corrupt: bool,
+    /// Entries that this replica must not apply. It is halted while there are any.
+    pub(super) halting_entries: Vec<EntryId>,
     raft_restart: Option<RaftRestart>,
     ticks: u32,
     /// Replicas to ask if no leader is known, for example because the whole group is quiesced.
@@ -97,22 +102,23 @@ impl StateRepair {
             return StateRepair::default();
         }
         log_corruption(replica.group, error);
-        StateRepair { is_needed: true, others: replica.known_nodes.clone(), ..StateRepair::default() }
+        StateRepair { is_corrupt: true, others: replica.known_nodes.clone(), ..StateRepair::default() }
     }
 
-    pub(super) fn is_needed(&self) -> bool {
-        self.is_needed
+    pub(super) fn is_corrupt(&self) -> bool {
+        self.is_corrupt
     }
 
     /// Ends the repair, because the `raft` crate has accepted a snapshot that replaces the log.
     pub(super) fn end(&mut self) {
-        (self.is_needed, self.raft_restart) = (false, None);
+        (self.is_corrupt, self.halting_entries, self.raft_restart) = (false, Vec::new(), None);
     }
 }
 
 impl RaftReplica {
-    pub(super) fn is_state_corrupt(&self) -> bool {
-        self.repair.is_needed
+    /// Returns whether this replica must neither apply entries nor answer, because it is corrupt or halted.
+    pub(super) fn is_state_unusable(&self) -> bool {
+        self.repair.is_corrupt || self.is_halted() || self.is_restarting_raft()
     }
 
     /// Returns whether the `RawNode` will be rebuilt. Messages to it are ignored until then.
@@ -128,17 +134,24 @@ impl RaftReplica {
             self.failed = Some(error);
             return;
         }
-        if std::mem::replace(&mut self.repair.is_needed, true) {
+        if std::mem::replace(&mut self.repair.is_corrupt, true) {
             return;
         }
         log_corruption(self.id, &error);
-        self.shared.is_sole_leader.store(false, Ordering::Release);
-        self.unquiesce();
         self.repair.raft_restart = Some(RaftRestart::Nothing);
-        self.repair.others = self.other_members().collect();
         // It no longer matters which changes SSTs contain: the log still has all entries after the last truncated
         // state.
         self.batches.clear();
+        self.stop_serving();
+    }
+
+    /// Makes this replica a follower that waits for a snapshot.
+    pub(super) fn stop_serving(&mut self) {
+        self.shared.is_sole_leader.store(false, Ordering::Release);
+        self.unquiesce();
+        if !self.core.store().conf_state.voters.is_empty() {
+            self.repair.others = self.other_members().collect();
+        }
         self.cancel_snapshots();
         if self.core.raft.state != StateRole::Follower {
             let term = self.core.raft.term;
@@ -176,6 +189,10 @@ impl RaftReplica {
                 self.rebuild_core(applied, ConfState::default())
             }
             Some(RaftRestart::State { state, index, term }) => self.continue_with_state(state, index, term),
+            Some(RaftRestart::Unchanged) => {
+                let members = self.core.store().conf_state.clone();
+                self.rebuild_core(self.applied, members).map(|()| self.campaign_if_sole())
+            }
         };
         if let Err(error) = rebuilt {
             self.failed = Some(error);
@@ -189,6 +206,7 @@ impl RaftReplica {
         let members = take_members(&mut Decoder::new(&members))?;
         self.repair = StateRepair { replaced: Some(self.tree().generation()), ..StateRepair::default() };
         self.replica_values.clear();
+        self.batches.clear();
         self.applied = index;
         self.switch_state(state)?;
         self.rebuild_core(index, members)?;
@@ -196,8 +214,7 @@ impl RaftReplica {
             ((index, term), index, true);
         self.outgoing.push_back(OutgoingRecord {
             record: RaftRecord::TruncatedState(self.truncated_state_at(self.truncated_state)).encode(),
-            entry: None,
-            installs: false,
+            content: Content::Other,
             durable_effect: Some(DurableEffect::TruncatedState),
         });
         self.forwarded_proposals.overtaken(&self.dedup_table);
@@ -235,7 +252,7 @@ impl RaftReplica {
                 Error::corrupt("a read of the state found corrupt data"),
             );
         }
-        if !self.repair.is_needed || self.snapshot_transfer.snapshot_fetcher.is_busy() {
+        if !self.is_state_unusable() || self.snapshot_transfer.snapshot_fetcher.is_busy() {
             return;
         }
         self.repair.ticks += 1;
@@ -245,14 +262,27 @@ impl RaftReplica {
         let least = self.least_state();
         let request = |node| (node, GroupMessage::Snapshot(SnapshotMessage::NeedState { least }));
         match self.core.raft.leader_id {
+            // The owner of a replica without a tree fetches the state.
+            leader if self.state.is_none() => {
+                self.state_source = (leader != raft::INVALID_ID).then_some(NodeId(leader));
+            }
             raft::INVALID_ID => self.messages.extend(self.repair.others.iter().copied().map(request)),
             leader => self.messages.push(request(NodeId(leader))),
         }
     }
 
     /// Returns the lowest index after which the log of this replica can certainly continue.
-    fn least_state(&self) -> u64 {
-        self.core.store().snapshot_index.max(self.truncated_state.0).max(self.written_truncated_state)
+    pub(super) fn least_state(&self) -> u64 {
+        let truncated =
+            self.core.store().snapshot_index.max(self.truncated_state.0).max(self.written_truncated_state);
+        self.repair.halting_entries.iter().map(|entry| entry.index).fold(truncated, u64::max)
+    }
+
+    /// Plans to rebuild the `RawNode` with the present state, so that it returns the unapplied entries again.
+    pub(super) fn schedule_resumption(&mut self) {
+        if !self.is_state_unusable() {
+            self.repair.raft_restart = Some(RaftRestart::Unchanged);
+        }
     }
 
     /// Returns whether the log of this replica can continue after the entry at `index`, which has this `term`.
@@ -270,7 +300,7 @@ impl RaftReplica {
     pub(super) fn send_state(&mut self, to: NodeId, least: u64) {
         let raft = &self.core.raft;
         if raft.state != StateRole::Leader
-            || self.is_state_corrupt()
+            || self.is_state_unusable()
             || !self.other_members().any(|other| other == to)
         {
             return;

@@ -30,7 +30,7 @@ impl<K, V, F: FnOnce(BTreeMap<K, V>)> Drop for Collector<K, V, F> {
 }
 
 /// Calls `ask` for each key. Passes the successful answers to `next` when all requests have ended, or after `limit`.
-pub(super) fn collect<K: Copy + Ord + Send + 'static, V: Send + 'static>(
+pub(crate) fn collect<K: Copy + Ord + Send + 'static, V: Send + 'static>(
     timers: &Rpc,
     limit: Duration,
     keys: BTreeSet<K>,

@@ -50,6 +50,8 @@ pub(crate) struct ReplicaReport {
     /// `true` if the replica has applied all entries that were committed before the census.
     pub(crate) is_current: bool,
     pub(crate) is_corrupt: bool,
+    #[serde(default)]
+    pub(crate) halted_before: Option<u64>,
     pub(crate) applied_index: u64,
     pub(crate) members: Placement,
     pub(crate) outgoing_voters: Vec<NodeId>,
@@ -118,7 +120,13 @@ impl Reporter {
     fn describe(&self, status: NodeStatus, current: &BTreeSet<GroupId>) -> NodeReport {
         let replica = |status: ReplicaStatus| {
             let ReplicaStatus {
-                group, is_corrupt, applied_index, outgoing_voters, has_unsynced_members, ..
+                group,
+                is_corrupt,
+                halted_before,
+                applied_index,
+                outgoing_voters,
+                has_unsynced_members,
+                ..
             } = status;
             let [voters, learners] = [status.members.voters, status.members.learners].map(Vec::from_iter);
             let (is_current, members) = (current.contains(&group), Placement { voters, learners });
@@ -127,6 +135,7 @@ impl Reporter {
                 ReplicaReport {
                     is_current,
                     is_corrupt,
+                    halted_before,
                     applied_index,
                     members,
                     outgoing_voters,

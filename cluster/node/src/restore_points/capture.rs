@@ -9,10 +9,11 @@ use runtime::{BACKUP_FOLDER, Disk, DiskError, KEY_FILES};
 use wal::LogPause;
 
 use super::captured_file::CapturedFile;
-use crate::{cluster_secret, identity, incarnations, quorum_loss};
+use crate::{cluster_secret, failed_entries, identity, incarnations, quorum_loss};
 
-/// The small files that a restored node needs. They do not change while a node runs.
-const SMALL_FILES: [&str; 4] = [identity::FILE, incarnations::FILE, cluster_secret::FILE, quorum_loss::FILE];
+/// The small files that a restored node needs. They change only by atomic replacement.
+const SMALL_FILES: [&str; 5] =
+    [failed_entries::FILE, identity::FILE, incarnations::FILE, cluster_secret::FILE, quorum_loss::FILE];
 
 /// The folders whose files belong to restore points.
 pub const POINT_FOLDERS: [&str; 3] = [crate::LOG_FOLDER, crate::TREE_FOLDER, crate::BATCH_FOLDER];

@@ -11,6 +11,7 @@ mod damage;
 mod dropped_tables;
 mod full_disk;
 mod group_creation;
+mod halting;
 mod leases;
 mod membership;
 mod notifications;

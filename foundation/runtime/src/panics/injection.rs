@@ -19,8 +19,15 @@ static ARMED: LazyLock<BTreeMap<String, AtomicBool>> = LazyLock::new(|| {
 #[inline(always)]
 #[track_caller]
 pub fn inject(place: &str) {
+    inject_if(place, || true);
+}
+
+/// Works like [`inject`], but panics only if `is_due` returns true. Calls `is_due` only if the variable names `place`.
+#[inline(always)]
+#[track_caller]
+pub fn inject_if(place: &str, is_due: impl FnOnce() -> bool) {
     if cfg!(debug_assertions)
-        && ARMED.get(place).is_some_and(|is_armed| is_armed.swap(false, Ordering::Relaxed))
+        && ARMED.get(place).is_some_and(|is_armed| is_due() && is_armed.swap(false, Ordering::Relaxed))
     {
         panic!("injected at {place}");
     }

@@ -12,8 +12,8 @@ use serde_json::{Value, json};
 use crate::{
     harness::{
         Program, Server, ServerOptions,
-        cluster::{Cluster, await_health},
-        http,
+        cluster::{Cluster, LIMIT, await_health, tool},
+        eventually, http,
         probes::{Probes, SMALL, client_protocols, selected_protocols},
         users::{ADMIN, PASSWORD, operate},
     },
@@ -155,4 +155,42 @@ fn a_panic_under_a_shared_lock_ends_the_node_and_loses_nothing() {
     node.set_environment(&[("HOLDFAST_INJECT_PANICS", "")]);
     node.restart();
     probes.check();
+}
+
+#[test]
+fn an_entry_that_ends_all_nodes_halts_only_its_group_until_the_operator_skips_it() {
+    need_python!();
+    let mut cluster = Cluster::plan("halted", &["a", "b", "c"]);
+    (0..3).for_each(|_| cluster.grow(|options| options.environment(&[("HOLDFAST_INJECT_PANICS", "apply")])));
+    await_health(&cluster.nodes[0]);
+    let mut other_protocols = client_protocols();
+    other_protocols.retain(|protocol| protocol != "etcd");
+    let mut others = Probes::start(&other_protocols, &cluster.nodes, None);
+    let mut halted = Probes::start(&["etcd"], &cluster.nodes, None);
+    others.write_megabytes(0);
+    halted.write_megabytes(1);
+    halted.run(json!(["try_write", "panic-in-apply"]));
+
+    // The test restarts the nodes, as a supervisor would.
+    let status = eventually("all replicas are halted", 3 * LIMIT, || {
+        for node in &mut cluster.nodes {
+            if !node.runs() {
+                node.begin_restart();
+            }
+        }
+        let (is_healthy, status) = tool(&["status"], cluster.nodes[0].http());
+        (!is_healthy && status.contains("the Raft group etcd is halted on node 1, 2, 3")).then_some(status)
+    });
+    others.connect(&cluster.nodes);
+    others.write_megabytes(1);
+    others.check();
+
+    let command = status.split_once("`holdfast repair").unwrap().1.split('`').next().unwrap();
+    let arguments: Vec<&str> = ["repair"].into_iter().chain(command.split_whitespace()).collect();
+    operate(&cluster.nodes[1], &arguments);
+    await_health(&cluster.nodes[0]);
+    assert!(!tool(&arguments, cluster.nodes[1].http()).0, "nothing is left to skip");
+    halted.connect(&cluster.nodes);
+    halted.write_megabytes(1);
+    halted.check();
 }

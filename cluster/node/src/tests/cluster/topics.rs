@@ -8,6 +8,7 @@ use api::{
     TopicPartition, on_completion,
 };
 use catalog::testing::ids;
+use multi_raft::replica::EntryId;
 use record_batch::RecordBatchHeader;
 
 use super::{table_setup::DETECTION_TICKS, *};
@@ -311,4 +312,27 @@ fn the_last_replica_continues_when_the_others_are_forgotten() {
     [1, 4, 5].into_iter().for_each(|id| cluster.start(id));
     cluster.run_ticks(100);
     [1, 4, 5].into_iter().for_each(|id| cluster.assert_stores(id, 0..60));
+}
+
+#[test]
+fn a_halted_replica_fetches_the_state_and_a_halted_partition_skips_its_entry() {
+    // The log begins after entry 1, and the first leader has the term 2 and an empty entry.
+    let third_batch = EntryId { group: GROUP, index: 5, term: 2 };
+    for halted in [&[4][..], &[2, 3, 4]] {
+        let mut cluster = Cluster::with_partition(1, 4, &[2, 3, 4]);
+        cluster.append(0..3);
+        halted.iter().for_each(|id| cluster.restart_halted(*id, third_batch));
+        cluster.run_ticks(100);
+        if halted.len() == 3 {
+            assert_eq!(cluster.partition_leader(), None);
+            let skipped = cluster.begin_skip(1, third_batch);
+            cluster.run_ticks(100);
+            assert_eq!(skipped.result_now(), Ok(()));
+            cluster.assert_stores(4, 0..2);
+            cluster.append(2..3);
+        }
+        cluster.append(3..5);
+        cluster.restart_all();
+        (2..=4).for_each(|id| cluster.assert_stores(id, 0..5));
+    }
 }
