@@ -8,13 +8,18 @@ use kv::{KvClient, KvStore};
 use replicated_state::GroupClient;
 use runtime::{Clock, Entropy, compute::ComputeQueue, sync::Mutex};
 
-use crate::{privileges::resource, schema::DatabaseSchema, sequences::Sequences};
+use crate::{
+    privileges::resource, schema::DatabaseSchema, schema_store::MAX_SCHEMA_BYTES, sequences::Sequences,
+};
 
 /// Number of statements that may run on threads of their own at the same time. Further ones wait.
 const MAX_THREADS: usize = 32;
 
 /// Number of databases whose schema a node keeps in memory while no session uses it.
 const MAX_CACHED_SCHEMAS: usize = 64;
+
+/// Maximum size of all cached schemas in their stored form, in bytes.
+const MAX_CACHED_BYTES: usize = 2 * MAX_SCHEMA_BYTES;
 
 /// Settings of the engine.
 #[derive(Clone, Debug)]
@@ -81,7 +86,9 @@ impl SqlEngine {
 
     pub(crate) fn cache_schema(&self, schema: Arc<DatabaseSchema>) {
         let mut schemas = self.schemas.lock();
-        if schemas.len() >= MAX_CACHED_SCHEMAS {
+        schemas.remove(&schema.database.oid);
+        let bytes: usize = schemas.values().chain([&schema]).map(|schema| schema.stored_bytes).sum();
+        if schemas.len() >= MAX_CACHED_SCHEMAS || bytes > MAX_CACHED_BYTES {
             schemas.clear();
         }
         schemas.insert(schema.database.oid, schema);

@@ -285,6 +285,8 @@ pub(crate) struct DatabaseSchema {
     /// A random number that every schema change replaces. It is 0 before the first change.
     pub(crate) version: u64,
     pub(crate) next_oid: u32,
+    /// Size of all definitions in their stored form, in bytes.
+    pub(crate) stored_bytes: usize,
     pub(crate) namespaces: BTreeMap<u32, Arc<Namespace>>,
     pub(crate) tables: BTreeMap<u32, Arc<Table>>,
     pub(crate) sequences: BTreeMap<u32, Arc<Sequence>>,
@@ -300,6 +302,7 @@ impl DatabaseSchema {
             database,
             version: 0,
             next_oid: FIRST_USER_OID,
+            stored_bytes: 0,
             namespaces: BTreeMap::from([(PUBLIC, Arc::new(public))]),
             tables: BTreeMap::new(),
             sequences: BTreeMap::new(),

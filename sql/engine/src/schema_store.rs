@@ -19,6 +19,9 @@ use crate::{
 pub(crate) const DEFAULT_DATABASE_OID: u32 = 5;
 const DEFAULT_DATABASE_NAME: &str = "postgres";
 
+/// Maximum size of the stored definitions of one database, in bytes. A session needs all of them in memory.
+pub(crate) const MAX_SCHEMA_BYTES: usize = 16 << 20;
+
 /// The value of a [`schema_key`]. At version 0 no definitions are stored: the schema is that of a new
 /// database.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
@@ -147,6 +150,7 @@ pub(crate) fn load_schema(
     for entry in transaction.scan(&definition_key(database.oid, 0), &to, tier)? {
         let stored = entry?.1;
         count_steps(stored.len())?;
+        schema.stored_bytes += stored.len();
         match decode(&stored)? {
             Definition::Namespace(namespace) => {
                 schema.namespaces.insert(namespace.oid, Arc::new(namespace.into_owned()));
@@ -167,10 +171,12 @@ pub(crate) fn load_schema(
 
 /// Stores the version of `new`, which must not be 0, and the definitions that it does not share with `old`. A
 /// copy of a definition counts as a change. Returns the keys of the definitions that were written or deleted.
+///
+/// Updates the size of `new`, and fails if it grows beyond [`MAX_SCHEMA_BYTES`].
 pub(crate) fn save_schema(
     transaction: &mut KvTransaction,
     old: &DatabaseSchema,
-    new: &DatabaseSchema,
+    new: &mut DatabaseSchema,
 ) -> RunResult<Vec<Vec<u8>>> {
     let none = BTreeMap::new();
     let stored_namespaces = if old.version == 0 { &none } else { &old.namespaces };
@@ -178,31 +184,45 @@ pub(crate) fn save_schema(
         .chain(differences(&old.tables, &new.tables, Definition::Table))
         .chain(differences(&old.sequences, &new.sequences, Definition::Sequence))
         .chain(differences(&old.enums, &new.enums, Definition::Enum));
-    let mut keys = Vec::new();
-    for (oid, definition) in changes {
+    let (mut keys, mut stored_bytes) = (Vec::new(), old.stored_bytes);
+    for (oid, [before, after]) in changes {
         let key = definition_key(new.database.oid, oid);
-        match definition {
-            Some(definition) => transaction.put(key.clone(), encode(&definition)?)?,
+        if let Some(definition) = before {
+            // An earlier version may have stored fewer fields.
+            stored_bytes = stored_bytes.saturating_sub(encode(&definition)?.len());
+        }
+        match after {
+            Some(definition) => {
+                let stored = encode(&definition)?;
+                stored_bytes += stored.len();
+                transaction.put(key.clone(), stored)?;
+            }
             None => transaction.delete(key.clone())?,
         }
         keys.push(key);
     }
+    if stored_bytes > MAX_SCHEMA_BYTES.max(old.stored_bytes) {
+        let message = format!("the definitions of a database can have at most {MAX_SCHEMA_BYTES} bytes");
+        return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message).into());
+    }
+    new.stored_bytes = stored_bytes;
     let header = Header { version: new.version, next_oid: new.next_oid };
     transaction.put(schema_key(new.database.oid), encode(&header)?)?;
     Ok(keys)
 }
 
-/// Lists the OIDs of new and replaced objects with their definitions, and those of removed objects with
-/// `None`.
+/// Lists the OIDs of new, replaced and removed objects, each with its old and its new definition.
 fn differences<'a, T: Clone>(
     old: &'a BTreeMap<u32, Arc<T>>,
     new: &'a BTreeMap<u32, Arc<T>>,
     wrap: fn(Cow<'a, T>) -> Definition<'a>,
-) -> impl Iterator<Item = (u32, Option<Definition<'a>>)> {
+) -> impl Iterator<Item = (u32, [Option<Definition<'a>>; 2])> {
     let written =
         new.iter().filter(|(oid, object)| !old.get(oid).is_some_and(|old| Arc::ptr_eq(old, object)));
-    let removed = old.keys().filter(|oid| !new.contains_key(oid)).map(|oid| (*oid, None));
-    written.map(move |(oid, object)| (*oid, Some(wrap(Cow::Borrowed(object))))).chain(removed)
+    let removed = old.keys().filter(|oid| !new.contains_key(oid));
+    written.map(|(oid, _)| oid).chain(removed).map(move |oid| {
+        (*oid, [old, new].map(|objects| objects.get(oid).map(|object| wrap(Cow::Borrowed(object)))))
+    })
 }
 
 #[cfg(test)]

@@ -222,7 +222,7 @@ impl<'a, 'e> Change<'a, 'e> {
             self.executor.drop_storage(storage);
         }
         self.schema.version = self.state.entropy.u64().max(1);
-        for key in save_schema(self.executor.transaction, old, &self.schema)? {
+        for key in save_schema(self.executor.transaction, old, &mut self.schema)? {
             self.executor.lock(key, RowLockMode::Update);
         }
         Ok(Some(self.schema))

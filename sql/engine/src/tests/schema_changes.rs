@@ -1,13 +1,18 @@
 //! Schema changes beside other sessions, which the scripts with their one session cannot show.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use api::Principal;
 use core_types::GroupId;
+use runtime::{Clock, Entropy};
 use sql_types::{SqlResult, SqlState};
 
 use super::{TestEngine, execute, row_texts};
-use crate::{SessionStart, Settings, SqlSession, StatementOutcome};
+use crate::{
+    SessionStart, Settings, SqlEngine, SqlSession, StatementOutcome,
+    schema::{Database, DatabaseSchema},
+    schema_store::MAX_SCHEMA_BYTES,
+};
 
 async fn run(session: &mut SqlSession, text: &str) -> Result<Vec<String>, SqlState> {
     match execute(session, text).await.map_err(|error| error.code)? {
@@ -112,4 +117,33 @@ async fn a_database_that_is_created_again_is_another_one() {
     assert_eq!(run(&mut old, "TABLE t").await, Err(SqlState::INVALID_CATALOG_NAME));
     let mut new = connect(&engine, "d").await.unwrap();
     assert_eq!(run(&mut new, "TABLE t").await, Err(SqlState::UNDEFINED_TABLE));
+}
+
+#[tokio::test]
+async fn the_definitions_of_a_database_are_limited() {
+    let engine = TestEngine::new(Settings::default());
+    let mut session = engine.session().await;
+    let comment = |table| format!("COMMENT ON TABLE {table} IS '{}'", "x".repeat(6 << 20));
+    run(&mut session, "CREATE TABLE a (i int); CREATE TABLE b (i int); CREATE TABLE c (i int)")
+        .await
+        .unwrap();
+    // A definition that replaces another one counts once.
+    for table in ["a", "b", "b"] {
+        run(&mut session, &comment(table)).await.unwrap();
+    }
+    let mut other = engine.session().await;
+    assert_eq!(run(&mut other, &comment("c")).await, Err(SqlState::PROGRAM_LIMIT_EXCEEDED));
+    run(&mut other, "DROP TABLE a").await.unwrap();
+    run(&mut other, &comment("c")).await.unwrap();
+}
+
+#[test]
+fn the_cache_of_schemas_is_limited_by_their_size() {
+    let engine = SqlEngine::new(Clock::simulated(0), Entropy::seeded(1), Settings::default());
+    for oid in [1, 2, 2, 3] {
+        assert_eq!(engine.cached_schema(1, 0).is_some(), oid > 1);
+        let empty = DatabaseSchema::new(Database { oid, name: "d".into() });
+        engine.cache_schema(Arc::new(DatabaseSchema { stored_bytes: MAX_SCHEMA_BYTES, ..empty }));
+    }
+    assert_eq!([1, 2, 3].map(|oid| engine.cached_schema(oid, 0).is_some()), [false, false, true]);
 }
