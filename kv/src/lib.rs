@@ -59,3 +59,4 @@ pub use lock_notes::RowLockMode;
 pub use records::{MAX_KEY_BYTES, MAX_VALUE_BYTES};
 pub use settings::{InjectedKvBug, Settings};
 pub use transaction::{KvSavepoint, KvTransaction};
+pub use window::MAX_WINDOW_BYTES;

@@ -4,8 +4,8 @@ use std::collections::VecDeque;
 
 use crate::records::HistoryRecord;
 
-/// Maximum memory use of the window, in bytes.
-const MAX_BYTES: usize = 16 << 20;
+/// Maximum memory use of the conflict window, in bytes.
+pub const MAX_WINDOW_BYTES: usize = 16 << 20;
 
 /// Approximate memory use of a record without its value, in bytes.
 const RECORD_BYTES: usize = 128;
@@ -40,7 +40,7 @@ impl ConflictWindow {
         self.changes += record.change_count.max(1);
         self.bytes += RECORD_BYTES + record.encoded.len();
         self.records.push_back(record);
-        while (self.changes > self.max_changes || self.bytes > MAX_BYTES)
+        while (self.changes > self.max_changes || self.bytes > MAX_WINDOW_BYTES)
             && let Some(oldest) = self.records.front()
         {
             self.advance(oldest.timestamp);

@@ -5,9 +5,6 @@ use std::{collections::BTreeMap, iter::Peekable, mem, ops::Bound, sync::Arc};
 use api::{ReadError, ReadTier, StateChanges, StateIterator, StateStore};
 use bytes::Bytes;
 
-/// Approximate memory use of a change without its key and value, in bytes.
-const CHANGE_BYTES: usize = 160;
-
 /// Maximum size of the records that [`Overlay::load`] keeps, in bytes.
 const MAX_LOADED_BYTES: usize = 1 << 20;
 
@@ -24,8 +21,6 @@ pub struct Overlay {
     running: Changes,
     /// Changes of the last finished batch, which the store may not have written yet.
     settling: Changes,
-    /// Memory use of `running` and `settling`.
-    bytes: (usize, usize),
     /// Current values of the records that were loaded for coming entries. A change of a record removes it.
     loaded: Changes,
     loaded_bytes: usize,
@@ -35,7 +30,7 @@ impl Overlay {
     /// Creates an overlay without changes.
     pub fn new(store: Arc<dyn StateStore>) -> Overlay {
         let (running, settling, loaded) = Default::default();
-        Overlay { store, running, settling, bytes: (0, 0), loaded, loaded_bytes: 0 }
+        Overlay { store, running, settling, loaded, loaded_bytes: 0 }
     }
 
     /// Returns the store below the changes.
@@ -46,18 +41,12 @@ impl Overlay {
     /// Returns the records as they are now. Later changes do not affect them.
     pub fn snapshot(&self) -> Overlay {
         let (running, settling) = (self.running.clone(), self.settling.clone());
-        Overlay { running, settling, bytes: self.bytes, ..Overlay::new(self.store.snapshot()) }
-    }
-
-    /// Returns the approximate memory use of the changes, in bytes.
-    pub fn memory_bytes(&self) -> usize {
-        self.bytes.0 + self.bytes.1
+        Overlay { running, settling, ..Overlay::new(self.store.snapshot()) }
     }
 
     /// Sets a record, or deletes it if `value` is `None`.
     pub fn set(&mut self, key: impl Into<Bytes>, value: Option<Vec<u8>>) {
         let key = key.into();
-        self.bytes.0 += CHANGE_BYTES + key.len() + value.as_ref().map_or(0, Vec::len);
         if let Some(loaded) = self.loaded.remove(&key) {
             self.loaded_bytes -= loaded_size(&key, &loaded);
         }
@@ -73,7 +62,6 @@ impl Overlay {
             }
         }
         self.settling = mem::take(&mut self.running);
-        self.bytes = (0, self.bytes.0);
     }
 
     /// Reads a record from the memory of the store, and keeps it for an entry that is about to be proposed. The entry

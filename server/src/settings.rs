@@ -154,13 +154,16 @@ impl Settings {
     /// Returns the settings of each component: its defaults, changed by the values that the user has set.
     pub(crate) fn components(&self) -> Result<ComponentSettings, ExitError> {
         let limits = NodeLimits { memory_budget_bytes: self.node.memory_budget_bytes };
-        let mut protocols = Vec::new();
+        let (mut node, mut protocols) = (self.node.clone(), Vec::new());
         for (spec, mut section) in client_protocols().iter().zip(self.protocols.clone()) {
-            protocols.push((spec.configure)(&mut section, limits).map_err(rejected)?);
+            let settings = (spec.configure)(&mut section, limits).map_err(rejected)?;
+            let bytes = settings.state_machine_bytes();
+            node.state_machine_bytes.extend(spec.groups.iter().map(|(group, _)| (*group, bytes)));
+            protocols.push(settings);
             section.finish().map_err(rejected)?;
         }
         Ok(ComponentSettings {
-            node: self.node.clone(),
+            node,
             protocols,
             client_quota: ConnectionQuota::default(),
             http: ConnectionLimits::default(),
@@ -261,6 +264,9 @@ mod tests {
         let mut components = read(&given).and_then(|settings| settings.components()).expect("known names");
         assert_eq!(components.of_protocol::<cql::Settings>().filtering, cql::Filtering::Strict);
         assert_eq!(components.node.memory_budget_bytes, 2_000_000);
+        // ZooKeeper's cache, nothing for etcd, Kafka's groups, and the conflict window of SQL.
+        let guaranteed: Vec<_> = components.node.state_machine_bytes.values().copied().collect();
+        assert_eq!(guaranteed, [250_000, 0, 250_000, 16 << 20]);
         assert_eq!(components.node.repair.early_interval, Duration::from_secs(600));
         for wrong in ["cql.filterin=strict", "memory.budget_bytes=many", "x", "x=y", "nothing.at_all=1"] {
             let error = read(&[wrong]).and_then(|settings| settings.components().map(drop)).expect_err(wrong);

@@ -5,8 +5,8 @@
 use std::net::IpAddr;
 
 use api::{
-    AccessChange, BackupSchedule, Completion, NodeDescriptor, NodeState, Placement, Restoration, Schema,
-    SchemaChange, TableAlteration, TopicChange,
+    AccessChange, AccessRules, BackupSchedule, Completion, NodeDescriptor, NodeState, Placement, Restoration,
+    Schema, SchemaChange, TableAlteration, TopicChange,
 };
 use bytes::Bytes;
 use core_types::{DecodeError, Decoder, Encoder, Error, GroupId, KeyspaceId, NodeId, RoleId};
@@ -66,6 +66,17 @@ pub enum CatalogCommand {
     MovePartitions(Vec<crate::partition_moves::MoveStep>),
 }
 
+/// Names the share of memory in which a command needs room.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Growth {
+    /// The command needs no room: it frees memory, lets nodes start, or comes from the operator.
+    Unlimited,
+    /// The command adds to the definitions of keyspaces, tables or roles.
+    Definitions,
+    /// The command adds this number of partitions to a topic.
+    Partitions(usize),
+}
+
 /// Proposes commands to the catalog's Raft group, and waits until committed commands are applied.
 pub trait CommandProposer: Send + Sync {
     /// Completes when this node has applied the command. The result is the id that the command has assigned, or 0.
@@ -87,16 +98,22 @@ impl CatalogCommand {
         CatalogCommand::ChangeSchema { change, fingerprint, author }
     }
 
-    /// Returns whether the command permanently takes memory. The other commands are admitted even if the memory budget
-    /// is used up: dropping a table frees memory, and nodes must still be able to start.
-    pub fn uses_memory(&self) -> bool {
+    /// Returns the memory that the command permanently takes. `access` has the current roles.
+    pub fn growth(&self, access: &AccessRules) -> Growth {
         match self {
-            CatalogCommand::ChangeSchema { change, .. } => change_uses_memory(change),
-            CatalogCommand::ChangeTopics(change) => {
-                matches!(change, TopicChange::Create { .. } | TopicChange::AddPartitions { .. })
+            CatalogCommand::ChangeSchema { change: SchemaChange::ChangeAccess(_), author, .. }
+                if is_operator(*author, access) =>
+            {
+                Growth::Unlimited
             }
-            CatalogCommand::RestoreBackup(_) => true,
-            CatalogCommand::RegisterNode { .. }
+            CatalogCommand::ChangeSchema { change, .. } if change_uses_memory(change) => Growth::Definitions,
+            CatalogCommand::ChangeTopics(
+                TopicChange::Create { partitions, .. } | TopicChange::AddPartitions { partitions, .. },
+            ) => Growth::Partitions(partitions.replicas.len()),
+            CatalogCommand::ChangeSchema { .. }
+            | CatalogCommand::ChangeTopics(_)
+            | CatalogCommand::RestoreBackup(_)
+            | CatalogCommand::RegisterNode { .. }
             | CatalogCommand::RegisterRestoredNode { .. }
             | CatalogCommand::SetBackup { .. }
             | CatalogCommand::JoinNode { .. }
@@ -110,7 +127,7 @@ impl CatalogCommand {
             | CatalogCommand::AnnounceNode { .. }
             | CatalogCommand::SetNodeAddress { .. }
             | CatalogCommand::MovePartitions(_)
-            | CatalogCommand::StepRing { .. } => false,
+            | CatalogCommand::StepRing { .. } => Growth::Unlimited,
         }
     }
 
@@ -123,7 +140,12 @@ impl CatalogCommand {
     }
 }
 
-/// Implements [`CatalogCommand::uses_memory`] for schema changes.
+/// Returns whether the author of a change is a superuser, or needs no login and may therefore do everything.
+fn is_operator(author: Option<RoleId>, access: &AccessRules) -> bool {
+    author.is_none_or(|id| access.roles.values().any(|role| role.id == id && access.is_superuser(&role.name)))
+}
+
+/// Returns whether a schema change permanently takes memory.
 fn change_uses_memory(change: &SchemaChange) -> bool {
     match change {
         SchemaChange::CreateKeyspace { .. }

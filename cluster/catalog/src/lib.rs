@@ -51,10 +51,10 @@ mod token_placement;
 mod topics;
 
 pub use cluster_settings::{CLUSTER_SETTINGS, ClusterSetting, check as check_setting, move_percent};
-pub use command::{CatalogCommand, CommandProposer, decode_result};
+pub use command::{CatalogCommand, CommandProposer, Growth, decode_result};
 pub use identity::{FIRST_NODE, NodeIdentity};
 pub use published::PublishedCatalog;
-pub use state_machine::{CatalogObserver, CatalogStateMachine};
+pub use state_machine::{CatalogObserver, CatalogStateMachine, PARTITION_BYTES};
 
 /// Name of the catalog's Raft group.
 pub const GROUP_NAME: &str = "catalog";

@@ -19,7 +19,7 @@ use crate::{
 const MAX_COMMAND_BYTES: usize = StateChanges::MAX_VALUE_BYTES / 2;
 
 /// Memory of a partition, including its replica if this node has it, in bytes.
-const PARTITION_BYTES: usize = 6 << 10;
+pub const PARTITION_BYTES: usize = 6 << 10;
 
 /// Updates a node's tables when the catalog changes. The event loop calls the methods, so they must not wait.
 pub trait CatalogObserver: Send + Sync {

@@ -7,7 +7,7 @@ use api::{
     Schema, SchemaChange, SchemaEvent, on_completion,
 };
 use bytes::Bytes;
-use catalog::{CatalogCommand, CommandProposer, removal_guard::AcceptedLosses};
+use catalog::{CatalogCommand, CommandProposer, Growth, removal_guard::AcceptedLosses};
 use core_types::{Error, NodeId};
 use rpc::ServiceId;
 use tables::schema_agreement::answer_after_agreement;
@@ -44,9 +44,19 @@ impl CatalogHandle {
 
 impl CommandProposer for CatalogHandle {
     fn propose_command(&self, command: &CatalogCommand, completion: Completion<u64>) {
+        let growth = command.growth(&self.context.published.schema().access);
+        let partitions = match growth {
+            Growth::Partitions(count) => match self.context.state_shares.admit_partitions(count) {
+                Ok(reservation) => Some(reservation),
+                Err(cause) => return completion.complete(Err(cause)),
+            },
+            Growth::Unlimited | Growth::Definitions => None,
+        };
+        // Only definitions need room in the catalog's own share.
         let proposal =
-            Proposal { frees_memory: !command.uses_memory(), ..Bytes::from(command.encode()).into() };
+            Proposal { frees_memory: growth != Growth::Definitions, ..Bytes::from(command.encode()).into() };
         let applied = on_completion(move |result: Result<Bytes, Error>| {
+            drop(partitions);
             completion.complete(result.and_then(|bytes| catalog::decode_result(&bytes)?));
         });
         self.machines.propose_unchecked(CATALOG_GROUP, proposal, applied);

@@ -18,7 +18,7 @@ use transport::Transport;
 
 use crate::{
     event_loop::Event, event_loop_runner::EventLoopRunner, failed_entries::FailedEntries,
-    second_process::ConnectedStarts, settings::Settings, wake_signal::WakeSignal,
+    second_process::ConnectedStarts, settings::Settings, state_shares::StateShares, wake_signal::WakeSignal,
 };
 
 /// State that several threads use. All other state belongs to the event loop.
@@ -28,6 +28,7 @@ pub(crate) struct NodeContext {
     pub(crate) published: Arc<PublishedCatalog>,
     /// State of the tables. State machines also use its LSM trees and its memory budget.
     pub(crate) tables: Arc<TablesContext>,
+    pub(crate) state_shares: StateShares,
     pub(crate) runner: Arc<EventLoopRunner>,
     pub(crate) maintenance: Arc<WakeSignal>,
     pub(crate) read_pool: Arc<ReadPool>,
@@ -81,13 +82,15 @@ impl NodeContext {
         let host = Arc::new(NodeThreads { runner: runner.clone(), maintenance: maintenance.clone() });
         let tables =
             TablesContext::new(env, settings.tables_settings(), recovered, published.clone(), host, network);
+        let tables = Arc::new(tables);
         NodeContext {
+            state_shares: StateShares::new(&settings, tables.clone()),
             settings,
             clock: env.clock.clone(),
             published,
             read_pool: tables.read_pool.clone(),
             rpc: tables.rpc.clone(),
-            tables: Arc::new(tables),
+            tables,
             runner,
             maintenance,
             connected_starts: ConnectedStarts::default(),
@@ -108,6 +111,7 @@ impl NodeContext {
     }
 
     pub(crate) fn register_group(&self, id: GroupId, group: Arc<ReplicaShared>) {
+        self.state_shares.add(id, group.clone());
         self.groups.write().insert(id, group);
     }
 

@@ -251,7 +251,7 @@ fn commands() -> Vec<Vec<u8>> {
 /// Decodes a command of the catalog.
 fn command(bytes: &[u8]) -> bool {
     let Ok(command) = CatalogCommand::decode(bytes) else { return false };
-    let _ = command.uses_memory();
+    let _ = command.growth(&api::AccessRules::default());
     assert_eq!(CatalogCommand::decode(&command.encode()), Ok(command));
     true
 }

@@ -31,7 +31,8 @@
 //! The modules:
 //!
 //! - `event_loop` owns all Raft replicas and Paxos rounds. `event_loop_runner` decides which thread runs it.
-//! - `state_machines` and `catalog_handle` implement traits of [`api`].
+//! - `state_machines` and `catalog_handle` implement traits of [`api`]. `state_shares` limits the memory of each state
+//!   machine.
 //! - `raft_transport` exchanges the messages of Raft groups with other nodes. `protocol_service` passes their other
 //!   requests to a client protocol.
 //! - `assembly` creates the parts of a node from its disk. `identity`, `incarnations`, `replay` and `bootstrap` contain
@@ -84,6 +85,7 @@ mod shrinking;
 mod simulator_access;
 mod snapshot_tasks;
 mod state_machines;
+mod state_shares;
 #[cfg(test)]
 mod tests;
 mod verify;

@@ -1,9 +1,9 @@
 //! Settings of a node.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use api::{Locality, VersionRange};
-use core_types::NodeId;
+use core_types::{GroupId, NodeId};
 use logs::LogsSettings;
 use lsm::tree::TreeSettings;
 use multi_raft::settings::{InjectedBug, RaftSettings};
@@ -15,14 +15,17 @@ pub struct Settings {
     /// Memory for data, in bytes: three eighths for the block cache, a quarter for memtables, and the rest for state
     /// machines and requests in flight. Default 512 MiB; at least 1 MiB.
     pub memory_budget_bytes: usize,
+    /// Memory that each state machine needs for its caches and its own limits, in bytes. Other state machines cannot
+    /// take this memory. Each also gets a thirty-second of the budget. Default: none.
+    pub state_machine_bytes: BTreeMap<GroupId, usize>,
     /// Number of bytes by which the log may grow before old records are removed. Data in old records that is still
     /// needed is stored again first. After a crash, a start has to read about this many bytes. Default 256 MiB.
     pub log_retained_bytes: u64,
     /// Settings of the LSM trees. If their memory limits differ from the shares of `memory_budget_bytes`, the lower
     /// limit applies.
     pub tree: TreeSettings,
-    /// Maximum size of writes and proposals in flight, in bytes. Above this limit, further requests are rejected as
-    /// busy. Default 64 MiB; at least 1 MiB.
+    /// Maximum size of writes and proposals in flight, in bytes. Above this limit, tables and each state machine
+    /// have only a small allowance, and further requests are rejected as busy. Default 64 MiB; at least 1 MiB.
     pub in_flight_bytes: usize,
     pub log: wal::LogSettings,
     /// Name of the cluster, as clients see it. Only the first start of the cluster uses this setting. Default
@@ -51,6 +54,7 @@ impl Default for Settings {
     fn default() -> Settings {
         Settings {
             memory_budget_bytes: 512 << 20,
+            state_machine_bytes: BTreeMap::new(),
             log_retained_bytes: 256 << 20,
             tree: TreeSettings { cache_bytes: usize::MAX, ..TreeSettings::default() },
             in_flight_bytes: 64 << 20,

@@ -72,7 +72,7 @@ impl StateMachinesHandle {
                 "an entry of {bytes} bytes does not fit into a log record, which has at most {limit} bytes"
             )));
         }
-        if frees_memory { Ok(self.context.tables.reserve(bytes)) } else { self.context.tables.admit(bytes) }
+        self.context.state_shares.admit_entry(group, bytes, frees_memory)
     }
 }
 

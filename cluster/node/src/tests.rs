@@ -34,6 +34,7 @@ mod kills;
 mod partitions;
 mod power_cut;
 mod rejections;
+mod shares;
 mod stories;
 mod truncate;
 

@@ -45,6 +45,9 @@ use crate::{
 /// Number of log records after which maintenance checks whether it can truncate the log.
 const MAINTENANCE_RECORDS: u64 = 4096;
 
+/// The limit of bytes in flight divided by this number is the allowance of tables, and of each state machine.
+const ALLOWANCE_DIVISOR: usize = 32;
+
 /// The tables and log positions that the node has recovered during its start.
 pub struct RecoveredTables {
     pub store: TableStore,
@@ -100,7 +103,10 @@ pub struct TablesContext {
     /// True if a ring in `infos` has lost ranges. Otherwise, reads need not look for them.
     has_lost_ranges: AtomicBool,
     scheduled_drops: Mutex<Vec<TreeId>>,
-    in_flight_bytes: MemoryPool,
+    /// Memory of all writes and proposals in flight.
+    in_flight: MemoryPool,
+    /// The part of `in_flight` that belongs to tables.
+    rows_in_flight: MemoryPool,
     machines_bytes: AtomicUsize,
 }
 
@@ -124,6 +130,7 @@ impl TablesContext {
         let (peers, can_have_peers) = (Arc::new(PeerTable::default()), transport.is_some());
         let transport = transport.unwrap_or_else(|| Arc::new(NoPeers));
         let hybrid_clock = Arc::new(HybridClock::new(env.clock.clone(), bound));
+        let in_flight = MemoryPool::default();
         TablesContext {
             settings,
             clock: env.clock.clone(),
@@ -152,7 +159,8 @@ impl TablesContext {
             infos_epoch: AtomicU64::new(0),
             has_lost_ranges: AtomicBool::new(false),
             scheduled_drops: Mutex::default(),
-            in_flight_bytes: MemoryPool::default(),
+            rows_in_flight: in_flight.child(),
+            in_flight,
             machines_bytes: AtomicUsize::new(0),
         }
     }
@@ -415,9 +423,19 @@ impl TablesContext {
             + self.machines_bytes.load(Ordering::Relaxed)
     }
 
-    /// Reserves memory for a request of `bytes` bytes. If a limit is exceeded, fails as busy, and the request has no
-    /// effect.
-    pub fn admit(self: &Arc<Self>, bytes: usize) -> Result<MemoryReservation, Error> {
+    /// Creates the pool in which one state machine counts its proposals in flight.
+    pub fn new_in_flight_pool(&self) -> MemoryPool {
+        self.in_flight.child()
+    }
+
+    /// Reserves memory for a request to tables: see [`TablesContext::admit_to`].
+    pub(crate) fn admit(&self, bytes: usize) -> Result<MemoryReservation, Error> {
+        self.admit_to(&self.rows_in_flight, bytes)
+    }
+
+    /// Reserves `bytes` in the pool of tables or of a state machine. If a limit is exceeded, fails as busy, and the
+    /// request has no effect. Only memtables and requests in flight can exceed a limit, so the failure is temporary.
+    pub fn admit_to(&self, pool: &MemoryPool, bytes: usize) -> Result<MemoryReservation, Error> {
         if let Some(cause) = self.failure() {
             return Err(cause.clone());
         }
@@ -429,37 +447,33 @@ impl TablesContext {
                 "too much data waits to be written to files: the disk is full or too slow".into(),
             );
         }
-        let stored = memtables + self.machines_bytes.load(Ordering::Relaxed);
-        let reservation = self.reserve(bytes);
-        let in_flight = self.in_flight_bytes.used();
-        let budget = self.settings.memory_budget_bytes - self.settings.cache_bytes;
-        if stored + in_flight > budget {
+        let TablesSettings { memory_budget_bytes, cache_bytes, in_flight_bytes, .. } = self.settings;
+        let reservation = pool.reserve(bytes);
+        // The requests of others cannot take this allowance.
+        if pool.used() <= in_flight_bytes.min(memory_budget_bytes) / ALLOWANCE_DIVISOR {
+            return Ok(reservation);
+        }
+        // State machines have their own limits. However large they are, they leave a quarter of the budget.
+        let machines = self.machines_bytes.load(Ordering::Relaxed).min(memory_budget_bytes / 8 * 3);
+        let (in_flight, budget) = (self.in_flight.used(), memory_budget_bytes - cache_bytes - machines);
+        if memtables + in_flight > budget {
             return reject(
                 "memory",
                 format!(
-                    "the memory budget (memory.budget_bytes) is used up: data takes {stored} of the \
-                     {budget} bytes that are not for the cache"
+                    "the memory budget (memory.budget_bytes) is used up: memtables and requests in flight \
+                     need more than the {budget} bytes that are left for them"
                 ),
             );
         }
-        if in_flight > self.settings.in_flight_bytes {
+        if in_flight > in_flight_bytes {
             return reject("in_flight", "too many requests are in flight".into());
         }
         Ok(reservation)
     }
 
     /// Reserves memory for mutations: see [`TablesContext::admit`].
-    pub(crate) fn admit_mutations(
-        self: &Arc<Self>,
-        mutations: &[Mutation],
-    ) -> Result<MemoryReservation, Error> {
+    pub(crate) fn admit_mutations(&self, mutations: &[Mutation]) -> Result<MemoryReservation, Error> {
         self.admit(mutations.iter().map(Mutation::memory_bytes).sum())
-    }
-
-    /// Reserves memory without checking the limits, for work that must continue when memory is short: the start of a
-    /// node, and requests that free memory.
-    pub fn reserve(self: &Arc<Self>, bytes: usize) -> MemoryReservation {
-        self.in_flight_bytes.reserve(bytes)
     }
 }
 

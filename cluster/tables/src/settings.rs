@@ -18,7 +18,7 @@ pub struct TablesSettings {
     pub cache_bytes: usize,
     /// Size of all memtables above which writes are rejected, in bytes.
     pub memtables_max: usize,
-    /// Size of all writes and proposals in flight above which new writes and proposals are rejected, in bytes.
+    /// Size of all writes and proposals in flight above which each kind of them has only its allowance, in bytes.
     pub in_flight_bytes: usize,
     /// Maximum age of rows that arrive from another node.
     pub row_age_max: Duration,

@@ -48,6 +48,12 @@ pub struct NodeLimits {
 
 /// Valid settings of a protocol.
 pub trait ProtocolSettings: Any + Send {
+    /// Returns the memory that each state machine of the protocol needs for its caches and its own limits, in bytes.
+    /// Other protocols cannot take this memory. Each state machine also gets a small share of the memory budget.
+    fn state_machine_bytes(&self) -> usize {
+        0
+    }
+
     /// Creates the server.
     fn create(self: Box<Self>, setup: ProtocolSetup) -> Arc<dyn ProtocolServer>;
 }

@@ -40,6 +40,10 @@ pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
 };
 
 impl ProtocolSettings for Settings {
+    fn state_machine_bytes(&self) -> usize {
+        self.state_bytes
+    }
+
     fn create(mut self: Box<Self>, setup: ProtocolSetup) -> Arc<dyn ProtocolServer> {
         (self.tls, self.connections.quota) = (setup.tls, setup.quota);
         Arc::new(KafkaServer::new(GROUP, *self, setup.clock, setup.entropy))

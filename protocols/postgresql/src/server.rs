@@ -40,6 +40,10 @@ static TLS_UPGRADE: TlsUpgrade = TlsUpgrade {
 };
 
 impl ProtocolSettings for Settings {
+    fn state_machine_bytes(&self) -> usize {
+        sql::MAX_WINDOW_BYTES
+    }
+
     fn create(self: Box<Self>, setup: ProtocolSetup) -> Arc<dyn ProtocolServer> {
         Arc::new(PostgresqlServer {
             engine: SqlEngine::new(setup.clock, setup.entropy.clone(), self.engine),

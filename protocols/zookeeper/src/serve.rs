@@ -46,6 +46,10 @@ pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
 };
 
 impl ProtocolSettings for Settings {
+    fn state_machine_bytes(&self) -> usize {
+        self.cache_bytes
+    }
+
     fn create(mut self: Box<Self>, setup: ProtocolSetup) -> Arc<dyn ProtocolServer> {
         (self.tls, self.connections.quota, self.folders) = (setup.tls, setup.quota, Some(setup.folders));
         Arc::new(create(*self, setup.clock, setup.entropy).1)

@@ -37,6 +37,7 @@ mod variables;
 
 pub use consistency::CheckedSqlTable;
 pub use engine::{Settings, SqlEngine};
+pub use kv::MAX_WINDOW_BYTES;
 pub use limits::Canceller;
 pub use results::{Notice, ResultColumn, ResultRows};
 pub use session::{

@@ -43,7 +43,7 @@ fn row(table: core_types::TableId, key: u64, bytes: usize) -> core_types::Mutati
     core_types::Mutation { table, key: Bytes::copy_from_slice(&key.to_le_bytes()), changes: vec![change] }
 }
 
-fn is_rejected(store: &Store, table: core_types::TableId, key: u64, bytes: usize) -> bool {
+pub(super) fn is_rejected(store: &Store, table: core_types::TableId, key: u64, bytes: usize) -> bool {
     let mutation = row(table, key, bytes);
     let (done, mut answer) = completion();
     let permit = power_cut::permit(store, Action::Write, Resource::Table(table));

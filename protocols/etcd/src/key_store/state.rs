@@ -98,8 +98,9 @@ impl State {
         Revisions { current: self.counters.revision, compacted: self.counters.compacted }
     }
 
+    /// Returns the memory of the leases. The changes of the last entries are left out, because the store counts them.
     pub(super) fn memory_bytes(&self) -> usize {
-        self.records.memory_bytes() + self.leases.len() * LEASE_BYTES
+        self.leases.len() * LEASE_BYTES
     }
 
     /// Returns the events of the applied entry. The next change gets a new revision.

@@ -1,13 +1,21 @@
 //! Tests the memory budget. Tables and znodes may be much larger than the budget, but the data that state machines keep
 //! in memory may not. Requests that would add to this data are rejected with the protocol's overload error, and the
-//! node continues.
+//! other protocols continue.
 
-use std::time::Duration;
+use std::{slice, time::Duration};
 
-use zookeeper_client::{Acls, CreateMode, Error};
+use serde_json::json;
+use zookeeper_client::{Acls, Client, CreateMode, Error};
 
 use crate::{
-    harness::{Server, ServerOptions, raw_cql::RawCqlConnection},
+    harness::{
+        Server, ServerOptions,
+        cluster::LIMIT,
+        probes::{Probes, SMALL, client_protocols},
+        raw_cql::RawCqlConnection,
+        users::operate,
+    },
+    need_python,
     zookeeper::rust::client,
 };
 
@@ -134,4 +142,65 @@ async fn ephemeral_znodes_beyond_the_budget_are_rejected_and_the_session_continu
     }
     assert_eq!(client.get_data(&path(made - 1)).await.unwrap().0, b"");
     client.create("/small", b"fits again", &options).await.unwrap();
+}
+
+/// Returns a long path. The state machine keeps the paths of all containers in memory, also after a restart.
+fn container_path(number: usize) -> String {
+    format!("/{number:0>20000}")
+}
+
+/// Creates containers with numbers from `first` on, until the server refuses them for good. Returns the next number.
+async fn fill_with_containers(client: &Client, first: usize) -> usize {
+    let options = CreateMode::Container.with_acls(Acls::anyone_all());
+    let (mut next, mut refusals) = (first, 0);
+    // Full memtables cause refusals too, but only until they are flushed.
+    while refusals < 20 {
+        match client.create(&container_path(next), b"", &options).await {
+            Ok(_) => (next, refusals) = (next + 1, 0),
+            Err(error) => {
+                assert_eq!(error, Error::Throttled);
+                refusals += 1;
+                tokio::time::sleep(Duration::from_millis(50)).await;
+            }
+        }
+        assert!((next - first) as u64 * 20_000 < BUDGET_BYTES / 2, "ZooKeeper has taken half of the budget");
+    }
+    next
+}
+
+/// Checks that the probes can write without any error, and that the operator can add a user with a grant.
+fn check_others(server: &Server, probes: &mut Probes, user: &str) {
+    probes.run(json!(["forget_delays"]));
+    probes.start_writing(SMALL);
+    operate(server, &["user", "add", user]);
+    operate(server, &["grant", user, "all", "keyspaces"]);
+    probes.run(json!(["check_delays", LIMIT.as_secs_f64(), "zookeeper"]));
+    probes.stop_writing();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_protocol_that_has_used_up_its_share_leaves_room_for_the_others_and_the_operator() {
+    need_python!();
+    let mut server = small("memory-shares").start();
+    let filler = client(&server, Duration::from_secs(40)).await;
+    let count = fill_with_containers(&filler, 0).await;
+
+    let others: Vec<_> = client_protocols().into_iter().filter(|name| name != "zookeeper").collect();
+    let mut probes = Probes::start(&others, slice::from_ref(&server), None);
+    probes.write_megabytes(1);
+    check_others(&server, &mut probes, "before");
+
+    server.kill();
+    server.restart();
+    while filler.check_stat("/").await == Err(Error::ConnectionLoss) {}
+    // The restart has emptied the cache of znodes, which counts in the share.
+    let count = fill_with_containers(&filler, count).await;
+    probes.connect([&server]);
+    check_others(&server, &mut probes, "after");
+    probes.check();
+
+    for number in 0..count {
+        filler.delete(&container_path(number), None).await.unwrap();
+    }
+    assert!(fill_with_containers(&filler, count).await > count, "deletions have freed no memory");
 }
