@@ -8,6 +8,7 @@ import time
 from wire import exactly
 
 STARTUP, QUERY, RESULT, AUTH_RESPONSE = 1, 7, 8, 15
+OVERLOADED = struct.pack(">I", 0x1001)
 
 
 def frame(opcode, body, stream=0):
@@ -47,8 +48,13 @@ def create_row(target):
                   f"INSERT INTO costly.t (k, v) VALUES (1, '{'v' * 500_000}')"]
     with connect(target) as connection:
         for statement in statements:
-            connection.sendall(query(statement))
-            opcode, body = answer(connection)
+            # The statements of the earlier attacks may still run, and hold this user's share of the memory for requests.
+            for _ in range(600):
+                connection.sendall(query(statement))
+                opcode, body = answer(connection)
+                if opcode == RESULT or not body.startswith(OVERLOADED):
+                    break
+                time.sleep(0.1)
             assert opcode == RESULT or not target.is_granted, body
 
 
