@@ -1,9 +1,10 @@
-//! Runs the project's automation: `cargo xtask test`, `check`, `tidy`, `bench`, `diff`, `suite`, `application`, `sim`.
-//! Developers and CI use the same commands.
+//! Runs the project's automation: `cargo xtask test`, `check`, `tidy`, `bench`, `diff`, `suite`, `application`, `sim`,
+//! `fuzz`. Developers and CI use the same commands.
 
 mod application;
 mod check;
 mod cluster;
+mod fuzz;
 mod go;
 mod java;
 mod node;
@@ -25,6 +26,7 @@ use std::{
 const USAGE: &str = "usage: cargo xtask test [--long | --record | fmt | clippy | tidy | unit|sim|it [FILTERS]]
        cargo xtask check [COMMIT]
        cargo xtask promises [PROTOCOLS]
+       cargo xtask fuzz [FILTER] [--seconds N]
        cargo xtask tidy
        cargo xtask python
        cargo xtask java|node|go
@@ -48,6 +50,7 @@ test    builds everything and runs all tests, or those of one part; the last lin
 check   runs the tests that the changes since COMMIT can have broken; by default, the changes that are not pushed
 promises
         repeats the tests of the promises with each protocol alone and 100 MB of its data, on a release build
+fuzz    runs each fuzz target whose name contains FILTER, by default for 120 seconds; see fuzz/README.md
 tidy    checks project rules that the compiler does not check
 python  creates the Python environment of the tests and prints the path of its interpreter
 java|node|go
@@ -74,6 +77,7 @@ fn main() -> ExitCode {
         ["test", rest @ ..] => test::run(&root(), rest),
         ["check", rest @ ..] => check::run(&root(), rest),
         ["promises", rest @ ..] => promises::run(&root(), rest),
+        ["fuzz", rest @ ..] => fuzz::run(&root(), rest),
         ["tidy"] => {
             let count = tidy::run(&root());
             println!("{count}");

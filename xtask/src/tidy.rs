@@ -35,7 +35,7 @@ const RULES: [Rule; 18] = [
     ("every protocol has a README, a guide and a compatibility page", documents::protocol_pages),
     ("the pages of a protocol name its operations", documents::protocol_operations),
     ("an index links to every page in `docs`", documents::indexes),
-    ("every fuzz target has a program", fuzz_targets::programs),
+    ("the fuzzer has every fuzz target, and its README too", fuzz_targets::listed),
     ("no C++, and C only from listed crates", layers::compilers),
     ("scripts are executable", documents::scripts),
 ];

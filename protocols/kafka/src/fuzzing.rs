@@ -1,5 +1,7 @@
 //! Defines fuzz targets for the requests and the record batches of clients. [`TARGETS`] lists them.
 
+mod session;
+
 use bytes::Bytes;
 use record_batch::{RecordBatchHeader, compression, records};
 use runtime::fuzz_inputs::FuzzTarget;
@@ -14,7 +16,8 @@ use crate::{
     wire::{Decode, Reader},
 };
 
-pub const TARGETS: [FuzzTarget; 2] = [
+pub const TARGETS: [FuzzTarget; 3] = [
+    FuzzTarget { name: "kafka_session", samples: session::samples, read: session::execute },
     FuzzTarget { name: "kafka_request", samples: requests, read: request },
     FuzzTarget { name: "kafka_batch", samples: batches, read: batch },
 ];
@@ -98,6 +101,11 @@ fn batch(bytes: &[u8]) -> bool {
 mod tests {
     #[test]
     fn damaged_requests_and_batches_cause_no_panic() {
-        super::TARGETS.iter().for_each(|target| target.run(8, 10_000));
+        super::TARGETS[1..].iter().for_each(|target| target.run(8, 10_000));
+    }
+
+    #[test]
+    fn damaged_sessions_cause_no_panic() {
+        super::TARGETS[0].run(8, 2000);
     }
 }

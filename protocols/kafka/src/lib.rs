@@ -36,7 +36,7 @@ mod sasl;
 mod server;
 mod service;
 mod settings;
-#[cfg(feature = "simulator-access")]
+#[cfg(any(test, feature = "simulator-access"))]
 pub mod simulator_access;
 mod time_slice;
 mod topic_settings;

@@ -136,6 +136,12 @@ apis! {
     69, "ConsumerGroupDescribe", 0..=1, 0, consumers::consumer_group_describe;
 }
 
+/// Returns the key and the newest version of each API.
+#[cfg(any(test, feature = "fuzzing"))]
+pub(crate) fn newest_versions() -> impl Iterator<Item = (i16, i16)> {
+    APIS.iter().map(|api| (api.key, *api.versions.end()))
+}
+
 /// Counts the requests of each API, in the order of [`APIS`].
 pub(crate) struct Counters(Vec<Counter>);
 

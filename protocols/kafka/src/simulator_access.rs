@@ -54,14 +54,14 @@ impl ManualBrokerSetup {
 
 /// A broker without a listener. It serves producers, readers and offsets, but no members of groups.
 pub struct ManualBroker {
-    service: Arc<Service>,
-    counters: Counters,
+    pub(crate) service: Arc<Service>,
+    pub(crate) counters: Counters,
     /// Shuts the broker down when it is dropped.
     _trigger: ShutdownTrigger,
 }
 
 /// The state that a broker keeps for one connection.
-pub struct ManualBrokerConnection(Arc<Client>);
+pub struct ManualBrokerConnection(pub(crate) Arc<Client>);
 
 impl ManualBroker {
     /// Returns the task that ends overdue transactions.

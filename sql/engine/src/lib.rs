@@ -17,6 +17,9 @@ mod consistency;
 mod ddl;
 mod engine;
 mod executor;
+#[cfg(any(test, feature = "fuzzing"))]
+#[doc(hidden)]
+pub mod fuzzing;
 mod interruption;
 mod keys;
 mod limits;
@@ -31,6 +34,8 @@ mod sequences;
 mod session;
 mod statement_threads;
 mod system;
+#[cfg(any(test, feature = "fuzzing"))]
+mod testing;
 #[cfg(test)]
 mod tests;
 mod variables;

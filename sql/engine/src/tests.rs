@@ -12,52 +12,15 @@ mod schema_changes;
 mod scripts;
 mod threads;
 
-use api::{Principal, Store};
-use core_types::GroupId;
-use runtime::{Clock, Entropy};
-use sql_types::{SqlResult, to_text};
+use sql_types::to_text;
 
-use crate::{ResultRows, SessionStart, Settings, SqlEngine, SqlSession, StatementOutcome};
+use crate::{
+    ResultRows, SqlSession, StatementOutcome,
+    testing::{TestEngine, execute},
+};
 
 #[global_allocator]
 static ALLOCATOR: runtime::Allocator = runtime::Allocator;
-
-struct TestEngine {
-    engine: SqlEngine,
-    store: Store,
-}
-
-impl TestEngine {
-    fn new(settings: Settings) -> TestEngine {
-        let engine = SqlEngine::new(Clock::real(), Entropy::seeded(1), settings);
-        TestEngine { store: kv::testing::store_of(engine.state_machine()), engine }
-    }
-
-    async fn session(&self) -> SqlSession {
-        self.session_of(Principal::Anonymous, "postgres", "postgres").await
-    }
-
-    async fn session_of(&self, principal: Principal, user: &str, database: &str) -> SqlSession {
-        let (user, database) = (user.to_owned(), database.to_owned());
-        let start = SessionStart { principal, user, database, parameters: Vec::new(), process_id: 1 };
-        self.engine.open_session(&self.store, GroupId(9), start).await.unwrap()
-    }
-}
-
-/// Runs a text as a simple query, and returns the outcome of its last statement.
-async fn execute(session: &mut SqlSession, text: &str) -> SqlResult<StatementOutcome> {
-    let result = async {
-        session.begin_request();
-        let statements = session.parse(text).await?;
-        let mut outcome = StatementOutcome::Empty;
-        for (number, statement) in statements.iter().enumerate() {
-            outcome = session.execute_parsed(statement.clone(), number + 1 == statements.len()).await?;
-        }
-        session.sync().await.map(|()| outcome)
-    }
-    .await;
-    result.inspect_err(|_| session.fail())
-}
 
 /// Returns each row as its values with `|` between them.
 fn row_texts(session: &SqlSession, mut rows: ResultRows) -> Vec<String> {

@@ -249,7 +249,7 @@ impl GroupCoordinator {
     }
 
     /// Returns whether any group is active.
-    fn tick(self: &Arc<Self>, now: Now, was_suspended: bool) -> bool {
+    pub(crate) fn tick(self: &Arc<Self>, now: Now, was_suspended: bool) -> bool {
         self.with_active(|active| {
             if active.term != STOPPED && self.leading_term() != Some(active.term) {
                 // The members that wait are told to find their coordinator again.

@@ -1,0 +1,123 @@
+//! Executes a series of requests on a broker that has groups, transactions, users and quotas, but no topics.
+
+use std::{
+    sync::{Arc, LazyLock},
+    time::Duration,
+};
+
+use api::{Authorizer, Store};
+use bytes::{BufMut, Bytes};
+use core_types::GroupId;
+use futures_util::FutureExt;
+use replicated_state::testing::{MemoryState, NoLogs, NoTables, RoleCatalog, TestGroup};
+use runtime::{Clock, Entropy, task};
+use tokio::runtime::Runtime;
+
+use crate::{
+    ops,
+    simulator_access::ManualBrokerSetup,
+    wire::{Encode, Writer},
+};
+
+/// Time between two requests.
+const PAUSE: Duration = Duration::from_secs(2);
+/// Number of requests after which the rest of an input is ignored.
+const MAX_REQUESTS: usize = 32;
+
+static RUNTIME: LazyLock<Runtime> =
+    LazyLock::new(|| task::runtime(1).expect("the system can start a thread"));
+
+/// Returns a request with its length of two bytes. Its correlation id is 0, and its client id is empty.
+fn request(key: i16, version: i16, body: &[u8]) -> Vec<u8> {
+    let mut out = Vec::new();
+    [10 + body.len() as i16, key, version, 0, 0, 0].into_iter().for_each(|number| out.put_i16(number));
+    out.extend_from_slice(body);
+    out
+}
+
+fn fields(is_flexible: bool, fields: &[&dyn Encode]) -> Vec<u8> {
+    let mut out = Vec::new();
+    fields.iter().for_each(|field| field.encode(&mut Writer { out: &mut out, version: 0, is_flexible }));
+    out
+}
+
+/// Returns the lives of two groups and a transaction, and a request of each API in its newest version.
+pub(super) fn samples() -> Vec<Vec<u8>> {
+    let (name, empty, null) = (&"a".to_owned(), &String::new(), &None::<String>);
+    let (groups, data) = (&vec![name.clone()], &Bytes::from_static(b"data"));
+    let plain = |key, version, values: &[&dyn Encode]| request(key, version, &fields(false, values));
+    let join = |member: &String| plain(11, 4, &[name, &9000, &9000, member, name, &1, name, data]);
+    // The first response ends with the id of the member, and an empty array.
+    let first = responses(&join(empty)).0.remove(0);
+    let member = &String::from_utf8_lossy(&first[24..first.len() - 4]).into_owned();
+    let classic = [
+        join(empty),
+        join(member),
+        plain(14, 0, &[name, &1, member, &1, member, data]),
+        plain(12, 0, &[name, &1, member]),
+        plain(15, 0, &[groups]),
+        plain(13, 0, &[name, member]),
+        plain(42, 0, &[groups]),
+    ];
+    let heartbeat = |epoch: i32| {
+        let values: [&dyn Encode; 12] =
+            [&0_i8, name, name, &epoch, null, null, &9000, groups, &"a.*".to_owned(), null, empty, &0_i8];
+        request(68, 1, &fields(true, &values))
+    };
+    let describe = request(69, 1, &fields(true, &[&0_i8, groups, &true, &0_i8]));
+    let transaction = [
+        plain(22, 0, &[name, &9000]),
+        plain(25, 0, &[name, &0_i64, &0_i16, name]),
+        plain(26, 0, &[name, &0_i64, &0_i16, &true]),
+    ];
+    // Bytes of the value 2 are a flexible request of any API, with one element in each array.
+    let newest = ops::newest_versions().map(|(key, version)| {
+        let bodies = (0..400).step_by(20).flat_map(|length| [vec![2; length], vec![0; length]]);
+        bodies.map(|body| request(key, version, &body)).find(|request| execute(request))
+    });
+    let lives = [classic.concat(), [heartbeat(0), describe, heartbeat(-1)].concat(), transaction.concat()];
+    lives.into_iter().chain(newest.flatten()).collect()
+}
+
+/// Executes requests. Returns `true` if none of them has ended its connection.
+pub(super) fn execute(bytes: &[u8]) -> bool {
+    responses(bytes).1
+}
+
+/// Sends each request on a connection of its own, so that it can wait for later ones. Returns the responses, and the
+/// result of [`execute`].
+fn responses(mut bytes: &[u8]) -> (Vec<Vec<u8>>, bool) {
+    let clock = Clock::simulated(1 << 50);
+    let setup = ManualBrokerSetup::new(GroupId(3), clock.clone(), Entropy::seeded(1), None);
+    let state_machines = TestGroup::new(setup.state_machine(), MemoryState::default());
+    let (authorizer, catalog) = (Arc::new(Authorizer::allow_all()), Arc::new(RoleCatalog::default()));
+    let (tables, logs) = (Arc::new(NoTables), Arc::new(NoLogs));
+    let broker = setup.start(Store { authorizer, catalog, tables, state_machines, logs });
+    let (mut waiting, mut responses, mut is_valid) = (Vec::new(), Vec::new(), true);
+    RUNTIME.block_on(async {
+        for _ in 0..MAX_REQUESTS {
+            let Some((length, rest)) = bytes.split_first_chunk() else { break };
+            let request;
+            (request, bytes) = rest.split_at(rest.len().min(u16::from_be_bytes(*length).into()));
+            let client = broker.connect().0;
+            let execution = ops::begin(&client, Bytes::copy_from_slice(request), &broker.counters).await;
+            waiting.push((client, execution));
+            waiting.retain_mut(|(client, execution)| {
+                // A handler that only yields continues at its next poll.
+                let Some(body) = (0..8).find_map(|_| (&mut execution.response).now_or_never()) else {
+                    return true;
+                };
+                if let Some(body) = body {
+                    let mut out = Vec::new();
+                    execution.format.write(&*body, &mut out);
+                    responses.push(out);
+                }
+                is_valid &= !client.is_dismissed();
+                false
+            });
+            clock.advance(PAUSE);
+            broker.service.coordinator.tick(clock.time_since_boot().as_millis() as u64, false);
+        }
+    });
+    (responses, is_valid)
+}

@@ -1,0 +1,206 @@
+//! Defines fuzz targets for the values, the regular expressions and the statements of clients. [`TARGETS`] lists them.
+
+use std::{
+    sync::{
+        Arc, LazyLock,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use runtime::{fuzz_inputs::FuzzTarget, task, time::sleep};
+use sql_functions::{FunctionBody, FunctionCall, resolve_function};
+use sql_types::{
+    Datum, Environment, SqlState, SqlType, WorkStop, parse_binary, parse_text, read_stored, skip_stored,
+    supervise, to_text, write_binary, write_key, write_stored,
+};
+use tokio::runtime::Runtime;
+
+use crate::{
+    Settings, SqlSession,
+    testing::{TestEngine, execute},
+};
+
+/// The fuzz targets of this crate.
+pub const TARGETS: [FuzzTarget; 3] = [
+    FuzzTarget { name: "sql_value", samples: values, read: value },
+    FuzzTarget { name: "sql_regex", samples: searches, read: search },
+    FuzzTarget { name: "sql_session", samples: scripts, read: script },
+];
+
+/// Time after which a script is canceled.
+const PATIENCE: Duration = Duration::from_millis(100);
+/// Number of steps after which the work on a value or a pattern is stopped.
+const MAX_STEPS: usize = 1 << 20;
+const QUERY_MEMORY_BYTES: usize = 16 << 20;
+
+static RUNTIME: LazyLock<Runtime> =
+    LazyLock::new(|| task::runtime(1).expect("the system can start a thread"));
+
+thread_local! {
+    /// Provides the time zone and the clock for values and patterns.
+    static SESSION: SqlSession = RUNTIME.block_on(new_session());
+}
+
+async fn new_session() -> SqlSession {
+    TestEngine::new(Settings { query_memory_bytes: QUERY_MEMORY_BYTES, ..Settings::default() })
+        .session()
+        .await
+}
+
+/// Returns the result of `work`, or `None` if it takes too many steps.
+fn within_steps<T>(work: impl FnOnce(&dyn Environment) -> Option<T>) -> Option<T> {
+    let check = |steps| if steps < MAX_STEPS { Ok(()) } else { Err(WorkStop::NeedsThread) };
+    SESSION.with(|session| supervise(check, || work(session.environment())).ok().flatten())
+}
+
+fn written(write: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    write(&mut bytes);
+    bytes
+}
+
+/// Returns the number of a type, 0 for text or 1 for binary, and a value.
+fn values() -> Vec<Vec<u8>> {
+    let texts = [
+        (SqlType::BOOL, "yes"),
+        (SqlType::INT8, " -12"),
+        (SqlType::FLOAT8, "1.5e-300"),
+        (SqlType::NUMERIC, "-12345678901234567890.0120"),
+        (SqlType::NUMERIC, "12e100"),
+        (SqlType::BYTEA, "a\\001\\\\"),
+        (SqlType::DATE, "Jan 8, 99 BC"),
+        (SqlType::TIME, "04:05:06.789 pm"),
+        (SqlType::TIMESTAMPTZ, "2020-03-08 02:30 America/New_York"),
+        (SqlType::INTERVAL, "1 year 2.5 days -03:04:05 ago"),
+        (SqlType::INTERVAL, "P1Y2M3DT4H5M6S"),
+        (SqlType::UUID, "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11"),
+        (SqlType::JSONB, r#"{"a":[1e40,null,"\u00e4\n"],"b":{"":true}}"#),
+        (SqlType::TEXT.array(), r#"{a,NULL,"b \"c"}"#),
+        (SqlType::INT2VECTOR, "1 2"),
+    ];
+    let in_both_formats = |(sql_type, text): (SqlType, &str)| {
+        let number = SqlType::all().position(|other| other == sql_type).expect("the type is listed") as u8;
+        let datum =
+            within_steps(|session| parse_text(sql_type, text, session).ok()).expect("the text is valid");
+        let binary = written(|out| write_binary(&datum, sql_type, out));
+        [[&[number, 0], text.as_bytes()].concat(), [&[number, 1], &binary[..]].concat()]
+    };
+    texts.into_iter().flat_map(in_both_formats).collect()
+}
+
+/// Reads a value as text or binary. Its text, its binary form and its stored form must give the same value and key again.
+fn value(bytes: &[u8]) -> bool {
+    let [number, format, input @ ..] = bytes else { return false };
+    let Some(sql_type) = SqlType::all().nth(usize::from(*number)) else { return false };
+    let outcome = within_steps(|session| {
+        let datum = match format % 2 {
+            0 => parse_text(sql_type, str::from_utf8(input).ok()?, session).ok()?,
+            _ => parse_binary(sql_type, input).ok()?,
+        };
+        let describe =
+            |datum: Datum| (to_text(&datum, sql_type, session), written(|out| write_key(&datum, out)), datum);
+        let stored = written(|out| write_stored(&datum, out));
+        let binary = written(|out| write_binary(&datum, sql_type, out));
+        let (original, mut rest) = (describe(datum), &stored[..]);
+        let is_skipped = skip_stored(&mut rest).is_ok() && rest.is_empty();
+        let copies = [
+            ("stored", read_stored(&mut &stored[..])),
+            ("binary", parse_binary(sql_type, &binary)),
+            ("text", parse_text(sql_type, &original.0, session)),
+        ];
+        Some((original, is_skipped, copies.map(|(form, copy)| (form, copy.map(describe)))))
+    });
+    let Some((original, is_skipped, copies)) = outcome else { return false };
+    assert!(is_skipped);
+    for (form, copy) in copies {
+        assert_eq!(copy.as_ref(), Ok(&original), "{form} form of {sql_type}");
+    }
+    true
+}
+
+/// Returns flags, a pattern and a text, with zeros between them.
+fn searches() -> Vec<Vec<u8>> {
+    let searches = [
+        "\0^(a|bc)*[^x-z[:digit:]]{2,3}\\d+$\0abcä-12",
+        "in\0(?:\\mÄ.*?\\M)\\s??\\y\0x\näb c",
+        "x\0(?w)\\A(\\w+) (\\.\\x41|\\u00e4)? # comment\0ab.A",
+    ];
+    searches.map(|search| search.as_bytes().to_vec()).into()
+}
+
+/// Searches a text. The automaton that only tests for a match must agree with the program that locates matches.
+fn search(bytes: &[u8]) -> bool {
+    let parts: Vec<&str> = str::from_utf8(bytes).unwrap_or_default().split('\0').collect();
+    let [flags, pattern, text] = parts[..] else { return false };
+    let call = |name: &str, values: &[Datum]| {
+        let function =
+            resolve_function(name, &vec![SqlType::TEXT; values.len()]).expect("the function exists");
+        let FunctionBody::Scalar(body) = function.body else { unreachable!("{name} returns one value") };
+        let (types, result) = (&function.arguments[..], function.result);
+        within_steps(|environment| body(&FunctionCall { values, types, result, environment }).ok())
+    };
+    let values = [text, pattern, flags].map(Datum::text);
+    let Some(is_match) = call("regexp_like", &values) else { return false };
+    if let Some(groups) = call("regexp_match", &values) {
+        assert_eq!(is_match, Datum::Bool(!groups.is_null()));
+    }
+    let all = format!("{flags}g");
+    if let Some(replaced) = call("regexp_replace", &[text, pattern, "\\&", &all].map(Datum::text)) {
+        assert_eq!(replaced, values[0]);
+    }
+    true
+}
+
+fn scripts() -> Vec<Vec<u8>> {
+    let scripts = [
+        "CREATE TABLE t (a serial PRIMARY KEY, b text UNIQUE)\nINSERT INTO t (b) VALUES ('x'), (NULL)\n\
+         BEGIN; UPDATE t SET a = a + 2 RETURNING *\nALTER TABLE t ADD c int CHECK (c > 0); COMMIT\n\
+         SELECT b, sum(a) OVER (ORDER BY b) FROM t LEFT JOIN t u USING (a, b) WHERE a IN (SELECT 3)",
+        "SELECT 1.5 ^ x, '{\"a\":1}'::jsonb -> 'a', to_char(now(), 'YYYY') FROM generate_series(1, 3) x GROUP BY x",
+    ];
+    scripts.map(|script| script.as_bytes().to_vec()).into()
+}
+
+/// Executes each line as a simple query. No statement may fail with an internal error, and each must obey a cancellation.
+fn script(bytes: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(bytes);
+    RUNTIME.block_on(async {
+        let mut session = new_session().await;
+        let (canceller, is_late) = (session.canceller(), Arc::new(AtomicBool::new(false)));
+        let late = is_late.clone();
+        let cancelling = task::spawn(async move {
+            loop {
+                sleep(PATIENCE).await;
+                late.store(true, Ordering::Relaxed);
+                canceller.cancel();
+            }
+        });
+        let mut is_valid = true;
+        for line in text.lines().take_while(|_| !is_late.load(Ordering::Relaxed)) {
+            let Err(error) = execute(&mut session, line).await else { continue };
+            assert!(
+                ![SqlState::INTERNAL_ERROR, SqlState::DATA_CORRUPTED].contains(&error.code),
+                "{line}: {error}"
+            );
+            is_valid &= error.code == SqlState::QUERY_CANCELED;
+        }
+        cancelling.abort();
+        is_valid
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::TARGETS;
+
+    #[test]
+    fn damaged_values_and_patterns_cause_no_panic() {
+        TARGETS[..2].iter().for_each(|target| target.run(10, 5000));
+    }
+
+    #[test]
+    fn damaged_scripts_cause_no_panic() {
+        TARGETS[2].run(10, 200);
+    }
+}
