@@ -63,7 +63,12 @@ fn fuzz(program: &Path, folder: &Path, name: &str, seconds: u32) -> io::Result<b
     let mut command = Command::new(program);
     command.current_dir(folder).env(TARGET_VARIABLE, name).stderr(File::create(&log)?);
     command.args([format!("corpus/{name}"), format!("-artifact_prefix=artifacts/{name}-")]);
-    command.args([&format!("-max_total_time={seconds}"), "-timeout=60", "-print_final_stats=1"]);
+    command.args([
+        &format!("-max_total_time={seconds}"),
+        "-len_control=10",
+        "-timeout=60",
+        "-print_final_stats=1",
+    ]);
     let before = cpu_ticks_of_children()?;
     let has_passed = command.status()?.success();
     let cpu_seconds = (cpu_ticks_of_children()? - before) / TICKS_PER_SECOND;

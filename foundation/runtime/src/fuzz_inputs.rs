@@ -2,14 +2,14 @@
 //! seed gives the same inputs.
 //!
 //! Each crate lists its decoders as [`FuzzTarget`]s. Its tests run each target for a limited number of rounds. The
-//! programs in `fuzz/` run the same targets without a limit, guided by code coverage.
+//! program in `fuzz/` runs the same targets without a limit, guided by code coverage.
 
 use crate::Entropy;
 
 /// A decoder for bytes from outside the process: from a socket, a file or the log.
 #[derive(Clone, Copy, Debug)]
 pub struct FuzzTarget {
-    /// Name of the target, which is also the name of its program and folder in `fuzz/`.
+    /// Name of the target, which is also the name of its folder in `fuzz/corpus`.
     pub name: &'static str,
     /// Returns valid inputs, from which damaged ones are made.
     pub samples: fn() -> Vec<Vec<u8>>,

@@ -41,11 +41,12 @@ const RUNTIME_ONLY: [&str; 30] = [
 ];
 
 /// Folders of crates to which the rule for `runtime` does not apply, each with the reason.
-const EXEMPT: [(&str, &str); 5] = [
+const EXEMPT: [(&str, &str); 6] = [
     ("foundation/runtime", "implements these calls for everyone else"),
     ("bench", "a client program that measures with the machine's clock, and starts peers"),
     ("tests/comparisons", "a client program that sends the same requests to Holdfast and to peers"),
     ("tests/integration", "starts servers and clients, and kills them"),
+    ("fuzz", "a tool that writes samples to files, and watches its own CPU time"),
     ("xtask", "automation"),
 ];
 
