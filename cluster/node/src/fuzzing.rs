@@ -54,6 +54,8 @@ fn records() -> Vec<Vec<u8>> {
         RaftRecord::HardState(hard_state.clone()),
         RaftRecord::TruncatedState(base(0)),
         RaftRecord::SnapshotInstalled(base(7)),
+        RaftRecord::EntryCopy(Default::default()),
+        RaftRecord::EndOfCopies,
     ];
     let bound = encode_clock_bound(Hlc(77 << 20));
     all.iter().map(|record| record.encode().into()).chain([bound]).collect()

@@ -100,11 +100,6 @@ class ProbeRunner:
             expect(self.errors[self.earlier_errors:], [], f"errors beside {attacked}")
             assert self.slowest_s < limit_s, f"a write beside {attacked} took {self.slowest_s:.1f} s"
 
-    def try_write(self, value):
-        """Writes an item with this value, whose outcome does not matter."""
-        with contextlib.suppress(Exception):
-            self.probe.write(0, value)
-
     def await_refusal(self):
         before = len(self.errors)
         soon("a write fails", lambda: len(self.errors) > before, PATIENCE_S)

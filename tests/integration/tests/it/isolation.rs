@@ -1,7 +1,8 @@
 //! Tests that no request stalls or ends a node, with the probes and the costliest requests of all protocols.
 
 use std::{
-    net::SocketAddr,
+    io::Write,
+    net::{SocketAddr, TcpStream},
     os::unix::process::ExitStatusExt,
     slice, thread,
     time::{Duration, Instant},
@@ -169,7 +170,15 @@ fn an_entry_that_ends_all_nodes_halts_only_its_group_until_the_operator_skips_it
     let mut halted = Probes::start(&["etcd"], &cluster.nodes, None);
     others.write_megabytes(0);
     halted.write_megabytes(1);
-    halted.run(json!(["try_write", "panic-in-apply"]));
+    // A client library would repeat the request, and so add a second such entry. The value is `panic-in-apply`.
+    let put = r#"{"key":"YQ==","value":"cGFuaWMtaW4tYXBwbHk="}"#;
+    let mut client = TcpStream::connect(cluster.nodes[0].etcd()).unwrap();
+    write!(
+        client,
+        "POST /v3/kv/put HTTP/1.1\r\nhost: localhost\r\ncontent-length: {}\r\n\r\n{put}",
+        put.len()
+    )
+    .unwrap();
 
     // The test restarts the nodes, as a supervisor would.
     let status = eventually("all replicas are halted", 3 * LIMIT, || {

@@ -355,11 +355,16 @@ impl Server {
     /// Starts the server again, with the same data and on the same ports, and waits until it is ready.
     pub(crate) fn restart(&mut self) {
         assert!(self.process.is_none(), "stop it first");
+        self.begin_restart();
+        self.wait_until_ready();
+    }
+
+    /// Works like [`Server::restart`], but does not wait, and accepts a process that has ended by itself.
+    pub(crate) fn begin_restart(&mut self) {
         for (listener, address) in &self.listeners {
             self.server_options.listen.insert(listener.clone(), address.to_string());
         }
         self.process = Some(spawn(self.server_options.command(), &self.log));
-        self.wait_until_ready();
     }
 
     /// Starts the server again and expects that it fails to start. See [`ServerOptions::refused`].
