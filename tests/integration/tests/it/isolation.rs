@@ -180,15 +180,12 @@ fn an_entry_that_ends_all_nodes_halts_only_its_group_until_the_operator_skips_it
     )
     .unwrap();
 
-    // The test restarts the nodes, as a supervisor would.
-    let status = eventually("all replicas are halted", 3 * LIMIT, || {
-        for node in &mut cluster.nodes {
-            if !node.runs() {
-                node.begin_restart();
-            }
-        }
+    // The third replica may lack the last entry of the others. It then never leads, and never fails again.
+    let status = eventually("two replicas are halted", 3 * LIMIT, || {
+        restart_ended(&mut cluster.nodes);
         let (is_healthy, status) = tool(&["status"], cluster.nodes[0].http());
-        (!is_healthy && status.contains("the Raft group etcd is halted on node 1, 2, 3")).then_some(status)
+        let nodes = status.split_once("the Raft group etcd is halted on node")?.1.split_once(", because")?.0;
+        (!is_healthy && nodes.contains(',')).then_some(status)
     });
     others.connect(&cluster.nodes);
     others.write_megabytes(1);
@@ -196,10 +193,22 @@ fn an_entry_that_ends_all_nodes_halts_only_its_group_until_the_operator_skips_it
 
     let command = status.split_once("`holdfast repair").unwrap().1.split('`').next().unwrap();
     let arguments: Vec<&str> = ["repair"].into_iter().chain(command.split_whitespace()).collect();
-    operate(&cluster.nodes[1], &arguments);
-    await_health(&cluster.nodes[0]);
+    eventually("the skip has made the cluster healthy", 3 * LIMIT, || {
+        restart_ended(&mut cluster.nodes);
+        tool(&arguments, cluster.nodes[1].http());
+        tool(&["status"], cluster.nodes[0].http()).0.then_some(())
+    });
     assert!(!tool(&arguments, cluster.nodes[1].http()).0, "nothing is left to skip");
     halted.connect(&cluster.nodes);
     halted.write_megabytes(1);
     halted.check();
+}
+
+/// Starts the nodes that have ended, as a supervisor would.
+fn restart_ended(nodes: &mut [Server]) {
+    for node in nodes {
+        if !node.runs() {
+            node.begin_restart();
+        }
+    }
 }

@@ -2,7 +2,7 @@
 
 use multi_raft::replica::EntryId;
 
-use super::{snapshots::with_short_log, *};
+use super::*;
 use crate::{LOG_FOLDER, entry_skipping::EntrySkipper, failed_entries::FailedEntries};
 
 const BUILD_ID: Option<u64> = Some(1);
@@ -40,12 +40,24 @@ impl Cluster {
     }
 }
 
-/// Returns a cluster of registered nodes whose replicas are all halted before the number 1.
+/// Returns a cluster of voters that apply their few entries again after each restart.
+fn with_large_memtables(seed: u64, size: u64) -> Cluster {
+    let mut settings = tiny();
+    settings.tree.memtable_bytes = 256 << 10;
+    let mut cluster = Cluster::registered(seed, size, settings);
+    let changed = cluster.node(1).change_members(TALLY_GROUP, Members::of((1..=size).map(NodeId)));
+    cluster.run_ticks(60);
+    assert_eq!(changed.result_now(), Ok(()));
+    cluster
+}
+
+/// Returns a cluster whose replicas are all halted before the number 1.
 fn halted_cluster(seed: u64, size: u64) -> (Cluster, EntryId) {
-    let mut cluster = with_short_log(seed, size, size, None);
+    let mut cluster = with_large_memtables(seed, size);
     let entry = cluster.count_to_two();
     (1..=size).for_each(|id| cluster.restart_halted(id, entry));
     cluster.run_ticks(80);
+    assert!((1..=size).all(|id| cluster.status(id).halted_before == Some(entry.index)));
     (cluster, entry)
 }
 
@@ -54,8 +66,7 @@ fn a_halted_group_serves_again_without_the_skipped_entry() {
     for (seed, size) in [(0, 1), (1, 3), (2, 3), (3, 3)] {
         let (mut cluster, entry) = halted_cluster(seed, size);
         for id in 1..=size {
-            let status = cluster.status(id);
-            assert_eq!((status.halted_before, status.is_leader), (Some(entry.index), false));
+            assert!(!cluster.status(id).is_leader);
             let (write, read) = (cluster.propose(id, 9), cluster.barrier(id));
             cluster.run_until_idle();
             assert_eq!(write.result_now().unwrap_err().kind, ErrorKind::Busy);
@@ -85,7 +96,7 @@ fn another_build_applies_the_entry() {
 #[test]
 fn a_replica_that_is_past_the_entry_prevents_the_skip_and_repairs_the_halted_one() {
     for seed in 0..3 {
-        let mut cluster = with_short_log(seed, 3, 3, None);
+        let mut cluster = with_large_memtables(seed, 3);
         let (entry, halted) = (cluster.count_to_two(), cluster.follower());
         cluster.restart_halted(halted, entry);
         assert_eq!(cluster.status(halted).halted_before, Some(entry.index));
