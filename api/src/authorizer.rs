@@ -544,7 +544,9 @@ fn needed_for(schema: &Schema, change: &SchemaChange) -> (Permission, ResourceNa
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use std::{collections::BTreeMap, sync::Mutex};
+    use std::collections::BTreeMap;
+
+    use runtime::sync::Mutex;
 
     use core_types::NodeId;
 
@@ -586,7 +588,7 @@ mod tests {
             let keyspaces = [("k".to_owned(), Arc::new(keyspace))].into();
             let schema = Arc::new(Mutex::new(Schema { keyspaces, ..Schema::default() }));
             let current = schema.clone();
-            let authorizer = Authorizer::with_roles(move || Arc::new(current.lock().unwrap().clone()));
+            let authorizer = Authorizer::with_roles(move || Arc::new(current.lock().clone()));
             let setup = Setup { schema, authorizer };
             setup.put(Role { is_superuser: true, ..role(1, "admin") });
             setup.put(role(2, "ann"));
@@ -596,7 +598,7 @@ mod tests {
 
         /// Creates or replaces a role. Like every change, this begins a new epoch.
         fn put(&self, role: Role) {
-            let mut schema = self.schema.lock().unwrap();
+            let mut schema = self.schema.lock();
             schema.epoch += 1;
             Arc::make_mut(&mut schema.access).roles.insert(role.name.clone(), Arc::new(role));
         }
@@ -608,7 +610,7 @@ mod tests {
         }
 
         fn log_in(&self, name: &str) -> Principal {
-            let role = self.schema.lock().unwrap().access.roles[name].id;
+            let role = self.schema.lock().access.roles[name].id;
             let (name, address) = (name.to_owned(), [127, 0, 0, 1].into());
             Principal::User(Arc::new(Login { role, name, protocol: "cql", address }))
         }
@@ -717,7 +719,7 @@ mod tests {
     fn clients_of_a_protocol_must_log_in_as_soon_as_the_roles_say_so() {
         let setup = Setup::new();
         let schema = setup.schema.clone();
-        let current = move || Arc::new(schema.lock().unwrap().clone());
+        let current = move || Arc::new(schema.lock().clone());
         let (etcd, other) =
             (Authorizer::for_protocol("etcd", current.clone()), Authorizer::for_protocol("other", current));
         let ann = setup.log_in("ann");
@@ -732,8 +734,8 @@ mod tests {
             let change = AccessChange::RequireLogin { protocol, is_required };
             assert!(setup.refusal(&ann, change.clone()).is_some(), "only superusers may do this");
             assert_eq!(setup.refusal(&setup.log_in("admin"), change.clone()), None);
-            let changed = setup.schema.lock().unwrap().access.after(&change, RoleId(9)).unwrap();
-            setup.schema.lock().unwrap().access = Arc::new(changed);
+            let changed = setup.schema.lock().access.after(&change, RoleId(9)).unwrap();
+            setup.schema.lock().access = Arc::new(changed);
             assert_eq!(etcd.requires_login(), is_required);
             for principal in [&Principal::Anonymous, &ann] {
                 assert_eq!(may_read(&etcd, principal), !is_required);
@@ -778,7 +780,7 @@ mod tests {
             };
             assert!(authorize(&ann).is_ok() && authorize(&Principal::Anonymous).is_err());
         }
-        assert_eq!(*recorder.0.lock().unwrap(), ["refused MODIFY on znodes:/", "refused MODIFY on keys:*"]);
+        assert_eq!(*recorder.0.lock(), ["refused MODIFY on znodes:/", "refused MODIFY on keys:*"]);
     }
 
     #[test]
@@ -966,11 +968,11 @@ mod tests {
         fn on_login(&self, _: &Login, _: bool) {}
 
         fn on_refused(&self, _: &Principal, permission: Permission, resource: &ResourceName) {
-            self.0.lock().unwrap().push(format!("refused {} on {resource}", permission.name()));
+            self.0.lock().push(format!("refused {} on {resource}", permission.name()));
         }
 
         fn on_change(&self, _: &Principal, change: &SchemaChange) {
-            self.0.lock().unwrap().push(format!("{change:?}"));
+            self.0.lock().push(format!("{change:?}"));
         }
     }
 
@@ -982,7 +984,7 @@ mod tests {
         assert!(!setup.is_allowed(&ann, Action::Read, TABLE));
         assert!(setup.refusal(&ann, alter("ann", Some(true), None)).is_some());
         assert_eq!(setup.refusal(&ann, alter("ann", None, None)), None);
-        let records = recorder.0.lock().unwrap();
+        let records = recorder.0.lock();
         assert_eq!(records[..2], ["refused SELECT on table:k.t", "refused ALTER on role:ann"]);
         assert!(records[2].contains("AlterRole") && records[2].contains("kind"), "{records:?}");
         assert!(records.len() == 3 && !records[2].contains("new"), "{records:?}");

@@ -136,6 +136,8 @@ pub(crate) fn parse(bytes: &[u8]) -> Result<Vec<(EntryId, Reason)>, Error> {
 
 #[cfg(test)]
 mod tests {
+    #![allow(clippy::unwrap_used)]
+
     use super::*;
 
     const ENTRY: EntryId = EntryId { group: GroupId(3), index: 7, term: 2 };

@@ -3,15 +3,12 @@
 
 #![allow(clippy::unwrap_used)]
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use api::{Completion, CompletionQueue};
 use bytes::Bytes;
 use core_types::{Error, ErrorKind, Hlc, NodeId};
+use runtime::sync::Mutex;
 use runtime::{CLOCK_DIFFERENCE_MAX_US, Clock, Entropy, HybridClock};
 use transport::{IncomingMessage, MessageClass, SendError, Transport};
 
@@ -36,10 +33,10 @@ impl Transport for Link {
     fn send(&self, to: NodeId, class: MessageClass, message: Bytes) -> Result<(), SendError> {
         assert_eq!(class, MessageClass::Rows);
         assert!(explain(&message).is_some());
-        if let Some(error) = *self.1.error.lock().unwrap() {
+        if let Some(error) = *self.1.error.lock() {
             return Err(error);
         }
-        self.1.packets.lock().unwrap().push((to, self.0, message));
+        self.1.packets.lock().push((to, self.0, message));
         Ok(())
     }
 }
@@ -54,8 +51,8 @@ struct Recorder {
 impl Service for Recorder {
     fn handle(&self, _from: NodeId, request: IncomingMessage, responder: Responder) {
         let id = u64::from_le_bytes(request[..].try_into().unwrap());
-        *self.handled.lock().unwrap().entry(id).or_default() += 1;
-        self.unanswered.lock().unwrap().push((id, responder));
+        *self.handled.lock().entry(id).or_default() += 1;
+        self.unanswered.lock().push((id, responder));
     }
 }
 
@@ -65,7 +62,7 @@ struct Answers(Mutex<BTreeMap<u64, Vec<Result<Bytes, Error>>>>);
 
 impl CompletionQueue<Bytes> for Answers {
     fn complete(&self, id: u64, answer: Result<Bytes, Error>) {
-        self.0.lock().unwrap().entry(id).or_default().push(answer);
+        self.0.lock().entry(id).or_default().push(answer);
     }
 }
 
@@ -130,7 +127,7 @@ impl Pair {
     /// Delivers all messages in order, until none is left.
     fn deliver_all(&self) {
         loop {
-            let packets = std::mem::take(&mut *self.network.packets.lock().unwrap());
+            let packets = std::mem::take(&mut *self.network.packets.lock());
             if packets.is_empty() {
                 return;
             }
@@ -145,7 +142,7 @@ impl Pair {
 
     /// Returns the only answer to a request.
     fn answer(&self, id: u64) -> Result<Bytes, Error> {
-        let answers = self.answers.0.lock().unwrap().remove(&id).unwrap_or_default();
+        let answers = self.answers.0.lock().remove(&id).unwrap_or_default();
         assert_eq!(answers.len(), 1, "answers to request {id}: {answers:?}");
         answers.into_iter().next().unwrap()
     }
@@ -155,12 +152,12 @@ impl Pair {
     }
 
     fn handled(&self, id: u64) -> u32 {
-        self.recorder.handled.lock().unwrap().get(&id).copied().unwrap_or(0)
+        self.recorder.handled.lock().get(&id).copied().unwrap_or(0)
     }
 
     /// Removes and returns the responder of the request that was handled first.
     fn responder(&self) -> Responder {
-        self.recorder.unanswered.lock().unwrap().remove(0).1
+        self.recorder.unanswered.lock().remove(0).1
     }
 }
 
@@ -210,11 +207,11 @@ fn a_request_that_was_not_sent_fails_at_once() {
         (SendError::MessageTooLarge, ErrorKind::Invalid),
     ];
     for (error, expected) in errors {
-        *pair.network.error.lock().unwrap() = Some(error);
+        *pair.network.error.lock() = Some(error);
         pair.call(0, 1);
         assert_eq!(pair.error_kind(1), expected);
     }
-    *pair.network.error.lock().unwrap() = None;
+    *pair.network.error.lock() = None;
     pair.nodes[0].rpc.call(NodeId(3), ServiceId::Writes, Bytes::new(), TIMEOUT, pair.completion(2));
     assert_eq!(pair.error_kind(2), UNAVAILABLE, "node 3 is not known");
     pair.nodes[0].rpc.call(NodeId(2), ServiceId::Repair, Bytes::new(), TIMEOUT, pair.completion(3));
@@ -230,30 +227,30 @@ fn an_answer_waits_until_the_node_is_connected_to_the_caller() {
     let pair = Pair::new();
     (1..=2).for_each(|id| pair.call(0, id));
     pair.deliver_all();
-    *pair.network.error.lock().unwrap() = Some(SendError::Disconnected);
+    *pair.network.error.lock() = Some(SendError::Disconnected);
     pair.responder().respond(Ok(Bytes::from_static(b"done")));
     pair.pass_time(TIMEOUT / 4);
-    *pair.network.error.lock().unwrap() = None;
+    *pair.network.error.lock() = None;
     pair.pass_time(TIMEOUT / 4);
     pair.deliver_all();
     assert_eq!(pair.answer(1), Ok(Bytes::from_static(b"done")));
 
     // An answer for which the caller does not wait any more is dropped.
-    *pair.network.error.lock().unwrap() = Some(SendError::Disconnected);
+    *pair.network.error.lock() = Some(SendError::Disconnected);
     pair.responder().respond(Ok(Bytes::new()));
     pair.pass_time(TIMEOUT / 2);
-    *pair.network.error.lock().unwrap() = None;
+    *pair.network.error.lock() = None;
     pair.pass_time(TIMEOUT / 2);
-    assert_eq!((pair.error_kind(2), pair.network.packets.lock().unwrap().len()), (UNCERTAIN, 0));
+    assert_eq!((pair.error_kind(2), pair.network.packets.lock().len()), (UNCERTAIN, 0));
 }
 
 #[test]
 fn a_request_waits_until_this_node_is_connected_to_a_node_that_is_up() {
     let pair = Pair::new();
-    *pair.network.error.lock().unwrap() = Some(SendError::Connecting);
+    *pair.network.error.lock() = Some(SendError::Connecting);
     pair.call(0, 1);
     pair.pass_time(TIMEOUT / 4);
-    *pair.network.error.lock().unwrap() = None;
+    *pair.network.error.lock() = None;
     pair.pass_time(TIMEOUT / 4);
     pair.deliver_all();
     pair.responder().respond(Ok(Bytes::from_static(b"done")));
@@ -277,7 +274,7 @@ fn without_an_answer_a_call_ends_when_its_time_has_passed_or_the_connection_brea
     // The answer is late.
     responder.respond(Ok(Bytes::new()));
     pair.deliver_all();
-    assert!(pair.answers.0.lock().unwrap().is_empty());
+    assert!(pair.answers.0.lock().is_empty());
 }
 
 #[test]
@@ -339,7 +336,7 @@ fn messages_advance_the_clock_and_nodes_that_are_far_ahead_are_rejected() {
 
     sender.hybrid_clock.next();
     pair.call(0, 2);
-    let repeated = pair.network.packets.lock().unwrap().clone();
+    let repeated = pair.network.packets.lock().clone();
     pair.deliver_all();
     assert_eq!((pair.error_kind(2), pair.handled(2)), (UNAVAILABLE, 0));
     assert_eq!(receiver.hybrid_clock.now(), Hlc(CLOCK_DIFFERENCE_MAX_US));
@@ -355,24 +352,24 @@ fn timers_run_in_order_and_may_set_others() {
     let rpc = &pair.nodes[0].rpc;
     let (ran, woken) = (Arc::new(Mutex::new(Vec::new())), Arc::new(Mutex::new(0)));
     let counted = woken.clone();
-    rpc.on_first_timer(Box::new(move || *counted.lock().unwrap() += 1));
+    rpc.on_first_timer(Box::new(move || *counted.lock() += 1));
     for delay_ms in [300, 100, 200] {
         let (ran, again) = (ran.clone(), rpc.clone());
         rpc.after(
             Duration::from_millis(delay_ms),
             Box::new(move || {
-                ran.lock().unwrap().push(delay_ms);
-                again.after(Duration::ZERO, Box::new(move || ran.lock().unwrap().push(delay_ms + 1)));
+                ran.lock().push(delay_ms);
+                again.after(Duration::ZERO, Box::new(move || ran.lock().push(delay_ms + 1)));
             }),
         );
     }
-    assert_eq!(*woken.lock().unwrap(), 1);
+    assert_eq!(*woken.lock(), 1);
     pair.pass_time(Duration::from_millis(99));
-    assert!(ran.lock().unwrap().is_empty() && rpc.has_timers());
+    assert!(ran.lock().is_empty() && rpc.has_timers());
     pair.pass_time(Duration::from_millis(101));
-    assert_eq!(*ran.lock().unwrap(), [100, 200]);
+    assert_eq!(*ran.lock(), [100, 200]);
     pair.pass_time(Duration::from_millis(50));
-    assert_eq!(*ran.lock().unwrap(), [100, 200, 101, 201]);
+    assert_eq!(*ran.lock(), [100, 200, 101, 201]);
     rpc.close();
     assert!(!rpc.has_timers());
     rpc.after(Duration::ZERO, Box::new(|| panic!("the node has stopped")));
@@ -416,7 +413,7 @@ fn no_request_is_handled_twice_and_no_outcome_is_wrong() {
 
 /// Delivers a random message, loses it, or delivers it and keeps it for later.
 fn deliver_any(pair: &Pair, entropy: &Entropy) {
-    let mut packets = pair.network.packets.lock().unwrap();
+    let mut packets = pair.network.packets.lock();
     if packets.is_empty() {
         return;
     }
@@ -431,7 +428,7 @@ fn deliver_any(pair: &Pair, entropy: &Entropy) {
 
 /// Answers a random request that was handled, or drops its responder.
 fn answer_any(pair: &Pair, entropy: &Entropy) {
-    let mut unanswered = pair.recorder.unanswered.lock().unwrap();
+    let mut unanswered = pair.recorder.unanswered.lock();
     if unanswered.is_empty() {
         return;
     }

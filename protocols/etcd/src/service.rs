@@ -254,7 +254,7 @@ pub(crate) fn member_id(cluster: &Cluster, node: NodeId) -> u64 {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use std::sync::Mutex;
+    use runtime::sync::Mutex;
 
     use api::{AccessObserver, Login, SchemaChange};
 
@@ -269,7 +269,7 @@ mod tests {
         fn on_login(&self, _: &Login, _: bool) {}
 
         fn on_refused(&self, _: &Principal, _: Permission, resource: &ResourceName) {
-            self.0.lock().unwrap().push(resource.to_string());
+            self.0.lock().push(resource.to_string());
         }
 
         fn on_change(&self, _: &Principal, _: &SchemaChange) {}
@@ -281,6 +281,6 @@ mod tests {
         let refusals = Arc::new(Refusals::default());
         service.store.authorizer.set_observer(refusals.clone());
         assert_eq!(block_on(service.barrier(&caller())), Err(errors::USER_EMPTY));
-        assert_eq!(*refusals.0.lock().unwrap(), ["keys:*"]);
+        assert_eq!(*refusals.0.lock(), ["keys:*"]);
     }
 }

@@ -3,12 +3,10 @@
 #![allow(clippy::unwrap_used)]
 #![allow(clippy::disallowed_methods, reason = "tests may use the system directly")]
 
-use std::{
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use core_types::{Error, ErrorKind};
+use runtime::sync::Mutex;
 use runtime::{Clock, net, time::sleep};
 use tls::test_certificates::{Authority, Folder};
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
@@ -41,7 +39,7 @@ impl Script {
     async fn start_on(ip: [u8; 4], responses: &[String], tls: Option<TlsAcceptor>) -> Script {
         let listener = net::listen((ip, 0).into()).await.unwrap();
         let script = Script { port: listener.local_addr().unwrap().port(), ..Script::default() };
-        script.responses.lock().unwrap().extend(responses.iter().rev().cloned());
+        script.responses.lock().extend(responses.iter().rev().cloned());
         let served = script.clone();
         tokio::spawn(async move {
             for number in 0.. {
@@ -65,8 +63,8 @@ impl Script {
                 stream.read_line(&mut head).await.ok().filter(|bytes| *bytes > 0)?;
             }
             let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
-            self.requests.lock().unwrap().push((number, head));
-            let response = self.responses.lock().unwrap().pop();
+            self.requests.lock().push((number, head));
+            let response = self.responses.lock().pop();
             let Some(response) = response else { return std::future::pending().await };
             // Reads like a slow link: 16 MiB take more than twice the patience.
             let mut body = vec![0; length.unwrap_or(0)];
@@ -97,11 +95,11 @@ impl Script {
     }
 
     fn head(&self, index: usize) -> String {
-        self.requests.lock().unwrap()[index].1.clone()
+        self.requests.lock()[index].1.clone()
     }
 
     fn connections(&self) -> Vec<usize> {
-        self.requests.lock().unwrap().iter().map(|(number, _)| *number).collect()
+        self.requests.lock().iter().map(|(number, _)| *number).collect()
     }
 }
 

@@ -11,10 +11,9 @@
 //!
 //! A write without an answer may take effect at any later time, or never.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex},
-};
+use std::{collections::BTreeMap, sync::Arc};
+
+use runtime::sync::Mutex;
 
 use crate::linearizability::Summary;
 

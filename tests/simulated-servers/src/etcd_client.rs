@@ -10,7 +10,7 @@ use std::{
     collections::BTreeMap,
     io,
     sync::{
-        Arc, PoisonError,
+        Arc,
         atomic::{AtomicI64, Ordering},
     },
     time::Duration,
@@ -155,7 +155,7 @@ impl EtcdClient {
     fn note(&self, began_us: u64, request: EtcdRequest, outcome: EtcdOutcome) {
         let ended_us = if outcome == EtcdOutcome::Unknown { u64::MAX } else { self.host.now_us() };
         let op = EtcdOp { began_us, ended_us, request, outcome };
-        self.history.lock().unwrap_or_else(PoisonError::into_inner).push(op);
+        self.history.lock().push(op);
     }
 
     /// Sends a request and waits for the answer. Connects to a server first if necessary.

@@ -3,12 +3,13 @@
 use std::{
     net::{IpAddr, SocketAddr},
     path::PathBuf,
-    sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
+    sync::{Arc, Weak},
     time::Duration,
 };
 
 use core_types::ErrorKind;
 use node::{Health, ManualDriver, Node};
+use runtime::sync::{Mutex, MutexGuard};
 use runtime::{
     Clock, Disk, Entropy, Env, SimDisk,
     simulation::{Network, OperatorFiles, Process},
@@ -103,7 +104,7 @@ impl Host {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.state.lock()
     }
 
     /// Calls `action` with the server, if it is running.

@@ -6,12 +6,13 @@ use std::{
     io,
     process::ExitCode,
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc,
         atomic::{AtomicU64, Ordering},
     },
     time::Duration,
 };
 
+use runtime::sync::Mutex;
 use runtime::{Clock, simulation::OperatorFiles, task};
 use simulated_servers::{ProtocolBug, ServerFault, ServerRunReport, ServerScenario, certificates, run};
 
@@ -158,10 +159,6 @@ struct Totals {
     failed: Vec<(u64, String)>,
 }
 
-fn lock(totals: &Mutex<Totals>) -> std::sync::MutexGuard<'_, Totals> {
-    totals.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 /// Runs seeds in parallel, one thread for each core.
 fn run_batch(args: Args) -> io::Result<bool> {
     // Panics in servers are not printed when they happen, but reported as violations with their seed.
@@ -188,20 +185,20 @@ fn run_batch(args: Args) -> io::Result<bool> {
         workers.push(task::spawn_thread("sim-servers", move || {
             loop {
                 let nth = next.fetch_add(1, Ordering::Relaxed);
-                if !continues(nth, &lock(&totals)) {
+                if !continues(nth, &totals.lock()) {
                     break;
                 }
                 let plan = ServerScenario::of(args.first + nth);
                 let report = run(&plan, &certificates);
                 let again = nth.is_multiple_of(TWICE_EVERY).then(|| run(&plan, &certificates));
-                lock(&totals).add(&plan, &report, again.as_ref());
+                totals.lock().add(&plan, &report, again.as_ref());
             }
         })?);
     }
     for worker in workers {
         worker.join().map_err(|_| io::Error::other("a thread of the simulator panicked"))?;
     }
-    let totals = lock(&totals);
+    let totals = totals.lock();
     let real = clock.time_since_boot() - started;
     println!(
         "{} seeds of whole servers: {} requests answered, {} writes without an answer, {} sessions expired early; {} s simulated in {:.1} s",

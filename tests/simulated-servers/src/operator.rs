@@ -3,12 +3,10 @@
 //! The operator knows only whether `holdfast status --strict` would succeed at a random server. Whenever it would,
 //! any server loses its disk for good, and joins again with an empty one.
 
-use std::{
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use node::Health;
+use runtime::sync::Mutex;
 
 use crate::{plan::ServerFault, run::ServerSimulation};
 
@@ -28,7 +26,7 @@ impl ServerSimulation {
         if !self.plan.faults.contains(&ServerFault::LostDisk) {
             return;
         }
-        let answer = self.operator.answer.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let answer = self.operator.answer.lock().take();
         match answer {
             Some(health) if self.permits_loss(&health) => self.lose_disk(),
             None if self.now() < self.operator.ask_again_at => return,
@@ -37,7 +35,7 @@ impl ServerSimulation {
         // A late answer to the previous question must not count, because it may be from before the loss.
         self.operator = Operator::default();
         let answer = self.operator.answer.clone();
-        let store = move |health| *answer.lock().unwrap_or_else(PoisonError::into_inner) = Some(health);
+        let store = move |health| *answer.lock() = Some(health);
         if self.any_host().ask_for_health(store) {
             self.operator.ask_again_at = self.now() + ANSWER_LIMIT;
         }

@@ -5,7 +5,7 @@ use std::{
     collections::BTreeMap,
     hash::{DefaultHasher, Hash, Hasher},
     sync::{
-        Arc, PoisonError,
+        Arc,
         atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering},
     },
     time::Duration,
@@ -80,7 +80,7 @@ pub fn run(plan: &ServerScenario, certificates: &OperatorFiles) -> ServerRunRepo
         let Summary { acknowledged, refused, unknown, .. } = result.clone().unwrap_or_default();
         let lost = run.history.lost.load(Ordering::Relaxed);
         let expired_early = (lost > 0).then(|| format!("{lost} sessions expired too early"));
-        let violation = run.history.wrong.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let violation = run.history.wrong.lock().take();
         ServerRunReport {
             answered: acknowledged + refused,
             unknown,
@@ -171,7 +171,7 @@ impl ServerSimulation {
             let checked = runtime::time::timeout(BOUND, client.look_for_remains(session)).await;
             checked.ok_or("a client could not read after the faults had ended")?;
         }
-        linearizability::check(&history.ops.lock().unwrap_or_else(PoisonError::into_inner))
+        linearizability::check(&history.ops.lock())
     }
 
     /// Runs etcd clients while others watch all keys, and checks their history.
@@ -202,7 +202,7 @@ impl ServerSimulation {
                 received.ok_or("a watch has not received all events after the faults had ended")?;
             events.push(received.map_err(|error| format!("a watch failed: {error}"))?);
         }
-        etcd_checker::check(&history.lock().unwrap_or_else(PoisonError::into_inner), &events)
+        etcd_checker::check(&history.lock(), &events)
     }
 
     /// Lets clients use the servers while faults happen, and until the servers have recovered. Returns the clients.

@@ -8,12 +8,13 @@ use std::{
     collections::BTreeMap,
     io,
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc,
         atomic::{AtomicU64, Ordering},
     },
 };
 
 use runtime::net::Stream;
+use runtime::sync::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use zookeeper::script::requests;
 
@@ -60,7 +61,7 @@ pub(crate) struct History {
 
 impl History {
     fn report_violation(&self, violation: String) {
-        self.wrong.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(violation);
+        self.wrong.lock().get_or_insert(violation);
     }
 }
 
@@ -202,7 +203,7 @@ impl ZooKeeperClient {
             op_kind,
             answer: OpOutcome::Unknown,
         };
-        self.history.ops.lock().unwrap_or_else(PoisonError::into_inner).push(op);
+        self.history.ops.lock().push(op);
     }
 
     /// Reads a znode. Returns true if the answer shows its content or its absence.
@@ -287,7 +288,7 @@ impl ZooKeeperClient {
         // A write without an answer may still be forwarded between servers, and take effect at any later time.
         let ended_us = if answer == OpOutcome::Unknown { u64::MAX } else { self.host.now_us() };
         let op = Op { session: self.session, began_us, ended_us, op_kind, answer };
-        self.history.ops.lock().unwrap_or_else(PoisonError::into_inner).push(op);
+        self.history.ops.lock().push(op);
     }
 
     /// Sends a request and waits for the answer. Connects to a server first if necessary. After an error, the outcome

@@ -3,11 +3,12 @@
 use std::{
     io,
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc,
         atomic::{AtomicU64, Ordering},
     },
 };
 
+use runtime::sync::Mutex;
 use runtime::task;
 
 use crate::{
@@ -87,7 +88,7 @@ pub fn run_many(
         workers.push(task::spawn_thread("sim", move || {
             loop {
                 let nth = next.fetch_add(1, Ordering::Relaxed);
-                let so_far = lock(&totals);
+                let so_far = totals.lock();
                 if !more(nth, &so_far) || so_far.failed.len() >= batch_options.failures_max {
                     break;
                 }
@@ -99,20 +100,16 @@ pub fn run_many(
                 let options = Options { bug: batch_options.bug, ..Options::default() };
                 let report = run(&plan, options);
                 let again = nth.is_multiple_of(TWICE_EVERY).then(|| run(&plan, options));
-                lock(&totals).add(report, again);
+                totals.lock().add(report, again);
             }
         })?);
     }
     for worker in workers {
         worker.join().map_err(|_| io::Error::other("a thread of the simulator panicked"))?;
     }
-    let mut totals = std::mem::take(&mut *lock(&totals));
+    let mut totals = std::mem::take(&mut *totals.lock());
     totals.failed.sort();
     Ok(totals)
-}
-
-fn lock(totals: &Mutex<Totals>) -> std::sync::MutexGuard<'_, Totals> {
-    totals.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Totals {

@@ -1,11 +1,12 @@
 //! Simulates the clients. Each client performs one operation at a time, records the outcome, and gives up if the answer
 //! takes too long.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use api::{Completion, CompletionQueue};
 use bytes::Bytes;
 use core_types::{Error, ErrorKind};
+use runtime::sync::Mutex;
 
 use crate::{
     coverage::CoveragePoint,
@@ -42,11 +43,11 @@ type Answer = (OpId, Result<OpOutcome, Error>);
 
 impl CompletedOps {
     fn put(&self, op: OpId, answer: Result<OpOutcome, Error>) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).push((op, answer));
+        self.0.lock().push((op, answer));
     }
 
     fn take(&self) -> Vec<Answer> {
-        std::mem::take(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut self.0.lock())
     }
 }
 

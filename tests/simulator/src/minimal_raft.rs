@@ -6,7 +6,7 @@
 
 use std::{
     collections::{BTreeMap, VecDeque},
-    sync::{Arc, Mutex},
+    sync::Arc,
 };
 
 use api::{Completion, EmptyStateStore, StateChanges, StateMachine};
@@ -18,6 +18,7 @@ use raft::{
     storage::MemStorage,
 };
 use runtime::Entropy;
+use runtime::sync::Mutex;
 use transport::{IncomingMessage, MessageClass as LinkClass, MessageHandler, Transport};
 use wal::{Log, LogSettings, LogWorker, LogWriter};
 
@@ -34,7 +35,7 @@ struct Inbox(Mutex<Vec<(NodeId, Bytes)>>);
 
 impl MessageHandler for Inbox {
     fn on_message(&self, from: NodeId, _class: LinkClass, message: IncomingMessage) {
-        self.0.lock().unwrap().push((from, message.bytes().clone()));
+        self.0.lock().push((from, message.bytes().clone()));
     }
 
     fn on_connected(&self, _node: NodeId, _start: u64) {}
@@ -136,7 +137,7 @@ impl SimulatedNode for MinimalRaftNode {
     }
 
     fn turn(&mut self) -> Result<bool, Error> {
-        let received = std::mem::take(&mut *self.inbox.0.lock().unwrap());
+        let received = std::mem::take(&mut *self.inbox.0.lock());
         for (_, bytes) in received {
             match decode(&bytes)? {
                 Received::Raft(message) => _ = self.core.step(message),
@@ -144,7 +145,7 @@ impl SimulatedNode for MinimalRaftNode {
             }
             self.draw_timeout();
         }
-        let durable = std::mem::take(&mut *self.durable.lock().unwrap());
+        let durable = std::mem::take(&mut *self.durable.lock());
         for number in durable {
             self.persisted(number);
         }
@@ -283,7 +284,7 @@ impl MinimalRaftNode {
         let durable = self.durable.clone();
         let on_durable = Box::new(move |outcome: Result<Lsn, Error>| {
             if outcome.is_ok() {
-                durable.lock().unwrap().push(number);
+                durable.lock().push(number);
             }
         });
         let records: Vec<_> = records.iter().map(|record| (STREAM, &record[..])).collect();

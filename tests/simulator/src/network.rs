@@ -7,12 +7,13 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 
 use bytes::Bytes;
 use core_types::NodeId;
 use runtime::Entropy;
+use runtime::sync::{Mutex, MutexGuard};
 use transport::{MessageClass, SendError, Transport};
 
 use crate::plan::{FaultKind, Scenario};
@@ -63,7 +64,7 @@ impl SimulatedTransport {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -12,12 +12,13 @@
 use std::{
     collections::BTreeMap,
     hash::{DefaultHasher, Hasher},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 
 use api::{ReadTier, StateChanges, StateMachine, StateStore};
 use bytes::Bytes;
 use core_types::{DecodeError, Decoder, Encoder, Error};
+use runtime::sync::{Mutex, MutexGuard};
 
 use crate::{
     history::{Op, OpAnswer, OpKind},
@@ -81,7 +82,7 @@ pub(crate) struct SharedRegisters(Arc<Mutex<RegisterState>>);
 
 impl SharedRegisters {
     pub(crate) fn lock(&self) -> MutexGuard<'_, RegisterState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

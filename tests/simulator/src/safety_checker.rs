@@ -4,10 +4,9 @@
 //! incarnation of the same replica, must apply the same entry at this index and reach the same state. This is the
 //! property State Machine Safety of the Raft paper (section 5.4.3), checked at each entry and not only at the end.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::BTreeMap, sync::Arc};
+
+use runtime::sync::{Mutex, MutexGuard};
 
 /// The safety checker of a run. Clones share the same data.
 #[derive(Clone, Debug, Default)]
@@ -82,7 +81,7 @@ impl SafetyChecker {
     }
 
     fn lock(&self) -> MutexGuard<'_, AppliedEntries> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

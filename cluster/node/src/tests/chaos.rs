@@ -14,7 +14,7 @@
 use std::{
     collections::BTreeSet,
     panic::{AssertUnwindSafe, catch_unwind},
-    sync::{Arc, Mutex},
+    sync::Arc,
 };
 
 use api::{
@@ -23,6 +23,7 @@ use api::{
 };
 use bytes::Bytes;
 use core_types::{Error, NodeId};
+use runtime::sync::Mutex;
 
 use super::{cluster::Cluster, power_cut::permit, tiny};
 use crate::{Members, Settings};
@@ -48,12 +49,12 @@ pub(super) struct ObservedStateMachine {
 impl StateMachine for ObservedStateMachine {
     fn apply(&mut self, index: u64, entry: &[u8], changes: &mut StateChanges) -> Result<Bytes, Error> {
         let result = self.recorder.apply(index, entry, changes)?;
-        *self.view.lock().unwrap() = Some(decode_tally(&result)?);
+        *self.view.lock() = Some(decode_tally(&result)?);
         Ok(result)
     }
 
     fn restore(&mut self, state: Arc<dyn StateStore>) -> Result<(), Error> {
-        *self.view.lock().unwrap() = None;
+        *self.view.lock() = None;
         self.recorder.restore(state)
     }
 
@@ -63,8 +64,8 @@ impl StateMachine for ObservedStateMachine {
 
     /// Answers with the note and the number of entries in `view`.
     fn on_notification(&mut self, note: &[u8]) -> Bytes {
-        self.notifications.lock().unwrap().push(Bytes::copy_from_slice(note));
-        let count = self.view.lock().unwrap().as_ref().map_or(0, Vec::len);
+        self.notifications.lock().push(Bytes::copy_from_slice(note));
+        let count = self.view.lock().as_ref().map_or(0, Vec::len);
         [note, format!(" after {count}").as_bytes()].concat().into()
     }
 }
@@ -78,7 +79,7 @@ struct Answers {
 impl CompletionQueue<Bytes> for Answers {
     fn complete(&self, number: u64, answer: Result<Bytes, Error>) {
         if let Ok(bytes) = answer {
-            self.of.lock().unwrap().push((number, decode_tally(&bytes).unwrap()));
+            self.of.lock().push((number, decode_tally(&bytes).unwrap()));
         }
     }
 }
@@ -94,10 +95,10 @@ struct PendingRead {
 
 impl CompletionQueue<()> for PendingRead {
     fn complete(&self, _tag: u64, answer: Result<(), Error>) {
-        let view = self.view.lock().unwrap();
+        let view = self.view.lock();
         if let (Ok(()), Some(seen)) = (answer, &*view) {
             let missed = self.must.iter().filter(|number| !seen.contains(number));
-            self.missed.lock().unwrap().extend(missed);
+            self.missed.lock().extend(missed);
         }
     }
 }
@@ -156,7 +157,7 @@ impl Program {
 
     fn read(&mut self) {
         let id = self.any_node();
-        let must = self.answers.of.lock().unwrap().iter().map(|(number, _)| *number).collect();
+        let must = self.answers.of.lock().iter().map(|(number, _)| *number).collect();
         let pending_read =
             Arc::new(PendingRead { must, view: self.cluster.view(id), missed: self.missed.clone() });
         let store = self.cluster.node(id).store();
@@ -225,13 +226,13 @@ impl Program {
     }
 
     fn check(&mut self) {
-        assert_eq!(*self.missed.lock().unwrap(), [], "reads did not see acknowledged entries");
+        assert_eq!(*self.missed.lock(), [], "reads did not see acknowledged entries");
         let leader = self.cluster.leader();
         let all = self.cluster.tally(leader, 0);
         self.cluster.run_ticks(60);
         let unique: BTreeSet<_> = all.iter().collect();
         assert_eq!(unique.len(), all.len(), "an entry was applied twice: {all:?}");
-        for (number, seen) in &*self.answers.of.lock().unwrap() {
+        for (number, seen) in &*self.answers.of.lock() {
             assert!(all.starts_with(seen), "the answer to {number} was {seen:?}, but the history is {all:?}");
             assert_eq!(seen.last(), Some(number));
         }
@@ -245,7 +246,7 @@ impl Program {
                 self.cluster.status(leader).applied_index,
                 "node {id}"
             );
-            assert_eq!(self.cluster.view(id).lock().unwrap().as_ref(), Some(&all), "node {id}");
+            assert_eq!(self.cluster.view(id).lock().as_ref(), Some(&all), "node {id}");
         }
     }
 }

@@ -45,7 +45,7 @@ use std::{
     future::Future,
     pin::Pin,
     sync::{
-        Arc, Mutex,
+        Arc,
         atomic::{AtomicU64, Ordering},
     },
     task::{Context, Poll, Waker},
@@ -57,6 +57,7 @@ use api::{
 };
 use bytes::Bytes;
 use core_types::{ColumnId, Error, ErrorKind, GroupId, NodeId, TableId};
+use runtime::sync::Mutex;
 use runtime::{Clock, Disk, Entropy, Env, SimDisk};
 use transport::{IncomingMessage, MessageClass, SendError, Transport};
 
@@ -98,15 +99,15 @@ struct SimulatedTransport {
 
 impl Transport for SimulatedTransport {
     fn send(&self, to: NodeId, class: MessageClass, message: Bytes) -> Result<(), SendError> {
-        if self.network.cut.lock().unwrap().contains(&(self.node, to)) {
+        if self.network.cut.lock().contains(&(self.node, to)) {
             return Err(SendError::Disconnected);
         }
         self.network.sent.fetch_add(1, Ordering::Relaxed);
-        let (percent, rng) = &mut *self.network.loss.lock().unwrap();
+        let (percent, rng) = &mut *self.network.loss.lock();
         if rng.as_mut().is_some_and(|rng| rng.below(100) < *percent) {
             return Ok(());
         }
-        self.network.to.lock().unwrap().entry(to).or_default().push_back((self.node, class, message));
+        self.network.to.lock().entry(to).or_default().push_back((self.node, class, message));
         Ok(())
     }
 }
@@ -220,7 +221,7 @@ impl Cluster {
         member.node = None;
         member.sim.crash();
         member.env.disk = member.sim.disk();
-        self.network.to.lock().unwrap().remove(&NodeId(id));
+        self.network.to.lock().remove(&NodeId(id));
     }
 
     pub(super) fn node(&mut self, id: u64) -> &mut ManualNode {
@@ -234,13 +235,13 @@ impl Cluster {
     /// Stops all messages between two nodes.
     pub(super) fn disconnect(&self, one: u64, other: u64) {
         let pairs = [(NodeId(one), NodeId(other)), (NodeId(other), NodeId(one))];
-        self.network.cut.lock().unwrap().extend(pairs);
+        self.network.cut.lock().extend(pairs);
     }
 
     /// Disconnects a node from all other nodes if `cut` is `true`, and connects it again otherwise.
     pub(super) fn cut(&mut self, id: u64, cut: bool) {
         let all = self.members.len() as u64;
-        let mut network = self.network.cut.lock().unwrap();
+        let mut network = self.network.cut.lock();
         for other in (1..=all).filter(|other| *other != id) {
             for pair in [(NodeId(id), NodeId(other)), (NodeId(other), NodeId(id))] {
                 if cut {
@@ -254,7 +255,7 @@ impl Cluster {
 
     /// From now on, loses `percent` percent of all messages.
     pub(super) fn lose(&mut self, percent: u64) {
-        *self.network.loss.lock().unwrap() = (percent, Some(SeededRng(self.seed)));
+        *self.network.loss.lock() = (percent, Some(SeededRng(self.seed)));
     }
 
     /// Delivers messages and runs all nodes until nothing is left to do.
@@ -273,7 +274,7 @@ impl Cluster {
     /// Delivers the waiting messages of a node and runs one step of the node. If `syncs` is `false`, the node's log
     /// does not run. Returns whether there was anything to do.
     pub(super) fn step(&mut self, id: u64, syncs: bool) -> bool {
-        let messages = self.network.to.lock().unwrap().remove(&NodeId(id)).unwrap_or_default();
+        let messages = self.network.to.lock().remove(&NodeId(id)).unwrap_or_default();
         let had_messages = !messages.is_empty();
         let node = self.node(id);
         let receiver = node.message_handler();

@@ -2,11 +2,7 @@
 
 pub(super) mod compaction;
 
-use std::{
-    collections::BTreeMap,
-    ops::Range,
-    sync::{Arc, Mutex},
-};
+use std::{collections::BTreeMap, ops::Range, sync::Arc};
 
 use api::{
     Action, AppendOutcome, BatchSelection, Completion, FoundBatches, NewBatch, NewPartitions, Resource,
@@ -14,6 +10,7 @@ use api::{
 };
 use core_types::{Error, ErrorKind, GroupId};
 use record_batch::RecordBatchHeader;
+use runtime::sync::Mutex;
 use runtime::{Disk, Entropy, SimDisk};
 
 use super::{power_cut::permit, simulated_env, tally, tiny};
@@ -96,9 +93,9 @@ impl TestNode {
     fn ask<T: Send + 'static>(&mut self, request: impl FnOnce(&TestNode, Completion<T>)) -> Result<T, Error> {
         let answer = Arc::new(Mutex::new(None));
         let kept = answer.clone();
-        request(self, on_completion(move |result| *kept.lock().unwrap() = Some(result)));
+        request(self, on_completion(move |result| *kept.lock() = Some(result)));
         self.0.run_until_idle()?;
-        answer.lock().unwrap().take().expect("the request should have been answered")
+        answer.lock().take().expect("the request should have been answered")
     }
 
     fn groups(&self, topic: u128) -> Option<Vec<GroupId>> {
@@ -185,7 +182,7 @@ impl History {
     ) -> Completion<T> {
         let (promises, sim) = (self.promises.clone(), sim.clone());
         on_completion(move |result| {
-            promises.lock().unwrap().extend(result.ok().map(|answer| (sim.change_count(), promise(answer))))
+            promises.lock().extend(result.ok().map(|answer| (sim.change_count(), promise(answer))))
         })
     }
 
@@ -237,7 +234,7 @@ impl History {
         let groups = topics.iter().flat_map(|topic| &topic.partitions).map(|partition| partition.group);
         let offsets: BTreeMap<_, _> = groups.map(|group| (group, node.check(group))).collect();
         let may_be_deleted = |id| self.deletions.get(&id).is_some_and(|requested| *requested <= operations);
-        for (_, promise) in self.promises.lock().unwrap().iter().filter(|(before, _)| *before <= operations) {
+        for (_, promise) in self.promises.lock().iter().filter(|(before, _)| *before <= operations) {
             let is_kept = match *promise {
                 Promise::Created(id) => topics.with_id(id).is_some() || may_be_deleted(id),
                 Promise::Deleted(id) => topics.with_id(id).is_none(),

@@ -10,10 +10,7 @@
 //!   writes. If the power cut has interrupted a Paxos round after its acceptance, the next conditional write first
 //!   finishes this round.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use api::{
     Action, BatchRequest, CasOutcome, CasRequest, Column, ColumnKind, Completion, CompletionQueue,
@@ -23,6 +20,7 @@ use api::{
 };
 use bytes::Bytes;
 use core_types::{Cell, ColumnId, Error, ErrorKind, Mutation, PartitionChange, TableId};
+use runtime::sync::Mutex;
 use runtime::{
     CrashPoint, Disk, DiskKeys, DiskOperation, Entropy, SimDisk,
     task::{cores, spawn_thread},
@@ -90,7 +88,7 @@ struct AnswerLog {
 
 impl AnswerLog {
     fn record(&self, to: fn(&mut Acknowledged) -> &mut Vec<(u64, u64)>, what: u64) {
-        to(&mut self.acknowledged.lock().unwrap()).push((self.sim.change_count(), what));
+        to(&mut self.acknowledged.lock()).push((self.sim.change_count(), what));
     }
 }
 
@@ -116,7 +114,7 @@ impl CompletionQueue<()> for AnswerLog {
         if self.answered(answer).is_some() {
             self.record(|acknowledged| &mut acknowledged.writes, tag);
         } else if rejected {
-            self.acknowledged.lock().unwrap().rejected.push(tag);
+            self.acknowledged.lock().rejected.push(tag);
         }
     }
 }
@@ -128,7 +126,7 @@ impl CompletionQueue<Bytes> for AnswerLog {
             assert!(decode_tally(&recorded).unwrap().contains(&tag));
             self.record(|acknowledged| &mut acknowledged.entries, tag);
         } else if rejected {
-            self.acknowledged.lock().unwrap().rejected.push(tag);
+            self.acknowledged.lock().rejected.push(tag);
         }
     }
 }
@@ -274,7 +272,7 @@ pub(super) fn run_to_its_end(
     let answer_log = Arc::new(AnswerLog { sim: sim.clone(), fails, acknowledged: Mutex::default() });
     let mut history = History::default();
     let end = steps(node, table, first, rng, &answer_log, &mut history);
-    history.acknowledged = std::mem::take(&mut *answer_log.acknowledged.lock().unwrap());
+    history.acknowledged = std::mem::take(&mut *answer_log.acknowledged.lock());
     let rejected = &history.acknowledged.rejected;
     history.written.retain(|number| !rejected.contains(number));
     history.proposed.retain(|number| !rejected.contains(number));

@@ -5,11 +5,11 @@
 use std::{
     collections::BTreeMap,
     net::Ipv4Addr,
-    sync::Mutex,
     task::{Context, Waker},
 };
 
 use api::{AccessObserver, AccessRules, Permission, ResourceName, SchemaChange};
+use runtime::sync::Mutex;
 
 use super::*;
 
@@ -25,7 +25,7 @@ struct ObservedLogins(Mutex<Vec<(String, bool)>>);
 
 impl AccessObserver for ObservedLogins {
     fn on_login(&self, login: &Login, is_accepted: bool) {
-        self.0.lock().unwrap().push((login.name.clone(), is_accepted));
+        self.0.lock().push((login.name.clone(), is_accepted));
     }
 
     fn on_refused(&self, _: &Principal, _: Permission, _: &ResourceName) {}
@@ -39,7 +39,7 @@ impl TestNode {
         let logins = Arc::new(ObservedLogins::default());
         let current = {
             let schema = schema.clone();
-            move || schema.lock().unwrap().clone()
+            move || schema.lock().clone()
         };
         let authorizer = Arc::new(Authorizer::with_roles(current.clone()));
         authorizer.set_observer(logins.clone());
@@ -52,7 +52,7 @@ impl TestNode {
 
     fn set_roles(&self, roles: Vec<Role>) {
         let roles = roles.into_iter().map(|role| (role.name.clone(), Arc::new(role))).collect();
-        let mut schema = self.schema.lock().unwrap();
+        let mut schema = self.schema.lock();
         let epoch = schema.epoch + 1;
         *schema = Arc::new(Schema {
             epoch,
@@ -67,7 +67,7 @@ impl TestNode {
 
     /// Returns the logins that the observer has seen since the last call.
     fn take_logins(&self) -> Vec<(String, bool)> {
-        std::mem::take(&mut *self.logins.0.lock().unwrap())
+        std::mem::take(&mut *self.logins.0.lock())
     }
 }
 

@@ -130,6 +130,10 @@ fn a_number_with_a_large_exponent_behaves_like_its_digits() {
         "1e2000",
     ];
     for pair in ascending.map(number).windows(2) {
-        assert!(pair[0] < pair[1] && pair[1] > pair[0] && short == long);
+        assert_eq!(
+            (pair[0].cmp(&pair[1]), pair[1].cmp(&pair[0])),
+            (std::cmp::Ordering::Less, std::cmp::Ordering::Greater)
+        );
+        assert_eq!(short, long);
     }
 }

@@ -4,12 +4,10 @@
 //! copies. After every power cut, the log must open and contain a prefix of the accepted appends. No append may be
 //! there only in part. Every acknowledged append must be there, except for trimmed records.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use core_types::{Lsn, StreamId};
+use runtime::sync::Mutex;
 use runtime::{CrashPoint, Disk, DiskKeys, Entropy, SimDisk};
 
 use super::{Seen, batch::RecordBatch, open, tiny};
@@ -221,7 +219,7 @@ impl Run {
             Action::Append { stream, sizes } => self.append(StreamId(stream), &sizes, random),
             Action::Step => self.act(|run| run.step()),
             Action::Trim { streams, keep } => {
-                let durable = self.acks.lock().unwrap().iter().map(|ack| ack.1).max();
+                let durable = self.acks.lock().iter().map(|ack| ack.1).max();
                 let durable = durable.unwrap_or(self.model.durable_before).max(self.model.durable_before);
                 let up_to = Lsn((durable.0 - 1).saturating_sub(keep));
                 for stream in streams.into_iter().map(StreamId) {
@@ -277,7 +275,7 @@ impl Run {
         let end = Lsn(next.0 + sizes.len() as u64);
         let done = move |outcome: Result<Lsn, core_types::Error>| {
             if outcome.is_ok() {
-                acks.lock().unwrap().push((sim.change_count(), end));
+                acks.lock().push((sim.change_count(), end));
             }
         };
         match self.running.as_ref().unwrap().0.append_many(&records, Box::new(done)) {
@@ -305,7 +303,7 @@ impl Run {
         let done = action(self);
         let crash_points = self.sim.take_crash_points();
         done?;
-        let acks = self.acks.lock().unwrap().clone();
+        let acks = self.acks.lock().clone();
         for (index, crash_point) in crash_points.iter().enumerate() {
             let ops = begun + index as u64;
             let acknowledged = acks.iter().filter(|ack| ack.0 <= ops).map(|ack| ack.1).max();
@@ -362,7 +360,7 @@ impl Run {
         let next = self.running.as_ref().unwrap().1.log.next_lsn();
         self.model.calls.retain(|call| after(call) <= next);
         self.model.durable_before = next;
-        self.acks.lock().unwrap().clear();
+        self.acks.lock().clear();
         Ok(())
     }
 
@@ -374,7 +372,7 @@ impl Run {
         }
         let opened = open(&self.disk, self.settings.clone());
         let (log, seen) = opened.map_err(|error| Violation(format!("start: {error}")))?;
-        let acknowledged = self.acks.lock().unwrap().iter().map(|ack| ack.1).max().unwrap_or_default();
+        let acknowledged = self.acks.lock().iter().map(|ack| ack.1).max().unwrap_or_default();
         self.model.check(&seen, log.next_lsn(), acknowledged.max(self.model.durable_before))?;
         self.running = Some(LogWriter::manual(log));
         Ok(())

@@ -1,11 +1,12 @@
 //! Tests of the writer: order of answers, limits of the queue, and shutdown.
 
 use std::{
-    sync::{Arc, Mutex, mpsc},
+    sync::{Arc, mpsc},
     time::Duration,
 };
 
 use core_types::{Error, ErrorKind, Lsn, StreamId};
+use runtime::sync::Mutex;
 use runtime::{Clock, Disk, task::spawn_thread};
 
 use super::{open, tiny};
@@ -26,7 +27,7 @@ fn appends_are_answered_in_the_order_of_the_calls() {
                 for number in 0..500u32 {
                     let answers = answers.clone();
                     let payload = number.to_le_bytes();
-                    let done = move |outcome: Outcome| answers.lock().unwrap().push(outcome.unwrap());
+                    let done = move |outcome: Outcome| answers.lock().push(outcome.unwrap());
                     writer.append(StreamId(stream), &payload, Box::new(done)).unwrap();
                 }
             })
@@ -37,7 +38,7 @@ fn appends_are_answered_in_the_order_of_the_calls() {
         caller.join().unwrap();
     }
     writer.close().unwrap();
-    let answers = answers.lock().unwrap();
+    let answers = answers.lock();
     assert_eq!(*answers, (1..=2000).map(Lsn).collect::<Vec<_>>());
     let stats = writer.stats();
     assert_eq!(stats.next_lsn, Lsn(2001));
@@ -134,7 +135,7 @@ fn a_full_queue_rejects_appends_and_returns_the_callback() {
     let answers = Arc::new(Mutex::new(0));
     let done = || {
         let answers = answers.clone();
-        Box::new(move |_: Outcome| *answers.lock().unwrap() += 1)
+        Box::new(move |_: Outcome| *answers.lock() += 1)
     };
     let mut accepted = 0;
     let rejected = loop {
@@ -145,11 +146,11 @@ fn a_full_queue_rejects_appends_and_returns_the_callback() {
     };
     assert_eq!(rejected.error.kind, ErrorKind::Busy);
     assert!((2..12).contains(&accepted));
-    assert_eq!(*answers.lock().unwrap(), 0);
+    assert_eq!(*answers.lock(), 0);
     rejected.callback.on_durable(Err(rejected.error));
-    assert_eq!(*answers.lock().unwrap(), 1);
+    assert_eq!(*answers.lock(), 1);
     assert_eq!(worker.step(), Ok(accepted));
-    assert_eq!(*answers.lock().unwrap(), 1 + accepted);
+    assert_eq!(*answers.lock(), 1 + accepted);
     writer.append(StreamId(1), &[0; 50], done()).unwrap();
 }
 

@@ -1,16 +1,13 @@
 //! Lets random nodes make restore points during the fault phase. Each node uploads its files some time later, unless
 //! it crashes before.
 
-use std::{
-    collections::BTreeMap,
-    mem,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::{collections::BTreeMap, mem, sync::Arc};
 
 use backup::Uploader;
 use core_types::{ErrorKind, NodeId};
 use futures_util::{FutureExt, future::LocalBoxFuture};
 use node::{CapturedPoint, PointDescription, PointFailure, PointReceiver, UploadStatus};
+use runtime::sync::Mutex;
 
 use super::{Moment, at_once};
 use crate::{
@@ -70,7 +67,7 @@ impl PointReceiver for WaitingPoints {
     }
 
     fn receive(&self, _schedule: u64, point: CapturedPoint) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).push(point);
+        self.0.lock().push(point);
     }
 }
 
@@ -200,7 +197,7 @@ impl<N: SimulatedNode> Simulation<N> {
 
     fn upload_points(&mut self, host: usize) {
         let Some(process) = self.points.processes.get_mut(&host) else { return };
-        let mut points = mem::take(&mut *process.waiting.0.lock().unwrap_or_else(PoisonError::into_inner));
+        let mut points = mem::take(&mut *process.waiting.0.lock());
         // The files of a point are those of the node, so they share its flipped bits.
         points.retain(|_| self.hosts[host].health == DiskHealth::Sound);
         let upload = |point| at_once(process.uploader.upload(&self.points.target, point, &|| {}));

@@ -7,14 +7,12 @@
 //! The row contains only the last version. But every writer knows the value that it replaces. So the earlier versions
 //! follow from the last one, one by one ([`RegisterChecker::versions`]).
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use api::{CasCondition, PartitionRows};
 use bytes::Bytes;
 use core_types::{Cell, Error, Mutation, PartitionChange, TableId};
+use runtime::sync::{Mutex, MutexGuard};
 
 use super::partition::{A, B, Partition, clustering_of};
 use crate::{
@@ -42,7 +40,7 @@ struct ReplacedValues(Arc<Mutex<BTreeMap<RegisterContent, OpId>>>);
 
 impl ReplacedValues {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<RegisterContent, OpId>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -1,6 +1,6 @@
 //! Creates the random requests of the clients that use rows, and sends them to a node.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use api::{
     Action, BatchRequest, CasOutcome, CasRequest, Completion, Consistency, CounterRequest, Increment, Page,
@@ -8,6 +8,7 @@ use api::{
 };
 use core_types::{Cell, ColumnId, Error, Mutation, PartitionChange, TableId};
 use runtime::Entropy;
+use runtime::sync::Mutex;
 
 use super::{
     Rows,
@@ -88,11 +89,11 @@ type Answer = (OpId, Result<RowAnswer, Error>);
 
 impl RowAnswers {
     fn put(&self, op: OpId, answer: Result<RowAnswer, Error>) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).push((op, answer));
+        self.0.lock().push((op, answer));
     }
 
     pub(crate) fn take(&self) -> Vec<Answer> {
-        std::mem::take(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut self.0.lock())
     }
 
     fn completion<T: 'static>(&self, op: OpId, convert: fn(T) -> RowAnswer) -> Completion<T> {

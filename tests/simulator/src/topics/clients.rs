@@ -3,16 +3,14 @@
 //! A client asks a random node for the leader, and sends its request there directly. A producer has up to three batches
 //! without an answer, and repeats them after an error or a timeout.
 
-use std::{
-    ops::Range,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::{ops::Range, sync::Arc};
 
 use api::{
     Action, AppendOutcome, BatchSelection, CompactionPolicy, Completion, FoundBatches, NewBatch, Permit,
     Principal, Resource, Retention, Store, on_completion,
 };
 use core_types::{Error, ErrorKind, GroupId};
+use runtime::sync::Mutex;
 
 use super::{
     COMPACTED, PARTITIONS,
@@ -86,7 +84,7 @@ impl Answers {
         let answers = self.0.clone();
         on_completion(move |result| {
             let answer = answer(result).map(|answer| (partition, answer));
-            answers.lock().unwrap_or_else(PoisonError::into_inner).extend(answer);
+            answers.lock().extend(answer);
         })
     }
 }
@@ -187,8 +185,7 @@ impl<N: SimulatedNode> Simulation<N> {
 
     /// Takes the answers that nodes have given, and passes them to the checkers.
     pub(crate) fn take_topic_answers(&mut self) {
-        let answers =
-            std::mem::take(&mut *self.topics.answers.0.lock().unwrap_or_else(PoisonError::into_inner));
+        let answers = std::mem::take(&mut *self.topics.answers.0.lock());
         for (partition, answer) in answers {
             let checker = &mut self.topics.checkers[partition];
             let checked = match answer {

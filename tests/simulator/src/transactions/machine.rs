@@ -2,12 +2,13 @@
 
 use std::{
     hash::{DefaultHasher, Hash, Hasher},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 
 use api::{RaftRole, StateChanges, StateMachine, StateStore};
 use bytes::Bytes;
 use core_types::Error;
+use runtime::sync::{Mutex, MutexGuard};
 
 use crate::safety_checker::SafetyChecker;
 
@@ -24,7 +25,7 @@ pub(super) struct SharedState(Arc<Mutex<StoredState>>);
 
 impl SharedState {
     pub(super) fn lock(&self) -> MutexGuard<'_, StoredState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

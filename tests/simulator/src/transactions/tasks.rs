@@ -4,9 +4,11 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     mem,
     pin::Pin,
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     task::{Context, Wake, Waker},
 };
+
+use runtime::sync::Mutex;
 
 pub(crate) type TaskId = u64;
 
@@ -16,7 +18,7 @@ struct TaskWaker(TaskId, WokenTasks);
 
 impl Wake for TaskWaker {
     fn wake(self: Arc<Self>) {
-        self.1.lock().unwrap_or_else(PoisonError::into_inner).insert(self.0);
+        self.1.lock().insert(self.0);
     }
 }
 
@@ -49,7 +51,7 @@ impl Tasks {
 
     /// Returns the tasks that were woken since the last call.
     pub(crate) fn take_woken(&self) -> BTreeSet<TaskId> {
-        mem::take(&mut *self.woken.lock().unwrap_or_else(PoisonError::into_inner))
+        mem::take(&mut *self.woken.lock())
     }
 
     pub(crate) fn poll(&mut self, id: TaskId) {

@@ -103,6 +103,6 @@ fn a_moved_node_learns_of_its_removal_from_a_node_that_did_not_know_it_yet() {
     let moved = cluster.start_copy(3);
     cluster.node(1).set_node_state(NodeId(3), NodeState::Removed);
     while cluster.step(1, true) {}
-    cluster.network.to.lock().unwrap().remove(&NodeId(2));
+    cluster.network.to.lock().remove(&NodeId(2));
     assert!(matches!(cluster.announce(&moved, 2), JoinResponse::Removed(_)));
 }

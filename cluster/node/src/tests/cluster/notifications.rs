@@ -20,7 +20,7 @@ impl Cluster {
     }
 
     fn notifications(&self, id: u64) -> Vec<Bytes> {
-        self.members[id as usize - 1].notifications.lock().unwrap().clone()
+        self.members[id as usize - 1].notifications.lock().clone()
     }
 }
 
@@ -77,7 +77,7 @@ fn the_answer_to_a_notification_reflects_every_acknowledged_entry() {
         })
     });
     let next = elected.expect("the others elect a leader");
-    assert_eq!(*cluster.view(next).lock().unwrap(), None, "the new leader has not applied the entry yet");
+    assert_eq!(*cluster.view(next).lock(), None, "the new leader has not applied the entry yet");
     let answer = cluster.notify_leader(next, "a");
     cluster.run_ticks(5);
     assert_eq!(answer.result_now().unwrap(), "a after 1");

@@ -32,7 +32,7 @@ fn a_survivor_keeps_uncommitted_entries_but_no_planned_members() {
         // The survivor receives entries from the leader, but the leader does not receive the survivor's
         // acknowledgements. So the leader cannot commit these entries.
         cluster.crash(6 - leader - survivor);
-        cluster.network.cut.lock().unwrap().insert((NodeId(survivor), NodeId(leader)));
+        cluster.network.cut.lock().insert((NodeId(survivor), NodeId(leader)));
         drop(cluster.propose(leader, 2));
         drop(
             cluster.node(leader).change_members(TALLY_GROUP, Members::of([leader, survivor, 4].map(NodeId))),

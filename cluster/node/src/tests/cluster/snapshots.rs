@@ -235,8 +235,7 @@ fn deliver_old_snapshot(injected_bug: Option<InjectedBug>) -> [(u64, Contents); 
     let mut snapshots = Vec::new();
     while cluster.stored_state(lagging).0 == 0 {
         for id in cluster.alive() {
-            let messages =
-                cluster.network.to.lock().unwrap().get(&NodeId(lagging)).cloned().unwrap_or_default();
+            let messages = cluster.network.to.lock().get(&NodeId(lagging)).cloned().unwrap_or_default();
             snapshots.extend(messages.into_iter().filter(|message| is_snapshot(&message.2)));
             cluster.step(id, true);
         }
@@ -245,7 +244,7 @@ fn deliver_old_snapshot(injected_bug: Option<InjectedBug>) -> [(u64, Contents); 
     cluster.count(150..160);
     let (_, applied, contents) = cluster.stored_state(lagging);
     let before = (applied, contents);
-    cluster.network.to.lock().unwrap().entry(NodeId(lagging)).or_default().extend(snapshots.pop());
+    cluster.network.to.lock().entry(NodeId(lagging)).or_default().extend(snapshots.pop());
     cluster.run_ticks(100);
     let (_, applied, contents) = cluster.stored_state(lagging);
     [before, (applied, contents)]

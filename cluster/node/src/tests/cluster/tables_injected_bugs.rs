@@ -73,12 +73,12 @@ fn append(cluster: &mut Cluster, id: u64, mutation: &Mutation) {
 fn send(cluster: &mut Cluster, from: u64, to: u64, mutation: &Mutation) -> VecDeque<QueuedMessage> {
     let context = cluster.node(from).shared().tables.clone();
     send_mutations(&context, NodeId(to), slice::from_ref(mutation), ROW_AGE_MAX, |_| ());
-    cluster.network.to.lock().unwrap().remove(&NodeId(to)).unwrap()
+    cluster.network.to.lock().remove(&NodeId(to)).unwrap()
 }
 
 /// Lets a message arrive that [`send`] has returned.
 fn deliver(cluster: &Cluster, to: u64, message: VecDeque<QueuedMessage>) {
-    cluster.network.to.lock().unwrap().entry(NodeId(to)).or_default().extend(message);
+    cluster.network.to.lock().entry(NodeId(to)).or_default().extend(message);
 }
 
 /// Deletes the row on all nodes, and runs them until they have purged the deletion, if they may.

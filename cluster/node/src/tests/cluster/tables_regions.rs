@@ -66,7 +66,7 @@ fn each_region_continues_alone_while_the_regions_are_disconnected() {
         assert!(!create_in_region(&mut cluster, id, table, 30));
     }
 
-    cluster.network.cut.lock().unwrap().clear();
+    cluster.network.cut.lock().clear();
     cluster.run_ticks(RECOVERY_TICKS);
     for number in [11, 14, 30] {
         assert_eq!(holders(&mut cluster, table, number), all, "number {number}");

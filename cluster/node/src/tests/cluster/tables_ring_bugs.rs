@@ -92,7 +92,7 @@ fn row_is_written_to_a_restarted_owner(injected_bug: Option<InjectedBug>) -> boo
     let written = begin_write(&mut cluster, 3, row(table, number), Consistency::Quorum);
     cluster.run_ticks(ANSWER_TICKS);
     let is_acknowledged = outcome(written).is_ok();
-    cluster.network.cut.lock().unwrap().clear();
+    cluster.network.cut.lock().clear();
     is_lost(&mut cluster, table, number) && is_acknowledged
 }
 
@@ -121,7 +121,7 @@ fn decree_is_committed_after_copying(injected_bug: Option<InjectedBug>) -> bool 
     assert!(is_copied);
     cluster.run_ticks(ANSWER_TICKS);
     let is_acknowledged = created.result_now().is_ok_and(|outcome| outcome.applied);
-    cluster.network.cut.lock().unwrap().clear();
+    cluster.network.cut.lock().clear();
     is_lost(&mut cluster, table, number) && is_acknowledged
 }
 

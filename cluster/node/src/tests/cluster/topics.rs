@@ -271,7 +271,7 @@ fn a_new_replica_does_not_vote_for_a_former_member() {
     let topic = cluster.node(1).store().logs.topics().with_id(1).unwrap().clone();
     cluster.node(1).move_partition(&topic, 0, ids(&[4, 5, 3]));
     cluster.run_ticks(5);
-    cluster.network.cut.lock().unwrap().retain(|(from, to)| !matches!((from.0, to.0), (2, 3) | (3, 2)));
+    cluster.network.cut.lock().retain(|(from, to)| !matches!((from.0, to.0), (2, 3) | (3, 2)));
     cluster.run_ticks(200);
     assert_eq!(cluster.partition_leader(), Some(4));
 }
@@ -288,7 +288,7 @@ fn a_former_replica_does_not_count_when_the_partition_returns() {
         cluster.append(0..3);
         cluster.disconnect(1, 3);
         cluster.move_to(&[2, 4, 5]);
-        cluster.network.cut.lock().unwrap().remove(&(NodeId(3), NodeId(1)));
+        cluster.network.cut.lock().remove(&(NodeId(3), NodeId(1)));
         let topic = cluster.node(1).store().logs.topics().with_id(1).unwrap().clone();
         cluster.node(1).move_partition(&topic, 0, ids(&[2, 4, 3]));
         cluster.run_ticks(100);

@@ -1,9 +1,6 @@
 //! Tests schema changes that several clients make at the same time or through different nodes, with a real node.
 
-use std::{
-    sync::{Arc, Mutex},
-    thread,
-};
+use std::{sync::Arc, thread};
 
 use api::{
     Catalog, Cluster, Completion, Permit, Proposal, RaftStatus, Schema, SchemaChange, SchemaEvent,
@@ -11,6 +8,7 @@ use api::{
 };
 use bytes::Bytes;
 use core_types::{Error, GroupId, NodeId};
+use runtime::sync::Mutex;
 use runtime::{Clock, Disk, Entropy, Env};
 use tokio::sync::broadcast::Receiver;
 
@@ -64,7 +62,7 @@ impl Catalog for Interruption {
         planned_on: &Schema,
         completion: Completion<Arc<Schema>>,
     ) {
-        let statement = self.statement.lock().unwrap().take();
+        let statement = self.statement.lock().take();
         if let Some(statement) = statement {
             // This thread runs async tasks, so it cannot wait for the tasks of the other client.
             let store = self.store.clone();
@@ -180,7 +178,7 @@ impl OutdatedNode {
 
 impl Catalog for OutdatedNode {
     fn schema(&self) -> Arc<Schema> {
-        let outdated = self.outdated.lock().unwrap().clone();
+        let outdated = self.outdated.lock().clone();
         outdated.unwrap_or_else(|| self.store.catalog.schema())
     }
 
@@ -216,7 +214,7 @@ impl StateMachines for OutdatedNode {
         if !self.is_connected {
             return completion.complete(Err(Error::busy("no leader")));
         }
-        *self.outdated.lock().unwrap() = None;
+        *self.outdated.lock() = None;
         self.store.state_machines.barrier(permit, group, completion);
     }
 

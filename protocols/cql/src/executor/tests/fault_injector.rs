@@ -4,7 +4,7 @@
 use std::{
     collections::VecDeque,
     sync::{
-        Arc, Mutex,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -17,6 +17,7 @@ use api::{
 };
 use core_types::{Error, ErrorKind, TableId};
 use runtime::Clock;
+use runtime::sync::Mutex;
 
 use super::{NOW_MICROS, SETUP, all_pages, model::Model, story::StatementRunner, story::row_texts};
 use crate::{
@@ -37,7 +38,7 @@ struct FaultInjector {
 
 impl FaultInjector {
     fn run_hook(&self) -> Result<(), Error> {
-        let hook = self.hooks.lock().unwrap().pop_front();
+        let hook = self.hooks.lock().pop_front();
         hook.flatten().map_or(Ok(()), |hook| hook(&self.store))
     }
 }
@@ -113,7 +114,7 @@ fn after(
     requests: usize,
     hook: impl FnOnce(&Store) -> Result<(), Error> + Send + 'static,
 ) {
-    let mut hooks = injector.hooks.lock().unwrap();
+    let mut hooks = injector.hooks.lock();
     hooks.extend((0..requests).map(|_| None));
     hooks.push_back(Some(Box::new(hook)));
 }
@@ -302,7 +303,7 @@ struct DisconnectingClient {
 
 impl CompletionQueue<StatementOutcome> for DisconnectingClient {
     fn complete(&self, _: u64, answer: Result<StatementOutcome, Error>) {
-        *self.answer.lock().unwrap() = Some(answer.unwrap());
+        *self.answer.lock() = Some(answer.unwrap());
     }
 
     fn is_open(&self) -> bool {
@@ -324,5 +325,5 @@ fn a_read_stops_when_its_client_disconnects() {
     after(&injector, 0, |_| panic!("the read must have stopped"));
     let prepared = runner.prepare("SELECT count(*) FROM t").unwrap();
     runner.run_for(&prepared, Completion::new(client.clone(), 0));
-    assert!(client.answer.lock().unwrap().take().unwrap().is_err());
+    assert!(client.answer.lock().take().unwrap().is_err());
 }

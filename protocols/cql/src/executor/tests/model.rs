@@ -3,7 +3,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex},
+    sync::Arc,
 };
 
 use api::{
@@ -18,6 +18,7 @@ use core_types::{
     Cell, ColumnId, Element, Error, ErrorKind, GroupId, Hlc, KeyspaceId, Mutation, NodeId, PartitionChange,
     RangeEnd, RoleId, TableId, Token, token_of,
 };
+use runtime::sync::Mutex;
 use runtime::{Clock, HybridClock};
 use tokio::sync::broadcast;
 
@@ -182,7 +183,7 @@ impl Model {
     /// Reads a page. At most `scan_rows` rows are scanned for the page.
     fn page(&self, read: &ReadRequest, scan_rows: usize) -> Page {
         let dropped = self.dropped_columns(read.table);
-        let tables = self.tables.lock().unwrap();
+        let tables = self.tables.lock();
         let mut page = Page::default();
         let Some(ring) = tables.get(&read.table) else {
             return page;
@@ -264,7 +265,7 @@ impl Model {
     }
 
     fn apply(&self, mutation: Mutation) {
-        let mut tables = self.tables.lock().unwrap();
+        let mut tables = self.tables.lock();
         let ring = tables.entry(mutation.table).or_default();
         let partition = ring.entry((token_of(&mutation.key), mutation.key)).or_default();
         mutation.changes.into_iter().for_each(|change| partition.apply(change));
@@ -280,8 +281,7 @@ impl Model {
             key: key.clone(),
             changes: partition.all_rows(),
         };
-        let stored: Vec<Mutation> =
-            self.tables.lock().unwrap().get(&table).into_iter().flatten().map(rows).collect();
+        let stored: Vec<Mutation> = self.tables.lock().get(&table).into_iter().flatten().map(rows).collect();
         for mutation in stored {
             let entries = self.entries(&mutation, EntryOrigin::Accepted)?;
             entries.into_iter().filter(|entry| entry.table == index).for_each(|entry| self.apply(entry));
@@ -315,7 +315,7 @@ impl Tables for Model {
         if let Some(cause) = self.rejection(counters.table, counters.consistency) {
             return completion.complete(Err(cause));
         }
-        let mut tables = self.tables.lock().unwrap();
+        let mut tables = self.tables.lock();
         let ring = tables.entry(counters.table).or_default();
         let partition = ring.entry((token_of(&counters.key), counters.key)).or_default();
         counters.increments.into_iter().for_each(|increment| partition.add(increment));
@@ -368,7 +368,7 @@ impl Tables for Model {
 
 impl Catalog for Model {
     fn schema(&self) -> Arc<Schema> {
-        self.schema.lock().unwrap().clone()
+        self.schema.lock().clone()
     }
 
     fn cluster(&self) -> Arc<Cluster> {
@@ -396,7 +396,7 @@ impl Catalog for Model {
         _: &Schema,
         completion: Completion<Arc<Schema>>,
     ) {
-        let mut current = self.schema.lock().unwrap();
+        let mut current = self.schema.lock();
         let mut schema = Schema::clone(&current);
         schema.epoch += 1;
         let id = schema.epoch;

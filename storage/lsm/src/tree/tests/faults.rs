@@ -6,12 +6,10 @@
 //! rejects writes and still serves reads. After the store has been opened again in a new process, it must contain all
 //! data that the WAL no longer contains.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Mutex,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use core_types::{Cell, Error, ErrorKind, Lsn};
+use runtime::sync::Mutex;
 use runtime::{Disk, DiskFault, DiskOperation, FaultEffect, FaultOccurrence, OperationFilter};
 
 use super::{
@@ -140,7 +138,7 @@ fn run(seed: u64) -> Result<Tally, Violation> {
         let reported = run_with_fault(seed, &fault)
             .map_err(|error| Violation(format!("{fault}: {}", error.0), error.1))?;
         let kind = DiskFault { occurrence: FaultOccurrence::Every, ..fault }.to_string();
-        let mut sites = SITES.lock().expect("no thread panics while it holds this lock");
+        let mut sites = SITES.lock();
         let count = sites.entry(kind).or_default();
         *count = (count.0 + 1, count.1 + u64::from(reported > 0));
         tally.failures += u64::from(reported > 0);
@@ -151,7 +149,7 @@ fn run(seed: u64) -> Result<Tally, Violation> {
 #[test]
 fn every_disk_fault_is_reported_and_loses_nothing() {
     let tally = on_all_cores(PROGRAMS, run);
-    let sites = SITES.lock().unwrap();
+    let sites = SITES.lock();
     for (site, (runs, reported)) in sites.iter() {
         println!("{site}: {runs} runs, an error was reported in {reported}");
     }
