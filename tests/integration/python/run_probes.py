@@ -99,6 +99,16 @@ class ProbeRunner:
         if self.protocol != attacked:
             expect(self.errors[self.earlier_errors:], [], f"errors beside {attacked}")
             assert self.slowest_s < limit_s, f"a write beside {attacked} took {self.slowest_s:.1f} s"
+        elif self.slowest_s > limit_s / 4:
+            # Requests of the attack may still run. Their delays must not count for the next attack.
+            soon("writes are fast again", lambda: self.stays_fast(limit_s / 4, seconds=3), PATIENCE_S)
+
+    def stays_fast(self, limit_s, seconds):
+        """Observes the writes for some seconds, and returns whether all of them have succeeded within `limit_s`."""
+        self.forget_delays()
+        time.sleep(seconds)
+        self.advance(PATIENCE_S)
+        return self.slowest_s < limit_s and len(self.errors) == self.earlier_errors
 
     def await_refusal(self):
         before = len(self.errors)

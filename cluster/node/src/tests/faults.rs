@@ -78,9 +78,9 @@ fn run_with_fault(seed: u64, fault: &DiskFault, end: fn(&SimDisk)) -> bool {
     let (history, ended) = restart_and_run(&disk, &sim, table, seed, true);
     assert!(sim.fault_count() > 0, "the fault never occurred");
     if let Err(error) = &ended {
-        // If the node cannot read its identity or record its start, the error may have another kind.
+        // If the node cannot read its small files or record its start, the error may have another kind.
         let is_expected = matches!(error.kind, ErrorKind::Busy | ErrorKind::Uncertain { .. })
-            || ["", "IDENTITY", "RECOVERY", "RESTORED", "STARTS", "STARTS.new"]
+            || ["", "FAILED_ENTRIES", "IDENTITY", "RECOVERY", "RESTORED", "STARTS", "STARTS.new"]
                 .contains(&fault.pattern.as_str());
         assert!(is_expected, "nothing is damaged, but the node ended with: {error}");
     }
