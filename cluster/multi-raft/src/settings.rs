@@ -36,6 +36,9 @@ pub struct RaftSettings {
     /// Enables leases, with which a leader on this node answers reads without asking other replicas. Default `true`.
     /// Must be `false` where a machine's clock stops while the machine is paused.
     pub leases_enabled: bool,
+    /// Factor by which the election timeout is longer while the group has a leader and a majority on live nodes. With
+    /// more than 1, a busy node causes no election, and the failure detector finds a silent one. Default 1.
+    pub live_timeout_factor: u32,
 }
 
 impl Default for RaftSettings {
@@ -52,6 +55,7 @@ impl Default for RaftSettings {
             snapshot_tick_bytes: 1_600_000,
             support_ms: 400,
             leases_enabled: true,
+            live_timeout_factor: 1,
         }
     }
 }

@@ -33,8 +33,8 @@ use crate::{NodeStart, context::NodeContext, event_loop::Event, identity::add_ad
 
 /// Size in bytes at which a frame is sent at once. Smaller frames are sent at the end of each pass of the event loop.
 const FRAME_BYTES: usize = 128 << 10;
-/// Number of ticks without a completed sync after which a node reports that its disk hangs.
-const STALLED_AFTER_TICKS: u64 = 10;
+/// Number of ticks without a completed sync after which a node reports that its disk hangs: one second.
+const STALLED_AFTER_TICKS: u64 = 20;
 
 /// Sends messages to other nodes, and checks the frames that arrive from them.
 pub(crate) struct RaftTransport {

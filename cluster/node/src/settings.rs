@@ -117,7 +117,8 @@ impl Settings {
         LogsSettings {
             file_bytes,
             max_record_bytes: self.log.max_record_bytes as usize,
-            raft: self.groups,
+            // Heartbeats of partitions may wait behind many megabytes of batches.
+            raft: RaftSettings { live_timeout_factor: 4, ..self.groups },
             injected_bug: self.injected_bug,
         }
     }

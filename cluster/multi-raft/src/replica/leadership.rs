@@ -61,6 +61,10 @@ pub(super) struct TickState {
     /// Term, role and leader for which `timeout` was drawn. When one of them changes, a new timeout is drawn.
     drawn_for: Option<(u64, StateRole, u64)>,
     idle_ticks: u32,
+    /// Number of ticks since the last one that has counted for the election timeout.
+    uncounted_ticks: u32,
+    /// The leader to which the connection is lost.
+    disconnected_leader: Option<NodeId>,
     pub(super) is_quiesced: bool,
 }
 
@@ -110,6 +114,7 @@ impl RaftReplica {
             && !self.is_restarting_raft()
             && !self.must_not_campaign()
         {
+            self.stretch_election_timeout(&is_live);
             self.core.tick();
         }
         self.set_timeout();
@@ -138,6 +143,28 @@ impl RaftReplica {
         if std::mem::take(&mut self.tick_state.is_quiesced) {
             self.tick_state.idle_ticks = 0;
         }
+    }
+
+    /// Keeps most ticks from counting for the election timeout, while the silent replicas are probably only busy. See
+    /// [`live_timeout_factor`](crate::settings::RaftSettings::live_timeout_factor).
+    fn stretch_election_timeout(&mut self, is_live: impl Fn(NodeId) -> bool) {
+        let leader = NodeId(self.core.raft.leader_id);
+        // The same timer ends a transfer of the leadership.
+        let is_stretched = leader.0 != raft::INVALID_ID
+            && self.core.raft.lead_transferee.is_none()
+            && self.tick_state.disconnected_leader != Some(leader)
+            && is_live(leader)
+            && self.has_live_majority(is_live);
+        let uncounted_ticks = &mut self.tick_state.uncounted_ticks;
+        *uncounted_ticks = (*uncounted_ticks + 1) % self.settings.live_timeout_factor;
+        if is_stretched && *uncounted_ticks > 0 {
+            self.core.raft.election_elapsed = self.core.raft.election_elapsed.saturating_sub(1);
+        }
+    }
+
+    fn has_live_majority(&self, is_live: impl Fn(NodeId) -> bool) -> bool {
+        let voters = &self.core.store().conf_state.voters;
+        2 * voters.iter().filter(|id| is_live(NodeId(**id))).count() > voters.len()
     }
 
     /// Quiesces the group if this replica is the leader and the group has been idle long enough.
@@ -172,11 +199,11 @@ impl RaftReplica {
     /// Returns whether most voters are alive, all live members have the entries up to `last`, and this replica has applied
     /// them.
     fn live_members_have(&self, last: u64, is_live: impl Fn(NodeId) -> bool) -> bool {
-        let (raft, voters) = (&self.core.raft, &self.core.store().conf_state.voters);
+        let raft = &self.core.raft;
         self.applied == last
             && raft.raft_log.committed == last
             && raft.prs().iter().all(|(id, progress)| progress.matched == last || !is_live(NodeId(*id)))
-            && 2 * voters.iter().filter(|id| is_live(NodeId(**id))).count() > voters.len()
+            && self.has_live_majority(is_live)
     }
 
     /// Handles the leader's message `Quiesce`, which says that the group is idle. Quiesces this replica if it is idle
@@ -221,6 +248,7 @@ impl RaftReplica {
     /// Called when `node` can be reached again. It may have restarted, and then does not know the leader. A learner
     /// cannot look for the leader, so a leader that has quiesced sends heartbeats again.
     pub fn on_connected(&mut self, node: NodeId) {
+        self.tick_state.disconnected_leader.take_if(|leader| *leader == node);
         if self.is_leader() && self.core.raft.prs().get(node.0).is_some() {
             self.unquiesce();
         }
@@ -235,6 +263,7 @@ impl RaftReplica {
     pub fn on_disconnected(&mut self, node: NodeId) {
         self.on_unreachable(node);
         if self.core.raft.leader_id == node.0 {
+            self.tick_state.disconnected_leader = Some(node);
             self.unquiesce();
         }
     }

@@ -138,6 +138,21 @@ fn an_idle_partition_gets_a_new_leader_and_returns_to_the_preferred_one() {
 }
 
 #[test]
+fn a_partition_keeps_its_leader_while_live_nodes_are_busy_for_a_second() {
+    for (seed, running) in (0..4).zip([&[1, 3, 4][..], &[1, 2]].repeat(2)) {
+        let mut cluster = Cluster::with_partition(seed, 4, &[2, 3, 4]);
+        cluster.append(0..1);
+        for _ in 0..24 {
+            while running.iter().filter(|id| cluster.step(**id, true)).count() > 0 {}
+            running.iter().for_each(|id| cluster.tick(*id));
+        }
+        cluster.run_ticks(40);
+        let leader = cluster.node(1).store().logs.leader(GROUP).unwrap();
+        assert_eq!((leader.node, leader.epoch), (NodeId(2), 0), "{running:?} ran");
+    }
+}
+
+#[test]
 fn a_partition_quiesces_without_a_dead_follower_but_not_without_a_majority() {
     let mut cluster = Cluster::with_partition(1, 4, &[2, 3, 4]);
     let messages_in_a_second = |cluster: &mut Cluster| {
