@@ -1,6 +1,13 @@
 //! Runs the work that may take long on compute threads, and limits its memory.
 
-use std::sync::Arc;
+use std::{
+    future::poll_fn,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    task::Poll,
+};
 
 use api::Principal;
 use core_types::{MemoryPool, MemoryShares};
@@ -13,6 +20,7 @@ use runtime::{
 use crate::limits::LONG_WORK_BYTES;
 
 /// The threads and the memory for long requests.
+#[derive(Clone)]
 pub(crate) struct LongWork {
     queue: Arc<ComputeQueue>,
     memory: MemoryShares,
@@ -41,5 +49,59 @@ impl LongWork {
         let measured =
             async move { meter.measure_future(queue.run_future(principal.user_name(), work)).await };
         super::on_runtime(self.runtime.as_ref(), || task::spawn_for_client(measured));
+    }
+
+    /// Starts `work` on a worker thread. It continues on compute threads after it has awaited [`ThreadChange::request`].
+    pub(crate) fn spawn_on_worker(
+        &self,
+        principal: Principal,
+        change: ThreadChange,
+        work: impl Future<Output = ()> + Send + 'static,
+    ) {
+        let (long_work, mut work) = (self.clone(), Box::pin(work));
+        task::spawn_for_client(async move {
+            let is_done = poll_fn(|context| match work.as_mut().poll(context) {
+                Poll::Pending if !change.is_requested() => Poll::Pending,
+                polled => Poll::Ready(polled.is_ready()),
+            });
+            if !is_done.await {
+                long_work.spawn(&principal, work);
+            }
+        });
+    }
+}
+
+/// Lets work that turns out to be long leave its worker thread. See [`LongWork::spawn_on_worker`].
+#[derive(Clone, Default)]
+pub(crate) struct ThreadChange(Arc<AtomicBool>);
+
+impl ThreadChange {
+    /// Returns on a compute thread.
+    pub(crate) async fn request(&self) {
+        self.0.store(true, Ordering::Relaxed);
+        task::yield_now().await;
+    }
+
+    fn is_requested(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::sync::oneshot;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn work_leaves_its_worker_thread_only_when_it_asks() {
+        let (change, (sender, receiver)) = (ThreadChange::default(), oneshot::channel());
+        LongWork::new().spawn_on_worker(Principal::Anonymous, change.clone(), async move {
+            task::yield_now().await;
+            let before = is_compute_thread();
+            change.request().await;
+            sender.send((before, is_compute_thread())).unwrap();
+        });
+        assert_eq!(receiver.await, Ok((false, true)));
     }
 }

@@ -28,6 +28,7 @@ use self::selections::selections;
 use super::{
     Executor, RetryContext, failed,
     index_read::IndexReader,
+    long_work::ThreadChange,
     paging_state::PagingState,
     result_builder::{PageFlow, ResultBuilder},
     row_projection::RowFilter,
@@ -53,7 +54,7 @@ const MAX_STEP_ROWS: usize = 5000;
 /// Maximum size of the rows that the store returns for one request, in bytes.
 pub(super) const STEP_BYTES: usize = 1 << 20;
 
-/// Maximum size of a row, times the number of selected columns, that the thread of the store's answer encodes.
+/// Maximum size of a result that is not encoded on compute threads, in bytes. See [`result_bytes_max`].
 const SHORT_RESULT_BYTES: u64 = 4 << 20;
 
 pub(super) struct SelectExecution {
@@ -111,9 +112,10 @@ pub(super) fn start(
     if is_point && select_execution.resume.is_none() && select_execution.selections.len() == 1 {
         return point(Arc::new(select_execution), None, completion);
     }
-    let principal = select_execution.caller().principal.clone();
+    let (principal, change) = (select_execution.caller().principal.clone(), ThreadChange::default());
+    let own_change = change.clone();
     let work = async move {
-        match select_execution.run(&completion).await {
+        match select_execution.run(&completion, &own_change).await {
             Err(CqlError::Store { error: cause, .. }) if select_execution.has_new_table_id(&cause) => {
                 select_execution.start_again(completion)
             }
@@ -121,7 +123,7 @@ pub(super) fn start(
         }
     };
     if plan.only_copies_values() {
-        runtime::task::spawn_for_client(work);
+        executor.long_work.spawn_on_worker(principal, change, work);
     } else {
         executor.long_work.spawn(&principal, work);
     }
@@ -161,8 +163,7 @@ fn answer_point(
     completion: Completion<StatementOutcome>,
 ) {
     let SelectExecution { executor, plan, .. } = &*select_execution;
-    let bytes = page.scanned_bytes.saturating_mul(plan.selected.len() as u64);
-    let is_short = plan.only_copies_values() && bytes <= SHORT_RESULT_BYTES;
+    let is_short = plan.only_copies_values() && result_bytes_max(plan, &page) <= SHORT_RESULT_BYTES;
     if !is_short && executor.long_work.must_leave_thread() {
         let execution = select_execution.clone();
         let work = async move {
@@ -178,6 +179,15 @@ fn answer_point(
     }
     let outcome = output.take(&page, true).and_then(|_| output.finish(None));
     completion.complete(Ok(outcome.map(|rows| ResultBody::Rows(rows).into())));
+}
+
+/// Estimates the largest result that `page` can give. Each selected column may repeat the largest value, and each row
+/// repeats the partition's key and static values.
+fn result_bytes_max(plan: &SelectPlan, page: &Page) -> u64 {
+    let keys = page.partitions.iter().map(|partition| (partition.key.len() * partition.rows.len()) as u64);
+    let repetitions = if plan.uses_static { page.scanned_rows } else { 1 };
+    let bytes = page.scanned_bytes.saturating_mul(repetitions).saturating_add(keys.sum());
+    bytes.saturating_mul(plan.selected.len() as u64)
 }
 
 impl SelectExecution {
@@ -316,14 +326,18 @@ impl SelectExecution {
 
     /// Reads rows until the page is full or the result is complete. Fails if the time limit has passed or the client
     /// has disconnected.
-    async fn run(&self, completion: &Completion<StatementOutcome>) -> StatementOutcome {
+    async fn run(
+        &self,
+        completion: &Completion<StatementOutcome>,
+        change: &ThreadChange,
+    ) -> StatementOutcome {
         let mut source = self.row_source().await?;
         let began = self.executor.clock.time_since_boot();
         let mut budget_used = BudgetUsed::default();
         let mut output = ResultBuilder::new(self);
         let mut deadline = Deadline::new(self, began);
         let (first_selection, mut after) = self.resume_at()?;
-        let mut position = None;
+        let (mut position, mut result_bytes) = (None, 0u64);
         'selections: for (index, selection) in self.selections.iter().enumerate().skip(first_selection) {
             if let Some(key) = self.separate_static_row(selection, after.as_ref()) {
                 output.set_static_row(&key, self.static_row(&key).await?);
@@ -333,6 +347,11 @@ impl SelectExecution {
                 output.deadline = deadline.at;
                 let page = self.page(&mut source, selection, after.take(), output.wanted_rows()).await?;
                 self.check_budget(&mut budget_used, &page, began)?;
+                result_bytes = result_bytes.saturating_add(result_bytes_max(&self.plan, &page));
+                if result_bytes > SHORT_RESULT_BYTES && self.executor.long_work.must_leave_thread() {
+                    change.request().await;
+                    deadline.check(self, output.grouped(), completion)?;
+                }
                 let is_last = page.resume_from.is_none() && index + 1 == self.selections.len();
                 match output.take(&page, is_last)? {
                     PageFlow::On => {}
