@@ -56,13 +56,15 @@ impl RaftStorage {
         }
     }
 
-    pub(crate) fn last_entries(&self, count: usize) -> impl Iterator<Item = &Entry> + Clone {
-        self.entries.range(self.entries.len() - count..)
+    /// Returns the entries in memory from the index `first` on.
+    pub(crate) fn entries_from(&self, first: u64) -> impl Iterator<Item = &Entry> + Clone {
+        let skipped = first.saturating_sub(self.snapshot_index + 1).min(self.entries.len() as u64);
+        self.entries.range(skipped as usize..)
     }
 
     /// Removes the data of the entry at `index`, if this entry is in memory.
     pub(crate) fn clear_data(&mut self, index: u64) {
-        if let Some(entry) = self.entries.iter_mut().find(|entry| entry.index == index) {
+        if let Some(entry) = self.position_of(index).and_then(|position| self.entries.get_mut(position)) {
             self.bytes -= std::mem::take(&mut entry.data).len();
         }
     }
@@ -123,8 +125,11 @@ impl RaftStorage {
     }
 
     pub(crate) fn get(&self, index: u64) -> Option<&Entry> {
-        let offset = index.checked_sub(self.snapshot_index + 1)?;
-        self.entries.get(usize::try_from(offset).ok()?)
+        self.entries.get(self.position_of(index)?)
+    }
+
+    fn position_of(&self, index: u64) -> Option<usize> {
+        usize::try_from(index.checked_sub(self.snapshot_index + 1)?).ok()
     }
 }
 

@@ -80,9 +80,9 @@ pub enum RaftRecord {
     TruncatedState(TruncatedState),
     /// A snapshot from another replica has replaced the state and the log.
     SnapshotInstalled(TruncatedState),
-    /// Repeats a log entry, which may have lost its data.
+    /// Repeats an entry of a halted replica, so that the WAL can drop the original. The copy of a skipped entry has no data.
     EntryCopy(Entry),
-    /// Lets the preceding copies replace their entries.
+    /// Ends a series of [`RaftRecord::EntryCopy`]. Recovery ignores copies that no such record follows.
     EndOfCopies,
 }
 

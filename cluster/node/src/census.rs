@@ -7,24 +7,18 @@
 //! So no report is older than the catalog or the question, and the result does not depend on the node that asks. Both
 //! steps have a time limit: a replica or node that is late counts as missing. A census needs no leader and no async runtime.
 
-pub(crate) mod collector;
 pub(crate) mod report;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use api::{CATALOG_GROUP, Cluster, Completion, LiveNode, Schema, Topics, on_completion};
+use api::{CATALOG_GROUP, Cluster, Completion, LiveNode, Schema, Topics};
 use bytes::Bytes;
-use catalog::{
-    record,
-    replica_sets::{GroupVoters, ReplicaSets},
-};
-use core_types::{Error, GroupId, NodeId};
+use catalog::replica_sets::{GroupVoters, ReplicaSets};
+use core_types::{GroupId, NodeId};
 use rpc::ServiceId;
 
-use self::{
-    collector::collect,
-    report::{BARRIER_LIMIT, NodeReport, ReplicaReport, Reporter},
-};
+use self::report::{BARRIER_LIMIT, NodeReport, ReplicaReport, Reporter};
+use crate::{collector::collect, record_calls::decode_answer};
 
 /// Time limit for the report of a node.
 const REPORT_LIMIT: Duration = BARRIER_LIMIT.saturating_add(Duration::from_secs(1));
@@ -59,10 +53,13 @@ fn ask_nodes(local: &Reporter, is_catalog_current: bool, completion: Completion<
         if node == published.local {
             return local.report(completion);
         }
-        let decode = move |answer: Result<Bytes, Error>| {
-            completion.complete(answer.and_then(|answer| Ok(record::decode(&answer, "report of a node")?)));
-        };
-        rpc.call(node, ServiceId::Census, Bytes::new(), REPORT_LIMIT, on_completion(decode));
+        rpc.call(
+            node,
+            ServiceId::Census,
+            Bytes::new(),
+            REPORT_LIMIT,
+            decode_answer("report of a node", completion),
+        );
     };
     collect(rpc, REPORT_LIMIT, nodes, ask, move |reports| {
         let live = LiveNode { serves_clients: true, schema_version: schema.version };

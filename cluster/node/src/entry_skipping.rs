@@ -9,10 +9,13 @@
 //! Every node must finish a step before the next one begins. So no replica applies the entry after another one has
 //! skipped it. The operator can repeat an interrupted skip.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use api::{Completion, on_completion};
-use bytes::Bytes;
 use catalog::record;
 use core_types::{Error, GroupId, NodeId};
 use multi_raft::replica::{EntryId, SkipStep};
@@ -20,7 +23,12 @@ use rpc::{Responder, Service, ServiceId};
 use serde::{Deserialize, Serialize};
 use transport::IncomingMessage;
 
-use crate::{census::collector::collect, context::NodeContext, event_loop::Event};
+use crate::{
+    collector::collect,
+    context::NodeContext,
+    event_loop::Event,
+    record_calls::{decode_answer, encode_answer},
+};
 
 const STEPS: [SkipStep; 4] = [SkipStep::Check, SkipStep::Halt, SkipStep::Halt, SkipStep::Clear];
 /// Time within which all nodes must finish a step.
@@ -43,11 +51,7 @@ pub(crate) struct EntrySkipper(pub(crate) Arc<NodeContext>);
 impl Service for EntrySkipper {
     fn handle(&self, _from: NodeId, request: IncomingMessage, responder: Responder) {
         match record::decode(&request, "step of a skip") {
-            Ok(request) => {
-                let respond =
-                    |result: StepResult| responder.respond(result.map(|it| record::encode(&it).into()));
-                self.execute(request, on_completion(respond));
-            }
+            Ok(request) => self.execute(request, encode_answer(responder)),
             Err(cause) => responder.respond(Err(cause.into())),
         }
     }
@@ -56,6 +60,7 @@ impl Service for EntrySkipper {
 impl EntrySkipper {
     /// Skips the entry at `index` in the log of `group`. The catalog of this node must be current.
     pub(crate) fn skip(self, group: GroupId, index: u64, completion: Completion<()>) {
+        // The first step ignores the term, and finds the real one.
         self.run(&STEPS, EntryId { group, index, term: 0 }, completion);
     }
 
@@ -63,13 +68,14 @@ impl EntrySkipper {
     fn run(self, steps: &'static [SkipStep], entry: EntryId, completion: Completion<()>) {
         let Some((&step, later)) = steps.split_first() else { return completion.complete(Ok(())) };
         let cluster = self.0.published.cluster();
-        let nodes = || cluster.remaining_nodes().map(|node| node.id).chain([cluster.local]);
+        let nodes: BTreeSet<_> =
+            cluster.remaining_nodes().map(|node| node.id).chain([cluster.local]).collect();
         let ask = |node, answer: Completion<StepResult>| {
             self.call(node, StepRequest { step, entry }, on_completion(|result| answer.complete(Ok(result))));
         };
-        let (own, asked) = (self.clone(), nodes().collect::<Vec<_>>());
-        collect(&self.0.rpc, STEP_LIMIT, nodes().collect(), ask, move |results| {
-            match (halting_entry(&asked, &results), step) {
+        let own = self.clone();
+        collect(&self.0.rpc, STEP_LIMIT, nodes.clone(), ask, move |results| {
+            match (halting_entry(&nodes, &results), step) {
                 (Ok(Some(halting)), SkipStep::Check) => own.run(later, halting, completion),
                 (Ok(None), SkipStep::Check) => completion.complete(Err(Error::invalid(format!(
                     "no replica of Raft group {} is halted before its entry {}; see `holdfast status`",
@@ -89,11 +95,14 @@ impl EntrySkipper {
         if node == self.0.published.local {
             return self.execute(request, completion);
         }
-        let decode = move |answer: Result<Bytes, Error>| {
-            completion.complete(answer.and_then(|answer| Ok(record::decode(&answer, "result of a step")?)));
-        };
         let request = record::encode(&request).into();
-        self.0.rpc.call(node, ServiceId::SkipEntry, request, STEP_LIMIT, on_completion(decode));
+        self.0.rpc.call(
+            node,
+            ServiceId::SkipEntry,
+            request,
+            STEP_LIMIT,
+            decode_answer("result of a step", completion),
+        );
     }
 
     fn execute(&self, StepRequest { step, entry }: StepRequest, completion: Completion<Option<EntryId>>) {
@@ -110,7 +119,7 @@ impl EntrySkipper {
 }
 
 /// Returns the entry that has halted any of the replicas. Fails unless all `nodes` have finished the step.
-fn halting_entry(nodes: &[NodeId], results: &BTreeMap<NodeId, StepResult>) -> StepResult {
+fn halting_entry(nodes: &BTreeSet<NodeId>, results: &BTreeMap<NodeId, StepResult>) -> StepResult {
     let mut halting = None;
     for node in nodes {
         let result = results.get(node).cloned().unwrap_or_else(|| Err(Error::busy("it has not answered")));

@@ -46,7 +46,8 @@ pub struct Settings {
     /// Settings for comparing replicas, and for moving rows to other nodes.
     pub repair: RepairSettings,
     pub injected_bug: Option<InjectedBug>,
-    /// Identifies the program. An entry that fails twice with one id halts its Raft group. `None` counts no failures.
+    /// Identifies the build of this program. An entry that ends the same build twice halts its Raft group, and another
+    /// build tries the entry again. With `None`, no entry halts its group.
     pub build_id: Option<u64>,
 }
 

@@ -30,7 +30,7 @@ pub(crate) enum RepairCommand {
     ///
     /// Until then, reads that could miss such rows fail. Writes succeed, so the rows can be imported first.
     AcceptLoss(AcceptLossArgs),
-    /// Discard the entry before which a Raft group is halted, so that the group serves clients again.
+    /// Skip the entry before which a Raft group is halted, so that the group serves clients again. Its write is lost.
     ///
     /// `holdfast status` prints this command with its arguments. The write in the entry is lost. All nodes must run.
     SkipEntry(SkipEntryArgs),
@@ -147,9 +147,9 @@ fn accept_loss(options: &AcceptLossArgs) -> Result<(), ExitError> {
     Ok(())
 }
 
-/// Discards the entry before which a Raft group is halted.
+/// Skips the entry before which a Raft group is halted.
 fn skip_entry(SkipEntryArgs { group, index, node_args }: &SkipEntryArgs) -> Result<(), ExitError> {
     NodeClient::new(node_args)?.post(&format!("/groups/{group}/skip-entry/{index}"))?;
-    println!("all nodes have discarded the entry {index} of Raft group {group}");
+    println!("all nodes have skipped the entry {index} of Raft group {group}");
     Ok(())
 }

@@ -58,6 +58,10 @@ class ProbeRunner:
         self.probe.write(number, value_of(number, size))
         self.acknowledged.add(number)
 
+    def begin_write(self, value):
+        """Sends one item, and does not wait for the answer."""
+        threading.Thread(target=self.probe.write, args=(1_000_000, value), daemon=True).start()
+
     def fill(self, megabytes):
         patiently(self.probe.create)
         for _ in range(megabytes * 1_000_000 // LARGE_BYTES):

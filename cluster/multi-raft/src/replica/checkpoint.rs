@@ -115,7 +115,7 @@ impl RaftReplica {
     /// Returns a checkpoint that also contains the unapplied entries. It replaces all records in the WAL.
     pub fn checkpoint_with_entries(&self) -> Checkpoint {
         let store = self.core.store();
-        let entries = self.entries_from(self.applied + 1).cloned().collect();
+        let entries = self.core.store().entries_from(self.applied + 1).cloned().collect();
         Checkpoint { entries, hard_state: store.hard_state.clone(), ..self.checkpoint() }
     }
 
@@ -138,7 +138,7 @@ impl RaftReplica {
             return None;
         }
         // The replica may have acknowledged the later entries, so it must keep them.
-        let entries = self.entries_from(index + 1).filter(|_| is_in_log).cloned().collect();
+        let entries = self.core.store().entries_from(index + 1).filter(|_| is_in_log).cloned().collect();
         let vote = if raft.term >= term { raft.vote } else { raft::INVALID_ID };
         let hard_state = HardState { term: raft.term.max(term), vote, commit: index, ..HardState::default() };
         Some(Checkpoint { index, term, members: other.members.clone(), hard_state, entries })

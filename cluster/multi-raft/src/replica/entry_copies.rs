@@ -27,12 +27,6 @@ impl EntryCopies {
 }
 
 impl RaftReplica {
-    /// Returns the entries in memory from the index `first` on.
-    pub(super) fn entries_from(&self, first: u64) -> impl Iterator<Item = &Entry> {
-        let store = self.core.store();
-        (first..=store.last()).filter_map(|index| store.get(index))
-    }
-
     /// Adds copies of the unapplied entries from the index `first` on to the records for the WAL.
     pub(super) fn copy_entries(&mut self, first: u64, skip: Option<PendingSkip>) {
         let copy = |entry: &Entry| OutgoingRecord {
@@ -40,7 +34,7 @@ impl RaftReplica {
             content: Content::EntryCopy { index: entry.index, term: entry.term },
             durable_effect: None,
         };
-        let copies: Vec<_> = self.entries_from(first).map(copy).collect();
+        let copies: Vec<_> = self.core.store().entries_from(first).map(copy).collect();
         self.outgoing.extend(copies);
         self.outgoing.push_back(OutgoingRecord {
             record: RaftRecord::EndOfCopies.encode(),

@@ -1,8 +1,8 @@
 //! Halts a replica before an entry that it must not apply, and skips such an entry for the operator (ADR 46).
 //!
-//! A halted replica keeps its log, accepts entries and votes. It applies nothing, answers nothing and never leads. It
-//! continues when another replica sends a state that contains the entry ([`super::state_repair`]), or when the entry has
-//! lost its data. The node decides which entries halt its replicas.
+//! A halted replica keeps its log, accepts entries and votes. It applies nothing, never leads, and answers only reads that
+//! may be stale. It continues when another replica sends a state that contains the entry ([`super::state_repair`]), or when
+//! the entry is skipped. A skipped entry stays in the log, without data. The node decides which entries halt its replicas.
 
 use api::Completion;
 use core_types::{Error, GroupId};

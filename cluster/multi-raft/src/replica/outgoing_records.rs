@@ -97,7 +97,7 @@ impl RaftReplica {
             let metadata = ready.snapshot().get_metadata();
             self.core.mut_store().reset_to(metadata.index, metadata.term);
         }
-        let count = entries.len();
+        let count = entries.len() as u64;
         let first_replaced =
             entries.first().map(|entry| entry.index).filter(|index| *index <= self.core.store().last());
         self.core.mut_store().append(entries);
@@ -108,7 +108,8 @@ impl RaftReplica {
             self.members_in = Some(number);
             self.install(ready.snapshot().get_metadata(), number);
         }
-        let written = encode_entries(self.core.store().last_entries(count));
+        let store = self.core.store();
+        let written = encode_entries(store.entries_from(store.last() + 1 - count));
         self.outgoing.extend(written.map(|(record, index, term)| OutgoingRecord {
             record,
             content: Content::Entry { index, term },

@@ -7,7 +7,6 @@ use std::{
 };
 
 use api::{Completion, Placement, on_completion};
-use catalog::record;
 use core_types::{Error, GroupId, NodeId};
 use logs::{LogsEvent, ReplicaFault};
 use rpc::{Responder, Service};
@@ -15,9 +14,9 @@ use serde::{Deserialize, Serialize};
 use transport::IncomingMessage;
 use wal::LogWriter;
 
-use super::collector::collect;
 use crate::{
-    NodeStatus, PeerStatus, ReplicaStatus, context::NodeContext, event_loop::Event, has_majority_of_voters,
+    NodeStatus, PeerStatus, ReplicaStatus, collector::collect, context::NodeContext, event_loop::Event,
+    has_majority_of_voters, record_calls::encode_answer,
 };
 
 /// Time within which a replica must apply the committed entries to count as current. An election fits into this time.
@@ -67,9 +66,7 @@ pub(crate) struct Reporter {
 
 impl Service for Reporter {
     fn handle(&self, _from: NodeId, _request: IncomingMessage, responder: Responder) {
-        self.report(on_completion(|report: Result<NodeReport, Error>| {
-            responder.respond(report.map(|report| record::encode(&report).into()));
-        }));
+        self.report(encode_answer(responder));
     }
 }
 

@@ -21,7 +21,7 @@ pub(super) fn problems(census: &Census) -> Vec<String> {
     let problem = |((group, index), nodes): ((GroupId, u64), Vec<NodeId>)| {
         format!(
             "{} is halted on node {}, because its entry {index} has failed twice; unless another node applies it, \
-             start a version without the bug, or discard the entry with `holdfast repair skip-entry {} {index}`",
+             start a version without the bug, or skip the entry with `holdfast repair skip-entry {} {index}`",
             describe(census, group),
             list_names(nodes),
             group.0,

@@ -191,8 +191,7 @@ fn an_entry_that_ends_all_nodes_halts_only_its_group_until_the_operator_skips_it
     others.write_megabytes(1);
     others.check();
 
-    let command = status.split_once("`holdfast repair").unwrap().1.split('`').next().unwrap();
-    let arguments: Vec<&str> = ["repair"].into_iter().chain(command.split_whitespace()).collect();
+    let arguments = skip_command(&status).unwrap();
     eventually("the skip has made the cluster healthy", 3 * LIMIT, || {
         restart_ended(&mut cluster.nodes);
         tool(&arguments, cluster.nodes[1].http());
@@ -202,6 +201,37 @@ fn an_entry_that_ends_all_nodes_halts_only_its_group_until_the_operator_skips_it
     halted.connect(&cluster.nodes);
     halted.write_megabytes(1);
     halted.check();
+}
+
+#[test]
+fn the_operator_can_skip_an_entry_of_each_protocol() {
+    need_python!();
+    let mut nodes =
+        [ServerOptions::new("skipped").environment(&[("HOLDFAST_INJECT_PANICS", "apply")]).start()];
+    let mut probes = Probes::start(&client_protocols(), &nodes, None);
+    probes.write_megabytes(1);
+    // Rows are in no Raft group.
+    for protocol in client_protocols().into_iter().filter(|protocol| protocol != "cql") {
+        let mut client = Probes::start(&[&protocol], &nodes, None);
+        client.run(json!(["begin_write", "panic-in-apply"]));
+        nodes[0].wait_until_ended();
+        drop(client);
+        let status = eventually(&format!("an entry of {protocol} halts its group"), LIMIT, || {
+            restart_ended(&mut nodes);
+            Some(tool(&["status"], nodes[0].http()).1).filter(|status| skip_command(status).is_some())
+        });
+        assert!(tool(&skip_command(&status).unwrap(), nodes[0].http()).0, "{status}");
+        await_health(&nodes[0]);
+    }
+    probes.connect(&nodes);
+    probes.write_megabytes(1);
+    probes.check();
+}
+
+/// Returns the arguments of the command with which `status` advises to skip an entry.
+fn skip_command(status: &str) -> Option<Vec<&str>> {
+    let command = status.split('`').find(|quoted| quoted.starts_with("holdfast repair skip-entry"))?;
+    Some(command.split_whitespace().skip(1).collect())
 }
 
 /// Starts the nodes that have ended, as a supervisor would.
