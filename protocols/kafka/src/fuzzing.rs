@@ -1,5 +1,6 @@
 //! Defines fuzz targets for the requests and the record batches of clients. [`TARGETS`] lists them.
 
+mod memory_logs;
 mod session;
 
 use bytes::Bytes;

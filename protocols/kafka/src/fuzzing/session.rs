@@ -1,18 +1,19 @@
-//! Executes a series of requests on a broker that has groups, transactions, users and quotas, but no topics.
+//! Executes a series of requests on a broker that has groups, transactions, users, quotas and topics.
 
 use std::{
     sync::{Arc, LazyLock},
     time::Duration,
 };
 
-use api::{Authorizer, Store};
+use api::{Authorizer, Catalog, Store};
 use bytes::{BufMut, Bytes};
 use core_types::GroupId;
 use futures_util::FutureExt;
-use replicated_state::testing::{MemoryState, NoLogs, NoTables, RoleCatalog, TestGroup};
+use replicated_state::testing::{MemoryState, NoTables, RoleCatalog, TestGroup};
 use runtime::{Clock, Entropy, task};
 use tokio::runtime::Runtime;
 
+use super::memory_logs::MemoryLogs;
 use crate::{
     ops,
     simulator_access::ManualBrokerSetup,
@@ -41,7 +42,7 @@ fn fields(is_flexible: bool, fields: &[&dyn Encode]) -> Vec<u8> {
     out
 }
 
-/// Returns the lives of two groups and a transaction, and a request of each API that accepts a filled body.
+/// Returns the lives of two groups, a transaction and a batch, and a request of each API that accepts a filled body.
 pub(super) fn samples() -> Vec<Vec<u8>> {
     let (name, empty, null) = (&"a".to_owned(), &String::new(), &None::<String>);
     let (groups, data) = (&vec![name.clone()], &Bytes::from_static(b"data"));
@@ -70,12 +71,23 @@ pub(super) fn samples() -> Vec<Vec<u8>> {
         plain(25, 0, &[name, &0_i64, &0_i16, name]),
         plain(26, 0, &[name, &0_i64, &0_i16, &true]),
     ];
+    let batch = &Bytes::from(super::batches().remove(0));
+    let records = [
+        plain(0, 3, &[null, &1_i16, &9000, &1, name, &1, &0, batch]),
+        plain(1, 4, &[&-1, &0, &0, &9000, &0_i8, &1, name, &1, &0, &0_i64, &9000]),
+        plain(2, 1, &[&-1, &1, name, &1, &0, &1001_i64]),
+    ];
     // Bytes of the value 2 are a flexible request of any API, with one element in each array.
     let newest = ops::newest_versions().map(|(key, version)| {
         let bodies = (0..400).step_by(20).flat_map(|length| [vec![2; length], vec![0; length]]);
         bodies.map(|body| request(key, version, &body)).find(|request| execute(request))
     });
-    let lives = [classic.concat(), [heartbeat(0), describe, heartbeat(-1)].concat(), transaction.concat()];
+    let lives = [
+        classic.concat(),
+        [heartbeat(0), describe, heartbeat(-1)].concat(),
+        transaction.concat(),
+        records.concat(),
+    ];
     lives.into_iter().chain(newest.flatten()).collect()
 }
 
@@ -91,7 +103,7 @@ fn responses(mut bytes: &[u8]) -> (Vec<Vec<u8>>, bool) {
     let setup = ManualBrokerSetup::new(GroupId(3), clock.clone(), Entropy::seeded(1), None);
     let state_machines = TestGroup::new(setup.state_machine(), MemoryState::default());
     let (authorizer, catalog) = (Arc::new(Authorizer::allow_all()), Arc::new(RoleCatalog::default()));
-    let (tables, logs) = (Arc::new(NoTables), Arc::new(NoLogs));
+    let (tables, logs) = (Arc::new(NoTables), Arc::new(MemoryLogs::with_topic(catalog.cluster().local, "a")));
     let broker = setup.start(Store { authorizer, catalog, tables, state_machines, logs });
     let (mut waiting, mut responses, mut is_valid) = (Vec::new(), Vec::new(), true);
     RUNTIME.block_on(async {
@@ -120,4 +132,15 @@ fn responses(mut bytes: &[u8]) -> (Vec<Vec<u8>>, bool) {
         }
     });
     (responses, is_valid)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_sample_produces_a_record_and_fetches_it() {
+        let has_record = |response: &Vec<u8>| response.windows(4).any(|bytes| bytes == [2, b'k', 2, b'v']);
+        assert!(samples().iter().any(|sample| responses(sample).0.iter().any(has_record)));
+    }
 }
