@@ -30,7 +30,7 @@ pub(crate) enum RepairCommand {
     ///
     /// Until then, reads that could miss such rows fail. Writes succeed, so the rows can be imported first.
     AcceptLoss(AcceptLossArgs),
-    /// Skip the entry before which a Raft group is halted, so that the group serves clients again. Its write is lost.
+    /// Skip the entry before which a Raft group is halted, so that the group serves clients again.
     ///
     /// `holdfast status` prints this command with its arguments. The write in the entry is lost. All nodes must run.
     SkipEntry(SkipEntryArgs),

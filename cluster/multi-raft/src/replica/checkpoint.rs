@@ -115,7 +115,7 @@ impl RaftReplica {
     /// Returns a checkpoint that also contains the unapplied entries. It replaces all records in the WAL.
     pub fn checkpoint_with_entries(&self) -> Checkpoint {
         let store = self.core.store();
-        let entries = self.core.store().entries_from(self.applied + 1).cloned().collect();
+        let entries = store.entries_from(self.applied + 1).cloned().collect();
         Checkpoint { entries, hard_state: store.hard_state.clone(), ..self.checkpoint() }
     }
 

@@ -61,9 +61,9 @@ pub(super) struct TickState {
     /// Term, role and leader for which `timeout` was drawn. When one of them changes, a new timeout is drawn.
     drawn_for: Option<(u64, StateRole, u64)>,
     idle_ticks: u32,
-    /// Number of ticks since the last one that has counted for the election timeout.
+    /// Counts ticks modulo `live_timeout_factor`. A stretched election timer advances only when this is 0.
     uncounted_ticks: u32,
-    /// The leader to which the connection is lost.
+    /// Names the leader while the connection to it is lost. The election timeout is not stretched then.
     disconnected_leader: Option<NodeId>,
     pub(super) is_quiesced: bool,
 }
@@ -145,7 +145,7 @@ impl RaftReplica {
         }
     }
 
-    /// Keeps most ticks from counting for the election timeout, while the silent replicas are probably only busy. See
+    /// Slows the election timer down while the leader and a majority of the voters are on live nodes. See
     /// [`live_timeout_factor`](crate::settings::RaftSettings::live_timeout_factor).
     fn stretch_election_timeout(&mut self, is_live: impl Fn(NodeId) -> bool) {
         let leader = NodeId(self.core.raft.leader_id);

@@ -29,7 +29,7 @@ pub struct RecoveredReplica {
     pub generation: u64,
     /// `true` if this replica was the only voter when the last truncated state was written.
     pub is_sole_voter: bool,
-    /// The records `EntryCopy` that recovery has read since the last `EndOfCopies`, with their LSNs.
+    /// Holds copied entries with their LSNs. They replace the originals when recovery reads the next `EndOfCopies`.
     pub(super) copies: Vec<(Lsn, Entry)>,
 }
 

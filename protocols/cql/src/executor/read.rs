@@ -54,7 +54,7 @@ const MAX_STEP_ROWS: usize = 5000;
 /// Maximum size of the rows that the store returns for one request, in bytes.
 pub(super) const STEP_BYTES: usize = 1 << 20;
 
-/// Maximum size of a result that is not encoded on compute threads, in bytes. See [`result_bytes_max`].
+/// Size of a result above which compute threads encode it, in bytes. See [`result_bytes_max`].
 const SHORT_RESULT_BYTES: u64 = 4 << 20;
 
 pub(super) struct SelectExecution {

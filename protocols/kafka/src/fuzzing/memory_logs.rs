@@ -1,4 +1,4 @@
-//! Keeps topics and batches in memory, so that fuzzed requests can succeed. It checks no sequences and compacts nothing.
+//! Keeps topics and batches in memory, so that fuzzed requests can succeed. It ignores the sequence numbers of producers.
 
 use std::{
     collections::BTreeMap,
@@ -16,7 +16,7 @@ use record_batch::RecordBatchHeader;
 use runtime::sync::Mutex;
 use tokio::sync::Notify;
 
-/// Number of partitions above which no more are placed.
+/// Maximum number of partitions that one request may create.
 const MAX_PARTITIONS: usize = 64;
 
 /// The logs of a single node, which leads all partitions.
@@ -47,7 +47,7 @@ impl State {
             |id| self.topics.with_id(id).map(|topic| Topic::clone(topic)).ok_or(Error::not_found("no topic"));
         let topic = match change {
             TopicChange::Create { name, .. } if self.topics.named(&name).is_some() => {
-                return Err(Error::new(core_types::ErrorKind::AlreadyExists, "the topic exists"));
+                return Err(Error::already_exists("the topic exists"));
             }
             TopicChange::Create { name, id, settings, replication_factor, partitions } => {
                 let (is_assigned, partitions) = (partitions.is_assigned, self.create_partitions(partitions));
@@ -77,12 +77,8 @@ impl State {
         self.batches
             .get(&partition)
             .and_then(|batches| batches.last())
-            .map_or(0, |(header, _)| end_of(header))
+            .map_or(0, |(header, _)| header.end_offset())
     }
-}
-
-fn end_of(header: &RecordBatchHeader) -> i64 {
-    header.base_offset + i64::from(header.last_offset_delta) + 1
 }
 
 impl MemoryLogs {
@@ -157,14 +153,14 @@ impl Logs for MemoryLogs {
             (state.end_of(partition), state.batches.get(&partition).into_iter().flatten());
         let found = match selection {
             BatchSelection::From { offset, .. } => {
-                batches.find(|(header, _)| (0..end_of(header)).contains(&offset))
+                batches.find(|(header, _)| (0..header.end_offset()).contains(&offset))
             }
             BatchSelection::AtTime { timestamp, offset } => {
-                batches.find(|(header, _)| header.max_timestamp >= timestamp && end_of(header) > offset)
+                batches.find(|(header, _)| header.max_timestamp >= timestamp && header.end_offset() > offset)
             }
             BatchSelection::Latest => batches.rev().max_by_key(|(header, _)| header.max_timestamp),
         };
-        let has_more = found.is_some_and(|(header, _)| end_of(header) < end);
+        let has_more = found.is_some_and(|(header, _)| header.end_offset() < end);
         let pieces = found.map(|(_, bytes)| bytes.clone()).into_iter().collect();
         drop(state);
         completion.complete(Ok(FoundBatches {

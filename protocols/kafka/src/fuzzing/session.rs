@@ -42,7 +42,7 @@ fn fields(is_flexible: bool, fields: &[&dyn Encode]) -> Vec<u8> {
     out
 }
 
-/// Returns the lives of two groups, a transaction and a batch, and a request of each API that accepts a filled body.
+/// Returns series of requests for two groups, a transaction and a batch, and one request of each API that accepts a filled body.
 pub(super) fn samples() -> Vec<Vec<u8>> {
     let (name, empty, null) = (&"a".to_owned(), &String::new(), &None::<String>);
     let (groups, data) = (&vec![name.clone()], &Bytes::from_static(b"data"));
