@@ -10,7 +10,7 @@ use std::{
 
 use core_types::RoleId;
 use serde::{Deserialize, Serialize};
-use sql_syntax::ast::ObjectName;
+use sql_syntax::ast::QualifiedName;
 use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType};
 
 /// OID of the namespace `pg_catalog`, as in PostgreSQL.
@@ -329,7 +329,7 @@ impl DatabaseSchema {
     }
 
     /// Returns the namespaces in which `name` is searched, in order. Those that do not exist are left out.
-    pub(crate) fn namespaces_for(&self, name: &ObjectName, search_path: &[String]) -> Vec<u32> {
+    pub(crate) fn namespaces_for(&self, name: &QualifiedName, search_path: &[String]) -> Vec<u32> {
         match &name.schema {
             Some(namespace) => self.namespace_oid(namespace).into_iter().collect(),
             None => {
@@ -361,13 +361,13 @@ impl DatabaseSchema {
     }
 
     /// Returns the first relation with this name along the search path. It finds no system relations.
-    pub(crate) fn relation(&self, name: &ObjectName, search_path: &[String]) -> Option<Relation<'_>> {
+    pub(crate) fn relation(&self, name: &QualifiedName, search_path: &[String]) -> Option<Relation<'_>> {
         let namespaces = self.namespaces_for(name, search_path);
         namespaces.into_iter().find_map(|namespace| self.relation_in(namespace, &name.name))
     }
 
     /// Returns the first enum type with this name along the search path.
-    pub(crate) fn find_enum(&self, name: &ObjectName, search_path: &[String]) -> Option<&EnumType> {
+    pub(crate) fn find_enum(&self, name: &QualifiedName, search_path: &[String]) -> Option<&EnumType> {
         self.namespaces_for(name, search_path).into_iter().find_map(|namespace| {
             let mut all = self.enums.values().map(Arc::as_ref);
             all.find(|found| found.namespace == namespace && found.name == name.name)
@@ -377,7 +377,7 @@ impl DatabaseSchema {
     /// Finds a type by the name that a [`TypeName`](sql_syntax::ast::TypeName) has. Built-in types come first.
     pub(crate) fn find_type(&self, name: &str, search_path: &[String]) -> Option<SqlType> {
         let find = |schema: Option<&str>, name: &str| {
-            let name = ObjectName { schema: schema.map(str::to_owned), name: name.into(), position: 0 };
+            let name = QualifiedName { schema: schema.map(str::to_owned), name: name.into(), position: 0 };
             self.find_enum(&name, search_path).map(EnumType::sql_type)
         };
         let qualified =
@@ -423,7 +423,7 @@ impl DatabaseSchema {
 }
 
 /// Returns the error for a relation that does not exist.
-pub(crate) fn undefined_relation(name: &ObjectName) -> SqlError {
+pub(crate) fn undefined_relation(name: &QualifiedName) -> SqlError {
     let prefix = name.schema.as_ref().map_or(String::new(), |namespace| format!("{namespace}."));
     let message = format!("relation \"{prefix}{}\" does not exist", name.name);
     SqlError::new(SqlState::UNDEFINED_TABLE, message).at(name.position)

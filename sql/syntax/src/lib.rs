@@ -34,7 +34,7 @@ pub fn parse_type_name(text: &str) -> SqlResult<ast::TypeName> {
 }
 
 /// Parses `name` or `schema.name`, for a cast from text to `regclass`. Keywords need no quotes here.
-pub fn parse_object_name(text: &str) -> SqlResult<ast::ObjectName> {
+pub fn parse_object_name(text: &str) -> SqlResult<ast::QualifiedName> {
     parse_whole(text, |parser| {
         let position = parser.position();
         let first = parser.parse_label()?;

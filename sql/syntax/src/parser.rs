@@ -5,7 +5,7 @@ use std::mem;
 
 use sql_types::{MAX_NAME_BYTES, SqlError, SqlResult, SqlState, WordClass};
 
-use crate::ast::ObjectName;
+use crate::ast::QualifiedName;
 use crate::lexer::{Token, TokenKind, Tokens, tokenize};
 use crate::quoting::error_near;
 
@@ -33,9 +33,9 @@ pub(crate) fn invalid(message: impl Into<String>, position: usize) -> SqlError {
 }
 
 /// Builds a name from its dotted parts.
-pub(crate) fn build_object_name(mut parts: Vec<String>, position: usize) -> SqlResult<ObjectName> {
+pub(crate) fn build_object_name(mut parts: Vec<String>, position: usize) -> SqlResult<QualifiedName> {
     match parts.len() {
-        0..=2 => Ok(ObjectName { name: parts.pop().unwrap_or_default(), schema: parts.pop(), position }),
+        0..=2 => Ok(QualifiedName { name: parts.pop().unwrap_or_default(), schema: parts.pop(), position }),
         3 => Err(SqlError::unsupported("a name that includes the database").at(position)),
         _ => Err(invalid(
             format!("improper qualified name (too many dotted names): {}", parts.join(".")),
@@ -277,7 +277,7 @@ impl<'a> Parser<'a> {
         Ok(parts)
     }
 
-    pub(crate) fn parse_object_name(&mut self) -> SqlResult<ObjectName> {
+    pub(crate) fn parse_object_name(&mut self) -> SqlResult<QualifiedName> {
         let position = self.position();
         let first = self.parse_name()?;
         self.parse_object_name_after(first, position)
@@ -287,15 +287,15 @@ impl<'a> Parser<'a> {
         &mut self,
         first: String,
         position: usize,
-    ) -> SqlResult<ObjectName> {
+    ) -> SqlResult<QualifiedName> {
         if self.peek() != "." {
-            return Ok(ObjectName { schema: None, name: first, position });
+            return Ok(QualifiedName { schema: None, name: first, position });
         }
         build_object_name(self.parse_dotted_after(first)?, position)
     }
 
     /// Parses a table's name. `ONLY` and `*` have no effect, because no table inherits from another.
-    pub(crate) fn parse_table_name(&mut self) -> SqlResult<ObjectName> {
+    pub(crate) fn parse_table_name(&mut self) -> SqlResult<QualifiedName> {
         let is_only = self.eat("only");
         let is_enclosed = is_only && self.eat("(");
         let name = self.parse_object_name()?;

@@ -89,6 +89,8 @@ impl ThreadChange {
 
 #[cfg(test)]
 mod tests {
+    #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
+
     use tokio::sync::oneshot;
 
     use super::*;

@@ -1,6 +1,6 @@
 //! Runs the actions of `ALTER TABLE` in the order in which PostgreSQL runs them.
 
-use sql_syntax::ast::{AlterTableAction, ObjectName, RelationKind, SourcedExpr};
+use sql_syntax::ast::{AlterTableAction, QualifiedName, RelationKind, SourcedExpr};
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{
@@ -23,7 +23,7 @@ use crate::{
 /// statement can replace a constraint or a default in whatever order it lists the actions.
 pub(super) fn alter_table(
     change: &mut Change<'_, '_>,
-    name: &ObjectName,
+    name: &QualifiedName,
     if_exists: bool,
     actions: &[AlterTableAction],
 ) -> RunResult<()> {

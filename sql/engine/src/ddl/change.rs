@@ -6,7 +6,7 @@ use std::{
 };
 
 use kv::RowLockMode;
-use sql_syntax::ast::{ObjectName, RelationKind};
+use sql_syntax::ast::{QualifiedName, RelationKind};
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use crate::{
@@ -114,7 +114,7 @@ impl<'a, 'e> Change<'a, 'e> {
     }
 
     /// Returns the namespace in which a relation with this name is created.
-    pub(super) fn creation_namespace(&self, name: &ObjectName) -> SqlResult<u32> {
+    pub(super) fn creation_namespace(&self, name: &QualifiedName) -> SqlResult<u32> {
         let found = match name.schema.as_deref() {
             Some("pg_temp") => Err(SqlError::unsupported("a temporary relation")),
             Some(namespace) => {
@@ -156,7 +156,7 @@ impl<'a, 'e> Change<'a, 'e> {
 
     /// Searches a relation along the search path. It fails for system relations, which no statement may
     /// change.
-    pub(super) fn find(&self, name: &ObjectName) -> SqlResult<Option<RelationId>> {
+    pub(super) fn find(&self, name: &QualifiedName) -> SqlResult<Option<RelationId>> {
         for namespace in self.schema.namespaces_for(name, self.state.search_path()) {
             if find_relation(namespace, &name.name).is_some() {
                 let message = format!("permission denied: \"{}\" is a system catalog", name.name);
@@ -174,18 +174,18 @@ impl<'a, 'e> Change<'a, 'e> {
     }
 
     /// Returns the error for a name whose namespace does not exist.
-    pub(super) fn missing_namespace(&self, name: &ObjectName) -> Option<SqlError> {
+    pub(super) fn missing_namespace(&self, name: &QualifiedName) -> Option<SqlError> {
         let namespace = name.schema.as_deref()?;
         self.schema.namespace_oid(namespace).is_none().then(|| undefined_namespace(namespace))
     }
 
-    pub(super) fn require(&self, name: &ObjectName) -> SqlResult<RelationId> {
+    pub(super) fn require(&self, name: &QualifiedName) -> SqlResult<RelationId> {
         self.find(name)?.ok_or_else(|| {
             self.missing_namespace(name).unwrap_or_else(|| without_position(undefined_relation(name)))
         })
     }
 
-    pub(super) fn require_table(&self, name: &ObjectName) -> SqlResult<Arc<Table>> {
+    pub(super) fn require_table(&self, name: &QualifiedName) -> SqlResult<Arc<Table>> {
         match self.require(name)? {
             RelationId::Table(oid) => self.table(oid),
             _ => Err(wrong_kind(name, RelationKind::Table)),
@@ -193,7 +193,11 @@ impl<'a, 'e> Change<'a, 'e> {
     }
 
     /// Finds the relation of an `ALTER` statement. Returns `None` if the statement is skipped.
-    pub(super) fn find_altered(&self, name: &ObjectName, if_exists: bool) -> SqlResult<Option<RelationId>> {
+    pub(super) fn find_altered(
+        &self,
+        name: &QualifiedName,
+        if_exists: bool,
+    ) -> SqlResult<Option<RelationId>> {
         if if_exists && self.find(name)?.is_none() {
             self.inform(format!("relation \"{}\" does not exist, skipping", name.name));
             return Ok(None);
@@ -279,7 +283,7 @@ pub(super) fn kind_with_article(kind: RelationKind) -> &'static str {
     }
 }
 
-pub(super) fn wrong_kind(name: &ObjectName, expected: RelationKind) -> SqlError {
+pub(super) fn wrong_kind(name: &QualifiedName, expected: RelationKind) -> SqlError {
     let message = format!("\"{}\" is not {}", name.name, kind_with_article(expected));
     SqlError::new(SqlState::WRONG_OBJECT_TYPE, message)
 }

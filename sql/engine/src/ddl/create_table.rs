@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use sql_syntax::ast::{CreateTable, CreateTableAs, ObjectName};
+use sql_syntax::ast::{CreateTable, CreateTableAs, QualifiedName};
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{
@@ -49,7 +49,11 @@ pub(super) fn create_table_as(
 }
 
 /// Adds a table without columns and returns its OID, or `None` if the statement is skipped.
-fn add_table(change: &mut Change<'_, '_>, name: &ObjectName, if_not_exists: bool) -> SqlResult<Option<u32>> {
+fn add_table(
+    change: &mut Change<'_, '_>,
+    name: &QualifiedName,
+    if_not_exists: bool,
+) -> SqlResult<Option<u32>> {
     let namespace = change.creation_namespace(name)?;
     change.check_type_name(namespace, &name.name)?;
     if !change.is_name_free(namespace, &name.name, if_not_exists)? {

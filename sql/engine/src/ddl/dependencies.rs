@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use sql_syntax::ast::ObjectName;
+use sql_syntax::ast::QualifiedName;
 use sql_types::{BaseType, SqlError, SqlResult, SqlState, quote_identifier};
 
 use super::{
@@ -218,7 +218,7 @@ pub(super) fn uses_sequence(change: &Change<'_, '_>, default: &ColumnDefault, oi
 pub(super) fn describe(change: &Change<'_, '_>, object: Object) -> SqlResult<String> {
     let schema = &change.schema;
     let relation = |id: RelationId, namespace: u32, name: &str| {
-        let unqualified = ObjectName { schema: None, name: name.into(), position: 0 };
+        let unqualified = QualifiedName { schema: None, name: name.into(), position: 0 };
         if change.find(&unqualified) == Ok(Some(id)) {
             return quote_identifier(name);
         }

@@ -1,6 +1,6 @@
 //! Drops namespaces, relations and parts of tables, together with the objects that depend on them.
 
-use sql_syntax::ast::{ObjectName, RelationKind};
+use sql_syntax::ast::{QualifiedName, RelationKind};
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{
@@ -38,7 +38,7 @@ pub(super) fn drop_namespaces(
 pub(super) fn drop_relations(
     change: &mut Change<'_, '_>,
     kind: RelationKind,
-    names: &[ObjectName],
+    names: &[QualifiedName],
     if_exists: bool,
     cascade: bool,
 ) -> RunResult<()> {

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use sql_syntax::ast::ObjectName;
+use sql_syntax::ast::QualifiedName;
 use sql_types::{SqlError, SqlResult, SqlState, SqlType, quote_identifier};
 
 use super::{
@@ -22,7 +22,11 @@ const MAX_LABELS: usize = 10_000;
 /// The distance between the ranks of labels that are added at an end. A label between two others halves it.
 const RANK_STEP: i64 = 1 << 48;
 
-pub(super) fn create_enum(change: &mut Change<'_, '_>, name: &ObjectName, texts: &[String]) -> SqlResult<()> {
+pub(super) fn create_enum(
+    change: &mut Change<'_, '_>,
+    name: &QualifiedName,
+    texts: &[String],
+) -> SqlResult<()> {
     let namespace = change.creation_namespace(name)?;
     check_name(change, namespace, &name.name)?;
     if change.schema.next_oid % 2 == 1 {
@@ -44,7 +48,7 @@ pub(super) fn create_enum(change: &mut Change<'_, '_>, name: &ObjectName, texts:
 /// Adds a label before or after `neighbor`, or else at the end.
 pub(super) fn add_label(
     change: &mut Change<'_, '_>,
-    name: &ObjectName,
+    name: &QualifiedName,
     text: &str,
     if_not_exists: bool,
     neighbor: Option<&str>,
@@ -79,7 +83,11 @@ pub(super) fn add_label(
     Ok(())
 }
 
-pub(super) fn rename_type(change: &mut Change<'_, '_>, name: &ObjectName, new_name: &str) -> SqlResult<()> {
+pub(super) fn rename_type(
+    change: &mut Change<'_, '_>,
+    name: &QualifiedName,
+    new_name: &str,
+) -> SqlResult<()> {
     let renamed = EnumType { name: new_name.into(), ..require(change, name)?.clone() };
     check_name(change, renamed.namespace, new_name)?;
     if let Some(user) = expressions_with_type(change, renamed.oid)?.first() {
@@ -92,7 +100,7 @@ pub(super) fn rename_type(change: &mut Change<'_, '_>, name: &ObjectName, new_na
 
 pub(super) fn drop_types(
     change: &mut Change<'_, '_>,
-    names: &[ObjectName],
+    names: &[QualifiedName],
     if_exists: bool,
     cascade: bool,
 ) -> RunResult<()> {
@@ -135,7 +143,7 @@ pub(super) fn qualify_stored_types(change: &mut Change<'_, '_>) -> SqlResult<()>
     Ok(())
 }
 
-fn require<'a>(change: &'a Change<'_, '_>, name: &ObjectName) -> SqlResult<&'a EnumType> {
+fn require<'a>(change: &'a Change<'_, '_>, name: &QualifiedName) -> SqlResult<&'a EnumType> {
     let is_built_in = name.schema.as_ref().is_none_or(|schema| schema == "pg_catalog")
         && SqlType::from_name(&name.name).is_some();
     if is_built_in {

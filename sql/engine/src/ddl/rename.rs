@@ -1,6 +1,6 @@
 //! Renames relations, columns and constraints, also in the stored expressions that name them.
 
-use sql_syntax::ast::{ObjectName, RelationKind};
+use sql_syntax::ast::{QualifiedName, RelationKind};
 use sql_types::{SqlError, SqlResult};
 
 use super::{
@@ -16,7 +16,7 @@ use crate::schema::{ColumnDefault, IndexKind};
 pub(super) fn rename_relation(
     change: &mut Change<'_, '_>,
     kind: RelationKind,
-    name: &ObjectName,
+    name: &QualifiedName,
     if_exists: bool,
     new_name: &str,
 ) -> SqlResult<()> {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use sql_syntax::ast::{ObjectName, RelationKind, SequenceOptions};
+use sql_syntax::ast::{QualifiedName, RelationKind, SequenceOptions};
 use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
@@ -18,7 +18,7 @@ use crate::{
 
 pub(super) fn create_sequence(
     change: &mut Change<'_, '_>,
-    name: &ObjectName,
+    name: &QualifiedName,
     if_not_exists: bool,
     options: &SequenceOptions,
 ) -> SqlResult<()> {
@@ -110,7 +110,7 @@ pub(super) fn take_first_numbers(sequence: &mut Sequence, count: usize) -> SqlRe
 
 pub(super) fn alter_sequence(
     change: &mut Change<'_, '_>,
-    name: &ObjectName,
+    name: &QualifiedName,
     if_exists: bool,
     options: &SequenceOptions,
 ) -> RunResult<()> {

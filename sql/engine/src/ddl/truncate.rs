@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use sql_syntax::ast::ObjectName;
+use sql_syntax::ast::QualifiedName;
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{change::Change, sequences::restart, table_rows::replace_storage};
 
 pub(super) fn truncate(
     change: &mut Change<'_, '_>,
-    names: &[ObjectName],
+    names: &[QualifiedName],
     restart_identity: bool,
     cascade: bool,
 ) -> SqlResult<()> {

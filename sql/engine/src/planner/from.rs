@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use sql_functions::is_set_returning;
-use sql_syntax::ast::{CallExpr, FromItem, Join, JoinCondition, JoinKind, ObjectName, Query, TableAlias};
+use sql_syntax::ast::{CallExpr, FromItem, Join, JoinCondition, JoinKind, QualifiedName, Query, TableAlias};
 use sql_types::{SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
@@ -47,7 +47,7 @@ impl Planner<'_> {
         Ok(Source { kind, slots: first_slot..self.next_slot(), outer_slots })
     }
 
-    pub(super) fn readable(&self, name: &ObjectName) -> SqlResult<Readable> {
+    pub(super) fn readable(&self, name: &QualifiedName) -> SqlResult<Readable> {
         let schema = &self.state.schema;
         for namespace in schema.namespaces_for(name, self.state.search_path()) {
             if let Some(relation) = find_relation(namespace, &name.name) {
@@ -88,7 +88,7 @@ impl Planner<'_> {
         self.add_relation(relation)
     }
 
-    fn named_source(&mut self, name: &ObjectName, alias: Option<&TableAlias>) -> SqlResult<SourceKind> {
+    fn named_source(&mut self, name: &QualifiedName, alias: Option<&TableAlias>) -> SqlResult<SourceKind> {
         let first_slot = self.next_slot();
         if let Some(common) = self.common_table(&name.name).filter(|_| name.schema.is_none()) {
             let (columns, outer_slots) = (in_slots(&common.columns, first_slot), common.outer_slots.clone());

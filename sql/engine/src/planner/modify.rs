@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use sql_syntax::ast::{
     Assignment, ColumnName, ConflictAction, ConflictTarget, Delete, Expr, ExprKind, FromItem, Insert,
-    ObjectName, OnConflict, Overriding, Query, QueryBody, SelectItem, Update,
+    OnConflict, Overriding, QualifiedName, Query, QueryBody, SelectItem, Update,
 };
 use sql_types::{SqlError, SqlResult, SqlState};
 
@@ -28,7 +28,7 @@ type Returning = (Option<Vec<Scalar>>, Option<Vec<ResultColumn>>);
 type Planned = (Action, Option<Vec<ResultColumn>>);
 
 impl Planner<'_> {
-    fn writable(&mut self, name: &ObjectName, privileges: &[Privilege]) -> SqlResult<Arc<Table>> {
+    fn writable(&mut self, name: &QualifiedName, privileges: &[Privilege]) -> SqlResult<Arc<Table>> {
         let Readable::Table(table) = self.readable(name)? else {
             let message = format!("permission denied: \"{}\" is a system catalog", name.name);
             return Err(error_at(SqlState::INSUFFICIENT_PRIVILEGE, message, name.position));
@@ -183,7 +183,7 @@ impl Planner<'_> {
     /// Plans the step that finds the rows of an `UPDATE` or a `DELETE`.
     fn changed_rows(
         &mut self,
-        name: &ObjectName,
+        name: &QualifiedName,
         privilege: Privilege,
         alias: Option<&str>,
         others: &[FromItem],
@@ -228,7 +228,7 @@ impl Planner<'_> {
     }
 
     /// Plans `COPY FROM` as an `INSERT`. The plan's columns are those that the client sends.
-    pub(super) fn copy_from(&mut self, name: &ObjectName, columns: &[String]) -> SqlResult<Planned> {
+    pub(super) fn copy_from(&mut self, name: &QualifiedName, columns: &[String]) -> SqlResult<Planned> {
         self.push_level("COPY");
         let table = self.writable(name, &[Privilege::Insert])?;
         let names: Vec<_> = columns

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use core_types::ReadTier;
-use sql_syntax::ast::{DiscardTarget, Expr, ObjectName, SchemaStatement, Statement, TypeName};
+use sql_syntax::ast::{DiscardTarget, Expr, QualifiedName, SchemaStatement, Statement, TypeName};
 use sql_types::{Datum, SqlError, SqlResult, SqlState};
 
 use super::{
@@ -325,7 +325,7 @@ impl SqlSession {
     }
 
     /// Answers `VACUUM` or `ANALYZE`. They have no work: old versions are removed anyway, and plans use no statistics.
-    async fn check_tables(&mut self, tables: &[ObjectName], tag: &str) -> SqlResult<StatementOutcome> {
+    async fn check_tables(&mut self, tables: &[QualifiedName], tag: &str) -> SqlResult<StatementOutcome> {
         self.take_snapshot().await?;
         match tables.iter().find(|name| self.state.schema.relation(name, self.state.search_path()).is_none())
         {

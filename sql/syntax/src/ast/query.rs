@@ -2,7 +2,7 @@
 
 /// Names a table, an index, a sequence or a function. A leading database name is refused by the parser.
 #[derive(Clone, Debug, PartialEq)]
-pub struct ObjectName {
+pub struct QualifiedName {
     pub schema: Option<String>,
     pub name: String,
     pub position: usize,
@@ -145,7 +145,7 @@ pub enum Quantifier {
 /// Calls a function, an aggregate or a window function.
 #[derive(Clone, Debug, PartialEq)]
 pub struct CallExpr {
-    pub name: ObjectName,
+    pub name: QualifiedName,
     pub arguments: Vec<Expr>,
     /// Marks `name(*)`, which has no arguments.
     pub is_star: bool,
@@ -248,7 +248,7 @@ pub struct SelectItem {
 #[derive(Clone, Debug, PartialEq)]
 pub enum FromItem {
     Table {
-        name: ObjectName,
+        name: QualifiedName,
         alias: Option<TableAlias>,
     },
     Subquery {
@@ -330,7 +330,7 @@ pub struct ColumnName {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Insert {
     pub with: Option<WithClause>,
-    pub table: ObjectName,
+    pub table: QualifiedName,
     pub alias: Option<String>,
     pub columns: Vec<ColumnName>,
     pub overriding: Option<Overriding>,
@@ -375,7 +375,7 @@ pub struct Assignment {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Update {
     pub with: Option<WithClause>,
-    pub table: ObjectName,
+    pub table: QualifiedName,
     pub alias: Option<String>,
     pub assignments: Vec<Assignment>,
     pub from: Vec<FromItem>,
@@ -386,7 +386,7 @@ pub struct Update {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Delete {
     pub with: Option<WithClause>,
-    pub table: ObjectName,
+    pub table: QualifiedName,
     pub alias: Option<String>,
     pub using: Vec<FromItem>,
     pub filter: Option<Expr>,

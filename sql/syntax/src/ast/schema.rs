@@ -1,6 +1,6 @@
 //! Statements that change the schema.
 
-use super::query::{Expr, ObjectName, Query, TypeName};
+use super::query::{Expr, QualifiedName, Query, TypeName};
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum SchemaStatement {
@@ -24,23 +24,23 @@ pub enum SchemaStatement {
     CreateTableAs(CreateTableAs),
     CreateIndex(CreateIndex),
     CreateSequence {
-        name: ObjectName,
+        name: QualifiedName,
         if_not_exists: bool,
         options: SequenceOptions,
     },
     AlterSequence {
-        name: ObjectName,
+        name: QualifiedName,
         if_exists: bool,
         options: SequenceOptions,
     },
     /// `CREATE TYPE .. AS ENUM`.
     CreateEnum {
-        name: ObjectName,
+        name: QualifiedName,
         labels: Vec<String>,
     },
     /// `ALTER TYPE .. ADD VALUE`.
     AddEnumLabel {
-        name: ObjectName,
+        name: QualifiedName,
         label: String,
         if_not_exists: bool,
         /// The label after `BEFORE` or `AFTER`.
@@ -49,35 +49,35 @@ pub enum SchemaStatement {
     },
     /// `ALTER TYPE .. RENAME TO`.
     RenameType {
-        name: ObjectName,
+        name: QualifiedName,
         new_name: String,
     },
     DropType {
-        names: Vec<ObjectName>,
+        names: Vec<QualifiedName>,
         if_exists: bool,
         cascade: bool,
     },
     AlterTable {
-        name: ObjectName,
+        name: QualifiedName,
         if_exists: bool,
         actions: Vec<AlterTableAction>,
     },
     /// `ALTER TABLE | INDEX | SEQUENCE .. RENAME TO`.
     Rename {
         kind: RelationKind,
-        name: ObjectName,
+        name: QualifiedName,
         if_exists: bool,
         new_name: String,
     },
     /// `DROP TABLE | INDEX | SEQUENCE`.
     Drop {
         kind: RelationKind,
-        names: Vec<ObjectName>,
+        names: Vec<QualifiedName>,
         if_exists: bool,
         cascade: bool,
     },
     Truncate {
-        tables: Vec<ObjectName>,
+        tables: Vec<QualifiedName>,
         restart_identity: bool,
         cascade: bool,
     },
@@ -106,7 +106,7 @@ pub struct SourcedExpr {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct CreateTable {
-    pub name: ObjectName,
+    pub name: QualifiedName,
     pub if_not_exists: bool,
     pub columns: Vec<ColumnDefinition>,
     /// Holds the constraints of the columns and of the table, in the order of the text.
@@ -115,7 +115,7 @@ pub struct CreateTable {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct CreateTableAs {
-    pub name: ObjectName,
+    pub name: QualifiedName,
     pub if_not_exists: bool,
     pub columns: Vec<String>,
     pub query: Box<Query>,
@@ -164,7 +164,7 @@ pub enum TableConstraintKind {
 #[derive(Clone, Debug, PartialEq)]
 pub struct ForeignKeyClause {
     pub columns: Vec<String>,
-    pub table: ObjectName,
+    pub table: QualifiedName,
     /// Empty means the primary key.
     pub referenced_columns: Vec<String>,
     pub on_delete: ReferentialAction,
@@ -183,7 +183,7 @@ pub enum ReferentialAction {
 #[derive(Clone, Debug, PartialEq)]
 pub struct CreateIndex {
     pub name: Option<String>,
-    pub table: ObjectName,
+    pub table: QualifiedName,
     pub is_unique: bool,
     pub is_concurrent: bool,
     pub if_not_exists: bool,
@@ -213,7 +213,7 @@ pub struct SequenceOptions {
     pub cache: Option<i64>,
     pub cycle: Option<bool>,
     /// Names a table and its column. `Some(None)` is `OWNED BY NONE`.
-    pub owned_by: Option<Option<(ObjectName, String)>>,
+    pub owned_by: Option<Option<(QualifiedName, String)>>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -265,9 +265,9 @@ pub enum AlterTableAction {
 pub enum CommentTarget {
     Database(String),
     Schema(String),
-    Relation(RelationKind, ObjectName),
-    Column { table: ObjectName, column: String },
-    Constraint { table: ObjectName, constraint: String },
+    Relation(RelationKind, QualifiedName),
+    Column { table: QualifiedName, column: String },
+    Constraint { table: QualifiedName, constraint: String },
 }
 
 /// `GRANT` or `REVOKE` of privileges on tables or sequences.
@@ -284,7 +284,7 @@ pub struct GrantStatement {
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum GrantTarget {
-    Named(Vec<ObjectName>),
+    Named(Vec<QualifiedName>),
     /// `ALL TABLES | SEQUENCES IN SCHEMA`.
     AllIn(Vec<String>),
 }

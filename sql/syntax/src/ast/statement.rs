@@ -1,6 +1,6 @@
 //! Statements, and the parts of those that control the session.
 
-use super::query::{Delete, Expr, Insert, ObjectName, Query, TypeName, Update};
+use super::query::{Delete, Expr, Insert, QualifiedName, Query, TypeName, Update};
 use super::schema::SchemaStatement;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -69,7 +69,7 @@ pub enum Statement {
     Close(Option<String>),
     /// `COPY .. FROM STDIN`. An empty list of columns means all columns.
     CopyFrom {
-        table: ObjectName,
+        table: QualifiedName,
         columns: Vec<String>,
         options: CopyOptions,
     },
@@ -82,8 +82,8 @@ pub enum Statement {
     },
     /// `EXPLAIN` of a query, an `INSERT`, an `UPDATE` or a `DELETE`.
     Explain(Box<Statement>),
-    Vacuum(Vec<ObjectName>),
-    Analyze(Vec<ObjectName>),
+    Vacuum(Vec<QualifiedName>),
+    Analyze(Vec<QualifiedName>),
     /// `UNLISTEN *`, which connection pools send.
     UnlistenAll,
 }

@@ -1,8 +1,8 @@
 //! Builds the nodes that several rules need.
 
 use crate::ast::{
-    CallExpr, Distinct, Expr, ExprKind, FromItem, Literal, ObjectName, Query, QueryBody, Select, SelectItem,
-    TypeName,
+    CallExpr, Distinct, Expr, ExprKind, FromItem, Literal, QualifiedName, Query, QueryBody, Select,
+    SelectItem, TypeName,
 };
 
 pub(super) fn build_literal(literal: Literal, position: usize) -> Expr {
@@ -13,7 +13,7 @@ pub(super) fn build_cast(operand: Expr, type_name: TypeName, position: usize) ->
     Expr { kind: ExprKind::Cast { operand: Box::new(operand), type_name: Box::new(type_name) }, position }
 }
 
-pub(super) fn build_plain_call(name: ObjectName, arguments: Vec<Expr>) -> Box<CallExpr> {
+pub(super) fn build_plain_call(name: QualifiedName, arguments: Vec<Expr>) -> Box<CallExpr> {
     let order_by = Vec::new();
     Box::new(CallExpr {
         name,
@@ -28,7 +28,7 @@ pub(super) fn build_plain_call(name: ObjectName, arguments: Vec<Expr>) -> Box<Ca
 
 /// Builds the call that a special syntax stands for.
 pub(super) fn build_call(name: &str, arguments: Vec<Expr>, position: usize) -> Expr {
-    let name = ObjectName { schema: None, name: name.to_owned(), position };
+    let name = QualifiedName { schema: None, name: name.to_owned(), position };
     Expr { kind: ExprKind::Call(build_plain_call(name, arguments)), position }
 }
 
@@ -37,7 +37,7 @@ pub(super) fn build_query(body: QueryBody) -> Box<Query> {
 }
 
 /// Builds `SELECT columns FROM table`. An empty list of columns means `*`.
-pub(super) fn build_table_query(name: ObjectName, columns: Vec<String>) -> Box<Query> {
+pub(super) fn build_table_query(name: QualifiedName, columns: Vec<String>) -> Box<Query> {
     let item = |kind| SelectItem { expr: Expr { kind, position: name.position }, alias: None };
     let items = if columns.is_empty() {
         vec![item(ExprKind::Star(Vec::new()))]

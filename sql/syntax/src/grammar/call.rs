@@ -3,13 +3,13 @@
 use sql_types::{SqlError, SqlResult, SqlState, WordClass};
 
 use super::build::{build_call, build_cast, build_literal, build_plain_call};
-use crate::ast::{CallExpr, Expr, ExprKind, Literal, ObjectName, TypeName, WindowSpec};
+use crate::ast::{CallExpr, Expr, ExprKind, Literal, QualifiedName, TypeName, WindowSpec};
 use crate::lexer::TokenKind;
 use crate::parser::{Parser, invalid};
 
 impl Parser<'_> {
     /// Parses the parentheses after a function's name, and the clauses that follow them.
-    pub(super) fn parse_call(&mut self, name: ObjectName) -> SqlResult<Expr> {
+    pub(super) fn parse_call(&mut self, name: QualifiedName) -> SqlResult<Expr> {
         let position = name.position;
         let mut call = build_plain_call(name, Vec::new());
         self.expect("(")?;

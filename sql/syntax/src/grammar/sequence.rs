@@ -2,7 +2,7 @@
 
 use sql_types::{SqlError, SqlResult, SqlState};
 
-use crate::ast::{ObjectName, SequenceOptions};
+use crate::ast::{QualifiedName, SequenceOptions};
 use crate::lexer::TokenKind;
 use crate::parser::{Parser, build_object_name, invalid, set_once};
 
@@ -74,7 +74,7 @@ impl Parser<'_> {
     }
 
     /// Parses `table.column` or `schema.table.column`.
-    pub(super) fn parse_table_and_column(&mut self) -> SqlResult<(ObjectName, String)> {
+    pub(super) fn parse_table_and_column(&mut self) -> SqlResult<(QualifiedName, String)> {
         let position = self.position();
         let first = self.parse_name()?;
         let mut parts = self.parse_dotted_after(first)?;

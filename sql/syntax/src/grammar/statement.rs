@@ -2,7 +2,7 @@
 
 use sql_types::SqlResult;
 
-use crate::ast::{ObjectName, Statement};
+use crate::ast::{QualifiedName, Statement};
 use crate::lexer::TokenKind;
 use crate::parser::Parser;
 
@@ -177,7 +177,7 @@ impl Parser<'_> {
         Ok(if is_vacuum { Statement::Vacuum(tables) } else { Statement::Analyze(tables) })
     }
 
-    fn parse_maintained_table(&mut self) -> SqlResult<ObjectName> {
+    fn parse_maintained_table(&mut self) -> SqlResult<QualifiedName> {
         let table = self.parse_object_name()?;
         self.refuse("(", "ANALYZE of single columns")?;
         Ok(table)

@@ -3,7 +3,7 @@
 use sql_types::{SqlError, SqlResult};
 
 use crate::ast::{
-    ColumnDefinition, CreateTable, CreateTableAs, DefaultClause, Expr, ForeignKeyClause, ObjectName,
+    ColumnDefinition, CreateTable, CreateTableAs, DefaultClause, Expr, ForeignKeyClause, QualifiedName,
     ReferentialAction, SchemaStatement, SequenceOptions, SourcedExpr, TableConstraint, TableConstraintKind,
 };
 use crate::parser::{Parser, invalid};
@@ -58,7 +58,11 @@ impl Parser<'_> {
         Ok(SchemaStatement::CreateTable(CreateTable { name, if_not_exists, columns, constraints }))
     }
 
-    fn parse_create_table_as(&mut self, name: ObjectName, if_not_exists: bool) -> SqlResult<SchemaStatement> {
+    fn parse_create_table_as(
+        &mut self,
+        name: QualifiedName,
+        if_not_exists: bool,
+    ) -> SqlResult<SchemaStatement> {
         let columns = self.parse_optional_names()?;
         self.parse_table_storage()?;
         self.expect("as")?;

@@ -3,7 +3,7 @@
 use sql_types::{SqlError, SqlResult, SqlState, WordClass};
 
 use super::build::{build_cast, build_literal};
-use crate::ast::{Expr, Literal, ObjectName, TypeName};
+use crate::ast::{Expr, Literal, QualifiedName, TypeName};
 use crate::lexer::TokenKind;
 use crate::parser::{Parser, invalid};
 
@@ -21,7 +21,7 @@ fn refuse_missing(type_name: TypeName) -> SqlResult<TypeName> {
     }
 }
 
-fn build_named_type(name: ObjectName, modifiers: Vec<i64>) -> TypeName {
+fn build_named_type(name: QualifiedName, modifiers: Vec<i64>) -> TypeName {
     let position = name.position;
     let name = match (name.schema.filter(|schema| schema != "pg_catalog"), name.name.as_str()) {
         (Some(schema), name) => format!("{schema}.{name}"),
@@ -194,7 +194,7 @@ impl Parser<'_> {
     /// Parses a string after the name of its type. A single letter directly before the quote is a prefix.
     pub(super) fn parse_string_of_type(
         &mut self,
-        mut name: ObjectName,
+        mut name: QualifiedName,
         modifiers: Vec<i64>,
     ) -> SqlResult<Expr> {
         let position = self.position();
