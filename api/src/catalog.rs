@@ -631,6 +631,8 @@ pub struct Cluster {
     pub live_nodes: BTreeMap<NodeId, LiveNode>,
     /// Nodes that keep replicas of the partitions of topics, ascending.
     pub partition_nodes: Vec<NodeId>,
+    /// Volumes of objects, by their numbers. Empty until the first chunk is written.
+    pub volumes: Arc<[crate::ReplicaSet]>,
     /// Set if the cluster was restored from a backup, or forked from a snapshot.
     pub restoration: Option<Restoration>,
     /// Set while the cluster makes restore points.
@@ -650,9 +652,11 @@ impl Cluster {
         node == self.local || self.live_nodes.contains_key(&node)
     }
 
-    /// Returns whether a node stores rows of tables or partitions of topics.
+    /// Returns whether a node stores rows of tables, partitions of topics or volumes of objects.
     pub fn stores_data_on(&self, schema: &Schema, node: NodeId) -> bool {
-        schema.has_rows_on(node) || self.partition_nodes.contains(&node)
+        schema.has_rows_on(node)
+            || self.partition_nodes.contains(&node)
+            || self.volumes.iter().any(|volume| volume.added_by(node).is_some())
     }
 
     /// Returns all nodes that have not left the cluster.

@@ -1,11 +1,12 @@
 //! The interface of the store: all requests that a client protocol can make.
 //!
-//! Protocols and the cluster's implementation depend on this crate, and not on each other. The store offers three kinds
+//! Protocols and the cluster's implementation depend on this crate, and not on each other. The store offers four kinds
 //! of data:
 //!
 //! - [`Tables`]: wide rows of timestamped cells, replicated by quorum, with Paxos for conditional writes.
 //! - [`StateMachines`]: small deterministic state machines, each with one total order of entries, replicated by Raft.
 //! - [`Logs`]: topics, whose partitions are sequences of record batches.
+//! - [`Objects`]: buckets of named byte sequences of any size.
 //!
 //! The [`Catalog`] describes the schema, the roles and the cluster.
 //!
@@ -24,6 +25,8 @@ pub mod conformance;
 mod index_entries;
 mod key_interval;
 mod logs;
+mod objects;
+mod replica_set;
 mod ring;
 mod state_machines;
 mod tables;
@@ -43,9 +46,17 @@ pub use index_entries::{EntryOrigin, IndexEntryBuilder};
 pub use key_interval::KeyInterval;
 pub use logs::{
     AppendOutcome, BatchSelection, CompactionPolicy, FoundBatches, LOGS_LISTENER, Logs, NewBatch,
-    NewPartitions, PartitionBounds, PartitionLeader, PartitionMoves, Retention, Topic, TopicChange,
-    TopicPartition, Topics, TransactionEnd, TransactionStep,
+    NewPartitions, PartitionBounds, PartitionLeader, Retention, Topic, TopicChange, Topics, TransactionEnd,
+    TransactionStep,
 };
+pub use objects::{
+    BucketChange, BucketInfo, ContentReader, ContentWriter, DeletedObject, ExpiryRule, FoundObject,
+    ListQuery, ListedItem, ListedObject, MultipartUpload, OBJECTS, OBJECTS_GROUP, ObjectChecksum,
+    ObjectClient, ObjectContent, ObjectDeletion, ObjectDescription, ObjectError, ObjectListing, ObjectName,
+    ObjectPart, ObjectResult, ObjectVersion, ObjectWrite, Objects, UploadId, VersionId, Versioning,
+    WriteConditions,
+};
+pub use replica_set::{ReplicaMoves, ReplicaSet};
 pub use ring::{ChangeStage, LostRange, OwnerChange, Ring, RingChange, RingRange};
 pub use state_machines::{
     BlockingTask, EmptyStateStore, Proposal, RaftRole, RaftStatus, ReadError, StateChanges, StateIterator,
@@ -73,6 +84,8 @@ pub struct Store {
     pub state_machines: Arc<dyn StateMachines>,
     /// Topics and their partitions.
     pub logs: Arc<dyn Logs>,
+    /// Buckets and their objects. `None` in the stores of tests that need none.
+    pub objects: Option<Arc<dyn Objects>>,
 }
 
 impl Store {

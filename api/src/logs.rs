@@ -11,7 +11,7 @@ use core_types::{Error, GroupId, NodeId};
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 
-use crate::{Completion, Permit, Placement};
+use crate::{Completion, Permit, ReplicaSet};
 
 /// Name of the listener that a node needs to get partitions.
 pub const LOGS_LISTENER: &str = "kafka";
@@ -30,85 +30,7 @@ pub struct Topic {
     /// `true` if the user has chosen nodes. Partitions then move only away from nodes that leave.
     pub is_assigned: bool,
     /// Partitions, by their numbers.
-    pub partitions: Vec<TopicPartition>,
-}
-
-/// A partition of a topic.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TopicPartition {
-    /// Raft group of the partition. The id is never used again.
-    pub group: GroupId,
-    /// Nodes with the replicas, after the last finished move. The first node is the preferred leader.
-    pub replicas: Vec<NodeId>,
-    /// Progress of the moves to other nodes.
-    #[serde(default, skip_serializing_if = "PartitionMoves::is_unused")]
-    pub moves: PartitionMoves,
-}
-
-/// Records the moves of a partition. A move changes the nodes of its replicas, or their order.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PartitionMoves {
-    /// Number of the last move that has begun, counted from 1.
-    pub number: u32,
-    /// Replicas after the move in progress. Empty if there is none.
-    pub target: Vec<NodeId>,
-    /// Replicas before the first move. They are the members with which the log of the Raft group begins.
-    pub first_replicas: Vec<NodeId>,
-    /// Nodes that got their replica by a move, each with the number of this move.
-    pub added: Vec<(NodeId, u32)>,
-    /// Index of the Raft entry at which the last move was finished. A new replica must not begin with an older state.
-    pub finished_at: u64,
-    /// Number of the last move that was forced because most voters were lost. It left a single replica.
-    pub forced: u32,
-}
-
-impl PartitionMoves {
-    fn is_unused(&self) -> bool {
-        self.number == 0
-    }
-}
-
-impl TopicPartition {
-    /// The Raft groups of partitions have ids above this one. The lower ids belong to state machines.
-    pub const GROUPS: GroupId = GroupId(1 << 32);
-
-    /// Returns the Raft members for a list of replicas. The number of voters is odd, so the last replica may be a learner.
-    pub fn placement_of(replicas: &[NodeId]) -> Placement {
-        let (voters, learners) =
-            replicas.split_at(replicas.len() - usize::from(replicas.len().is_multiple_of(2)));
-        let mut voters = voters.to_vec();
-        voters.sort_unstable();
-        Placement { voters, learners: learners.to_vec() }
-    }
-
-    /// Returns the replicas with which the partition was created.
-    pub fn first_replicas(&self) -> &[NodeId] {
-        if self.moves.is_unused() { &self.replicas } else { &self.moves.first_replicas }
-    }
-
-    /// Returns whether a move is in progress.
-    pub fn is_moving(&self) -> bool {
-        !self.moves.target.is_empty()
-    }
-
-    /// Returns the replicas after the move in progress, or the present ones.
-    pub fn wanted(&self) -> &[NodeId] {
-        if self.is_moving() { &self.moves.target } else { &self.replicas }
-    }
-
-    /// Returns all nodes that keep a replica: the present ones, and then those that unfinished moves have added.
-    pub fn nodes(&self) -> impl Iterator<Item = NodeId> {
-        let added =
-            self.moves.added.iter().map(|(node, _)| node).filter(|node| !self.replicas.contains(node));
-        self.replicas.iter().chain(added).copied()
-    }
-
-    /// Returns the number of the move that gave `node` its replica. Returns 0 for the partition's first nodes, and `None`
-    /// if the node has no replica.
-    pub fn added_by(&self, node: NodeId) -> Option<u32> {
-        let added = self.moves.added.iter().find(|(added, _)| *added == node);
-        added.map(|(_, number)| *number).or(self.replicas.contains(&node).then_some(0))
-    }
+    pub partitions: Vec<ReplicaSet>,
 }
 
 /// The leader of a partition, as it has announced itself.
@@ -162,7 +84,7 @@ impl Topics {
     pub fn insert(&mut self, topic: Topic) {
         self.remove(topic.id);
         self.partitions += topic.partitions.len();
-        for node in topic.partitions.iter().flat_map(TopicPartition::nodes) {
+        for node in topic.partitions.iter().flat_map(ReplicaSet::nodes) {
             *self.replicas.entry(node).or_default() += 1;
         }
         let topic = Arc::new(topic);
@@ -175,7 +97,7 @@ impl Topics {
         if let Some(topic) = self.by_id.remove(&id) {
             self.by_name.remove(&topic.name);
             self.partitions -= topic.partitions.len();
-            for node in topic.partitions.iter().flat_map(TopicPartition::nodes) {
+            for node in topic.partitions.iter().flat_map(ReplicaSet::nodes) {
                 self.replicas.entry(node).and_modify(|count| *count -= 1);
             }
             self.replicas.retain(|_, count| *count > 0);
@@ -186,7 +108,7 @@ impl Topics {
 /// The nodes of new partitions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewPartitions {
-    /// For each partition, see [`TopicPartition::replicas`].
+    /// For each partition, see [`ReplicaSet::replicas`].
     pub replicas: Vec<Vec<NodeId>>,
     /// See [`Topic::is_assigned`].
     pub is_assigned: bool,
@@ -375,7 +297,7 @@ pub trait Logs: Send + Sync {
     /// `Invalid` if the cluster has too few nodes for the replication factor.
     fn place(
         &self,
-        existing: &[TopicPartition],
+        existing: &[ReplicaSet],
         count: usize,
         replication_factor: Option<usize>,
     ) -> Result<NewPartitions, Error>;

@@ -58,7 +58,7 @@ pub(crate) async fn start_with(
 ) -> BenchResult<Server> {
     let mut command = Command::new(binary);
     command.arg("start").arg("--data-dir").arg(&data);
-    for protocol in ["cql", "zookeeper", "etcd", "kafka", "postgresql", "http", "node"] {
+    for protocol in ["cql", "zookeeper", "etcd", "kafka", "postgresql", "s3", "http", "node"] {
         command.arg("--listen").arg(format!("{protocol}=127.0.0.1:0"));
     }
     command.args(arguments);
@@ -89,6 +89,7 @@ fn parse_listen(bytes: &[u8]) -> Option<Addresses> {
         etcd: address("etcd"),
         kafka: address("kafka"),
         postgresql: address("postgresql"),
+        s3: address("s3"),
         http: address("http"),
     })
 }

@@ -42,6 +42,7 @@ pub mod raft_groups;
 pub mod report;
 pub mod results;
 mod running_transport;
+pub mod s3_load;
 pub mod sessions;
 pub mod startup;
 pub mod three_servers;

@@ -43,6 +43,12 @@ pub enum Work {
     WriteIf,
     /// Replaces a value of the data set in a transaction that compares something first.
     Transaction,
+    /// Replaces a large object.
+    WriteLarge,
+    /// Reads a large object.
+    ReadLarge,
+    /// Lists the objects of a folder.
+    List,
 }
 
 /// Kind of operation and concurrency of a run.
@@ -67,6 +73,9 @@ impl Work {
             Work::PutInMap => "put-in-map",
             Work::WriteIf => "write-if",
             Work::Transaction => "transaction",
+            Work::WriteLarge => "write-large",
+            Work::ReadLarge => "read-large",
+            Work::List => "list",
         }
     }
 }

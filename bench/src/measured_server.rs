@@ -38,10 +38,12 @@ pub enum ServerKind {
     Kafka,
     /// A single Kafka broker that acknowledges batches after the fsync.
     KafkaSync,
+    /// MinIO with one drive, which acknowledges objects after the fsync.
+    Minio,
 }
 
 impl ServerKind {
-    pub const ALL: [ServerKind; 10] = [
+    pub const ALL: [ServerKind; 11] = [
         ServerKind::Holdfast,
         ServerKind::CassandraBatch,
         ServerKind::CassandraPeriodic,
@@ -52,6 +54,7 @@ impl ServerKind {
         ServerKind::Etcd,
         ServerKind::Kafka,
         ServerKind::KafkaSync,
+        ServerKind::Minio,
     ];
     /// Kinds that the suite `start` compares.
     pub const ALONE: &[ServerKind] = ServerKind::ALL.split_at(4).0;
@@ -69,6 +72,7 @@ impl ServerKind {
             ServerKind::Etcd => "etcd",
             ServerKind::Kafka => "kafka",
             ServerKind::KafkaSync => "kafka-sync",
+            ServerKind::Minio => "minio",
         }
     }
 
@@ -79,7 +83,7 @@ impl ServerKind {
 
     /// Returns whether the server runs on a JVM, which compiles its code during the first minutes.
     pub fn has_jvm(self) -> bool {
-        !self.is_ours() && self != ServerKind::Etcd
+        !self.is_ours() && !matches!(self, ServerKind::Etcd | ServerKind::Minio)
     }
 
     /// Starts the server on an empty folder and waits until it is ready.
@@ -96,6 +100,7 @@ impl ServerKind {
             ServerKind::CassandraThree => peers::cassandra::start_three().await.map(cluster::joined),
             ServerKind::Etcd => peers::etcd::start().await,
             ServerKind::Kafka | ServerKind::KafkaSync => peers::kafka::start(self).await,
+            ServerKind::Minio => peers::minio::start().await,
         }
     }
 }
@@ -109,6 +114,7 @@ pub struct Addresses {
     pub etcd: Option<SocketAddr>,
     pub kafka: Option<SocketAddr>,
     pub postgresql: Option<SocketAddr>,
+    pub s3: Option<SocketAddr>,
     /// Address of the HTTP listener, which serves health checks and metrics.
     pub http: Option<SocketAddr>,
 }

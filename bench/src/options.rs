@@ -38,11 +38,13 @@ pub enum Suite {
     EtcdKeys,
     /// Records from Kafka's producer, compared with Kafka. Runs only if named.
     Kafka,
+    /// Objects, compared with MinIO. Runs only if named.
+    S3,
 }
 
 impl Suite {
     /// All suites, in the order in which they run.
-    pub const ALL: [Suite; 17] = [
+    pub const ALL: [Suite; 18] = [
         Suite::Start,
         Suite::Wal,
         Suite::Cql,
@@ -60,6 +62,7 @@ impl Suite {
         Suite::Etcd,
         Suite::EtcdKeys,
         Suite::Kafka,
+        Suite::S3,
     ];
 
     /// Returns the name used on the command line and in file names.
@@ -82,6 +85,7 @@ impl Suite {
             Suite::Etcd => "etcd",
             Suite::EtcdKeys => "etcd-keys",
             Suite::Kafka => "kafka",
+            Suite::S3 => "s3",
         }
     }
 
@@ -122,6 +126,7 @@ impl Suite {
             Suite::ZooKeeper | Suite::Sessions => &[ServerKind::Holdfast, ServerKind::ZooKeeper],
             Suite::Etcd | Suite::EtcdKeys => &[ServerKind::Holdfast, ServerKind::Etcd],
             Suite::Kafka => &[ServerKind::Holdfast, ServerKind::Kafka, ServerKind::KafkaSync],
+            Suite::S3 => &[ServerKind::Holdfast, ServerKind::Minio],
         }
     }
 }
@@ -164,9 +169,9 @@ pub struct Options {
 pub const USAGE: &str = "\
 usage: cargo xtask bench [start] [wal] [cql] [zookeeper]   (all of these if none is named)
        cargo xtask bench rows | cql-features | cql-three | cql-outage | cql-moves | zookeeper-sessions |
-                         zookeeper-znodes | groups | zookeeper-three | failover | etcd | etcd-keys | kafka
+                         zookeeper-znodes | groups | zookeeper-three | failover | etcd | etcd-keys | kafka | s3
   --servers A,B     measure only these: holdfast, cassandra-batch, cassandra-periodic, zookeeper, etcd, holdfast-three,
-                    zookeeper-three, cassandra-three, kafka, kafka-sync
+                    zookeeper-three, cassandra-three, kafka, kafka-sync, minio
   --rounds N        rounds, in each of which all servers are measured (default: 3; failover 100 trials; rows,
                     cql-outage, zookeeper-sessions, zookeeper-znodes, groups, etcd-keys and kafka 1)
   --seconds N       measured time of each run (10), or length of the outage in the suite cql-outage (60)

@@ -33,6 +33,17 @@ impl KvStore {
         Box::new(KvMachine::new(node.replica.clone(), node.locks.clone(), node.settings.clone()))
     }
 
+    /// Returns whether the local replica has a key with `from <= key < to`. May wait for the disk.
+    ///
+    /// # Errors
+    /// If the keys cannot be read.
+    pub fn has_keys(&self, from: &[u8], to: &[u8]) -> Result<bool, KvError> {
+        let replica = &self.node.replica;
+        let snapshot =
+            crate::snapshot::Snapshot { replica, timestamp: replica.newest(), tier: api::ReadTier::Disk };
+        Ok(snapshot.scan(from, to)?.next().transpose()?.is_some())
+    }
+
     /// Returns a client of the group that runs the state machine. This costs one allocation.
     pub fn client(&self, group: GroupClient) -> KvClient {
         KvClient { link: Arc::new(GroupLink { node: self.node.clone(), group }) }
@@ -52,7 +63,12 @@ impl KvClient {
     /// `Unavailable` if no leader answers for ten seconds.
     pub async fn begin(&self) -> Result<KvTransaction, KvError> {
         self.link.barrier().await?;
-        Ok(KvTransaction::new(self.link.clone()))
+        Ok(self.begin_local())
+    }
+
+    /// Begins a transaction at the newest commit of the local replica, which may lack acknowledged commits.
+    pub fn begin_local(&self) -> KvTransaction {
+        KvTransaction::new(self.link.clone())
     }
 
     /// Renews the locks of all clients of this node, and collects garbage while this node is the leader. Each

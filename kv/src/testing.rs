@@ -14,5 +14,12 @@ pub fn store_of(machine: Box<dyn StateMachine>) -> Store {
 /// Like [`store_of`], for tests that control their [`TestGroup`] or its [`MemoryState`].
 pub fn store_with(state_machines: Arc<dyn StateMachines>) -> Store {
     let (authorizer, catalog) = (Arc::new(Authorizer::allow_all()), Arc::new(RoleCatalog::default()));
-    Store { authorizer, catalog, tables: Arc::new(NoTables), state_machines, logs: Arc::new(NoLogs) }
+    Store {
+        authorizer,
+        catalog,
+        tables: Arc::new(NoTables),
+        state_machines,
+        logs: Arc::new(NoLogs),
+        objects: None,
+    }
 }

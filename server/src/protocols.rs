@@ -10,8 +10,14 @@ use core_types::GroupId;
 use protocol_common::{ProtocolServer, ProtocolSpec};
 
 /// The client protocols of `holdfast`, in the order in which `holdfast start` lists them.
-pub static CLIENT_PROTOCOLS: &[&ProtocolSpec] =
-    &[&cql::PROTOCOL, &zookeeper::PROTOCOL, &etcd::PROTOCOL, &kafka::PROTOCOL, &postgresql::PROTOCOL];
+pub static CLIENT_PROTOCOLS: &[&ProtocolSpec] = &[
+    &cql::PROTOCOL,
+    &zookeeper::PROTOCOL,
+    &etcd::PROTOCOL,
+    &kafka::PROTOCOL,
+    &postgresql::PROTOCOL,
+    &s3::PROTOCOL,
+];
 
 /// The client protocols of this process. They are global, because parsers of the command line take no context.
 static INSTALLED: OnceLock<Vec<&'static ProtocolSpec>> = OnceLock::new();
@@ -29,7 +35,7 @@ pub(crate) fn client_protocols() -> &'static [&'static ProtocolSpec] {
 /// Returns the names of all Raft groups, by group id.
 pub(crate) fn groups() -> BTreeMap<GroupId, &'static str> {
     let of_protocols = client_protocols().iter().flat_map(|spec| spec.groups).copied();
-    of_protocols.chain([(CATALOG_GROUP, "catalog")]).collect()
+    of_protocols.chain([(CATALOG_GROUP, "catalog"), (api::OBJECTS_GROUP, api::OBJECTS)]).collect()
 }
 
 /// Returns the state machines of all client protocols, each with its Raft group.
@@ -117,12 +123,12 @@ mod tests {
         assert_eq!(Protocol::all().map(Protocol::name).collect::<BTreeSet<_>>().len(), count);
         assert_eq!(Protocol::all().map(Protocol::standard_port).collect::<BTreeSet<_>>().len(), count);
         let of_protocols: usize = CLIENT_PROTOCOLS.iter().map(|spec| spec.groups.len()).sum();
-        assert_eq!(groups().len(), of_protocols + 1);
+        assert_eq!(groups().len(), of_protocols + 2);
     }
 
     #[test]
     fn groups_keep_their_ids() {
-        for (id, name) in (0..).zip(["catalog", "zookeeper", "etcd", "kafka", "sql"]) {
+        for (id, name) in (0..).zip(["catalog", "zookeeper", "etcd", "kafka", "sql", "objects"]) {
             assert_eq!(groups()[&GroupId(id)], name);
         }
     }

@@ -97,6 +97,13 @@ fn read_node(all: &mut toml::Table) -> Result<node::Settings, Error> {
         section.read("retained_bytes", &mut node.log_retained_bytes, within(64 << 10, 1 << 40))
     })?;
     read_section(all, "engine", |section| read_engine(section, &mut node.tree))?;
+    read_section(all, "objects", |section| {
+        let objects = node.objects.insert(node::ObjectSettings::default());
+        if let Some(ms) = section.get("release_delay_ms", within(0, 86_400_000))? {
+            objects.release_delay = Duration::from_millis(ms);
+        }
+        Ok(())
+    })?;
     read_section(all, "repair", |section| {
         if let Some(ms) = section.get("early_interval_ms", within(60_000, 86_400_000))? {
             node.repair.early_interval = Duration::from_millis(ms);
@@ -162,6 +169,7 @@ impl Settings {
             protocols.push(settings);
             section.finish().map_err(rejected)?;
         }
+        node.state_machine_bytes.insert(api::OBJECTS_GROUP, node::OBJECT_INDEX_BYTES);
         Ok(ComponentSettings {
             node,
             protocols,
@@ -266,7 +274,7 @@ mod tests {
         assert_eq!(components.node.memory_budget_bytes, 2_000_000);
         // ZooKeeper's cache, nothing for etcd, Kafka's groups, and the conflict window of SQL.
         let guaranteed: Vec<_> = components.node.state_machine_bytes.values().copied().collect();
-        assert_eq!(guaranteed, [250_000, 0, 250_000, 16 << 20]);
+        assert_eq!(guaranteed, [250_000, 0, 250_000, 16 << 20, 16 << 20]);
         assert_eq!(components.node.repair.early_interval, Duration::from_secs(600));
         for wrong in ["cql.filterin=strict", "memory.budget_bytes=many", "x", "x=y", "nothing.at_all=1"] {
             let error = read(&[wrong]).and_then(|settings| settings.components().map(drop)).expect_err(wrong);

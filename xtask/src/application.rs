@@ -1,4 +1,4 @@
-//! `cargo xtask application`: runs applications that store their data in etcd, Cassandra or Kafka on Holdfast instead.
+//! `cargo xtask application`: runs applications that store their data in etcd, Cassandra, Kafka or S3 on Holdfast instead.
 //!
 //! The applications are unchanged. For each one, a Python program starts it, uses it, and checks the results. With
 //! three nodes, programs that use etcd's protocol kill the leader in between.
@@ -6,6 +6,7 @@
 mod kubernetes;
 mod mirror_maker;
 mod patroni;
+mod s3_tools;
 mod zipkin;
 
 use std::{
@@ -28,6 +29,7 @@ const LIMIT: Duration = Duration::from_secs(30 * 60);
 const ETCD: ClientProtocol = ClientProtocol { name: "etcd", port: 0, settings: &[] };
 const CQL: ClientProtocol = ClientProtocol { name: "cql", port: 0, settings: &[] };
 const KAFKA: ClientProtocol = ClientProtocol { name: "kafka", port: 0, settings: &[] };
+const S3: ClientProtocol = ClientProtocol { name: "s3", port: 0, settings: &[] };
 
 /// Installs an application, and returns the program that uses it. The program keeps its files in the given folder. Its
 /// last arguments, which are still missing, are the addresses of the servers.
@@ -39,10 +41,11 @@ struct Application {
     prepare: Prepare,
 }
 
-const APPLICATIONS: [Application; 4] = [
+const APPLICATIONS: [Application; 5] = [
     Application { name: "kubernetes", protocol: ETCD, prepare: kubernetes::prepare },
     Application { name: "mirror-maker", protocol: KAFKA, prepare: mirror_maker::prepare },
     Application { name: "patroni", protocol: ETCD, prepare: patroni::prepare },
+    Application { name: "s3-tools", protocol: S3, prepare: s3_tools::prepare },
     Application { name: "zipkin", protocol: CQL, prepare: zipkin::prepare },
 ];
 

@@ -49,6 +49,9 @@ impl Cluster {
             let data = folder.join(format!("node-{node}"));
             let mut server =
                 Server::new(binary, data, protocol, format!("127.0.0.{node}:{port}"), join.clone());
+            if protocol.settings.iter().any(|setting| setting.contains(".tls=")) {
+                server.create_certificate()?;
+            }
             server.start()?;
             if node == 1 && nodes > 1 {
                 port = server.port(protocol.name).to_owned();
@@ -128,6 +131,7 @@ impl Server {
             ("etcd", "off"),
             ("kafka", "off"),
             ("postgresql", "off"),
+            ("s3", "off"),
             ("http", "127.0.0.1:0"),
             ("node", "127.0.0.1:0"),
         ];
@@ -135,6 +139,13 @@ impl Server {
             BTreeMap::from(listeners.map(|(name, address)| (name.to_owned(), address.to_owned())));
         listeners.insert(protocol.name.to_owned(), address);
         Server { binary: binary.to_owned(), data, options, listeners, process: None }
+    }
+
+    /// Gives the server a certificate for 127.0.0.1. Its authority is then in `tls/ca.pem` of the data directory.
+    fn create_certificate(&self) -> Result<(), Box<dyn Error>> {
+        let mut command = Command::new(&self.binary);
+        let output = command.args(["certificate", "127.0.0.1", "--data-dir"]).arg(&self.data).output()?;
+        if output.status.success() { Ok(()) } else { Err(String::from_utf8_lossy(&output.stderr).into()) }
     }
 
     /// Starts the process, and waits until it is ready.

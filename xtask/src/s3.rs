@@ -30,10 +30,18 @@ pub(crate) fn minio(root: &Path) -> Result<PathBuf, String> {
     if run::can_run("minio", "--version").is_ok() {
         return Ok("minio".into());
     }
-    run::can_run("micromamba", "--version").map_err(|_| "neither minio nor micromamba is on the PATH")?;
-    eprintln!("xtask: installing {MINIO_PACKAGE} into {}", home.display());
+    install(&home, &[MINIO_PACKAGE]).map(|()| program)
+}
+
+/// Installs packages of conda-forge into the folder `home`.
+///
+/// Errors: what is missing on the machine.
+pub(crate) fn install(home: &Path, packages: &[&str]) -> Result<(), String> {
+    run::can_run("micromamba", "--version")
+        .map_err(|_| format!("{packages:?} needs micromamba on the PATH"))?;
+    eprintln!("xtask: installing {packages:?} into {}", home.display());
     let mut micromamba = Command::new("micromamba");
     micromamba.args(["create", "--quiet", "--yes", "--override-channels", "--channel", "conda-forge"]);
-    micromamba.arg("--prefix").arg(&home).arg(MINIO_PACKAGE);
-    if run::succeeds(&mut micromamba) { Ok(program) } else { Err("micromamba could not fetch it".to_owned()) }
+    micromamba.arg("--prefix").arg(home).args(packages);
+    if run::succeeds(&mut micromamba) { Ok(()) } else { Err("micromamba could not fetch it".to_owned()) }
 }

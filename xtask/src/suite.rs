@@ -1,10 +1,11 @@
-//! `cargo xtask suite`: runs the public tests of etcd, and of programs that use Cassandra, etcd, Kafka or PostgreSQL.
+//! `cargo xtask suite`: runs the public tests of etcd, and of programs that use Cassandra, etcd, Kafka, PostgreSQL or S3.
 //!
 //! The tests come from their own repository and are not changed. The tests that do not pass must be exactly
 //! those in the list of the suite. The list also gives the reasons.
 
 mod crate_tests;
 mod go_tests;
+mod minio_go;
 mod outcomes;
 mod pytest;
 
@@ -52,6 +53,7 @@ enum Tests {
     Cargo(&'static [&'static str]),
     /// These tests start their own servers.
     Go(GoTests),
+    MinioGo,
 }
 
 /// CQL as the tests of Cassandra's clients expect it. Like Cassandra, the server rejects statements that need ALLOW
@@ -175,7 +177,43 @@ const TOKIO_POSTGRES: Suite = Suite {
     nodes: 1,
 };
 
-const SUITES: [Suite; 12] = [
+/// S3, with and without TLS on one port.
+const S3: ClientProtocol = ClientProtocol { name: "s3", port: 0, settings: &["s3.tls=optional"] };
+
+/// Those tests of moto for S3 that pass at Amazon.
+const MOTO: Suite = Suite {
+    name: "moto",
+    list: "moto_not_passing.tsv",
+    repository: "https://github.com/getmoto/moto",
+    revision: "5.2.7",
+    folders: &["tests"],
+    tests: Tests::Pytest(Pytest { plugin: "moto_suite_plugin", tests: "tests/test_s3" }),
+    protocol: S3,
+    nodes: 1,
+};
+
+/// The functional tests of the Python client `minio`.
+const MINIO_PY: Suite = Suite {
+    name: "minio-py",
+    list: "minio_py_not_passing.tsv",
+    repository: "https://github.com/minio/minio-py",
+    revision: "7.2.20",
+    tests: Tests::Pytest(Pytest { plugin: "minio_suite_plugin", tests: "tests/functional" }),
+    ..MOTO
+};
+
+/// The functional tests of the Go client `minio-go`.
+const MINIO_GO: Suite = Suite {
+    name: "minio-go",
+    list: "minio_go_not_passing.tsv",
+    repository: "https://github.com/minio/minio-go",
+    revision: "v7.4.1",
+    folders: &["pkg"],
+    tests: Tests::MinioGo,
+    ..MOTO
+};
+
+const SUITES: [Suite; 15] = [
     Suite {
         name: "cqlengine",
         list: "cqlengine_not_passing.tsv",
@@ -215,6 +253,9 @@ const SUITES: [Suite; 12] = [
     KAFKA_PYTHON,
     SQLALCHEMY,
     TOKIO_POSTGRES,
+    MOTO,
+    MINIO_PY,
+    MINIO_GO,
 ];
 
 /// Runs the suites that `args` names, with the options in `args`.
@@ -262,13 +303,18 @@ impl Suite {
         let found = match &self.tests {
             Tests::Pytest(pytest) => {
                 self.link_folders(&source, &folder)?;
-                pytest.run(root, &python::environment(root)?, &folder, &start()?)?
+                let interpreter = match self.protocol.name {
+                    "s3" => python::environment_with(root, "s3_suite_requirements.txt", "s3-suites")?,
+                    _ => python::environment(root)?,
+                };
+                pytest.run(root, &interpreter, &folder, &start()?)?
             }
             Tests::Cargo(programs) => {
                 let (protoc, _cluster) = (python::environment(root)?.with_file_name("protoc"), start()?);
                 crate_tests::run(root, &source, programs, &protoc)?
             }
             Tests::Go(go_tests) => go_tests.run(root, &source, &folder, &binary)?,
+            Tests::MinioGo => minio_go::run(&source, &folder, &start()?)?,
         };
         println!("{} (nodes: {}): {found}; see {}", self.name, self.nodes, folder.display());
 

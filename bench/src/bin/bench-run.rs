@@ -20,7 +20,9 @@ use bench::{
     load::Load,
     many_rows,
     options::{Options, Suite, USAGE},
-    paths, raft_groups, report, sessions, startup,
+    paths, raft_groups, report,
+    s3_load::S3,
+    sessions, startup,
     three_servers::ThreeServers,
     znodes,
     zookeeper_load::ZooKeeper,
@@ -81,6 +83,7 @@ async fn suites(options: &Options) -> BenchResult<()> {
             Suite::Etcd => run_load::<Etcd>(suite, options).await?,
             Suite::EtcdKeys => run_etcd_keys(options).await?,
             Suite::Kafka => run_kafka(options).await?,
+            Suite::S3 => run_load::<S3>(suite, options).await?,
         }
     }
     Ok(())

@@ -6,6 +6,7 @@
 pub mod cassandra;
 pub mod etcd;
 pub(crate) mod kafka;
+pub(crate) mod minio;
 pub mod zookeeper_server;
 
 use std::{

@@ -123,6 +123,12 @@ fn write(disk: &Disk, name: &str, folder: &str, point: &CapturedPoint) -> Result
     }
     disk.sync_folder(folder)?;
     let description = serde_json::to_vec(&saved).expect("all fields can be written as JSON");
+    if description.len() as u64 > DESCRIPTION_BYTES_MAX {
+        return Err(Error::invalid(format!(
+            "a snapshot cannot list the {} files of this node",
+            saved.files.len()
+        )));
+    }
     mark.write_at(&description, 0)?;
     mark.sync_data()?;
     disk.rename(&path_in(folder, UNFINISHED), &path_in(folder, DESCRIPTION))?;

@@ -9,13 +9,13 @@ use bytes::Bytes;
 use core_types::{Error, NodeId};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use node::{CapturedFile, CapturedPoint};
-use runtime::Disk;
+use runtime::{Disk, FileId};
 
 use crate::{
     checksum::checksum_and_hash,
     disk_work::on_disk,
     listing,
-    part::{PIECE_BYTES, Part, PartFile, Piece, folder_of},
+    part::{PART_BYTES_MAX, PIECE_BYTES, Part, PartFile, Piece, folder_of},
     signature::seal,
     target::Target,
 };
@@ -41,7 +41,8 @@ pub struct Uploader {
 /// A file of the previous point.
 #[derive(Clone)]
 struct KnownFile {
-    head: Vec<u8>,
+    /// The first bytes of the file, and its [version](CapturedFile::version).
+    head: (Vec<u8>, Option<FileId>),
     file: PartFile,
 }
 
@@ -95,7 +96,14 @@ impl Uploader {
             files: self.known.values().map(|known| known.file.clone()).collect(),
         };
         let path = listing::path_of(&part);
-        target.put(&path, seal(&path, &part, self.disk.master_key().as_ref())).await
+        let sealed = seal(&path, &part, self.disk.master_key().as_ref());
+        if sealed.len() as u64 > PART_BYTES_MAX {
+            let count = part.files.len();
+            return Err(Error::invalid(format!(
+                "a restore point cannot list the {count} files of this node"
+            )));
+        }
+        target.put(&path, sealed).await
     }
 }
 
@@ -109,7 +117,7 @@ impl Upload {
         let own = captured.clone();
         let describe = move || {
             let (len, body_len) = own.lengths()?;
-            Ok((len, body_len, own.read(0, body_len.min(HEAD_BYTES))?))
+            Ok((len, body_len, (own.read(0, body_len.min(HEAD_BYTES))?, own.version()?)))
         };
         let (len, body_len, head) = on_disk(&self.disk, describe).await?;
         let known = known.filter(|known| known.head == head && known.file.body_len() <= body_len);

@@ -62,8 +62,10 @@ pub enum CatalogCommand {
     StepRing { keyspace: KeyspaceId, version: u64, step: RingStep },
     /// Creates, changes or deletes a topic.
     ChangeTopics(TopicChange),
-    /// Begins or finishes moves of partitions. Outdated steps are ignored.
-    MovePartitions(Vec<crate::partition_moves::MoveStep>),
+    /// Begins or finishes moves of partitions and volumes. Outdated steps are ignored.
+    MovePartitions(Vec<crate::replica_moves::MoveStep>),
+    /// Creates the volumes of objects on these nodes, unless the cluster has volumes.
+    CreateVolumes(Vec<Vec<NodeId>>),
 }
 
 /// Names the share of memory in which a command needs room.
@@ -127,6 +129,7 @@ impl CatalogCommand {
             | CatalogCommand::AnnounceNode { .. }
             | CatalogCommand::SetNodeAddress { .. }
             | CatalogCommand::MovePartitions(_)
+            | CatalogCommand::CreateVolumes(_)
             | CatalogCommand::StepRing { .. } => Growth::Unlimited,
         }
     }

@@ -14,6 +14,7 @@
 //! s  keyspace id u64            keyspace, without its tables and types
 //! t  keyspace id u64  name      table
 //! u  keyspace id u64  name      user-defined type
+//! v                             all volumes of objects
 //! ```
 //!
 //! Values are [records](crate::record). Numbers in keys are big-endian. Keys are read in ascending order, so a keyspace
@@ -45,6 +46,7 @@ const ROLE: u8 = b'r';
 const KEYSPACE: u8 = b's';
 const TABLE: u8 = b't';
 const USER_TYPE: u8 = b'u';
+const VOLUMES: u8 = b'v';
 
 fn numbered(kind: u8, number: u64) -> Vec<u8> {
     let mut key = vec![kind];
@@ -112,6 +114,10 @@ pub(crate) fn put_topic(topic: &Topic, changes: &mut StateChanges) {
 
 pub(crate) fn delete_topic(topic: &Topic, changes: &mut StateChanges) {
     changes.delete(topic_key(topic));
+}
+
+pub(crate) fn put_volumes(state: &CatalogState, changes: &mut StateChanges) {
+    changes.put([VOLUMES], encode(&state.volumes));
 }
 
 fn setting_key(name: &str) -> Vec<u8> {
@@ -281,14 +287,24 @@ fn take(
     match key.u8("catalog key")? {
         COUNTERS => {
             let counters = decode(value, "counters of the catalog")?;
-            let CatalogState { nodes, announced_nodes, groups, keyspaces, topics, access, settings, .. } =
-                mem::take(state);
+            let CatalogState {
+                nodes,
+                announced_nodes,
+                groups,
+                keyspaces,
+                topics,
+                volumes,
+                access,
+                settings,
+                ..
+            } = mem::take(state);
             *state = CatalogState {
                 nodes,
                 announced_nodes,
                 groups,
                 keyspaces,
                 topics,
+                volumes,
                 access,
                 settings,
                 ..counters
@@ -303,6 +319,7 @@ fn take(
         GROUP => state.groups.push(decode(value, "group")?),
         NODE => state.nodes.push(decode(value, "node")?),
         TOPIC => Arc::make_mut(&mut state.topics).insert(decode(value, "topic")?),
+        VOLUMES => state.volumes = decode(value, "volumes")?,
         ROLE => {
             let role: Role = decode(value, "role")?;
             let roles = &mut Arc::make_mut(&mut state.access).roles;

@@ -1,7 +1,7 @@
 //! The catalog: a replicated state machine that contains the nodes, keyspaces, tables and settings of the cluster. The
 //! catalog has a Raft group of its own.
 //!
-//! - `state`, `table_alteration`, `indexes`, `roles`, `topics`, `nodes_and_groups` and `announced_nodes` contain the
+//! - `state`, `table_alteration`, `indexes`, `roles`, `topics`, `volumes`, `nodes_and_groups` and `announced_nodes` contain the
 //!   data and the rules for changing it.
 //! - `state_machine` applies each `command`, and `durable_state` stores the result. `record` encodes both.
 //!   `outdated_plan` finds out whether a schema change was planned for an outdated schema.
@@ -9,7 +9,7 @@
 //!   join.
 //! - `token_placement` chooses the tokens of a node, and `ring_placement` the nodes that store a keyspace.
 //!   [`ring_change`] moves a keyspace to other nodes, one step at a time.
-//! - [`partition_placement`] chooses the nodes of the partitions of topics, and [`partition_moves`] records their moves.
+//! - [`replica_placement`] chooses the nodes of partitions and volumes, and [`replica_moves`] records their moves.
 //! - [`replica_sets`] lists all data with its replicas, and [`removal_guard`] refuses removals that would lose some.
 //! - `cluster_settings` lists the cluster-wide settings. [`backup`] writes and reads backups.
 //!
@@ -27,13 +27,13 @@ pub mod join;
 mod lost_ranges;
 mod nodes_and_groups;
 mod outdated_plan;
-pub mod partition_moves;
-pub mod partition_placement;
 mod placement;
 mod published;
 pub mod reconcile;
 pub mod record;
 pub mod removal_guard;
+pub mod replica_moves;
+pub mod replica_placement;
 pub mod replica_sets;
 mod restoration;
 pub mod ring_change;
@@ -49,6 +49,7 @@ mod table_alteration;
 pub mod testing;
 mod token_placement;
 mod topics;
+mod volumes;
 
 pub use cluster_settings::{CLUSTER_SETTINGS, ClusterSetting, check as check_setting, move_percent};
 pub use command::{CatalogCommand, CommandProposer, Growth, decode_result};

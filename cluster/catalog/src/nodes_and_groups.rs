@@ -196,7 +196,8 @@ impl CatalogState {
         groups: &[GroupVoters],
         is_accepted: impl Fn(Loss) -> bool,
     ) -> Result<(), Error> {
-        let data = ReplicaSets { groups, keyspaces: &self.keyspaces, topics: &self.topics };
+        let data =
+            ReplicaSets { groups, keyspaces: &self.keyspaces, topics: &self.topics, volumes: &self.volumes };
         removal_guard::check_removal(id, &removal_guard::losses_with(data, &self.nodes, id), is_accepted)
     }
 
@@ -403,6 +404,7 @@ impl CatalogState {
             settings: self.settings.clone(),
             live_nodes: BTreeMap::new(),
             partition_nodes: self.topics.nodes().collect(),
+            volumes: self.volumes.clone(),
             restoration: self.restoration,
             backup: self.backup.clone(),
             stopped_backup: self.stopped_backup.clone(),

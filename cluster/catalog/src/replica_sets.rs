@@ -9,7 +9,7 @@ use std::{
     sync::Arc,
 };
 
-use api::{Keyspace, ReplicationFactors, Ring, TopicPartition, Topics};
+use api::{Keyspace, ReplicaSet, ReplicationFactors, Ring, Topics};
 use core_types::NodeId;
 use serde::{Deserialize, Serialize};
 
@@ -44,6 +44,8 @@ pub enum Loss {
     MostCopiesOfRows,
     /// A partition of a topic cannot elect a leader.
     PartitionMajority,
+    /// A volume of objects lacks most of its replicas, and with them perhaps all copies of some chunks.
+    VolumeMajority,
 }
 
 impl Loss {
@@ -53,7 +55,7 @@ impl Loss {
     }
 }
 
-/// Names of the groups, tables and topics that suffer each loss.
+/// Names of the groups, tables, topics and volumes that suffer each loss.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Losses(pub BTreeMap<Loss, BTreeSet<String>>);
 
@@ -66,6 +68,7 @@ impl fmt::Display for Losses {
                 Loss::LastCopyOfRows => "the only complete copy of some rows in",
                 Loss::MostCopiesOfRows => "most copies of some rows in",
                 Loss::PartitionMajority => "the majority, and perhaps the only copy of records, of the topic",
+                Loss::VolumeMajority => "the majority, and perhaps the only copy of objects, of the volume",
             };
             format!("{what} {}", list_names(names))
         };
@@ -89,6 +92,7 @@ pub struct ReplicaSets<'a> {
     pub groups: &'a [GroupVoters],
     pub keyspaces: &'a BTreeMap<String, Arc<Keyspace>>,
     pub topics: &'a Topics,
+    pub volumes: &'a [ReplicaSet],
 }
 
 /// Says whether a node's replicas count.
@@ -111,9 +115,12 @@ impl ReplicaSets<'_> {
             }
         }
         for topic in self.topics.iter() {
-            if topic.partitions.iter().any(|it| has_majority(it, before) && !has_majority(it, after)) {
+            if topic.partitions.iter().any(|it| it.has_majority(before) && !it.has_majority(after)) {
                 add(Loss::PartitionMajority, topic.name.clone());
             }
+        }
+        for volume in self.volumes.iter().filter(|it| it.has_majority(before) && !it.has_majority(after)) {
+            add(Loss::VolumeMajority, volume.group.to_string());
         }
         losses
     }
@@ -141,13 +148,6 @@ fn worst_loss_of_rows(ring: &Ring, before: Presence<'_>, after: Presence<'_>) ->
         (loses_most(owners) || loses_most_in_a_region(owners)).then_some(Loss::MostCopiesOfRows)
     });
     losses.min()
-}
-
-/// Returns whether `counts` is true for most voters of a partition, before and after its move in progress.
-pub(crate) fn has_majority(partition: &TopicPartition, counts: impl Fn(NodeId) -> bool) -> bool {
-    [&partition.replicas[..], partition.wanted()]
-        .into_iter()
-        .all(|replicas| is_majority(&TopicPartition::placement_of(replicas).voters, &counts))
 }
 
 fn is_majority(nodes: &[NodeId], counts: impl Fn(NodeId) -> bool) -> bool {

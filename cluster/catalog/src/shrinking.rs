@@ -9,11 +9,11 @@ use std::collections::BTreeMap;
 use api::{NodeDescriptor, NodeState, SchemaChange, StateChanges, Topic};
 use core_types::{Error, NodeId};
 
-use crate::{partition_moves, ring_change::is_in, state::CatalogState};
+use crate::{replica_moves, ring_change::is_in, state::CatalogState};
 
 impl CatalogState {
     /// Removes the nodes that are not `running`, decommissions the others except for `remaining`, and reduces each
-    /// keyspace and each topic to one copy. May be repeated.
+    /// keyspace, topic and volume to one copy. May be repeated.
     pub(crate) fn shrink_to(
         &mut self,
         remaining: NodeId,
@@ -34,6 +34,9 @@ impl CatalogState {
         self.force_moves(changes);
         self.record_lost_ranges(&before, changes)?;
         self.shrink_topics(remaining, changes);
+        let mut volumes = self.volumes.to_vec();
+        self.move_to(remaining, &mut volumes);
+        self.put_volumes(volumes, changes);
         self.shrink_keyspaces(changes)
     }
 
@@ -41,15 +44,20 @@ impl CatalogState {
     fn shrink_topics(&mut self, remaining: NodeId, changes: &mut StateChanges) {
         for topic in self.topics.clone().iter() {
             let mut topic = Topic { replication_factor: None, ..Topic::clone(topic) };
-            for partition in &mut topic.partitions {
-                // The catalog's leader begins the other moves, a few at a time. But it never plans fewer replicas only
-                // because a node was lost.
-                let leaves = |node: &NodeId| is_in(&self.nodes, *node, NodeState::Decommissioning);
-                if partition.wanted() != [remaining] && !partition.wanted().iter().any(leaves) {
-                    partition_moves::begin(partition, vec![remaining]);
-                }
-            }
+            self.move_to(remaining, &mut topic.partitions);
             self.put_topic(topic, changes);
+        }
+    }
+
+    /// Begins the moves to `remaining` that nobody else would begin.
+    fn move_to(&self, remaining: NodeId, sets: &mut [api::ReplicaSet]) {
+        // The catalog's leader begins the other moves, a few at a time. But it never plans fewer replicas only because
+        // a node was lost.
+        let leaves = |node: &NodeId| is_in(&self.nodes, *node, NodeState::Decommissioning);
+        for set in
+            sets.iter_mut().filter(|set| set.wanted() != [remaining] && !set.wanted().iter().any(leaves))
+        {
+            replica_moves::begin(set, vec![remaining]);
         }
     }
 
@@ -74,8 +82,8 @@ mod tests {
 
     use super::*;
     use crate::{
-        partition_placement::next_moves, placement::tests::node, ring_placement::tests::settings,
-        testing::ids, topics::tests::create,
+        placement::tests::node, replica_placement::next_moves, ring_placement::tests::settings, testing::ids,
+        topics::tests::create,
     };
 
     /// Returns three active nodes and a joining one, with a keyspace of this name for each replication factor.

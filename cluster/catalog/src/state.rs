@@ -74,6 +74,9 @@ pub(crate) struct CatalogState {
     pub(crate) keyspaces: BTreeMap<String, Arc<Keyspace>>,
     #[serde(skip)]
     pub(crate) topics: Arc<Topics>,
+    /// Volumes of objects, by their numbers.
+    #[serde(skip)]
+    pub(crate) volumes: Arc<[api::ReplicaSet]>,
     /// Roles and their permissions.
     #[serde(skip)]
     pub(crate) access: Arc<AccessRules>,

@@ -112,6 +112,7 @@ impl CatalogStateMachine {
                 self.publish_topics_and_cluster();
                 return Ok(0);
             }
+            CatalogCommand::CreateVolumes(replicas) => state.create_volumes(replicas, changes)?,
             CatalogCommand::RestoreBackup(records) => {
                 *state = durable_state::restore_backup(state, &records, changes)?;
             }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use api::{NewPartitions, NodeState, PartitionMoves, StateChanges, Topic, TopicChange, TopicPartition};
+use api::{NewPartitions, NodeState, ReplicaMoves, ReplicaSet, StateChanges, Topic, TopicChange};
 use core_types::{Error, ErrorKind, GroupId, NodeId};
 
 use crate::{
@@ -69,10 +69,10 @@ impl CatalogState {
     }
 
     /// Returns a partition with a new Raft group. The caller must store its topic with [`CatalogState::put_topic`].
-    pub(crate) fn new_partition(&mut self, replicas: Vec<NodeId>) -> TopicPartition {
+    pub(crate) fn new_partition(&mut self, replicas: Vec<NodeId>) -> ReplicaSet {
         self.created_partitions += 1;
-        let group = GroupId(TopicPartition::GROUPS.0 + self.created_partitions);
-        TopicPartition { group, replicas, moves: PartitionMoves::default() }
+        let group = GroupId(ReplicaSet::GROUPS.0 + self.created_partitions);
+        ReplicaSet { group, replicas, moves: ReplicaMoves::default() }
     }
 
     pub(crate) fn put_topic(&mut self, topic: Topic, changes: &mut StateChanges) {
@@ -156,7 +156,7 @@ pub(crate) mod tests {
             assert_eq!(state.change_topics(change, &mut changes).err().map(|error| error.kind), error);
         }
         let groups = state.topics.named("t").unwrap().partitions.iter().map(|partition| partition.group.0);
-        assert!(groups.eq([3, 4].map(|number| TopicPartition::GROUPS.0 + number)));
+        assert!(groups.eq([3, 4].map(|number| ReplicaSet::GROUPS.0 + number)));
 
         let records: std::collections::BTreeMap<_, _> = changes.drain().collect();
         let mut records = records.into_iter().filter_map(|(key, value)| Some(Ok((key, value?))));

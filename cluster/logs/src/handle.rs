@@ -4,11 +4,11 @@ use std::sync::{Arc, Weak, atomic::Ordering};
 
 use api::{
     Action, AppendOutcome, BatchSelection, CompactionPolicy, Completion, FoundBatches, Logs, NewBatch,
-    NewPartitions, PartitionBounds, PartitionLeader, Permit, Resource, Retention, TopicChange,
-    TopicPartition, Topics, TransactionStep, on_completion,
+    NewPartitions, PartitionBounds, PartitionLeader, Permit, ReplicaSet, Resource, Retention, TopicChange,
+    Topics, TransactionStep, on_completion,
 };
 use bytes::Bytes;
-use catalog::{CatalogCommand, partition_placement};
+use catalog::{CatalogCommand, replica_placement};
 use core_types::{DecodeError, Error, GroupId};
 use runtime::DiskError;
 use tokio::sync::Notify;
@@ -68,12 +68,12 @@ impl Logs for LogsHandle {
 
     fn place(
         &self,
-        existing: &[TopicPartition],
+        existing: &[ReplicaSet],
         count: usize,
         replication_factor: Option<usize>,
     ) -> Result<NewPartitions, Error> {
         let catalog = (&*self.context.published.cluster(), &*self.topics());
-        partition_placement::place(catalog, existing, count, replication_factor)
+        replica_placement::place(catalog, existing, count, replication_factor)
     }
 
     fn change_topics(&self, permit: Permit, change: TopicChange, completion: Completion<()>) {

@@ -53,7 +53,7 @@ impl PartitionState {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ReplicaId {
     pub(crate) group: GroupId,
-    /// See [`api::TopicPartition::added_by`].
+    /// See [`api::ReplicaSet::added_by`].
     pub(crate) added_by: u32,
 }
 

@@ -29,7 +29,7 @@ use std::{
     sync::Arc,
 };
 
-use api::{Completion, TopicPartition, Topics};
+use api::{Completion, ReplicaSet, Topics};
 use core_types::{Error, GroupId, Lsn, MemoryPool, NodeId};
 use multi_raft::{
     replica::{
@@ -145,7 +145,7 @@ impl Partition {
     }
 
     /// Returns the catalog's record. `topics` must be those for which the replicas were last updated.
-    fn record<'t>(&self, topics: &'t Topics) -> &'t TopicPartition {
+    fn record<'t>(&self, topics: &'t Topics) -> &'t ReplicaSet {
         let topic = topics.with_id(self.topic.0).expect("a replica is removed together with its topic");
         &topic.partitions[self.topic.1]
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use api::{Authorizer, CATALOG_GROUP, StateMachine, Store};
+use api::{Authorizer, CATALOG_GROUP, OBJECTS_GROUP, ObjectName, StateMachine, Store};
 use catalog::{CatalogStateMachine, CommandProposer, PublishedCatalog};
 use core_types::{Error, GroupId, NodeId};
 use logs::{LogsContext, LogsHandle, Partitions};
@@ -11,7 +11,9 @@ use multi_raft::{
     replica::{RaftReplica, ReplicaConfig, membership::Members, message::Incarnation},
     state_store::LsmStateStore,
 };
+use objects::{ObjectStore, ObjectsHost};
 use repair::{Repairer, range_removal, ring_driver};
+use replicated_state::GroupClient;
 use rpc::ServiceId;
 use runtime::Env;
 use tables::{RecoveredTables, TablesHandle};
@@ -110,7 +112,8 @@ pub(crate) fn assemble<L>(
             context.settings.version_range,
         )),
     );
-    for (id, machine) in std::iter::once(catalog_machine).chain(machines) {
+    let index_of_objects = context.objects.as_ref().map(|local| (OBJECTS_GROUP, local.state_machine()));
+    for (id, machine) in std::iter::once(catalog_machine).chain(machines).chain(index_of_objects) {
         let replayed = recovered.take_group(id)?;
         let state = {
             let lsm = context.tables.store.lsm().clone();
@@ -152,13 +155,26 @@ pub(crate) fn assemble<L>(
     let participant = Participant::start(env, identity, (&context, logs.clone()), log.clone());
     context.rpc.register(ServiceId::Census, Arc::new(reporter));
     context.rpc.register(ServiceId::SkipEntry, Arc::new(EntrySkipper(context.clone())));
-    let store = Store {
+    let mut store = Store {
         authorizer: Arc::new(create_authorizer(&context)),
         catalog: catalog.clone(),
         tables: tables.clone(),
         state_machines,
         logs: Arc::new(LogsHandle::new(logs)),
+        objects: None,
     };
+    let objects = context.objects.clone().map(|local| {
+        let host = ObjectsHost {
+            group: GroupClient::new(&store, OBJECTS_GROUP, || ObjectName::default().prefix_resource()),
+            published: context.published.clone(),
+            catalog: catalog.clone(),
+            rpc: context.chunk_rpc.clone(),
+            clock: env.clock.clone(),
+            entropy: env.entropy.clone(),
+        };
+        Arc::new(ObjectStore::new(local, host))
+    });
+    store.objects = objects.clone().map(|objects| objects as _);
     let node_core = NodeCore {
         store,
         context,
@@ -170,6 +186,7 @@ pub(crate) fn assemble<L>(
         start: node_start,
         restoration,
         participant,
+        objects,
     };
     Ok((node_core, event_loop, log_handle))
 }

@@ -139,7 +139,7 @@ impl ManualNode {
     /// Advances the time of this node by 50 ms.
     pub fn tick(&mut self) {
         self.event_loop().tick();
-        self.shared().rpc.tick();
+        self.shared().all_rpcs().iter().for_each(|rpc| rpc.tick());
     }
 
     /// Returns the status of the Raft groups and of the other nodes.

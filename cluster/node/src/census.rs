@@ -110,7 +110,12 @@ impl Census {
 
     /// Returns all data of the cluster, with these voters of the groups.
     pub(crate) fn replica_sets<'a>(&'a self, groups: &'a [GroupVoters]) -> ReplicaSets<'a> {
-        ReplicaSets { groups, keyspaces: &self.schema.keyspaces, topics: &self.topics }
+        ReplicaSets {
+            groups,
+            keyspaces: &self.schema.keyspaces,
+            topics: &self.topics,
+            volumes: &self.cluster.volumes,
+        }
     }
 
     /// Returns whether the failure detector of any node counts `node` as alive.

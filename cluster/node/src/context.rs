@@ -34,6 +34,9 @@ pub(crate) struct NodeContext {
     pub(crate) read_pool: Arc<ReadPool>,
     /// Calls to other nodes.
     pub(crate) rpc: Arc<Rpc>,
+    /// Calls to other nodes about chunks. They have their own limits, so that they delay no rows.
+    pub(crate) chunk_rpc: Arc<Rpc>,
+    pub(crate) objects: Option<Arc<objects::LocalObjects>>,
     /// Starts of the nodes to which this node is connected.
     pub(crate) connected_starts: ConnectedStarts,
     pub(crate) failed_entries: Arc<FailedEntries>,
@@ -85,11 +88,13 @@ impl NodeContext {
         let tables = Arc::new(tables);
         NodeContext {
             state_shares: StateShares::new(&settings, tables.clone()),
+            objects: settings.objects.clone().map(|it| Arc::new(objects::LocalObjects::new(env, it))),
             settings,
             clock: env.clock.clone(),
             published,
             read_pool: tables.read_pool.clone(),
             rpc: tables.rpc.clone(),
+            chunk_rpc: tables.rpc.for_class(transport::MessageClass::Chunks),
             tables,
             runner,
             maintenance,
@@ -103,6 +108,11 @@ impl NodeContext {
             partitions_bytes: AtomicUsize::new(0),
             groups: RwLock::default(),
         }
+    }
+
+    /// Returns the calls of both classes of messages.
+    pub(crate) fn all_rpcs(&self) -> [Arc<Rpc>; 2] {
+        [self.rpc.clone(), self.chunk_rpc.clone()]
     }
 
     /// Sends an event to the event loop. Runs the event loop on this thread, unless another thread is running it.

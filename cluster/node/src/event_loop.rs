@@ -16,7 +16,7 @@ use std::{
     time::Duration,
 };
 
-use api::{CATALOG_GROUP, Completion, TopicPartition};
+use api::{CATALOG_GROUP, Completion, ReplicaSet};
 use bytes::Bytes;
 use core_types::{Error, GroupId, Lsn, MemoryReservation, NodeId};
 use logs::{LogsEvent, NodeRole, Partitions};
@@ -178,8 +178,8 @@ impl EventLoop {
     }
 
     /// Returns the calls to other nodes.
-    pub(crate) fn rpc(&self) -> &Arc<Rpc> {
-        &self.context.rpc
+    pub(crate) fn all_rpcs(&self) -> [Arc<Rpc>; 2] {
+        self.context.all_rpcs()
     }
 
     /// Returns the status of the Raft groups and of the other nodes.
@@ -454,7 +454,7 @@ impl EventLoop {
             self.partitions.on_node_lost(from);
         }
         for (id, message) in accepted.messages {
-            if id > TopicPartition::GROUPS {
+            if id > ReplicaSet::GROUPS {
                 self.partitions.step(from, id, message);
                 continue;
             }
@@ -530,7 +530,7 @@ impl Drop for EventLoop {
     /// Calls to other nodes do too.
     fn drop(&mut self) {
         self.context.runner.events.close();
-        self.context.rpc.close();
+        self.context.all_rpcs().iter().for_each(|rpc| rpc.close());
         self.context.tables.schema_waiters.close();
     }
 }

@@ -114,10 +114,10 @@ impl EventLoopRunner {
             event_loop.retry_rejected_records();
             event_loop.advance_time();
             let needs_timer = event_loop.needs_own_thread();
-            let rpc = event_loop.rpc().clone();
+            let rpcs = event_loop.all_rpcs();
             drop(slot);
             // Completions and timers may run for longer, so the event loop is free meanwhile.
-            rpc.tick();
+            rpcs.iter().for_each(|rpc| rpc.tick());
             if !self.events.is_empty() {
                 self.run();
             }

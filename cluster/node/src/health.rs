@@ -10,6 +10,7 @@ mod partitions;
 mod rows;
 #[cfg(test)]
 pub(crate) mod tests;
+mod volumes;
 
 use catalog::removal_guard::losses_with;
 use core_types::Error;
@@ -42,7 +43,14 @@ impl Node {
 }
 
 fn judge(census: &Census) -> Health {
-    let kinds = [halted::problems, nodes::problems, groups::problems, rows::problems, partitions::problems];
+    let kinds = [
+        halted::problems,
+        nodes::problems,
+        groups::problems,
+        rows::problems,
+        partitions::problems,
+        volumes::problems,
+    ];
     let mut problems: Vec<String> = kinds.iter().flat_map(|find| find(census)).collect();
     if problems.is_empty() && !census.is_catalog_current {
         problems.push("the leader of the catalog has not answered in time".to_owned());

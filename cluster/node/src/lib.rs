@@ -25,8 +25,8 @@
 //! request.
 //!
 //! Raft groups have replicas on several nodes; the crate `multi_raft` implements them. The crates [`tables`],
-//! [`repair`] and [`catalog`] contain everything about rows and schemas, and [`logs`] the partitions of topics.
-//! This crate gives them its log and its threads.
+//! [`repair`] and [`catalog`] contain everything about rows and schemas, [`logs`] the partitions of topics, and [`objects`]
+//! the objects. This crate gives them its log and its threads.
 //!
 //! The modules:
 //!
@@ -114,6 +114,7 @@ pub use catalog::{
     replica_sets::list_names,
     ring_status,
 };
+pub use chunks::{ChunkFolder, FOLDER as CHUNK_FOLDER};
 pub use cluster_secret::{load_secret, save_secret};
 #[cfg(any(test, feature = "simulator-access"))]
 pub use explain::{explain, grants_vote};
@@ -127,6 +128,7 @@ pub use multi_raft::{
     replica::{ReplicaStatus, membership::Members},
     settings::{InjectedBug, RaftSettings},
 };
+pub use objects::{INDEX_MEMORY_BYTES as OBJECT_INDEX_BYTES, InjectedObjectBug, Settings as ObjectSettings};
 pub use quorum_loss::{SurvivingReplica, force_new_cluster, surviving_replicas, was_forced_new_cluster};
 pub use repair::{
     RepairSettings, TableCheck, TableRepairStatus,
@@ -175,6 +177,7 @@ struct NodeCore {
     /// Set if this node was restored from a backup.
     restoration: Option<api::Restoration>,
     participant: Arc<restore_points::Participant>,
+    objects: Option<Arc<objects::ObjectStore>>,
 }
 
 impl Node {
@@ -259,6 +262,18 @@ impl Node {
 
     fn shared(&self) -> &Arc<NodeContext> {
         &self.node_core.context
+    }
+
+    /// Does the background work for objects until the future is dropped: see [`objects::ObjectStore::run`].
+    pub async fn run_objects(&self, expires: bool) {
+        if let Some(objects) = &self.node_core.objects {
+            objects.run(expires).await;
+        }
+    }
+
+    /// Returns the folder with the chunks, if this node stores objects.
+    pub fn chunk_folder(&self) -> Option<chunks::ChunkFolder> {
+        self.shared().objects.as_ref().map(|local| local.folder().clone())
     }
 
     /// Begins to read the writes that other nodes may lack, after this node was removed from the cluster.

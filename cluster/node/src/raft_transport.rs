@@ -10,7 +10,7 @@ use std::{
     sync::{Arc, atomic::Ordering},
 };
 
-use api::{LiveNode, TopicPartition};
+use api::{LiveNode, ReplicaSet};
 use bytes::Bytes;
 use core_types::{Encoder, Error, GroupId, Lsn, NodeId, is_injected};
 use multi_raft::{
@@ -402,7 +402,7 @@ fn is_of_leader(message: &GroupMessage) -> bool {
 fn class_of(group: GroupId, message: &GroupMessage) -> MessageClass {
     match message {
         GroupMessage::Raft(message) => match message.msg_type {
-            MessageType::MsgAppend if group > TopicPartition::GROUPS => MessageClass::Batches,
+            MessageType::MsgAppend if group > ReplicaSet::GROUPS => MessageClass::Batches,
             MessageType::MsgAppend | MessageType::MsgAppendResponse | MessageType::MsgSnapshot => {
                 MessageClass::Log
             }
@@ -425,7 +425,7 @@ pub(crate) fn has_batches(frame: &NodeFrame) -> bool {
     messages.first().is_some_and(|(group, message)| class_of(*group, message) == MessageClass::Batches)
 }
 
-/// Receives messages from the transport. Passes messages about rows to the crate [`rpc`], and all others to the event
+/// Receives messages from the transport. Passes messages about rows and chunks to the crate [`rpc`], and all others to the event
 /// loop.
 pub(crate) struct IncomingFrames {
     pub(crate) context: Arc<NodeContext>,
@@ -433,10 +433,12 @@ pub(crate) struct IncomingFrames {
 
 impl MessageHandler for IncomingFrames {
     fn on_message(&self, from: NodeId, class: MessageClass, received: IncomingMessage) {
-        if class == MessageClass::Rows {
+        if matches!(class, MessageClass::Rows | MessageClass::Chunks) {
             // A node that has failed must not answer. Usually its process has ended by now.
             if self.context.tables.failure().is_none() {
-                self.context.rpc.on_message(from, received);
+                let rpc =
+                    if class == MessageClass::Rows { &self.context.rpc } else { &self.context.chunk_rpc };
+                rpc.on_message(from, received);
             }
             return;
         }
@@ -456,7 +458,7 @@ impl MessageHandler for IncomingFrames {
     fn on_disconnected(&self, node: NodeId) {
         self.context.connected_starts.remove(node);
         self.context.post(Event::Disconnected { node });
-        self.context.rpc.on_disconnected(node);
+        self.context.all_rpcs().iter().for_each(|rpc| rpc.on_disconnected(node));
     }
 
     fn on_rows_disconnected(&self, node: NodeId) {

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! coordinator          every node of the point
-//! prepare ---------->  pauses maintenance, links its SSTs and batch files, copies the manifest
+//! prepare ---------->  pauses maintenance, links its SSTs and batch files, pins its chunks, copies the manifest
 //! mark    ---------->  pauses its WAL after the current batch, and notes the WAL's end     | writes wait for
 //! resume  ---------->  lets the WAL and maintenance continue                               | about one round trip
 //!         <----------  says whether WAL and manifest were unchanged all the time

@@ -45,6 +45,8 @@ pub struct Settings {
     pub row_age_max: Duration,
     /// Settings for comparing replicas, and for moving rows to other nodes.
     pub repair: RepairSettings,
+    /// Settings of the objects. With `None`, the default, the node has no Raft group for objects.
+    pub objects: Option<objects::Settings>,
     pub injected_bug: Option<InjectedBug>,
     /// Identifies the build of this program. An entry that ends the same build twice halts its Raft group, and another
     /// build tries the entry again. With `None`, no entry halts its group.
@@ -67,6 +69,7 @@ impl Default for Settings {
             requires_login: false,
             row_age_max: Duration::from_secs(600),
             repair: RepairSettings::default(),
+            objects: None,
             injected_bug: None,
             build_id: None,
         }

@@ -1,11 +1,11 @@
 //! Methods that only tests and the simulator need: they change the nodes in the catalog without the protocol for
 //! joining, and read what a single node stores.
 
-use api::{FoundBatches, LOGS_LISTENER, NodeDescriptor, NodeState, Page, Topic, TopicPartition};
+use api::{FoundBatches, LOGS_LISTENER, NodeDescriptor, NodeState, Page, ReplicaSet, Topic};
 use bytes::Bytes;
 use catalog::{
     CatalogCommand, CommandProposer,
-    partition_moves::{MoveAction, MoveStep},
+    replica_moves::{MoveAction, MoveStep},
 };
 use core_types::{Error, GroupId, Mutation, NodeId, TableId};
 use lsm::{
@@ -52,9 +52,9 @@ impl ManualNode {
 
     /// Begins to move a partition to the nodes `target`.
     pub fn move_partition(&self, topic: &Topic, partition: usize, target: Vec<NodeId>) {
-        let TopicPartition { group, moves, .. } = &topic.partitions[partition];
+        let ReplicaSet { group, moves, .. } = &topic.partitions[partition];
         let action = MoveAction::Begin(target);
-        let step = MoveStep { topic: topic.id, partition, group: *group, number: moves.number, action };
+        let step = MoveStep { topic: Some(topic.id), partition, group: *group, number: moves.number, action };
         self.propose_command(&CatalogCommand::MovePartitions(vec![step]));
     }
 

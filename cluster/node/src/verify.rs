@@ -121,8 +121,12 @@ pub fn verify(disk: &Disk, report: &mut dyn FnMut(Finding)) -> Result<VerifyStat
         verify_stats.faults += 1;
         report(of_batch_file(fault));
     });
-    verify_stats.files += files;
-    verify_stats.bytes += bytes;
+    let (chunks, chunk_bytes) = chunks::verify(disk, &mut |chunks::ChunkFault { file, offset, why }| {
+        verify_stats.faults += 1;
+        report(Finding::Fault { file, offset, owner: Some("objects".to_owned()), why });
+    })?;
+    verify_stats.files += files + chunks;
+    verify_stats.bytes += bytes + chunk_bytes;
     Ok(verify_stats)
 }
 

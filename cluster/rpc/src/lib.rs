@@ -1,6 +1,6 @@
 //! Sends requests to other nodes and delivers their answers.
 //!
-//! [`Rpc`] sends requests as messages of the class [`Rows`](transport::MessageClass::Rows). They do not pass the event
+//! [`Rpc`] sends requests as messages of the class [`Rows`](transport::MessageClass::Rows) by default. They do not pass the event
 //! loop of the Raft groups: the thread that receives a request passes it to a [`Service`], and the thread that receives
 //! an answer completes the call.
 //!

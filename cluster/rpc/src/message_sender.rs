@@ -18,6 +18,7 @@ const DELAYED_BYTES_MAX: usize = 4 << 20;
 /// Sends messages of this incarnation of the node.
 pub(crate) struct MessageSender {
     transport: Arc<dyn Transport>,
+    class: MessageClass,
     pub(crate) incarnation: IncarnationKey,
     pub(crate) hybrid_clock: Arc<HybridClock>,
     delayed: Mutex<DelayedMessages>,
@@ -47,7 +48,21 @@ impl MessageSender {
         incarnation: IncarnationKey,
         hybrid_clock: Arc<HybridClock>,
     ) -> MessageSender {
-        MessageSender { transport, incarnation, hybrid_clock, delayed: Mutex::default() }
+        MessageSender {
+            transport,
+            class: MessageClass::Rows,
+            incarnation,
+            hybrid_clock,
+            delayed: Mutex::default(),
+        }
+    }
+
+    /// Returns a sender of the same node for another class of messages.
+    pub(crate) fn for_class(&self, class: MessageClass) -> MessageSender {
+        MessageSender {
+            class,
+            ..MessageSender::new(self.transport.clone(), self.incarnation, self.hybrid_clock.clone())
+        }
     }
 
     /// Sends a message about the call number `call`. `receiver` is the nonce of the incarnation for which the message
@@ -66,7 +81,7 @@ impl MessageSender {
     ) -> Result<(), SendError> {
         let is_request = matches!(content, Content::Request { .. });
         let message = self.encode(receiver, call, content, body);
-        match self.transport.send(to, MessageClass::Rows, message.clone()) {
+        match self.transport.send(to, self.class, message.clone()) {
             Err(SendError::Disconnected) if is_request => Err(SendError::Disconnected),
             Err(SendError::Connecting | SendError::Disconnected) => {
                 self.delay(DelayedMessage { to, deadline, message });
@@ -98,7 +113,7 @@ impl MessageSender {
         let waiting = mem::take(&mut *delayed).messages;
         drop(delayed);
         for delayed in waiting.into_iter().filter(|delayed| delayed.deadline > now) {
-            let sent = self.transport.send(delayed.to, MessageClass::Rows, delayed.message.clone());
+            let sent = self.transport.send(delayed.to, self.class, delayed.message.clone());
             if let Err(SendError::Connecting | SendError::Disconnected) = sent {
                 self.delay(delayed);
             }

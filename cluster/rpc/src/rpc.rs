@@ -56,10 +56,19 @@ impl Rpc {
         incarnation: IncarnationKey,
         peers: Arc<PeerTable>,
     ) -> Arc<Rpc> {
+        Rpc::with_sender(MessageSender::new(transport, incarnation, hybrid_clock), peers)
+    }
+
+    /// Creates an object for the calls of the same node in another class of messages. It has its own services and limits.
+    pub fn for_class(&self, class: transport::MessageClass) -> Arc<Rpc> {
+        Rpc::with_sender(self.sender.for_class(class), self.peer_table.clone())
+    }
+
+    fn with_sender(sender: MessageSender, peer_table: Arc<PeerTable>) -> Arc<Rpc> {
         Arc::new(Rpc {
-            clock: hybrid_clock.clock().clone(),
-            sender: Arc::new(MessageSender::new(transport, incarnation, hybrid_clock)),
-            peer_table: peers,
+            clock: sender.hybrid_clock.clock().clone(),
+            sender: Arc::new(sender),
+            peer_table,
             services: RwLock::default(),
             calls: RwLock::default(),
             timers: Timers::default(),
@@ -121,7 +130,7 @@ impl Rpc {
 
     // Messages and connections.
 
-    /// Handles a message of the class `Rows` from the node `from`.
+    /// Handles a message of this object's class from the node `from`.
     pub fn on_message(&self, from: NodeId, mut message: IncomingMessage) {
         let (Message { sender, receiver, call, time, content }, body_at) = match Message::decode(&message) {
             Ok(decoded) => decoded,

@@ -30,6 +30,8 @@ pub enum ServiceId {
     Census = 8,
     /// Steps that skip an entry of a halted Raft group.
     SkipEntry = 9,
+    /// Writes and reads of the chunks of objects.
+    Chunks = 10,
 }
 
 impl ServiceId {
@@ -44,6 +46,7 @@ impl ServiceId {
             ServiceId::RestorePoints,
             ServiceId::Census,
             ServiceId::SkipEntry,
+            ServiceId::Chunks,
         ];
         all.into_iter().find(|service| *service as u8 == code)
     }

@@ -130,7 +130,7 @@ pub(crate) enum ConnectionType {
     Urgent,
     /// For messages about rows.
     Rows,
-    /// For batches of topics, and snapshots.
+    /// For batches of topics, snapshots and chunks.
     Bulk,
 }
 
@@ -142,7 +142,7 @@ impl ConnectionType {
         match class {
             MessageClass::Control | MessageClass::Log => ConnectionType::Urgent,
             MessageClass::Rows => ConnectionType::Rows,
-            MessageClass::Batches | MessageClass::Bulk => ConnectionType::Bulk,
+            MessageClass::Batches | MessageClass::Bulk | MessageClass::Chunks => ConnectionType::Bulk,
         }
     }
 
@@ -157,7 +157,7 @@ impl ConnectionType {
 
 /// Version of the frame format. The connecting side sends the highest version that it supports. The other side chooses
 /// this version or a lower one.
-pub(crate) const FORMAT: u8 = 3;
+pub(crate) const FORMAT: u8 = 4;
 
 /// First message of the connecting side.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -58,6 +58,7 @@ fn messages(stream: &[u8], chunk_size: usize) -> (Vec<(MessageClass, Vec<u8>)>, 
         &mut settings.rows,
         &mut settings.batches,
         &mut settings.bulk,
+        &mut settings.chunks,
     ] {
         limits.window_bytes = WINDOW;
     }
@@ -105,7 +106,7 @@ fn hellos() -> Vec<Vec<u8>> {
     let hello = hello.encode();
     let connect_request = ConnectRequest { format: 1, connection_type: ConnectionType::Bulk, hello: &hello };
     let connect_response =
-        ConnectResponse { format: 1, credits: [1, -1, 0, 1 << 40, 1 << 20], hello: &hello };
+        ConnectResponse { format: 1, credits: [1, -1, 0, 1 << 40, 1 << 20, 7], hello: &hello };
     let mut frames = Vec::new();
     put(&mut frames, FrameKind::Hello, &connect_request.encode());
     vec![connect_request.encode(), connect_response.encode(), frames]

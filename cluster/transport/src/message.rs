@@ -7,8 +7,8 @@ use core_types::NodeId;
 
 use crate::flow_control::WindowReservation;
 
-/// Class of a message. Messages of one class stay in order; there is no order between classes. Rows, batches and bulk
-/// messages never delay the other classes.
+/// Class of a message. Messages of one class stay in order; there is no order between classes. Rows, batches, chunks and
+/// bulk messages never delay the other classes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum MessageClass {
     /// Votes, heartbeats of nodes, and read indexes. These messages are small, and a late one can cause an election.
@@ -21,16 +21,19 @@ pub enum MessageClass {
     Batches,
     /// Snapshots.
     Bulk,
+    /// Writes and reads of the chunks of objects, with their answers.
+    Chunks,
 }
 
 impl MessageClass {
     /// All classes, the most urgent first.
-    pub const ALL: [MessageClass; 5] = [
+    pub const ALL: [MessageClass; 6] = [
         MessageClass::Control,
         MessageClass::Log,
         MessageClass::Rows,
         MessageClass::Batches,
         MessageClass::Bulk,
+        MessageClass::Chunks,
     ];
 }
 

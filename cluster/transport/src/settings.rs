@@ -23,6 +23,8 @@ pub struct Settings {
     /// Limits for snapshots. Default: window 1 MiB, queue 4 MiB. The window is small, because a snapshot is not urgent,
     /// and data that is already in the network delays all later data.
     pub bulk: ClassLimits,
+    /// Limits for the chunks of objects. Default: window 8 MiB, queue 16 MiB. They are calls of the crate `rpc`, like rows.
+    pub chunks: ClassLimits,
     /// Time limit for connecting, the TLS handshake and the exchange of hellos, in milliseconds. Default 3,000; 100 to
     /// 60,000.
     pub handshake_timeout_ms: u64,
@@ -66,6 +68,7 @@ impl Default for Settings {
             rows: ClassLimits { window_bytes: 8 << 20, queue_bytes: 16 << 20 },
             batches: ClassLimits { window_bytes: 4 << 20, queue_bytes: 20 << 20 },
             bulk: ClassLimits { window_bytes: 1 << 20, queue_bytes: 4 << 20 },
+            chunks: ClassLimits { window_bytes: 8 << 20, queue_bytes: 16 << 20 },
             handshake_timeout_ms: 3_000,
             keepalive_ms: 1_000,
             idle_timeout_ms: 4_000,
@@ -84,6 +87,7 @@ impl Settings {
             MessageClass::Rows => self.rows,
             MessageClass::Batches => self.batches,
             MessageClass::Bulk => self.bulk,
+            MessageClass::Chunks => self.chunks,
         }
     }
 }

@@ -13,10 +13,13 @@
 //!
 //! A token has 256 random bits and cannot be guessed. Its verifier is therefore a fast hash.
 //!
+//! An [`AccessKey`] is its own verifier.
+//!
 //! After a login with a password, a client can get a [`SessionToken`], which needs no verifier of its own.
 
 #![warn(missing_docs)]
 
+mod access_key;
 mod scram;
 mod session_token;
 
@@ -28,6 +31,7 @@ use md5::Md5;
 use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 
+pub use access_key::{ACCESS_KEY, AccessKey, new_access_key};
 pub use scram::{ScramExchange, ScramMechanism, ScramVerifier};
 pub use session_token::SessionToken;
 

@@ -49,6 +49,15 @@ enum Kind {
     Encrypted(Arc<encrypted_disk::EncryptedDisk>),
 }
 
+/// The space of a device.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DiskSpace {
+    /// Size of the device, in bytes.
+    pub total_bytes: u64,
+    /// Number of bytes that can still be written.
+    pub free_bytes: u64,
+}
+
 /// An open file, for reading and writing at offsets.
 #[derive(Debug)]
 pub struct File {
@@ -65,7 +74,7 @@ enum FileKind {
 
 /// Identifies a file on a disk, whatever its name is. Another file may have the same id after the last handle of a
 /// removed file is closed.
-type FileId = [u64; 3];
+pub type FileId = [u64; 3];
 
 /// Exclusive lock on a directory. Dropping this value releases the lock.
 #[derive(Debug)]
@@ -156,6 +165,18 @@ impl Disk {
             Kind::Real(root) => root.path().display().to_string(),
             Kind::Ram(_) => "memory".to_owned(),
             Kind::Encrypted(disk) => disk.below.describe(),
+        }
+    }
+
+    /// Returns the size of the device, and the space that the node may still use.
+    pub fn space(&self) -> Result<DiskSpace, DiskError> {
+        match &self.0 {
+            Kind::Real(root) => root.space(),
+            Kind::Ram(ram) => {
+                let state = ram.state();
+                Ok(DiskSpace { total_bytes: state.capacity_bytes, free_bytes: state.free_bytes() })
+            }
+            Kind::Encrypted(disk) => disk.below.space(),
         }
     }
 
@@ -408,6 +429,21 @@ impl File {
         }
     }
 
+    /// Works like [`File::write_at`] followed by [`File::write_back`], for long files that are written once.
+    ///
+    /// The write bypasses the page cache if the file system allows it, and the file is not encrypted. For this, the
+    /// offset, the length and the address of `bytes` must be multiples of 4 KiB, as in a [`crate::PooledBuffer`]. No
+    /// other thread may use this handle meanwhile.
+    pub fn write_through(&self, bytes: &[u8], offset: u64) -> Result<(), DiskError> {
+        if let FileKind::Real(file) = &self.kind
+            && file.write_direct(bytes, offset)?
+        {
+            return Ok(());
+        }
+        self.write_at(bytes, offset)?;
+        self.write_back(offset, bytes.len() as u64)
+    }
+
     /// Overwrites `len` bytes at `offset` with zeros, so that later writes to this range sync faster. The range must be
     /// allocated and must already read as zeros. The call marks the range as written in the file system. Otherwise, the
     /// first write to newly allocated space makes the file system update its metadata at the next sync (measured on
@@ -459,7 +495,8 @@ impl File {
         encrypted_file::StoredFile::prefix(self, len)
     }
 
-    fn id(&self) -> Result<FileId, DiskError> {
+    /// Returns a value that differs from that of each other file that exists at the same time.
+    pub fn id(&self) -> Result<FileId, DiskError> {
         match &self.kind {
             FileKind::Real(file) => file.id(),
             FileKind::Ram(file) => Ok(file.id()),

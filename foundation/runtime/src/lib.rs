@@ -10,6 +10,7 @@
 #![warn(missing_docs)]
 
 mod allocator;
+mod buffer_pool;
 mod clock;
 pub mod compute;
 pub mod deferred_wakeups;
@@ -39,11 +40,12 @@ pub mod watch {
 }
 
 pub use allocator::{Allocator, return_unused_memory_at_once};
+pub use buffer_pool::{BufferPool, PooledBuffer};
 pub use clock::Clock;
 pub use disk::{
-    BACKUP_FOLDER, CrashPoint, DirectoryLock, Disk, DiskError, DiskFault, DiskKeys, DiskOperation,
-    FaultEffect, FaultOccurrence, FaultParseError, File, KEY_FILES, LOCK_FILE, MasterKey, OperationFilter,
-    SNAPSHOT_PREFIX, SimDisk,
+    BACKUP_FOLDER, CrashPoint, DirectoryLock, Disk, DiskError, DiskFault, DiskKeys, DiskOperation, DiskSpace,
+    FaultEffect, FaultOccurrence, FaultParseError, File, FileId, KEY_FILES, LOCK_FILE, MasterKey,
+    OperationFilter, SNAPSHOT_PREFIX, SimDisk,
 };
 pub use entropy::Entropy;
 pub use hybrid_clock::{CLOCK_DIFFERENCE_MAX_US, HybridClock};

@@ -63,6 +63,15 @@ pub struct ClientOrigin {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LoginRefused;
 
+/// Error: a signature is not accepted. The id of an access key does not reveal the name of its user.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SignatureRefused {
+    /// No user who may log in has an access key with this id.
+    UnknownKey,
+    /// The client has used another secret, or has signed another request.
+    WrongSignature,
+}
+
 /// Checks logins. One authenticator serves all protocols of a node, so that its limits are common.
 pub struct Authenticator {
     authorizer: Arc<Authorizer>,
@@ -258,6 +267,36 @@ impl Authenticator {
         }
         time::sleep(REFUSAL_DELAY).await;
         Err(self.refuse(origin, ""))
+    }
+
+    /// Checks the signature of a request. `check` gets the secret of the access key `id`, and returns something if the
+    /// client has used it. The observer is told of failures, and of a user's first request on a connection.
+    ///
+    /// # Errors
+    /// If the key or the signature is wrong, or if the role may not log in.
+    pub fn log_in_with_signature<T>(
+        &self,
+        origin: ClientOrigin,
+        id: &str,
+        is_known_to_connection: impl Fn(RoleId) -> bool,
+        check: impl Fn(&str) -> Option<T>,
+    ) -> Result<(Principal, T), SignatureRefused> {
+        let (schema, mut refusal) = ((self.schema)(), SignatureRefused::UnknownKey);
+        // Users choose their own keys. One who copies the id of another must not lock that user out.
+        for role in schema.access.roles.values().filter(|role| role.can_login) {
+            let verifier = role.verifiers.get(credentials::ACCESS_KEY).filter(|it| it.starts_with(id));
+            let key = verifier.and_then(|it| credentials::AccessKey::parse(it)).filter(|key| key.id == id);
+            match key.map(|key| check(key.secret)) {
+                Some(Some(checked)) if is_known_to_connection(role.id) => {
+                    return Ok((Principal::User(new_login(origin, role.id, &role.name)), checked));
+                }
+                Some(Some(checked)) => return Ok((self.accept(origin, role), checked)),
+                Some(None) => refusal = SignatureRefused::WrongSignature,
+                None => {}
+            }
+        }
+        self.refuse(origin, id);
+        Err(refusal)
     }
 
     /// Checks a SASL DIGEST-MD5 exchange. `is_valid` gets the key of the role ([`credentials::digest_md5_key`]), and

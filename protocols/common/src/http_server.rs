@@ -63,6 +63,7 @@ use response_body::OutgoingBody;
 use socket::{HttpSocket, SharedSocket};
 
 pub use client::HttpClient;
+pub use other_websites::{is_from_other_website, request_host, subdomain};
 pub use request_body::{BodyError, RequestBody};
 pub use response_body::ResponseBody;
 pub use websocket::{accept_websocket, is_websocket_handshake};
@@ -96,6 +97,16 @@ pub type HttpResponse = http::Response<ResponseBody>;
 pub trait HttpService: Send + Sync + 'static {
     /// Returns the host names that clients may use for the service. Addresses and `localhost` are always allowed.
     fn host_names(&self) -> &[String];
+
+    /// Returns whether clients may also use the subdomains of these names and of `localhost`.
+    fn has_subdomains(&self) -> bool {
+        false
+    }
+
+    /// Returns whether the service itself decides on requests of other websites ([`is_from_other_website`]).
+    fn checks_origins(&self) -> bool {
+        false
+    }
 
     /// Answers one request. The future is dropped if the client cancels the request or disconnects.
     fn call(&self, client: Arc<HttpClient>, request: HttpRequest) -> BoxFuture<HttpResponse>;
@@ -235,20 +246,21 @@ impl HttpConnection {
 
     /// Returns an error message if a browser may have sent the request for a page of another website.
     fn find_other_website(&self, request: &http::Request<Incoming>) -> Option<String> {
-        let host = other_websites::host(request);
+        let host = request_host(request);
         // A browser accepts a certificate only if it is valid for the host. In calls of gRPC, which no browser sends
         // without TLS, the host is often a text that the client has made up.
         let may_be_foreign = !self.client.is_encrypted && !is_grpc(request);
         if may_be_foreign
             && let Some(host) = host
             && !other_websites::is_own_host(host, self.service.host_names())
+            && !(self.service.has_subdomains() && subdomain(host, self.service.host_names()).is_some())
         {
             return Some(format!(
                 "{host:?} is not a known name of this node; to allow it, start the node with \
-                 --advertise http=NAME:PORT, or --advertise etcd=NAME:PORT for clients of etcd\n"
+                 --advertise http=NAME:PORT, or --advertise etcd=NAME:PORT for clients of etcd, or likewise s3\n"
             ));
         }
-        let is_other = other_websites::is_from_other_website(request, host);
+        let is_other = !self.service.checks_origins() && is_from_other_website(request);
         is_other.then(|| "the header Origin names another host than the header Host\n".to_owned())
     }
 

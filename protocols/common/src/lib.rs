@@ -57,14 +57,14 @@ mod tls_accept;
 mod tls_policy;
 
 pub use crate::tls_policy::{TlsPolicy, TlsUpgrade};
-pub use authenticator::{Authenticator, ClientOrigin, LoginRefused};
+pub use authenticator::{Authenticator, ClientOrigin, LoginRefused, SignatureRefused};
 pub use connection_quota::ConnectionQuota;
 pub use counters::request_counter;
 pub use distinguished_name::{certificate_subject, is_distinguished_name};
 pub use handler::{CloseReason, ConnectionContext, ConnectionHandler};
 pub use http_server::{
     BodyError, BoxFuture, HttpClient, HttpRequest, HttpResponse, HttpService, RequestBody, ResponseBody,
-    accept_websocket, is_websocket_handshake,
+    accept_websocket, is_from_other_website, is_websocket_handshake, request_host, subdomain,
 };
 pub use limits::ConnectionLimits;
 pub use memory_budget::MemoryBudget;

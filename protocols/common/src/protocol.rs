@@ -73,6 +73,8 @@ pub struct ProtocolSetup {
     pub host_names: Vec<String>,
     /// Folders of the node. A protocol may report their sizes, but owns no files.
     pub folders: DataFolders,
+    /// `true` if the node encrypts the files that it writes.
+    pub is_encrypted: bool,
 }
 
 /// The server of a protocol on one node.

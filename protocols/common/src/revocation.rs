@@ -110,6 +110,10 @@ impl ConnectionUsers {
         }
     }
 
+    pub(crate) fn contains(&self, role: RoleId) -> bool {
+        self.roles.lock().contains(&role)
+    }
+
     /// Waits until one of the users is revoked.
     pub(crate) async fn revoked(&self) {
         self.revoked.notified().await;

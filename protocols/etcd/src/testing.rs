@@ -88,6 +88,7 @@ pub(crate) fn test_service_with(
         tables: Arc::new(NoTables),
         state_machines: test_store.clone(),
         logs: Arc::new(NoLogs),
+        objects: None,
     };
     let authenticator = Authenticator::new(&store, clock.clone(), &Entropy::seeded(2));
     let (trigger, shutdown) = shutdown();

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use api::{Action, Principal, Resource, TopicPartition, completion};
+use api::{Action, Principal, ReplicaSet, Resource, completion};
 
 use crate::{service::Service, topic_settings};
 
@@ -15,9 +15,8 @@ pub(crate) async fn run_retention(service: &Service) {
     loop {
         runtime::time::sleep(Duration::from_millis(settings.retention_check_ms)).await;
         let (topics, local) = (logs.topics(), service.local());
-        let is_led = |partition: &&TopicPartition| {
-            logs.leader(partition.group).is_some_and(|leader| leader.node == local)
-        };
+        let is_led =
+            |partition: &&ReplicaSet| logs.leader(partition.group).is_some_and(|leader| leader.node == local);
         let mut requests = Vec::new();
         for topic in topics.iter() {
             let (retention, policy) =

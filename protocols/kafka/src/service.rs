@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use api::{
-    Action, NewPartitions, NodeDescriptor, Principal, Resource, Store, Topic, TopicChange, TopicPartition,
+    Action, NewPartitions, NodeDescriptor, Principal, ReplicaSet, Resource, Store, Topic, TopicChange,
     completion,
 };
 use base64ct::{Base64UrlUnpadded, Encoding};
@@ -121,7 +121,7 @@ impl Service {
     /// Chooses the nodes of new partitions. `existing` are the other partitions of their topic.
     pub(crate) fn place(
         &self,
-        existing: &[TopicPartition],
+        existing: &[ReplicaSet],
         count: usize,
         replication_factor: Option<usize>,
     ) -> Result<NewPartitions, KafkaError> {

@@ -39,7 +39,14 @@ use crate::{Settings, client_connection::Service, server_state::ServerState};
 /// Returns a store with one state machine and no tables.
 fn store_of(group: &Arc<TestGroup>, authorizer: Authorizer, catalog: Arc<dyn Catalog>) -> Store {
     let (authorizer, tables) = (Arc::new(authorizer), Arc::new(NoTables));
-    Store { authorizer, catalog, tables, state_machines: group.clone(), logs: Arc::new(NoLogs) }
+    Store {
+        authorizer,
+        catalog,
+        tables,
+        state_machines: group.clone(),
+        logs: Arc::new(NoLogs),
+        objects: None,
+    }
 }
 
 /// A ZooKeeper server with a simulated clock, no sockets and a [`TestGroup`] as its store.

@@ -4,7 +4,7 @@ use std::sync::{Arc, Weak};
 
 use api::{
     AppendOutcome, BatchSelection, CompactionPolicy, Completion, FoundBatches, Logs, NewBatch, NewPartitions,
-    PartitionBounds, PartitionLeader, Permit, Retention, TopicChange, TopicPartition, Topics,
+    PartitionBounds, PartitionLeader, Permit, ReplicaSet, Retention, TopicChange, Topics,
 };
 use core_types::{Error, GroupId};
 use tokio::sync::Notify;
@@ -25,7 +25,7 @@ impl Logs for NoLogs {
         None
     }
 
-    fn place(&self, _: &[TopicPartition], _: usize, _: Option<usize>) -> Result<NewPartitions, Error> {
+    fn place(&self, _: &[ReplicaSet], _: usize, _: Option<usize>) -> Result<NewPartitions, Error> {
         rejection()
     }
 

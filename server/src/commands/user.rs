@@ -25,6 +25,8 @@ use crate::{
 
 /// Environment variable with the new password of a user.
 const NEW_PASSWORD_VARIABLE: &str = "HOLDFAST_NEW_PASSWORD";
+/// Environment variable with the new access key of a user.
+const NEW_ACCESS_KEY_VARIABLE: &str = "HOLDFAST_NEW_ACCESS_KEY";
 
 /// Commands of `holdfast user`.
 #[derive(Debug, Subcommand)]
@@ -46,6 +48,11 @@ pub(crate) enum UserCommand {
     ///
     /// An earlier token of the user is no longer valid.
     Token(RoleArgs),
+    /// Give a user an access key for S3, and print it as ID:SECRET.
+    ///
+    /// An earlier access key of the user is no longer valid. To keep a key from another S3 server, put it into the
+    /// environment variable HOLDFAST_NEW_ACCESS_KEY; nothing is printed then. The node receives the secret itself.
+    AccessKey(RoleArgs),
     /// Let a user log in with a client certificate.
     Certificate(UserCertificateArgs),
     /// Remove a user. The user's connections end within a few seconds.
@@ -119,6 +126,7 @@ pub(crate) fn user(command: &UserCommand) -> Result<(), ExitError> {
             client.change_access(&alter(options.name.clone(), [verifier].into()))?;
             print_secret(&format!("created a token of {}", options.name), &token)
         }
+        UserCommand::AccessKey(options) => set_access_key(options),
         UserCommand::Certificate(options) => {
             let (name, subject) = (options.role_args.name.clone(), options.subject.clone());
             let verifier = (credentials::CERTIFICATE.to_owned(), subject);
@@ -158,6 +166,17 @@ fn set_password(
     }
 }
 
+fn set_access_key(options: &RoleArgs) -> Result<(), ExitError> {
+    let provided = passwords::provided(None, NEW_ACCESS_KEY_VARIABLE)?;
+    let key = provided.clone().unwrap_or_else(|| credentials::new_access_key(Entropy::real().bytes()));
+    let verifier = (credentials::ACCESS_KEY.to_owned(), key.clone());
+    NodeClient::new(&options.node_args)?.change_access(&alter(options.name.clone(), [verifier].into()))?;
+    match provided {
+        Some(_) => Ok(()),
+        None => print_secret(&format!("created an access key of {}", options.name), &key),
+    }
+}
+
 /// Prints a secret alone on standard output, and a message on standard error.
 fn print_secret(message: &str, secret: &str) -> Result<(), ExitError> {
     eprintln!("{message}. It is not shown again:");
@@ -191,6 +210,7 @@ fn logins(role: &Value) -> String {
         (credentials::PASSWORD, "password"),
         (credentials::TOKEN, "token"),
         (credentials::CERTIFICATE, "certificate"),
+        (credentials::ACCESS_KEY, "access key"),
     ];
     // Kafka's tools create users that have only these verifiers.
     let scram = credentials::ScramMechanism::ALL.map(|mechanism| (mechanism.kind(), mechanism.name()));

@@ -28,7 +28,7 @@ const PAUSE: u32 = 3;
 /// Time after which the task searches again for files that it could not copy before.
 const RETRY_DELAY: Duration = Duration::from_secs(5);
 /// Folders whose files are encrypted, besides those of snapshots. `""` is the data directory itself.
-const FOLDERS: [&str; 4] = ["", node::LOG_FOLDER, node::TREE_FOLDER, node::BATCH_FOLDER];
+const FOLDERS: [&str; 5] = ["", node::LOG_FOLDER, node::TREE_FOLDER, node::BATCH_FOLDER, node::CHUNK_FOLDER];
 
 /// Encrypts the files of one node.
 pub(crate) struct KeyRotation {
@@ -41,6 +41,8 @@ pub(crate) struct KeyRotation {
     /// Index of the folder that the next step tries first. The last copied file was in this folder, and [`DiskKeys`]
     /// remembers the other outdated files there. It would have to search any other folder again.
     first_folder: AtomicUsize,
+    /// The chunks, which must stay unchanged while a restore point pins them.
+    chunks: std::sync::OnceLock<node::ChunkFolder>,
 }
 
 #[derive(Default)]
@@ -66,7 +68,15 @@ impl KeyRotation {
             tracing::warn!(%damage, "one of the two files with the data keys is damaged; the other one is used");
         }
         let (progress, rotations) = (Mutex::default(), watch::channel(0).0);
-        Arc::new(KeyRotation { keys, disk, clock, progress, rotations, first_folder: AtomicUsize::new(0) })
+        Arc::new(KeyRotation {
+            keys,
+            disk,
+            clock,
+            progress,
+            rotations,
+            first_folder: AtomicUsize::new(0),
+            chunks: Default::default(),
+        })
     }
 
     /// Adds a data key. Returns when new files use it.
@@ -81,7 +91,10 @@ impl KeyRotation {
     }
 
     /// Encrypts outdated files until shutdown.
-    pub(crate) async fn run(self: Arc<Self>, mut shutdown: Shutdown) {
+    pub(crate) async fn run(self: Arc<Self>, chunks: Option<node::ChunkFolder>, mut shutdown: Shutdown) {
+        if let Some(chunks) = chunks {
+            self.chunks.get_or_init(|| chunks);
+        }
         runtime::select! {
             () = shutdown.wait() => {}
             () = self.encrypt_outdated_files() => {}
@@ -154,7 +167,12 @@ impl KeyRotation {
         let mut outcome = self.keys.complete_files();
         let first = self.first_folder.load(Ordering::Relaxed);
         for index in (0..folders.len()).map(|index| (first + index) % folders.len()) {
-            match self.keys.reencrypt_next(&self.disk, &folders[index]) {
+            let (disk, folder) = (&self.disk, &folders[index]);
+            let copied = match self.chunks.get().filter(|_| folder == node::CHUNK_FOLDER) {
+                Some(chunks) => self.keys.reencrypt_next_with(disk, folder, || chunks.lock_unless_pinned()),
+                None => self.keys.reencrypt_next(disk, folder),
+            };
+            match copied {
                 Ok(true) => {
                     self.first_folder.store(index, Ordering::Relaxed);
                     return Ok(None);

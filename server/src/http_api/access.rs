@@ -94,7 +94,17 @@ impl AccessRequest {
 
 /// Fails if there is a verifier of an unknown kind. A client may have sent a password instead of its verifiers.
 fn check_kinds(verifiers: &BTreeMap<String, String>) -> Result<(), Error> {
-    let kinds = [&credentials::PASSWORD_KINDS[..], &[credentials::TOKEN, credentials::CERTIFICATE]].concat();
+    let kinds = [
+        &credentials::PASSWORD_KINDS[..],
+        &[credentials::TOKEN, credentials::CERTIFICATE, credentials::ACCESS_KEY],
+    ]
+    .concat();
+    if verifiers
+        .get(credentials::ACCESS_KEY)
+        .is_some_and(|key| !key.is_empty() && credentials::AccessKey::parse(key).is_none())
+    {
+        return Err(Error::invalid(credentials::AccessKey::FORM));
+    }
     match verifiers.keys().all(|kind| kinds.contains(&&**kind)) {
         true => Ok(()),
         false => Err(Error::invalid(format!("the kinds of verifiers are {}", kinds.join(", ")))),
@@ -105,6 +115,7 @@ impl GrantRequest {
     fn parse(self) -> Result<(String, ResourceName, Permissions), Error> {
         let resource: ResourceName = self.resource.parse()?;
         if let ResourceName::Data(name, _) = &resource
+            && name != api::OBJECTS
             && !client_protocols().iter().any(|spec| spec.name == name && spec.has_data_permissions)
         {
             return Err(Error::invalid(format!("no protocol checks permissions on data:{name}")));

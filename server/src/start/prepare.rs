@@ -132,6 +132,7 @@ pub(crate) async fn prepare(
             quota: component_settings.client_quota.clone(),
             host_names: host_names.clone(),
             folders: folders.clone(),
+            is_encrypted: key_rotation.is_some(),
         })
     };
     let servers: Vec<_> = component_settings.protocols.into_iter().enumerate().map(create).collect();

@@ -46,7 +46,7 @@ pub(crate) async fn serve(
     let mut tasks = BackgroundTasks::new();
     let http_context = start_services(&parts, &node, client_access, metrics, &mut tasks);
     let open = serve_peers(&parts, &node, open, &mut tasks);
-    tasks.spawn(leave_leadership_to_others(node.clone(), tasks.shutdown()));
+    tasks.spawn(until(tasks.shutdown(), leave_leadership_to_others(node.clone())));
 
     let peer_network = parts.peer_network.as_deref();
     let mut removed = pin!(removed(&node, peer_network));
@@ -94,7 +94,7 @@ pub(crate) async fn serve(
     removal.map_or(Ok(()), Err)
 }
 
-/// Starts the tasks for the cluster status, metrics, backups and data keys. Returns the context through which the HTTP API
+/// Starts the tasks for the cluster status, metrics, backups, objects and data keys. Returns the context through which the HTTP API
 /// observes and controls them.
 fn start_services(
     parts: &NodeParts,
@@ -113,9 +113,11 @@ fn start_services(
     ));
     tasks.spawn(metrics_recorder::run_upkeep(metrics.clone(), tasks.shutdown()));
     let backups = Arc::new(BackupApi::new(node.clone(), parts.env.clone()));
-    tasks.spawn(run_backups(backups.clone(), tasks.shutdown()));
+    let (running_backups, running_node) = (backups.clone(), node.clone());
+    tasks.spawn(until(tasks.shutdown(), async move { running_backups.service.run().await }));
+    tasks.spawn(until(tasks.shutdown(), async move { running_node.run_objects(true).await }));
     if let Some(key_rotation) = parts.key_rotation.clone() {
-        tasks.spawn(key_rotation.run(tasks.shutdown()));
+        tasks.spawn(key_rotation.run(node.chunk_folder(), tasks.shutdown()));
     }
     let (observed_node, observed_backups) = (node.clone(), backups.clone());
     let observe = Box::new(move || {
@@ -198,30 +200,24 @@ fn serve_clients(
     }
 }
 
-/// Makes and uploads restore points until shutdown.
-async fn run_backups(backups: Arc<BackupApi>, mut shutdown: protocol_common::Shutdown) {
+/// Runs `work`, and drops it at the shutdown.
+async fn until(mut shutdown: protocol_common::Shutdown, work: impl Future<Output = ()>) {
     runtime::select! {
-        () = backups.service.run() => {}
+        () = work => {}
         () = shutdown.wait() => {}
     }
 }
 
-/// Hands over the leadership of all Raft groups whenever the disk is full, until shutdown. A leader that cannot write
+/// Hands over the leadership of all Raft groups whenever the disk is full. A leader that cannot write
 /// would hold up the writes of all clients.
-async fn leave_leadership_to_others(node: Arc<Node>, mut shutdown: protocol_common::Shutdown) {
-    let hand_over = async {
-        loop {
-            runtime::time::sleep(DISK_CHECK_INTERVAL).await;
-            if node.is_disk_full()
-                && let Err(cause) = node.move_leaders().await
-            {
-                tracing::info!("{cause}");
-            }
+async fn leave_leadership_to_others(node: Arc<Node>) {
+    loop {
+        runtime::time::sleep(DISK_CHECK_INTERVAL).await;
+        if node.is_disk_full()
+            && let Err(cause) = node.move_leaders().await
+        {
+            tracing::info!("{cause}");
         }
-    };
-    runtime::select! {
-        () = hand_over => {}
-        () = shutdown.wait() => {}
     }
 }
 

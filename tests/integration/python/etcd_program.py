@@ -55,6 +55,7 @@ def start(options):
         "--listen=cql=off",
         "--listen=kafka=off",
         "--listen=postgresql=off",
+        "--listen=s3=off",
         "--listen=zookeeper=off",
     ]
     if options.cert_file:

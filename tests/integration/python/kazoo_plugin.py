@@ -76,7 +76,7 @@ class Holdfast(common.ManagedZooKeeper):
         os.makedirs(data, exist_ok=True)
         command = [os.environ["HOLDFAST_BIN"], "start", "--data-dir", data]
         listeners = {"zookeeper": f"{self.host}:{self.port}", "cql": "off", "etcd": "off", "kafka": "off",
-                     "postgresql": "off", "http": "127.0.0.1:0", "node": self.node}
+                     "postgresql": "off", "s3": "off", "http": "127.0.0.1:0", "node": self.node}
         if NODES > 1:
             others = [server.node for server in self.cluster if server.running]
             command += ["--join", others[0]] if others else []
@@ -186,7 +186,7 @@ class Cluster(common.ZookeeperCluster):
         """Returns whether a server knows that all servers are voters of every group."""
         with urllib.request.urlopen(f"http://{server.http}/groups", timeout=5) as answer:
             groups = json.load(answer)["groups"]
-        return len(groups) == 5 and all(len(group["voters"] or []) == NODES and not group["leaving"]
+        return len(groups) == 6 and all(len(group["voters"] or []) == NODES and not group["leaving"]
                                         for group in groups)
 
     def perform_ssl_certs_generation(self):

@@ -125,6 +125,7 @@ impl Host {
         let port = match protocol {
             ClientProtocol::ZooKeeper => 2181,
             ClientProtocol::Etcd => 2379,
+            ClientProtocol::S3 => 9000,
         };
         (self.0.plan.closed_server != Some(self.0.number)).then(|| SocketAddr::new(self.address(), port))
     }
@@ -206,7 +207,11 @@ impl Host {
                         --set node.certificate=node.pem --set node.key=node.key --set node.ca=ca.pem"
             .to_owned();
         line += &format!(" --listen node={own}:7071 --set cluster.zone=z{own}");
-        for (name, protocol) in [("zookeeper", ClientProtocol::ZooKeeper), ("etcd", ClientProtocol::Etcd)] {
+        for (name, protocol) in [
+            ("zookeeper", ClientProtocol::ZooKeeper),
+            ("etcd", ClientProtocol::Etcd),
+            ("s3", ClientProtocol::S3),
+        ] {
             let address = self.listener(protocol).map_or("off".to_owned(), |address| address.to_string());
             line += &format!(" --listen {name}={address}");
         }
@@ -325,6 +330,11 @@ impl Host {
     pub(crate) fn stall(&self, time: Duration) {
         let until = self.lock().clock.time_since_boot() + time;
         self.server(|server| server.stalled_until = until);
+    }
+
+    /// Sets the wall clock to a time that is the same for all hosts, and later than all their jumps.
+    pub(crate) fn agree_on_time(&self) {
+        self.lock().clock.set_wall_time(EPOCH_US + 86_400_000_000);
     }
 
     /// Changes the wall clock.

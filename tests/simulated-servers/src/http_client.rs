@@ -1,4 +1,4 @@
-//! Implements the part of HTTP/1.1 that clients of etcd's JSON gateway need.
+//! Implements the part of HTTP/1.1 that clients of etcd's JSON gateway and of S3 need.
 
 use std::io;
 
@@ -11,6 +11,13 @@ pub(crate) struct HttpConnection {
     stream: BufReader<Stream>,
     /// Length of the rest of the response, in bytes. `None` if the response consists of chunks.
     length: Option<usize>,
+}
+
+/// A response of S3.
+pub(crate) struct HttpResponse {
+    pub(crate) status: u16,
+    pub(crate) etag: String,
+    pub(crate) body: Vec<u8>,
 }
 
 impl HttpConnection {
@@ -28,18 +35,38 @@ impl HttpConnection {
 
     /// Sends a request, and receives the beginning of the response. Returns the status.
     pub(crate) async fn send(&mut self, path: &str, body: &Value) -> io::Result<u16> {
-        let body = body.to_string();
-        let head =
-            format!("POST {path} HTTP/1.1\r\nhost: localhost\r\ncontent-length: {}\r\n\r\n", body.len());
-        self.stream.get_mut().write_all((head + &body).as_bytes()).await?;
+        Ok(self.begin(&format!("POST {path}"), "", body.to_string().as_bytes()).await?.status)
+    }
+
+    /// Sends a request, and receives a response that has no chunks. `target` is the method and the path.
+    pub(crate) async fn exchange(
+        &mut self,
+        target: &str,
+        headers: &str,
+        body: &[u8],
+    ) -> io::Result<HttpResponse> {
+        let head = self.begin(target, headers, body).await?;
+        Ok(HttpResponse { body: self.receive_part().await?, ..head })
+    }
+
+    /// Sends a request, and receives the response without its body.
+    async fn begin(&mut self, target: &str, headers: &str, body: &[u8]) -> io::Result<HttpResponse> {
+        let head = format!(
+            "{target} HTTP/1.1\r\nhost: localhost\r\n{headers}content-length: {}\r\n\r\n",
+            body.len()
+        );
+        self.stream.get_mut().write_all(&[head.as_bytes(), body].concat()).await?;
         let first = self.receive_line().await?;
         let status = first.split(' ').nth(1).and_then(|status| status.parse().ok());
+        let mut etag = String::new();
         self.length = None;
         loop {
             let header = self.receive_line().await?;
             if header.is_empty() {
-                return status.ok_or(io::ErrorKind::InvalidData.into());
+                let status = status.ok_or(io::ErrorKind::InvalidData)?;
+                return Ok(HttpResponse { status, etag, body: Vec::new() });
             }
+            etag.extend(header.strip_prefix("etag: "));
             if let Some(length) = header.strip_prefix("content-length: ") {
                 self.length = Some(length.parse().map_err(io::Error::other)?);
             }

@@ -16,6 +16,8 @@ mod linearizability;
 mod operator;
 mod plan;
 mod run;
+mod s3_checker;
+mod s3_client;
 mod zookeeper_client;
 
 pub use host::certificates;

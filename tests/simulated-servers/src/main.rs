@@ -16,15 +16,16 @@ use runtime::sync::Mutex;
 use runtime::{Clock, simulation::OperatorFiles, task};
 use simulated_servers::{ProtocolBug, ServerFault, ServerRunReport, ServerScenario, certificates, run};
 
-const USAGE: &str = "usage: simulated-servers [--seeds N | --at-least N | --hours N] [--first N]
-       simulated-servers --seed N
-       simulated-servers --bugs [--cores] [--seeds N]
+const USAGE: &str = "usage: simulated-servers [--seeds N | --at-least N | --hours N] [--first N] [--objects]
+       simulated-servers --seed N [--objects]
+       simulated-servers --bugs [--cores | --objects] [--seeds N]
 
 --seeds N    runs N seeds (default: 40); fails if a seed fails or a kind of fault never happened
 --at-least N runs N seeds, and up to --seeds more until every kind of fault has happened
 --hours N    runs seeds for N hours
 --first N    starts with seed N (default: 0)
 --seed N     runs one seed twice, and prints what happened
+--objects    selects the clients and bugs of S3, instead of those of ZooKeeper and etcd
 --bugs       injects the bugs of client protocols, and prints which seed finds each; fails if one is not found
 --cores      with --bugs: also injects the bugs of the simulator of nodes, which need not be found here";
 
@@ -43,6 +44,17 @@ struct Args {
     seed: Option<u64>,
     bugs: bool,
     cores: bool,
+    objects: bool,
+}
+
+impl Args {
+    fn scenario(&self, seed: u64) -> ServerScenario {
+        let mut scenario = ServerScenario::of(seed);
+        if self.objects {
+            scenario.use_objects();
+        }
+        scenario
+    }
 }
 
 fn main() -> ExitCode {
@@ -51,7 +63,7 @@ fn main() -> ExitCode {
         return ExitCode::from(2);
     };
     let passed = match args.seed {
-        Some(seed) => run_one(seed),
+        Some(seed) => run_one(args.scenario(seed)),
         None if args.bugs => bugs(args),
         None => run_batch(args).unwrap_or_else(|error| {
             eprintln!("simulated-servers: {error}");
@@ -62,15 +74,24 @@ fn main() -> ExitCode {
 }
 
 fn parse(mut args: impl Iterator<Item = String>) -> Option<Args> {
-    let mut parsed =
-        Args { seeds: 40, at_least: None, hours: None, first: 0, seed: None, bugs: false, cores: false };
+    let mut parsed = Args {
+        seeds: 40,
+        at_least: None,
+        hours: None,
+        first: 0,
+        seed: None,
+        bugs: false,
+        cores: false,
+        objects: false,
+    };
     while let Some(flag) = args.next() {
-        if flag == "--bugs" {
-            parsed.bugs = true;
-            continue;
-        }
-        if flag == "--cores" {
-            parsed.cores = true;
+        let switches = [
+            ("--bugs", &mut parsed.bugs),
+            ("--cores", &mut parsed.cores),
+            ("--objects", &mut parsed.objects),
+        ];
+        if let Some((_, switch)) = switches.into_iter().find(|(name, _)| flag == *name) {
+            *switch = true;
             continue;
         }
         let number: u64 = args.next()?.parse().ok()?;
@@ -87,8 +108,8 @@ fn parse(mut args: impl Iterator<Item = String>) -> Option<Args> {
 }
 
 /// Runs one seed twice, and prints the result.
-fn run_one(seed: u64) -> bool {
-    let (plan, certificates) = (ServerScenario::of(seed), certificates());
+fn run_one(plan: ServerScenario) -> bool {
+    let certificates = certificates();
     println!("{plan}");
     let report = run(&plan, &certificates);
     report.story.iter().for_each(|line| println!("{line}"));
@@ -129,8 +150,13 @@ fn bugs(args: Args) -> bool {
         found.is_some()
     };
     let mut all_found = true;
-    for bug in ProtocolBug::ALL {
+    for bug in
+        ProtocolBug::ALL.into_iter().filter(|bug| matches!(bug, ProtocolBug::Objects(_)) == args.objects)
+    {
         all_found &= find(bug.to_string(), &|plan| plan.inject(bug));
+    }
+    if args.objects {
+        return all_found;
     }
     all_found &= find("the health ignores Raft groups".to_owned(), &ServerScenario::ignore_groups);
     for bug in simulator::Bug::ALL.iter().filter(|bug| args.cores && bug.as_injected_bug().is_some()) {
@@ -188,7 +214,7 @@ fn run_batch(args: Args) -> io::Result<bool> {
                 if !continues(nth, &totals.lock()) {
                     break;
                 }
-                let plan = ServerScenario::of(args.first + nth);
+                let plan = args.scenario(args.first + nth);
                 let report = run(&plan, &certificates);
                 let again = nth.is_multiple_of(TWICE_EVERY).then(|| run(&plan, &certificates));
                 totals.lock().add(&plan, &report, again.as_ref());

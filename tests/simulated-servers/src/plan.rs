@@ -5,15 +5,18 @@
 //! that is more than ten entries behind gets a snapshot. The limits of seeds with etcd clients are higher, because the
 //! history of etcd's keys grows all the time.
 
-use std::{collections::BTreeSet, fmt};
+use std::{collections::BTreeSet, fmt, time::Duration};
 
 use etcd::InjectedEtcdBug;
+use node::InjectedObjectBug;
 use runtime::Entropy;
 use simulator::{Bug, LimitProfile};
 use zookeeper::InjectedSessionBug;
 
-/// Number of entries that a leader of a run with etcd clients keeps for replicas that lag behind.
+/// Number of entries that a leader of a run with etcd or S3 clients keeps for replicas that lag behind.
 const RETAINED_ENTRIES: usize = 200;
+/// Time for which the chunks of a replaced object stay.
+const RELEASE_DELAY: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum ServerFault {
@@ -81,6 +84,7 @@ impl fmt::Display for ServerFault {
 pub(crate) enum ClientProtocol {
     ZooKeeper,
     Etcd,
+    S3,
 }
 
 /// A bug in the server of a client protocol that can only appear with several nodes.
@@ -90,10 +94,12 @@ pub enum ProtocolBug {
     ZooKeeper(InjectedSessionBug),
     /// A bug in etcd's reads, watches or leases.
     Etcd(InjectedEtcdBug),
+    /// A bug in the storage of objects.
+    Objects(InjectedObjectBug),
 }
 
 impl ProtocolBug {
-    pub const ALL: [ProtocolBug; 8] = [
+    pub const ALL: [ProtocolBug; 13] = [
         ProtocolBug::ZooKeeper(InjectedSessionBug::ExpireMoved),
         ProtocolBug::ZooKeeper(InjectedSessionBug::StateWithoutSessions),
         ProtocolBug::ZooKeeper(InjectedSessionBug::ForgetMissedEvents),
@@ -102,6 +108,11 @@ impl ProtocolBug {
         ProtocolBug::Etcd(InjectedEtcdBug::SkipRevision),
         ProtocolBug::Etcd(InjectedEtcdBug::KeepDeadlines),
         ProtocolBug::Etcd(InjectedEtcdBug::ReadLocally),
+        ProtocolBug::Objects(InjectedObjectBug::ReusedChunkId),
+        ProtocolBug::Objects(InjectedObjectBug::SingleCopy),
+        ProtocolBug::Objects(InjectedObjectBug::EarlyGarbage),
+        ProtocolBug::Objects(InjectedObjectBug::UncheckedBlocks),
+        ProtocolBug::Objects(InjectedObjectBug::StaleIndex),
     ];
 }
 
@@ -127,6 +138,13 @@ impl fmt::Display for ProtocolBug {
                 InjectedEtcdBug::SkipRevision => "a watch that reads the history misses a revision",
                 InjectedEtcdBug::KeepDeadlines => "a new leader does not extend the leases",
                 InjectedEtcdBug::ReadLocally => "a node answers reads without asking the leader",
+            },
+            ProtocolBug::Objects(bug) => match bug {
+                InjectedObjectBug::ReusedChunkId => "the id of a chunk is used again",
+                InjectedObjectBug::SingleCopy => "an upload is acknowledged with one copy",
+                InjectedObjectBug::EarlyGarbage => "a node removes the chunks of a running upload",
+                InjectedObjectBug::UncheckedBlocks => "a node sends blocks without checking them",
+                InjectedObjectBug::StaleIndex => "a node reads objects without asking the leader",
             },
         })
     }
@@ -198,6 +216,13 @@ impl ServerScenario {
         scenario
     }
 
+    /// Makes the clients use S3, which no seed does by itself.
+    pub fn use_objects(&mut self) {
+        self.protocol = ClientProtocol::S3;
+        // Simulated uploads take much longer than other requests.
+        self.think_ms = self.think_ms.max(50);
+    }
+
     /// Lets the operator take disks away as if `holdfast status` said nothing about Raft groups.
     pub fn ignore_groups(&mut self) {
         self.faults = [ServerFault::LostDisk].into();
@@ -209,6 +234,7 @@ impl ServerScenario {
         self.protocol = match bug {
             ProtocolBug::ZooKeeper(_) => ClientProtocol::ZooKeeper,
             ProtocolBug::Etcd(_) => ClientProtocol::Etcd,
+            ProtocolBug::Objects(_) => ClientProtocol::S3,
         };
         self.protocol_bug = Some(bug);
         // These bugs need no lost disk, and clients do less while a server joins.
@@ -223,18 +249,25 @@ impl ServerScenario {
         etcd: &mut etcd::Settings,
     ) {
         let mut scenario = simulator::Scenario::of(self.seed, self.servers);
-        if self.protocol == ClientProtocol::Etcd {
+        if self.protocol != ClientProtocol::ZooKeeper {
             scenario.limits = LimitProfile::Small;
         }
-        let node::Settings { mut groups, log, log_retained_bytes, tree, .. } = scenario.settings();
-        if self.protocol == ClientProtocol::Etcd {
+        let node::Settings { mut groups, mut log, log_retained_bytes, tree, .. } = scenario.settings();
+        if self.protocol != ClientProtocol::ZooKeeper {
             groups.retained_entries = RETAINED_ENTRIES;
+        }
+        if self.protocol == ClientProtocol::S3 {
+            // One entry releases the chunks of many objects.
+            (log.max_record_bytes, log.segment_bytes, log.queue_bytes) = (64 << 10, 256 << 10, 256 << 10);
         }
         let injected_bug = self.bug.and_then(Bug::as_injected_bug);
         *node = node::Settings { groups, log, log_retained_bytes, tree, injected_bug, ..node.clone() };
+        let objects = node.objects.get_or_insert_default();
+        objects.release_delay = RELEASE_DELAY;
         match self.protocol_bug {
             Some(ProtocolBug::ZooKeeper(bug)) => zookeeper.injected_bug = Some(bug),
             Some(ProtocolBug::Etcd(bug)) => etcd.injected_bug = Some(bug),
+            Some(ProtocolBug::Objects(bug)) => objects.injected_bug = Some(bug),
             None => {}
         }
     }

@@ -1,6 +1,8 @@
 //! Runs one seed: servers form a cluster and suffer faults while clients use them. After the last fault, the servers
 //! must serve clients again.
 
+mod objects;
+
 use std::{
     collections::BTreeMap,
     hash::{DefaultHasher, Hash, Hasher},
@@ -15,6 +17,7 @@ use core_types::GroupId;
 use runtime::{
     Clock, Entropy,
     simulation::{Network, OperatorFiles},
+    sync::Mutex,
 };
 
 use crate::{
@@ -25,6 +28,7 @@ use crate::{
     linearizability::{self, Summary},
     operator::Operator,
     plan::{ClientProtocol, ServerFault, ServerScenario},
+    s3_checker::ObjectHistory,
     zookeeper_client::{History, SESSION_MS, ZooKeeperClient},
 };
 
@@ -107,6 +111,7 @@ pub(crate) struct ServerSimulation {
     /// History of the ZooKeeper clients.
     history: History,
     etcd_history: EtcdHistory,
+    object_history: Arc<Mutex<ObjectHistory>>,
     /// Number of clients created so far.
     clients: u64,
     pub(crate) seen: BTreeMap<ServerFault, u64>,
@@ -128,6 +133,7 @@ impl ServerSimulation {
             clock: Clock::of_simulation(0),
             history: History::default(),
             etcd_history: EtcdHistory::default(),
+            object_history: Arc::default(),
             clients: 0,
             seen: BTreeMap::new(),
             story: Vec::new(),
@@ -156,6 +162,7 @@ impl ServerSimulation {
         match self.plan.protocol {
             ClientProtocol::ZooKeeper => self.test_zookeeper().await,
             ClientProtocol::Etcd => self.test_etcd().await,
+            ClientProtocol::S3 => self.test_s3().await,
         }
     }
 
@@ -224,6 +231,10 @@ impl ServerSimulation {
         self.storm().await?;
 
         self.tell(|| "all faults have ended".to_owned());
+        if self.plan.protocol == ClientProtocol::S3 {
+            // Servers whose clocks differ do not call each other for chunks.
+            self.hosts.iter().for_each(Host::agree_on_time);
+        }
         self.relent(None);
         // A server that is stopping may serve clients for seconds. Later, nobody would start it again.
         let ended = self.now();
@@ -309,7 +320,7 @@ impl ServerSimulation {
             let group = node_status.groups.iter().find(|group| group.group == GroupId(id));
             group.is_some_and(|group| group.members.voters == running && group.outgoing_voters.is_empty())
         };
-        (0..3).all(is_complete)
+        [0, 1, 2, api::OBJECTS_GROUP.0].into_iter().all(is_complete)
     }
 
     /// Waits until a client has written and read on every running server.

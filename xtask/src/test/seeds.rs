@@ -10,12 +10,13 @@ use super::job::{Job, Part};
 
 /// The command line of each batch, and its minimum number of seeds. A batch continues until it has reached all of its
 /// coverage points. It has no time limit, because a busy machine would then test less.
-const BATCHES: [(&str, u64); 5] = [
+const BATCHES: [(&str, u64); 6] = [
     ("simulator", 400),
     ("simulator --transactions", 150),
     ("simulator --kafka", 30),
     ("simulator --restores", 60),
     ("simulated-servers", 20),
+    ("simulated-servers --objects", 10),
 ];
 
 /// Factor by which the long run tries more seeds.
@@ -24,7 +25,9 @@ const LONG_FACTOR: u64 = 4;
 /// Returns the batches that begin with seed 0, and so give the same result in each run. `folder` has the simulators.
 pub(crate) fn usual_seeds(folder: &Path) -> Vec<Job> {
     let batches = BATCHES.iter().map(|(command, seeds)| job(folder, format!("{command} --at-least {seeds}")));
-    batches.chain([job(folder, "simulated-servers --bugs".to_owned())]).collect()
+    batches
+        .chain(["--bugs", "--objects --bugs"].map(|flags| job(folder, format!("simulated-servers {flags}"))))
+        .collect()
 }
 
 /// Returns larger batches whose first seed depends on the time.

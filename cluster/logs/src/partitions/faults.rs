@@ -1,6 +1,6 @@
 //! Finds the replicas of this node on which their partitions cannot rely yet.
 
-use api::{Cluster, TopicPartition};
+use api::{Cluster, ReplicaSet};
 use core_types::GroupId;
 
 use super::{Partition, Partitions};
@@ -15,7 +15,7 @@ impl Partitions {
         own.filter_map(|partition| Some((partition.group, self.fault_of(partition, &cluster)?))).collect()
     }
 
-    fn fault_of(&self, partition: &TopicPartition, cluster: &Cluster) -> Option<ReplicaFault> {
+    fn fault_of(&self, partition: &ReplicaSet, cluster: &Cluster) -> Option<ReplicaFault> {
         let own = self.replicas.get(&partition.group);
         if let Some(index) = own.and_then(|own| own.replica.halted_before()) {
             return Some(ReplicaFault::Halted(index));
@@ -27,7 +27,7 @@ impl Partitions {
         // A replica counts votes by the members that it has applied, so it may still need a former member.
         let knows_members = own.is_some_and(|own| {
             let status = own.replica.status();
-            status.members == TopicPartition::placement_of(&partition.replicas).into()
+            status.members == ReplicaSet::placement_of(&partition.replicas).into()
                 && status.outgoing_voters.is_empty()
                 && !status.has_unsynced_members
         });

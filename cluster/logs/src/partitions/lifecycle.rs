@@ -8,7 +8,7 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use api::{Topic, TopicPartition, Topics, on_completion};
+use api::{ReplicaSet, Topic, Topics, on_completion};
 use core_types::{Error, GroupId, Lsn, NodeId, is_injected};
 use multi_raft::{
     replica::{Checkpoint, RaftReplica, ReplicaConfig, membership::Members},
@@ -162,7 +162,7 @@ impl Partitions {
         &mut self,
         id: ReplicaId,
         topic: (u128, usize),
-        record: &TopicPartition,
+        record: &ReplicaSet,
         recovered: Option<RecoveredPartition>,
     ) -> Result<(), Error> {
         let (group, is_new) = (id.group, recovered.is_none());
@@ -174,7 +174,7 @@ impl Partitions {
                 Some(file),
             ),
             None if id.added_by == 0 => {
-                let members = Members::from(TopicPartition::placement_of(record.first_replicas()));
+                let members = Members::from(ReplicaSet::placement_of(record.first_replicas()));
                 (PartitionLog::default(), Checkpoint::initial(&members), None)
             }
             None => (PartitionLog::default(), Checkpoint::default(), None),

@@ -1,4 +1,4 @@
-//! Moves partitions to the nodes that the catalog has chosen: see [`catalog::partition_moves`].
+//! Moves partitions to the nodes that the catalog has chosen: see [`catalog::replica_moves`].
 //!
 //! The catalog's leader plans the moves. The leader of each partition first commits the number of the move in its own
 //! log. So a later leader with an older catalog knows that it must not change the members.
@@ -8,12 +8,12 @@ use std::{
     sync::Arc,
 };
 
-use api::{Cluster, TopicPartition, Topics, on_completion};
+use api::{Cluster, ReplicaSet, Topics, on_completion};
 use catalog::{
     CatalogCommand,
-    partition_moves::{MoveAction, MoveStep},
-    partition_placement,
     reconcile::{self, CAUGHT_UP_ENTRIES, MembershipStep, ObservedGroup},
+    replica_moves::{MoveAction, MoveStep},
+    replica_placement,
 };
 use core_types::{GroupId, NodeId, is_injected};
 use multi_raft::{replica::membership::Members, settings::InjectedBug};
@@ -67,8 +67,7 @@ impl Partitions {
         self.moves.planned = Some((cluster.clone(), topics.clone(), self.ticks));
         let catalog = self.context.catalog.clone();
         self.context.read_pool.submit(Box::new(move |ready| {
-            let steps =
-                ready.map(|()| partition_placement::next_moves(&cluster, &topics)).unwrap_or_default();
+            let steps = ready.map(|()| replica_placement::next_moves(&cluster, &topics)).unwrap_or_default();
             if !steps.is_empty() {
                 catalog.propose_command(&CatalogCommand::MovePartitions(steps), on_completion(drop));
             }
@@ -116,7 +115,7 @@ impl Partitions {
             let is_due = status.applied_index == status.last_index || self.ticks.is_multiple_of(REPEAT_TICKS);
             return (begun < moves.number && is_due).then_some((epoch, LeaderStep::Begin(moves.number)));
         }
-        let (wanted, leader) = (TopicPartition::placement_of(&moves.target), self.local());
+        let (wanted, leader) = (ReplicaSet::placement_of(&moves.target), self.local());
         let near = status.commit_index.saturating_sub(CAUGHT_UP_ENTRIES).max(1);
         let caught_up: BTreeSet<NodeId> = partition.replica.members_with(near).collect();
         let is_done = status.members == wanted.clone().into()
@@ -125,7 +124,7 @@ impl Partitions {
             let ((topic, partition), action) = (partition.topic, MoveAction::Finish(status.applied_index));
             return Some((
                 epoch,
-                LeaderStep::Finish(MoveStep { topic, partition, group, number: begun, action }),
+                LeaderStep::Finish(MoveStep { topic: Some(topic), partition, group, number: begun, action }),
             ));
         }
         let Members { voters, learners } = status.members;

@@ -34,6 +34,9 @@ pub(crate) struct NodeReport {
     pub(crate) partition_faults: BTreeMap<GroupId, ReplicaFault>,
     /// Nodes that have missed writes to rows, and get these rows from this node.
     pub(crate) owners_behind: BTreeSet<NodeId>,
+    /// Chunks of objects that this node lacks.
+    #[serde(default)]
+    pub(crate) chunks: objects::ChunkStatus,
 }
 
 /// Time by which the clocks of another node are ahead: see [`PeerStatus::clock_ahead_us`].
@@ -96,7 +99,19 @@ impl Reporter {
 
     pub(super) fn report(&self, completion: Completion<NodeReport>) {
         let own = self.clone();
-        self.await_replicas(|_| true, move |current| own.report_now(current, completion));
+        self.await_replicas(|_| true, move |current| own.report_now(current, own.adding_chunks(completion)));
+    }
+
+    /// Returns a completion that adds the status of the chunks to a report, and passes it on.
+    fn adding_chunks(&self, completion: Completion<NodeReport>) -> Completion<NodeReport> {
+        let Some(local) = self.context.objects.clone() else { return completion };
+        let (read_pool, node) = (self.context.read_pool.clone(), self.context.published.local);
+        on_completion(move |report: Result<NodeReport, Error>| {
+            read_pool.submit(Box::new(move |ready| {
+                let chunks = ready.and_then(|()| local.status(node));
+                completion.complete(report.and_then(|report| Ok(NodeReport { chunks: chunks?, ..report })));
+            }));
+        })
     }
 
     fn report_now(&self, current: BTreeSet<GroupId>, completion: Completion<NodeReport>) {
@@ -113,7 +128,7 @@ impl Reporter {
         self.context.post(Event::GetStatus { completion: on_status });
     }
 
-    /// Returns the report without the partitions.
+    /// Returns the report without the partitions and chunks.
     fn describe(&self, status: NodeStatus, current: &BTreeSet<GroupId>) -> NodeReport {
         let replica = |status: ReplicaStatus| {
             let ReplicaStatus {
@@ -149,6 +164,7 @@ impl Reporter {
             replicas: status.groups.into_iter().map(replica).collect(),
             partition_faults: BTreeMap::new(),
             owners_behind: self.context.tables.hints.owners_behind(),
+            chunks: objects::ChunkStatus::default(),
         }
     }
 }

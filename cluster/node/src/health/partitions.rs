@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use api::TopicPartition;
-use catalog::{partition_placement::next_moves, removal_guard::remains, replica_sets::list_names};
+use api::ReplicaSet;
+use catalog::{removal_guard::remains, replica_placement::next_moves, replica_sets::list_names};
 use logs::ReplicaFault;
 
 use crate::census::Census;
@@ -12,12 +12,12 @@ pub(super) fn problems(census: &Census) -> Vec<String> {
     let planned: BTreeSet<_> =
         next_moves(&census.cluster, &census.topics).iter().map(|step| step.group).collect();
     let lacks_leader =
-        |it: &TopicPartition| faults(census, it).all(|fault| fault == Some(ReplicaFault::NoLeader));
-    let is_moving = |it: &TopicPartition| it.is_moving() || planned.contains(&it.group);
-    let needs_node = |it: &TopicPartition| {
+        |it: &ReplicaSet| faults(census, it).all(|fault| fault == Some(ReplicaFault::NoLeader));
+    let is_moving = |it: &ReplicaSet| it.is_moving() || planned.contains(&it.group);
+    let needs_node = |it: &ReplicaSet| {
         !is_moving(it) && !it.replicas.iter().all(|node| remains(&census.cluster.nodes, *node))
     };
-    let is_behind = |it: &TopicPartition| {
+    let is_behind = |it: &ReplicaSet| {
         faults(census, it).any(|fault| fault.is_some()) && !lacks_leader(it) && !needs_node(it)
     };
     let problems = [
@@ -34,7 +34,7 @@ pub(super) fn problems(census: &Census) -> Vec<String> {
 }
 
 /// Returns the fault of each replica of a partition. A node without a report knows no leader.
-fn faults(census: &Census, partition: &TopicPartition) -> impl Iterator<Item = Option<ReplicaFault>> {
+fn faults(census: &Census, partition: &ReplicaSet) -> impl Iterator<Item = Option<ReplicaFault>> {
     partition.replicas.iter().map(|node| match census.reports.get(node) {
         Some(report) => report.partition_faults.get(&partition.group).copied(),
         None => Some(ReplicaFault::NoLeader),
@@ -42,7 +42,7 @@ fn faults(census: &Census, partition: &TopicPartition) -> impl Iterator<Item = O
 }
 
 /// Counts the partitions that have a problem, and names their topics. Returns `None` if there are none.
-fn describe(census: &Census, problem: &str, has_problem: impl Fn(&TopicPartition) -> bool) -> Option<String> {
+fn describe(census: &Census, problem: &str, has_problem: impl Fn(&ReplicaSet) -> bool) -> Option<String> {
     let counts = census
         .topics
         .iter()

@@ -5,8 +5,7 @@
 use std::sync::Arc;
 
 use api::{
-    CATALOG_GROUP, GroupDescriptor, LOGS_LISTENER, LiveNode, NodeState, Placement, Ring, Topic,
-    TopicPartition,
+    CATALOG_GROUP, GroupDescriptor, LOGS_LISTENER, LiveNode, NodeState, Placement, ReplicaSet, Ring, Topic,
 };
 use catalog::{
     reconcile::planned_placements,
@@ -67,7 +66,7 @@ fn replica(census: &mut Census) -> &mut ReplicaReport {
 
 pub(crate) fn add_topic(census: &mut Census, replicas: &[u64]) {
     let partitions =
-        vec![TopicPartition { group: PARTITION, replicas: ids(replicas), moves: Default::default() }];
+        vec![ReplicaSet { group: PARTITION, replicas: ids(replicas), moves: Default::default() }];
     let (name, settings) = ("t".to_owned(), [].into());
     let topic = Topic { name, id: 1, settings, replication_factor: None, is_assigned: false, partitions };
     Arc::make_mut(&mut census.topics).insert(topic);

@@ -1,7 +1,11 @@
 //! Collects the files of one node for a restore point.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
+use chunks::{ChunkFolder, ChunkId, ChunkPin};
 use core_types::Error;
 use logs::LogsContext;
 use lsm::tree::{CheckpointFile, LsmStore};
@@ -16,7 +20,8 @@ const SMALL_FILES: [&str; 5] =
     [failed_entries::FILE, identity::FILE, incarnations::FILE, cluster_secret::FILE, quorum_loss::FILE];
 
 /// The folders whose files belong to restore points.
-pub const POINT_FOLDERS: [&str; 3] = [crate::LOG_FOLDER, crate::TREE_FOLDER, crate::BATCH_FOLDER];
+pub const POINT_FOLDERS: [&str; 4] =
+    [crate::LOG_FOLDER, crate::TREE_FOLDER, crate::BATCH_FOLDER, crate::CHUNK_FOLDER];
 
 /// Returns whether a restore point can contain the file with this path in the data directory.
 pub fn is_point_file(name: &str) -> bool {
@@ -33,6 +38,7 @@ pub(crate) struct FileOwners {
     pub(super) disk: Disk,
     pub(super) lsm: LsmStore,
     pub(super) logs: Arc<LogsContext>,
+    pub(super) chunks: Option<ChunkFolder>,
 }
 
 /// The files of a restore point that a node has collected so far.
@@ -43,6 +49,9 @@ pub(super) struct Capture {
     tree_files: Vec<CapturedFile>,
     batch_files: BTreeMap<String, CapturedFile>,
     manifest_version: u64,
+    /// Keeps the chunks unchanged. There may be too many of them to link each.
+    chunk_pin: Option<Arc<ChunkPin>>,
+    chunks: BTreeSet<ChunkId>,
 }
 
 impl Capture {
@@ -58,7 +67,19 @@ impl Capture {
             }
         }
         let (tree_files, batch_files) = Default::default();
-        let mut capture = Capture { owners, attempt, files, tree_files, batch_files, manifest_version: 0 };
+        let chunk_pin = owners.chunks.as_ref().map(|folder| Arc::new(folder.pin()));
+        let chunks =
+            owners.chunks.as_ref().map(ChunkFolder::list).transpose()?.into_iter().flatten().collect();
+        let mut capture = Capture {
+            owners,
+            attempt,
+            files,
+            tree_files,
+            batch_files,
+            manifest_version: 0,
+            chunk_pin,
+            chunks,
+        };
         capture.collect_tree_files()?;
         capture.link_batch_files()?;
         Ok(capture)
@@ -103,6 +124,12 @@ impl Capture {
         Ok(())
     }
 
+    /// Adds the chunks that are new since [`Capture::prepare`]. Must be called after all nodes have marked, because the
+    /// index of a node that marks later may name them.
+    pub(super) fn add_new_chunks(&mut self) {
+        self.chunks.extend(self.chunk_pin.iter().flat_map(|pin| pin.finished_chunks()));
+    }
+
     /// Returns whether the manifest is still the one that was copied.
     pub(super) fn has_current_manifest(&self) -> bool {
         self.owners.lsm.manifest_version() == self.manifest_version
@@ -115,6 +142,13 @@ impl Capture {
     }
 
     pub(super) fn into_files(self) -> Vec<CapturedFile> {
-        self.files.into_iter().chain(self.tree_files).chain(self.batch_files.into_values()).collect()
+        let pinned = |chunk| Some(CapturedFile::chunk(&self.owners.disk, chunk, self.chunk_pin.clone()?));
+        let chunks = self.chunks.into_iter().filter_map(pinned);
+        self.files
+            .into_iter()
+            .chain(self.tree_files)
+            .chain(self.batch_files.into_values())
+            .chain(chunks)
+            .collect()
     }
 }

@@ -1,6 +1,9 @@
 //! Keeps the content that a file had at a restore point, while the node continues to write.
 
-use runtime::{BACKUP_FOLDER, Disk, DiskError, File};
+use std::sync::Arc;
+
+use chunks::{ChunkId, ChunkPin};
+use runtime::{BACKUP_FOLDER, Disk, DiskError, File, FileId};
 
 /// Maximum size of a file that is kept in memory, in bytes. The largest one is the manifest.
 const COPY_BYTES_MAX: u64 = 1 << 30;
@@ -20,6 +23,8 @@ enum Content {
     Copy(Vec<u8>),
     /// A hard link to a file that never changes. There may be too many such files to keep them open.
     Link(Disk, String),
+    /// A chunk, which stays under its own name as long as the pin exists.
+    Chunk { disk: Disk, _pin: Arc<ChunkPin> },
     /// A segment of the WAL, which may be on another device than the links. For the active segment, `end` contains
     /// the length of the body, and the bytes of the tail.
     Segment { file: File, end: Option<(u64, Vec<u8>)> },
@@ -37,6 +42,11 @@ impl CapturedFile {
         let link = format!("{BACKUP_FOLDER}/{attempt:016x}.{}", name.replace('/', "."));
         disk.link(name, &link)?;
         Ok(CapturedFile { name: name.to_owned(), content: Content::Link(disk.clone(), link) })
+    }
+
+    /// Refers to a chunk that `pin` keeps unchanged.
+    pub(super) fn chunk(disk: &Disk, chunk: ChunkId, pin: Arc<ChunkPin>) -> CapturedFile {
+        CapturedFile { name: chunk.path(), content: Content::Chunk { disk: disk.clone(), _pin: pin } }
     }
 
     /// Removes the links of all attempts. Other files in their folder are the operator's.
@@ -71,9 +81,16 @@ impl CapturedFile {
         let (len, body_len) = match &self.content {
             Content::Copy(bytes) => (bytes.len() as u64, None),
             Content::Link(disk, link) => (disk.open(link)?.len()?, None),
+            Content::Chunk { disk, .. } => (disk.open(&self.name)?.len()?, None),
             Content::Segment { file, end } => (file.len()?, end.as_ref().map(|(body_len, _)| *body_len)),
         };
         Ok((len, body_len.unwrap_or(len)))
+    }
+
+    /// Returns a value that changes when a chunk is replaced by a good copy. Returns `None` for all other files.
+    pub fn version(&self) -> Result<Option<FileId>, DiskError> {
+        let Content::Chunk { disk, .. } = &self.content else { return Ok(None) };
+        disk.open(&self.name)?.id().map(Some)
     }
 
     /// Returns the bytes after the body. These are at most the 16 bytes of an encrypted block.
@@ -89,12 +106,12 @@ impl CapturedFile {
         matches!(self.content, Content::Copy(_))
     }
 
-    /// Returns the path of the hard link or of the closed WAL segment that holds this content. Returns `None` for files
+    /// Returns the path of the hard link, the chunk or the closed WAL segment that holds this content. Returns `None` for files
     /// that still change. The node may have removed the segment since the restore point.
     pub fn unchanging_path(&self) -> Option<&str> {
         match &self.content {
             Content::Link(_, link) => Some(link),
-            Content::Segment { end: None, .. } => Some(&self.name),
+            Content::Chunk { .. } | Content::Segment { end: None, .. } => Some(&self.name),
             Content::Copy(_) | Content::Segment { .. } => None,
         }
     }
@@ -108,6 +125,7 @@ impl CapturedFile {
         match &self.content {
             Content::Copy(copy) => bytes.copy_from_slice(&copy[offset as usize..][..len as usize]),
             Content::Link(disk, link) => disk.open(link)?.read_at(&mut bytes, offset)?,
+            Content::Chunk { disk, .. } => disk.open(&self.name)?.read_at(&mut bytes, offset)?,
             Content::Segment { file, .. } => file.read_at(&mut bytes, offset)?,
         }
         Ok(bytes)

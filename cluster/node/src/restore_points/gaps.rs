@@ -24,19 +24,25 @@ fn has_majority<'a>(
     absent.is_empty() || present.len() > absent.len()
 }
 
-/// Names the keyspaces and topics in which a range or a partition lacks a majority of its replicas.
-pub(super) fn find(schema: &Schema, topics: &Topics, is_present: &dyn Fn(NodeId) -> bool) -> Vec<String> {
+/// Names the keyspaces and topics in which a range or a partition lacks a majority of its replicas. Adds "objects" if a
+/// volume lacks one.
+pub(super) fn find(
+    schema: &Schema,
+    topics: &Topics,
+    volumes: &[api::ReplicaSet],
+    is_present: &dyn Fn(NodeId) -> bool,
+) -> Vec<String> {
     let keyspaces = schema.keyspaces.values();
     let keyspaces =
         keyspaces.filter(|keyspace| !keyspace.tables.is_empty() && !has_rows(&keyspace.ring, is_present));
-    let topics = topics.iter().filter(|topic| {
-        !topic.partitions.iter().all(|partition| {
-            has_majority(&partition.replicas, is_present) && has_majority(partition.wanted(), is_present)
-        })
-    });
+    let is_complete = |set: &api::ReplicaSet| {
+        has_majority(&set.replicas, is_present) && has_majority(set.wanted(), is_present)
+    };
+    let topics = topics.iter().filter(|topic| !topic.partitions.iter().all(is_complete));
+    let objects = Vec::from_iter((!volumes.iter().all(is_complete)).then(|| api::OBJECTS.to_owned()));
     let keyspaces = keyspaces.map(|keyspace| format!("keyspace {}", keyspace.name));
     let topics = topics.map(|topic| format!("topic {}", topic.name));
-    [shorten(keyspaces.collect(), "keyspaces"), shorten(topics.collect(), "topics")].concat()
+    [shorten(keyspaces.collect(), "keyspaces"), shorten(topics.collect(), "topics"), objects].concat()
 }
 
 /// Returns whether each range has a majority in each region, because clients may write at `LOCAL_QUORUM`.

@@ -99,8 +99,13 @@ impl Participant {
         (context, logs): (&Arc<NodeContext>, Arc<LogsContext>),
         log: LogWriter,
     ) -> Arc<Participant> {
-        let owners =
-            FileOwners { disk: env.disk.below().clone(), lsm: context.tables.store.lsm().clone(), logs };
+        let chunks = context.objects.as_ref().map(|local| local.folder().clone());
+        let owners = FileOwners {
+            disk: env.disk.below().clone(),
+            lsm: context.tables.store.lsm().clone(),
+            logs,
+            chunks,
+        };
         let participant = Arc::new(Participant {
             context: context.clone(),
             identity,
@@ -215,6 +220,7 @@ impl Participant {
                 || is_injected!(bug, InjectedBug::ResumedAtMark);
             let is_unchanged = attempt.capture.as_ref().is_some_and(Capture::has_current_manifest)
                 || is_injected!(bug, InjectedBug::ManifestChangeIgnored);
+            attempt.capture.iter_mut().for_each(Capture::add_new_chunks);
             attempt.maintenance_pause = None;
             let paused = self.context.clock.time_since_boot().saturating_sub(attempt.marked_at);
             metrics::histogram!("holdfast_backup_pause_seconds").record(paused);

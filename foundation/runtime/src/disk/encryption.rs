@@ -159,6 +159,20 @@ impl DiskKeys {
     /// # Errors
     /// If a file cannot be copied. The next call continues with another file.
     pub fn reencrypt_next(&self, disk: &Disk, folder: &str) -> Result<bool, DiskError> {
+        self.reencrypt_next_with(disk, folder, || Some(()))
+    }
+
+    /// Works like [`DiskKeys::reencrypt_next`], and holds the guard from `lock` while it copies and replaces a file.
+    /// Returns `false` if there is no guard.
+    ///
+    /// # Errors
+    /// See [`DiskKeys::reencrypt_next`].
+    pub fn reencrypt_next_with<G>(
+        &self,
+        disk: &Disk,
+        folder: &str,
+        lock: impl Fn() -> Option<G>,
+    ) -> Result<bool, DiskError> {
         let disk = EncryptedDisk { below: disk.below().clone(), keys: self.clone() };
         let mut found = self.0.found.lock();
         // An interrupted call may have left a copy.
@@ -173,6 +187,7 @@ impl DiskKeys {
                 names = self.outdated_files(files_of_folder(&disk.below, folder)?);
             }
             while let Some(name) = names.pop() {
+                let Some(_guard) = lock() else { return Ok(false) };
                 let copied = self.reencrypt(&disk, &name);
                 if !matches!(copied, Ok(false)) {
                     found.insert(folder.to_owned(), names);

@@ -377,7 +377,7 @@ impl MemoryDisk {
         self.names.get(name).copied().ok_or_else(|| DiskError::NotFound { path: name.to_owned() })
     }
 
-    fn free_bytes(&self) -> u64 {
+    pub(super) fn free_bytes(&self) -> u64 {
         if self.capacity_bytes == u64::MAX {
             return u64::MAX;
         }

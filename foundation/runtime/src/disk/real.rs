@@ -10,7 +10,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use super::{DiskError, FileId, LOCK_FILE};
+use super::{DiskError, DiskSpace, FileId, LOCK_FILE};
+use crate::buffer_pool::ALIGNMENT;
 
 /// The directory to which all names are relative.
 #[derive(Debug)]
@@ -69,6 +70,21 @@ impl RootDirectory {
         let path = self.0.join(name);
         let shown = path.display().to_string();
         (path, shown)
+    }
+
+    #[allow(unsafe_code, reason = "std has no fstatvfs")]
+    pub(super) fn space(&self) -> Result<DiskSpace, DiskError> {
+        let fail = |error: io::Error| DiskError::from_io("measure", &self.0.display().to_string(), &error);
+        let directory = fs::File::open(&self.0).map_err(fail)?;
+        let mut status = std::mem::MaybeUninit::<libc::statvfs>::uninit();
+        // SAFETY: the descriptor is open, and `status` has room for the result.
+        if unsafe { libc::fstatvfs(directory.as_raw_fd(), status.as_mut_ptr()) } != 0 {
+            return Err(fail(io::Error::last_os_error()));
+        }
+        // SAFETY: the call has succeeded, so it has filled `status`.
+        let status = unsafe { status.assume_init() };
+        let bytes = |blocks: u64| blocks.saturating_mul(status.f_frsize);
+        Ok(DiskSpace { total_bytes: bytes(status.f_blocks), free_bytes: bytes(status.f_bavail) })
     }
 
     pub(super) fn make_folder(&self, name: &str) -> Result<(), DiskError> {
@@ -241,6 +257,30 @@ impl RealFile {
 
     pub(super) fn write_at(&self, bytes: &[u8], offset: u64) -> Result<(), DiskError> {
         self.file.write_all_at(bytes, offset).map_err(|error| self.failed("write", &error))
+    }
+
+    /// Writes past the page cache. Returns `false` if the bytes are not aligned, or if the file system refuses. The
+    /// caller must then write all of them in another way.
+    pub(super) fn write_direct(&self, bytes: &[u8], offset: u64) -> Result<bool, DiskError> {
+        let is_aligned = [bytes.as_ptr().addr(), bytes.len(), offset as usize]
+            .iter()
+            .all(|it| it.is_multiple_of(ALIGNMENT));
+        if !is_aligned || self.set_flags(libc::O_DIRECT).is_err() {
+            return Ok(false);
+        }
+        let written = self.file.write_all_at(bytes, offset);
+        match self.set_flags(0).and(written) {
+            Ok(()) => Ok(true),
+            Err(error) if error.raw_os_error() == Some(libc::EINVAL) => Ok(false),
+            Err(error) => Err(self.failed("write", &error)),
+        }
+    }
+
+    #[allow(unsafe_code, reason = "std has no fcntl")]
+    fn set_flags(&self, flags: libc::c_int) -> io::Result<()> {
+        // SAFETY: the descriptor is open while `self` is borrowed.
+        let result = unsafe { libc::fcntl(self.file.as_raw_fd(), libc::F_SETFL, flags) };
+        if result == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
     }
 
     pub(super) fn write_zeros(&self, offset: u64, len: u64) -> Result<(), DiskError> {

@@ -57,6 +57,11 @@ impl HttpClient {
         self.memory.pending_login.finish();
     }
 
+    /// Returns whether [`HttpClient::confirm_login`] was called for this user.
+    pub fn has_logged_in_as(&self, role: core_types::RoleId) -> bool {
+        self.users.contains(role)
+    }
+
     /// Returns the login of the role to which the client's certificate belongs. The certificate is checked only once,
     /// because each check is reported to the authorizer's observer.
     pub fn certificate_login(

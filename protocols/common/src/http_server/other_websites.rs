@@ -17,7 +17,7 @@ use http::{
 
 /// Returns the host to which a client has sent a request, with the port. Browsers always name it. Returns an empty text
 /// if it is not readable.
-pub(super) fn host<B>(request: &Request<B>) -> Option<&str> {
+pub fn request_host<B>(request: &Request<B>) -> Option<&str> {
     // HTTP/2 has the host in the URI.
     let in_uri = request.uri().authority().map(Authority::as_str);
     in_uri.or_else(|| request.headers().get(HOST).map(|host| host.to_str().unwrap_or_default()))
@@ -25,20 +25,35 @@ pub(super) fn host<B>(request: &Request<B>) -> Option<&str> {
 
 /// Returns whether `host` is an IP address, `localhost`, or one of `names`, with or without a port.
 pub(super) fn is_own_host(host: &str, names: &[String]) -> bool {
-    let has_port = |(_, port): &(&str, &str)| port.parse::<u16>().is_ok();
-    let name = host.rsplit_once(':').filter(has_port).map_or(host, |(name, _)| name);
+    let name = without_port(host);
     let address = name.strip_prefix('[').and_then(|name| name.strip_suffix(']')).unwrap_or(name);
     address.parse::<IpAddr>().is_ok()
         || name.eq_ignore_ascii_case("localhost")
         || names.iter().any(|own| own.eq_ignore_ascii_case(name))
 }
 
-/// Returns whether a browser sends the request for a page of another website than `host`. Other clients send no header
+/// Returns the part of `host` before one of `names` or `localhost`. Returns `None` if `host` is itself such a name.
+pub fn subdomain<'a>(host: &'a str, names: &[String]) -> Option<&'a str> {
+    let name = without_port(host);
+    let before_own = |own: &str| {
+        let (before, rest) = name.split_at_checked(name.len().checked_sub(own.len())?)?;
+        before.strip_suffix('.').filter(|_| rest.eq_ignore_ascii_case(own))
+    };
+    let found = names.iter().map(String::as_str).chain(["localhost"]).filter_map(before_own);
+    found.min_by_key(|before| before.len()).filter(|_| !is_own_host(host, names))
+}
+
+fn without_port(host: &str) -> &str {
+    let has_port = |(_, port): &(&str, &str)| port.parse::<u16>().is_ok();
+    host.rsplit_once(':').filter(has_port).map_or(host, |(name, _)| name)
+}
+
+/// Returns whether a browser sends the request for a page of another website than its host. Other clients send no header
 /// `Origin`, or that of the server itself.
-pub(super) fn is_from_other_website<B>(request: &Request<B>, host: Option<&str>) -> bool {
+pub fn is_from_other_website<B>(request: &Request<B>) -> bool {
     let Some(origin) = request.headers().get(ORIGIN) else { return false };
     let website = origin.to_str().ok().and_then(|origin| origin.split_once("://")).map(|(_, host)| host);
-    website.is_none() || website != host
+    website.is_none() || website != request_host(request)
 }
 
 #[cfg(test)]
@@ -88,7 +103,7 @@ mod tests {
                 request = request.header(HOST, host);
             }
             let request = request.body(()).unwrap();
-            assert_eq!(is_from_other_website(&request, host(&request)), is_other, "{uri} {in_header:?}");
+            assert_eq!(is_from_other_website(&request), is_other, "{uri} {in_header:?}");
         }
     }
 }

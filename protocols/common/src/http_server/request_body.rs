@@ -42,8 +42,8 @@ impl RequestBody {
         RequestBody { incoming, memory: ReceivedMemory::new(memory) }
     }
 
-    /// Returns true if the request has no body.
-    pub(super) fn is_empty(&self) -> bool {
+    /// Returns true if the request has no body, or if all of it was received.
+    pub fn is_empty(&self) -> bool {
         self.incoming.is_end_stream()
     }
 
@@ -65,15 +65,21 @@ impl RequestBody {
 
     /// Receives the next part of the body. Returns `None` at the end. This function is cancel safe.
     pub(crate) async fn next(&mut self) -> Option<Result<Bytes, BodyError>> {
+        Some(self.next_uncounted().await?.and_then(|part| {
+            let has_room = self.memory.try_set(self.memory.charged() + part.len());
+            if has_room { Ok(part) } else { Err(BodyError::Overloaded) }
+        }))
+    }
+
+    /// Receives the next part of the body, for a service that has reserved the memory itself. Returns `None` at the end.
+    pub async fn next_uncounted(&mut self) -> Option<Result<Bytes, BodyError>> {
         loop {
             let frame = poll_fn(|context| Pin::new(&mut self.incoming).poll_frame(context)).await?;
             let Ok(frame) = frame else { return Some(Err(BodyError::Broken)) };
             // Trailers have no meaning in requests.
-            let Ok(part) = frame.into_data() else { continue };
-            if !self.memory.try_set(self.memory.charged() + part.len()) {
-                return Some(Err(BodyError::Overloaded));
+            if let Ok(part) = frame.into_data() {
+                return Some(Ok(part));
             }
-            return Some(Ok(part));
         }
     }
 

@@ -1,12 +1,13 @@
 //! Implements [`ResponseBody`], whose parts are known from the beginning or are produced while hyper sends them.
 
 use std::{
-    convert::Infallible,
     pin::Pin,
     task::{Context, Poll, Waker, ready},
 };
 
 use bytes::{Buf, Bytes};
+use core_types::Error;
+use futures_util::{StreamExt, stream::BoxStream};
 use http::HeaderMap;
 use hyper::body::{Body, Frame, SizeHint};
 use tokio::sync::mpsc;
@@ -27,6 +28,8 @@ pub struct ResponseBody {
     whole: Option<Bytes>,
     /// Parts that are still to come.
     stream: Option<PartStream>,
+    /// Parts that are read when hyper has room for them.
+    source: Option<BoxStream<'static, Result<Bytes, Error>>>,
     /// Headers that follow the last part.
     trailers: Option<HeaderMap>,
     /// True if each part is a message of gRPC.
@@ -60,6 +63,12 @@ impl ResponseBody {
         let (sender, parts) = Responses::channel(QUEUED_PARTS);
         let stream = Some(PartStream { parts, producer: None });
         (sender, ResponseBody { stream, ..ResponseBody::default() })
+    }
+
+    /// Creates a body that reads its next part when the client has accepted the earlier ones. An error breaks the
+    /// response off, so that the client cannot take it for complete. The caller sets the header `Content-Length`.
+    pub fn from_source(source: BoxStream<'static, Result<Bytes, Error>>) -> ResponseBody {
+        ResponseBody { source: Some(source), ..ResponseBody::default() }
     }
 
     /// Creates the body of a response of gRPC with one message.
@@ -150,28 +159,34 @@ impl OutgoingBody {
 
 impl Body for OutgoingBody {
     type Data = ResponseChunk;
-    type Error = Infallible;
+    type Error = Error;
 
     fn poll_frame(
         self: Pin<&mut Self>,
         context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<ResponseChunk>, Infallible>>> {
+    ) -> Poll<Option<Result<Frame<ResponseChunk>, Error>>> {
         let OutgoingBody { whole, body, memory } = self.get_mut();
         if let Some(whole) = whole.take() {
             return Poll::Ready(Some(Ok(Frame::data(whole))));
         }
-        let part = ready!(body.poll_part(context));
+        let part = match &mut body.source {
+            Some(source) => ready!(source.poll_next_unpin(context)).transpose()?.map(Frame::data),
+            None => ready!(body.poll_part(context)),
+        };
         let count = |bytes| ResponseChunk::new(bytes, body.has_messages, memory.connection.clone());
         Poll::Ready(part.map(|part| Ok(part.map_data(count))))
     }
 
     fn is_end_stream(&self) -> bool {
-        self.whole.is_none() && self.body.stream.is_none() && self.body.trailers.is_none()
+        self.whole.is_none()
+            && self.body.stream.is_none()
+            && self.body.source.is_none()
+            && self.body.trailers.is_none()
     }
 
     fn size_hint(&self) -> SizeHint {
         match &self.body {
-            ResponseBody { stream: None, trailers: None, .. } => {
+            ResponseBody { stream: None, source: None, trailers: None, .. } => {
                 SizeHint::with_exact(self.whole.as_ref().map_or(0, Buf::remaining) as u64)
             }
             _ => SizeHint::default(),

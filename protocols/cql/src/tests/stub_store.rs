@@ -107,6 +107,7 @@ impl StubStore {
             tables,
             state_machines: machines,
             logs: Arc::new(replicated_state::testing::NoLogs),
+            objects: None,
         }
     }
 

@@ -7,7 +7,7 @@ use std::{
 
 use api::{
     AppendOutcome, BatchSelection, CompactionPolicy, Completion, FoundBatches, Logs, NewBatch, NewPartitions,
-    PartitionBounds, PartitionLeader, Permit, Retention, Topic, TopicChange, TopicPartition, Topics,
+    PartitionBounds, PartitionLeader, Permit, ReplicaSet, Retention, Topic, TopicChange, Topics,
     TransactionStep,
 };
 use bytes::Bytes;
@@ -33,11 +33,11 @@ struct State {
 }
 
 impl State {
-    fn create_partitions(&mut self, new: NewPartitions) -> Vec<TopicPartition> {
+    fn create_partitions(&mut self, new: NewPartitions) -> Vec<ReplicaSet> {
         let create = |replicas| {
             self.created_partitions += 1;
-            let group = GroupId(TopicPartition::GROUPS.0 + self.created_partitions);
-            TopicPartition { group, replicas, moves: Default::default() }
+            let group = GroupId(ReplicaSet::GROUPS.0 + self.created_partitions);
+            ReplicaSet { group, replicas, moves: Default::default() }
         };
         new.replicas.into_iter().map(create).collect()
     }
@@ -101,7 +101,7 @@ impl Logs for MemoryLogs {
         Some(PartitionLeader { node: self.node, epoch: 0, in_sync: vec![self.node] })
     }
 
-    fn place(&self, _: &[TopicPartition], count: usize, _: Option<usize>) -> Result<NewPartitions, Error> {
+    fn place(&self, _: &[ReplicaSet], count: usize, _: Option<usize>) -> Result<NewPartitions, Error> {
         if count > MAX_PARTITIONS {
             return Err(Error::invalid("too many partitions"));
         }

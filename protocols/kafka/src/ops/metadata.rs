@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use api::{Logs, Permission, Topic, TopicPartition};
+use api::{Logs, Permission, ReplicaSet, Topic};
 use core_types::NodeId;
 
 use super::call::{Call, Response, distinct, respond};
@@ -101,7 +101,7 @@ async fn find_or_create(
 
 fn describe(topic: &Topic, logs: &dyn Logs, brokers: &[Broker]) -> MetadataResponseTopic {
     let is_live = |node: &NodeId| brokers.iter().any(|broker| broker.node == *node && broker.is_live);
-    let describe_partition = |(partition_index, partition): (i32, &TopicPartition)| {
+    let describe_partition = |(partition_index, partition): (i32, &ReplicaSet)| {
         let last = logs.leader(partition.group);
         let leader = last.as_ref().map(|last| last.node).filter(is_live);
         let is_in_sync = |node: &NodeId| last.as_ref().is_some_and(|last| last.in_sync.contains(node));

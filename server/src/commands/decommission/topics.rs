@@ -1,4 +1,4 @@
-//! Describes the state of the topics for operators, from the response to `/topics`.
+//! Describes the state of the topics and volumes for operators, from the response to `/topics`.
 
 use serde_json::Value;
 
@@ -14,12 +14,28 @@ pub(super) fn partitions_on(topics: &Value, node: u64) -> Option<String> {
         .then(|| format!("{} partitions (topic {})", counts.iter().sum::<u64>(), node::list_names(names)))
 }
 
-/// Returns whether partitions of `node` are being copied, and none of their topic lacks a leader.
-pub(super) fn are_copied(topics: &Value, node: u64) -> bool {
-    let mut topics = topics["topics"].as_array().into_iter().flatten();
-    topics.any(|topic| {
-        !topic["replicas"][node.to_string()].is_null() && topic["moving"] != 0 && topic["without_leader"] == 0
+fn volumes_of(response: &Value, node: u64) -> impl Iterator<Item = &Value> {
+    let volumes = response["volumes"].as_array().into_iter().flatten();
+    volumes.filter(move |volume| {
+        volume["nodes"].as_array().is_some_and(|nodes| nodes.iter().any(|id| *id == node))
     })
+}
+
+/// Describes the volumes that have a replica on `node`, if there are any.
+pub(super) fn volumes_on(response: &Value, node: u64) -> Option<String> {
+    let count = volumes_of(response, node).count();
+    (count > 0).then(|| format!("{count} volumes of objects"))
+}
+
+/// Returns whether volumes of `node` are being copied, or partitions of a topic in which none lacks a leader.
+pub(super) fn are_copied(response: &Value, node: u64) -> bool {
+    let mut topics = response["topics"].as_array().into_iter().flatten();
+    volumes_of(response, node).any(|volume| volume["moving"] == true)
+        || topics.any(|topic| {
+            !topic["replicas"][node.to_string()].is_null()
+                && topic["moving"] != 0
+                && topic["without_leader"] == 0
+        })
 }
 
 #[cfg(test)]

@@ -55,7 +55,7 @@ async fn check_majorities(cluster: &TemporaryCluster) -> Result<(), ExitError> {
     Err(ExitError::new(ExitReason::Data, message))
 }
 
-/// Moves all rows and partitions to the main node. The other nodes stay members until [`remove_other_nodes`] runs.
+/// Moves all rows, partitions and volumes to the main node. The other nodes stay members until [`remove_other_nodes`] runs.
 async fn move_data(cluster: &TemporaryCluster) -> Result<(), ExitError> {
     let move_percent = cluster.store().catalog.cluster().settings.get(MOVE_PERCENT).cloned();
     set_move_percent(cluster, Some("100".to_owned())).await?;
@@ -79,7 +79,7 @@ fn permit_to_alter(cluster: &TemporaryCluster) -> Result<api::Permit, Error> {
     cluster.store().authorizer.authorize(&Principal::Node, Action::Alter, Resource::Cluster)
 }
 
-/// Fails as busy until only the main node stores rows and partitions.
+/// Fails as busy until only the main node stores rows, partitions and volumes.
 fn check_moves(cluster: &TemporaryCluster) -> Result<(), Error> {
     let (store, main) = (cluster.store(), cluster.main_node().identity().node);
     let (schema, topics) = (store.catalog.schema(), store.logs.topics());
@@ -89,15 +89,17 @@ fn check_moves(cluster: &TemporaryCluster) -> Result<(), Error> {
     };
     let keyspaces: Vec<&Keyspace> = schema.keyspaces.values().map(|it| &**it).filter(is_moving).collect();
     let partitions = topics.iter().flat_map(|topic| &topic.partitions);
-    let partitions =
-        partitions.filter(|partition| partition.is_moving() || partition.replicas != [main]).count();
-    if keyspaces.is_empty() && partitions == 0 {
+    let is_elsewhere = |set: &&api::ReplicaSet| set.is_moving() || set.replicas != [main];
+    let partitions = partitions.filter(is_elsewhere).count();
+    let volumes = store.catalog.cluster().volumes.iter().filter(is_elsewhere).count();
+    if keyspaces.is_empty() && partitions == 0 && volumes == 0 {
         return Ok(());
     }
     let ranges = keyspaces.iter().map(|keyspace| keyspace.ring.copied_ranges());
     let ranges: usize = ranges.map(|(copied, all)| all - copied).sum();
     Err(Error::busy(format!(
-        "merging the nodes: {ranges} token ranges of {} keyspaces and {partitions} partitions of topics are left",
+        "merging the nodes: {ranges} token ranges of {} keyspaces, {partitions} partitions of topics and {volumes} \
+         volumes of objects are left",
         keyspaces.len()
     )))
 }

@@ -45,7 +45,8 @@ struct RunningNodes {
     nodes: BTreeMap<NodeId, Arc<Node>>,
     /// The node that answers requests.
     main: Arc<Node>,
-    _deliveries: Tasks,
+    /// Deliver the messages, and move the volumes of objects.
+    _tasks: Tasks,
 }
 
 /// Tasks that end when this value is dropped.
@@ -220,7 +221,15 @@ impl RunningNodes {
         let nodes: BTreeMap<_, _> = localities.keys().zip(started).map(with_id).collect::<Result<_, _>>()?;
         let main = nodes.values().next().cloned();
         let main = main.ok_or_else(|| Error::corrupt("the restore point contains no node"))?;
-        Ok(RunningNodes { _deliveries: Tasks(network.connect(&nodes)), nodes, main })
+        let mut tasks = network.connect(&nodes);
+        // A restore must show the objects as they were, so expiry rules do not run here.
+        tasks.extend(
+            nodes
+                .values()
+                .cloned()
+                .map(|node| runtime::task::spawn(async move { node.run_objects(false).await })),
+        );
+        Ok(RunningNodes { _tasks: Tasks(tasks), nodes, main })
     }
 
     /// Returns the cluster with all acknowledged changes. A node that was joining or leaving may have no catalog.
@@ -267,6 +276,7 @@ fn start_node(settings: ComponentSettings, disk: Disk, transport: Arc<dyn Transp
             quota: settings.client_quota.clone(),
             host_names: Vec::new(),
             folders: DataFolders { disk: env.disk.clone(), data: node::TREE_FOLDER, log: node::LOG_FOLDER },
+            is_encrypted: env.disk.master_key().is_some(),
         })
     };
     let servers: Vec<_> = settings.protocols.into_iter().map(create).collect();

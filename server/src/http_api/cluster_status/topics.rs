@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use api::{Cluster, Logs, Topic, TopicPartition};
+use api::{Cluster, Logs, ReplicaSet, Topic};
 use serde::Serialize;
 
 /// Numbers of the partitions of one topic, as this node sees them.
@@ -25,7 +25,7 @@ impl TopicStatus {
             partitions: topic.partitions.len(),
             ..TopicStatus::default()
         };
-        for partition @ TopicPartition { group, replicas, .. } in &topic.partitions {
+        for partition @ ReplicaSet { group, replicas, .. } in &topic.partitions {
             match logs.leader(*group).filter(|leader| cluster.is_live(leader.node)) {
                 Some(leader) if replicas.iter().all(|node| leader.in_sync.contains(node)) => {}
                 Some(_) => status.out_of_sync += 1,

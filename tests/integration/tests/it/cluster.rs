@@ -22,7 +22,7 @@ pub(crate) fn three(name: &str, certificates: &Path) -> Vec<Server> {
             let (done, output) = tool(&["groups", "--json"], node.http());
             let voters = output.matches(r#""voters":[1,2,3]"#).count();
             // The output lists the actual and the planned voters of five groups, so there are ten lists.
-            (done && voters == 10).then_some(())
+            (done && voters == 12).then_some(())
         });
     }
     nodes

@@ -160,7 +160,7 @@ fn a_node_that_lost_its_disk_rejoins_under_a_new_id() {
                     && group.leaving.is_empty()
                     && !is_old_there
             };
-            (groups.len() == 5 && groups.iter().all(is_replaced)).then_some(())
+            (groups.len() == 6 && groups.iter().all(is_replaced)).then_some(())
         });
     }
 

@@ -16,7 +16,7 @@ use crate::{
         cluster::{Cluster, LIMIT, await_health, tool},
         eventually, http,
         probes::{Probes, SMALL, client_protocols, selected_protocols},
-        users::{ADMIN, PASSWORD, operate},
+        users::{ADMIN, PASSWORD, add_access_key, operate},
     },
     need_python,
 };
@@ -32,7 +32,8 @@ const SETTINGS: [&str; 3] = [
 /// The memory budget, and 512 MiB for the requests of one protocol.
 const RESIDENT_BYTES_MAX: u64 = 768 << 20;
 /// Resources that contain the data of all protocols.
-const ALL_DATA: [&str; 5] = ["keyspaces", "znodes:/", "keys:*", "data:kafka:*", "data:postgresql:*"];
+const ALL_DATA: [&str; 6] =
+    ["keyspaces", "znodes:/", "keys:*", "data:kafka:*", "data:postgresql:*", "data:objects:*"];
 
 #[test]
 fn the_costliest_requests_of_one_protocol_delay_no_other() {
@@ -46,6 +47,7 @@ fn the_costliest_requests_of_one_protocol_delay_no_other() {
     for user in ["ungranted", "granted"] {
         operate(node, &["user", "add", user]);
     }
+    [ADMIN, "ungranted", "granted"].iter().for_each(|user| add_access_key(node, user));
     for resource in ALL_DATA {
         operate(node, &["grant", "granted", "all", resource]);
     }

@@ -30,6 +30,7 @@ mod node_removal;
 mod postgresql;
 mod promises;
 mod robustness;
+mod s3;
 mod startup;
 mod tls;
 mod verify;

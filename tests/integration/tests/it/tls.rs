@@ -127,6 +127,12 @@ fn clients_of_postgresql_ask_for_tls_and_log_in_with_a_password_or_a_certificate
 }
 
 #[test]
+fn boto3_uses_the_operations_with_tls() {
+    need_python!();
+    run(&launch("tls-s3", "[s3]\ntls = \"required\"\n").0.start(), "s3_objects.py", &[]);
+}
+
+#[test]
 fn certificates_can_be_replaced_while_the_server_runs() {
     need_python!();
     let (launch, _) = launch("tls-reload", "[zookeeper]\ntls = \"optional\"\n");

@@ -4,8 +4,8 @@
 use std::ops::Range;
 
 use api::{
-    AppendOutcome, BatchSelection, NewBatch, NewPartitions, NodeState, Retention, TopicChange,
-    TopicPartition, on_completion,
+    AppendOutcome, BatchSelection, NewBatch, NewPartitions, NodeState, ReplicaSet, Retention, TopicChange,
+    on_completion,
 };
 use catalog::testing::ids;
 use multi_raft::replica::EntryId;
@@ -22,7 +22,7 @@ use crate::{
 };
 
 /// Group of the first partition of a cluster.
-const GROUP: GroupId = GroupId(TopicPartition::GROUPS.0 + 1);
+const GROUP: GroupId = GroupId(ReplicaSet::GROUPS.0 + 1);
 
 impl Cluster {
     /// Creates a cluster with one partition on the nodes `replicas`. Node 1 is the only voter of the catalog.

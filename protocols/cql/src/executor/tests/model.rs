@@ -154,6 +154,7 @@ impl Model {
             tables: model.clone(),
             state_machines: model,
             logs: Arc::new(replicated_state::testing::NoLogs),
+            objects: None,
         }
     }
 

@@ -146,7 +146,10 @@ pub(crate) fn settle(nodes: &[Server]) {
             let groups = groups(node.http())?;
             let is_settled =
                 |name| groups.iter().any(|group| group.name == name && group.is_settled(nodes.len()));
-            ["catalog", "zookeeper", "etcd", "kafka", "sql"].into_iter().all(is_settled).then_some(())
+            ["catalog", "zookeeper", "etcd", "kafka", "sql", "objects"]
+                .into_iter()
+                .all(is_settled)
+                .then_some(())
         });
     }
 }

@@ -47,6 +47,13 @@ pub(crate) fn operate(server: &Server, arguments: &[&str]) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
+/// Gives `user` an access key for S3. Its id is the name of the user, and its secret is [`PASSWORD`].
+pub(crate) fn add_access_key(server: &Server, user: &str) {
+    let mut command = operator(server, &["user", "access-key", user]);
+    let output = command.env("HOLDFAST_NEW_ACCESS_KEY", format!("{user}:{PASSWORD}")).output().unwrap();
+    assert!(output.status.success(), "{}", text(&output));
+}
+
 /// Returns everything that a command has printed.
 pub(crate) fn text(output: &Output) -> String {
     String::from_utf8_lossy(&[&output.stdout[..], &output.stderr].concat()).into_owned()

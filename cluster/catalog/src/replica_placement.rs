@@ -1,39 +1,36 @@
-//! Chooses the nodes of new partitions, and the partitions that should move.
+//! Chooses the nodes of new partitions and volumes, and those that should move.
 //!
 //! The goals are, in this order:
 //!
-//! 1. A partition has its number of replicas, on active nodes with the listener for topics.
+//! 1. A partition has its number of replicas, on active nodes with the listener for topics. Volumes need no listener.
 //! 2. Its replicas are spread over the zones.
 //! 3. The nodes have equally many replicas: first of each topic, then of all topics together.
-//! 4. The same holds for preferred leaders.
+//! 4. The same holds for the preferred leaders of partitions.
 //!
 //! Only numbers count, not sizes or traffic. A move begins only if all its nodes are alive.
 
 use std::collections::BTreeMap;
 
-use api::{Cluster, NewPartitions, NodeDescriptor, NodeState, Topic, TopicPartition, Topics};
+use api::{Cluster, NewPartitions, NodeDescriptor, NodeState, ReplicaSet, Topics};
 use core_types::{Error, NodeId};
 
 use crate::{
-    partition_moves::{MoveAction, MoveStep},
-    replica_sets::has_majority,
+    replica_moves::{DEFAULT_REPLICAS, MoveAction, MoveStep},
     ring_change::is_in,
     topics::MAX_REPLICAS,
 };
 
-/// Number of replicas if a topic names none and the cluster has enough nodes.
-const DEFAULT_REPLICAS: usize = 3;
 /// Maximum number of moves that make progress at the same time.
 const MAX_MOVES: usize = 128;
 
 /// Chooses the nodes of new partitions. See [`api::Logs::place`].
 pub fn place(
     (cluster, topics): (&Cluster, &Topics),
-    existing: &[TopicPartition],
+    existing: &[ReplicaSet],
     count: usize,
     replication_factor: Option<usize>,
 ) -> Result<NewPartitions, Error> {
-    let mut planner = Planner::new(cluster, topics);
+    let mut planner = Planner::new(cluster, NodeDescriptor::takes_partitions, &Family::of_topics(topics));
     let brokers = planner.candidates.len();
     let wanted = replication_factor.unwrap_or(brokers.clamp(1, DEFAULT_REPLICAS));
     if wanted > brokers.min(MAX_REPLICAS) {
@@ -41,42 +38,53 @@ pub fn place(
             "the replication factor is {wanted}, but the number of brokers is {brokers}, and the limit is {MAX_REPLICAS}"
         )));
     }
-    planner.topic = Load::of(existing.iter());
-    let mut replicas = Vec::new();
-    for _ in 0..count {
-        let ids = planner.candidates.iter().map(|node| node.id);
-        let leader =
-            ids.min_by_key(|&id| (!planner.is_live(id), planner.leaders_on(id), planner.replicas_on(id)));
-        let mut nodes = planner.fill(leader.into_iter().collect(), wanted, |_| true);
-        // A node that is down gets no vote if another one can have it.
-        nodes.sort_by_key(|node| !planner.is_live(*node));
-        planner.count(&nodes, 1);
-        replicas.push(nodes);
-    }
-    Ok(NewPartitions { replicas, is_assigned: false })
+    planner.family = Load::of(existing.iter());
+    Ok(NewPartitions { replicas: planner.place(count, wanted), is_assigned: false })
 }
 
-/// Returns the moves that should begin now.
+/// Chooses the nodes of `count` new volumes. Each has three replicas, or one on each node of a smaller cluster.
+pub fn place_volumes(cluster: &Cluster, count: usize) -> Vec<Vec<NodeId>> {
+    let mut planner = Planner::new(cluster, takes_volumes, &[]);
+    let replicas = planner.candidates.len().min(DEFAULT_REPLICAS);
+    if replicas == 0 { Vec::new() } else { planner.place(count, replicas) }
+}
+
+fn takes_volumes(node: &NodeDescriptor) -> bool {
+    node.state == NodeState::Active
+}
+
+/// Returns the moves of partitions that should begin now.
 pub fn next_moves(cluster: &Cluster, topics: &Topics) -> Vec<MoveStep> {
-    let mut planner = Planner::new(cluster, topics);
-    let all = topics.iter().flat_map(|topic| &topic.partitions);
-    let running =
-        all.filter(|partition| partition.is_moving() && planner.can_move(partition, partition.wanted()));
+    plan_moves(cluster, NodeDescriptor::takes_partitions, &Family::of_topics(topics))
+}
+
+/// Returns the moves of volumes that should begin now.
+pub fn next_volume_moves(cluster: &Cluster) -> Vec<MoveStep> {
+    let volumes =
+        Family { topic: None, sets: &cluster.volumes, replication_factor: None, is_assigned: false };
+    plan_moves(cluster, takes_volumes, &[volumes])
+}
+
+fn plan_moves(
+    cluster: &Cluster,
+    is_candidate: fn(&NodeDescriptor) -> bool,
+    families: &[Family<'_>],
+) -> Vec<MoveStep> {
+    let mut planner = Planner::new(cluster, is_candidate, families);
+    let all = families.iter().flat_map(|family| family.sets);
+    let running = all.filter(|set| set.is_moving() && planner.can_move(set, set.wanted()));
     let (room, mut steps) = (MAX_MOVES.saturating_sub(running.count()), Vec::new());
-    // Missing replicas come first, in all topics.
+    // Missing replicas come first, in all families.
     for plan in [Planner::repair, Planner::improve] {
-        for topic in topics.iter() {
-            planner.topic = Load::of(topic.partitions.iter());
-            for (index, partition) in topic.partitions.iter().enumerate() {
-                let target = if steps.len() < room { plan(&planner, topic, partition) } else { None };
-                let Some(target) = target.filter(|target| planner.can_move(partition, target)) else {
-                    continue;
-                };
-                planner.count(partition.wanted(), -1);
+        for family in families {
+            planner.family = Load::of(family.sets.iter());
+            for (index, set) in family.sets.iter().enumerate() {
+                let target = if steps.len() < room { plan(&planner, family, set) } else { None };
+                let Some(target) = target.filter(|target| planner.can_move(set, target)) else { continue };
+                planner.count(set.wanted(), -1);
                 planner.count(&target, 1);
-                let (group, number, action) =
-                    (partition.group, partition.moves.number, MoveAction::Begin(target));
-                steps.push(MoveStep { topic: topic.id, partition: index, group, number, action });
+                let (group, number, action) = (set.group, set.moves.number, MoveAction::Begin(target));
+                steps.push(MoveStep { topic: family.topic, partition: index, group, number, action });
             }
         }
         if !steps.is_empty() {
@@ -84,6 +92,27 @@ pub fn next_moves(cluster: &Cluster, topics: &Topics) -> Vec<MoveStep> {
         }
     }
     steps
+}
+
+/// Replica sets that are spread evenly: the partitions of one topic, or all volumes. See [`api::Topic`] for the fields.
+struct Family<'a> {
+    /// `None` for the volumes.
+    topic: Option<u128>,
+    sets: &'a [ReplicaSet],
+    replication_factor: Option<usize>,
+    is_assigned: bool,
+}
+
+impl Family<'_> {
+    fn of_topics(topics: &Topics) -> Vec<Family<'_>> {
+        let families = topics.iter().map(|topic| Family {
+            topic: Some(topic.id),
+            sets: &topic.partitions,
+            replication_factor: topic.replication_factor,
+            is_assigned: topic.is_assigned,
+        });
+        families.collect()
+    }
 }
 
 /// Counts the replicas and the preferred leaders on each node, as they will be after the moves in progress.
@@ -94,7 +123,7 @@ struct Load {
 }
 
 impl Load {
-    fn of<'a>(partitions: impl Iterator<Item = &'a TopicPartition>) -> Load {
+    fn of<'a>(partitions: impl Iterator<Item = &'a ReplicaSet>) -> Load {
         let mut load = Load::default();
         partitions.for_each(|partition| load.count(partition.wanted(), 1));
         load
@@ -106,43 +135,62 @@ impl Load {
     }
 }
 
-/// A number for the present topic, and for all topics together.
+/// A number for the present family, and for all families together.
 type Counts = (i64, i64);
 
 /// Returns how much more even two nodes get if the first one gives a replica or leader to the second. Returns `None` if
 /// they get no more even.
 fn gain(from: Counts, to: Counts) -> Option<Counts> {
-    let (topic, total) = (from.0 - to.0, from.1 - to.1);
-    (topic >= 2 || (topic == 1 && total >= 2)).then_some((topic, total))
+    let (family, total) = (from.0 - to.0, from.1 - to.1);
+    (family >= 2 || (family == 1 && total >= 2)).then_some((family, total))
 }
 
 struct Planner<'a> {
     cluster: &'a Cluster,
     /// Nodes that may get replicas.
     candidates: Vec<&'a NodeDescriptor>,
-    /// Load of the topic that is being planned.
-    topic: Load,
+    /// Load of the family that is being planned.
+    family: Load,
     total: Load,
 }
 
 impl<'a> Planner<'a> {
-    fn new(cluster: &'a Cluster, topics: &Topics) -> Planner<'a> {
-        let candidates = cluster.nodes.iter().filter(|node| node.takes_partitions()).collect();
-        let total = Load::of(topics.iter().flat_map(|topic| &topic.partitions));
-        Planner { cluster, candidates, topic: Load::default(), total }
+    fn new(
+        cluster: &'a Cluster,
+        is_candidate: fn(&NodeDescriptor) -> bool,
+        families: &[Family<'_>],
+    ) -> Planner<'a> {
+        let candidates = cluster.nodes.iter().filter(|node| is_candidate(node)).collect();
+        let total = Load::of(families.iter().flat_map(|family| family.sets));
+        Planner { cluster, candidates, family: Load::default(), total }
+    }
+
+    /// Chooses `replicas` nodes for each of `count` new sets.
+    fn place(&mut self, count: usize, replicas: usize) -> Vec<Vec<NodeId>> {
+        let mut sets = Vec::new();
+        for _ in 0..count {
+            let ids = self.candidates.iter().map(|node| node.id);
+            let leader = ids.min_by_key(|&id| (!self.is_live(id), self.leaders_on(id), self.replicas_on(id)));
+            let mut nodes = self.fill(leader.into_iter().collect(), replicas, |_| true);
+            // A node that is down gets no vote if another one can have it.
+            nodes.sort_by_key(|node| !self.is_live(*node));
+            self.count(&nodes, 1);
+            sets.push(nodes);
+        }
+        sets
     }
 
     fn count(&mut self, replicas: &[NodeId], amount: i64) {
-        self.topic.count(replicas, amount);
+        self.family.count(replicas, amount);
         self.total.count(replicas, amount);
     }
 
     fn replicas_on(&self, node: NodeId) -> Counts {
-        [&self.topic, &self.total].map(|load| load.replicas.get(&node).copied().unwrap_or(0)).into()
+        [&self.family, &self.total].map(|load| load.replicas.get(&node).copied().unwrap_or(0)).into()
     }
 
     fn leaders_on(&self, node: NodeId) -> Counts {
-        [&self.topic, &self.total].map(|load| load.leaders.get(&node).copied().unwrap_or(0)).into()
+        [&self.family, &self.total].map(|load| load.leaders.get(&node).copied().unwrap_or(0)).into()
     }
 
     fn is_live(&self, node: NodeId) -> bool {
@@ -153,8 +201,8 @@ impl<'a> Planner<'a> {
         self.candidates.iter().find(|node| node.id == id).copied()
     }
 
-    fn can_move(&self, partition: &TopicPartition, target: &[NodeId]) -> bool {
-        target.iter().all(|node| self.is_live(*node)) && has_majority(partition, |node| self.is_live(node))
+    fn can_move(&self, partition: &ReplicaSet, target: &[NodeId]) -> bool {
+        target.iter().all(|node| self.is_live(*node)) && partition.has_majority(|node| self.is_live(node))
     }
 
     /// Returns how many of `replicas` are in the zone of `node`, apart from `ignored`.
@@ -181,16 +229,16 @@ impl<'a> Planner<'a> {
     }
 
     /// Returns new nodes for a partition that has too few replicas, or replicas on nodes that leave.
-    fn repair(&self, topic: &Topic, partition: &TopicPartition) -> Option<Vec<NodeId>> {
+    fn repair(&self, family: &Family<'_>, partition: &ReplicaSet) -> Option<Vec<NodeId>> {
         let wanted = partition.wanted();
-        let count = topic.replication_factor.unwrap_or(DEFAULT_REPLICAS).min(self.candidates.len());
+        let count = family.replication_factor.unwrap_or(DEFAULT_REPLICAS).min(self.candidates.len());
         let kept: Vec<NodeId> =
             wanted.iter().copied().filter(|node| self.candidate(*node).is_some()).collect();
         if kept.len() == wanted.len() && (partition.is_moving() || kept.len() >= count) {
             return None;
         }
         // A lost node keeps its vote until another one can take it. Two live voters of three are safer than one of one.
-        let may_shrink = topic.replication_factor.is_none()
+        let may_shrink = family.replication_factor.is_none()
             && wanted.iter().any(|node| is_in(&self.cluster.nodes, *node, NodeState::Decommissioning));
         let least = if may_shrink { count.max(1) } else { wanted.len() };
         let target = self.fill(kept, count, |node| self.is_live(node));
@@ -203,11 +251,11 @@ impl<'a> Planner<'a> {
     }
 
     /// Returns new nodes for a partition if the zones or the load of the nodes get more even by this.
-    fn improve(&self, topic: &Topic, partition: &TopicPartition) -> Option<Vec<NodeId>> {
+    fn improve(&self, family: &Family<'_>, partition: &ReplicaSet) -> Option<Vec<NodeId>> {
         let mut replicas = partition.replicas.clone();
         let is_usable = |id: &NodeId| self.candidate(*id).filter(|_| self.is_live(*id));
         let nodes: Vec<&NodeDescriptor> = replicas.iter().map(is_usable).collect::<Option<_>>()?;
-        if topic.is_assigned || partition.is_moving() {
+        if family.is_assigned || partition.is_moving() {
             return None;
         }
         let free =
@@ -224,6 +272,8 @@ impl<'a> Planner<'a> {
             replicas[index] = to;
             return Some(replicas);
         }
+        // Volumes have no leaders.
+        family.topic?;
         let gain_of = |index: usize| {
             Some((gain(self.leaders_on(replicas[0]), self.leaders_on(replicas[index]))?, index))
         };
@@ -324,7 +374,7 @@ mod tests {
             settle(&mut state);
             let all_zones = zones[1..].iter().collect::<BTreeSet<_>>().len();
             for topic in state.topics.iter() {
-                for TopicPartition { replicas, .. } in &topic.partitions {
+                for ReplicaSet { replicas, .. } in &topic.partitions {
                     let used: BTreeSet<u8> = replicas.iter().map(|node| zones[node.0 as usize - 1]).collect();
                     prop_assert_eq!(replicas.len(), topic.replication_factor.unwrap_or(3));
                     prop_assert_eq!(used.len(), all_zones.min(replicas.len()));

@@ -1,4 +1,4 @@
-//! Records the moves of partitions to other nodes.
+//! Records the moves of partitions and volumes to other nodes.
 //!
 //! ```text
 //! 1. the catalog's leader begins a move        the new nodes create empty replicas
@@ -7,21 +7,26 @@
 //! ```
 //! If most voters of a partition are removed from the cluster, it can take no step. The catalog then *forces* a move to
 //! one of the remaining replicas.
+//!
+//! A volume takes the same steps. The leader of the index of objects begins and finishes its moves.
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use api::{NodeState, StateChanges, Topic, TopicPartition};
+use api::{NodeState, ReplicaSet, StateChanges, Topic};
 use core_types::{Error, GroupId, NodeId};
 use serde::{Deserialize, Serialize};
 
-use crate::{removal_guard::remains, replica_sets::has_majority, state::CatalogState};
+use crate::{removal_guard::remains, state::CatalogState};
+
+/// Number of replicas if a topic names none and the cluster has enough nodes.
+pub(crate) const DEFAULT_REPLICAS: usize = 3;
 
 /// Begins or finishes a move. A step has no effect if another move has begun since it was planned.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MoveStep {
-    /// Id of the topic.
-    pub topic: u128,
-    /// Number of the partition in its topic.
+    /// Id of the topic. `None` for a volume.
+    pub topic: Option<u128>,
+    /// Number of the partition in its topic, or of the volume.
     pub partition: usize,
     pub group: GroupId,
     /// Number of the partition's last move when the step was planned.
@@ -39,13 +44,17 @@ pub enum MoveAction {
 
 impl CatalogState {
     pub(crate) fn move_partitions(&mut self, steps: Vec<MoveStep>, changes: &mut StateChanges) {
-        let mut changed = BTreeMap::new();
-        for MoveStep { topic: id, partition, group, number, action } in steps {
-            let Some(known) = self.topics.with_id(id) else { continue };
-            let topic = changed.entry(id).or_insert_with(|| Topic::clone(known));
-            let is_planned =
-                |found: &&mut TopicPartition| (found.group, found.moves.number) == (group, number);
-            match (topic.partitions.get_mut(partition).filter(is_planned), action) {
+        let (mut changed, mut volumes) = (BTreeMap::new(), self.volumes.to_vec());
+        for MoveStep { topic, partition, group, number, action } in steps {
+            let sets = match topic.map(|id| self.topics.with_id(id)) {
+                Some(Some(known)) => {
+                    &mut changed.entry(known.id).or_insert_with(|| Topic::clone(known)).partitions
+                }
+                Some(None) => continue,
+                None => &mut volumes,
+            };
+            let is_planned = |found: &&mut ReplicaSet| (found.group, found.moves.number) == (group, number);
+            match (sets.get_mut(partition).filter(is_planned), action) {
                 (Some(partition), MoveAction::Begin(target)) if self.check_replicas(&target).is_ok() => {
                     begin(partition, target);
                 }
@@ -56,29 +65,41 @@ impl CatalogState {
             }
         }
         changed.into_values().for_each(|topic| self.put_topic(topic, changes));
+        self.put_volumes(volumes, changes);
     }
 
-    /// Lets the partitions continue whose majority was on removed nodes. One without any replica begins again, empty.
+    /// Lets the partitions and volumes continue whose majority was on removed nodes. One without any replica begins again, empty.
     pub(crate) fn force_moves(&mut self, changes: &mut StateChanges) {
         let (nodes, topics) = (self.nodes.clone(), self.topics.clone());
         let is_left = |node: NodeId| remains(&nodes, node);
         let remaining = nodes.iter().filter(|node| node.state != NodeState::Removed);
         let Some(substitute) = remaining.max_by_key(|node| node.takes_partitions()) else { return };
         for topic in topics.iter() {
-            if topic.partitions.iter().all(|partition| has_majority(partition, is_left)) {
+            if topic.partitions.iter().all(|partition| partition.has_majority(is_left)) {
                 continue;
             }
             let mut topic = Topic::clone(topic);
-            for partition in topic.partitions.iter_mut().filter(|partition| !has_majority(partition, is_left))
+            for partition in topic.partitions.iter_mut().filter(|partition| !partition.has_majority(is_left))
             {
                 let survivor = partition.nodes().find(|node| is_left(*node));
                 match survivor {
-                    Some(survivor) => force(partition, survivor),
+                    Some(survivor) => force(partition, vec![survivor]),
                     None => *partition = self.new_partition(vec![substitute.id]),
                 }
             }
             self.put_topic(topic, changes);
         }
+        let mut volumes = self.volumes.to_vec();
+        for volume in volumes.iter_mut().filter(|volume| !volume.has_majority(is_left)) {
+            // Each survivor may have chunks that the others lack, so all of them stay until they have exchanged these.
+            let mut survivors: Vec<NodeId> = volume.nodes().filter(|node| is_left(*node)).collect();
+            survivors.extend(survivors.is_empty().then_some(substitute.id));
+            force(volume, survivors.clone());
+            if survivors.len() > DEFAULT_REPLICAS {
+                begin(volume, survivors[..DEFAULT_REPLICAS].to_vec());
+            }
+        }
+        self.put_volumes(volumes, changes);
     }
 
     /// Fails if a topic would have fewer replicas than it demands after the node `id` has left.
@@ -97,7 +118,7 @@ impl CatalogState {
     }
 }
 
-pub(crate) fn begin(partition: &mut TopicPartition, target: Vec<NodeId>) {
+pub(crate) fn begin(partition: &mut ReplicaSet, target: Vec<NodeId>) {
     partition.moves.first_replicas = partition.first_replicas().to_vec();
     partition.moves.number += 1;
     for &node in &target {
@@ -108,14 +129,14 @@ pub(crate) fn begin(partition: &mut TopicPartition, target: Vec<NodeId>) {
     partition.moves.target = target;
 }
 
-fn finish(TopicPartition { replicas, moves, .. }: &mut TopicPartition, index: u64) {
+fn finish(ReplicaSet { replicas, moves, .. }: &mut ReplicaSet, index: u64) {
     *replicas = std::mem::take(&mut moves.target);
     moves.added.retain(|(node, _)| replicas.contains(node));
     moves.finished_at = index;
 }
 
-fn force(partition: &mut TopicPartition, survivor: NodeId) {
-    begin(partition, vec![survivor]);
+fn force(partition: &mut ReplicaSet, survivors: Vec<NodeId>) {
+    begin(partition, survivors);
     finish(partition, 0);
     partition.moves.forced = partition.moves.number;
 }
@@ -134,7 +155,7 @@ mod tests {
         state
     }
 
-    fn partitions(state: &CatalogState) -> Vec<TopicPartition> {
+    fn partitions(state: &CatalogState) -> Vec<ReplicaSet> {
         state.topic(7).unwrap().partitions
     }
 
@@ -143,7 +164,7 @@ mod tests {
         let mut state = state_with(&[&[1, 2]]);
         let mut step = |number, action| {
             let step =
-                MoveStep { topic: 7, partition: 0, group: partitions(&state)[0].group, number, action };
+                MoveStep { topic: Some(7), partition: 0, group: partitions(&state)[0].group, number, action };
             state.move_partitions(vec![step], &mut StateChanges::new());
             [1, 2, 3, 4].map(|node| partitions(&state)[0].added_by(NodeId(node)))
         };
@@ -153,6 +174,17 @@ mod tests {
         assert_eq!(step(2, MoveAction::Finish(9)), [Some(0), None, None, Some(2)]);
         assert_eq!(step(2, MoveAction::Begin(ids(&[2, 5]))), [Some(0), None, None, Some(2)]);
         assert_eq!(step(2, MoveAction::Begin(ids(&[2, 4]))), [Some(0), Some(3), None, Some(2)]);
+    }
+
+    #[test]
+    fn a_volume_without_a_majority_keeps_all_its_survivors() {
+        let (mut state, changes) = (state_with(&[&[2]]), &mut StateChanges::new());
+        state.create_volumes(vec![ids(&[1, 2, 3])], changes).unwrap();
+        let (group, action) = (state.volumes[0].group, MoveAction::Begin(ids(&[1, 2])));
+        state
+            .move_partitions(vec![MoveStep { topic: None, partition: 0, group, number: 0, action }], changes);
+        state.set_node_state(NodeId(1), NodeState::Removed, changes).unwrap();
+        assert_eq!((&state.volumes[0].replicas, state.volumes[0].is_moving()), (&ids(&[2, 3]), false));
     }
 
     #[test]

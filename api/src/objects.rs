@@ -1,0 +1,212 @@
+//! Objects: buckets of named byte sequences of any size (`docs/adr/0047-objects.md`).
+//!
+//! Every operation is atomic and linearizable, and is durable when it returns. A transfer takes many steps, so these
+//! methods are async functions and take no [`crate::Completion`].
+
+mod bucket;
+mod listing;
+mod object;
+mod upload;
+
+use std::{ops::Range, sync::Arc};
+
+use async_trait::async_trait;
+pub use bucket::{BucketChange, BucketInfo, ExpiryRule, Versioning};
+use bytes::Bytes;
+use core_types::{Error, GroupId};
+pub use listing::{ListQuery, ListedItem, ListedObject, ObjectListing};
+pub use object::{
+    DeletedObject, FoundObject, ObjectChecksum, ObjectContent, ObjectDeletion, ObjectDescription, ObjectName,
+    ObjectVersion, ObjectWrite, VersionId, WriteConditions,
+};
+pub use upload::{MultipartUpload, ObjectPart, UploadId};
+
+use crate::Permit;
+
+/// Name of the Raft group with the index of objects. Grants have the form `data:objects:BUCKET/PREFIX*`.
+pub const OBJECTS: &str = "objects";
+
+/// Raft group with the index of objects.
+pub const OBJECTS_GROUP: GroupId = GroupId(5);
+
+/// Error of an operation on objects. Only [`ObjectError::Store`] may have changed something.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ObjectError {
+    /// The bucket does not exist.
+    NoBucket,
+    /// A bucket with this name exists.
+    BucketExists,
+    /// The bucket still has objects, versions or delete markers.
+    BucketNotEmpty,
+    /// The store has its maximum number of buckets.
+    TooManyBuckets,
+    /// The key has no object.
+    NoObject,
+    /// The key has no such version.
+    NoVersion,
+    /// The multipart upload does not exist, or has ended.
+    NoUpload,
+    /// A part of a multipart upload is missing, or was replaced.
+    PartChanged,
+    /// A condition of the request is false.
+    ConditionFailed,
+    /// The store has failed. With the kind `Uncertain`, the operation may have taken effect.
+    Store(Error),
+}
+
+impl From<Error> for ObjectError {
+    fn from(error: Error) -> ObjectError {
+        ObjectError::Store(error)
+    }
+}
+
+/// Result of an operation on objects.
+pub type ObjectResult<T> = Result<T, ObjectError>;
+
+/// Gives access to the objects of the cluster.
+pub trait Objects: Send + Sync {
+    /// Returns a client whose long work counts for `user`. Needs a `Write` permit on the state machine
+    /// [`OBJECTS_GROUP`]. The protocol must check the grants for each name ([`ObjectName::resource`]).
+    ///
+    /// # Errors
+    /// `Bug` if the permit is for something else.
+    fn client(&self, permit: Permit, user: Option<&str>) -> Result<Arc<dyn ObjectClient>, Error>;
+}
+
+/// Reads and changes buckets and objects. Every method that names a bucket may fail with [`ObjectError::NoBucket`].
+#[async_trait]
+pub trait ObjectClient: Send + Sync {
+    /// Returns all buckets, ordered by name.
+    async fn buckets(&self) -> ObjectResult<Vec<BucketInfo>>;
+
+    /// Returns one bucket.
+    async fn bucket(&self, bucket: &str) -> ObjectResult<BucketInfo>;
+
+    /// Creates an empty bucket.
+    async fn create_bucket(&self, bucket: &str) -> ObjectResult<()>;
+
+    /// Deletes a bucket that has no objects, and aborts its multipart uploads.
+    async fn delete_bucket(&self, bucket: &str) -> ObjectResult<()>;
+
+    /// Changes settings of a bucket, all at once.
+    async fn change_bucket(&self, bucket: &str, changes: Vec<BucketChange>) -> ObjectResult<()>;
+
+    /// Returns a document that [`BucketChange::Document`] has stored.
+    async fn bucket_document(&self, bucket: &str, kind: &'static str) -> ObjectResult<Option<Bytes>>;
+
+    /// Returns a version of an object, by default the newest one. The version may be a delete marker.
+    async fn find(&self, name: &ObjectName, version: Option<VersionId>) -> ObjectResult<FoundObject>;
+
+    /// Begins to read a range that lies within the content. The content stays readable for some minutes after its
+    /// last object was deleted.
+    fn read(&self, content: ObjectContent, range: Range<u64>) -> Box<dyn ContentReader>;
+
+    /// Returns the parts of content that a multipart upload has created, in their order. Other content has none.
+    async fn parts_of(&self, content: &ObjectContent) -> ObjectResult<Vec<ObjectPart>>;
+
+    /// Fails as a write with these conditions would fail now. A protocol calls this before it receives many bytes.
+    async fn check_write(&self, name: &ObjectName, conditions: &WriteConditions) -> ObjectResult<()>;
+
+    /// Begins to write about `expected_bytes` of new content for the object `name`. Fails as busy if too few nodes are
+    /// alive and have space.
+    async fn write(&self, name: &ObjectName, expected_bytes: u64) -> ObjectResult<Box<dyn ContentWriter>>;
+
+    /// Stores an object that shares `size` bytes of content with another one. Fails with `NoObject` if the content has
+    /// been deleted.
+    async fn copy(
+        &self,
+        write: ObjectWrite,
+        content: ObjectContent,
+        size: u64,
+    ) -> ObjectResult<ObjectVersion>;
+
+    /// Deletes objects or versions, and returns the outcome of each. The deletions are not atomic together.
+    async fn delete(
+        &self,
+        bucket: &str,
+        deletions: Vec<ObjectDeletion>,
+    ) -> ObjectResult<Vec<ObjectResult<DeletedObject>>>;
+
+    /// Replaces the tags of a version, and returns the version. A delete marker stays unchanged.
+    async fn set_tags(
+        &self,
+        name: &ObjectName,
+        version: Option<VersionId>,
+        tags: Vec<(String, String)>,
+    ) -> ObjectResult<ObjectVersion>;
+
+    /// Lists the newest version of each key, unless it is a delete marker.
+    async fn list(&self, query: ListQuery) -> ObjectResult<ObjectListing<ListedObject>>;
+
+    /// Lists all versions and delete markers, the newest of each key first. With `after_version`, the list begins
+    /// with the older versions of the key [`ListQuery::after`].
+    async fn list_versions(
+        &self,
+        query: ListQuery,
+        after_version: Option<VersionId>,
+    ) -> ObjectResult<ObjectListing<ListedObject>>;
+
+    /// Begins a multipart upload.
+    async fn create_upload(
+        &self,
+        name: &ObjectName,
+        description: ObjectDescription,
+    ) -> ObjectResult<UploadId>;
+
+    /// Returns a multipart upload, and up to `limit` of its parts with numbers above `after`.
+    async fn find_upload(
+        &self,
+        name: &ObjectName,
+        upload: UploadId,
+        after: u32,
+        limit: usize,
+    ) -> ObjectResult<(MultipartUpload, Vec<ObjectPart>)>;
+
+    /// Ends a multipart upload, and stores an object that consists of these parts. Deletes the other parts.
+    async fn complete_upload(
+        &self,
+        write: ObjectWrite,
+        upload: UploadId,
+        parts: Vec<ObjectPart>,
+    ) -> ObjectResult<ObjectVersion>;
+
+    /// Ends a multipart upload, and deletes its parts.
+    async fn abort_upload(&self, name: &ObjectName, upload: UploadId) -> ObjectResult<()>;
+
+    /// Lists the multipart uploads, the oldest of each key first. With `after_upload`, the list begins with the later
+    /// uploads of the key [`ListQuery::after`].
+    async fn list_uploads(
+        &self,
+        query: ListQuery,
+        after_upload: Option<UploadId>,
+    ) -> ObjectResult<ObjectListing<MultipartUpload>>;
+}
+
+/// Reads a range of an object's content. It keeps about 512 KiB in memory.
+#[async_trait]
+pub trait ContentReader: Send {
+    /// Returns the next bytes, which have passed their checksum. Returns `None` at the end of the range.
+    ///
+    /// # Errors
+    /// `Corrupt` if no node has a good copy. Another error if a node that is down may have one.
+    async fn next(&mut self) -> Result<Option<Bytes>, Error>;
+}
+
+/// Writes new content. It keeps about 512 KiB in memory. Dropping the writer deletes what it has written.
+#[async_trait]
+pub trait ContentWriter: Send {
+    /// Appends bytes. After an error, the writer must be dropped.
+    async fn write(&mut self, bytes: &[u8]) -> Result<(), Error>;
+
+    /// Stores the content as an object.
+    async fn put_object(self: Box<Self>, write: ObjectWrite) -> ObjectResult<ObjectVersion>;
+
+    /// Stores the content as a part of a multipart upload. Replaces an earlier part with the same number.
+    async fn put_part(
+        self: Box<Self>,
+        upload: UploadId,
+        number: u32,
+        etag: String,
+        checksum: Option<ObjectChecksum>,
+    ) -> ObjectResult<ObjectPart>;
+}

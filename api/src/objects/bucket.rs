@@ -1,0 +1,64 @@
+//! Describes buckets and their settings.
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+/// A bucket.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BucketInfo {
+    /// Name, unique in the cluster.
+    pub name: String,
+    /// Time of the creation, in microseconds since 1970.
+    pub created_us: u64,
+    /// Says whether the bucket keeps the versions of its objects.
+    pub versioning: Versioning,
+}
+
+/// Says whether a bucket keeps replaced and deleted objects as versions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Versioning {
+    /// The bucket has never kept versions.
+    Off,
+    /// Each write and each deletion adds a version.
+    Enabled,
+    /// A write or a deletion replaces the null version. The other versions stay.
+    Suspended,
+}
+
+/// A change of a bucket's settings.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum BucketChange {
+    /// Begins to keep versions, or with `false` suspends this.
+    Versioning(bool),
+    /// Stores or removes the document of one kind. Only the protocol knows its meaning.
+    Document(&'static str, Option<Bytes>),
+    /// Replaces the expiry rules.
+    Expiry(Vec<ExpiryRule>),
+}
+
+/// A rule by which the store deletes old objects, versions and uploads.
+///
+/// A period of days ends at the first midnight (UTC) after it. The store applies the rules about once an hour.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ExpiryRule {
+    /// The rule applies to keys with this prefix.
+    pub prefix: String,
+    /// The rule applies to objects that have all these tags.
+    pub tags: Vec<(String, String)>,
+    /// The rule applies to objects with more bytes than this.
+    pub larger_than: Option<u64>,
+    /// The rule applies to objects with fewer bytes than this.
+    pub smaller_than: Option<u64>,
+    /// Age at which an object is deleted, in days.
+    pub days: Option<u32>,
+    /// Time from which on objects are deleted, in microseconds since 1970.
+    pub from_us: Option<u64>,
+    /// Number of days after its replacement at which a version is deleted.
+    pub noncurrent_days: Option<u32>,
+    /// Number of the newest replaced versions that stay in any case.
+    pub kept_versions: u32,
+    /// `true` if a delete marker without older versions is removed at once.
+    pub removes_markers: bool,
+    /// Age at which a multipart upload is aborted, in days.
+    pub upload_days: Option<u32>,
+}

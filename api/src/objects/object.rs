@@ -1,0 +1,148 @@
+//! Describes objects, their versions, and the requests that change them.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use crate::{KeyInterval, ResourceName};
+
+/// Names an object.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ObjectName {
+    /// Name of the bucket. It contains no slash.
+    pub bucket: String,
+    /// Key in the bucket. It may contain any characters.
+    pub key: String,
+}
+
+impl ObjectName {
+    /// Returns the resource on which a user needs permissions to access this object.
+    pub fn resource(&self) -> ResourceName {
+        ResourceName::Data(crate::OBJECTS.to_owned(), KeyInterval::single(self.to_string().as_bytes()))
+    }
+
+    /// Returns the resource of all objects whose keys begin with this key. With an empty key, this is the bucket.
+    pub fn prefix_resource(&self) -> ResourceName {
+        ResourceName::Data(crate::OBJECTS.to_owned(), KeyInterval::prefix(self.to_string().as_bytes()))
+    }
+}
+
+impl std::fmt::Display for ObjectName {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}/{}", self.bucket, self.key)
+    }
+}
+
+/// Identifies a version among those of its key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct VersionId(pub u128);
+
+impl VersionId {
+    /// Id of the version that was written while its bucket kept no versions.
+    pub const NULL: VersionId = VersionId(0);
+}
+
+/// A checksum that a client has chosen. The store keeps it, and has its own checksums too.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ObjectChecksum {
+    /// Name of the algorithm, such as `CRC32`.
+    pub algorithm: String,
+    /// The checksum, big-endian. Empty while a multipart upload is in progress.
+    pub value: Bytes,
+    /// `true` if the checksum covers the checksums of the parts instead of the content.
+    pub is_composite: bool,
+}
+
+/// What a protocol stores with an object. The protocol limits the sizes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ObjectDescription {
+    /// Text that changes with the content, without quotes.
+    pub etag: String,
+    /// Checksum of the content.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub checksum: Option<ObjectChecksum>,
+    /// Content type, metadata of the user and the like, by the lower-case names of their HTTP headers.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub attributes: BTreeMap<String, String>,
+    /// Tags, each with its key and its value.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tags: Vec<(String, String)>,
+    /// The multipart upload that has created the content, and the number of its parts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub upload: Option<(u128, u32)>,
+}
+
+/// A version of an object, or a delete marker.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ObjectVersion {
+    /// Id of the version.
+    pub id: VersionId,
+    /// Time of the write, in microseconds since 1970. It is later than that of the key's previous version.
+    pub modified_us: u64,
+    /// Size of the content, in bytes.
+    pub size: u64,
+    /// `true` if the version records a deletion.
+    pub is_delete_marker: bool,
+    /// Everything that the protocol has stored with the object.
+    pub description: ObjectDescription,
+}
+
+/// The bytes of an object.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ObjectContent {
+    /// The bytes themselves, if they are few.
+    Inline(Bytes),
+    /// The id of the bytes in the store.
+    Stored(u128),
+}
+
+/// A version with its content.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FoundObject {
+    /// The version.
+    pub version: ObjectVersion,
+    /// The content. It is empty for a delete marker.
+    pub content: ObjectContent,
+    /// `true` if the bucket keeps versions, or has kept them.
+    pub is_versioned: bool,
+}
+
+/// Conditions that the commit of a change checks. A delete marker counts as no object.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct WriteConditions {
+    /// The key must have an object with this ETag, or with any if this is `*`. Without an object, the error is
+    /// `NoObject`.
+    pub etag: Option<String>,
+    /// `true` if the key must have no object.
+    pub is_absent: bool,
+}
+
+/// A request to store an object.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ObjectWrite {
+    /// Name of the object.
+    pub name: ObjectName,
+    /// Everything that is stored with the object.
+    pub description: ObjectDescription,
+    /// Conditions on the key's newest version.
+    pub conditions: WriteConditions,
+}
+
+/// A request to delete an object. Without conditions, the deletion of a missing object succeeds.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ObjectDeletion {
+    /// Key of the object.
+    pub key: String,
+    /// The version that is removed for good. Without it, a bucket with versions gets a delete marker.
+    pub version: Option<VersionId>,
+    /// Conditions on that version, or on the newest one.
+    pub conditions: WriteConditions,
+}
+
+/// The outcome of a deletion.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct DeletedObject {
+    /// The delete marker that was added or removed.
+    pub delete_marker: Option<VersionId>,
+}

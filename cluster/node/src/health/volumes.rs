@@ -1,0 +1,42 @@
+//! Finds the problems of the volumes of objects.
+
+use std::collections::BTreeSet;
+
+use api::ReplicaSet;
+use catalog::{removal_guard::remains, replica_placement::next_volume_moves, replica_sets::list_names};
+
+use crate::census::Census;
+
+pub(super) fn problems(census: &Census) -> Vec<String> {
+    let cluster = &census.cluster;
+    let planned: BTreeSet<_> = next_volume_moves(cluster).iter().map(|step| step.group).collect();
+    let is_moving = |it: &ReplicaSet| it.is_moving() || planned.contains(&it.group);
+    let needs_node =
+        |it: &ReplicaSet| !is_moving(it) && !it.replicas.iter().all(|node| remains(&cluster.nodes, *node));
+    let is_down = |it: &ReplicaSet| !needs_node(it) && !it.replicas.iter().all(|node| cluster.is_live(*node));
+    let describe = |problem, has_problem: &dyn Fn(&ReplicaSet) -> bool| {
+        let count = cluster.volumes.iter().filter(|volume| has_problem(volume)).count();
+        (count > 0).then(|| format!("{count} volumes of objects {problem}"))
+    };
+    let of_volumes = [
+        describe("have a replica that is down", &is_down),
+        describe("are being moved", &is_moving),
+        describe("have lost a replica with a removed node: add a node", &needs_node),
+    ];
+    let mut problems: Vec<String> = of_volumes.into_iter().flatten().collect();
+
+    let behind =
+        list_names(census.reports.iter().filter(|(_, report)| report.chunks.is_behind).map(|(id, _)| id));
+    if !behind.is_empty() {
+        problems.push(format!("node {behind} must still check or fetch chunks of objects"));
+    }
+    let statuses = census.reports.values().map(|report| &report.chunks);
+    if let Some(count) = statuses.clone().map(|status| status.lost_chunks).max().filter(|count| *count > 0) {
+        let names = list_names(BTreeSet::from_iter(statuses.flat_map(|status| &status.lost_objects)));
+        problems.push(format!(
+            "at least {count} chunks have no good copy, so reads of some objects fail: delete or replace these objects and \
+             their copies, among them {names}"
+        ));
+    }
+    problems
+}

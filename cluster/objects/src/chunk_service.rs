@@ -1,0 +1,300 @@
+//! Executes requests about chunks on any node, including this one. Reads blocks from whichever node has a good copy.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use api::{Cluster, on_completion};
+use bytes::Bytes;
+use catalog::PublishedCatalog;
+use chunks::{Blocks, ChunkFolder, ChunkId, NewChunk, TRANSFER_BLOCKS, block_count};
+use core_types::{Error, ErrorKind, NodeId, is_injected};
+use rpc::{Rpc, ServiceId};
+use runtime::{Clock, compute::ComputeQueue, sync::Mutex};
+use tokio::sync::Semaphore;
+
+use crate::{local::LocalObjects, message::Request, settings::InjectedObjectBug};
+
+/// Number of threads that work on chunk files at the same time. Most of them wait for the disk.
+const THREADS: usize = 16;
+/// Number of calls with blocks that may wait for one node. Their bytes stay below the limit of the crate `rpc`.
+const CALLS_PER_NODE: usize = 14;
+/// Time limit of a call.
+const CALL_LIMIT: Duration = Duration::from_secs(15);
+/// Time limit of a call that copies a whole chunk.
+const FETCH_LIMIT: Duration = Duration::from_secs(60);
+/// Time without blocks after which an unfinished chunk is removed, because its writer has probably stopped.
+const IDLE_LIMIT: Duration = Duration::from_secs(120);
+
+/// The user for whom a request waits for a thread. `None` for the node itself, and for other nodes.
+pub(crate) type User<'a> = Option<&'a str>;
+
+/// A chunk that a writer has begun on this node.
+struct Unfinished {
+    /// `None` while a thread appends to the file.
+    file: Option<NewChunk>,
+    used_at: Duration,
+}
+
+pub(crate) struct ChunkService {
+    local: Arc<LocalObjects>,
+    published: Arc<PublishedCatalog>,
+    rpc: Arc<Rpc>,
+    clock: Clock,
+    threads: ComputeQueue,
+    unfinished: Mutex<BTreeMap<ChunkId, Unfinished>>,
+    calls: Mutex<BTreeMap<NodeId, Arc<Semaphore>>>,
+}
+
+impl ChunkService {
+    pub(crate) fn new(
+        local: Arc<LocalObjects>,
+        published: Arc<PublishedCatalog>,
+        rpc: Arc<Rpc>,
+        clock: Clock,
+    ) -> ChunkService {
+        let (threads, (unfinished, calls)) = (ComputeQueue::new(THREADS), Default::default());
+        ChunkService { local, published, rpc, clock, threads, unfinished, calls }
+    }
+
+    /// Runs `work` on a thread that may wait for the disk.
+    pub(crate) async fn on_disk<T: Send + 'static>(
+        &self,
+        user: User<'_>,
+        work: impl FnOnce(&ChunkFolder) -> Result<T, Error> + Send + 'static,
+    ) -> Result<T, Error> {
+        let folder = self.local.folder.clone();
+        let done = self.threads.run(user, move || work(&folder)).await;
+        done.unwrap_or_else(|| Err(Error::uncertain("the work on a chunk was interrupted")))
+    }
+
+    /// Executes a request on `node`, and returns the answer.
+    pub(crate) async fn call(&self, node: NodeId, user: User<'_>, request: Request) -> Result<Bytes, Error> {
+        if node == self.published.local {
+            self.execute(user, request).await
+        } else {
+            self.send(node, request).await
+        }
+    }
+
+    async fn send(&self, node: NodeId, request: Request) -> Result<Bytes, Error> {
+        let calls =
+            self.calls.lock().entry(node).or_insert_with(|| Arc::new(Semaphore::new(CALLS_PER_NODE))).clone();
+        let permit = match request {
+            Request::Append(_) | Request::Read { .. } => calls.acquire_owned().await.ok(),
+            _ => None,
+        };
+        let limit = if matches!(request, Request::Fetch { .. }) { FETCH_LIMIT } else { CALL_LIMIT };
+        let (completion, answer) = api::completion();
+        // The call keeps its permit even if this future is dropped.
+        let release = on_completion(move |answer| {
+            drop(permit);
+            completion.complete(answer);
+        });
+        self.rpc.call(node, ServiceId::Chunks, request.encode(), limit, release);
+        answer.await
+    }
+
+    /// Executes the request of another node.
+    pub(crate) async fn serve(&self, mut request: Request) -> Result<Bytes, Error> {
+        if let Request::Append(blocks) = &mut request {
+            blocks.check()?;
+            blocks.stored = self.aligned(&blocks.stored);
+        }
+        self.execute(None, request).await
+    }
+
+    /// Copies checked blocks to a buffer whose write can bypass the page cache.
+    fn aligned(&self, stored: &[u8]) -> Bytes {
+        let mut buffer = self.local.folder.buffers().take();
+        buffer.truncate(stored.len());
+        buffer.copy_from_slice(stored);
+        Bytes::from_owner(buffer)
+    }
+
+    async fn execute(&self, user: User<'_>, request: Request) -> Result<Bytes, Error> {
+        match request {
+            Request::Begin { chunk, expected_bytes } => {
+                let file =
+                    Some(self.on_disk(user, move |folder| folder.create(chunk, expected_bytes)).await?);
+                self.unfinished
+                    .lock()
+                    .insert(chunk, Unfinished { file, used_at: self.clock.time_since_boot() });
+            }
+            Request::Append(blocks) => self.append(user, blocks).await?,
+            Request::Abort(chunk) => self.abort(vec![chunk]).await?,
+            Request::Discard(chunk) => {
+                self.abort(vec![chunk]).await?;
+                self.on_disk(user, move |folder| folder.remove(chunk)).await?;
+            }
+            Request::Read { chunk, first, count } => {
+                return Ok(self.read_local(user, chunk, first, count).await?.stored);
+            }
+            Request::Fetch { chunk, size } => {
+                if !self
+                    .on_disk(user, move |folder| Ok(folder.contains(chunk)? && folder.sync().is_ok()))
+                    .await?
+                {
+                    self.fetch(chunk, size).await?;
+                }
+            }
+        }
+        Ok(Bytes::new())
+    }
+
+    async fn append(&self, user: User<'_>, blocks: Blocks) -> Result<(), Error> {
+        let (chunk, is_end, bytes) = (blocks.chunk, blocks.is_end, blocks.stored.len());
+        let file = self.unfinished.lock().get_mut(&chunk).and_then(|it| it.file.take());
+        let mut file =
+            file.ok_or_else(|| Error::busy("a node has restarted, or has stopped waiting for this upload"))?;
+        let appended = self.on_disk(user, move |_| file.append(&blocks).map(|()| file)).await;
+        let mut unfinished = self.unfinished.lock();
+        if unfinished.remove(&chunk).is_none() || is_end {
+            drop(unfinished);
+            appended?;
+        } else {
+            unfinished
+                .insert(chunk, Unfinished { file: Some(appended?), used_at: self.clock.time_since_boot() });
+        }
+        metrics::counter!("holdfast_objects_written_bytes_total").increment(bytes as u64);
+        Ok(())
+    }
+
+    async fn abort(&self, chunks: Vec<ChunkId>) -> Result<(), Error> {
+        let files: Vec<_> = chunks.iter().filter_map(|chunk| self.unfinished.lock().remove(chunk)).collect();
+        if files.is_empty() {
+            return Ok(());
+        }
+        let remove = move |_: &ChunkFolder| {
+            drop(files);
+            Ok(())
+        };
+        self.on_disk(None, remove).await
+    }
+
+    /// Removes the unfinished chunks that have got no blocks for a long time.
+    pub(crate) async fn abort_idle(&self) -> Result<(), Error> {
+        let now = self.clock.time_since_boot();
+        let idle = self
+            .unfinished
+            .lock()
+            .iter()
+            .filter(|(_, it)| it.used_at + IDLE_LIMIT < now)
+            .map(|(id, _)| *id)
+            .collect();
+        self.abort(idle).await
+    }
+
+    /// Reads and checks blocks of the local copy. Remembers a missing or damaged copy, which the repairer then replaces.
+    pub(crate) async fn read_local(
+        &self,
+        user: User<'_>,
+        chunk: ChunkId,
+        first: u32,
+        count: u32,
+    ) -> Result<Blocks, Error> {
+        let checks = !is_injected!(self.local.settings.injected_bug, InjectedObjectBug::UncheckedBlocks);
+        let read = move |folder: &ChunkFolder| {
+            let blocks = folder.read(chunk, first, count)?;
+            if checks { blocks.check().map(|()| blocks) } else { Ok(blocks) }
+        };
+        let blocks = self.on_disk(user, read).await.inspect_err(|cause| {
+            let cluster = self.published.cluster();
+            let is_owner = cluster
+                .volumes
+                .get(chunk.volume as usize)
+                .is_some_and(|it| it.replicas.contains(&cluster.local));
+            if cause.kind != ErrorKind::NotFound {
+                tracing::warn!("cannot read the local copy of a chunk: {cause}");
+            }
+            if is_owner {
+                self.local.note_defect(chunk, None);
+            }
+        })?;
+        metrics::counter!("holdfast_objects_read_bytes_total").increment(blocks.stored.len() as u64);
+        Ok(blocks)
+    }
+
+    /// Reads all of the local copy, and returns whether it is good. Waits for `pause(bytes)` after each read.
+    pub(crate) async fn check_local(&self, chunk: ChunkId, pause: impl Fn(usize) -> Duration) -> bool {
+        let mut next = Some(0);
+        while let Some(first) = next {
+            let Ok(blocks) = self.read_local(None, chunk, first, TRANSFER_BLOCKS).await else { return false };
+            next = (!blocks.is_end).then(|| blocks.next());
+            let pause = pause(blocks.stored.len());
+            drop(blocks);
+            if !pause.is_zero() {
+                runtime::time::sleep(pause).await;
+            }
+        }
+        true
+    }
+
+    /// Returns `count` checked blocks of a chunk with `size` bytes of data, and the node that had them. Asks `preferred`
+    /// first, if it is an owner.
+    ///
+    /// # Errors
+    /// `Corrupt` if each node of the cluster has answered that it has no good copy. Otherwise `Busy`.
+    pub(crate) async fn read(
+        &self,
+        user: User<'_>,
+        (chunk, size): (ChunkId, u64),
+        (first, count): (u32, u32),
+        preferred: Option<NodeId>,
+    ) -> Result<(Blocks, NodeId), Error> {
+        let cluster = self.published.cluster();
+        let mut doubt =
+            cluster.members().find(|it| !cluster.is_live(it.id)).map(|it| format!("node {} is down", it.id));
+        for node in sources(&cluster, chunk, preferred) {
+            let read = if node == cluster.local {
+                self.read_local(user, chunk, first, count).await
+            } else {
+                self.send(node, Request::Read { chunk, first, count }).await.and_then(|stored| {
+                    let blocks = Blocks { chunk, first, is_end: first + count == block_count(size), stored };
+                    blocks.check().map(|()| blocks)
+                })
+            };
+            match read {
+                Ok(blocks) if blocks.next() == first + count => return Ok((blocks, node)),
+                Err(cause) if !matches!(cause.kind, ErrorKind::NotFound | ErrorKind::Corrupt) => {
+                    doubt = Some(cause.to_string());
+                }
+                _ => {}
+            }
+        }
+        Err(match doubt {
+            Some(doubt) => {
+                Error::busy(format!("no good copy of the chunk {chunk} can be read at present: {doubt}"))
+            }
+            None => Error::corrupt(format!("no node has a good copy of the chunk {chunk}")),
+        })
+    }
+
+    /// Creates or replaces the local copy of a chunk. Fails like [`ChunkService::read`], or if the disk does.
+    pub(crate) async fn fetch(&self, chunk: ChunkId, size: u64) -> Result<(), Error> {
+        let (mut file, mut source) =
+            (self.on_disk(None, move |folder| folder.create(chunk, size)).await?, None);
+        let end = block_count(size);
+        for first in (0..end).step_by(TRANSFER_BLOCKS as usize) {
+            let (blocks, node) =
+                self.read(None, (chunk, size), (first, TRANSFER_BLOCKS.min(end - first)), source).await?;
+            let blocks = Blocks { stored: self.aligned(&blocks.stored), ..blocks };
+            file = self.on_disk(None, move |_| file.append(&blocks).map(|()| file)).await?;
+            source = Some(node);
+        }
+        metrics::counter!("holdfast_objects_fetched_bytes_total").increment(size);
+        Ok(())
+    }
+}
+
+/// Returns the live nodes in the order in which they are asked for a chunk. Owners come first, and among them this node
+/// last unless it is preferred. The other nodes follow, because the volume may just have moved.
+fn sources(cluster: &Cluster, chunk: ChunkId, preferred: Option<NodeId>) -> Vec<NodeId> {
+    let volume = cluster.volumes.get(chunk.volume as usize);
+    let mut nodes: Vec<NodeId> =
+        cluster.members().map(|node| node.id).filter(|node| cluster.is_live(*node)).collect();
+    let turn = chunk.number as usize % nodes.len().max(1);
+    nodes.rotate_left(turn);
+    let is_owner = |node: &NodeId| volume.is_some_and(|volume| volume.replicas.contains(node));
+    let order = |node: &NodeId| (!is_owner(node), Some(*node) != preferred, *node == cluster.local);
+    nodes.sort_by_key(order);
+    nodes
+}

@@ -1,0 +1,230 @@
+//! Implements [`api::ObjectClient`]. Most operations are one transaction on the index.
+
+use std::{ops::Range, sync::Arc};
+
+use api::{
+    BucketChange, BucketInfo, ContentReader, ContentWriter, DeletedObject, FoundObject, ListQuery,
+    ListedObject, MultipartUpload, ObjectClient, ObjectContent, ObjectDeletion, ObjectDescription,
+    ObjectListing, ObjectName, ObjectPart, ObjectResult, ObjectVersion, ObjectWrite, UploadId, VersionId,
+    WriteConditions,
+};
+use async_trait::async_trait;
+use bytes::Bytes;
+use core_types::is_injected;
+
+use crate::{
+    context::Context,
+    index::{
+        Freshness, Index, buckets, contents,
+        listing::{self, Shown},
+        transaction::{IndexResult, IndexTransaction},
+        uploads, versions,
+    },
+    reader::Reader,
+    records::Bucket,
+    settings::InjectedObjectBug,
+    writer::Writer,
+};
+
+/// Total length of the keys that one transaction deletes, in bytes. It limits their number and their directories.
+const DELETED_KEY_BYTES: usize = 8 << 10;
+/// Length that each such key counts at least, in bytes.
+const KEY_COST_BYTES: usize = 64;
+
+pub(crate) struct Client {
+    pub(crate) context: Arc<Context>,
+    pub(crate) index: Index,
+}
+
+impl Client {
+    async fn run<T: Send + 'static>(
+        &self,
+        body: impl Fn(&mut IndexTransaction) -> IndexResult<T> + Send + Sync + 'static,
+    ) -> ObjectResult<T> {
+        let is_stale = is_injected!(self.context.local.settings.injected_bug, InjectedObjectBug::StaleIndex);
+        self.index.run(if is_stale { Freshness::Local } else { Freshness::Current }, body).await
+    }
+
+    /// Runs `body` with the bucket and the key of `name`.
+    async fn run_on<T: Send + 'static>(
+        &self,
+        name: &ObjectName,
+        body: impl Fn(&mut IndexTransaction, &Bucket, &str) -> IndexResult<T> + Send + Sync + 'static,
+    ) -> ObjectResult<T> {
+        let name = name.clone();
+        self.run(move |it| buckets::find(it, &name.bucket).and_then(|bucket| body(it, &bucket, &name.key)))
+            .await
+    }
+}
+
+#[async_trait]
+impl ObjectClient for Client {
+    async fn buckets(&self) -> ObjectResult<Vec<BucketInfo>> {
+        self.run(|it| buckets::list(it)).await
+    }
+
+    async fn bucket(&self, bucket: &str) -> ObjectResult<BucketInfo> {
+        let name = bucket.to_owned();
+        self.run(move |it| Ok(buckets::find(it, &name)?.info)).await
+    }
+
+    async fn create_bucket(&self, bucket: &str) -> ObjectResult<()> {
+        let name = bucket.to_owned();
+        self.run(move |it| buckets::create(it, &name)).await
+    }
+
+    async fn delete_bucket(&self, bucket: &str) -> ObjectResult<()> {
+        loop {
+            let name = bucket.to_owned();
+            if self.run(move |it| buckets::delete(it, &name)).await? {
+                return Ok(());
+            }
+        }
+    }
+
+    async fn change_bucket(&self, bucket: &str, changes: Vec<BucketChange>) -> ObjectResult<()> {
+        let name = bucket.to_owned();
+        self.run(move |it| buckets::change(it, &name, &changes)).await
+    }
+
+    async fn bucket_document(&self, bucket: &str, kind: &'static str) -> ObjectResult<Option<Bytes>> {
+        let name = bucket.to_owned();
+        self.run(move |it| buckets::document(it, &name, kind)).await
+    }
+
+    async fn find(&self, name: &ObjectName, version: Option<VersionId>) -> ObjectResult<FoundObject> {
+        let name = name.clone();
+        self.run(move |it| versions::find(it, &name, version)).await
+    }
+
+    fn read(&self, content: ObjectContent, range: Range<u64>) -> Box<dyn ContentReader> {
+        Box::new(Reader::new(self.context.clone(), self.index.clone(), content, range))
+    }
+
+    async fn parts_of(&self, content: &ObjectContent) -> ObjectResult<Vec<ObjectPart>> {
+        let ObjectContent::Stored(id) = *content else { return Ok(Vec::new()) };
+        self.index.run(Freshness::Local, move |it| contents::parts(it, id)).await
+    }
+
+    async fn check_write(&self, name: &ObjectName, conditions: &WriteConditions) -> ObjectResult<()> {
+        let (name, conditions) = (name.clone(), conditions.clone());
+        self.run(move |it| versions::check_write(it, &name, &conditions)).await
+    }
+
+    async fn write(&self, name: &ObjectName, expected_bytes: u64) -> ObjectResult<Box<dyn ContentWriter>> {
+        Ok(Box::new(
+            Writer::begin(self.context.clone(), self.index.clone(), name.clone(), expected_bytes).await?,
+        ))
+    }
+
+    async fn copy(
+        &self,
+        write: ObjectWrite,
+        content: ObjectContent,
+        size: u64,
+    ) -> ObjectResult<ObjectVersion> {
+        self.run(move |it| contents::share(it, &content).and_then(|id| versions::put(it, &write, id, size)))
+            .await
+    }
+
+    async fn delete(
+        &self,
+        bucket: &str,
+        deletions: Vec<ObjectDeletion>,
+    ) -> ObjectResult<Vec<ObjectResult<DeletedObject>>> {
+        let (mut deletions, mut outcomes) = (deletions.into_iter().peekable(), Vec::new());
+        while deletions.peek().is_some() {
+            let (mut batch, mut bytes, name) = (Vec::new(), 0, bucket.to_owned());
+            while let Some(deletion) = deletions.next_if(|_| bytes < DELETED_KEY_BYTES) {
+                bytes += KEY_COST_BYTES.max(deletion.key.len());
+                batch.push(deletion);
+            }
+            let count = batch.len();
+            let delete = move |it: &mut IndexTransaction| {
+                let bucket = buckets::find(it, &name)?;
+                batch
+                    .iter()
+                    .map(|deletion| versions::delete(it, &bucket, deletion))
+                    .collect::<IndexResult<Vec<_>>>()
+            };
+            match self.run(delete).await {
+                Ok(done) => outcomes.extend(done),
+                Err(error) if outcomes.is_empty() => return Err(error),
+                // The earlier deletions have happened, so the caller needs their outcomes.
+                Err(error) => {
+                    outcomes.extend(std::iter::repeat_n(Err(error), count + deletions.by_ref().count()))
+                }
+            }
+        }
+        Ok(outcomes)
+    }
+
+    async fn set_tags(
+        &self,
+        name: &ObjectName,
+        version: Option<VersionId>,
+        tags: Vec<(String, String)>,
+    ) -> ObjectResult<ObjectVersion> {
+        let name = name.clone();
+        self.run(move |it| versions::set_tags(it, &name, version, &tags)).await
+    }
+
+    async fn list(&self, query: ListQuery) -> ObjectResult<ObjectListing<ListedObject>> {
+        self.run(move |it| listing::objects(it, &query, Shown::Objects)).await
+    }
+
+    async fn list_versions(
+        &self,
+        query: ListQuery,
+        after: Option<VersionId>,
+    ) -> ObjectResult<ObjectListing<ListedObject>> {
+        self.run(move |it| listing::objects(it, &query, Shown::Versions { after })).await
+    }
+
+    async fn create_upload(
+        &self,
+        name: &ObjectName,
+        description: ObjectDescription,
+    ) -> ObjectResult<UploadId> {
+        self.run_on(name, move |it, bucket, key| uploads::create(it, bucket, key, description.clone())).await
+    }
+
+    async fn find_upload(
+        &self,
+        name: &ObjectName,
+        upload: UploadId,
+        after: u32,
+        limit: usize,
+    ) -> ObjectResult<(MultipartUpload, Vec<ObjectPart>)> {
+        let find = move |it: &mut IndexTransaction, bucket: &Bucket, key: &str| {
+            Ok((uploads::find(it, bucket, key, upload)?, uploads::parts(it, upload, after, limit)?))
+        };
+        self.run_on(name, find).await
+    }
+
+    async fn complete_upload(
+        &self,
+        write: ObjectWrite,
+        upload: UploadId,
+        parts: Vec<ObjectPart>,
+    ) -> ObjectResult<ObjectVersion> {
+        let (name, size) = (write.name.clone(), parts.iter().map(|part| part.size).sum());
+        let complete = move |it: &mut IndexTransaction, bucket: &Bucket, key: &str| {
+            let content = uploads::complete(it, bucket, key, upload, &parts)?;
+            versions::put(it, &write, content, size)
+        };
+        self.run_on(&name, complete).await
+    }
+
+    async fn abort_upload(&self, name: &ObjectName, upload: UploadId) -> ObjectResult<()> {
+        self.run_on(name, move |it, bucket, key| uploads::abort(it, bucket, key, upload)).await
+    }
+
+    async fn list_uploads(
+        &self,
+        query: ListQuery,
+        after: Option<UploadId>,
+    ) -> ObjectResult<ObjectListing<MultipartUpload>> {
+        self.run(move |it| listing::uploads(it, &query, after)).await
+    }
+}

@@ -1,0 +1,121 @@
+//! Holds what the clients and the background work of one node share.
+
+use std::sync::Arc;
+
+use api::{Cluster, NodeState, completion};
+use catalog::{CatalogCommand, CommandProposer, PublishedCatalog, replica_placement};
+use core_types::Error;
+use futures_util::future::BoxFuture;
+use replicated_state::GroupClient;
+use rpc::Rpc;
+use runtime::{Clock, Entropy};
+use tokio::sync::mpsc;
+
+use crate::{
+    chunk_service::ChunkService,
+    index::{
+        Freshness, Index,
+        copies::{self, RemovedNodes},
+    },
+    local::LocalObjects,
+    registration::{Registration, Registrations},
+};
+
+/// Number of volumes. It limits the number of nodes over which the objects are spread evenly.
+const VOLUMES: usize = 64;
+
+/// The parts of a node that the objects need.
+pub struct ObjectsHost {
+    /// The Raft group [`api::OBJECTS_GROUP`].
+    pub group: GroupClient,
+    /// The catalog, as this node knows it.
+    pub published: Arc<PublishedCatalog>,
+    /// Changes the catalog.
+    pub catalog: Arc<dyn CommandProposer>,
+    /// Calls to other nodes, in the class for chunks.
+    pub rpc: Arc<Rpc>,
+    /// The node's clock.
+    pub clock: Clock,
+    /// The node's random numbers.
+    pub entropy: Entropy,
+}
+
+pub(crate) struct Context {
+    pub(crate) host: ObjectsHost,
+    pub(crate) local: Arc<LocalObjects>,
+    pub(crate) index: Index,
+    pub(crate) chunks: ChunkService,
+    pub(crate) registrations: Registrations,
+    jobs: mpsc::UnboundedSender<BoxFuture<'static, ()>>,
+}
+
+impl Context {
+    /// Returns the context, and the jobs that the background work must run.
+    pub(crate) fn new(
+        local: Arc<LocalObjects>,
+        host: ObjectsHost,
+    ) -> (Context, mpsc::UnboundedReceiver<BoxFuture<'static, ()>>) {
+        let index = Index::new(local.kv.client(host.group.clone()), host.clock.clone(), host.entropy.clone());
+        let chunks =
+            ChunkService::new(local.clone(), host.published.clone(), host.rpc.clone(), host.clock.clone());
+        let (jobs, queued) = mpsc::unbounded_channel();
+        (Context { host, local, index, chunks, registrations: Registrations::default(), jobs }, queued)
+    }
+
+    /// Runs `job` in the background, unless the node is stopping. Needs no async runtime, so `Drop` may call it.
+    pub(crate) fn start_job(&self, job: impl Future<Output = ()> + Send + 'static) {
+        let _ = self.jobs.send(Box::pin(job));
+    }
+
+    pub(crate) fn cluster(&self) -> Arc<Cluster> {
+        self.host.published.cluster()
+    }
+
+    pub(crate) fn removed_nodes(&self) -> RemovedNodes {
+        self.cluster()
+            .nodes
+            .iter()
+            .filter(|node| node.state == NodeState::Removed)
+            .map(|node| node.id)
+            .collect()
+    }
+
+    pub(crate) async fn propose(&self, command: CatalogCommand) -> Result<(), Error> {
+        let (completion, applied) = completion();
+        self.host.catalog.propose_command(&command, completion);
+        // Clients may repeat their requests, whatever has become of the command.
+        applied.await.map(drop).map_err(|cause| Error::busy(cause.message))
+    }
+
+    /// Copies the placements of the volumes from the catalog to the index. They never return to an older state,
+    /// because the catalog is read after the index.
+    pub(crate) async fn copy_placements(&self) -> Result<(), Error> {
+        let before = self.index.run_task(Freshness::Current, |it| copies::placements(it)).await?;
+        let (completion, reached) = completion();
+        self.host.catalog.await_committed(completion);
+        reached.await?;
+        let after = self.cluster().volumes.clone();
+        self.index.run_task(Freshness::Local, move |it| copies::set_placements(it, &before, &after)).await
+    }
+
+    /// Returns the writer for a new upload. The first upload of a cluster creates the volumes.
+    pub(crate) async fn registration(&self) -> Result<Arc<Registration>, Error> {
+        let _turn = self.registrations.turn.lock().await;
+        if let Some(current) = self.registrations.current() {
+            return Ok(current);
+        }
+        if self.cluster().volumes.is_empty() {
+            self.propose(CatalogCommand::CreateVolumes(replica_placement::place_volumes(
+                &self.cluster(),
+                VOLUMES,
+            )))
+            .await?;
+        }
+        self.copy_placements().await?;
+        let registration = self.registrations.create(self.host.entropy.u64());
+        let (id, node) = (registration.id, self.host.published.local);
+        self.index.run_task(Freshness::Local, move |it| copies::open_writer(it, id, node)).await?;
+        self.registrations.set_current(registration.clone());
+        Ok(registration)
+    }
+}

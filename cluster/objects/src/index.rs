@@ -1,0 +1,139 @@
+//! Runs transactions on the index, and repeats them after conflicts.
+//!
+//! The modules below contain the bodies of the transactions. A body first runs on the calling thread. If it needs the
+//! disk or many records, it runs again on a compute thread.
+
+pub(crate) mod buckets;
+pub(crate) mod contents;
+pub(crate) mod copies;
+pub(crate) mod expiry;
+pub(crate) mod listing;
+#[cfg(test)]
+mod tests;
+pub(crate) mod transaction;
+mod tree;
+pub(crate) mod uploads;
+pub(crate) mod versions;
+
+use std::{any::Any, sync::Arc, time::Duration};
+
+use api::{ObjectError, ObjectResult, ReadTier};
+use core_types::Error;
+use kv::{KvClient, KvError, KvTransaction};
+use runtime::{Clock, Entropy, compute::ComputeQueue};
+use transaction::{IndexError, IndexResult, IndexState, IndexTransaction};
+
+/// Number of bodies that run on compute threads at the same time.
+const THREADS: usize = 4;
+/// Time for which a transaction is repeated after conflicts.
+const PATIENCE: Duration = Duration::from_secs(20);
+/// Upper bound of the random pause after a conflict, in microseconds. It doubles from the first value to the second.
+const PAUSES_US: (u64, u64) = (1_000, 200_000);
+
+type Output = Box<dyn Any + Send>;
+type Body = Arc<dyn Fn(&mut IndexTransaction) -> IndexResult<Output> + Send + Sync>;
+
+/// Selects the snapshot of a transaction. A commit is checked against all later commits in both cases.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Freshness {
+    /// The snapshot has all acknowledged commits.
+    Current,
+    /// The snapshot has all commits that earlier transactions of this process have seen.
+    Local,
+}
+
+/// Runs the transactions of one user, or of the node itself.
+#[derive(Clone)]
+pub(crate) struct Index {
+    kv: KvClient,
+    clock: Clock,
+    entropy: Entropy,
+    state: Arc<IndexState>,
+    threads: Arc<ComputeQueue>,
+    pub(crate) user: Option<Arc<str>>,
+}
+
+impl Index {
+    pub(crate) fn new(kv: KvClient, clock: Clock, entropy: Entropy) -> Index {
+        let (state, threads) = (Arc::new(IndexState::new(&entropy)), Arc::new(ComputeQueue::new(THREADS)));
+        Index { kv, clock, entropy, state, threads, user: None }
+    }
+
+    pub(crate) fn for_user(&self, user: Option<&str>) -> Index {
+        Index { user: user.map(Arc::from), ..self.clone() }
+    }
+
+    /// Runs `body` and commits its changes. An error of `body` discards them.
+    pub(crate) async fn run<T: Send + 'static>(
+        &self,
+        freshness: Freshness,
+        body: impl Fn(&mut IndexTransaction) -> IndexResult<T> + Send + Sync + 'static,
+    ) -> ObjectResult<T> {
+        // The box keeps the loop below from being compiled once for each body.
+        let output =
+            self.repeat(freshness, Arc::new(move |transaction| Ok(Box::new(body(transaction)?)))).await?;
+        Ok(*output.downcast().expect("the body has returned this type"))
+    }
+
+    /// Works like [`Index::run`], for a body whose only errors are those of the store.
+    pub(crate) async fn run_task<T: Send + 'static>(
+        &self,
+        freshness: Freshness,
+        body: impl Fn(&mut IndexTransaction) -> IndexResult<T> + Send + Sync + 'static,
+    ) -> Result<T, Error> {
+        self.run(freshness, body).await.map_err(|error| match error {
+            ObjectError::Store(error) => error,
+            other => Error::bug(format!("a task of the index has failed with {other:?}")),
+        })
+    }
+
+    async fn repeat(&self, mut freshness: Freshness, body: Body) -> ObjectResult<Output> {
+        let (deadline, mut pause_us) = (self.clock.time_since_boot() + PATIENCE, PAUSES_US.0);
+        loop {
+            let cause = match self.attempt(freshness, &body).await {
+                Ok(output) => return Ok(output),
+                Err(IndexError::Object(error)) => return Err(error),
+                Err(IndexError::Kv(cause)) => cause,
+            };
+            let may_repeat = matches!(cause, KvError::Conflict | KvError::SnapshotTooOld);
+            if !may_repeat || self.clock.time_since_boot() >= deadline {
+                return Err(store_error(cause).into());
+            }
+            metrics::counter!("holdfast_objects_conflicts_total").increment(1);
+            runtime::time::sleep(Duration::from_micros(self.entropy.below(pause_us))).await;
+            (freshness, pause_us) = (Freshness::Current, PAUSES_US.1.min(2 * pause_us));
+        }
+    }
+
+    async fn attempt(&self, freshness: Freshness, body: &Body) -> IndexResult<Output> {
+        let mut kv = match freshness {
+            Freshness::Current => self.kv.begin().await?,
+            Freshness::Local => self.kv.begin_local(),
+        };
+        let (start, now_us, state) = (kv.savepoint(), self.clock.wall_micros(), self.state.clone());
+        let body = body.clone();
+        let execute = move |kv: KvTransaction, tier| {
+            let mut transaction = IndexTransaction::new(kv, tier, now_us, state.clone());
+            (body(&mut transaction), transaction.kv)
+        };
+        let (mut output, mut kv) = execute(kv, ReadTier::Memory);
+        if matches!(output, Err(IndexError::Kv(KvError::WouldBlock))) {
+            kv.undo(start);
+            let executed = self.threads.run(self.user.as_deref(), move || execute(kv, ReadTier::Disk)).await;
+            (output, kv) = executed.ok_or_else(|| Error::busy("the transaction was interrupted"))?;
+        }
+        let output = output?;
+        kv.commit().await?;
+        Ok(output)
+    }
+}
+
+/// Converts an error of the index. Only an unknown outcome gets the kind `Uncertain`.
+pub(crate) fn store_error(cause: KvError) -> Error {
+    match cause {
+        KvError::Failed(error) => error,
+        KvError::TooLarge(message) => Error::invalid(message),
+        KvError::OutcomeUnknown(message) => Error::uncertain(message),
+        other => Error::busy(other.to_string()),
+    }
+}

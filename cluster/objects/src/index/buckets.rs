@@ -1,0 +1,87 @@
+//! Creates, changes and deletes buckets.
+
+use api::{BucketChange, BucketInfo, MultipartUpload, ObjectError, Versioning};
+use bytes::Bytes;
+
+use super::{
+    transaction::{IndexResult, IndexTransaction},
+    uploads,
+};
+use crate::records::{self, BUCKET_COUNT, BUCKETS, Bucket};
+
+/// Maximum number of buckets, as at Amazon by default.
+const MAX_BUCKETS: u64 = 10_000;
+
+/// Returns a bucket, which must not change before the commit.
+pub(crate) fn find(transaction: &mut IndexTransaction, name: &str) -> IndexResult<Bucket> {
+    Ok(transaction.get_checked(&records::bucket(name))?.ok_or(ObjectError::NoBucket)?)
+}
+
+pub(crate) fn list(transaction: &IndexTransaction) -> IndexResult<Vec<BucketInfo>> {
+    let buckets = transaction.records::<Bucket>(BUCKETS, &[], usize::MAX)?;
+    Ok(buckets.into_iter().map(|(_, bucket)| bucket.info).collect())
+}
+
+pub(crate) fn create(transaction: &mut IndexTransaction, name: &str) -> IndexResult<()> {
+    if transaction.get::<Bucket>(&records::bucket(name))?.is_some() {
+        return Err(ObjectError::BucketExists.into());
+    }
+    let count = transaction.get(BUCKET_COUNT)?.unwrap_or(0);
+    if count >= MAX_BUCKETS {
+        return Err(ObjectError::TooManyBuckets.into());
+    }
+    transaction.put(BUCKET_COUNT, &(count + 1))?;
+    let info =
+        BucketInfo { name: name.to_owned(), created_us: transaction.now_us, versioning: Versioning::Off };
+    transaction.put(records::bucket(name), &Bucket { info, root: transaction.new_id() })
+}
+
+/// Takes a step in the deletion of an empty bucket. Returns `false` if it has only aborted some uploads.
+pub(crate) fn delete(transaction: &mut IndexTransaction, name: &str) -> IndexResult<bool> {
+    let bucket = find(transaction, name)?;
+    let (entries, all_uploads) = (records::entry(bucket.root, &[]), records::all_uploads(bucket.root));
+    if transaction.scan(&entries, &[])?.next().transpose()?.is_some() {
+        return Err(ObjectError::BucketNotEmpty.into());
+    }
+    if let Some((_, upload)) = transaction.records::<MultipartUpload>(&all_uploads, &[], 1)?.pop() {
+        return uploads::abort(transaction, &bucket, &upload.key, upload.id).map(|()| false);
+    }
+    transaction.check_prefix(&entries);
+    transaction.check_prefix(&all_uploads);
+    transaction.delete_prefix(&records::document(bucket.root, ""), usize::MAX)?;
+    transaction.delete(records::rules(name))?;
+    let count: u64 = transaction.get(BUCKET_COUNT)?.unwrap_or(0);
+    transaction.put(BUCKET_COUNT, &count.saturating_sub(1))?;
+    transaction.delete(records::bucket(name)).map(|()| true)
+}
+
+pub(crate) fn change(
+    transaction: &mut IndexTransaction,
+    name: &str,
+    changes: &[BucketChange],
+) -> IndexResult<()> {
+    let mut bucket = find(transaction, name)?;
+    for change in changes {
+        match change {
+            BucketChange::Versioning(true) => bucket.info.versioning = Versioning::Enabled,
+            BucketChange::Versioning(false) => bucket.info.versioning = Versioning::Suspended,
+            BucketChange::Document(kind, Some(text)) => {
+                transaction.put(records::document(bucket.root, kind), text)?
+            }
+            BucketChange::Document(kind, None) => transaction.delete(records::document(bucket.root, kind))?,
+            BucketChange::Expiry(rules) if rules.is_empty() => transaction.delete(records::rules(name))?,
+            BucketChange::Expiry(rules) => transaction.put(records::rules(name), rules)?,
+        }
+    }
+    // This write conflicts with all transactions that rely on the old settings, and with the bucket's deletion.
+    transaction.put(records::bucket(name), &bucket)
+}
+
+pub(crate) fn document(
+    transaction: &mut IndexTransaction,
+    name: &str,
+    kind: &str,
+) -> IndexResult<Option<Bytes>> {
+    let root = find(transaction, name)?.root;
+    transaction.get(&records::document(root, kind))
+}

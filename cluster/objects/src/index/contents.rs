@@ -1,0 +1,152 @@
+//! Creates, shares and releases contents.
+//!
+//! A content that loses a use stays in a queue for some time, so that running reads can finish. Inline content needs no
+//! such time, because a reader gets it together with its version.
+
+use api::{ObjectContent, ObjectError, ObjectPart};
+use core_types::Error;
+
+use super::{
+    copies::{self, RemovedNodes},
+    transaction::{IndexResult, IndexTransaction},
+};
+use crate::records::{self, Content, INLINE_BYTES, Layout, RELEASES, StoredVersion};
+
+/// Number of records after which a step of the release ends.
+const RELEASE_WORK: usize = 1_000;
+/// Number of contents in one record of the queue, and of the parts that a step moves to the queue.
+const RELEASE_BATCH: usize = 200;
+
+/// Stores a content with one use, and returns its id.
+pub(crate) fn create(transaction: &mut IndexTransaction, layout: Layout) -> IndexResult<u128> {
+    let id = transaction.new_id();
+    transaction.put(records::content(id), &Content { uses: 1, layout })?;
+    Ok(id)
+}
+
+/// Stores a content that takes over the uses of these parts.
+pub(super) fn join(transaction: &mut IndexTransaction, parts: &[ObjectPart]) -> IndexResult<u128> {
+    let (id, mut end) = (create(transaction, Layout::Parts)?, 0);
+    for part in parts {
+        end += part.size;
+        transaction.put(records::content_part(id, end, part.number), part)?;
+    }
+    Ok(id)
+}
+
+/// Returns the id of a content for one more use. Inline content is stored again.
+pub(crate) fn share(transaction: &mut IndexTransaction, content: &ObjectContent) -> IndexResult<u128> {
+    let id = match content {
+        ObjectContent::Inline(bytes) => return create(transaction, Layout::Inline(bytes.clone())),
+        ObjectContent::Stored(id) => *id,
+    };
+    let found = transaction.get::<Content>(&records::content(id))?.filter(|content| content.uses > 0);
+    let content = found.ok_or(ObjectError::NoObject)?;
+    transaction.put(records::content(id), &Content { uses: content.uses + 1, ..content })?;
+    Ok(id)
+}
+
+/// Returns the bytes of inline content, and otherwise the id.
+pub(super) fn open(transaction: &IndexTransaction, id: u128, size: u64) -> IndexResult<ObjectContent> {
+    if size <= INLINE_BYTES as u64
+        && let Layout::Inline(bytes) = layout_of(transaction, id)?
+    {
+        return Ok(ObjectContent::Inline(bytes));
+    }
+    Ok(ObjectContent::Stored(id))
+}
+
+fn layout_of(transaction: &IndexTransaction, id: u128) -> IndexResult<Layout> {
+    Ok(transaction
+        .get::<Content>(&records::content(id))?
+        .filter(|it| it.uses > 0)
+        .ok_or_else(deleted)?
+        .layout)
+}
+
+fn deleted() -> Error {
+    Error::not_found("the object was deleted while it was being read")
+}
+
+/// Returns the part of a content that contains the byte `offset`, and the offset at which this part begins.
+pub(crate) fn locate(transaction: &IndexTransaction, id: u128, offset: u64) -> IndexResult<(u64, Layout)> {
+    let layout = layout_of(transaction, id)?;
+    if !matches!(layout, Layout::Parts) {
+        return Ok((0, layout));
+    }
+    let (prefix, from) = (records::content_parts(id), records::content_part(id, offset + 1, 0));
+    let (key, part) = transaction.records::<ObjectPart>(&prefix, &from, 1)?.pop().ok_or_else(deleted)?;
+    let end = key[prefix.len()..].first_chunk().map_or(0, |end| u64::from_be_bytes(*end));
+    Ok((end.saturating_sub(part.size), layout_of(transaction, part.content)?))
+}
+
+pub(crate) fn parts(transaction: &IndexTransaction, id: u128) -> IndexResult<Vec<ObjectPart>> {
+    layout_of(transaction, id)?;
+    let parts = transaction.records(&records::content_parts(id), &[], usize::MAX)?;
+    Ok(parts.into_iter().map(|(_, part)| part).collect())
+}
+
+/// Ends the use of a content by a version.
+pub(super) fn release_version(transaction: &mut IndexTransaction, stored: &StoredVersion) -> IndexResult<()> {
+    let Some(id) = stored.content else { return Ok(()) };
+    match open(transaction, id, stored.version.size)? {
+        ObjectContent::Inline(_) => transaction.delete(records::content(id)),
+        ObjectContent::Stored(_) => release(transaction, &[id]),
+    }
+}
+
+/// Adds contents to the queue. Each of them loses one use later.
+pub(super) fn release(transaction: &mut IndexTransaction, ids: &[u128]) -> IndexResult<()> {
+    let now_us = transaction.now_us;
+    ids.chunks(RELEASE_BATCH)
+        .try_for_each(|ids| transaction.put(records::release(now_us, transaction.new_id()), &ids))
+}
+
+/// Takes one use from some of the contents that were queued before `until_us`. Returns whether there were any.
+pub(crate) fn release_due(
+    transaction: &mut IndexTransaction,
+    until_us: u64,
+    removed: &RemovedNodes,
+) -> IndexResult<bool> {
+    let end = records::release(until_us, 0);
+    let mut queued = transaction.records::<Vec<u128>>(RELEASES, &[], RELEASE_BATCH)?;
+    queued.retain(|(key, _)| key[..] < end[..]);
+    let has_work = !queued.is_empty();
+    for (key, mut ids) in queued {
+        while transaction.work() < RELEASE_WORK
+            && let Some(id) = ids.pop()
+        {
+            ids.extend(end_use(transaction, id, removed)?);
+        }
+        if !ids.is_empty() {
+            transaction.put(key, &ids)?;
+            break;
+        }
+        transaction.delete(key)?;
+    }
+    Ok(has_work)
+}
+
+/// Takes one use from a content. Returns the contents that must lose a use next.
+fn end_use(transaction: &mut IndexTransaction, id: u128, removed: &RemovedNodes) -> IndexResult<Vec<u128>> {
+    let key = records::content(id);
+    let Some(mut content) = transaction.get::<Content>(&key)? else { return Ok(Vec::new()) };
+    content.uses = content.uses.saturating_sub(1);
+    match &content.layout {
+        _ if content.uses > 0 => return transaction.put(key, &content).map(|()| Vec::new()),
+        Layout::Inline(_) => {}
+        Layout::Chunks(chunks) => {
+            chunks.iter().try_for_each(|(chunk, _)| copies::remove(transaction, *chunk, removed))?
+        }
+        Layout::Parts => {
+            let parts = transaction.records::<ObjectPart>(&records::content_parts(id), &[], RELEASE_BATCH)?;
+            if !parts.is_empty() {
+                parts.iter().try_for_each(|(key, _)| transaction.delete(&key[..]))?;
+                transaction.put(key, &content)?;
+                // The content itself comes again after these parts.
+                return Ok([id].into_iter().chain(parts.iter().map(|(_, part)| part.content)).collect());
+            }
+        }
+    }
+    transaction.delete(key).map(|()| Vec::new())
+}

@@ -1,0 +1,101 @@
+//! Begins, extends and ends multipart uploads.
+
+use std::collections::BTreeMap;
+
+use api::{MultipartUpload, ObjectDescription, ObjectError, ObjectPart, UploadId};
+
+use super::{
+    contents,
+    transaction::{IndexResult, IndexTransaction},
+};
+use crate::records::{self, Bucket};
+
+pub(crate) fn create(
+    transaction: &mut IndexTransaction,
+    bucket: &Bucket,
+    key: &str,
+    description: ObjectDescription,
+) -> IndexResult<UploadId> {
+    let id = UploadId(transaction.new_id());
+    let upload = MultipartUpload { id, key: key.to_owned(), created_us: transaction.now_us, description };
+    transaction.put(records::upload(bucket.root, key, id), &upload).map(|()| id)
+}
+
+/// Returns an upload, which must not end before the commit.
+pub(crate) fn find(
+    transaction: &mut IndexTransaction,
+    bucket: &Bucket,
+    key: &str,
+    id: UploadId,
+) -> IndexResult<MultipartUpload> {
+    Ok(transaction.get_checked(&records::upload(bucket.root, key, id))?.ok_or(ObjectError::NoUpload)?)
+}
+
+/// Returns up to `limit` parts with numbers above `after`.
+pub(crate) fn parts(
+    transaction: &IndexTransaction,
+    id: UploadId,
+    after: u32,
+    limit: usize,
+) -> IndexResult<Vec<ObjectPart>> {
+    let from = records::upload_part(id, after.saturating_add(1));
+    Ok(transaction
+        .records(&records::upload_parts(id), &from, limit)?
+        .into_iter()
+        .map(|(_, part)| part)
+        .collect())
+}
+
+/// Adds a part to an upload that [`find`] has returned. The part takes over one use of its content.
+pub(crate) fn put_part(
+    transaction: &mut IndexTransaction,
+    id: UploadId,
+    part: &ObjectPart,
+) -> IndexResult<()> {
+    let key = records::upload_part(id, part.number);
+    if let Some(replaced) = transaction.get::<ObjectPart>(&key)? {
+        contents::release(transaction, &[replaced.content])?;
+    }
+    transaction.put(key, part)
+}
+
+/// Ends an upload, and returns the id of a content that consists of the `chosen` parts.
+pub(crate) fn complete(
+    transaction: &mut IndexTransaction,
+    bucket: &Bucket,
+    key: &str,
+    id: UploadId,
+    chosen: &[ObjectPart],
+) -> IndexResult<u128> {
+    let mut unused = end(transaction, bucket, key, id)?;
+    if !chosen.iter().all(|part| unused.remove(&part.number) == Some(part.content)) {
+        return Err(ObjectError::PartChanged.into());
+    }
+    contents::release(transaction, &Vec::from_iter(unused.into_values()))?;
+    contents::join(transaction, chosen)
+}
+
+pub(crate) fn abort(
+    transaction: &mut IndexTransaction,
+    bucket: &Bucket,
+    key: &str,
+    id: UploadId,
+) -> IndexResult<()> {
+    let unused = end(transaction, bucket, key, id)?;
+    contents::release(transaction, &Vec::from_iter(unused.into_values()))
+}
+
+/// Deletes an upload and its parts. Returns the content of each part, by the part's number.
+fn end(
+    transaction: &mut IndexTransaction,
+    bucket: &Bucket,
+    key: &str,
+    id: UploadId,
+) -> IndexResult<BTreeMap<u32, u128>> {
+    find(transaction, bucket, key, id)?;
+    transaction.delete(records::upload(bucket.root, key, id))?;
+    transaction.check_prefix(&records::upload_parts(id));
+    let parts = parts(transaction, id, 0, usize::MAX)?;
+    parts.iter().try_for_each(|part| transaction.delete(records::upload_part(id, part.number)))?;
+    Ok(parts.iter().map(|part| (part.number, part.content)).collect())
+}

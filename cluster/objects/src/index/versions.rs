@@ -1,0 +1,226 @@
+//! Finds, adds and removes the versions of an object.
+//!
+//! Every change writes the object's entry. So two changes of one key conflict, and a condition still holds at the commit.
+
+use api::{
+    DeletedObject, FoundObject, ObjectContent, ObjectDeletion, ObjectDescription, ObjectError, ObjectName,
+    ObjectVersion, ObjectWrite, VersionId, Versioning, WriteConditions,
+};
+use bytes::Bytes;
+
+use super::{
+    buckets, contents,
+    transaction::{IndexResult, IndexTransaction},
+    tree,
+};
+use crate::records::{self, Bucket, Entry, StoredVersion};
+
+/// An object that has at least one version.
+struct Object {
+    /// Index keys of the directories on its path.
+    path: Vec<Vec<u8>>,
+    /// Index key of its entry.
+    key: Vec<u8>,
+    entry: Entry,
+}
+
+impl Object {
+    fn find(transaction: &mut IndexTransaction, bucket: &Bucket, key: &str) -> IndexResult<Option<Object>> {
+        let Some(mut path) = tree::find(transaction, bucket.root, key)? else { return Ok(None) };
+        let key = path.pop().unwrap_or_default();
+        Ok(transaction.get_checked(&key)?.map(|entry| Object { path, key, entry }))
+    }
+
+    /// Returns the version `id`, by default the newest one.
+    fn version(
+        &self,
+        transaction: &IndexTransaction,
+        id: Option<VersionId>,
+    ) -> IndexResult<Option<StoredVersion>> {
+        let Some(id) = id.filter(|id| *id != self.entry.newest.version.id) else {
+            return Ok(Some(self.entry.newest.clone()));
+        };
+        let Some(time_us) = time_of(&self.entry, id) else { return Ok(None) };
+        let older: Option<StoredVersion> = transaction.get(&records::older_version(&self.key, time_us))?;
+        Ok(older.filter(|older| older.version.id == id))
+    }
+
+    /// Removes a version for good.
+    fn remove(mut self, transaction: &mut IndexTransaction, removed: &StoredVersion) -> IndexResult<()> {
+        contents::release_version(transaction, removed)?;
+        let mut gone = removed.version.clone();
+        if removed.version.id == self.entry.newest.version.id {
+            let next =
+                transaction.records::<StoredVersion>(&records::older_versions(&self.key), &[], 1)?.pop();
+            let Some((_, next)) = next else {
+                self.path.push(self.key);
+                return tree::remove(transaction, &self.path);
+            };
+            gone = next.version.clone();
+            self.entry.newest = next;
+        }
+        transaction.delete(records::older_version(&self.key, gone.modified_us))?;
+        self.entry.older_null_us.take_if(|_| gone.id == VersionId::NULL);
+        transaction.put(self.key, &self.entry)
+    }
+}
+
+/// Returns the time that the version `id` has or had. Returns `None` for a null version that does not exist.
+pub(super) fn time_of(entry: &Entry, id: VersionId) -> Option<u64> {
+    match id {
+        _ if id == entry.newest.version.id => Some(entry.newest.version.modified_us),
+        VersionId::NULL => entry.older_null_us,
+        VersionId(id) => Some((id >> 64) as u64),
+    }
+}
+
+fn check(conditions: &WriteConditions, stored: Option<&StoredVersion>) -> Result<(), ObjectError> {
+    let version = stored.map(|stored| &stored.version).filter(|version| !version.is_delete_marker);
+    match (&conditions.etag, version) {
+        (Some(_), None) => Err(ObjectError::NoObject),
+        (Some(etag), Some(found)) if etag != "*" && *etag != found.description.etag => {
+            Err(ObjectError::ConditionFailed)
+        }
+        (_, Some(_)) if conditions.is_absent => Err(ObjectError::ConditionFailed),
+        _ => Ok(()),
+    }
+}
+
+/// Returns an object's version, and whether its bucket has versions.
+fn find_version(
+    transaction: &mut IndexTransaction,
+    name: &ObjectName,
+    id: Option<VersionId>,
+) -> IndexResult<(Object, StoredVersion, bool)> {
+    let bucket = buckets::find(transaction, &name.bucket)?;
+    let missing = || if id.is_some() { ObjectError::NoVersion } else { ObjectError::NoObject };
+    let object = Object::find(transaction, &bucket, &name.key)?.ok_or_else(missing)?;
+    let stored = object.version(transaction, id)?.ok_or_else(missing)?;
+    Ok((object, stored, bucket.info.versioning != Versioning::Off))
+}
+
+pub(crate) fn find(
+    transaction: &mut IndexTransaction,
+    name: &ObjectName,
+    id: Option<VersionId>,
+) -> IndexResult<FoundObject> {
+    let (_, stored, is_versioned) = find_version(transaction, name, id)?;
+    let content = match stored.content {
+        Some(content) => contents::open(transaction, content, stored.version.size)?,
+        None => ObjectContent::Inline(Bytes::new()),
+    };
+    Ok(FoundObject { version: stored.version, content, is_versioned })
+}
+
+pub(crate) fn check_write(
+    transaction: &mut IndexTransaction,
+    name: &ObjectName,
+    conditions: &WriteConditions,
+) -> IndexResult<()> {
+    let bucket = buckets::find(transaction, &name.bucket)?;
+    let object = Object::find(transaction, &bucket, &name.key)?;
+    Ok(check(conditions, object.as_ref().map(|object| &object.entry.newest))?)
+}
+
+/// Adds a version with `size` bytes. The version takes over one use of the content.
+pub(crate) fn put(
+    transaction: &mut IndexTransaction,
+    write: &ObjectWrite,
+    content: u128,
+    size: u64,
+) -> IndexResult<ObjectVersion> {
+    let bucket = buckets::find(transaction, &write.name.bucket)?;
+    let key = tree::create(transaction, bucket.root, &write.name.key)?;
+    let entry: Option<Entry> = transaction.get(&key)?;
+    check(&write.conditions, entry.as_ref().map(|entry| &entry.newest))?;
+    add(transaction, &bucket, (key, entry), write.description.clone(), Some((content, size)))
+}
+
+/// Adds the newest version to an entry. Without content, the version is a delete marker.
+fn add(
+    transaction: &mut IndexTransaction,
+    bucket: &Bucket,
+    (key, entry): (Vec<u8>, Option<Entry>),
+    description: ObjectDescription,
+    content: Option<(u128, u64)>,
+) -> IndexResult<ObjectVersion> {
+    let modified_us =
+        transaction.now_us.max(entry.as_ref().map_or(0, |entry| entry.newest.version.modified_us + 1));
+    let id = match bucket.info.versioning {
+        Versioning::Enabled => {
+            VersionId(u128::from(modified_us) << 64 | u128::from(transaction.new_id() as u64))
+        }
+        Versioning::Off | Versioning::Suspended => VersionId::NULL,
+    };
+    let mut older_null_us = None;
+    if let Some(Entry { newest, older_null_us: before }) = entry {
+        older_null_us = before;
+        if let Some(time_us) = older_null_us.take_if(|_| id == VersionId::NULL) {
+            let older_key = records::older_version(&key, time_us);
+            if let Some(replaced) = transaction.get(&older_key)? {
+                contents::release_version(transaction, &replaced)?;
+            }
+            transaction.delete(older_key)?;
+        }
+        if newest.version.id == id {
+            contents::release_version(transaction, &newest)?;
+        } else {
+            older_null_us = older_null_us
+                .or((newest.version.id == VersionId::NULL).then_some(newest.version.modified_us));
+            transaction.put(records::older_version(&key, newest.version.modified_us), &newest)?;
+        }
+    }
+    let (content, size) = content.unzip();
+    let version = ObjectVersion {
+        id,
+        modified_us,
+        size: size.unwrap_or(0),
+        is_delete_marker: content.is_none(),
+        description,
+    };
+    let entry = Entry { newest: StoredVersion { version, content }, older_null_us };
+    transaction.put(key, &entry)?;
+    Ok(entry.newest.version)
+}
+
+/// Deletes an object or a version. A false condition is the inner error, and changes nothing.
+pub(crate) fn delete(
+    transaction: &mut IndexTransaction,
+    bucket: &Bucket,
+    deletion: &ObjectDeletion,
+) -> IndexResult<Result<DeletedObject, ObjectError>> {
+    let object = Object::find(transaction, bucket, &deletion.key)?;
+    let stored =
+        object.as_ref().map(|object| object.version(transaction, deletion.version)).transpose()?.flatten();
+    if let Err(error) = check(&deletion.conditions, stored.as_ref()) {
+        return Ok(Err(error));
+    }
+    if deletion.version.is_none() && bucket.info.versioning != Versioning::Off {
+        let entry =
+            (tree::create(transaction, bucket.root, &deletion.key)?, object.map(|object| object.entry));
+        let marker = add(transaction, bucket, entry, ObjectDescription::default(), None)?;
+        return Ok(Ok(DeletedObject { delete_marker: Some(marker.id) }));
+    }
+    let Some((object, stored)) = object.zip(stored) else { return Ok(Ok(DeletedObject::default())) };
+    object.remove(transaction, &stored)?;
+    Ok(Ok(DeletedObject { delete_marker: stored.version.is_delete_marker.then_some(stored.version.id) }))
+}
+
+pub(crate) fn set_tags(
+    transaction: &mut IndexTransaction,
+    name: &ObjectName,
+    id: Option<VersionId>,
+    tags: &[(String, String)],
+) -> IndexResult<ObjectVersion> {
+    let (mut object, mut stored, _) = find_version(transaction, name, id)?;
+    if !stored.version.is_delete_marker {
+        stored.version.description.tags = tags.to_vec();
+        if stored.version.id == object.entry.newest.version.id {
+            object.entry.newest = stored.clone();
+        } else {
+            transaction.put(records::older_version(&object.key, stored.version.modified_us), &stored)?;
+        }
+        transaction.put(object.key, &object.entry)?;
+    }
+    Ok(stored.version)
+}

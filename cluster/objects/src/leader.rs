@@ -1,0 +1,131 @@
+//! Does the work of the index's leader. It stores nothing between its steps, so another node can continue at any time.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use catalog::{
+    CatalogCommand,
+    replica_moves::{MoveAction, MoveStep},
+    replica_placement::next_volume_moves,
+};
+use core_types::Error;
+
+use crate::{
+    context::Context,
+    index::{
+        Freshness, contents, copies,
+        expiry::{self, Position},
+        transaction::IndexTransaction,
+    },
+};
+
+/// Time between two steps of the moves.
+const MOVE_INTERVAL: Duration = Duration::from_millis(250);
+/// Time between two searches for released content, and for new expiry rules.
+const GARBAGE_INTERVAL: Duration = Duration::from_secs(1);
+/// Time between two applications of the same expiry rules.
+const EXPIRY_INTERVAL: Duration = Duration::from_secs(3_600);
+/// A search that finds no work is followed by a pause of at least this multiple of its time.
+const PAUSE_FACTOR: u32 = 10;
+const PAUSE_MAX: Duration = Duration::from_secs(10);
+
+/// Repeats `step` while this node leads. The step returns whether the next one should follow at once.
+async fn repeat<F: Future<Output = Result<bool, Error>>>(
+    context: &Context,
+    interval: Duration,
+    mut step: impl FnMut() -> F,
+) {
+    loop {
+        let (clock, leads) =
+            (&context.host.clock, context.host.group.status().leader == Some(context.host.published.local));
+        let began = clock.time_since_boot();
+        let pause = match if leads { step().await } else { Ok(false) } {
+            Ok(true) => Duration::ZERO,
+            Ok(false) => ((clock.time_since_boot() - began) * PAUSE_FACTOR).clamp(interval, PAUSE_MAX),
+            Err(cause) => {
+                tracing::debug!("a step of the leader of the objects has failed: {cause}");
+                interval
+            }
+        };
+        runtime::time::sleep(pause).await;
+    }
+}
+
+/// Moves volumes until it is dropped. See [`copies`] for the steps.
+pub(crate) async fn move_volumes(context: &Context) {
+    repeat(context, MOVE_INTERVAL, || move_step(context)).await;
+}
+
+async fn move_step(context: &Context) -> Result<bool, Error> {
+    let cluster = context.cluster();
+    if cluster.volumes.is_empty() {
+        return Ok(false);
+    }
+    let read = |it: &mut IndexTransaction| {
+        let (placements, mut finished) = (copies::placements(it)?, Vec::new());
+        for (volume, placement) in placements.iter().enumerate() {
+            if copies::can_finish_move(it, volume as u32, placement)? {
+                let (group, number, action) =
+                    (placement.group, placement.moves.number, MoveAction::Finish(0));
+                finished.push(MoveStep { topic: None, partition: volume, group, number, action });
+            }
+        }
+        Ok((placements, finished))
+    };
+    let (placements, mut steps) = context.index.run_task(Freshness::Local, read).await?;
+    if placements[..] != cluster.volumes[..] {
+        return context.copy_placements().await.map(|()| true);
+    }
+    if steps.is_empty() {
+        steps = next_volume_moves(&cluster);
+    }
+    if steps.is_empty() {
+        return Ok(false);
+    }
+    context.propose(CatalogCommand::MovePartitions(steps)).await.map(|()| true)
+}
+
+/// Releases deleted content, and forgets removed nodes, until it is dropped.
+pub(crate) async fn collect_garbage(context: &Context) {
+    let step = || {
+        let (removed, delay_us) =
+            (context.removed_nodes(), context.local.settings.release_delay.as_micros() as u64);
+        context.index.run_task(Freshness::Local, move |it| {
+            Ok(contents::release_due(it, it.now_us.saturating_sub(delay_us), &removed)?
+                || copies::forget_nodes(it, &removed)?)
+        })
+    };
+    repeat(context, GARBAGE_INTERVAL, step).await;
+}
+
+/// Applies the expiry rules of all buckets until it is dropped: new rules at once, and then once an hour.
+pub(crate) async fn expire(context: &Context) {
+    // For each bucket, its encoded rules and the time at which they are due again.
+    let schedule = runtime::sync::Mutex::new(BTreeMap::new());
+    let step = || async {
+        let buckets = context.index.run_task(Freshness::Local, |it| expiry::buckets_with_rules(it)).await?;
+        schedule.lock().retain(|name, _| buckets.binary_search_by(|(it, _)| it.cmp(name)).is_ok());
+        let mut has_applied = false;
+        for (bucket, rules) in buckets {
+            let now = context.host.clock.time_since_boot();
+            if schedule.lock().get(&bucket).is_none_or(|(known, due)| *known != rules || *due <= now) {
+                apply_rules(context, &bucket).await?;
+                schedule.lock().insert(bucket, (rules.to_vec(), now + EXPIRY_INTERVAL));
+                has_applied = true;
+            }
+        }
+        Ok(has_applied)
+    };
+    repeat(context, GARBAGE_INTERVAL, step).await;
+}
+
+async fn apply_rules(context: &Context, bucket: &str) -> Result<(), Error> {
+    let mut next = Some((0, Position::Objects(String::new())));
+    while let Some(position) = next {
+        let (bucket, began) = (bucket.to_owned(), context.host.clock.time_since_boot());
+        next =
+            context.index.run_task(Freshness::Local, move |it| expiry::step(it, &bucket, &position)).await?;
+        // Clients keep at least half of the time.
+        runtime::time::sleep(context.host.clock.time_since_boot() - began).await;
+    }
+    Ok(())
+}

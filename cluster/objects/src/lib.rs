@@ -1,0 +1,47 @@
+//! Implements [`api::Objects`] with an index on every node, and chunks on three nodes (`docs/adr/0047-objects.md`).
+//!
+//! ```text
+//! writer --blocks--> chunk files on the nodes of a volume     a majority syncs them
+//!    |
+//!    +--one transaction--> index: a store of `kv`, in a Raft group of its own
+//! ```
+//!
+//! | modules | task |
+//! |---|---|
+//! | `records`, `index` | the records of the index, and the transactions on them. They know neither files nor other nodes |
+//! | `message`, `chunk_service`, `local` | requests about chunks, and the state of this node |
+//! | `client`, `writer`, `registration`, `reader` | the operations of clients |
+//! | `repairer`, `scrubber` | work of each node: fetches missing chunks, removes garbage, finds damage |
+//! | `leader` | work of the index's leader: moves volumes, releases deleted content, applies expiry rules |
+//!
+//! # Invariants
+//!
+//! 1. The bytes of a chunk never change, and its id is never used again.
+//! 2. The index names a chunk only after a majority of its volume has synced it.
+//! 3. A node removes a chunk only if no commit can name it any more, or if its volume has moved away.
+//! 4. Every byte that a client gets has passed its checksum.
+//! 5. After an answer, the reads and lists of every node show the change.
+
+#![warn(missing_docs)]
+
+mod chunk_service;
+mod client;
+mod context;
+mod index;
+mod leader;
+mod local;
+mod message;
+mod reader;
+mod records;
+mod registration;
+mod repairer;
+mod scrubber;
+mod settings;
+mod store;
+mod writer;
+
+pub use context::ObjectsHost;
+pub use kv::MAX_WINDOW_BYTES as INDEX_MEMORY_BYTES;
+pub use local::{ChunkStatus, LocalObjects};
+pub use settings::{InjectedObjectBug, Settings};
+pub use store::ObjectStore;

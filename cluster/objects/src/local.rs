@@ -1,0 +1,99 @@
+//! Holds what one node stores of the objects: its replica of the index, and its chunks.
+
+use std::{
+    collections::BTreeMap,
+    sync::atomic::{AtomicBool, Ordering},
+};
+
+use api::StateMachine;
+use chunks::{ChunkFolder, ChunkId};
+use core_types::{Error, NodeId};
+use kv::KvStore;
+use runtime::{Env, sync::Mutex};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    index::store_error,
+    records::{self, Task},
+    settings::Settings,
+};
+
+/// Time for which the index keeps replaced records, in milliseconds. Lists pass over them, so it is short.
+const HISTORY_MS: u64 = 60_000;
+/// Maximum number of defects that a node remembers. It finds further ones again later.
+const MAX_DEFECTS: usize = 10_000;
+/// Maximum number of objects that [`ChunkStatus::lost_objects`] names.
+const MAX_NAMED: usize = 10;
+
+/// The index and the chunks of one node.
+pub struct LocalObjects {
+    pub(crate) settings: Settings,
+    pub(crate) kv: KvStore,
+    pub(crate) folder: ChunkFolder,
+    /// Chunks that were found missing or damaged. A chunk of which no node has a good copy has its object's name.
+    pub(crate) defects: Mutex<BTreeMap<ChunkId, Option<String>>>,
+    /// `true` while this node does not know whether it has all its chunks.
+    pub(crate) is_checking: AtomicBool,
+}
+
+/// Says which chunks a node lacks.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ChunkStatus {
+    /// `true` if the node must still check or fetch chunks that it has missed, or that are damaged.
+    pub is_behind: bool,
+    /// Number of its chunks of which no node has a good copy.
+    pub lost_chunks: usize,
+    /// Names of some objects for which these chunks were written.
+    pub lost_objects: Vec<String>,
+}
+
+impl LocalObjects {
+    /// Creates the state of a node. Reads nothing from the disk.
+    pub fn new(env: &Env, settings: Settings) -> LocalObjects {
+        let kv_settings = kv::Settings { history_ms: HISTORY_MS, ..kv::Settings::default() };
+        LocalObjects {
+            settings,
+            kv: KvStore::new(env.clock.clone(), env.entropy.clone(), kv_settings),
+            folder: ChunkFolder::new(env.disk.clone(), env.entropy.u64()),
+            defects: Mutex::default(),
+            is_checking: AtomicBool::new(true),
+        }
+    }
+
+    /// Returns the state machine of the index, which the group [`api::OBJECTS_GROUP`] must run.
+    pub fn state_machine(&self) -> Box<dyn StateMachine> {
+        self.kv.state_machine()
+    }
+
+    /// Returns the folder with the chunks.
+    pub fn folder(&self) -> &ChunkFolder {
+        &self.folder
+    }
+
+    /// Returns what this node, whose id is `node`, lacks according to its replica of the index. May wait for the disk.
+    ///
+    /// # Errors
+    /// If the index cannot be read.
+    pub fn status(&self, node: NodeId) -> Result<ChunkStatus, Error> {
+        let has_keys =
+            |prefix: &[u8]| self.kv.has_keys(prefix, &records::end_of(prefix)).map_err(store_error);
+        let has_tasks = has_keys(&records::tasks(Task::Fetch, node))?
+            || (self.is_checking.load(Ordering::Relaxed) && has_keys(records::PLACEMENTS)?);
+        let defects = self.defects.lock();
+        let lost = defects.values().flatten();
+        Ok(ChunkStatus {
+            is_behind: has_tasks || defects.values().any(Option::is_none),
+            lost_chunks: lost.clone().count(),
+            lost_objects: lost.take(MAX_NAMED).cloned().collect(),
+        })
+    }
+
+    /// Remembers that the local copy of a chunk must be replaced. `lost_object` is set if no node has a good copy.
+    pub(crate) fn note_defect(&self, chunk: ChunkId, lost_object: Option<String>) {
+        let mut defects = self.defects.lock();
+        if defects.len() < MAX_DEFECTS || defects.contains_key(&chunk) {
+            let known = defects.entry(chunk).or_default();
+            *known = lost_object.or(known.take());
+        }
+    }
+}

@@ -1,0 +1,210 @@
+//! Defines the keys and values of the index. Values are [records](catalog::record); numbers in keys are big-endian.
+//!
+//! ```text
+//! key                                         value
+//! B                                           number of buckets
+//! b  bucket name                              Bucket
+//! g  root id | kind                           document of a bucket
+//! l  bucket name                              expiry rules
+//! e  directory id | name with a slash         id of a directory
+//! e  directory id | name without one          Entry: the newest version of an object
+//! o  directory id | name, escaped | !time     an older StoredVersion
+//! u  root id | key, escaped | upload id       MultipartUpload
+//! p  upload id | number                       ObjectPart of an upload
+//! c  content id                               Content
+//! x  content id | end offset                  ObjectPart of a content that has parts
+//! r  time | id                                ids of contents that lose a use after a delay
+//! k  chunk id                                 ChunkRecord
+//! f  node | chunk id                          nothing; the node must fetch the chunk
+//! d  node | chunk id                          nothing; the node must remove the chunk
+//! v  volume                                   ReplicaSet, copied from the catalog
+//! V                                           an id that changes with each ReplicaSet
+//! m  volume | node                            nothing; the node has all chunks from before the volume's move
+//! w  writer id                                node of a writer that may still commit
+//! W                                           number of closed writers
+//! ```
+
+use api::{BucketInfo, KeyInterval, ObjectVersion, UploadId};
+use bytes::Bytes;
+use chunks::ChunkId;
+use core_types::{NodeId, key_encoding::put_escaped};
+use serde::{Deserialize, Serialize};
+
+/// Maximum size of content that is stored in the index, in bytes.
+pub(crate) const INLINE_BYTES: usize = 16 << 10;
+
+pub(crate) const BUCKET_COUNT: &[u8] = b"B";
+pub(crate) const BUCKETS: &[u8] = b"b";
+pub(crate) const RULES: &[u8] = b"l";
+pub(crate) const RELEASES: &[u8] = b"r";
+pub(crate) const PLACEMENTS: &[u8] = b"v";
+pub(crate) const PLACEMENTS_VERSION: &[u8] = b"V";
+pub(crate) const MARKS: &[u8] = b"m";
+pub(crate) const WRITERS: &[u8] = b"w";
+pub(crate) const CLOSED_WRITERS: &[u8] = b"W";
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Bucket {
+    pub(crate) info: BucketInfo,
+    /// Id of the root directory. A bucket that is created again has another one.
+    pub(crate) root: u128,
+}
+
+/// The newest version of an object.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Entry {
+    pub(crate) newest: StoredVersion,
+    /// Time of the null version, if it is one of the older versions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) older_null_us: Option<u64>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct StoredVersion {
+    pub(crate) version: ObjectVersion,
+    /// `None` for a delete marker.
+    pub(crate) content: Option<u128>,
+}
+
+/// Bytes that never change. Versions and parts use them.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Content {
+    /// Number of uses. It is 0 while the parts of the content are being released.
+    pub(crate) uses: u64,
+    pub(crate) layout: Layout,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum Layout {
+    Inline(Bytes),
+    /// Each chunk with the size of its data, in bytes.
+    Chunks(Vec<(ChunkId, u64)>),
+    /// The content consists of other contents, which have no parts themselves.
+    Parts,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct ChunkRecord {
+    /// Size of the data, in bytes.
+    pub(crate) size: u64,
+    /// Name of the object for which the chunk was written. `holdfast status` shows it if the chunk is lost.
+    pub(crate) origin: String,
+}
+
+/// Work that a node must do for a chunk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Task {
+    Fetch,
+    Remove,
+}
+
+/// Returns the first key after all keys with this prefix.
+pub(crate) fn end_of(prefix: &[u8]) -> Vec<u8> {
+    KeyInterval::prefix(prefix).end.expect("each key begins with a letter")
+}
+
+fn key(kind: u8, id: u128, rest: &[u8]) -> Vec<u8> {
+    [&[kind][..], &id.to_be_bytes(), rest].concat()
+}
+
+/// Length of the part of a key that precedes a name.
+pub(crate) const NAME_AT: usize = 17;
+
+pub(crate) fn bucket(name: &str) -> Vec<u8> {
+    [BUCKETS, name.as_bytes()].concat()
+}
+
+pub(crate) fn document(root: u128, kind: &str) -> Vec<u8> {
+    key(b'g', root, kind.as_bytes())
+}
+
+pub(crate) fn rules(bucket: &str) -> Vec<u8> {
+    [RULES, bucket.as_bytes()].concat()
+}
+
+pub(crate) fn entry(directory: u128, name: &[u8]) -> Vec<u8> {
+    key(b'e', directory, name)
+}
+
+/// Returns the prefix of the older versions of the object with this entry.
+pub(crate) fn older_versions(entry: &[u8]) -> Vec<u8> {
+    let mut key = [b"o", &entry[1..NAME_AT]].concat();
+    put_escaped(&mut key, &entry[NAME_AT..]);
+    key
+}
+
+pub(crate) fn older_version(entry: &[u8], modified_us: u64) -> Vec<u8> {
+    [older_versions(entry), (!modified_us).to_be_bytes().to_vec()].concat()
+}
+
+/// Returns the prefix of the uploads of one key.
+pub(crate) fn uploads(root: u128, object_key: &[u8]) -> Vec<u8> {
+    let mut key = all_uploads(root);
+    put_escaped(&mut key, object_key);
+    key
+}
+
+pub(crate) fn all_uploads(root: u128) -> Vec<u8> {
+    key(b'u', root, &[])
+}
+
+pub(crate) fn upload(root: u128, object_key: &str, id: UploadId) -> Vec<u8> {
+    [uploads(root, object_key.as_bytes()), id.0.to_be_bytes().to_vec()].concat()
+}
+
+pub(crate) fn upload_parts(upload: UploadId) -> Vec<u8> {
+    key(b'p', upload.0, &[])
+}
+
+pub(crate) fn upload_part(upload: UploadId, number: u32) -> Vec<u8> {
+    key(b'p', upload.0, &number.to_be_bytes())
+}
+
+pub(crate) fn content(id: u128) -> Vec<u8> {
+    key(b'c', id, &[])
+}
+
+pub(crate) fn content_parts(content: u128) -> Vec<u8> {
+    key(b'x', content, &[])
+}
+
+/// The number follows the offset, because an empty part ends where the one before it ends.
+pub(crate) fn content_part(content: u128, end: u64, number: u32) -> Vec<u8> {
+    key(b'x', content, &[&end.to_be_bytes()[..], &number.to_be_bytes()].concat())
+}
+
+pub(crate) fn release(time_us: u64, id: u128) -> Vec<u8> {
+    [RELEASES, &time_us.to_be_bytes(), &id.to_be_bytes()].concat()
+}
+
+pub(crate) fn chunk(chunk: ChunkId) -> Vec<u8> {
+    [b"k", &chunk.to_bytes()[..]].concat()
+}
+
+pub(crate) fn chunks_of(volume: u32) -> Vec<u8> {
+    [b"k", &volume.to_be_bytes()[..]].concat()
+}
+
+pub(crate) fn tasks(task: Task, node: NodeId) -> Vec<u8> {
+    [if task == Task::Fetch { b"f" } else { b"d" }, &node.0.to_be_bytes()[..]].concat()
+}
+
+pub(crate) fn task(task: Task, node: NodeId, chunk: ChunkId) -> Vec<u8> {
+    [tasks(task, node), chunk.to_bytes()].concat()
+}
+
+pub(crate) fn placement(volume: u32) -> Vec<u8> {
+    [PLACEMENTS, &volume.to_be_bytes()].concat()
+}
+
+pub(crate) fn marks(volume: u32) -> Vec<u8> {
+    [MARKS, &volume.to_be_bytes()].concat()
+}
+
+pub(crate) fn mark(volume: u32, node: NodeId) -> Vec<u8> {
+    [marks(volume), node.0.to_be_bytes().to_vec()].concat()
+}
+
+pub(crate) fn writer(id: u64) -> Vec<u8> {
+    [WRITERS, &id.to_be_bytes()].concat()
+}

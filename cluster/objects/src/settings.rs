@@ -1,0 +1,33 @@
+//! Settings of the objects.
+
+use std::time::Duration;
+
+/// Settings of an [`ObjectStore`](crate::ObjectStore).
+#[derive(Clone, Debug)]
+pub struct Settings {
+    /// Time for which the chunks of a deleted object stay, so that running reads can finish. Default ten minutes.
+    pub release_delay: Duration,
+    /// Bug to inject, for tests. Release builds ignore it.
+    pub injected_bug: Option<InjectedObjectBug>,
+}
+
+impl Default for Settings {
+    fn default() -> Settings {
+        Settings { release_delay: Duration::from_secs(600), injected_bug: None }
+    }
+}
+
+/// Bugs that tests inject, to check that other tests detect them. Each violates one invariant of this crate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum InjectedObjectBug {
+    /// A writer gives all its chunks the same number.
+    ReusedChunkId,
+    /// A writer stores one copy of a chunk, and the index counts it as all copies.
+    SingleCopy,
+    /// A node removes the chunks of uploads that may still commit.
+    EarlyGarbage,
+    /// A node sends blocks without comparing their checksums.
+    UncheckedBlocks,
+    /// Requests read the local index without a barrier.
+    StaleIndex,
+}

@@ -1,0 +1,86 @@
+//! Implements [`api::Objects`], and runs the background work of a node.
+
+use std::sync::{Arc, Weak};
+
+use api::{Action, OBJECTS_GROUP, ObjectClient, Objects, Permit, Resource};
+use core_types::{Error, NodeId};
+use futures_util::{
+    StreamExt,
+    future::{BoxFuture, join_all},
+    stream,
+};
+use rpc::{Responder, Service, ServiceId};
+use runtime::sync::Mutex;
+use tokio::sync::mpsc;
+use transport::IncomingMessage;
+
+use crate::{
+    client::Client,
+    context::{Context, ObjectsHost},
+    leader,
+    local::LocalObjects,
+    message::Request,
+    repairer, scrubber,
+};
+
+/// The objects of a cluster, as one node serves them.
+pub struct ObjectStore {
+    context: Arc<Context>,
+    /// `None` once [`ObjectStore::run`] has begun.
+    jobs: Mutex<Option<mpsc::UnboundedReceiver<BoxFuture<'static, ()>>>>,
+}
+
+impl ObjectStore {
+    /// Creates the store of a node. Uploads need [`ObjectStore::run`] on their node and on those with their chunks.
+    pub fn new(local: Arc<LocalObjects>, host: ObjectsHost) -> ObjectStore {
+        let (context, jobs) = Context::new(local, host);
+        ObjectStore { context: Arc::new(context), jobs: Mutex::new(Some(jobs)) }
+    }
+
+    /// Answers other nodes, repairs and moves chunks, and collects garbage, until the future is dropped. With `expires`,
+    /// it also applies expiry rules. A second call returns at once.
+    pub async fn run(&self, expires: bool) {
+        let (context, jobs) = (&self.context, self.jobs.lock().take());
+        let Some(mut jobs) = jobs else { return };
+        context.host.rpc.register(ServiceId::Chunks, Arc::new(ChunkRequests(Arc::downgrade(context))));
+        let kv = context.local.kv.client(context.host.group.clone());
+        let mut work: Vec<BoxFuture<'_, ()>> = vec![
+            Box::pin(stream::poll_fn(move |it| jobs.poll_recv(it)).for_each_concurrent(None, |job| job)),
+            Box::pin(kv.run_background(|| false)),
+            Box::pin(repairer::run(context.clone())),
+            Box::pin(scrubber::run(context.clone())),
+            Box::pin(leader::move_volumes(context)),
+            Box::pin(leader::collect_garbage(context)),
+        ];
+        if expires {
+            work.push(Box::pin(leader::expire(context)));
+        }
+        join_all(work).await;
+    }
+}
+
+impl Objects for ObjectStore {
+    fn client(&self, permit: Permit, user: Option<&str>) -> Result<Arc<dyn ObjectClient>, Error> {
+        permit.check(Action::Write, Resource::StateMachine(OBJECTS_GROUP))?;
+        Ok(Arc::new(Client { context: self.context.clone(), index: self.context.index.for_user(user) }))
+    }
+}
+
+/// Passes the requests of other nodes to the background work.
+struct ChunkRequests(Weak<Context>);
+
+impl Service for ChunkRequests {
+    fn handle(&self, _from: NodeId, message: IncomingMessage, responder: Responder) {
+        let (Some(context), request) = (self.0.upgrade(), Request::decode(message.bytes())) else { return };
+        let request = match request {
+            Ok(request) => request,
+            Err(error) => return responder.respond(Err(error.into())),
+        };
+        // Blocks occupy the sender's window until they are written. A fetch needs that window for its own answers.
+        let window = matches!(request, Request::Append(_)).then_some(message);
+        context.clone().start_job(async move {
+            responder.respond(context.chunks.serve(request).await);
+            drop(window);
+        });
+    }
+}

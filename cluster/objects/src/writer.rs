@@ -1,0 +1,156 @@
+//! Implements [`api::ContentWriter`]: collects bytes into blocks, and commits the content when all of them are stored.
+
+mod chunk_writes;
+
+use std::{sync::Arc, time::Duration};
+
+use api::{
+    ContentWriter, ObjectChecksum, ObjectError, ObjectName, ObjectPart, ObjectResult, ObjectVersion,
+    ObjectWrite, UploadId,
+};
+use async_trait::async_trait;
+use bytes::Bytes;
+use chunk_writes::{ChunkWrites, Fate};
+use chunks::BlockWriter;
+use core_types::{Error, ErrorKind};
+
+use crate::{
+    context::Context,
+    index::{
+        Freshness, Index, buckets, contents, copies,
+        transaction::{IndexResult, IndexTransaction},
+        uploads, versions,
+    },
+    records::{INLINE_BYTES, Layout},
+};
+
+/// Number of times that a commit gives its chunks to the new nodes of volumes that have moved.
+const MAX_CATCH_UPS: usize = 20;
+/// Pause after a node has failed to fetch such a chunk.
+const CATCH_UP_PAUSE: Duration = Duration::from_millis(100);
+
+/// Stores a version or a part. It gets the id of the content, and its size.
+type Target<T> = Arc<dyn Fn(&mut IndexTransaction, u128, u64) -> IndexResult<T> + Send + Sync>;
+
+pub(crate) struct Writer {
+    context: Arc<Context>,
+    index: Index,
+    name: ObjectName,
+    size: u64,
+    /// The bytes, as long as they fit into the index.
+    inline: Vec<u8>,
+    /// The bytes that were not sent yet. They wait even if the blocks are full, because they may be the last ones.
+    unsent: Option<BlockWriter>,
+    writes: ChunkWrites,
+}
+
+impl Writer {
+    /// Begins the first chunk at once if the content will need one. So a lack of space or nodes shows before any byte.
+    pub(crate) async fn begin(
+        context: Arc<Context>,
+        index: Index,
+        name: ObjectName,
+        expected_bytes: u64,
+    ) -> Result<Writer, Error> {
+        let mut writes = ChunkWrites::new(context.clone(), index.user.clone(), expected_bytes);
+        if expected_bytes > INLINE_BYTES as u64 {
+            writes.begin_chunk().await?;
+        }
+        Ok(Writer { context, index, name, size: 0, inline: Vec::new(), unsent: None, writes })
+    }
+
+    async fn write_blocks(&mut self, mut bytes: &[u8]) -> Result<(), Error> {
+        while !bytes.is_empty() {
+            let unsent =
+                self.unsent.get_or_insert_with(|| BlockWriter::new(self.context.local.folder.buffers()));
+            bytes = unsent.push(bytes);
+            if let Some(full) = self.unsent.take_if(|_| !bytes.is_empty()) {
+                self.writes.send(full, false).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn commit<T: Send + 'static>(mut self, target: Target<T>) -> ObjectResult<T> {
+        let size = self.size;
+        let Some(unsent) = self.unsent.take() else {
+            let layout = Layout::Inline(Bytes::from(self.inline));
+            let commit = move |it: &mut IndexTransaction| {
+                contents::create(it, layout.clone()).and_then(|id| target(it, id, size))
+            };
+            return self.index.run(Freshness::Current, commit).await;
+        };
+        self.writes.send(unsent, true).await?;
+        self.writes.await_sent().await?;
+        for _ in 0..MAX_CATCH_UPS {
+            let (chunks, target) = (self.writes.written(), target.clone());
+            let (origin, removed) = (self.name.to_string(), self.context.removed_nodes());
+            let commit = move |it: &mut IndexTransaction| {
+                let missing = copies::find_missing(it, &chunks)?;
+                if !missing.is_empty() {
+                    return Ok(Err(missing));
+                }
+                chunks.iter().try_for_each(|chunk| copies::add(it, chunk, &origin, &removed))?;
+                let id =
+                    contents::create(it, Layout::Chunks(chunks.iter().map(|it| (it.id, it.size)).collect()))?;
+                target(it, id, size).map(Ok)
+            };
+            // This also holds if the future is dropped during the commit.
+            self.writes.fate = Fate::Unknown;
+            let outcome = self.index.run(Freshness::Current, commit).await;
+            self.writes.fate = match &outcome {
+                Ok(Ok(_)) => Fate::Committed,
+                Err(ObjectError::Store(Error { kind: ErrorKind::Uncertain { .. }, .. })) => Fate::Unknown,
+                _ => Fate::Uncommitted,
+            };
+            match outcome? {
+                Ok(output) => return Ok(output),
+                Err(missing) if self.writes.copy_to(&missing).await => {}
+                Err(_) => runtime::time::sleep(CATCH_UP_PAUSE).await,
+            }
+        }
+        Err(Error::busy("the volume of the upload is moving to nodes that cannot be reached").into())
+    }
+}
+
+#[async_trait]
+impl ContentWriter for Writer {
+    async fn write(&mut self, bytes: &[u8]) -> Result<(), Error> {
+        self.size += bytes.len() as u64;
+        if self.size <= INLINE_BYTES as u64 {
+            self.inline.extend_from_slice(bytes);
+            return Ok(());
+        }
+        let earlier = std::mem::take(&mut self.inline);
+        self.write_blocks(&earlier).await?;
+        self.write_blocks(bytes).await
+    }
+
+    async fn put_object(self: Box<Self>, write: ObjectWrite) -> ObjectResult<ObjectVersion> {
+        self.commit(Arc::new(move |it, content, size| versions::put(it, &write, content, size))).await
+    }
+
+    async fn put_part(
+        self: Box<Self>,
+        upload: UploadId,
+        number: u32,
+        etag: String,
+        checksum: Option<ObjectChecksum>,
+    ) -> ObjectResult<ObjectPart> {
+        let name = self.name.clone();
+        let put = move |it: &mut IndexTransaction, content, size| {
+            let bucket = buckets::find(it, &name.bucket)?;
+            uploads::find(it, &bucket, &name.key, upload)?;
+            let part = ObjectPart {
+                number,
+                content,
+                size,
+                modified_us: it.now_us,
+                etag: etag.clone(),
+                checksum: checksum.clone(),
+            };
+            uploads::put_part(it, upload, &part).map(|()| part)
+        };
+        self.commit(Arc::new(put)).await
+    }
+}

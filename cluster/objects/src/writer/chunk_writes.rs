@@ -1,0 +1,243 @@
+//! Sends the blocks of one upload to the nodes of its chunks, and removes the chunks if the upload fails.
+//!
+//! Each request goes to all nodes that have the chunk so far. A node that fails, or that takes a second longer than a
+//! majority, gets no further blocks. It fetches the chunk after the commit.
+
+use std::{sync::Arc, time::Duration};
+
+use api::ReplicaSet;
+use chunks::{BlockWriter, CHUNK_BLOCKS, ChunkId, TRANSFER_BLOCKS};
+use core_types::{Error, NodeId, is_injected};
+use futures_util::{StreamExt, future::join_all, stream::FuturesUnordered};
+use runtime::task::JoinHandle;
+
+use crate::{
+    context::Context, index::copies::WrittenChunk, message::Request, registration::Registration,
+    settings::InjectedObjectBug,
+};
+
+/// Time for which a request waits for the other nodes after a majority has answered.
+const STRAGGLER_LIMIT: Duration = Duration::from_secs(1);
+/// Number of volumes that a new chunk tries.
+const VOLUME_ATTEMPTS: usize = 3;
+
+/// Says whether the index names the chunks of an upload.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Fate {
+    Uncommitted,
+    Unknown,
+    Committed,
+}
+
+struct Chunk {
+    /// The chunk so far. Its holders have all its blocks so far.
+    written: WrittenChunk,
+    volume: ReplicaSet,
+    /// Nodes that may have a file of the chunk.
+    asked: Vec<NodeId>,
+    /// Number of the next block. `None` after the last one was sent.
+    next_block: Option<u32>,
+}
+
+pub(super) struct ChunkWrites {
+    context: Arc<Context>,
+    user: Option<Arc<str>>,
+    /// Number of bytes that are expected and were not sent yet.
+    expected_bytes: u64,
+    registration: Option<Arc<Registration>>,
+    chunks: Vec<Chunk>,
+    /// Writes the latest blocks while the next ones arrive. Returns the nodes that have them.
+    in_flight: Option<JoinHandle<Result<Vec<NodeId>, Error>>>,
+    pub(super) fate: Fate,
+}
+
+impl ChunkWrites {
+    pub(super) fn new(context: Arc<Context>, user: Option<Arc<str>>, expected_bytes: u64) -> ChunkWrites {
+        let (registration, chunks, in_flight) = Default::default();
+        ChunkWrites {
+            context,
+            user,
+            expected_bytes,
+            registration,
+            chunks,
+            in_flight,
+            fate: Fate::Uncommitted,
+        }
+    }
+
+    /// Begins a chunk in a volume whose nodes are alive and have space.
+    pub(super) async fn begin_chunk(&mut self) -> Result<(), Error> {
+        let registration = match &self.registration {
+            Some(registration) => registration.clone(),
+            None => self.registration.insert(self.context.registration().await?).clone(),
+        };
+        let (cluster, bug) = (self.context.cluster(), self.context.local.settings.injected_bug);
+        let mut volumes: Vec<(u32, &ReplicaSet)> = (0..).zip(cluster.volumes.iter()).collect();
+        let first = self.context.host.entropy.below(volumes.len().max(1) as u64);
+        volumes.rotate_left(first as usize);
+        volumes.retain(|(_, volume)| volume.has_majority(|node| cluster.is_live(node)));
+        volumes.sort_by_key(|(_, volume)| volume.nodes().filter(|node| !cluster.is_live(*node)).count());
+
+        let mut failure = Error::busy("too few nodes are alive to store an object");
+        for (volume, placement) in volumes.into_iter().take(VOLUME_ATTEMPTS) {
+            let number = if is_injected!(bug, InjectedObjectBug::ReusedChunkId) {
+                0
+            } else {
+                registration.next_chunk()
+            };
+            let id = ChunkId { volume, writer: registration.id, number };
+            let asked: Vec<NodeId> = placement.nodes().filter(|node| cluster.is_live(*node)).collect();
+            let written = WrittenChunk { id, size: 0, holders: asked.clone() };
+            self.chunks.push(Chunk { written, volume: placement.clone(), asked, next_block: Some(0) });
+            let chunk_bytes = u64::from(CHUNK_BLOCKS) * chunks::BLOCK_DATA_BYTES as u64;
+            self.start(Request::Begin { chunk: id, expected_bytes: self.expected_bytes.min(chunk_bytes) });
+            match self.await_sent().await {
+                Ok(()) => return Ok(()),
+                Err(cause) => failure = cause,
+            }
+            self.chunks.pop();
+        }
+        Err(failure)
+    }
+
+    /// Begins to send the next blocks, after the earlier ones are written.
+    pub(super) async fn send(&mut self, blocks: BlockWriter, is_last: bool) -> Result<(), Error> {
+        self.await_sent().await?;
+        if self.chunks.last().is_none_or(|chunk| chunk.next_block.is_none()) {
+            self.begin_chunk().await?;
+        }
+        let chunk = self.chunks.last_mut().expect("a chunk was begun");
+        let first = chunk.next_block.unwrap_or_default();
+        let blocks =
+            blocks.finish(chunk.written.id, first, is_last || first + TRANSFER_BLOCKS >= CHUNK_BLOCKS);
+        let bytes: u64 = blocks.data().map(|data| data.len() as u64).sum();
+        chunk.written.size += bytes;
+        chunk.next_block = (!blocks.is_end).then(|| blocks.next());
+        self.expected_bytes = self.expected_bytes.saturating_sub(bytes);
+        self.start(Request::Append(blocks));
+        Ok(())
+    }
+
+    /// Sends a request to the holders of the last chunk.
+    fn start(&mut self, request: Request) {
+        let Chunk { written, volume, .. } = self.chunks.last().expect("a chunk was begun");
+        let asked = ask_all(
+            self.context.clone(),
+            self.user.clone(),
+            volume.clone(),
+            written.holders.clone(),
+            request,
+        );
+        self.in_flight = Some(runtime::task::spawn_for_client(asked));
+    }
+
+    /// Waits until a majority has executed the latest request.
+    pub(super) async fn await_sent(&mut self) -> Result<(), Error> {
+        let Some((in_flight, chunk)) = self.in_flight.as_mut().zip(self.chunks.last_mut()) else {
+            return Ok(());
+        };
+        let outcome = in_flight.await.unwrap_or_else(|_| Err(Error::busy("the upload was interrupted")));
+        self.in_flight = None;
+        chunk.written.holders = outcome.clone().unwrap_or_default();
+        outcome.map(drop)
+    }
+
+    pub(super) fn written(&self) -> Vec<WrittenChunk> {
+        self.chunks.iter().map(|chunk| chunk.written.clone()).collect()
+    }
+
+    /// Lets nodes fetch finished chunks. Returns whether any of them has succeeded.
+    pub(super) async fn copy_to(&mut self, missing: &[(ChunkId, NodeId)]) -> bool {
+        let (cluster, mut has_copied) = (self.context.cluster(), false);
+        for Chunk { written, asked, .. } in &mut self.chunks {
+            let (chunk, size) = (written.id, written.size);
+            let nodes = missing.iter().filter(|(id, node)| *id == chunk && cluster.is_live(*node));
+            let nodes: Vec<NodeId> = nodes.map(|(_, node)| *node).collect();
+            asked.extend(&nodes);
+            let calls = nodes
+                .iter()
+                .map(|node| self.context.chunks.call(*node, None, Request::Fetch { chunk, size }));
+            for (node, _) in nodes.iter().zip(join_all(calls).await).filter(|(_, answer)| answer.is_ok()) {
+                written.holders.push(*node);
+                has_copied = true;
+            }
+        }
+        has_copied
+    }
+}
+
+impl Drop for ChunkWrites {
+    fn drop(&mut self) {
+        let Some(registration) = self.registration.take().filter(|_| self.fate != Fate::Committed) else {
+            return;
+        };
+        let (context, fate) = (self.context.clone(), self.fate);
+        let (chunks, in_flight) = (std::mem::take(&mut self.chunks), self.in_flight.take());
+        self.context.start_job(async move {
+            if fate == Fate::Unknown || !discard(&context, chunks, in_flight).await {
+                context.registrations.retire(registration.id);
+            }
+        });
+    }
+}
+
+/// Removes the chunks of a failed upload. Returns `false` if a node may still have or get a finished copy.
+async fn discard(
+    context: &Context,
+    mut chunks: Vec<Chunk>,
+    in_flight: Option<JoinHandle<Result<Vec<NodeId>, Error>>>,
+) -> bool {
+    if let Some((in_flight, last)) = in_flight.zip(chunks.last_mut()) {
+        last.written.holders = in_flight.await.ok().and_then(Result::ok).unwrap_or_default();
+    }
+    let mut is_clean = true;
+    for Chunk { written, asked, next_block, .. } in chunks {
+        let calls = asked.iter().map(|node| context.chunks.call(*node, None, Request::Discard(written.id)));
+        let is_removed =
+            join_all(calls).await.iter().all(Result::is_ok) && written.holders.len() == asked.len();
+        // Nodes remove unfinished chunks by themselves.
+        is_clean &= is_removed || next_block.is_some();
+    }
+    is_clean
+}
+
+/// Sends a request to `nodes`, and returns those that have executed it in time. Fails as busy without a majority.
+async fn ask_all(
+    context: Arc<Context>,
+    user: Option<Arc<str>>,
+    volume: ReplicaSet,
+    nodes: Vec<NodeId>,
+    request: Request,
+) -> Result<Vec<NodeId>, Error> {
+    let (chunks, user, chunk) = (&context.chunks, user.as_deref(), request.chunk());
+    if is_injected!(context.local.settings.injected_bug, InjectedObjectBug::SingleCopy) {
+        return chunks.call(nodes[0], user, request).await.map(|_| nodes);
+    }
+    let call = |node: NodeId, request| async move { chunks.call(node, user, request).await.map(|_| node) };
+    let mut calls: FuturesUnordered<_> = nodes.iter().map(|node| call(*node, request.clone())).collect();
+    let (mut done, mut failure) = (Vec::new(), None);
+    while !volume.has_majority(|node| done.contains(&node))
+        && let Some(answer) = calls.next().await
+    {
+        match answer {
+            Ok(node) => done.push(node),
+            Err(cause) => failure = Some(cause.message),
+        }
+    }
+    let stragglers = async {
+        while let Some(answer) = calls.next().await {
+            done.extend(answer.ok());
+        }
+    };
+    runtime::time::timeout(STRAGGLER_LIMIT, stragglers).await;
+    let has_majority = volume.has_majority(|node| done.contains(&node));
+    for node in nodes.into_iter().filter(|node| !has_majority || !done.contains(node)) {
+        let own = context.clone();
+        context.start_job(async move { drop(own.chunks.call(node, None, Request::Abort(chunk)).await) });
+    }
+    if has_majority {
+        Ok(done)
+    } else {
+        Err(Error::busy(failure.unwrap_or("too few nodes store the upload".into())))
+    }
+}

@@ -1,0 +1,386 @@
+//! Gives an operation its request, its user and its body, and checks its permissions.
+
+use std::{sync::Arc, time::Duration};
+
+use api::{
+    Action, ContentWriter, KeyInterval, OBJECTS, OBJECTS_GROUP, ObjectClient, ObjectName, Permission,
+    Principal, ResourceName, Store,
+};
+use bytes::Bytes;
+use core_types::{Error, MemoryReservation, MemoryShares};
+use protocol_common::{Authenticator, ClientOrigin, HttpClient, RequestBody, SignatureRefused};
+use runtime::{Clock, compute::ComputeQueue};
+
+use crate::{
+    NAME,
+    error::{Code, Outcome},
+    payload::{Payload, Received},
+    policy::{self, Policy, PublicAction},
+    request::Request,
+    response::Response,
+    signature::{self, Signature, v4::Signer},
+    xml::Element,
+};
+
+/// Time for which a client may send no byte of its body.
+const BODY_LIMIT: Duration = Duration::from_secs(20);
+/// Number of bytes that are hashed in one job, and the most parts of the body that it takes.
+const BATCH: (usize, usize) = (256 << 10, 64);
+/// Size up to which a job runs on the connection's thread, in bytes.
+const SMALL_BYTES: usize = 32 << 10;
+/// Memory of an upload or download of a large object, in bytes.
+pub(crate) const TRANSFER_BYTES: usize = 1 << 20;
+/// Size up to which an object stays in memory as a whole, in bytes. It takes no buffers of the store.
+const WHOLE_BYTES: u64 = 16 << 10;
+/// A request waits this many times for this time until it gets its memory.
+const MEMORY_WAITS: (u32, Duration) = (100, Duration::from_millis(20));
+/// Memory of a document for each of its bytes, and at most. Each four bytes may become an element.
+const DOCUMENT_MEMORY: (usize, usize) = (40, 24 << 20);
+/// Name under which clients without a login share memory and threads while others log in. No user can have it.
+const ANONYMOUS: &str = ":anonymous";
+
+/// What all requests of a node share.
+pub(crate) struct Server {
+    pub(crate) store: Store,
+    pub(crate) authenticator: Arc<Authenticator>,
+    pub(crate) clock: Clock,
+    pub(crate) host_names: Vec<String>,
+    /// `true` if the node encrypts its files.
+    pub(crate) is_encrypted: bool,
+    pub(crate) memory: MemoryShares,
+    /// Computes hashes, and reads and writes large documents.
+    pub(crate) threads: ComputeQueue,
+}
+
+impl Server {
+    pub(crate) fn now_s(&self) -> i64 {
+        (self.clock.wall_micros() / 1_000_000) as i64
+    }
+
+    /// Returns a client of the objects. It acts as the node, because a policy may allow what no grant does.
+    fn objects(&self, user: Option<&str>) -> Result<Arc<dyn ObjectClient>, Error> {
+        let all = || ObjectName::default().prefix_resource();
+        let permit =
+            self.store.authorizer.authorize_state(&Principal::Node, Action::Write, OBJECTS_GROUP, all)?;
+        self.store
+            .objects
+            .as_ref()
+            .ok_or_else(|| Error::unsupported("this node stores no objects"))?
+            .client(permit, user)
+    }
+}
+
+/// One request in progress.
+pub(crate) struct Call {
+    pub(crate) server: Arc<Server>,
+    pub(crate) client: Arc<HttpClient>,
+    pub(crate) request: Request,
+    pub(crate) objects: Arc<dyn ObjectClient>,
+    pub(crate) principal: Principal,
+    /// `None` once the body has ended.
+    body: Option<RequestBody>,
+    /// `true` if the client may be sending its body, and does not wait for "100 Continue".
+    is_sending: bool,
+    signer: Option<Signer>,
+    /// Memory that the call keeps until its end.
+    reservations: Vec<MemoryReservation>,
+}
+
+impl Call {
+    pub(crate) fn new(
+        server: Arc<Server>,
+        client: Arc<HttpClient>,
+        request: Request,
+        body: RequestBody,
+    ) -> Outcome<Call> {
+        Ok(Call {
+            objects: server.objects(server.authenticator.is_required().then_some(ANONYMOUS))?,
+            is_sending: request.header("expect").is_none(),
+            body: (!body.is_empty()).then_some(body),
+            principal: Principal::Anonymous,
+            signer: None,
+            reservations: Vec::new(),
+            server,
+            client,
+            request,
+        })
+    }
+
+    /// Checks a signature. If clients need not log in, any signature is accepted.
+    pub(crate) fn log_in(&mut self, signature: Option<Signature>) -> Outcome<()> {
+        let (authenticator, client) = (&self.server.authenticator, &self.client);
+        if authenticator.is_required() {
+            let Some(signature) = signature else { return Ok(()) };
+            let origin = ClientOrigin { protocol: NAME, address: client.peer.ip() };
+            let is_known = |role| client.has_logged_in_as(role);
+            let login = authenticator
+                .log_in_with_signature(origin, &signature.key, is_known, |secret| signature.check(secret));
+            (self.principal, self.signer) = login.map_err(|refusal| match refusal {
+                SignatureRefused::UnknownKey => Code::InvalidAccessKeyId
+                    .with("The AWS Access Key Id you provided does not exist in our records."),
+                SignatureRefused::WrongSignature => signature::mismatch(),
+            })?;
+            self.objects = self.server.objects(self.principal.user_name())?;
+        }
+        client.confirm_login(&self.principal);
+        Ok(())
+    }
+
+    /// Returns the name under which the client gets memory and threads.
+    fn user(&self) -> Option<&str> {
+        self.principal.user_name().or(self.server.authenticator.is_required().then_some(ANONYMOUS))
+    }
+
+    pub(crate) fn allow(&self, permission: Permission, resource: &ResourceName) -> Outcome<()> {
+        Ok(self.server.store.authorizer.check(&self.principal, permission, resource)?)
+    }
+
+    /// Checks a permission on the request's object, or on all of its bucket if it has no key.
+    pub(crate) fn allow_here(&self, permission: Permission) -> Outcome<()> {
+        let name = &self.request.name;
+        self.allow(permission, &if name.key.is_empty() { name.prefix_resource() } else { name.resource() })
+    }
+
+    /// Checks that the client may read an object or list a prefix, by a grant or by the bucket's policy.
+    pub(crate) async fn allow_read(&mut self, name: &ObjectName, action: PublicAction) -> Outcome<()> {
+        let resource =
+            if action == PublicAction::ListBucket { name.prefix_resource() } else { name.resource() };
+        // The authorizer reports each refusal to the audit log, so it is asked last.
+        if self.has_grant(|granted| granted.contains(Permission::Read), &resource)
+            || self.is_public(name, action).await?
+        {
+            return Ok(());
+        }
+        self.allow(Permission::Read, &resource)
+    }
+
+    fn has_grant(&self, is_enough: impl Fn(api::Permissions) -> bool, resource: &ResourceName) -> bool {
+        let store = &self.server.store;
+        let granted = |user| store.catalog.schema().access.permissions(user, resource);
+        store.authorizer.is_superuser(&self.principal)
+            || self.principal.user_name().is_some_and(|user| is_enough(granted(user)))
+    }
+
+    /// Returns whether the client has any permission on any key of a bucket. It may then know that the bucket exists.
+    pub(crate) fn may_see(&self, bucket: &str) -> bool {
+        let (store, keys) = (&self.server.store, KeyInterval::prefix(format!("{bucket}/").as_bytes()));
+        let is_before = |start: &Vec<u8>, end: &Option<Vec<u8>>| end.as_ref().is_none_or(|end| start < end);
+        let overlaps = |resource: &ResourceName| {
+            matches!(resource, ResourceName::Data(protocol, it)
+                if protocol == OBJECTS && is_before(&it.start, &keys.end) && is_before(&keys.start, &it.end))
+        };
+        let has_any = |user| {
+            store
+                .catalog
+                .schema()
+                .access
+                .with_memberships(user)
+                .iter()
+                .any(|role| role.grants.keys().any(overlaps))
+        };
+        store.authorizer.is_superuser(&self.principal) || self.principal.user_name().is_some_and(has_any)
+    }
+
+    /// Returns whether the bucket's policy allows an action to everyone. A missing bucket allows nothing.
+    pub(crate) async fn is_public(&mut self, name: &ObjectName, action: PublicAction) -> Outcome<bool> {
+        let json = match self.objects.bucket_document(&name.bucket, policy::DOCUMENT).await {
+            Err(api::ObjectError::NoBucket) => None,
+            found => found?,
+        };
+        let is_public = json.is_some_and(|json| {
+            Policy::parse(&json, &name.bucket).is_ok_and(|it| it.allows(action, &name.key))
+        });
+        if is_public {
+            self.client.confirm_login(&self.principal);
+        }
+        Ok(is_public)
+    }
+
+    /// Returns the URL of the request's object, with the host that the client has used.
+    pub(crate) fn object_url(&self) -> String {
+        let Request { host, name, is_virtual_host, .. } = &self.request;
+        let path = if *is_virtual_host { name.key.clone() } else { name.to_string() };
+        format!(
+            "http{}://{host}/{}",
+            if self.client.is_encrypted { "s" } else { "" },
+            crate::text::escape_path(&path)
+        )
+    }
+
+    /// Adds the header that says that an object is encrypted, if this node encrypts its files.
+    pub(crate) fn confirm_encryption(&self, response: Response) -> Response {
+        response.header_if("x-amz-server-side-encryption", self.server.is_encrypted.then_some("AES256"))
+    }
+
+    /// Reserves memory, and waits up to two seconds for it.
+    pub(crate) async fn reserve(&mut self, bytes: usize) -> Outcome<MemoryReservation> {
+        let pool = self.server.memory.of(self.user());
+        for _ in 0..MEMORY_WAITS.0 {
+            if let Some(reservation) = pool.try_reserve(bytes) {
+                return Ok(reservation);
+            }
+            runtime::time::sleep(MEMORY_WAITS.1).await;
+        }
+        metrics::counter!("holdfast_refused_total", "why" => "transfers").increment(1);
+        Err(Code::SlowDown.with("Please reduce your request rate."))
+    }
+
+    /// Reserves memory until the end of the call.
+    pub(crate) async fn keep_memory(&mut self, bytes: usize) -> Outcome<()> {
+        let reservation = self.reserve(bytes).await?;
+        self.reservations.push(reservation);
+        Ok(())
+    }
+
+    /// Runs `job`, which works on `bytes` bytes. Unless they are few, it runs on a thread of lower priority.
+    pub(crate) async fn compute<T: Send + 'static>(
+        &mut self,
+        bytes: usize,
+        job: impl FnOnce() -> Outcome<T> + Send + 'static,
+    ) -> Outcome<T> {
+        if bytes <= SMALL_BYTES {
+            return job();
+        }
+        let (server, user) = (self.server.clone(), self.user().map(str::to_owned));
+        server
+            .threads
+            .run(user.as_deref(), job)
+            .await
+            .unwrap_or_else(|| Err(Code::InternalError.with("The request was interrupted.")))
+    }
+
+    /// Returns the decoder for the request's body.
+    pub(crate) fn payload(&mut self) -> Outcome<Payload> {
+        let mut payload = Payload::of_request(&self.request, self.signer.take())?;
+        payload.announced = payload.announced.or(self.body.is_none().then_some(0));
+        Ok(payload)
+    }
+
+    /// Receives the next bytes of the body. Returns `None` at its end.
+    pub(crate) async fn next_bytes(&mut self) -> Outcome<Option<Bytes>> {
+        let Some(body) = &mut self.body else { return Ok(None) };
+        self.is_sending = true;
+        let Some(next) = runtime::time::timeout(BODY_LIMIT, body.next_uncounted()).await else {
+            self.is_sending = false;
+            return Err(Code::RequestTimeout.with("Your socket connection to the server was not read from or written to within the timeout period."));
+        };
+        self.body.take_if(|body| next.is_none() || body.is_empty());
+        next.transpose().map_err(|_| Code::IncompleteBody.with("The request body terminated unexpectedly"))
+    }
+
+    /// Receives the next bytes of the body, up to the size of a batch. Returns none at its end.
+    async fn next_batch(&mut self) -> Outcome<Vec<Bytes>> {
+        let (mut batch, mut bytes) = (Vec::new(), 0);
+        while bytes < BATCH.0
+            && batch.len() < BATCH.1
+            && let Some(next) = self.next_bytes().await?
+        {
+            bytes += next.len();
+            batch.push(next);
+        }
+        Ok(batch)
+    }
+
+    /// Decodes and hashes bytes of a body, and returns the data in them.
+    pub(crate) async fn feed(
+        &mut self,
+        mut payload: Payload,
+        batch: Vec<Bytes>,
+    ) -> Outcome<(Payload, Vec<Bytes>)> {
+        let bytes = batch.iter().map(Bytes::len).sum();
+        self.compute(bytes, move || payload.feed(batch).map(|data| (payload, data))).await
+    }
+
+    /// Begins to write `size` bytes for the request's object, as soon as there is memory for them.
+    pub(crate) async fn writer(&mut self, size: u64) -> Outcome<Box<dyn ContentWriter>> {
+        self.keep_memory(transfer_memory(size)).await?;
+        Ok(self.objects.write(&self.request.name, size).await?)
+    }
+
+    /// Passes the rest of the body to `writer`, and checks it. `batch` has the bytes that were received already.
+    pub(crate) async fn receive(
+        &mut self,
+        mut payload: Payload,
+        mut batch: Vec<Bytes>,
+        writer: &mut dyn ContentWriter,
+    ) -> Outcome<Received> {
+        loop {
+            let data;
+            (payload, data) = self.feed(payload, batch).await?;
+            for bytes in data {
+                writer.write(&bytes).await?;
+            }
+            batch = self.next_batch().await?;
+            if batch.is_empty() {
+                return payload.finish();
+            }
+        }
+    }
+
+    /// Receives and checks a body of at most `max_bytes`, with the checksum in its headers.
+    pub(crate) async fn document(&mut self, max_bytes: usize) -> Outcome<Vec<u8>> {
+        let mut payload = self.payload()?;
+        payload.read_checksum(&self.request)?;
+        self.document_of(payload, max_bytes).await
+    }
+
+    /// Receives a body of at most `max_bytes`. Also reserves the memory for its elements.
+    pub(crate) async fn document_of(&mut self, mut payload: Payload, max_bytes: usize) -> Outcome<Vec<u8>> {
+        let too_long = || Code::MaxMessageLengthExceeded.with("Your request was too big.");
+        let size = payload.announced.unwrap_or(max_bytes as u64);
+        if size > max_bytes as u64 {
+            return Err(too_long());
+        }
+        self.keep_memory((size as usize * DOCUMENT_MEMORY.0).min(DOCUMENT_MEMORY.1)).await?;
+        let mut document = Vec::new();
+        loop {
+            let (batch, data);
+            batch = self.next_batch().await?;
+            if batch.is_empty() {
+                return payload.finish().map(|_| document);
+            }
+            (payload, data) = self.feed(payload, batch).await?;
+            data.iter().for_each(|bytes| document.extend_from_slice(bytes));
+            if document.len() > max_bytes {
+                return Err(too_long());
+            }
+        }
+    }
+
+    pub(crate) async fn parse(&mut self, document: Vec<u8>) -> Outcome<Element> {
+        self.compute(document.len(), move || Element::parse(&document)).await
+    }
+
+    /// Receives a body of XML, and returns its root.
+    pub(crate) async fn xml(&mut self, max_bytes: usize) -> Outcome<Element> {
+        let document = self.document(max_bytes).await?;
+        self.parse(document).await
+    }
+
+    /// Discards up to 8 MiB of a body that the operation has not read, for up to a second. Returns whether the body has
+    /// ended. Many clients read no response before they have sent all, and would see only a broken connection.
+    pub(crate) async fn discard_body(&mut self) -> bool {
+        self.reservations.clear();
+        if self.body.is_some() && self.is_sending {
+            let discard = async {
+                let mut bytes = 0;
+                while bytes <= 8 << 20
+                    && let Ok(Some(next)) = self.next_bytes().await
+                {
+                    bytes += next.len();
+                }
+            };
+            runtime::time::timeout(Duration::from_secs(1), discard).await;
+        }
+        self.body.is_none()
+    }
+}
+
+/// Returns the memory that the upload or download of `size` bytes takes.
+pub(crate) fn transfer_memory(size: u64) -> usize {
+    if size <= WHOLE_BYTES {
+        4 * size as usize
+    } else {
+        TRANSFER_BYTES.min(BATCH.0 + size.min(BATCH.0 as u64) as usize * 3)
+    }
+}

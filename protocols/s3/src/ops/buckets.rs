@@ -1,0 +1,136 @@
+//! Lists, creates and deletes buckets.
+
+use api::{BucketChange, ObjectError, ObjectName, Permission, Principal};
+
+use crate::{
+    call::Call,
+    error::{Code, Outcome, invalid_argument},
+    policy::PublicAction,
+    response::{Response, add_owner},
+    text,
+    xml::Xml,
+};
+
+/// Kind of the bucket's document with the region that its creator has named. The region has no effect.
+const REGION_DOCUMENT: &str = "s3.region";
+/// Region of a bucket whose creator has named none.
+const DEFAULT_REGION: &str = "us-east-1";
+const MAX_LISTED: usize = 10_000;
+/// Memory for a list of all buckets, in bytes.
+const LIST_BYTES: usize = 2 << 20;
+
+pub(super) async fn list(call: &mut Call) -> Outcome<Response> {
+    if call.principal == Principal::Anonymous {
+        call.allow(Permission::Describe, &ObjectName::default().prefix_resource())?;
+    }
+    let limit = call.request.limit("max-buckets", MAX_LISTED)?;
+    if limit == 0 {
+        return Err(invalid_argument(
+            "max-buckets",
+            "0",
+            "Argument max-buckets must be an integer between 1 and 10000.",
+        ));
+    }
+    call.keep_memory(LIST_BYTES).await?;
+    let mut buckets = call.objects.buckets().await?;
+    let [prefix, after] = ["prefix", "continuation-token"].map(|name| call.request.parameter(name));
+    buckets.retain(|it| {
+        it.name.starts_with(prefix.unwrap_or_default())
+            && Some(it.name.as_str()) > after
+            && call.may_see(&it.name)
+    });
+    let token = (buckets.len() > limit).then(|| &buckets[limit - 1].name);
+    let mut xml = Xml::new("ListAllMyBucketsResult");
+    add_owner(&mut xml, "Owner").nest("Buckets", |xml| {
+        for bucket in buckets.iter().take(limit) {
+            xml.nest("Bucket", |xml| {
+                _ = xml.add("Name", &bucket.name).add("CreationDate", text::xml_time(bucket.created_us))
+            });
+        }
+    });
+    Ok(Response::xml(xml.add_some("ContinuationToken", token).add_some("Prefix", prefix)))
+}
+
+pub(super) async fn create(call: &mut Call) -> Outcome<Response> {
+    let bucket = call.request.name.bucket.clone();
+    if !is_valid_name(&bucket) {
+        return Err(Code::InvalidBucketName.with("The specified bucket is not valid."));
+    }
+    call.allow_here(Permission::Create)?;
+    let (document, mut changes) = (call.document(64 << 10).await?, Vec::new());
+    if !document.is_empty() {
+        let root = call.parse(document).await?;
+        root.allow_only(&["LocationConstraint", "Tags"])?;
+        if let Some(region) =
+            root.text_of("LocationConstraint").filter(|it| !["", DEFAULT_REGION].contains(it))
+        {
+            if region.len() > 63 || !region.bytes().all(|byte| byte.is_ascii_graphic()) {
+                return Err(invalid_argument(
+                    "LocationConstraint",
+                    region,
+                    "The specified location-constraint is not valid",
+                ));
+            }
+            changes.push(BucketChange::Document(REGION_DOCUMENT, Some(region.to_owned().into())));
+        }
+        changes.extend(root.child("Tags").map(super::tags::of_bucket).transpose()?);
+    }
+    match call.objects.create_bucket(&bucket).await {
+        // Amazon's first region accepts a repeated request, and many programs rely on this.
+        Err(ObjectError::BucketExists) if changes.is_empty() && region_of(call).await? == DEFAULT_REGION => {}
+        created => created?,
+    }
+    if !changes.is_empty() {
+        call.objects.change_bucket(&bucket, changes).await?;
+    }
+    Ok(Response::ok().header("location", format!("/{bucket}")))
+}
+
+fn is_valid_name(name: &str) -> bool {
+    let is_label = |label: &str| {
+        let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
+        !label.is_empty() && label.bytes().all(is_allowed) && label.trim_matches('-') == label
+    };
+    (3..=63).contains(&name.len())
+        && name.split('.').all(is_label)
+        && name.parse::<std::net::Ipv4Addr>().is_err()
+}
+
+/// Fails unless the client may know that the request's bucket exists.
+async fn allow_seeing(call: &mut Call, action: PublicAction) -> Outcome<()> {
+    let name = call.request.name.clone();
+    if call.may_see(&name.bucket) || call.is_public(&name, action).await? {
+        Ok(())
+    } else {
+        call.allow_here(Permission::Describe)
+    }
+}
+
+async fn region_of(call: &mut Call) -> Outcome<String> {
+    let region = call.objects.bucket_document(&call.request.name.bucket, REGION_DOCUMENT).await?;
+    Ok(region.map_or(DEFAULT_REGION.to_owned(), |region| String::from_utf8_lossy(&region).into_owned()))
+}
+
+pub(super) async fn head(call: &mut Call) -> Outcome<Response> {
+    allow_seeing(call, PublicAction::ListBucket).await?;
+    Ok(Response::ok()
+        .header("x-amz-bucket-region", region_of(call).await?)
+        .header("content-type", "application/xml"))
+}
+
+/// Answers `?location`, whose text is empty for the default region.
+pub(super) async fn location(call: &mut Call) -> Outcome<Response> {
+    allow_seeing(call, PublicAction::GetBucketLocation).await?;
+    let region = region_of(call).await?;
+    Ok(Response::xml(Xml::new("LocationConstraint").text(if region == DEFAULT_REGION {
+        ""
+    } else {
+        &region
+    })))
+}
+
+pub(super) async fn delete(call: &mut Call) -> Outcome<Response> {
+    call.allow_here(Permission::Drop)?;
+    call.objects.delete_bucket(&call.request.name.bucket).await?;
+    Ok(Response::no_content())
+}

@@ -1,0 +1,134 @@
+//! Stores the file of an HTML form as an object.
+
+use api::{ObjectDescription, ObjectVersion, ObjectWrite, Permission, WriteConditions};
+use bytes::Bytes;
+use http::StatusCode;
+
+use crate::{
+    call::Call,
+    description::{self, MAX_OBJECT_TAGS, STORED_HEADERS},
+    error::{Code, Outcome, invalid_argument},
+    form::{self, FileDecoder, Form, MAX_FIELDS_BYTES},
+    payload::{MAX_BYTES, Payload},
+    protections,
+    request::checked_key,
+    response::Response,
+    signature::Signature,
+    text,
+    xml::{Element, Xml},
+};
+
+/// Maximum number of pieces in which the fields may arrive. Each piece makes the server decode all of them again.
+const MAX_PIECES: usize = 256;
+
+pub(super) async fn object(call: &mut Call) -> Outcome<Response> {
+    let delimiter = form::delimiter(call.request.header("content-type").unwrap_or_default())?;
+    let (mut form, first_bytes) = receive_fields(call, &delimiter).await?;
+    call.log_in(Signature::of_form(|name| form.field(name))?)?;
+    let key = form
+        .field("key")
+        .map(|key| key.replace("${filename}", &form.file_name))
+        .filter(|key| !key.is_empty());
+    let key =
+        key.ok_or_else(|| invalid_argument("key", "", "Bucket POST must contain a field named 'key'."))?;
+    call.request.name.key = checked_key(&key)?;
+    form.fields.insert("key".to_owned(), key);
+    let sizes = form.check_policy(&call.request.name.bucket, call.server.now_s())?;
+    call.allow_here(Permission::Write)?;
+
+    // The policy covers only the fields, so they replace the headers.
+    let expected = call.request.content_length().unwrap_or(MAX_BYTES).min(MAX_BYTES);
+    let description = use_fields(call, &form)?;
+    let mut payload = Payload::of_form(&call.request, FileDecoder::new(delimiter), *sizes.end())?;
+    payload.read_checksum(&call.request)?;
+    call.objects.check_write(&call.request.name, &WriteConditions::default()).await?;
+    let mut writer = call.writer(expected).await?;
+    let received = call.receive(payload, vec![first_bytes], &mut *writer).await?;
+    if received.size < *sizes.start() {
+        return Err(
+            Code::EntityTooSmall.with("Your proposed upload is smaller than the minimum allowed size")
+        );
+    }
+    let description =
+        ObjectDescription { etag: received.etag, checksum: Some(received.checksum), ..description };
+    let write =
+        ObjectWrite { name: call.request.name.clone(), description, conditions: WriteConditions::default() };
+    let version = writer.put_object(write).await?;
+    Ok(success(call, &form, &version))
+}
+
+/// Returns the fields before the file, and the bytes that have arrived after them.
+async fn receive_fields(call: &mut Call, delimiter: &[u8]) -> Outcome<(Form, Bytes)> {
+    let (_memory, mut body) = (call.reserve(4 * MAX_FIELDS_BYTES).await?, Vec::new());
+    for _ in 0..MAX_PIECES {
+        body.extend_from_slice(&call.next_bytes().await?.ok_or_else(form::malformed)?);
+        if let Some((form, at)) = Form::parse(&body, delimiter)? {
+            return Ok((form, Bytes::from(body).slice(at..)));
+        }
+        if body.len() >= MAX_FIELDS_BYTES {
+            break;
+        }
+    }
+    Err(Code::MaxPostPreDataLengthExceededError
+        .with("Your POST request fields preceding the upload file were too large."))
+}
+
+/// Makes the fields the request's only headers, and returns what they say about the object.
+fn use_fields(call: &mut Call, form: &Form) -> Outcome<ObjectDescription> {
+    let request = &mut call.request;
+    request.sent_headers.clear();
+    request.other_headers.clear();
+    for (name, value) in &form.fields {
+        match name.as_str() {
+            "acl" => request.add_header("x-amz-acl", value)?,
+            _ if name.starts_with("x-amz-")
+                || name == "content-md5"
+                || STORED_HEADERS.contains(&name.as_str()) =>
+            {
+                request.add_header(name, value)?;
+            }
+            _ => {}
+        }
+    }
+    protections::check(request, call.server.is_encrypted)?;
+    let mut description = description::of_request(request)?;
+    if let Some(tagging) = form.field("tagging") {
+        description.tags = description::tags_in_xml(
+            description::tag_set(&Element::parse(tagging.as_bytes())?)?,
+            MAX_OBJECT_TAGS,
+        )?;
+    }
+    Ok(description)
+}
+
+fn success(call: &Call, form: &Form, version: &ObjectVersion) -> Response {
+    let (name, etag, mut location) =
+        (&call.request.name, text::quoted(&version.description.etag), call.object_url());
+    let redirect = form.field("success_action_redirect").or(form.field("redirect"));
+    let response = match (
+        redirect.filter(|url| url.starts_with("http://") || url.starts_with("https://")),
+        form.field("success_action_status"),
+    ) {
+        (Some(url), _) => {
+            let [bucket, key, etag] = [&name.bucket, &name.key, &etag].map(|it| text::escape_parameter(it));
+            location = format!(
+                "{url}{}bucket={bucket}&key={key}&etag={etag}",
+                if url.contains('?') { '&' } else { '?' }
+            );
+            Response::empty(StatusCode::SEE_OTHER)
+        }
+        (None, Some("201")) => {
+            let mut xml = Xml::new("PostResponse");
+            xml.add("Location", &location)
+                .add("Bucket", &name.bucket)
+                .add("Key", &name.key)
+                .add("ETag", &etag);
+            Response::xml(&mut xml).status(StatusCode::CREATED)
+        }
+        (None, Some("200")) => Response::ok(),
+        (None, _) => Response::no_content(),
+    };
+    call.confirm_encryption(
+        response.header("location", location).header("etag", etag).new_version(version).checksum_of(version),
+    )
+}

@@ -1,0 +1,70 @@
+//! Stores the body of a request as an object, or as a part of a multipart upload.
+
+use api::{ObjectDescription, ObjectWrite, Permission};
+
+use super::multipart;
+use crate::{
+    call::Call,
+    checksum, conditions, description,
+    error::{Code, Outcome},
+    payload::{MAX_BYTES, Payload, too_large},
+    response::Response,
+    text,
+};
+
+/// Size above which the bucket and the conditions are checked before the body is read, and not only by the commit.
+const EARLY_CHECK_BYTES: u64 = 16 << 10;
+
+fn announced_size(payload: &Payload) -> Outcome<u64> {
+    match payload.announced {
+        None => Err(Code::MissingContentLength.with("You must provide the Content-Length HTTP header.")),
+        Some(size) if size > MAX_BYTES => Err(too_large(size, MAX_BYTES)),
+        Some(size) => Ok(size),
+    }
+}
+
+pub(super) async fn object(call: &mut Call) -> Outcome<Response> {
+    call.allow_here(Permission::Write)?;
+    let (description, conditions) =
+        (description::of_request(&call.request)?, conditions::of_write(&call.request)?);
+    let mut payload = call.payload()?;
+    payload.read_checksum(&call.request)?;
+    let size = announced_size(&payload)?;
+    if size > EARLY_CHECK_BYTES {
+        call.objects.check_write(&call.request.name, &conditions).await?;
+    }
+    let mut writer = call.writer(size).await?;
+    let received = call.receive(payload, Vec::new(), &mut *writer).await?;
+    let description =
+        ObjectDescription { etag: received.etag, checksum: Some(received.checksum), ..description };
+    let version =
+        writer.put_object(ObjectWrite { name: call.request.name.clone(), description, conditions }).await?;
+    let response = Response::ok().header("etag", text::quoted(&version.description.etag));
+    Ok(call.confirm_encryption(response.new_version(&version).checksum_of(&version)))
+}
+
+pub(super) async fn part(call: &mut Call) -> Outcome<Response> {
+    call.allow_here(Permission::Write)?;
+    let (upload, number, required) = multipart::find_for_part(call).await?;
+    let mut payload = call.payload()?;
+    let chosen = payload.read_checksum(&call.request)?;
+    match (required, chosen) {
+        (Some(required), Some(chosen)) if required != chosen => {
+            let [expected, actual] = [required, chosen].map(|it| it.name().to_ascii_lowercase());
+            let message = format!(
+                "Checksum Type mismatch occurred, expected checksum Type: {expected}, actual checksum Type: {actual}"
+            );
+            return Err(Code::InvalidRequest.with(message));
+        }
+        (Some(required), None) => payload.use_algorithm(required),
+        _ => {}
+    }
+    let mut writer = call.writer(announced_size(&payload)?).await?;
+    let received = call.receive(payload, Vec::new(), &mut *writer).await?;
+    let header = checksum::header_name(&received.checksum.algorithm);
+    let value = chosen.or(required).map(|_| text::base64(&received.checksum.value));
+    let part = writer.put_part(upload, number, received.etag, Some(received.checksum)).await?;
+    Ok(call.confirm_encryption(
+        Response::ok().header("etag", text::quoted(&part.etag)).header_if(&header, value),
+    ))
+}

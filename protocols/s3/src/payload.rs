@@ -1,0 +1,227 @@
+//! Takes the bytes of an object out of a request's body, and checks them against all that the client has announced.
+
+pub(crate) mod chunked;
+
+use api::ObjectChecksum;
+use bytes::Bytes;
+use chunked::ChunkedDecoder;
+use md5::{Digest, Md5};
+
+use crate::{
+    checksum::{self, Algorithm, Hasher},
+    error::{Code, Failure, Outcome, invalid_argument, not_implemented},
+    form::FileDecoder,
+    request::Request,
+    signature::v4::{Signer, UNSIGNED_PAYLOAD},
+    text,
+};
+
+/// Maximum size of one upload or part, in bytes.
+pub(crate) const MAX_BYTES: u64 = 5 << 30;
+/// Data that is shorter than this is copied, so that tiny chunks do not each take memory for a reference.
+const SHORT_BYTES: usize = 1024;
+
+/// The way in which the bytes are wrapped in the body.
+enum Framing {
+    Plain,
+    Chunked(Box<ChunkedDecoder>),
+    Form(FileDecoder),
+}
+
+/// Says where the client has put its checksum.
+#[derive(Clone, PartialEq, Eq)]
+enum Claim {
+    None,
+    Header(Bytes),
+    Trailer,
+}
+
+/// Decodes and checks one body.
+pub(crate) struct Payload {
+    framing: Framing,
+    /// Size that the client has announced for the data, in bytes.
+    pub(crate) announced: Option<u64>,
+    max_bytes: u64,
+    size: u64,
+    md5: Md5,
+    claimed_md5: Option<Vec<u8>>,
+    /// The hash that the signature covers.
+    signed_hash: Option<(Hasher, Vec<u8>)>,
+    checksum: Hasher,
+    claim: Claim,
+}
+
+/// Describes a complete and correct body.
+pub(crate) struct Received {
+    pub(crate) size: u64,
+    /// The MD5 hash, in hexadecimal digits.
+    pub(crate) etag: String,
+    pub(crate) checksum: ObjectChecksum,
+}
+
+impl Payload {
+    /// Creates a payload for bytes that need no decoding and come with no claims.
+    pub(crate) fn plain(algorithm: Algorithm) -> Payload {
+        Payload {
+            framing: Framing::Plain,
+            announced: None,
+            max_bytes: MAX_BYTES,
+            size: 0,
+            md5: Md5::new(),
+            claimed_md5: None,
+            signed_hash: None,
+            checksum: Hasher::new(algorithm),
+            claim: Claim::None,
+        }
+    }
+
+    /// Reads the headers that describe the body. Without a `signer`, the signatures of chunks are not checked.
+    pub(crate) fn of_request(request: &Request, signer: Option<Signer>) -> Outcome<Payload> {
+        let mut payload = Payload { announced: request.content_length(), ..Payload::plain(Algorithm::Crc64) };
+        payload.read_md5(request)?;
+        let (is_signed, has_trailer) =
+            match request.header("x-amz-content-sha256").unwrap_or(UNSIGNED_PAYLOAD) {
+                UNSIGNED_PAYLOAD => return Ok(payload),
+                "STREAMING-UNSIGNED-PAYLOAD-TRAILER" => (false, true),
+                "STREAMING-AWS4-HMAC-SHA256-PAYLOAD" => (true, false),
+                "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER" => (true, true),
+                other if other.starts_with("STREAMING-") => return Err(not_implemented(other)),
+                hash => {
+                    let invalid = || {
+                        invalid_argument(
+                            "x-amz-content-sha256",
+                            hash,
+                            "x-amz-content-sha256 is no valid SHA-256 value.",
+                        )
+                    };
+                    let hash =
+                        core_types::from_hex(hash).filter(|hash| hash.len() == 32).ok_or_else(invalid)?;
+                    payload.signed_hash = Some((Hasher::new(Algorithm::Sha256), hash));
+                    return Ok(payload);
+                }
+            };
+        payload.announced = request.header("x-amz-decoded-content-length").and_then(text::number);
+        payload.framing =
+            Framing::Chunked(Box::new(ChunkedDecoder::new(signer.filter(|_| is_signed), has_trailer)));
+        Ok(payload)
+    }
+
+    /// Creates the payload for the file of a form.
+    pub(crate) fn of_form(request: &Request, decoder: FileDecoder, max_bytes: u64) -> Outcome<Payload> {
+        let mut payload = Payload {
+            framing: Framing::Form(decoder),
+            max_bytes: max_bytes.min(MAX_BYTES),
+            ..Payload::plain(Algorithm::Crc64)
+        };
+        payload.read_md5(request).map(|()| payload)
+    }
+
+    fn read_md5(&mut self, request: &Request) -> Outcome<()> {
+        let Some(md5) = request.header("content-md5") else { return Ok(()) };
+        let md5 = text::from_base64(md5).filter(|md5| md5.len() == 16);
+        self.claimed_md5 =
+            Some(md5.ok_or_else(|| Code::InvalidDigest.with("The Content-MD5 you specified was invalid."))?);
+        Ok(())
+    }
+
+    /// Reads the headers about the checksum. Returns its algorithm, if the client has chosen one.
+    pub(crate) fn read_checksum(&mut self, request: &Request) -> Outcome<Option<Algorithm>> {
+        let in_trailer = request
+            .header("x-amz-trailer")
+            .map(|name| Algorithm::of_header(&name.trim().to_ascii_lowercase()));
+        let unknown =
+            || Code::InvalidRequest.with("The value specified in the x-amz-trailer header is not supported");
+        let in_trailer = in_trailer.map(|algorithm| algorithm.ok_or_else(unknown)?).transpose()?;
+        let named =
+            request.header("x-amz-sdk-checksum-algorithm").or(request.header("x-amz-checksum-algorithm"));
+        let (algorithm, claim) = match (checksum::in_headers(request)?, in_trailer, named) {
+            (Some(_), Some(_), _) => {
+                return Err(Code::InvalidRequest.with("Expecting a single x-amz-checksum- header"));
+            }
+            (Some((algorithm, value)), ..) => (algorithm, Claim::Header(algorithm.parse(value)?)),
+            (None, Some(algorithm), _) => (algorithm, Claim::Trailer),
+            (None, None, Some(name)) => (Algorithm::named(name)?, Claim::None),
+            (None, None, None) => return Ok(None),
+        };
+        self.use_algorithm(algorithm);
+        self.claim = claim;
+        Ok(Some(algorithm))
+    }
+
+    /// Chooses the algorithm of the checksum, before the first bytes.
+    pub(crate) fn use_algorithm(&mut self, algorithm: Algorithm) {
+        self.checksum = Hasher::new(algorithm);
+    }
+
+    /// Decodes the next bytes of the body, and returns the data in them.
+    pub(crate) fn feed(&mut self, body: Vec<Bytes>) -> Outcome<Vec<Bytes>> {
+        let (mut data, mut short) = (Vec::new(), Vec::new());
+        let mut emit = |bytes: Bytes| match bytes.len() < SHORT_BYTES {
+            true => short.extend_from_slice(&bytes),
+            false => data.extend([std::mem::take(&mut short).into(), bytes]),
+        };
+        for bytes in body {
+            match &mut self.framing {
+                Framing::Plain => emit(bytes),
+                Framing::Chunked(decoder) => decoder.feed(bytes, &mut emit)?,
+                Framing::Form(decoder) => decoder.feed(&bytes, &mut emit),
+            }
+        }
+        data.push(short.into());
+        data.retain(|bytes| !bytes.is_empty());
+        for bytes in &data {
+            self.size += bytes.len() as u64;
+            self.md5.update(bytes);
+            self.checksum.update(bytes);
+            self.signed_hash.iter_mut().for_each(|(hasher, _)| hasher.update(bytes));
+        }
+        match self.announced {
+            Some(announced) if self.size > announced => Err(incomplete()),
+            _ if self.size > self.max_bytes => Err(too_large(self.size, self.max_bytes)),
+            _ => Ok(data),
+        }
+    }
+
+    /// Checks the body after its end.
+    pub(crate) fn finish(self) -> Outcome<Received> {
+        let trailers = match self.framing {
+            Framing::Plain => Vec::new(),
+            Framing::Chunked(decoder) => decoder.finish()?,
+            Framing::Form(decoder) => decoder.finish().map(|()| Vec::new())?,
+        };
+        if self.announced.is_some_and(|announced| announced != self.size) {
+            return Err(incomplete());
+        }
+        if self.signed_hash.is_some_and(|(hasher, claimed)| hasher.finish().value != claimed) {
+            return Err(Code::XAmzContentSHA256Mismatch
+                .with("The provided 'x-amz-content-sha256' header does not match what was computed."));
+        }
+        let md5 = self.md5.finalize();
+        if self.claimed_md5.is_some_and(|claimed| claimed != md5[..]) {
+            return Err(Code::BadDigest.with("The Content-MD5 you specified did not match what we received."));
+        }
+        let (algorithm, checksum) = (self.checksum.algorithm, self.checksum.finish());
+        let claimed = match (self.claim, &trailers[..]) {
+            (Claim::None, []) => None,
+            (Claim::Header(value), []) => Some(value),
+            (Claim::Trailer, [(name, value)]) if *name == checksum::header_name(algorithm.name()) => {
+                Some(algorithm.parse(value)?)
+            }
+            _ => return Err(chunked::malformed_trailer()),
+        };
+        if claimed.is_some_and(|claimed| claimed != checksum.value) {
+            return Err(algorithm.mismatch());
+        }
+        Ok(Received { size: self.size, etag: text::hex(&md5), checksum })
+    }
+}
+
+pub(crate) fn too_large(size: u64, max_bytes: u64) -> Failure {
+    let failure = Code::EntityTooLarge.with("Your proposed upload exceeds the maximum allowed size");
+    failure.detail("ProposedSize", size).detail("MaxSizeAllowed", max_bytes)
+}
+
+fn incomplete() -> Failure {
+    Code::IncompleteBody
+        .with("You did not provide the number of bytes specified by the Content-Length HTTP header.")
+}

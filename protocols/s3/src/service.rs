@@ -1,0 +1,175 @@
+//! Takes each request through the steps that all operations share, and passes it to its operation.
+
+use std::sync::{
+    Arc,
+    atomic::{AtomicU64, Ordering},
+};
+
+use api::{OBJECTS_GROUP, ObjectError};
+use http::{Method, Version};
+use metrics::Counter;
+use protocol_common::{
+    BoxFuture, HttpClient, HttpRequest, HttpResponse, HttpService, is_from_other_website, request_counter,
+};
+use runtime::panics;
+
+use crate::{
+    NAME,
+    call::{Call, Server},
+    cors::{self, Allowance},
+    error::{Code, Outcome},
+    ops, protections,
+    request::Request,
+    response::Response,
+    routing::{self, Operation},
+    signature::Signature,
+    text,
+    xml::Element,
+};
+
+pub(crate) struct S3Service {
+    server: Arc<Server>,
+    /// Counter of each [`Operation`].
+    counters: Arc<[Counter]>,
+    next_request: AtomicU64,
+}
+
+impl S3Service {
+    pub(crate) fn new(server: Server, first_request: u64) -> S3Service {
+        let counters = routing::NAMES.iter().map(|name| request_counter(NAME, name)).collect();
+        S3Service { server: Arc::new(server), counters, next_request: AtomicU64::new(first_request) }
+    }
+}
+
+impl HttpService for S3Service {
+    fn host_names(&self) -> &[String] {
+        &self.server.host_names
+    }
+
+    fn has_subdomains(&self) -> bool {
+        true
+    }
+
+    fn checks_origins(&self) -> bool {
+        true
+    }
+
+    fn call(&self, client: Arc<HttpClient>, request: HttpRequest) -> BoxFuture<HttpResponse> {
+        let (server, counters) = (self.server.clone(), self.counters.clone());
+        let id = format!("{:016X}", self.next_request.fetch_add(1, Ordering::Relaxed));
+        Box::pin(async move {
+            let is_head = request.method() == Method::HEAD;
+            let mut response = respond(server.clone(), &counters, client, request, &id).await;
+            if is_head {
+                *response.0.body_mut() = protocol_common::ResponseBody::empty();
+            }
+            let date = text::http_time(server.clock.wall_micros());
+            response.header("x-amz-request-id", id).header("date", date).header("server", "Holdfast").0
+        })
+    }
+}
+
+async fn respond(
+    server: Arc<Server>,
+    counters: &[Counter],
+    client: Arc<HttpClient>,
+    request: HttpRequest,
+    id: &str,
+) -> Response {
+    panics::inject("s3 decoder");
+    let (is_foreign, is_http1) = (is_from_other_website(&request), request.version() < Version::HTTP_2);
+    let (head, body) = request.into_parts();
+    let decoded = Request::decode(http::Request::from_parts(head, ()), &server.host_names);
+    let mut call = match decoded.and_then(|request| Call::new(server, client, request, body)) {
+        Ok(call) => call,
+        Err(failure) => {
+            return Response::of_failure(failure, id).header_if("connection", is_http1.then_some("close"));
+        }
+    };
+    let mut allowance = None;
+    let mut response =
+        execute(&mut call, counters, is_foreign, &mut allowance).await.unwrap_or_else(|failure| {
+            let name = &call.request.name;
+            let failure = match failure.code {
+                _ if !failure.details.is_empty() => failure,
+                Code::NoSuchKey | Code::NoSuchVersion => failure.detail("Key", &name.key),
+                Code::PreconditionFailed => {
+                    let is_creation = call.request.header("if-none-match").is_some();
+                    failure.detail("Condition", if is_creation { "If-None-Match" } else { "If-Match" })
+                }
+                _ if name.bucket.is_empty() => failure,
+                _ => failure.detail("BucketName", &name.bucket),
+            };
+            Response::of_failure(failure, id)
+        });
+    if let Some(allowance) = allowance {
+        response = allowance.add_to(response);
+    }
+    let has_ended = call.discard_body().await;
+    response.header_if("connection", (is_http1 && !has_ended).then_some("close"))
+}
+
+/// Executes a request. Sets `allowance` if a CORS rule applies, because errors need its headers too.
+async fn execute(
+    call: &mut Call,
+    counters: &[Counter],
+    is_foreign: bool,
+    allowance: &mut Option<Allowance>,
+) -> Outcome<Response> {
+    let operation = routing::route(&call.request)?;
+    counters[operation as usize].increment(1);
+    if call.server.store.is_cut_off_from(OBJECTS_GROUP) {
+        return Err(Code::ServiceUnavailable
+            .with("This node cannot reach the majority of its cluster: use another node."));
+    }
+    *allowance = find_allowance(call, operation).await?;
+    // With logins, a page needs a signature like any other client. Without them, only a rule may let it in.
+    let needs_rule =
+        operation == Operation::Preflight || (is_foreign && !call.server.authenticator.is_required());
+    if needs_rule && allowance.is_none() {
+        return Err(
+            Code::AccessForbidden.with("CORSResponse: No CORS rule of this bucket allows this request.")
+        );
+    }
+    // A preflight request has the URL of the request that follows, and so its signature does not fit.
+    if operation != Operation::Preflight {
+        let signature = Signature::of_request(&call.request, call.server.now_s())?;
+        call.log_in(signature)?;
+    }
+    protections::check(&call.request, call.server.is_encrypted)?;
+    if is_foreign && needs_rule && call.request.header("x-amz-copy-source").is_some() {
+        return Err(
+            Code::AccessForbidden.with("Without logins, a page of another website may not copy objects.")
+        );
+    }
+    panics::inject("s3 handler");
+    ops::execute(call, operation).await
+}
+
+/// Returns the headers of the CORS rule that allows a request with the header `Origin`.
+async fn find_allowance(call: &mut Call, operation: Operation) -> Outcome<Option<Allowance>> {
+    let request = &call.request;
+    let (method, headers) = match operation {
+        Operation::Preflight => (
+            request.header("access-control-request-method"),
+            request.header("access-control-request-headers"),
+        ),
+        _ => (Some(request.method.as_str()), None),
+    };
+    let Some((origin, method)) = request.header("origin").zip(method) else {
+        let missing = Code::BadRequest
+            .with("Insufficient information. Origin and Access-Control-Request-Method are needed.");
+        return if operation == Operation::Preflight { Err(missing) } else { Ok(None) };
+    };
+    let (origin, method, headers) =
+        (origin.to_owned(), method.to_owned(), headers.unwrap_or_default().to_owned());
+    let document = match call.objects.bucket_document(&call.request.name.bucket, cors::DOCUMENT).await {
+        Ok(Some(document)) => document,
+        Ok(None) | Err(ObjectError::NoBucket) => return Ok(None),
+        Err(error) => return Err(error.into()),
+    };
+    call.compute(document.len(), move || {
+        Ok(Allowance::find(&Element::parse(&document)?, &origin, &method, &headers))
+    })
+    .await
+}

@@ -1,0 +1,249 @@
+//! Creates, reads and removes the chunk files of one node.
+//!
+//! A new file has a temporary name until it is complete and synced. While a [`ChunkPin`] exists, no file is removed or
+//! replaced. So a restore point needs no hard link for each chunk.
+
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
+    },
+};
+
+use bytes::Bytes;
+use core_types::Error;
+use runtime::{
+    BufferPool, Disk, DiskError, File,
+    sync::{Mutex, RwLock, RwLockReadGuard},
+};
+
+use crate::{
+    block::{BLOCK_BYTES, Blocks, TRANSFER_BYTES},
+    id::{ChunkId, FOLDER},
+};
+
+/// End of the name of an unfinished file.
+const UNFINISHED: &str = ".new";
+/// Chunks leave a twentieth of the device free, within these limits. The WAL and compactions need that space.
+const RESERVE_BYTES: (u64, u64) = (128 << 20, 2 << 30);
+
+/// The chunks of one node. Clones refer to the same folder.
+#[derive(Clone, Debug)]
+pub struct ChunkFolder(Arc<Shared>);
+
+#[derive(Debug)]
+struct Shared {
+    disk: Disk,
+    buffers: BufferPool,
+    /// Random number in the names of this process's unfinished files.
+    process: u64,
+    next_number: AtomicU64,
+    exists: AtomicBool,
+    /// Each change of a chunk's name holds this lock for reading. So a new pin waits for the changes in progress.
+    changes: RwLock<()>,
+    /// For each pin, the chunks that were finished since it began.
+    pins: Mutex<BTreeMap<u64, Vec<ChunkId>>>,
+}
+
+/// A chunk that is being written. Dropping it before its end removes its file.
+#[derive(Debug)]
+pub struct NewChunk {
+    folder: ChunkFolder,
+    chunk: ChunkId,
+    file: File,
+    next_block: u32,
+    is_renamed: bool,
+}
+
+/// Keeps all chunks unchanged until it is dropped.
+#[derive(Debug)]
+pub struct ChunkPin {
+    folder: ChunkFolder,
+    number: u64,
+}
+
+impl ChunkFolder {
+    /// Refers to the folder on `disk`, which is created with the first chunk. `process` must be new for each start.
+    pub fn new(disk: Disk, process: u64) -> ChunkFolder {
+        let (buffers, (next_number, exists, changes, pins)) =
+            (BufferPool::new(TRANSFER_BYTES), Default::default());
+        ChunkFolder(Arc::new(Shared { disk, buffers, process, next_number, exists, changes, pins }))
+    }
+
+    /// Returns the pool with the buffers for blocks.
+    pub fn buffers(&self) -> &BufferPool {
+        &self.0.buffers
+    }
+
+    /// Returns the disk.
+    pub fn disk(&self) -> &Disk {
+        &self.0.disk
+    }
+
+    /// Begins a chunk.
+    ///
+    /// # Errors
+    /// `Busy` if the disk has no space for `expected_bytes`.
+    pub fn create(&self, chunk: ChunkId, expected_bytes: u64) -> Result<NewChunk, Error> {
+        let Shared { disk, process, next_number, exists, .. } = &*self.0;
+        self.check_space(expected_bytes)?;
+        if !exists.load(Relaxed) {
+            disk.make_folder(FOLDER)?;
+            exists.store(true, Relaxed);
+        }
+        let name = format!("{}.{}.{process:x}{UNFINISHED}", chunk.path(), next_number.fetch_add(1, Relaxed));
+        Ok(NewChunk {
+            folder: self.clone(),
+            chunk,
+            file: disk.create(&name, 0)?,
+            next_block: 0,
+            is_renamed: false,
+        })
+    }
+
+    fn check_space(&self, bytes: u64) -> Result<(), Error> {
+        let space = self.0.disk.space()?;
+        let reserve = (space.total_bytes / 20).clamp(RESERVE_BYTES.0, RESERVE_BYTES.1);
+        if space.free_bytes.saturating_sub(reserve) < bytes {
+            return Err(Error::busy("the disk of a node has no space for more objects"));
+        }
+        Ok(())
+    }
+
+    /// Reads up to `count` blocks, and at most [`crate::TRANSFER_BLOCKS`]. The caller must [check](Blocks::check) them.
+    ///
+    /// # Errors
+    /// `NotFound` if this node lacks the chunk. `Corrupt` if the file ends before the block `first`.
+    pub fn read(&self, chunk: ChunkId, first: u32, count: u32) -> Result<Blocks, Error> {
+        let (file, offset) = (self.0.disk.open(&chunk.path())?, u64::from(first) * BLOCK_BYTES as u64);
+        let rest = file.len()?.saturating_sub(offset);
+        if rest == 0 {
+            return Err(Error::corrupt(format!("the chunk {chunk} ends before its block {first}")));
+        }
+        let mut buffer = self.0.buffers.take();
+        buffer.truncate(rest.min(u64::from(count) * BLOCK_BYTES as u64) as usize);
+        file.read_at(&mut buffer, offset)?;
+        Ok(Blocks { chunk, first, is_end: buffer.len() as u64 == rest, stored: Bytes::from_owner(buffer) })
+    }
+
+    /// Returns whether the chunk has a finished file. After a crash, its name is durable only after
+    /// [`ChunkFolder::sync`].
+    pub fn contains(&self, chunk: ChunkId) -> Result<bool, Error> {
+        Ok(unless_missing(self.0.disk.below().open(&chunk.path()))?.is_some())
+    }
+
+    /// Removes a chunk, if it exists.
+    ///
+    /// # Errors
+    /// `Busy` while the chunks are pinned.
+    pub fn remove(&self, chunk: ChunkId) -> Result<(), Error> {
+        let _changes = self.lock_unless_pinned().ok_or_else(pinned)?;
+        unless_missing(self.0.disk.remove(&chunk.path())).map(drop)
+    }
+
+    /// Makes the names of the chunks durable.
+    pub fn sync(&self) -> Result<(), Error> {
+        unless_missing(self.0.disk.sync_folder(FOLDER)).map(drop)
+    }
+
+    /// Returns all finished chunks.
+    pub fn list(&self) -> Result<Vec<ChunkId>, Error> {
+        Ok(self.files()?.iter().filter_map(|name| ChunkId::of_file(name)).collect())
+    }
+
+    /// Removes the unfinished files that earlier processes have left.
+    pub fn remove_unfinished(&self) -> Result<(), Error> {
+        let own = format!(".{:x}{UNFINISHED}", self.0.process);
+        for name in self.files()?.iter().filter(|name| name.ends_with(UNFINISHED) && !name.ends_with(&own)) {
+            unless_missing(self.0.disk.remove(&format!("{FOLDER}/{name}")))?;
+        }
+        Ok(())
+    }
+
+    fn files(&self) -> Result<Vec<String>, Error> {
+        Ok(unless_missing(self.0.disk.list(FOLDER))?.unwrap_or_default())
+    }
+
+    /// Pins all chunks. Waits for the removals and replacements in progress.
+    pub fn pin(&self) -> ChunkPin {
+        let (_changes, number) = (self.0.changes.write(), self.0.next_number.fetch_add(1, Relaxed));
+        self.0.pins.lock().insert(number, Vec::new());
+        ChunkPin { folder: self.clone(), number }
+    }
+
+    /// Returns a guard under which chunk files may be removed or replaced. Returns `None` while the chunks are pinned.
+    pub fn lock_unless_pinned(&self) -> Option<RwLockReadGuard<'_, ()>> {
+        Some(self.0.changes.read()).filter(|_| self.0.pins.lock().is_empty())
+    }
+}
+
+impl NewChunk {
+    /// Appends blocks that the caller has created or checked. With the last ones, the chunk becomes durable and replaces
+    /// an earlier copy.
+    ///
+    /// # Errors
+    /// `Invalid` if the blocks are not the next ones. `Busy` if the disk is nearly full, or if an earlier copy is pinned.
+    pub fn append(&mut self, blocks: &Blocks) -> Result<(), Error> {
+        if (blocks.chunk, blocks.first) != (self.chunk, self.next_block) || self.is_renamed {
+            return Err(Error::invalid(format!("the chunk {} has got blocks out of order", self.chunk)));
+        }
+        self.folder.check_space(blocks.stored.len() as u64)?;
+        let offset = u64::from(blocks.first) * BLOCK_BYTES as u64;
+        self.next_block = blocks.next();
+        if !blocks.is_end {
+            return Ok(self.file.write_through(&blocks.stored, offset)?);
+        }
+        self.file.write_at(&blocks.stored, offset)?;
+        self.file.sync_data()?;
+        self.rename()?;
+        Ok(self.folder.0.disk.sync_folder(FOLDER)?)
+    }
+
+    fn rename(&mut self) -> Result<(), Error> {
+        let Shared { disk, changes, pins, .. } = &*self.folder.0;
+        let _changes = changes.read();
+        let is_pinned = !pins.lock().is_empty();
+        // An encrypted copy has other stored bytes, and a backup may have read half of the first copy.
+        if is_pinned && self.folder.contains(self.chunk)? {
+            return Err(pinned());
+        }
+        disk.rename(self.file.name(), &self.chunk.path())?;
+        self.is_renamed = true;
+        pins.lock().values_mut().for_each(|finished| finished.push(self.chunk));
+        Ok(())
+    }
+}
+
+impl Drop for NewChunk {
+    fn drop(&mut self) {
+        if !self.is_renamed {
+            // The next start removes a file that remains.
+            let _ = self.folder.0.disk.remove(self.file.name());
+        }
+    }
+}
+
+impl ChunkPin {
+    /// Returns the chunks that were finished since the pin began. Does not wait for the disk.
+    pub fn finished_chunks(&self) -> Vec<ChunkId> {
+        self.folder.0.pins.lock().get(&self.number).cloned().unwrap_or_default()
+    }
+}
+
+impl Drop for ChunkPin {
+    fn drop(&mut self) {
+        self.folder.0.pins.lock().remove(&self.number);
+    }
+}
+
+fn unless_missing<T>(result: Result<T, DiskError>) -> Result<Option<T>, Error> {
+    match result {
+        Err(DiskError::NotFound { .. }) => Ok(None),
+        result => Ok(Some(result?)),
+    }
+}
+
+fn pinned() -> Error {
+    Error::busy("a restore point needs the chunks unchanged")
+}

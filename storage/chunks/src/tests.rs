@@ -1,0 +1,98 @@
+//! Tests the format and the folder on simulated disks.
+#![allow(clippy::unwrap_used)]
+
+use core_types::{Error, ErrorKind};
+use runtime::Disk;
+
+use crate::{block::BLOCK_BYTES, *};
+
+const CHUNK: ChunkId = ChunkId { volume: 3, writer: 0xabc, number: 17 };
+
+fn data(len: usize) -> Vec<u8> {
+    (0..len).map(|at| (at % 251) as u8).collect()
+}
+
+fn write(folder: &ChunkFolder, chunk: ChunkId, mut data: &[u8]) -> Result<(), Error> {
+    let (mut file, mut first) = (folder.create(chunk, data.len() as u64)?, 0);
+    while !data.is_empty() {
+        let mut writer = BlockWriter::new(folder.buffers());
+        data = writer.push(data);
+        let blocks = writer.finish(chunk, first, data.is_empty());
+        file.append(&blocks)?;
+        first = blocks.next();
+    }
+    Ok(())
+}
+
+fn faults(disk: &Disk) -> usize {
+    let mut count = 0;
+    verify(disk, &mut |_| count += 1).unwrap();
+    count
+}
+
+#[test]
+fn a_finished_chunk_survives_a_power_cut() {
+    for len in [1, BLOCK_DATA_BYTES, BLOCK_DATA_BYTES + 1, 4 * BLOCK_DATA_BYTES, 1 << 20] {
+        let (disk, simulated) = Disk::simulated(len as u64);
+        write(&ChunkFolder::new(disk, 1), CHUNK, &data(len)).unwrap();
+        simulated.crash();
+        let (folder, mut read) = (ChunkFolder::new(simulated.disk(), 2), Vec::new());
+        for first in (0..block_count(len as u64)).step_by(3) {
+            let blocks = folder.read(CHUNK, first, 3).unwrap();
+            blocks.check().unwrap();
+            read.extend(blocks.data().flatten());
+        }
+        assert_eq!((read, folder.list().unwrap()), (data(len), vec![CHUNK]));
+    }
+}
+
+#[test]
+fn changed_cut_and_misplaced_files_are_found() {
+    let disk = Disk::in_memory();
+    write(&ChunkFolder::new(disk.clone(), 1), CHUNK, &data(600_000)).unwrap();
+    let good = disk.read(&CHUNK.path(), 1 << 20).unwrap();
+    assert_eq!(faults(&disk), 0);
+    let mut changed = good.clone();
+    changed[300_000] ^= 1;
+    let swapped =
+        [&good[BLOCK_BYTES..2 * BLOCK_BYTES], &good[..BLOCK_BYTES], &good[2 * BLOCK_BYTES..]].concat();
+    for bad in [&changed[..], &swapped, &good[..4 * BLOCK_BYTES], &good[..BLOCK_BYTES + 3], &[]] {
+        disk.replace_atomically(&CHUNK.path(), bad).unwrap();
+        assert_eq!(faults(&disk), 1);
+    }
+    disk.remove(&CHUNK.path()).unwrap();
+    disk.replace_atomically(&ChunkId { number: 18, ..CHUNK }.path(), &good).unwrap();
+    assert_eq!(faults(&disk), 1);
+}
+
+#[test]
+fn pinned_chunks_are_neither_removed_nor_replaced() {
+    let (folder, other) = (ChunkFolder::new(Disk::in_memory(), 1), ChunkId { number: 18, ..CHUNK });
+    write(&folder, CHUNK, b"a").unwrap();
+    let pin = folder.pin();
+    write(&folder, other, b"b").unwrap();
+    assert_eq!(pin.finished_chunks(), [other]);
+    assert!(folder.remove(CHUNK).is_err() && write(&folder, CHUNK, b"a").is_err());
+    drop(pin);
+    folder.remove(CHUNK).unwrap();
+    assert_eq!(folder.disk().list(FOLDER).unwrap(), [other.to_string()]);
+}
+
+#[test]
+fn only_the_unfinished_files_of_earlier_processes_are_removed() {
+    let disk = Disk::in_memory();
+    std::mem::forget(ChunkFolder::new(disk.clone(), 1).create(CHUNK, 1).unwrap());
+    let folder = ChunkFolder::new(disk.clone(), 2);
+    let own = folder.create(CHUNK, 1).unwrap();
+    folder.remove_unfinished().unwrap();
+    assert_eq!((disk.list(FOLDER).unwrap().len(), folder.list().unwrap()), (1, vec![]));
+    drop(own);
+    assert!(disk.list(FOLDER).unwrap().is_empty());
+}
+
+#[test]
+fn chunks_leave_space_for_the_log() {
+    let folder = ChunkFolder::new(Disk::in_memory_with_capacity(129 << 20), 1);
+    assert_eq!(folder.create(CHUNK, 2 << 20).unwrap_err().kind, ErrorKind::Busy);
+    write(&folder, CHUNK, &data(500_000)).unwrap();
+}

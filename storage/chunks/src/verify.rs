@@ -1,0 +1,48 @@
+//! Checks all chunk files of a stopped node.
+
+use core_types::Error;
+use runtime::Disk;
+
+use crate::{
+    block::{BLOCK_BYTES, TRANSFER_BLOCKS},
+    folder::ChunkFolder,
+};
+
+/// The first fault of a chunk file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ChunkFault {
+    /// Path of the file in the data directory.
+    pub file: String,
+    /// Position of the blocks that contain the fault, in bytes.
+    pub offset: u64,
+    /// Description of the fault.
+    pub why: String,
+}
+
+/// Reads all chunks, and reports those that are damaged. Returns the number of files, and of the bytes that were read.
+///
+/// # Errors
+/// If the folder cannot be listed.
+pub fn verify(disk: &Disk, report: &mut dyn FnMut(ChunkFault)) -> Result<(u64, u64), Error> {
+    let folder = ChunkFolder::new(disk.clone(), 0);
+    let (chunks, mut bytes) = (folder.list()?, 0);
+    for &chunk in &chunks {
+        let mut next = Some(0);
+        while let Some(first) = next.take() {
+            match folder
+                .read(chunk, first, TRANSFER_BLOCKS)
+                .and_then(|blocks| blocks.check().map(|()| blocks))
+            {
+                Ok(blocks) => {
+                    bytes += blocks.stored.len() as u64;
+                    next = (!blocks.is_end).then(|| blocks.next());
+                }
+                Err(cause) => {
+                    let offset = u64::from(first) * BLOCK_BYTES as u64;
+                    report(ChunkFault { file: chunk.path(), offset, why: cause.message.into_owned() });
+                }
+            }
+        }
+    }
+    Ok((chunks.len() as u64, bytes))
+}

@@ -1,0 +1,67 @@
+//! Runs clients of S3, and afterwards checks the chunk files of each server.
+
+use std::time::Duration;
+
+use super::{BOUND, ServerSimulation};
+use crate::{
+    host::Host,
+    linearizability::Summary,
+    s3_client::{KEYS, S3Client, has_chunk},
+};
+
+/// Time in which late writes end, and missing copies are fetched.
+const REPAIR_TIME: Duration = Duration::from_secs(20);
+/// Time in which all garbage is removed. A node waits two minutes for the rest of an unfinished chunk.
+const GARBAGE_TIME: Duration = Duration::from_secs(130);
+
+impl ServerSimulation {
+    pub(super) async fn test_s3(&mut self) -> Result<Summary, String> {
+        let history = self.object_history.clone();
+        let create = |host| S3Client::new(host, history.clone());
+        let mut client = create(self.client_host(None));
+        runtime::time::timeout(BOUND, client.create_bucket()).await.ok_or("the bucket cannot be created")?;
+        drop(self.run_clients(&create).await?);
+        runtime::time::sleep(REPAIR_TIME).await;
+
+        // A read would replace a missing copy, so the files are counted before the reads.
+        let mut files = self.count_chunk_files();
+        self.read_all_objects(None).await?;
+        let needed = (0..KEYS).filter_map(|key| history.lock().newest(key)).filter(has_chunk).count();
+        let deadline = self.now() + GARBAGE_TIME;
+        while files.iter().any(|&count| count != needed) {
+            if files.iter().any(|&count| count < needed) || self.now() > deadline {
+                return Err(format!(
+                    "the objects have {needed} chunks, but the servers have {files:?} files"
+                ));
+            }
+            runtime::time::sleep(Duration::from_secs(1)).await;
+            files = self.count_chunk_files();
+        }
+
+        let serves = |host: &&Host| host.listener(self.plan.protocol).is_some();
+        let damaged = self.hosts.iter().find(serves).ok_or("no server has clients")?.clone();
+        self.tell(|| format!("all chunks of server {} are damaged", damaged.number()));
+        for file in chunk_files(&damaged) {
+            damaged.disk().flip_bit(&file, self.below(20_000), 0).map_err(|error| error.to_string())?;
+        }
+        self.read_all_objects(Some(&damaged)).await?;
+        history.lock().check()
+    }
+
+    fn count_chunk_files(&self) -> Vec<usize> {
+        self.hosts.iter().map(|host| chunk_files(host).len()).collect()
+    }
+
+    async fn read_all_objects(&mut self, server: Option<&Host>) -> Result<(), String> {
+        let mut client = S3Client::new(self.client_host(server), self.object_history.clone());
+        let read = runtime::time::timeout(BOUND, client.read_all()).await;
+        read.ok_or_else(|| {
+            format!("an object cannot be read after the faults have ended: {}", client.last_error)
+        })
+    }
+}
+
+fn chunk_files(host: &Host) -> Vec<String> {
+    let names = host.disk().disk().list(node::CHUNK_FOLDER).unwrap_or_default();
+    names.iter().map(|name| format!("{}/{name}", node::CHUNK_FOLDER)).collect()
+}

@@ -1,0 +1,110 @@
+//! Simulates a client of S3 that replaces objects under conditions. `s3_checker` explains the values.
+
+use std::sync::Arc;
+
+use runtime::sync::Mutex;
+
+use crate::{
+    client::{ANSWER_TIMEOUT, Client, ClientHost},
+    http_client::{HttpConnection, HttpResponse},
+    s3_checker::{ObjectHistory, ObjectValue},
+};
+
+/// Number of keys. Half of all writes go to the first two, so that clients compete for them.
+pub(crate) const KEYS: u64 = 24;
+/// Sizes of values, in bytes: one that the index holds, a chunk of one block, and a chunk of several blocks.
+const SIZES: [u64; 8] = [100, 100, 100, 20_000, 20_000, 20_000, 20_000, 140_000];
+
+pub(crate) struct S3Client {
+    host: ClientHost,
+    history: Arc<Mutex<ObjectHistory>>,
+    /// `None` if the last request has failed.
+    connection: Option<HttpConnection>,
+    /// Number of the last write. The ranges of different clients do not overlap.
+    write: u64,
+    /// Text of the latest error of a server.
+    pub(crate) last_error: String,
+}
+
+/// Returns whether a value needs a chunk.
+pub(crate) fn has_chunk(value: &ObjectValue) -> bool {
+    value.size > SIZES[0]
+}
+
+impl S3Client {
+    pub(crate) fn new(host: ClientHost, history: Arc<Mutex<ObjectHistory>>) -> S3Client {
+        S3Client { write: host.number << 32, host, history, connection: None, last_error: String::new() }
+    }
+
+    pub(crate) async fn create_bucket(&mut self) {
+        while self.ask("PUT /bucket", "", &[]).await.is_none_or(|response| response.status >= 500) {}
+    }
+
+    /// Reads all keys, each until it gets an answer.
+    pub(crate) async fn read_all(&mut self) {
+        for key in 0..KEYS {
+            while self.read(key).await.is_none() {}
+        }
+    }
+
+    /// Reads a key. Returns its generation, and the header with the condition that it is unchanged.
+    async fn read(&mut self, key: u64) -> Option<(u64, String)> {
+        let known = self.history.lock().newest(key);
+        let response = self.ask(&format!("GET /bucket/{}/{key}", key % 3), "", &[]).await?;
+        let (bytes, condition) = match response.status {
+            200 => (Some(&response.body[..]), format!("if-match: {}\r\n", response.etag)),
+            404 => (None, "if-none-match: *\r\n".to_owned()),
+            _ => return None,
+        };
+        Some((self.history.lock().read(key, known, bytes), condition))
+    }
+
+    /// Writes the next generation of a key. Returns `None` unless it has succeeded.
+    async fn replace(&mut self, key: u64) -> Option<()> {
+        let (generation, condition) = self.read(key).await?;
+        // Another node may get the write.
+        self.connection.take_if(|_| self.host.entropy.below(4) == 0);
+        self.write += 1;
+        let size = SIZES[self.host.entropy.below(SIZES.len() as u64) as usize];
+        let value = ObjectValue { key, generation: generation + 1, write: self.write, size };
+        let response =
+            self.ask(&format!("PUT /bucket/{}/{key}", key % 3), &condition, &value.to_bytes()).await;
+        let status = response.map(|response| response.status);
+        self.history.lock().write(value, status);
+        (status == Some(200)).then_some(())
+    }
+
+    /// Sends one request. After a failure, the next one uses a new connection.
+    async fn ask(&mut self, target: &str, headers: &str, body: &[u8]) -> Option<HttpResponse> {
+        let (connection, host) = (self.connection.take(), &self.host);
+        let exchange = async {
+            let mut connection = match connection {
+                Some(connection) => connection,
+                None => HttpConnection::new(host.connect().await.ok()?),
+            };
+            Some((connection.exchange(target, headers, body).await.ok()?, connection))
+        };
+        let (response, connection) =
+            runtime::time::timeout(2 * ANSWER_TIMEOUT, exchange).await.flatten().unzip();
+        if let Some(failed) = response.as_ref().filter(|response| response.status >= 500) {
+            self.last_error = String::from_utf8_lossy(&failed.body).into_owned();
+        }
+        match response.as_ref().map(|response| response.status) {
+            Some(200 | 404) => self.connection = connection,
+            _ => self.host.pause().await,
+        }
+        response
+    }
+}
+
+impl Client for S3Client {
+    async fn step(&mut self) {
+        let keys = if self.host.entropy.below(2) == 0 { 2 } else { KEYS };
+        self.replace(self.host.entropy.below(keys)).await;
+    }
+
+    async fn look_at_everything(&mut self) {
+        while self.replace(self.host.entropy.below(KEYS)).await.is_none() {}
+        self.read_all().await;
+    }
+}
