@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{KeyInterval, ResourceName};
 
-/// Names an object.
+/// Identifies an object by its bucket and its key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ObjectName {
     /// Name of the bucket. It contains no slash.
@@ -54,7 +54,7 @@ pub struct ObjectChecksum {
     pub is_composite: bool,
 }
 
-/// What a protocol stores with an object. The protocol limits the sizes.
+/// Holds the metadata that a protocol stores with an object. The protocol limits the sizes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ObjectDescription {
     /// Text that changes with the content, without quotes.

@@ -17,7 +17,7 @@ pub struct MultipartUpload {
     pub key: String,
     /// Time of the beginning, in microseconds since 1970.
     pub created_us: u64,
-    /// What is known about the object so far.
+    /// Metadata of the future object, as the client has given it at the start of the upload.
     pub description: ObjectDescription,
 }
 
@@ -32,7 +32,7 @@ pub struct ObjectPart {
     pub size: u64,
     /// Time of the write, in microseconds since 1970.
     pub modified_us: u64,
-    /// Text that changes with the bytes, without quotes.
+    /// Entity tag of the part's bytes, without quotes.
     pub etag: String,
     /// Checksum of the bytes.
     pub checksum: Option<ObjectChecksum>,

@@ -62,9 +62,11 @@ struct Repairer {
     is_sweep_due: bool,
     /// The chunk after which the next page of fetch tasks begins, so that tasks that fail hold up no others.
     fetched_until: Option<ChunkId>,
-    /// Times of the next sweep at the earliest, of the next search for lost chunks, and of the next daily check.
+    /// Earliest time of the next sweep.
     sweep_at: Duration,
+    /// Time of the next search for copies of lost chunks.
     retry_at: Duration,
+    /// Time of the next daily check of all volumes and files.
     check_all_at: Duration,
 }
 
@@ -105,7 +107,7 @@ impl Repairer {
         is_owner(&self.placements, volume, self.node)
     }
 
-    /// Does a page of each kind of work. Returns whether the next round should follow at once.
+    /// Removes, fetches and checks a limited number of chunks. Returns whether the next round should follow at once.
     async fn round(&mut self) -> Result<bool, Error> {
         self.context.chunks.abort_idle().await?;
         self.find_changes().await?;

@@ -39,7 +39,7 @@ const DOCUMENT_MEMORY: (usize, usize) = (40, 24 << 20);
 /// Name under which clients without a login share memory and threads while others log in. No user can have it.
 const ANONYMOUS: &str = ":anonymous";
 
-/// What all requests of a node share.
+/// Holds the store, the memory and the threads that all requests of a node use.
 pub(crate) struct Server {
     pub(crate) store: Store,
     pub(crate) authenticator: Arc<Authenticator>,

@@ -39,7 +39,7 @@ impl ObjectValue {
     }
 }
 
-/// What the clients of a run have learnt so far.
+/// Records the outcomes of all reads and writes in a run.
 #[derive(Debug, Default)]
 pub(crate) struct ObjectHistory {
     /// The value of each key and generation that was acknowledged or read.

@@ -47,7 +47,7 @@ impl From<Error> for IndexError {
     }
 }
 
-/// What the transactions of a node share.
+/// Holds the id counter and the cached placements that all transactions of a node use.
 pub(crate) struct IndexState {
     /// Counts from a random number, so that nodes choose different ids in the same microsecond.
     next_id: AtomicU64,

@@ -59,7 +59,7 @@ pub(crate) fn put_part(
     transaction.put(key, part)
 }
 
-/// Ends an upload, and returns the id of a content that consists of the `chosen` parts.
+/// Completes a multipart upload: joins the `chosen` parts into one content record, and returns its id.
 pub(crate) fn complete(
     transaction: &mut IndexTransaction,
     bucket: &Bucket,

@@ -28,7 +28,7 @@ enum State {
     /// This many bytes of the chunk are left.
     Data(u64),
     DataEnd,
-    /// This many lines have followed the last chunk.
+    /// The decoder reads the trailer after the last chunk. The number counts its lines so far.
     Trailer(usize),
 }
 
