@@ -50,10 +50,11 @@ pub use logs::{
     TransactionStep,
 };
 pub use objects::{
-    BucketChange, BucketInfo, ContentReader, ContentWriter, DeletedObject, ExpiryRule, FoundObject,
-    ListQuery, ListedItem, ListedObject, MultipartUpload, OBJECTS, OBJECTS_GROUP, ObjectChecksum,
-    ObjectClient, ObjectContent, ObjectDeletion, ObjectDescription, ObjectError, ObjectListing, ObjectName,
-    ObjectPart, ObjectResult, ObjectVersion, ObjectWrite, Objects, UploadId, VersionId, Versioning,
+    BucketChange, BucketInfo, BucketLock, ContentReader, ContentWriter, DeletedObject, ExpiryRule,
+    FoundObject, ListQuery, ListedItem, ListedObject, MultipartUpload, OBJECTS, OBJECTS_GROUP,
+    ObjectChecksum, ObjectClient, ObjectContent, ObjectDeletion, ObjectDescription, ObjectError,
+    ObjectListing, ObjectName, ObjectPart, ObjectResult, ObjectVersion, ObjectWrite, Objects, RetentionMode,
+    RetentionPeriod, UploadId, VersionChange, VersionId, VersionLock, VersionRetention, Versioning,
     WriteConditions,
 };
 pub use replica_set::{ReplicaMoves, ReplicaSet};

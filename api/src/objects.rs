@@ -5,6 +5,7 @@
 
 mod bucket;
 mod listing;
+mod lock;
 mod object;
 mod upload;
 
@@ -15,9 +16,10 @@ pub use bucket::{BucketChange, BucketInfo, ExpiryRule, Versioning};
 use bytes::Bytes;
 use core_types::{Error, GroupId};
 pub use listing::{ListQuery, ListedItem, ListedObject, ObjectListing};
+pub use lock::{BucketLock, RetentionMode, RetentionPeriod, VersionLock, VersionRetention};
 pub use object::{
     DeletedObject, FoundObject, ObjectChecksum, ObjectContent, ObjectDeletion, ObjectDescription, ObjectName,
-    ObjectVersion, ObjectWrite, VersionId, WriteConditions,
+    ObjectVersion, ObjectWrite, VersionChange, VersionId, WriteConditions,
 };
 pub use upload::{MultipartUpload, ObjectPart, UploadId};
 
@@ -50,6 +52,12 @@ pub enum ObjectError {
     PartChanged,
     /// A condition of the request is false.
     ConditionFailed,
+    /// A retention or a legal hold protects the version.
+    Locked,
+    /// The bucket has no [`BucketLock`], so its versions cannot be locked.
+    NoBucketLock,
+    /// The change would leave a bucket with a [`BucketLock`] that does not keep versions.
+    LockNeedsVersions,
     /// The store has failed. With the kind `Uncertain`, the operation may have taken effect.
     Store(Error),
 }
@@ -82,8 +90,8 @@ pub trait ObjectClient: Send + Sync {
     /// Returns one bucket.
     async fn bucket(&self, bucket: &str) -> ObjectResult<BucketInfo>;
 
-    /// Creates an empty bucket.
-    async fn create_bucket(&self, bucket: &str) -> ObjectResult<()>;
+    /// Creates an empty bucket with these settings.
+    async fn create_bucket(&self, bucket: &str, settings: Vec<BucketChange>) -> ObjectResult<()>;
 
     /// Deletes a bucket that has no objects, and aborts its multipart uploads.
     async fn delete_bucket(&self, bucket: &str) -> ObjectResult<()>;
@@ -104,8 +112,8 @@ pub trait ObjectClient: Send + Sync {
     /// Returns the parts of content that a multipart upload has created, in their order. Other content has none.
     async fn parts_of(&self, content: &ObjectContent) -> ObjectResult<Vec<ObjectPart>>;
 
-    /// Fails as a write with these conditions would fail now. A protocol calls this before it receives many bytes.
-    async fn check_write(&self, name: &ObjectName, conditions: &WriteConditions) -> ObjectResult<()>;
+    /// Fails as this write would fail now. A protocol calls this before it receives many bytes.
+    async fn check_write(&self, write: &ObjectWrite) -> ObjectResult<()>;
 
     /// Begins to write about `expected_bytes` of new content for the object `name`. Fails as busy if too few nodes are
     /// alive and have space.
@@ -127,12 +135,12 @@ pub trait ObjectClient: Send + Sync {
         deletions: Vec<ObjectDeletion>,
     ) -> ObjectResult<Vec<ObjectResult<DeletedObject>>>;
 
-    /// Replaces the tags of a version, and returns the version. A delete marker stays unchanged.
-    async fn set_tags(
+    /// Changes a version, by default the newest one, and returns it. A delete marker stays unchanged.
+    async fn change_version(
         &self,
         name: &ObjectName,
         version: Option<VersionId>,
-        tags: Vec<(String, String)>,
+        change: VersionChange,
     ) -> ObjectResult<ObjectVersion>;
 
     /// Lists the newest version of each key, unless it is a delete marker.

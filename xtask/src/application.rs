@@ -29,7 +29,7 @@ const LIMIT: Duration = Duration::from_secs(30 * 60);
 const ETCD: ClientProtocol = ClientProtocol { name: "etcd", port: 0, settings: &[] };
 const CQL: ClientProtocol = ClientProtocol { name: "cql", port: 0, settings: &[] };
 const KAFKA: ClientProtocol = ClientProtocol { name: "kafka", port: 0, settings: &[] };
-const S3: ClientProtocol = ClientProtocol { name: "s3", port: 0, settings: &[] };
+const S3: ClientProtocol = ClientProtocol { name: "s3", port: 0, settings: &["s3.tls=optional"] };
 
 /// Installs an application, and returns the program that uses it. The program keeps its files in the given folder. Its
 /// last arguments, which are still missing, are the addresses of the servers.

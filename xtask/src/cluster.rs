@@ -82,6 +82,23 @@ impl Cluster {
         [(variable, address), ("HOLDFAST_PIDS".to_owned(), pids.join(","))]
     }
 
+    /// Creates a superuser with the password `secret`, and an access key whose id is the user's name.
+    pub(crate) fn add_superuser(&self, name: &str, secret: &str) -> Result<(), Box<dyn Error>> {
+        let server = self.servers.first().ok_or("the cluster has no server")?;
+        for arguments in [&["user", "add", name, "--superuser"][..], &["user", "access-key", name]] {
+            let mut command = Command::new(&server.binary);
+            command
+                .args(arguments)
+                .args(["--http", &server.listeners["http"], "--data-dir"])
+                .arg(&server.data);
+            command
+                .env("HOLDFAST_NEW_PASSWORD", secret)
+                .env("HOLDFAST_NEW_ACCESS_KEY", format!("{name}:{secret}"));
+            crate::run::output(&mut command)?;
+        }
+        Ok(())
+    }
+
     /// Kills the leader of a Raft group, and waits until the other nodes have elected another one.
     pub(crate) fn kill_leader(&mut self, group: &str) -> Result<(), Box<dyn Error>> {
         let leader = self.leader(group).ok_or_else(|| format!("the group {group} has no leader"))?;

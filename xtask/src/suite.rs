@@ -6,6 +6,7 @@
 mod crate_tests;
 mod go_tests;
 mod minio_go;
+mod object_store;
 mod outcomes;
 mod pytest;
 
@@ -54,6 +55,7 @@ enum Tests {
     /// These tests start their own servers.
     Go(GoTests),
     MinioGo,
+    ObjectStore,
 }
 
 /// CQL as the tests of Cassandra's clients expect it. Like Cassandra, the server rejects statements that need ALLOW
@@ -213,7 +215,19 @@ const MINIO_GO: Suite = Suite {
     ..MOTO
 };
 
-const SUITES: [Suite; 15] = [
+/// The tests of the crate `object_store` for S3.
+const OBJECT_STORE: Suite = Suite {
+    name: "object-store",
+    list: "object_store_not_passing.tsv",
+    repository: "https://github.com/apache/arrow-rs-object-store",
+    revision: "v0.14.2",
+    folders: &["src", "tests"],
+    tests: Tests::ObjectStore,
+    protocol: ClientProtocol { settings: &["s3.tls=optional", "auth.required=true"], ..S3 },
+    nodes: 1,
+};
+
+const SUITES: [Suite; 16] = [
     Suite {
         name: "cqlengine",
         list: "cqlengine_not_passing.tsv",
@@ -256,6 +270,7 @@ const SUITES: [Suite; 15] = [
     MOTO,
     MINIO_PY,
     MINIO_GO,
+    OBJECT_STORE,
 ];
 
 /// Runs the suites that `args` names, with the options in `args`.
@@ -315,6 +330,7 @@ impl Suite {
             }
             Tests::Go(go_tests) => go_tests.run(root, &source, &folder, &binary)?,
             Tests::MinioGo => minio_go::run(&source, &folder, &start()?)?,
+            Tests::ObjectStore => object_store::run(root, &source, &folder, &start()?)?,
         };
         println!("{} (nodes: {}): {found}; see {}", self.name, self.nodes, folder.display());
 

@@ -3,6 +3,8 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use super::BucketLock;
+
 /// A bucket.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BucketInfo {
@@ -12,6 +14,9 @@ pub struct BucketInfo {
     pub created_us: u64,
     /// Says whether the bucket keeps the versions of its objects.
     pub versioning: Versioning,
+    /// `None` unless the versions of the bucket can be locked.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lock: Option<BucketLock>,
 }
 
 /// Says whether a bucket keeps replaced and deleted objects as versions.
@@ -34,6 +39,8 @@ pub enum BucketChange {
     Document(&'static str, Option<Bytes>),
     /// Replaces the expiry rules.
     Expiry(Vec<ExpiryRule>),
+    /// Allows locks for good, and replaces their settings. The bucket must keep versions.
+    Lock(BucketLock),
 }
 
 /// A rule by which the store deletes old objects, versions and uploads.

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use super::{VersionLock, VersionRetention};
 use crate::{KeyInterval, ResourceName};
 
 /// Identifies an object by its bucket and its key.
@@ -71,6 +72,9 @@ pub struct ObjectDescription {
     /// The multipart upload that has created the content, and the number of its parts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upload: Option<(u128, u32)>,
+    /// Protections of the version. A write without a retention gets the bucket's default.
+    #[serde(default, skip_serializing_if = "VersionLock::is_unset")]
+    pub lock: VersionLock,
 }
 
 /// A version of an object, or a delete marker.
@@ -129,6 +133,22 @@ pub struct ObjectWrite {
     pub conditions: WriteConditions,
 }
 
+/// A change of a stored version. Its content stays.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum VersionChange {
+    /// Replaces the tags.
+    Tags(Vec<(String, String)>),
+    /// Replaces or removes the retention, as far as [`VersionLock::allows_retention`] allows it.
+    Retention {
+        /// The new retention.
+        retention: Option<VersionRetention>,
+        /// See [`ObjectDeletion::bypasses_governance`].
+        bypasses_governance: bool,
+    },
+    /// Sets or lifts the legal hold.
+    LegalHold(bool),
+}
+
 /// A request to delete an object. Without conditions, the deletion of a missing object succeeds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ObjectDeletion {
@@ -138,6 +158,8 @@ pub struct ObjectDeletion {
     pub version: Option<VersionId>,
     /// Conditions on that version, or on the newest one.
     pub conditions: WriteConditions,
+    /// `true` if a retention in the mode [`crate::RetentionMode::Governance`] does not stop the deletion.
+    pub bypasses_governance: bool,
 }
 
 /// The outcome of a deletion.

@@ -10,7 +10,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 
 use crate::{
     listing::{ListedPoint, list_points},
-    part::{Part, Piece, folder_of},
+    part::{Part, Piece, folder_of, pieces_of},
     target::Target,
 };
 
@@ -27,7 +27,7 @@ pub(crate) async fn remove_points(target: &Target, points: &[&ListedPoint]) -> R
 /// the node has just uploaded a part. Objects whose names are not those of pieces stay.
 ///
 /// # Errors
-/// Also if a part is damaged, because it is unknown then which pieces it needs.
+/// Also if a part or a list is damaged, because it is unknown then which pieces it needs.
 pub(crate) async fn remove_unused_pieces(target: &Target, node: NodeId, has_part: bool) -> Result<(), Error> {
     let folder = folder_of(node);
     let mut unused: BTreeSet<String> = target.list(&folder).await?.into_iter().collect();
@@ -41,18 +41,28 @@ pub(crate) async fn remove_unused_pieces(target: &Target, node: NodeId, has_part
         return Err(Error::corrupt("the list of the points lacks the one that was just uploaded"));
     }
     let reads: Vec<_> = paths.map(|path| Part::read(target, path)).collect();
-    let mut parts = stream::iter(reads).buffer_unordered(REQUESTS_AT_ONCE);
+    let (mut parts, mut lists) = (stream::iter(reads).buffer_unordered(REQUESTS_AT_ONCE), BTreeSet::new());
     while let Some(part) = parts.next().await {
         match part {
             // The point has expired meanwhile.
             Err(error) if error.kind == ErrorKind::NotFound => {}
-            part => part?.pieces().for_each(|piece| _ = unused.remove(&piece.name)),
+            part => {
+                let part = part?;
+                pieces_of(&part.files).for_each(|piece| _ = unused.remove(&piece.name));
+                lists.extend(part.lists);
+            }
         }
+    }
+    let reads =
+        stream::iter(lists).map(|list| async move { Ok::<_, Error>((list.read(target, node).await?, list)) });
+    let mut lists = reads.buffer_unordered(REQUESTS_AT_ONCE);
+    while let Some((files, list)) = lists.try_next().await? {
+        pieces_of(&files).chain([list.piece()]).for_each(|piece| _ = unused.remove(&piece.name));
     }
     delete_all(target, unused.iter().map(|name| format!("{folder}/{name}")).collect()).await
 }
 
 async fn delete_all(target: &Target, paths: Vec<String>) -> Result<(), Error> {
-    let deletions: Vec<_> = paths.iter().map(|path| target.delete(path)).collect();
-    stream::iter(deletions).buffer_unordered(REQUESTS_AT_ONCE).try_collect().await
+    let deletions = stream::iter(paths).map(|path| async move { target.delete(&path).await });
+    deletions.buffer_unordered(REQUESTS_AT_ONCE).try_collect().await
 }

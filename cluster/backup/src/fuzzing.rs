@@ -32,6 +32,7 @@ fn lines() -> Vec<Vec<u8>> {
         file("log/00000001.seg", 2 * PIECE_BYTES, vec![(PIECE_BYTES, 5), (16, 6)], vec![1, 2]),
     ];
     let part = Part {
+        lists: Vec::new(),
         disk_format: node::DISK_FORMAT,
         cluster: u128::MAX,
         node: NodeId(2),

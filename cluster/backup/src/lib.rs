@@ -5,6 +5,7 @@
 //! INDEX                                                      the points that the target must have
 //! points/2026-12-26T16-08-47.123Z_node2_of3_81920_complete   a *part*: lists the files of one node at one point
 //! node-2/tree.00000017.tree_0_8388608_5b1e3c0a9d27f644       a *piece* of a file: its offset, length and checksum
+//! node-2/LIST_0_40960_77c0f3d21a9be518                       a *list* of chunks, to which parts refer
 //! ```
 //! A node uploads the pieces that the target lacks, and then its part. A point exists when all its parts do. Pieces
 //! never change, so later points share most of them with earlier ones. The master key signs the parts and the index.
@@ -20,6 +21,7 @@ mod checksum;
 mod cleanup;
 mod disk_work;
 mod empty_directory;
+mod file_list;
 #[cfg(any(test, feature = "fuzzing"))]
 #[doc(hidden)]
 pub mod fuzzing;

@@ -79,7 +79,8 @@ pub(crate) async fn read_part(
 pub(crate) fn path_of(part: &Part) -> String {
     // Some file systems allow no colons.
     let time = format_time(part.point.time_ms).replace(':', "-");
-    let bytes: u64 = part.files.iter().map(PartFile::body_len).sum();
+    let in_lists = part.lists.iter().map(|list| list.file_bytes);
+    let bytes = part.files.iter().map(PartFile::body_len).chain(in_lists).fold(0, u64::saturating_add);
     let state = if part.point.gaps.is_empty() { "complete" } else { "incomplete" };
     format!("{POINTS}/{time}_node{}_of{}_{bytes}_{state}", part.node, part.point.nodes.len())
 }

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     checksum::checksum_and_hash,
+    file_list::FileList,
     signature::{Envelope, damaged},
     target::Target,
 };
@@ -28,7 +29,11 @@ pub(crate) struct Part {
     /// Time of the newest uploaded point that the node had seen before, in milliseconds since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) previous_ms: Option<u64>,
+    /// All files except the chunks.
     pub(crate) files: Vec<PartFile>,
+    /// The lists of the chunks.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) lists: Vec<FileList>,
 }
 
 /// A file of a node. It consists of its pieces, its tail, and zeros up to its length.
@@ -72,15 +77,21 @@ impl Part {
     pub(crate) fn decode<'a>(path: &'a str, bytes: &'a [u8]) -> Result<(Part, Envelope<'a>), Error> {
         let envelope = Envelope::open(path, bytes)?;
         let part: Part = envelope.content()?;
-        if let Some(PartFile { name, .. }) = part.files.iter().find(|file| !node::is_point_file(&file.name)) {
-            return Err(Error::corrupt(format!("{path} lists the file {name:?}, which no node uploads")));
-        }
-        if part.files.iter().all(PartFile::is_valid) { Ok((part, envelope)) } else { Err(damaged(path)) }
+        check_files(path, &part.files)?;
+        if part.lists.iter().all(FileList::is_valid) { Ok((part, envelope)) } else { Err(damaged(path)) }
     }
+}
 
-    pub(crate) fn pieces(&self) -> impl Iterator<Item = Piece> {
-        self.files.iter().flat_map(PartFile::pieces)
+/// Checks the files that the object `path` lists.
+pub(crate) fn check_files(path: &str, files: &[PartFile]) -> Result<(), Error> {
+    if let Some(PartFile { name, .. }) = files.iter().find(|file| !node::is_point_file(&file.name)) {
+        return Err(Error::corrupt(format!("{path} lists the file {name:?}, which no node uploads")));
     }
+    if files.iter().all(PartFile::is_valid) { Ok(()) } else { Err(damaged(path)) }
+}
+
+pub(crate) fn pieces_of(files: &[PartFile]) -> impl Iterator<Item = Piece> {
+    files.iter().flat_map(PartFile::pieces)
 }
 
 impl PartFile {
@@ -97,8 +108,7 @@ impl PartFile {
     pub(crate) fn pieces(&self) -> impl Iterator<Item = Piece> {
         self.pieces.iter().enumerate().scan(0, |offset, (at, &(len, checksum))| {
             *offset += len;
-            let hash = self.hashes.get(at).cloned();
-            Some(Piece { hash, ..Piece::new(&self.name, *offset - len, len, checksum) })
+            Some(Piece::new(&self.name, *offset - len, len, checksum).with_hash(self.hashes.get(at).cloned()))
         })
     }
 }
@@ -112,6 +122,11 @@ impl Piece {
             checksum,
             hash: None,
         }
+    }
+
+    /// Sets the hash that [`Piece::read`] checks.
+    pub(crate) fn with_hash(self, hash: Option<String>) -> Piece {
+        Piece { hash, ..self }
     }
 
     /// Returns whether `name` has the form of the name of a piece.

@@ -16,7 +16,7 @@ use crate::{
     disk_work::on_disk,
     history::PointHistory,
     listing::{ListedPoint, read_part},
-    part::{Part, PartFile, folder_of},
+    part::{Part, PartFile, folder_of, pieces_of},
     signature::Trust,
     target::Target,
 };
@@ -107,7 +107,7 @@ impl RestorePoint {
     /// Downloads only the files with the data keys of a node. The disk stays empty if the node was not encrypted.
     pub async fn download_keys(&self, node: NodeId, disk: &Disk) -> Result<(), Error> {
         let files = self.part(node)?.files.iter().filter(|file| KEY_FILES.contains(&file.name.as_str()));
-        self.download_files(node, files.collect(), disk).await
+        self.download_files(node, files.cloned().collect(), disk).await
     }
 
     /// Downloads all files of a node into an empty directory, and makes them durable. They still have the identity of
@@ -117,13 +117,15 @@ impl RestorePoint {
     /// `NotFound` or `Corrupt` with the name of a piece that is missing or damaged. Otherwise an error of the target or
     /// of the disk. The caller must then remove the files.
     pub async fn download(&self, node: NodeId, disk: &Disk) -> Result<(), Error> {
-        let part = self.part(node)?;
+        let Part { mut files, lists, .. } = self.part(node)?.clone();
+        let reads = stream::iter(lists).map(|list| async move { list.read(&self.target, node).await });
+        files.extend(reads.buffer_unordered(FILES_AT_ONCE).try_concat().await?);
         // This check comes first, because the download may take hours.
         let stored: BTreeSet<String> = self.target.list(&folder_of(node)).await?.into_iter().collect();
-        if let Some(piece) = part.pieces().find(|piece| !stored.contains(&piece.name)) {
+        if let Some(piece) = pieces_of(&files).find(|piece| !stored.contains(&piece.name)) {
             return Err(Error::not_found(format!("{} is missing", piece.path(node))));
         }
-        self.download_files(node, part.files.iter().collect(), disk).await
+        self.download_files(node, files, disk).await
     }
 
     fn part(&self, node: NodeId) -> Result<&Part, Error> {
@@ -132,17 +134,17 @@ impl RestorePoint {
             .ok_or_else(|| Error::not_found(format!("the restore point has no files of node {node}")))
     }
 
-    async fn download_files(&self, node: NodeId, files: Vec<&PartFile>, disk: &Disk) -> Result<(), Error> {
+    async fn download_files(&self, node: NodeId, files: Vec<PartFile>, disk: &Disk) -> Result<(), Error> {
         let disk = disk.below();
-        let folders: BTreeSet<&str> =
-            files.iter().filter_map(|file| Some(file.name.split_once('/')?.0)).collect();
+        let folders: BTreeSet<String> =
+            files.iter().filter_map(|file| Some(file.name.split_once('/')?.0.to_owned())).collect();
         folders.iter().try_for_each(|folder| disk.make_folder(folder))?;
-        let downloads: Vec<_> = files.into_iter().map(|file| self.download_file(node, file, disk)).collect();
-        stream::iter(downloads).buffer_unordered(FILES_AT_ONCE).try_collect::<()>().await?;
-        Ok(folders.into_iter().chain([""]).try_for_each(|folder| disk.sync_folder(folder))?)
+        let downloads = stream::iter(files).map(|file| self.download_file(node, file, disk));
+        downloads.buffer_unordered(FILES_AT_ONCE).try_collect::<()>().await?;
+        Ok(folders.iter().map(String::as_str).chain([""]).try_for_each(|folder| disk.sync_folder(folder))?)
     }
 
-    async fn download_file(&self, node: NodeId, listed: &PartFile, disk: &Disk) -> Result<(), Error> {
+    async fn download_file(&self, node: NodeId, listed: PartFile, disk: &Disk) -> Result<(), Error> {
         // This task creates the file itself. A blocking thread could create it after the caller has emptied the
         // directory.
         let file = Arc::new(disk.create(&listed.name, listed.len)?);

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used)]
 
+mod chunk_lists;
 mod running_node;
 mod tampering;
 
@@ -75,8 +76,12 @@ struct TestNode {
 
 impl TestNode {
     fn start(disk: &Disk) -> TestNode {
+        TestNode::start_with(disk, tiny_files())
+    }
+
+    fn start_with(disk: &Disk, settings: Settings) -> TestNode {
         let env = Env { clock: Clock::simulated(1 << 50), entropy: Entropy::real(), disk: disk.clone() };
-        let node = ManualNode::start(&env, tiny_files(), machines(), [].into()).unwrap();
+        let node = ManualNode::start(&env, settings, machines(), [].into()).unwrap();
         TestNode { node, uploader: Uploader::new(disk.clone()), env }
     }
 

@@ -7,13 +7,14 @@ use std::{
 
 use bytes::Bytes;
 use core_types::{Error, NodeId};
-use futures_util::{StreamExt, TryStreamExt, stream};
+use futures_util::{StreamExt, TryFutureExt, TryStreamExt, stream};
 use node::{CapturedFile, CapturedPoint};
 use runtime::{Disk, FileId};
 
 use crate::{
     checksum::checksum_and_hash,
     disk_work::on_disk,
+    file_list::{self, FileList},
     listing,
     part::{PART_BYTES_MAX, PIECE_BYTES, Part, PartFile, Piece, folder_of},
     signature::seal,
@@ -77,31 +78,32 @@ impl Uploader {
         // The target is asked each time, so that a piece that somebody has deleted is uploaded again.
         let stored = target.list(&folder_of(identity.node)).await?.into_iter().collect();
         let upload = Upload { disk: self.disk.clone(), target: target.clone(), node: identity.node, stored };
-        let uploads: Vec<_> = files
-            .into_iter()
-            .map(|file| {
-                let known = self.known.get(file.name()).filter(|_| !file.is_replaceable()).cloned();
-                upload.upload_file(Arc::new(file), known, on_file)
-            })
-            .collect();
-        let uploaded: Vec<KnownFile> =
-            stream::iter(uploads).buffer_unordered(FILES_AT_ONCE).try_collect().await?;
-        self.known = uploaded.into_iter().map(|known| (known.file.name.clone(), known)).collect();
+        let uploads = stream::iter(files.into_iter().enumerate()).map(|(place, file)| {
+            let known = self.known.get(file.name()).filter(|_| !file.is_replaceable()).cloned();
+            let is_chunk = file.is_chunk();
+            upload.upload_file(Arc::new(file), known, on_file).map_ok(move |known| (place, is_chunk, known))
+        });
+        let mut uploaded: Vec<_> = uploads.buffer_unordered(FILES_AT_ONCE).try_collect().await?;
+        uploaded.sort_unstable_by_key(|(place, ..)| *place);
+        let (mut chunks, mut files) = (Vec::new(), Vec::new());
+        for (_, is_chunk, known) in &uploaded {
+            if *is_chunk { chunks.push(&known.file) } else { files.push(known.file.clone()) }
+        }
+        let lists = upload.upload_lists(&chunks).await;
+        self.known = uploaded.into_iter().map(|(.., known)| (known.file.name.clone(), known)).collect();
         let part = Part {
             disk_format: node::DISK_FORMAT,
             cluster: identity.cluster,
             node: identity.node,
             previous_ms: self.previous_ms.filter(|previous_ms| *previous_ms < description.time_ms),
             point: description,
-            files: self.known.values().map(|known| known.file.clone()).collect(),
+            files,
+            lists: lists?,
         };
         let path = listing::path_of(&part);
         let sealed = seal(&path, &part, self.disk.master_key().as_ref());
         if sealed.len() as u64 > PART_BYTES_MAX {
-            let count = part.files.len();
-            return Err(Error::invalid(format!(
-                "a restore point cannot list the {count} files of this node"
-            )));
+            return Err(Error::invalid("the files of this node are too large for a restore point"));
         }
         target.put(&path, sealed).await
     }
@@ -138,22 +140,41 @@ impl Upload {
                 Ok(own.read(offset, len).map(|bytes| (checksum_and_hash(&bytes), Bytes::from(bytes)))?)
             };
             let ((checksum, hash), bytes) = on_disk(&self.disk, read).await?;
-            let piece = Piece::new(&file.name, offset, len, checksum);
-            if !self.stored.contains(&piece.name) {
-                self.target.put(&piece.path(self.node), bytes).await?;
-                metrics::counter!("holdfast_backup_uploaded_bytes_total").increment(len);
-            }
+            self.put_if_missing(&Piece::new(&file.name, offset, len, checksum), bytes).await?;
             file.pieces.push((len, checksum));
             file.hashes.push(hash);
         }
-        // This frees the file's space, if the node has removed the file meanwhile.
-        let release = move || {
-            drop(captured);
-            Ok(())
-        };
-        on_disk(&self.disk, release).await?;
+        if !captured.is_chunk() {
+            // This frees the file's space, if the node has removed the file meanwhile.
+            let release = move || {
+                drop(captured);
+                Ok(())
+            };
+            on_disk(&self.disk, release).await?;
+        }
         on_file();
         Ok(KnownFile { head, file })
+    }
+
+    async fn upload_lists(&self, chunks: &[&PartFile]) -> Result<Vec<FileList>, Error> {
+        let mut lists = Vec::new();
+        for (list, bytes) in file_list::split(chunks) {
+            self.put_if_missing(&list.piece(), bytes).await?;
+            lists.push(list);
+            // Encoding all lists at once would hold up the other tasks of this thread.
+            if self.disk.is_real() {
+                runtime::task::yield_now().await;
+            }
+        }
+        Ok(lists)
+    }
+
+    async fn put_if_missing(&self, piece: &Piece, bytes: Bytes) -> Result<(), Error> {
+        if !self.stored.contains(&piece.name) {
+            self.target.put(&piece.path(self.node), bytes).await?;
+            metrics::counter!("holdfast_backup_uploaded_bytes_total").increment(piece.len);
+        }
+        Ok(())
     }
 
     /// Returns the first pieces of `known` that need not be read again. The file has `body_len` bytes now.

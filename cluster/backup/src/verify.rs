@@ -6,9 +6,10 @@ use core_types::{Error, NodeId};
 use futures_util::{StreamExt, stream};
 
 use crate::{
+    file_list::FileList,
     history::{PointHistory, split_fault},
     listing::{ListedPoint, list_points, read_part},
-    part::Piece,
+    part::{Piece, pieces_of},
     signature::Trust,
     target::Target,
 };
@@ -53,7 +54,7 @@ pub async fn verify(target: &Target, at_ms: Option<u64>, trust: &Trust) -> Resul
     let times_ms = at_ms.map_or(0..=u64::MAX, |at_ms| chosen.time_ms + 1..=at_ms);
     let (unfinished, losses) = (history.count_unfinished(&times_ms), history.losses(times_ms).await?);
     let mut verified = VerifiedBackup { losses, unfinished, ..VerifiedBackup::default() };
-    let mut pieces: BTreeMap<(NodeId, Piece), (u64, u64)> = BTreeMap::new();
+    let (mut pieces, mut lists) = (BTreeMap::new(), BTreeMap::new());
     for ListedPoint { time_ms, parts, .. } in listed.iter().filter(is_checked) {
         verified.points += 1;
         for (node, path) in parts {
@@ -62,15 +63,25 @@ pub async fn verify(target: &Target, at_ms: Option<u64>, trust: &Trust) -> Resul
             else {
                 continue;
             };
-            part.pieces()
-                .for_each(|it| pieces.entry((*node, it)).or_insert((*time_ms, *time_ms)).1 = *time_ms);
+            pieces_of(&part.files)
+                .for_each(|piece| add_use(&mut pieces, (*node, piece), (*time_ms, *time_ms)));
+            part.lists.into_iter().for_each(|list| add_use(&mut lists, (*node, list), (*time_ms, *time_ms)));
         }
     }
-    let reads: Vec<_> = pieces.keys().map(|(node, piece)| piece.read(target, *node)).collect();
-    let mut reads = stream::iter(reads).buffered(PIECES_AT_ONCE);
-    for points_ms in pieces.values() {
-        let Some(read) = reads.next().await else { break };
-        verified.bytes += verified.note(read, *points_ms)?.map_or(0, |bytes| bytes.len() as u64);
+    let read = |((node, list), points_ms): ((NodeId, FileList), _)| async move {
+        (list.read(target, node).await, node, points_ms)
+    };
+    let mut reads = stream::iter(lists).map(read).buffered(PIECES_AT_ONCE);
+    while let Some((read, node, points_ms)) = reads.next().await {
+        let files = verified.note(read, points_ms)?.unwrap_or_default();
+        pieces_of(&files).for_each(|piece| add_use(&mut pieces, (node, piece), points_ms));
+    }
+    let read = |((node, piece), points_ms): ((NodeId, Piece), _)| async move {
+        (piece.read(target, node).await, points_ms)
+    };
+    let mut reads = stream::iter(pieces).map(read).buffered(PIECES_AT_ONCE);
+    while let Some((read, points_ms)) = reads.next().await {
+        verified.bytes += verified.note(read, points_ms)?.map_or(0, |bytes| bytes.len() as u64);
     }
     // Objects may be missing only because their points have expired meanwhile.
     let listed = list_points(target).await?;
@@ -78,6 +89,12 @@ pub async fn verify(target: &Target, at_ms: Option<u64>, trust: &Trust) -> Resul
         |(first, last)| listed.iter().any(|it| it.is_uploaded() && (first..=last).contains(&it.time_ms));
     verified.faults.retain(|fault| is_needed(fault.points_ms));
     Ok(verified)
+}
+
+/// Records that the points from the first to the last of these times need an object.
+fn add_use<T: Ord>(uses: &mut BTreeMap<T, (u64, u64)>, object: T, (first, last): (u64, u64)) {
+    let known = uses.entry(object).or_insert((first, last));
+    *known = (known.0.min(first), known.1.max(last));
 }
 
 impl VerifiedBackup {

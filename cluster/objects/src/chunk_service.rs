@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use api::{Cluster, on_completion};
 use bytes::Bytes;
 use catalog::PublishedCatalog;
-use chunks::{Blocks, ChunkFolder, ChunkId, NewChunk, TRANSFER_BLOCKS, block_count};
+use chunks::{Blocks, ChunkFolder, ChunkId, NewChunk, OpenChunk, TRANSFER_BLOCKS, block_count};
 use core_types::{Error, ErrorKind, NodeId, is_injected};
 use rpc::{Rpc, ServiceId};
 use runtime::{Clock, compute::ComputeQueue, sync::Mutex};
@@ -32,6 +32,21 @@ struct Unfinished {
     /// `None` while a thread appends to the file.
     file: Option<NewChunk>,
     used_at: Duration,
+}
+
+/// Remembers where the previous blocks of a transfer came from.
+#[derive(Default)]
+pub(crate) struct Source {
+    /// The node that is asked first, if it is an owner.
+    node: Option<NodeId>,
+    /// The local copy that was read last.
+    file: Option<OpenChunk>,
+}
+
+impl Source {
+    pub(crate) fn preferring(node: NodeId) -> Source {
+        Source { node: Some(node), file: None }
+    }
 }
 
 pub(crate) struct ChunkService {
@@ -126,7 +141,7 @@ impl ChunkService {
                 self.on_disk(user, move |folder| folder.remove(chunk)).await?;
             }
             Request::Read { chunk, first, count } => {
-                return Ok(self.read_local(user, chunk, first, count).await?.stored);
+                return Ok(self.read_local(user, chunk, (first, count), &mut None).await?.stored);
             }
             Request::Fetch { chunk, size } => {
                 if !self
@@ -184,19 +199,28 @@ impl ChunkService {
     }
 
     /// Reads and checks blocks of the local copy. Remembers a missing or damaged copy, which the repairer then replaces.
-    pub(crate) async fn read_local(
+    /// `file` keeps the chunk open between calls. Its cached blocks then need no other thread.
+    async fn read_local(
         &self,
         user: User<'_>,
         chunk: ChunkId,
-        first: u32,
-        count: u32,
+        (first, count): (u32, u32),
+        file: &mut Option<OpenChunk>,
     ) -> Result<Blocks, Error> {
         let checks = !is_injected!(self.local.settings.injected_bug, InjectedObjectBug::UncheckedBlocks);
-        let read = move |folder: &ChunkFolder| {
-            let blocks = folder.read(chunk, first, count)?;
-            if checks { blocks.check().map(|()| blocks) } else { Ok(blocks) }
+        let check = move |blocks: Blocks| if checks { blocks.check().map(|()| blocks) } else { Ok(blocks) };
+        let open = file.take().filter(|open| open.id() == chunk);
+        let read = match (open.as_ref().and_then(|open| open.read_cached(first, count)), open) {
+            (Some(blocks), Some(open)) => check(blocks).map(|blocks| (blocks, open)),
+            (_, open) => {
+                let read = move |folder: &ChunkFolder| {
+                    let open = open.map_or_else(|| folder.open(chunk), Ok)?;
+                    Ok((check(open.read(first, count)?)?, open))
+                };
+                self.on_disk(user, read).await
+            }
         };
-        let blocks = self.on_disk(user, read).await.inspect_err(|cause| {
+        let (blocks, open) = read.inspect_err(|cause| {
             let cluster = self.published.cluster();
             let is_owner = cluster
                 .volumes
@@ -209,6 +233,7 @@ impl ChunkService {
                 self.local.note_defect(chunk, None);
             }
         })?;
+        *file = Some(open).filter(|open| open.may_stay_open() && !blocks.is_end);
         metrics::counter!("holdfast_objects_read_bytes_total").increment(blocks.stored.len() as u64);
         Ok(blocks)
     }
@@ -217,7 +242,9 @@ impl ChunkService {
     pub(crate) async fn check_local(&self, chunk: ChunkId, pause: impl Fn(usize) -> Duration) -> bool {
         let mut next = Some(0);
         while let Some(first) = next {
-            let Ok(blocks) = self.read_local(None, chunk, first, TRANSFER_BLOCKS).await else { return false };
+            let Ok(blocks) = self.read_local(None, chunk, (first, TRANSFER_BLOCKS), &mut None).await else {
+                return false;
+            };
             next = (!blocks.is_end).then(|| blocks.next());
             let pause = pause(blocks.stored.len());
             drop(blocks);
@@ -228,8 +255,7 @@ impl ChunkService {
         true
     }
 
-    /// Returns `count` checked blocks of a chunk with `size` bytes of data, and the node that had them. Asks `preferred`
-    /// first, if it is an owner.
+    /// Returns `count` checked blocks of a chunk with `size` bytes of data, and updates `source`.
     ///
     /// # Errors
     /// `Corrupt` if each node of the cluster has answered that it has no good copy. Otherwise `Busy`.
@@ -238,14 +264,14 @@ impl ChunkService {
         user: User<'_>,
         (chunk, size): (ChunkId, u64),
         (first, count): (u32, u32),
-        preferred: Option<NodeId>,
-    ) -> Result<(Blocks, NodeId), Error> {
+        source: &mut Source,
+    ) -> Result<Blocks, Error> {
         let cluster = self.published.cluster();
         let mut doubt =
             cluster.members().find(|it| !cluster.is_live(it.id)).map(|it| format!("node {} is down", it.id));
-        for node in sources(&cluster, chunk, preferred) {
+        for node in sources(&cluster, chunk, source.node) {
             let read = if node == cluster.local {
-                self.read_local(user, chunk, first, count).await
+                self.read_local(user, chunk, (first, count), &mut source.file).await
             } else {
                 self.send(node, Request::Read { chunk, first, count }).await.and_then(|stored| {
                     let blocks = Blocks { chunk, first, is_end: first + count == block_count(size), stored };
@@ -253,7 +279,10 @@ impl ChunkService {
                 })
             };
             match read {
-                Ok(blocks) if blocks.next() == first + count => return Ok((blocks, node)),
+                Ok(blocks) if blocks.next() == first + count => {
+                    source.node = Some(node);
+                    return Ok(blocks);
+                }
                 Err(cause) if !matches!(cause.kind, ErrorKind::NotFound | ErrorKind::Corrupt) => {
                     doubt = Some(cause.to_string());
                 }
@@ -271,14 +300,14 @@ impl ChunkService {
     /// Creates or replaces the local copy of a chunk. Fails like [`ChunkService::read`], or if the disk does.
     pub(crate) async fn fetch(&self, chunk: ChunkId, size: u64) -> Result<(), Error> {
         let (mut file, mut source) =
-            (self.on_disk(None, move |folder| folder.create(chunk, size)).await?, None);
+            (self.on_disk(None, move |folder| folder.create(chunk, size)).await?, Source::default());
         let end = block_count(size);
         for first in (0..end).step_by(TRANSFER_BLOCKS as usize) {
-            let (blocks, node) =
-                self.read(None, (chunk, size), (first, TRANSFER_BLOCKS.min(end - first)), source).await?;
+            let blocks = self
+                .read(None, (chunk, size), (first, TRANSFER_BLOCKS.min(end - first)), &mut source)
+                .await?;
             let blocks = Blocks { stored: self.aligned(&blocks.stored), ..blocks };
             file = self.on_disk(None, move |_| file.append(&blocks).map(|()| file)).await?;
-            source = Some(node);
         }
         metrics::counter!("holdfast_objects_fetched_bytes_total").increment(size);
         Ok(())

@@ -5,8 +5,8 @@ use std::{ops::Range, sync::Arc};
 use api::{
     BucketChange, BucketInfo, ContentReader, ContentWriter, DeletedObject, FoundObject, ListQuery,
     ListedObject, MultipartUpload, ObjectClient, ObjectContent, ObjectDeletion, ObjectDescription,
-    ObjectListing, ObjectName, ObjectPart, ObjectResult, ObjectVersion, ObjectWrite, UploadId, VersionId,
-    WriteConditions,
+    ObjectListing, ObjectName, ObjectPart, ObjectResult, ObjectVersion, ObjectWrite, UploadId, VersionChange,
+    VersionId,
 };
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -68,9 +68,10 @@ impl ObjectClient for Client {
         self.run(move |it| Ok(buckets::find(it, &name)?.info)).await
     }
 
-    async fn create_bucket(&self, bucket: &str) -> ObjectResult<()> {
+    async fn create_bucket(&self, bucket: &str, settings: Vec<BucketChange>) -> ObjectResult<()> {
         let name = bucket.to_owned();
-        self.run(move |it| buckets::create(it, &name)).await
+        self.run(move |it| buckets::create(it, &name).and_then(|()| buckets::change(it, &name, &settings)))
+            .await
     }
 
     async fn delete_bucket(&self, bucket: &str) -> ObjectResult<()> {
@@ -106,9 +107,9 @@ impl ObjectClient for Client {
         self.index.run(Freshness::Local, move |it| contents::parts(it, id)).await
     }
 
-    async fn check_write(&self, name: &ObjectName, conditions: &WriteConditions) -> ObjectResult<()> {
-        let (name, conditions) = (name.clone(), conditions.clone());
-        self.run(move |it| versions::check_write(it, &name, &conditions)).await
+    async fn check_write(&self, write: &ObjectWrite) -> ObjectResult<()> {
+        let write = write.clone();
+        self.run(move |it| versions::check_write(it, &write)).await
     }
 
     async fn write(&self, name: &ObjectName, expected_bytes: u64) -> ObjectResult<Box<dyn ContentWriter>> {
@@ -159,14 +160,14 @@ impl ObjectClient for Client {
         Ok(outcomes)
     }
 
-    async fn set_tags(
+    async fn change_version(
         &self,
         name: &ObjectName,
         version: Option<VersionId>,
-        tags: Vec<(String, String)>,
+        change: VersionChange,
     ) -> ObjectResult<ObjectVersion> {
         let name = name.clone();
-        self.run(move |it| versions::set_tags(it, &name, version, &tags)).await
+        self.run(move |it| versions::change(it, &name, version, &change)).await
     }
 
     async fn list(&self, query: ListQuery) -> ObjectResult<ObjectListing<ListedObject>> {

@@ -8,6 +8,7 @@ pub(crate) mod contents;
 pub(crate) mod copies;
 pub(crate) mod expiry;
 pub(crate) mod listing;
+mod locks;
 #[cfg(test)]
 mod tests;
 pub(crate) mod transaction;

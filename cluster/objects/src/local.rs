@@ -52,9 +52,9 @@ impl LocalObjects {
     pub fn new(env: &Env, settings: Settings) -> LocalObjects {
         let kv_settings = kv::Settings { history_ms: HISTORY_MS, ..kv::Settings::default() };
         LocalObjects {
-            settings,
             kv: KvStore::new(env.clock.clone(), env.entropy.clone(), kv_settings),
-            folder: ChunkFolder::new(env.disk.clone(), env.entropy.u64()),
+            folder: ChunkFolder::new(env.disk.clone(), env.entropy.u64(), settings.max_open_files),
+            settings,
             defects: Mutex::default(),
             is_checking: AtomicBool::new(true),
         }

@@ -6,18 +6,19 @@ use api::{ContentReader, ObjectContent};
 use async_trait::async_trait;
 use bytes::Bytes;
 use chunks::{BLOCK_DATA_BYTES, ChunkId, TRANSFER_BLOCKS, block_count};
-use core_types::{Error, NodeId};
+use core_types::Error;
 use futures_util::future::BoxFuture;
 use runtime::task::JoinHandle;
 
 use crate::{
+    chunk_service::Source,
     context::Context,
     index::{Freshness, Index, contents},
     records::Layout,
 };
 
-/// Consecutive bytes of the range, and the node that had them.
-type Read = Result<(VecDeque<Bytes>, NodeId), Error>;
+/// Consecutive bytes of the range, and their source.
+type Read = Result<(VecDeque<Bytes>, Source), Error>;
 
 pub(crate) struct Reader {
     context: Arc<Context>,
@@ -27,8 +28,8 @@ pub(crate) struct Reader {
     rest: Range<u64>,
     /// The part of the content that was read last, with the offset at which it begins.
     part: Option<(u64, Layout)>,
-    /// The node that is asked first.
-    source: NodeId,
+    /// The source of the previous bytes. A read takes it, and gives it back.
+    source: Source,
     ahead: Option<JoinHandle<Read>>,
     ready: VecDeque<Bytes>,
 }
@@ -44,7 +45,7 @@ impl Reader {
             ObjectContent::Inline(bytes) => (0, Some((0, Layout::Inline(bytes)))),
             ObjectContent::Stored(id) => (id, None),
         };
-        let source = context.host.published.local;
+        let source = Source::preferring(context.host.published.local);
         Reader { context, index, content, rest, part, source, ahead: None, ready: VecDeque::new() }
     }
 
@@ -74,7 +75,8 @@ impl Reader {
             Layout::Inline(bytes) if offset < bytes.len() as u64 => {
                 let bytes = bytes.slice(offset as usize..(offset + wanted).min(bytes.len() as u64) as usize);
                 self.rest.start += bytes.len() as u64;
-                return Some(Box::pin(std::future::ready(Ok(([bytes].into(), self.source)))));
+                let read = Ok(([bytes].into(), std::mem::take(&mut self.source)));
+                return Some(Box::pin(std::future::ready(read)));
             }
             Layout::Chunks(chunks) => chunks,
             Layout::Inline(_) | Layout::Parts => return None,
@@ -94,16 +96,16 @@ impl Reader {
         let count = TRANSFER_BLOCKS.min(block_count(wanted.end) - first);
         let end = wanted.end.min(u64::from(first + count) * BLOCK);
         self.rest.start += end - wanted.start;
-        let (context, user, source) = (self.context.clone(), self.index.user.clone(), self.source);
+        let (context, user) = (self.context.clone(), self.index.user.clone());
+        let mut source = std::mem::take(&mut self.source);
         Box::pin(async move {
-            let (blocks, node) =
-                context.chunks.read(user.as_deref(), chunk, (first, count), Some(source)).await?;
+            let blocks = context.chunks.read(user.as_deref(), chunk, (first, count), &mut source).await?;
             let cut = |(number, data): (u64, Bytes)| {
                 let within =
                     |offset: u64| offset.saturating_sub(number * BLOCK).min(data.len() as u64) as usize;
                 data.slice(within(wanted.start)..within(end))
             };
-            Ok(((u64::from(first)..).zip(blocks.data()).map(cut).collect(), node))
+            Ok(((u64::from(first)..).zip(blocks.data()).map(cut).collect(), source))
         })
     }
 }

@@ -7,13 +7,15 @@ use std::time::Duration;
 pub struct Settings {
     /// Time for which the chunks of a deleted object stay, so that running reads can finish. Default ten minutes.
     pub release_delay: Duration,
+    /// Maximum number of chunk files that uploads and downloads keep open. Default 4,096.
+    pub max_open_files: usize,
     /// Bug to inject, for tests. Release builds ignore it.
     pub injected_bug: Option<InjectedObjectBug>,
 }
 
 impl Default for Settings {
     fn default() -> Settings {
-        Settings { release_delay: Duration::from_secs(600), injected_bug: None }
+        Settings { release_delay: Duration::from_secs(600), max_open_files: 4_096, injected_bug: None }
     }
 }
 

@@ -146,19 +146,18 @@ impl Call {
         let resource =
             if action == PublicAction::ListBucket { name.prefix_resource() } else { name.resource() };
         // The authorizer reports each refusal to the audit log, so it is asked last.
-        if self.has_grant(|granted| granted.contains(Permission::Read), &resource)
-            || self.is_public(name, action).await?
-        {
+        if self.has_permission(Permission::Read, &resource) || self.is_public(name, action).await? {
             return Ok(());
         }
         self.allow(Permission::Read, &resource)
     }
 
-    fn has_grant(&self, is_enough: impl Fn(api::Permissions) -> bool, resource: &ResourceName) -> bool {
+    /// Works like [`Call::allow`], but reports no refusal to the audit log.
+    pub(crate) fn has_permission(&self, permission: Permission, resource: &ResourceName) -> bool {
         let store = &self.server.store;
         let granted = |user| store.catalog.schema().access.permissions(user, resource);
         store.authorizer.is_superuser(&self.principal)
-            || self.principal.user_name().is_some_and(|user| is_enough(granted(user)))
+            || self.principal.user_name().is_some_and(|user| granted(user).contains(permission))
     }
 
     /// Returns whether the client has any permission on any key of a bucket. It may then know that the bucket exists.
@@ -354,6 +353,9 @@ impl Call {
     /// Receives a body of XML, and returns its root.
     pub(crate) async fn xml(&mut self, max_bytes: usize) -> Outcome<Element> {
         let document = self.document(max_bytes).await?;
+        if document.is_empty() {
+            return Err(Code::MissingRequestBodyError.with("Request Body is empty"));
+        }
         self.parse(document).await
     }
 

@@ -1,12 +1,16 @@
 //! Computes and combines the checksums that clients choose (`x-amz-checksum-*`).
 
+use std::hash::Hasher as _;
+
 use api::{ObjectChecksum, ObjectPart, ObjectVersion};
 use bytes::Bytes;
 use crc_fast::CrcAlgorithm;
+use md5::{Digest, Md5};
 use ring::digest;
+use twox_hash::{XxHash3_64, XxHash3_128, XxHash64};
 
 use crate::{
-    error::{Code, Failure, Outcome, not_implemented},
+    error::{Code, Failure, Outcome},
     request::Request,
     text,
     xml::Xml,
@@ -24,27 +28,30 @@ pub(crate) enum Algorithm {
     Sha1,
     Sha256,
     Sha512,
+    Md5,
+    XxHash64,
+    XxHash3,
+    XxHash128,
 }
 
 impl Algorithm {
-    const NAMES: [(Algorithm, &str); 6] = [
+    const NAMES: [(Algorithm, &str); 10] = [
         (Algorithm::Crc32, "CRC32"),
         (Algorithm::Crc32c, "CRC32C"),
         (Algorithm::Crc64, "CRC64NVME"),
         (Algorithm::Sha1, "SHA1"),
         (Algorithm::Sha256, "SHA256"),
         (Algorithm::Sha512, "SHA512"),
+        (Algorithm::Md5, "MD5"),
+        (Algorithm::XxHash64, "XXHASH64"),
+        (Algorithm::XxHash3, "XXHASH3"),
+        (Algorithm::XxHash128, "XXHASH128"),
     ];
 
     pub(crate) fn named(name: &str) -> Outcome<Algorithm> {
         let found = Algorithm::NAMES.iter().find(|(_, it)| it.eq_ignore_ascii_case(name));
-        match found {
-            Some((algorithm, _)) => Ok(*algorithm),
-            None if ["MD5", "XXHASH64", "XXHASH3", "XXHASH128"].contains(&&*name.to_ascii_uppercase()) => {
-                Err(not_implemented(&format!("the checksum algorithm {name}")))
-            }
-            None => Err(Code::InvalidRequest.with(format!("The checksum algorithm {name} is unknown."))),
-        }
+        let unknown = || Code::InvalidRequest.with(format!("The checksum algorithm {name} is unknown."));
+        found.map(|(algorithm, _)| *algorithm).ok_or_else(unknown)
     }
 
     /// Returns the algorithm of a header with a checksum, or `None` for other headers.
@@ -58,30 +65,46 @@ impl Algorithm {
         Algorithm::NAMES[self as usize].1
     }
 
-    /// Returns the kind of a CRC with its length in bytes, or the kind of a hash.
-    fn kind(self) -> Result<(CrcAlgorithm, usize), &'static digest::Algorithm> {
+    /// Returns the length of a checksum, in bytes.
+    fn len(self) -> usize {
         match self {
-            Algorithm::Crc32 => Ok((CrcAlgorithm::Crc32IsoHdlc, 4)),
-            Algorithm::Crc32c => Ok((CrcAlgorithm::Crc32Iscsi, 4)),
-            Algorithm::Crc64 => Ok((CrcAlgorithm::Crc64Nvme, 8)),
-            Algorithm::Sha1 => Err(&digest::SHA1_FOR_LEGACY_USE_ONLY),
-            Algorithm::Sha256 => Err(&digest::SHA256),
-            Algorithm::Sha512 => Err(&digest::SHA512),
+            Algorithm::Crc32 | Algorithm::Crc32c => 4,
+            Algorithm::Crc64 | Algorithm::XxHash64 | Algorithm::XxHash3 => 8,
+            Algorithm::Md5 | Algorithm::XxHash128 => 16,
+            Algorithm::Sha1 => 20,
+            Algorithm::Sha256 => 32,
+            Algorithm::Sha512 => 64,
         }
+    }
+
+    fn crc(self) -> Option<CrcAlgorithm> {
+        match self {
+            Algorithm::Crc32 => Some(CrcAlgorithm::Crc32IsoHdlc),
+            Algorithm::Crc32c => Some(CrcAlgorithm::Crc32Iscsi),
+            Algorithm::Crc64 => Some(CrcAlgorithm::Crc64Nvme),
+            _ => None,
+        }
+    }
+
+    /// Returns the checksum with this number as its value.
+    fn of_number(self, number: impl Into<u128>) -> ObjectChecksum {
+        self.checksum(Bytes::copy_from_slice(&number.into().to_be_bytes()[16 - self.len()..]), false)
     }
 
     /// Returns whether the checksums of parts determine that of the whole object.
     pub(crate) fn is_crc(self) -> bool {
-        self.kind().is_ok()
+        self.crc().is_some()
     }
 
     /// Reads the value of a header or a trailer.
     pub(crate) fn parse(self, value: &str) -> Outcome<Bytes> {
-        let len = self.kind().map_or_else(digest::Algorithm::output_len, |(_, len)| len);
         let invalid = || {
             Code::InvalidRequest.with(format!("Value for {} header is invalid.", header_name(self.name())))
         };
-        text::from_base64(value).filter(|bytes| bytes.len() == len).map(Bytes::from).ok_or_else(invalid)
+        text::from_base64(value)
+            .filter(|bytes| bytes.len() == self.len())
+            .map(Bytes::from)
+            .ok_or_else(invalid)
     }
 
     pub(crate) fn mismatch(self) -> Failure {
@@ -99,7 +122,7 @@ impl Algorithm {
             part.checksum.clone().filter(|it| it.algorithm == self.name()).map(|it| it.value)
         };
         let values = parts.iter().map(value_of).collect::<Option<Vec<Bytes>>>()?;
-        let Some((crc, len)) = self.kind().ok().filter(|_| !is_composite) else {
+        let Some(crc) = self.crc().filter(|_| !is_composite) else {
             let mut hasher = Hasher::new(self);
             values.iter().for_each(|value| hasher.update(value));
             return Some(self.checksum(hasher.finish().value, true));
@@ -107,7 +130,7 @@ impl Algorithm {
         let number = |value: &Bytes| value.iter().fold(0, |number, byte| number << 8 | u64::from(*byte));
         let sums = values.iter().map(number).zip(parts);
         let sum = sums.fold(0, |sum, (next, part)| crc_fast::checksum_combine(crc, sum, next, part.size));
-        Some(self.checksum(Bytes::copy_from_slice(&sum.to_be_bytes()[8 - len..]), false))
+        Some(self.of_number(sum))
     }
 }
 
@@ -118,32 +141,52 @@ pub(crate) struct Hasher {
 }
 
 enum State {
-    Crc(crc_fast::Digest, usize),
-    Hash(digest::Context),
+    Crc(crc_fast::Digest),
+    Sha(digest::Context),
+    Md5(Md5),
+    XxHash64(XxHash64),
+    XxHash3(XxHash3_64),
+    XxHash128(XxHash3_128),
 }
 
 impl Hasher {
     pub(crate) fn new(algorithm: Algorithm) -> Hasher {
-        let state = match algorithm.kind() {
-            Ok((crc, len)) => State::Crc(crc_fast::Digest::new(crc), len),
-            Err(hash) => State::Hash(digest::Context::new(hash)),
+        let state = match algorithm {
+            Algorithm::Crc32 | Algorithm::Crc32c | Algorithm::Crc64 => {
+                State::Crc(crc_fast::Digest::new(algorithm.crc().expect("these are CRCs")))
+            }
+            Algorithm::Sha1 => State::Sha(digest::Context::new(&digest::SHA1_FOR_LEGACY_USE_ONLY)),
+            Algorithm::Sha256 => State::Sha(digest::Context::new(&digest::SHA256)),
+            Algorithm::Sha512 => State::Sha(digest::Context::new(&digest::SHA512)),
+            Algorithm::Md5 => State::Md5(Md5::new()),
+            Algorithm::XxHash64 => State::XxHash64(XxHash64::default()),
+            Algorithm::XxHash3 => State::XxHash3(XxHash3_64::new()),
+            Algorithm::XxHash128 => State::XxHash128(XxHash3_128::new()),
         };
         Hasher { algorithm, state: Box::new(state) }
     }
 
     pub(crate) fn update(&mut self, bytes: &[u8]) {
         match &mut *self.state {
-            State::Crc(crc, _) => crc.update(bytes),
-            State::Hash(hash) => hash.update(bytes),
+            State::Crc(crc) => crc.update(bytes),
+            State::Sha(hash) => hash.update(bytes),
+            State::Md5(hash) => hash.update(bytes),
+            State::XxHash64(hash) => hash.write(bytes),
+            State::XxHash3(hash) => hash.write(bytes),
+            State::XxHash128(hash) => hash.write(bytes),
         }
     }
 
     pub(crate) fn finish(self) -> ObjectChecksum {
-        let value = match *self.state {
-            State::Crc(crc, len) => Bytes::copy_from_slice(&crc.finalize().to_be_bytes()[8 - len..]),
-            State::Hash(hash) => Bytes::copy_from_slice(hash.finish().as_ref()),
-        };
-        self.algorithm.checksum(value, false)
+        let algorithm = self.algorithm;
+        match *self.state {
+            State::Crc(crc) => algorithm.of_number(crc.finalize()),
+            State::Sha(hash) => algorithm.checksum(Bytes::copy_from_slice(hash.finish().as_ref()), false),
+            State::Md5(hash) => algorithm.checksum(Bytes::copy_from_slice(&hash.finalize()), false),
+            State::XxHash64(hash) => algorithm.of_number(hash.finish()),
+            State::XxHash3(hash) => algorithm.of_number(hash.finish()),
+            State::XxHash128(hash) => algorithm.of_number(hash.finish_128()),
+        }
     }
 }
 

@@ -29,17 +29,17 @@ codes! {
     400 => AccessControlListNotSupported AuthorizationHeaderMalformed AuthorizationQueryParametersError
         BadDigest BadRequest EntityTooLarge EntityTooSmall IllegalVersioningConfigurationException
         IncompleteBody InvalidArgument InvalidBucketName InvalidDigest InvalidPart InvalidPartOrder
-        InvalidPolicyDocument InvalidRequest InvalidStorageClass InvalidTag InvalidURI KeyTooLongError
+        InvalidPolicyDocument InvalidRequest InvalidRetentionPeriod InvalidStorageClass InvalidTag InvalidURI KeyTooLongError
         MalformedPOSTRequest MalformedPolicy MalformedTrailerError MalformedXML MaxMessageLengthExceeded
-        MaxPostPreDataLengthExceededError MetadataTooLarge RequestTimeout TooManyBuckets
-        XAmzContentSHA256Mismatch;
+        MaxPostPreDataLengthExceededError MetadataTooLarge MissingRequestBodyError
+        RequestTimeout TooManyBuckets XAmzContentSHA256Mismatch;
     403 => AccessDenied AccessForbidden InvalidAccessKeyId RequestTimeTooSkewed SignatureDoesNotMatch;
     404 => NoSuchBucket NoSuchBucketPolicy NoSuchCORSConfiguration NoSuchKey
-        NoSuchLifecycleConfiguration NoSuchPublicAccessBlockConfiguration NoSuchTagSet NoSuchUpload
-        NoSuchVersion NoSuchWebsiteConfiguration ObjectLockConfigurationNotFoundError
+        NoSuchLifecycleConfiguration NoSuchObjectLockConfiguration NoSuchPublicAccessBlockConfiguration NoSuchTagSet
+        NoSuchUpload NoSuchVersion NoSuchWebsiteConfiguration ObjectLockConfigurationNotFoundError
         ReplicationConfigurationNotFoundError ServerSideEncryptionConfigurationNotFoundError;
     405 => MethodNotAllowed;
-    409 => BucketAlreadyOwnedByYou BucketNotEmpty;
+    409 => BucketAlreadyOwnedByYou BucketNotEmpty InvalidBucketState;
     411 => MissingContentLength;
     412 => PreconditionFailed;
     416 => InvalidPartNumber InvalidRange;
@@ -126,6 +126,10 @@ impl From<ObjectError> for Failure {
             ),
             ObjectError::PartChanged => Code::InvalidPart.with("A part does not exist, or has another ETag or checksum."),
             ObjectError::ConditionFailed => precondition_failed(),
+            ObjectError::Locked => Code::AccessDenied.with("Access Denied because object protected by object lock."),
+            ObjectError::NoBucketLock => Code::InvalidRequest.with("Bucket is missing Object Lock Configuration"),
+            ObjectError::LockNeedsVersions => Code::InvalidBucketState
+                .with("Versioning must be 'Enabled' on the bucket to apply a Object Lock configuration"),
             ObjectError::Store(error) => error.into(),
         }
     }

@@ -6,7 +6,7 @@ use runtime::fuzz_inputs::FuzzTarget;
 use crate::{
     checksum, conditions, cors, description,
     form::{FileDecoder, Form},
-    lifecycle,
+    lifecycle, object_lock,
     payload::Payload,
     policy::{Policy, PublicAction},
     protections,
@@ -145,7 +145,11 @@ fn document(bytes: &[u8]) -> bool {
     let _ = cors::Allowance::find(&root, "http://b.a", "GET", "range");
     let has_tags = description::tag_set(&root).and_then(|set| description::tags_in_xml(set, 10)).is_ok();
     let _ = Xml::new("Copy").copy(&root).finish();
-    lifecycle::rules(&mut root).is_ok() || is_cors || has_tags
+    let is_lock = object_lock::settings_in(&root).map(object_lock::settings_xml).is_ok()
+        || object_lock::retention_in(&root, 0)
+            .map(|it| it.map(object_lock::retention_xml))
+            .is_ok_and(|it| it.is_some());
+    lifecycle::rules(&mut root).is_ok() || is_cors || has_tags || is_lock
 }
 
 #[cfg(test)]

@@ -21,6 +21,7 @@ mod form;
 #[doc(hidden)]
 pub mod fuzzing;
 mod lifecycle;
+mod object_lock;
 mod ops;
 mod payload;
 mod policy;

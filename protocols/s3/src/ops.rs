@@ -6,6 +6,7 @@ mod copy;
 mod delete;
 mod get;
 mod list;
+mod locks;
 mod multipart;
 mod post;
 mod put;
@@ -39,6 +40,8 @@ pub(crate) fn execute(call: &mut Call, operation: Operation) -> BoxFuture<'_, Ou
         Operation::GetObjectAcl | Operation::PutObjectAcl => Box::pin(bucket_settings::object_acl(call)),
         Operation::GetObjectTagging => Box::pin(tags::get(call)),
         Operation::PutObjectTagging | Operation::DeleteObjectTagging => Box::pin(tags::replace(call)),
+        Operation::GetObjectRetention | Operation::GetObjectLegalHold => Box::pin(locks::get(call)),
+        Operation::PutObjectRetention | Operation::PutObjectLegalHold => Box::pin(locks::put(call)),
         Operation::CreateMultipartUpload => Box::pin(multipart::create(call)),
         Operation::UploadPart => Box::pin(put::part(call)),
         Operation::UploadPartCopy => Box::pin(copy::part(call)),

@@ -2,16 +2,16 @@
 
 use crate::{
     error::{Code, Failure, Outcome, not_implemented},
+    object_lock,
     request::Request,
 };
 
 /// Beginnings of headers whose features are missing, each with the name of the feature.
-const MISSING: [(&str, &str); 10] = [
+const MISSING: [(&str, &str); 9] = [
     ("x-amz-copy-source-server-side-encryption-", "encryption with keys of the client"),
     ("x-amz-expected-bucket-owner", "accounts, so buckets have no owner to expect"),
     ("x-amz-if-match-", "conditions on the size or the time of an object"),
     ("x-amz-mfa", "multi-factor authentication"),
-    ("x-amz-object-lock-", "object lock"),
     ("x-amz-server-side-encryption-aws-", "encryption with keys of a key service"),
     ("x-amz-server-side-encryption-context", "encryption with keys of a key service"),
     ("x-amz-server-side-encryption-customer-", "encryption with keys of the client"),
@@ -34,8 +34,8 @@ pub(crate) fn check(request: &Request, is_encrypted: bool) -> Outcome<()> {
             "x-amz-object-ownership" if value != "BucketOwnerEnforced" => {
                 return Err(not_implemented("ACLs"));
             }
-            "x-amz-bucket-object-lock-enabled" if !value.eq_ignore_ascii_case("false") => {
-                return Err(not_implemented("object lock"));
+            _ if name.starts_with("x-amz-object-lock-") && !object_lock::HEADERS.contains(&name) => {
+                return Err(not_implemented("this kind of object lock").detail("Header", name));
             }
             "x-amz-server-side-encryption" => check_encryption(value, is_encrypted)?,
             "x-amz-storage-class" if !["STANDARD", ""].contains(&value) => {

@@ -52,6 +52,7 @@ operations! {
     ListObjects ListObjectVersions ListMultipartUploads DeleteObjects PostObject
     GetObject HeadObject PutObject CopyObject DeleteObject GetObjectAttributes GetObjectAcl PutObjectAcl
     GetObjectTagging PutObjectTagging DeleteObjectTagging
+    GetObjectRetention PutObjectRetention GetObjectLegalHold PutObjectLegalHold
     CreateMultipartUpload UploadPart UploadPartCopy ListParts CompleteMultipartUpload AbortMultipartUpload
 }
 
@@ -109,6 +110,10 @@ pub(crate) fn route(request: &Request) -> Outcome<Operation> {
         ("GET", "tagging") => Some(GetObjectTagging),
         ("PUT", "tagging") => Some(PutObjectTagging),
         ("DELETE", "tagging") => Some(DeleteObjectTagging),
+        ("GET", "retention") => Some(GetObjectRetention),
+        ("PUT", "retention") => Some(PutObjectRetention),
+        ("GET", "legal-hold") => Some(GetObjectLegalHold),
+        ("PUT", "legal-hold") => Some(PutObjectLegalHold),
         ("POST", "uploads") => Some(CreateMultipartUpload),
         ("PUT", "uploadId") => Some(if is_copy { UploadPartCopy } else { UploadPart }),
         ("GET", "uploadId") => Some(ListParts),
@@ -135,7 +140,7 @@ mod tests {
         for (method, uri) in [
             ("PUT", "/b/k?renameObject"),
             ("DELETE", "/b/k?annotation&name=x"),
-            ("PUT", "/b/k?retention=1"),
+            ("PUT", "/b/k?restore=1"),
             ("GET", "/b?abac"),
         ] {
             assert_eq!(route(method, uri), Err(Code::NotImplemented), "{uri}");

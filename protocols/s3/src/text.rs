@@ -90,6 +90,13 @@ pub(crate) fn xml_time(time_us: u64) -> String {
     format!("{}.000Z", utc(time_us))
 }
 
+/// Formats a time as ISO 8601, with the digits of milliseconds or of microseconds.
+pub(crate) fn exact_time(time_us: u64) -> String {
+    let time = i64::try_from(time_us).ok().and_then(|time_us| Timestamp::from_microsecond(time_us).ok());
+    let digits = if time_us.is_multiple_of(1_000) { 3 } else { 6 };
+    format!("{:.digits$}", time.unwrap_or(Timestamp::MAX))
+}
+
 pub(crate) fn http_time(time_us: u64) -> String {
     utc(time_us).strftime("%a, %d %b %Y %H:%M:%S GMT").to_string()
 }
@@ -107,7 +114,12 @@ pub(crate) fn parse_http_time(text: &str) -> Option<i64> {
 
 /// Reads a time of ISO 8601, with or without separators, as seconds since 1970.
 pub(crate) fn parse_iso_time(text: &str) -> Option<i64> {
-    Some(text.parse::<Timestamp>().ok()?.as_second())
+    Some(parse_exact_time(text)? / 1_000_000)
+}
+
+/// Reads a time of ISO 8601 as microseconds since 1970.
+pub(crate) fn parse_exact_time(text: &str) -> Option<i64> {
+    Some(text.parse::<Timestamp>().ok()?.as_microsecond())
 }
 
 #[cfg(test)]

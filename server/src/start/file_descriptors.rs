@@ -18,7 +18,10 @@ const HTTP_MAX: usize = 256;
 pub(crate) fn divide(limit: u64, components: &mut ComponentSettings) {
     let limit = usize::try_from(limit).unwrap_or(usize::MAX).min(1 << 30);
     let own = OWN_MAX.min(limit / 2);
-    components.client_quota = ConnectionQuota::new(limit - own);
+    // An upload or download of an object needs a file in addition to its connection.
+    let chunk_files = (limit - own) / 8;
+    components.node.objects.iter_mut().for_each(|objects| objects.max_open_files = chunk_files);
+    components.client_quota = ConnectionQuota::new(limit - own - chunk_files);
     components.http.quota = ConnectionQuota::new(HTTP_MAX.min(own / 8));
     let tree = &mut components.node.tree;
     tree.max_open_files = tree.max_open_files.min(own / 4).max(1);

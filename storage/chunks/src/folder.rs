@@ -11,7 +11,6 @@ use std::{
     },
 };
 
-use bytes::Bytes;
 use core_types::Error;
 use runtime::{
     BufferPool, Disk, DiskError, File,
@@ -20,7 +19,9 @@ use runtime::{
 
 use crate::{
     block::{BLOCK_BYTES, Blocks, TRANSFER_BYTES},
+    descriptors::{Descriptor, Descriptors},
     id::{ChunkId, FOLDER},
+    open_chunk::OpenChunk,
 };
 
 /// End of the name of an unfinished file.
@@ -36,6 +37,7 @@ pub struct ChunkFolder(Arc<Shared>);
 struct Shared {
     disk: Disk,
     buffers: BufferPool,
+    descriptors: Descriptors,
     /// Random number in the names of this process's unfinished files.
     process: u64,
     next_number: AtomicU64,
@@ -54,6 +56,7 @@ pub struct NewChunk {
     file: File,
     next_block: u32,
     is_renamed: bool,
+    _descriptor: Descriptor,
 }
 
 /// Keeps all chunks unchanged until it is dropped.
@@ -65,10 +68,21 @@ pub struct ChunkPin {
 
 impl ChunkFolder {
     /// Refers to the folder on `disk`, which is created with the first chunk. `process` must be new for each start.
-    pub fn new(disk: Disk, process: u64) -> ChunkFolder {
+    /// Transfers keep at most `max_open_files` files open.
+    pub fn new(disk: Disk, process: u64, max_open_files: usize) -> ChunkFolder {
         let (buffers, (next_number, exists, changes, pins)) =
             (BufferPool::new(TRANSFER_BYTES), Default::default());
-        ChunkFolder(Arc::new(Shared { disk, buffers, process, next_number, exists, changes, pins }))
+        let descriptors = Descriptors::new(max_open_files);
+        ChunkFolder(Arc::new(Shared {
+            disk,
+            buffers,
+            descriptors,
+            process,
+            next_number,
+            exists,
+            changes,
+            pins,
+        }))
     }
 
     /// Returns the pool with the buffers for blocks.
@@ -84,10 +98,13 @@ impl ChunkFolder {
     /// Begins a chunk.
     ///
     /// # Errors
-    /// `Busy` if the disk has no space for `expected_bytes`.
+    /// `Busy` if the disk has no space for `expected_bytes`, or if too many files are open.
     pub fn create(&self, chunk: ChunkId, expected_bytes: u64) -> Result<NewChunk, Error> {
-        let Shared { disk, process, next_number, exists, .. } = &*self.0;
+        let Shared { disk, descriptors, process, next_number, exists, .. } = &*self.0;
         self.check_space(expected_bytes)?;
+        let descriptor = descriptors
+            .for_writing()
+            .ok_or_else(|| Error::busy("a node has too many uploads in progress"))?;
         if !exists.load(Relaxed) {
             disk.make_folder(FOLDER)?;
             exists.store(true, Relaxed);
@@ -99,6 +116,7 @@ impl ChunkFolder {
             file: disk.create(&name, 0)?,
             next_block: 0,
             is_renamed: false,
+            _descriptor: descriptor,
         })
     }
 
@@ -111,20 +129,13 @@ impl ChunkFolder {
         Ok(())
     }
 
-    /// Reads up to `count` blocks, and at most [`crate::TRANSFER_BLOCKS`]. The caller must [check](Blocks::check) them.
+    /// Opens a chunk for reading.
     ///
     /// # Errors
-    /// `NotFound` if this node lacks the chunk. `Corrupt` if the file ends before the block `first`.
-    pub fn read(&self, chunk: ChunkId, first: u32, count: u32) -> Result<Blocks, Error> {
-        let (file, offset) = (self.0.disk.open(&chunk.path())?, u64::from(first) * BLOCK_BYTES as u64);
-        let rest = file.len()?.saturating_sub(offset);
-        if rest == 0 {
-            return Err(Error::corrupt(format!("the chunk {chunk} ends before its block {first}")));
-        }
-        let mut buffer = self.0.buffers.take();
-        buffer.truncate(rest.min(u64::from(count) * BLOCK_BYTES as u64) as usize);
-        file.read_at(&mut buffer, offset)?;
-        Ok(Blocks { chunk, first, is_end: buffer.len() as u64 == rest, stored: Bytes::from_owner(buffer) })
+    /// `NotFound` if this node lacks the chunk.
+    pub fn open(&self, chunk: ChunkId) -> Result<OpenChunk, Error> {
+        let Shared { disk, buffers, descriptors, .. } = &*self.0;
+        OpenChunk::new(chunk, disk.open(&chunk.path())?, buffers.clone(), descriptors.for_reading())
     }
 
     /// Returns whether the chunk has a finished file. After a crash, its name is durable only after

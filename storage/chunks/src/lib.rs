@@ -1,7 +1,8 @@
 //! Stores the bytes of objects in *chunks*: files of up to 64.25 MiB that never change.
 //!
 //! - `block` defines the format. Nodes send each other blocks as they are stored, so a checksum is computed only once.
-//! - `folder` creates, reads and removes the files. All its functions wait for the disk.
+//! - `folder` creates, opens and removes the files. All its functions wait for the disk.
+//! - `open_chunk` reads a file.
 //! - `verify` checks all files of a stopped node.
 //!
 //! This crate does not know which objects a chunk belongs to, or which nodes should have it.
@@ -9,8 +10,10 @@
 #![warn(missing_docs)]
 
 mod block;
+mod descriptors;
 mod folder;
 mod id;
+mod open_chunk;
 #[cfg(test)]
 mod tests;
 mod verify;
@@ -20,4 +23,5 @@ pub use block::{
 };
 pub use folder::{ChunkFolder, ChunkPin, NewChunk};
 pub use id::{ChunkId, FOLDER};
+pub use open_chunk::OpenChunk;
 pub use verify::{ChunkFault, verify};

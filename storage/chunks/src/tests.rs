@@ -34,11 +34,11 @@ fn faults(disk: &Disk) -> usize {
 fn a_finished_chunk_survives_a_power_cut() {
     for len in [1, BLOCK_DATA_BYTES, BLOCK_DATA_BYTES + 1, 4 * BLOCK_DATA_BYTES, 1 << 20] {
         let (disk, simulated) = Disk::simulated(len as u64);
-        write(&ChunkFolder::new(disk, 1), CHUNK, &data(len)).unwrap();
+        write(&ChunkFolder::new(disk, 1, 8), CHUNK, &data(len)).unwrap();
         simulated.crash();
-        let (folder, mut read) = (ChunkFolder::new(simulated.disk(), 2), Vec::new());
+        let (folder, mut read) = (ChunkFolder::new(simulated.disk(), 2, 8), Vec::new());
         for first in (0..block_count(len as u64)).step_by(3) {
-            let blocks = folder.read(CHUNK, first, 3).unwrap();
+            let blocks = folder.open(CHUNK).unwrap().read(first, 3).unwrap();
             blocks.check().unwrap();
             read.extend(blocks.data().flatten());
         }
@@ -49,7 +49,7 @@ fn a_finished_chunk_survives_a_power_cut() {
 #[test]
 fn changed_cut_and_misplaced_files_are_found() {
     let disk = Disk::in_memory();
-    write(&ChunkFolder::new(disk.clone(), 1), CHUNK, &data(600_000)).unwrap();
+    write(&ChunkFolder::new(disk.clone(), 1, 8), CHUNK, &data(600_000)).unwrap();
     let good = disk.read(&CHUNK.path(), 1 << 20).unwrap();
     assert_eq!(faults(&disk), 0);
     let mut changed = good.clone();
@@ -67,7 +67,7 @@ fn changed_cut_and_misplaced_files_are_found() {
 
 #[test]
 fn pinned_chunks_are_neither_removed_nor_replaced() {
-    let (folder, other) = (ChunkFolder::new(Disk::in_memory(), 1), ChunkId { number: 18, ..CHUNK });
+    let (folder, other) = (ChunkFolder::new(Disk::in_memory(), 1, 8), ChunkId { number: 18, ..CHUNK });
     write(&folder, CHUNK, b"a").unwrap();
     let pin = folder.pin();
     write(&folder, other, b"b").unwrap();
@@ -81,8 +81,8 @@ fn pinned_chunks_are_neither_removed_nor_replaced() {
 #[test]
 fn only_the_unfinished_files_of_earlier_processes_are_removed() {
     let disk = Disk::in_memory();
-    std::mem::forget(ChunkFolder::new(disk.clone(), 1).create(CHUNK, 1).unwrap());
-    let folder = ChunkFolder::new(disk.clone(), 2);
+    std::mem::forget(ChunkFolder::new(disk.clone(), 1, 8).create(CHUNK, 1).unwrap());
+    let folder = ChunkFolder::new(disk.clone(), 2, 8);
     let own = folder.create(CHUNK, 1).unwrap();
     folder.remove_unfinished().unwrap();
     assert_eq!((disk.list(FOLDER).unwrap().len(), folder.list().unwrap()), (1, vec![]));
@@ -92,7 +92,19 @@ fn only_the_unfinished_files_of_earlier_processes_are_removed() {
 
 #[test]
 fn chunks_leave_space_for_the_log() {
-    let folder = ChunkFolder::new(Disk::in_memory_with_capacity(129 << 20), 1);
+    let folder = ChunkFolder::new(Disk::in_memory_with_capacity(129 << 20), 1, 8);
     assert_eq!(folder.create(CHUNK, 2 << 20).unwrap_err().kind, ErrorKind::Busy);
     write(&folder, CHUNK, &data(500_000)).unwrap();
+}
+
+#[test]
+fn readers_leave_descriptors_to_writers() {
+    let folder = ChunkFolder::new(Disk::in_memory(), 1, 2);
+    write(&folder, CHUNK, &data(1)).unwrap();
+    let readers = [(); 2].map(|()| folder.open(CHUNK).unwrap());
+    assert_eq!(readers.each_ref().map(OpenChunk::may_stay_open), [true, false]);
+    let writer = folder.create(CHUNK, 1).unwrap();
+    assert_eq!(folder.create(CHUNK, 1).unwrap_err().kind, ErrorKind::Busy);
+    drop((readers, writer));
+    write(&folder, CHUNK, &data(1)).unwrap();
 }

@@ -24,13 +24,14 @@ pub struct ChunkFault {
 /// # Errors
 /// If the folder cannot be listed.
 pub fn verify(disk: &Disk, report: &mut dyn FnMut(ChunkFault)) -> Result<(u64, u64), Error> {
-    let folder = ChunkFolder::new(disk.clone(), 0);
+    let folder = ChunkFolder::new(disk.clone(), 0, 0);
     let (chunks, mut bytes) = (folder.list()?, 0);
     for &chunk in &chunks {
         let mut next = Some(0);
         while let Some(first) = next.take() {
             match folder
-                .read(chunk, first, TRANSFER_BLOCKS)
+                .open(chunk)
+                .and_then(|file| file.read(first, TRANSFER_BLOCKS))
                 .and_then(|blocks| blocks.check().map(|()| blocks))
             {
                 Ok(blocks) => {

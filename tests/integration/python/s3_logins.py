@@ -97,6 +97,19 @@ def deletions_by_other_means():
     check_error(send("PUT", "/team?lifecycle", signed("PUT", "/team?lifecycle", ADMIN), bad), 400, "MalformedXML")
 
 
+def locks():
+    """Setting a lock needs ALTER, and bypassing one needs AUTHORIZE. `bob` has all other permissions on `vault`."""
+    bob, place = client(login=("bob", sys.argv[1])), {"Bucket": "vault", "Key": "file"}
+    fails("AccessDenied", ann.put_object, Bucket="team", Key="ann/held", ObjectLockLegalHoldStatus="ON")
+    fails("AccessDenied", ann.put_object_legal_hold, Bucket="team", Key="ann/form", LegalHold={"Status": "ON"})
+    admin.create_bucket(Bucket="vault", ObjectLockEnabledForBucket=True)
+    stored = bob.put_object(**place, ObjectLockMode="GOVERNANCE", ObjectLockRetainUntilDate="2999-01-01")
+    bypass = place | {"VersionId": stored["VersionId"], "BypassGovernanceRetention": True}
+    fails("AccessDenied", bob.delete_object, **bypass)
+    fails("AccessDenied", bob.put_object_retention, **bypass, Retention={})
+    admin.delete_object(**bypass)
+
+
 def public_reads():
     statement = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::other/*"}
     policy = lambda **changes: json.dumps({"Version": "2012-10-17", "Statement": [statement | changes]})
@@ -136,6 +149,6 @@ def endless_requests():
 
 
 for test in [refusals_before_the_body, grants, presigned_requests, changed_presigned_requests, deletions_by_other_means,
-             public_reads, bad_bodies, endless_requests]:
+             locks, public_reads, bad_bodies, endless_requests]:
     test()
 say("done")

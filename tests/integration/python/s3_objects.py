@@ -1,5 +1,7 @@
 """Uses the operations of S3 with boto3. With `HOLDFAST_TLS`, it connects with TLS, where boto3 sends checksums in trailers."""
 
+import base64
+import datetime
 import hashlib
 import io
 import os
@@ -12,6 +14,9 @@ from s3_checks import data, fails, keys, read
 
 MIB = 1 << 20
 CA_FILE = os.environ.get("HOLDFAST_TLS") and os.environ["HOLDFAST_TLS"] + "/ca.pem"
+# The checksums of the text 123456789, for the algorithms that boto3 cannot compute by itself.
+CHECK_VALUES = {"CRC32C": "e3069283", "CRC64NVME": "ae8b14860a799888", "MD5": "25f9e794323b453885f5181f1b624d0b",
+                "XXHASH64": "8cb841db40e6ae83", "XXHASH3": "72dcb18b67a17dff", "XXHASH128": "33119477ede5dcd5e9716427681d5860"}
 s3 = s3_checks.client(ca_file=CA_FILE)
 
 
@@ -34,10 +39,14 @@ def sizes_and_ranges(bucket):
 
 
 def checksums(bucket):
-    for algorithm in ["CRC32", "SHA1", "SHA256"]:
+    for algorithm in ["CRC32", "SHA1", "SHA256", "SHA512"]:
         name = f"Checksum{algorithm}"
         stored = s3.put_object(Bucket=bucket, Key="file", Body=data(1, 100_000), ChecksumAlgorithm=algorithm)
         expect(s3.head_object(Bucket=bucket, Key="file", ChecksumMode="ENABLED")[name], stored[name])
+    for name, digits in CHECK_VALUES.items():
+        claim = {f"Checksum{name}": base64.b64encode(bytes.fromhex(digits)).decode()}
+        s3.put_object(Bucket=bucket, Key="file", Body=b"123456789", **claim)
+        fails("BadDigest", s3.put_object, Bucket=bucket, Key="bad", Body=b"12345678", **claim)
     fails("BadDigest", s3.put_object, Bucket=bucket, Key="bad", Body=data(1, 100_000), ChecksumCRC32="AAAAAA==")
     expect(keys(s3, bucket), ["file"])
 
@@ -121,6 +130,43 @@ def versions(bucket):
     expect(read(s3, bucket, "file"), b"1")
 
 
+def object_lock(bucket):
+    place, now = {"Bucket": bucket, "Key": "file"}, datetime.datetime.now(datetime.timezone.utc).replace(microsecond=0)
+    retention = lambda mode, days: {"Mode": mode, "RetainUntilDate": now + datetime.timedelta(days=days)}
+    versioning = lambda status: {"Bucket": bucket, "VersioningConfiguration": {"Status": status}}
+    settings = {"ObjectLockEnabled": "Enabled", "Rule": {"DefaultRetention": {"Mode": "GOVERNANCE", "Days": 2}}}
+    fails("InvalidRequest", s3.put_object, **place, ObjectLockLegalHoldStatus="ON")
+    fails("InvalidBucketState", s3.put_object_lock_configuration, Bucket=bucket, ObjectLockConfiguration=settings)
+    s3.put_bucket_versioning(**versioning("Enabled"))
+    s3.put_object_lock_configuration(Bucket=bucket, ObjectLockConfiguration=settings)
+    expect(s3.get_object_lock_configuration(Bucket=bucket)["ObjectLockConfiguration"], settings)
+    fails("InvalidBucketState", s3.put_bucket_versioning, **versioning("Suspended"))
+
+    version = place | {"VersionId": s3.put_object(**place, Body=b"1")["VersionId"]}
+    expect((s3.head_object(**place)["ObjectLockRetainUntilDate"] - now).days, 2)
+    s3.delete_object(**place)
+    fails("AccessDenied", s3.delete_object, **version)
+    fails("AccessDenied", s3.put_object_retention, **version, Retention=retention("GOVERNANCE", 1))
+    s3.put_object_retention(**version, Retention=retention("COMPLIANCE", 1), BypassGovernanceRetention=True)
+    for weaker in [{}, retention("GOVERNANCE", 9), retention("COMPLIANCE", 0.5)]:
+        fails("AccessDenied", s3.put_object_retention, **version, Retention=weaker, BypassGovernanceRetention=True)
+    fails("AccessDenied", s3.delete_object, **version, BypassGovernanceRetention=True)
+    s3.put_object_retention(**version, Retention=retention("COMPLIANCE", 3))
+    expect(s3.get_object_retention(**version)["Retention"], retention("COMPLIANCE", 3))
+
+    copy = place | {"VersionId": s3.copy_object(**place, CopySource=version, ObjectLockLegalHoldStatus="ON")["VersionId"]}
+    expect(s3.get_object_legal_hold(**copy)["LegalHold"], {"Status": "ON"})
+    fails("AccessDenied", s3.delete_object, **copy, BypassGovernanceRetention=True)
+    s3.put_object_legal_hold(**copy, LegalHold={"Status": "OFF"})
+    s3.delete_object(**copy, BypassGovernanceRetention=True)
+
+    upload = place | {"UploadId": s3.create_multipart_upload(**place, ObjectLockLegalHoldStatus="ON")["UploadId"]}
+    part = {"PartNumber": 1, "ETag": s3.upload_part(**upload, PartNumber=1, Body=b"1")["ETag"]}
+    s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": [part]})
+    expect([s3.head_object(**place)[name] for name in ["ObjectLockMode", "ObjectLockLegalHoldStatus"]], ["GOVERNANCE", "ON"])
+    fails("InvalidArgument", s3.put_object, **place, ObjectLockMode="COMPLIANCE", ObjectLockRetainUntilDate=now.replace(year=2020))
+
+
 def expiry_rules(bucket):
     rule = {"ID": "logs", "Status": "Enabled", "Filter": {"Prefix": "logs/"}, "Expiration": {"Days": 7}}
     s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": [rule]})
@@ -131,7 +177,7 @@ def expiry_rules(bucket):
 
 def missing_protections(bucket):
     place = {"Bucket": bucket, "Key": "file"}
-    fails("NotImplemented", s3.put_object, **place, ObjectLockLegalHoldStatus="ON")
+    fails("NotImplemented", s3.put_object, **place, SSECustomerAlgorithm="AES256", SSECustomerKey="k" * 32)
     fails("NotImplemented", s3.put_object, **place, ServerSideEncryption="AES256")
     fails("AccessControlListNotSupported", s3.put_object, **place, ACL="public-read")
     fails("NotImplemented", s3.put_bucket_website, Bucket=bucket, WebsiteConfiguration={})
@@ -154,8 +200,8 @@ def browsers(bucket):
     expect((allowed.status, allowed.headers["access-control-allow-origin"]), (200, "https://app.example"))
 
 
-for test in [sizes_and_ranges, checksums, odd_keys, multipart_uploads, conditions, copies_and_tags, versions, expiry_rules,
-             missing_protections] + ([] if CA_FILE else [browsers]):
+for test in [sizes_and_ranges, checksums, odd_keys, multipart_uploads, conditions, copies_and_tags, versions, object_lock,
+             expiry_rules, missing_protections] + ([] if CA_FILE else [browsers]):
     name = test.__name__.replace("_", "-")
     s3.create_bucket(Bucket=name)
     test(name)

@@ -45,19 +45,30 @@ def use_aws(bucket):
     sent, received = FOLDER / "sent", FOLDER / "received"
     with sent.open("wb") as file:
         file.writelines(random.randbytes(1_000_000) for _ in range(1000))
-    for source, target in [(sent, f"s3://{bucket}/large"), (f"s3://{bucket}/large", received)]:
-        run(sys.executable, "-m", "awscli", "s3", "cp", "--quiet", source, target)
-    assert filecmp.cmp(sent, received, shallow=False)
+    # Only the servers that `xtask` starts have this certificate.
+    authority = FOLDER / "node-1/tls/ca.pem"
+    with_tls = [{"AWS_ENDPOINT_URL": f"https://{sys.argv[3]}", "AWS_CA_BUNDLE": str(authority)}] if authority.exists() else []
+    for variables in [{}, *with_tls]:
+        for source, target in [(sent, f"s3://{bucket}/large"), (f"s3://{bucket}/large", received)]:
+            run(sys.executable, "-m", "awscli", "s3", "cp", "--quiet", source, target, **variables)
+        assert filecmp.cmp(sent, received, shallow=False)
+        received.unlink()
     sent.unlink()
-    received.unlink()
 
 
 def use_rclone(bucket):
     files, first, second = create_files(bucket), f":s3:{bucket}/first", f":s3:{bucket}/second"
+    settings = {"PROVIDER": "Other", "ENDPOINT": URL, "ENV_AUTH": "true", "UPLOAD_CUTOFF": "8M"}
+    variables = {f"RCLONE_S3_{name}": value for name, value in settings.items()}
+    # rclone copies the bytes itself between two remotes, as it does for people who move in.
+    variables |= {"RCLONE_CONFIG_OLD_TYPE": "s3", "RCLONE_CONFIG_NEW_TYPE": "s3"}
+    old, new, s3 = f"old:{bucket}", f"new:{bucket}-moved", boto3.client("s3")
+    s3.put_object(Bucket=bucket, Key="page", Body=b"text", ContentType="a/b", Metadata={"colour": "red"})
     for arguments in [["sync", files, first], ["check", "--download", files, first], ["move", first, second],
-                      ["check", files, second], ["purge", f":s3:{bucket}"]]:
-        run(PROGRAMS / "rclone", *arguments, RCLONE_S3_PROVIDER="Other", RCLONE_S3_ENDPOINT=URL, RCLONE_S3_ENV_AUTH="true",
-            RCLONE_S3_UPLOAD_CUTOFF="8M")
+                      ["check", files, second], ["sync", "--metadata", old, new], ["check", "--download", old, new], ["purge", old]]:
+        run(PROGRAMS / "rclone", *arguments, **variables)
+    moved = s3.head_object(Bucket=f"{bucket}-moved", Key="page")
+    expect((moved["ContentType"], moved["Metadata"]["colour"]), ("a/b", "red"))
 
 
 def use_restic(bucket):

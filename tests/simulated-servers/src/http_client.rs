@@ -59,7 +59,7 @@ impl HttpConnection {
         let first = self.receive_line().await?;
         let status = first.split(' ').nth(1).and_then(|status| status.parse().ok());
         let mut etag = String::new();
-        self.length = None;
+        self.length = (status == Some(204)).then_some(0);
         loop {
             let header = self.receive_line().await?;
             if header.is_empty() {

@@ -16,7 +16,7 @@ use zookeeper::InjectedSessionBug;
 /// Number of entries that a leader of a run with etcd or S3 clients keeps for replicas that lag behind.
 const RETAINED_ENTRIES: usize = 200;
 /// Time for which the chunks of a replaced object stay.
-const RELEASE_DELAY: Duration = Duration::from_secs(2);
+pub(crate) const RELEASE_DELAY: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum ServerFault {
@@ -221,6 +221,8 @@ impl ServerScenario {
         self.protocol = ClientProtocol::S3;
         // Simulated uploads take much longer than other requests.
         self.think_ms = self.think_ms.max(50);
+        // With a fourth server, volumes move when it joins, and servers read chunks that they do not have.
+        self.servers += u64::from(self.seed % 4 == 3);
     }
 
     /// Lets the operator take disks away as if `holdfast status` said nothing about Raft groups.

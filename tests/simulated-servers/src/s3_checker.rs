@@ -48,6 +48,8 @@ pub(crate) struct ObjectHistory {
     refused: BTreeSet<ObjectValue>,
     /// Writes whose condition has failed. Another write must have won their generation.
     losers: Vec<ObjectValue>,
+    /// Paths of the temporary objects and multipart uploads that may still exist.
+    pub(crate) leftovers: BTreeSet<String>,
     summary: Summary,
     violation: Option<String>,
 }

@@ -1,4 +1,6 @@
 //! Simulates a client of S3 that replaces objects under conditions. `s3_checker` explains the values.
+//!
+//! A value is sent in one request, as a multipart upload, or as the copy of a temporary object.
 
 use std::sync::Arc;
 
@@ -31,6 +33,10 @@ pub(crate) fn has_chunk(value: &ObjectValue) -> bool {
     value.size > SIZES[0]
 }
 
+fn path_of(key: u64) -> String {
+    format!("/bucket/{}/{key}", key % 3)
+}
+
 impl S3Client {
     pub(crate) fn new(host: ClientHost, history: Arc<Mutex<ObjectHistory>>) -> S3Client {
         S3Client { write: host.number << 32, host, history, connection: None, last_error: String::new() }
@@ -50,7 +56,7 @@ impl S3Client {
     /// Reads a key. Returns its generation, and the header with the condition that it is unchanged.
     async fn read(&mut self, key: u64) -> Option<(u64, String)> {
         let known = self.history.lock().newest(key);
-        let response = self.ask(&format!("GET /bucket/{}/{key}", key % 3), "", &[]).await?;
+        let response = self.ask(&format!("GET {}", path_of(key)), "", &[]).await?;
         let (bytes, condition) = match response.status {
             200 => (Some(&response.body[..]), format!("if-match: {}\r\n", response.etag)),
             404 => (None, "if-none-match: *\r\n".to_owned()),
@@ -67,11 +73,61 @@ impl S3Client {
         self.write += 1;
         let size = SIZES[self.host.entropy.below(SIZES.len() as u64) as usize];
         let value = ObjectValue { key, generation: generation + 1, write: self.write, size };
-        let response =
-            self.ask(&format!("PUT /bucket/{}/{key}", key % 3), &condition, &value.to_bytes()).await;
-        let status = response.map(|response| response.status);
+        let (path, bytes) = (path_of(key), value.to_bytes());
+        let status = match self.host.entropy.below(6) {
+            0 => self.write_in_parts(&path, &condition, &bytes).await?,
+            1 => self.write_as_copy(&path, &condition, &bytes).await?,
+            _ => self.status_of(&format!("PUT {path}"), &condition, &bytes).await,
+        };
         self.history.lock().write(value, status);
         (status == Some(200)).then_some(())
+    }
+
+    /// Returns the status of the request that completes the upload, if the requests before it have succeeded.
+    async fn write_in_parts(&mut self, path: &str, condition: &str, bytes: &[u8]) -> Option<Option<u16>> {
+        let answer =
+            String::from_utf8(self.ask(&format!("POST {path}?uploads"), "", &[]).await?.body).ok()?;
+        let upload = format!("{path}?uploadId={}", answer.split_once("<UploadId>")?.1.split_once('<')?.0);
+        self.history.lock().leftovers.insert(upload.clone());
+        // The second part is not used, so the end of the upload must release it.
+        let mut etag = String::new();
+        for number in [2, 1] {
+            let response = self.ask(&format!("PUT {upload}&partNumber={number}"), "", bytes).await;
+            etag = response.filter(|response| response.status == 200)?.etag;
+        }
+        let parts = format!("<Parts><Part><PartNumber>1</PartNumber><ETag>{etag}</ETag></Part></Parts>");
+        let status = self.status_of(&format!("POST {upload}"), condition, parts.as_bytes()).await;
+        self.remove(&upload).await;
+        Some(status)
+    }
+
+    /// Returns the status of the request that copies the temporary object, if that was written.
+    async fn write_as_copy(&mut self, path: &str, condition: &str, bytes: &[u8]) -> Option<Option<u16>> {
+        let source = format!("/bucket/temporary/{}", self.write);
+        self.history.lock().leftovers.insert(source.clone());
+        self.status_of(&format!("PUT {source}"), "", bytes).await.filter(|status| *status == 200)?;
+        let headers = format!("{condition}x-amz-copy-source: {source}\r\n");
+        let status = self.status_of(&format!("PUT {path}"), &headers, &[]).await;
+        self.remove(&source).await;
+        Some(status)
+    }
+
+    /// Deletes all temporary objects, and aborts all uploads.
+    pub(crate) async fn remove_leftovers(&mut self) {
+        loop {
+            let Some(path) = self.history.lock().leftovers.first().cloned() else { return };
+            self.remove(&path).await;
+        }
+    }
+
+    async fn remove(&mut self, path: &str) {
+        if let Some(204 | 404) = self.status_of(&format!("DELETE {path}"), "", &[]).await {
+            self.history.lock().leftovers.remove(path);
+        }
+    }
+
+    async fn status_of(&mut self, target: &str, headers: &str, body: &[u8]) -> Option<u16> {
+        self.ask(target, headers, body).await.map(|response| response.status)
     }
 
     /// Sends one request. After a failure, the next one uses a new connection.
@@ -90,7 +146,7 @@ impl S3Client {
             self.last_error = String::from_utf8_lossy(&failed.body).into_owned();
         }
         match response.as_ref().map(|response| response.status) {
-            Some(200 | 404) => self.connection = connection,
+            Some(200 | 204 | 404) => self.connection = connection,
             _ => self.host.pause().await,
         }
         response

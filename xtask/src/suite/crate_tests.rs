@@ -1,9 +1,12 @@
 //! Runs the tests of a client that is a Rust crate, and reads their outcomes from the output of the test programs.
 
-use std::{error::Error, path::Path};
+use std::{error::Error, path::Path, process::Command};
 
 use super::{LIMIT, outcomes::Outcomes};
-use crate::{run, target, test};
+use crate::{
+    run, target,
+    test::programs::{self, Program},
+};
 
 /// Compiles and runs the test programs in `source` that Cargo's arguments `programs` select, and returns their outcomes.
 /// Crates that need the program `protoc` get the given one.
@@ -13,27 +16,28 @@ pub(super) fn run(
     programs: &[&str],
     protoc: &Path,
 ) -> Result<Outcomes, Box<dyn Error>> {
-    let manifest = source.join("Cargo.toml").display().to_string();
-    let target = target(root).join("suites/target").display().to_string();
     let protoc = format!("env.PROTOC={:?}", protoc.display().to_string());
-    let selection = ["--manifest-path", &manifest, "--target-dir", &target, "--config", &protoc];
-    let programs =
-        test::programs::build(root, &[programs, &selection].concat()).ok_or("the client does not compile")?;
     let mut output = TestOutput::default();
-    for program in programs {
-        // The tests use the same keys, so they run one after the other.
-        run::lines(program.command().args(["--test-threads", "1"]), LIMIT, |line| {
-            println!("{line}");
-            output.read(line);
-        });
+    for program in build(root, source, &[programs, &["--config", &protoc]].concat())? {
+        output.run(&mut program.command());
     }
     Ok(output.outcomes)
 }
 
+/// Compiles the test programs in `source` that Cargo's `arguments` select.
+pub(super) fn build(root: &Path, source: &Path, arguments: &[&str]) -> Result<Vec<Program>, &'static str> {
+    let manifest = source.join("Cargo.toml").display().to_string();
+    let target = target(root).join("suites/target").display().to_string();
+    let selection = ["--manifest-path", &manifest, "--target-dir", &target];
+    programs::build(root, &[arguments, &selection].concat()).ok_or("the client does not compile")
+}
+
 /// Collects the outcomes of tests from the output of test programs.
 #[derive(Default)]
-struct TestOutput {
-    outcomes: Outcomes,
+pub(super) struct TestOutput {
+    pub(super) outcomes: Outcomes,
+    /// Text that is added to the name of each test.
+    pub(super) suffix: String,
     /// The failed test whose output is being read.
     failed: String,
     /// True if the next line is the message of a panic.
@@ -41,6 +45,14 @@ struct TestOutput {
 }
 
 impl TestOutput {
+    /// Runs a test program. The tests use the same keys, so they run one after the other.
+    pub(super) fn run(&mut self, program: &mut Command) {
+        run::lines(program.args(["--test-threads", "1"]), LIMIT, |line| {
+            println!("{line}");
+            self.read(line);
+        });
+    }
+
     /// Reads a line. The outcomes of all tests come first, then the output of those that have failed.
     fn read(&mut self, line: &str) {
         if let Some((name, outcome)) = line.strip_prefix("test ").and_then(|test| test.split_once(" ... ")) {
@@ -49,11 +61,11 @@ impl TestOutput {
                 "FAILED" => "failed",
                 _ => "skipped",
             };
-            self.outcomes.add(outcome, name, "");
+            self.outcomes.add(outcome, &[name, &self.suffix].concat(), "");
         } else if let Some(name) =
             line.strip_prefix("---- ").and_then(|name| name.strip_suffix(" stdout ----"))
         {
-            name.clone_into(&mut self.failed);
+            self.failed = [name, &self.suffix].concat();
         } else if self.has_panicked || line.starts_with("Error: ") {
             self.outcomes.add("failed", &self.failed, line);
         }

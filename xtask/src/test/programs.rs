@@ -21,7 +21,7 @@ const BINARIES: [&str; 4] = ["holdfast", "holdfast-with-notes", "simulator", "si
 /// A compiled test program.
 pub(crate) struct Program {
     /// Name of the target, such as `multi_raft`.
-    name: String,
+    pub(crate) name: String,
     /// Folder of the package, in which the program runs.
     package: PathBuf,
     executable: PathBuf,

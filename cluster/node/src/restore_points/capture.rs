@@ -1,9 +1,6 @@
 //! Collects the files of one node for a restore point.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use chunks::{ChunkFolder, ChunkId, ChunkPin};
 use core_types::Error;
@@ -49,9 +46,8 @@ pub(super) struct Capture {
     tree_files: Vec<CapturedFile>,
     batch_files: BTreeMap<String, CapturedFile>,
     manifest_version: u64,
-    /// Keeps the chunks unchanged. There may be too many of them to link each.
-    chunk_pin: Option<Arc<ChunkPin>>,
-    chunks: BTreeSet<ChunkId>,
+    /// The chunks, and the pin that keeps them unchanged. There may be too many of them to link each.
+    chunks: Option<(Vec<ChunkId>, Arc<ChunkPin>)>,
 }
 
 impl Capture {
@@ -67,19 +63,13 @@ impl Capture {
             }
         }
         let (tree_files, batch_files) = Default::default();
-        let chunk_pin = owners.chunks.as_ref().map(|folder| Arc::new(folder.pin()));
-        let chunks =
-            owners.chunks.as_ref().map(ChunkFolder::list).transpose()?.into_iter().flatten().collect();
-        let mut capture = Capture {
-            owners,
-            attempt,
-            files,
-            tree_files,
-            batch_files,
-            manifest_version: 0,
-            chunk_pin,
-            chunks,
-        };
+        let pinned = owners.chunks.as_ref().map(|folder| {
+            let pin = Arc::new(folder.pin());
+            folder.list().map(|chunks| (chunks, pin))
+        });
+        let chunks = pinned.transpose()?;
+        let mut capture =
+            Capture { owners, attempt, files, tree_files, batch_files, manifest_version: 0, chunks };
         capture.collect_tree_files()?;
         capture.link_batch_files()?;
         Ok(capture)
@@ -127,7 +117,9 @@ impl Capture {
     /// Adds the chunks that are new since [`Capture::prepare`]. Must be called after all nodes have marked, because the
     /// index of a node that marks later may name them.
     pub(super) fn add_new_chunks(&mut self) {
-        self.chunks.extend(self.chunk_pin.iter().flat_map(|pin| pin.finished_chunks()));
+        if let Some((chunks, pin)) = &mut self.chunks {
+            chunks.extend(pin.finished_chunks());
+        }
     }
 
     /// Returns whether the manifest is still the one that was copied.
@@ -142,13 +134,15 @@ impl Capture {
     }
 
     pub(super) fn into_files(self) -> Vec<CapturedFile> {
-        let pinned = |chunk| Some(CapturedFile::chunk(&self.owners.disk, chunk, self.chunk_pin.clone()?));
-        let chunks = self.chunks.into_iter().filter_map(pinned);
-        self.files
-            .into_iter()
-            .chain(self.tree_files)
-            .chain(self.batch_files.into_values())
-            .chain(chunks)
-            .collect()
+        let mut files = self.files;
+        files.extend(self.tree_files.into_iter().chain(self.batch_files.into_values()));
+        if let Some((mut chunks, pin)) = self.chunks {
+            chunks.sort_unstable_by_key(|chunk| (chunk.writer, chunk.number, chunk.volume));
+            chunks.dedup();
+            files.extend(
+                chunks.into_iter().map(|chunk| CapturedFile::chunk(&self.owners.disk, chunk, pin.clone())),
+            );
+        }
+        files
     }
 }

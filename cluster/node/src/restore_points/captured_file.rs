@@ -87,6 +87,11 @@ impl CapturedFile {
         Ok((len, body_len.unwrap_or(len)))
     }
 
+    /// Returns whether the file is a chunk. A point has its chunks last, those of each writer in the order of their age.
+    pub fn is_chunk(&self) -> bool {
+        matches!(self.content, Content::Chunk { .. })
+    }
+
     /// Returns a value that changes when a chunk is replaced by a good copy. Returns `None` for all other files.
     pub fn version(&self) -> Result<Option<FileId>, DiskError> {
         let Content::Chunk { disk, .. } = &self.content else { return Ok(None) };

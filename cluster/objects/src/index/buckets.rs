@@ -31,8 +31,12 @@ pub(crate) fn create(transaction: &mut IndexTransaction, name: &str) -> IndexRes
         return Err(ObjectError::TooManyBuckets.into());
     }
     transaction.put(BUCKET_COUNT, &(count + 1))?;
-    let info =
-        BucketInfo { name: name.to_owned(), created_us: transaction.now_us, versioning: Versioning::Off };
+    let info = BucketInfo {
+        name: name.to_owned(),
+        created_us: transaction.now_us,
+        versioning: Versioning::Off,
+        lock: None,
+    };
     transaction.put(records::bucket(name), &Bucket { info, root: transaction.new_id() })
 }
 
@@ -71,7 +75,11 @@ pub(crate) fn change(
             BucketChange::Document(kind, None) => transaction.delete(records::document(bucket.root, kind))?,
             BucketChange::Expiry(rules) if rules.is_empty() => transaction.delete(records::rules(name))?,
             BucketChange::Expiry(rules) => transaction.put(records::rules(name), rules)?,
+            BucketChange::Lock(lock) => bucket.info.lock = Some(*lock),
         }
+    }
+    if bucket.info.lock.is_some() && bucket.info.versioning != Versioning::Enabled {
+        return Err(ObjectError::LockNeedsVersions.into());
     }
     // This write conflicts with all transactions that rely on the old settings, and with the bucket's deletion.
     transaction.put(records::bucket(name), &bucket)

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::records::{self, Bucket, Entry, RULES, StoredVersion};
 
-const DAY_US: u64 = 86_400_000_000;
+pub(super) const DAY_US: u64 = 86_400_000_000;
 /// Number of records that one step reads to find expired objects.
 const STEP_RECORDS: usize = 1_000;
 /// Maximum number of deletions in one step.
@@ -107,6 +107,7 @@ fn expired_versions(
         if newer >= rule.kept_versions
             && is_due(now_us, replaced_us, rule.noncurrent_days)
             && selects(rule, &version)
+            && version.description.lock.allows_removal(now_us, false)
         {
             expired.push(Some(version.id));
         }

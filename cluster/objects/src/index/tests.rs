@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use api::{
-    BucketChange, ExpiryRule, ListQuery, ListedItem, ObjectContent, ObjectDeletion, ObjectName, ObjectWrite,
-    ResourceName, VersionId,
+    BucketChange, BucketLock, ExpiryRule, ListQuery, ListedItem, ObjectContent, ObjectDeletion, ObjectName,
+    ObjectWrite, ResourceName, RetentionMode, RetentionPeriod, VersionId,
 };
 use bytes::Bytes;
 use core_types::GroupId;
@@ -237,5 +237,23 @@ fn older_versions_expire_after_their_replacement_and_then_their_delete_marker() 
             fixture.expire_on(day).await;
         }
         assert_eq!(fixture.versions().await, ["kept"]);
+    });
+}
+
+#[test]
+fn expiry_waits_for_the_end_of_a_retention() {
+    runtime::simulation::run(async {
+        let fixture = Fixture::new().await;
+        let default_retention = Some((RetentionMode::Compliance, RetentionPeriod::Days(10)));
+        fixture.change(BucketChange::Versioning(true)).await;
+        fixture.change(BucketChange::Lock(BucketLock { default_retention })).await;
+        let rule = ExpiryRule { days: Some(1), noncurrent_days: Some(1), ..ExpiryRule::default() };
+        fixture.change(BucketChange::Expiry(vec![rule])).await;
+        fixture.put("a").await;
+        for (day, versions) in [(102, &["a!", "a"][..]), (110, &["a!", "a"]), (111, &["a!"]), (112, &[])] {
+            fixture.expire_on(day).await;
+            assert_eq!(fixture.versions().await, versions, "day {day}");
+        }
+        fixture.check_nothing_is_left().await;
     });
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use api::{MultipartUpload, ObjectDescription, ObjectError, ObjectPart, UploadId};
 
 use super::{
-    contents,
+    contents, locks,
     transaction::{IndexResult, IndexTransaction},
 };
 use crate::records::{self, Bucket};
@@ -16,6 +16,7 @@ pub(crate) fn create(
     key: &str,
     description: ObjectDescription,
 ) -> IndexResult<UploadId> {
+    locks::of_new_version(&bucket.info, description.lock, transaction.now_us)?;
     let id = UploadId(transaction.new_id());
     let upload = MultipartUpload { id, key: key.to_owned(), created_us: transaction.now_us, description };
     transaction.put(records::upload(bucket.root, key, id), &upload).map(|()| id)

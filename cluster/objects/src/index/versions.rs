@@ -3,13 +3,13 @@
 //! Every change writes the object's entry. So two changes of one key conflict, and a condition still holds at the commit.
 
 use api::{
-    DeletedObject, FoundObject, ObjectContent, ObjectDeletion, ObjectDescription, ObjectError, ObjectName,
-    ObjectVersion, ObjectWrite, VersionId, Versioning, WriteConditions,
+    BucketInfo, DeletedObject, FoundObject, ObjectContent, ObjectDeletion, ObjectDescription, ObjectError,
+    ObjectName, ObjectVersion, ObjectWrite, VersionChange, VersionId, Versioning, WriteConditions,
 };
 use bytes::Bytes;
 
 use super::{
-    buckets, contents,
+    buckets, contents, locks,
     transaction::{IndexResult, IndexTransaction},
     tree,
 };
@@ -86,17 +86,17 @@ fn check(conditions: &WriteConditions, stored: Option<&StoredVersion>) -> Result
     }
 }
 
-/// Returns an object's version, and whether its bucket has versions.
+/// Returns an object's version, and its bucket.
 fn find_version(
     transaction: &mut IndexTransaction,
     name: &ObjectName,
     id: Option<VersionId>,
-) -> IndexResult<(Object, StoredVersion, bool)> {
+) -> IndexResult<(Object, StoredVersion, BucketInfo)> {
     let bucket = buckets::find(transaction, &name.bucket)?;
     let missing = || if id.is_some() { ObjectError::NoVersion } else { ObjectError::NoObject };
     let object = Object::find(transaction, &bucket, &name.key)?.ok_or_else(missing)?;
     let stored = object.version(transaction, id)?.ok_or_else(missing)?;
-    Ok((object, stored, bucket.info.versioning != Versioning::Off))
+    Ok((object, stored, bucket.info))
 }
 
 pub(crate) fn find(
@@ -104,22 +104,19 @@ pub(crate) fn find(
     name: &ObjectName,
     id: Option<VersionId>,
 ) -> IndexResult<FoundObject> {
-    let (_, stored, is_versioned) = find_version(transaction, name, id)?;
+    let (_, stored, bucket) = find_version(transaction, name, id)?;
     let content = match stored.content {
         Some(content) => contents::open(transaction, content, stored.version.size)?,
         None => ObjectContent::Inline(Bytes::new()),
     };
-    Ok(FoundObject { version: stored.version, content, is_versioned })
+    Ok(FoundObject { version: stored.version, content, is_versioned: bucket.versioning != Versioning::Off })
 }
 
-pub(crate) fn check_write(
-    transaction: &mut IndexTransaction,
-    name: &ObjectName,
-    conditions: &WriteConditions,
-) -> IndexResult<()> {
-    let bucket = buckets::find(transaction, &name.bucket)?;
-    let object = Object::find(transaction, &bucket, &name.key)?;
-    Ok(check(conditions, object.as_ref().map(|object| &object.entry.newest))?)
+pub(crate) fn check_write(transaction: &mut IndexTransaction, write: &ObjectWrite) -> IndexResult<()> {
+    let bucket = buckets::find(transaction, &write.name.bucket)?;
+    locks::of_new_version(&bucket.info, write.description.lock, transaction.now_us)?;
+    let object = Object::find(transaction, &bucket, &write.name.key)?;
+    Ok(check(&write.conditions, object.as_ref().map(|object| &object.entry.newest))?)
 }
 
 /// Adds a version with `size` bytes. The version takes over one use of the content.
@@ -133,7 +130,9 @@ pub(crate) fn put(
     let key = tree::create(transaction, bucket.root, &write.name.key)?;
     let entry: Option<Entry> = transaction.get(&key)?;
     check(&write.conditions, entry.as_ref().map(|entry| &entry.newest))?;
-    add(transaction, &bucket, (key, entry), write.description.clone(), Some((content, size)))
+    let lock = locks::of_new_version(&bucket.info, write.description.lock, transaction.now_us)?;
+    let description = ObjectDescription { lock, ..write.description.clone() };
+    add(transaction, &bucket, (key, entry), description, Some((content, size)))
 }
 
 /// Adds the newest version to an entry. Without content, the version is a delete marker.
@@ -183,7 +182,7 @@ fn add(
     Ok(entry.newest.version)
 }
 
-/// Deletes an object or a version. A false condition is the inner error, and changes nothing.
+/// Deletes an object or a version. A false condition or a lock is the inner error, and changes nothing.
 pub(crate) fn delete(
     transaction: &mut IndexTransaction,
     bucket: &Bucket,
@@ -202,19 +201,33 @@ pub(crate) fn delete(
         return Ok(Ok(DeletedObject { delete_marker: Some(marker.id) }));
     }
     let Some((object, stored)) = object.zip(stored) else { return Ok(Ok(DeletedObject::default())) };
+    if !stored.version.description.lock.allows_removal(transaction.now_us, deletion.bypasses_governance) {
+        return Ok(Err(ObjectError::Locked));
+    }
     object.remove(transaction, &stored)?;
     Ok(Ok(DeletedObject { delete_marker: stored.version.is_delete_marker.then_some(stored.version.id) }))
 }
 
-pub(crate) fn set_tags(
+pub(crate) fn change(
     transaction: &mut IndexTransaction,
     name: &ObjectName,
     id: Option<VersionId>,
-    tags: &[(String, String)],
+    change: &VersionChange,
 ) -> IndexResult<ObjectVersion> {
-    let (mut object, mut stored, _) = find_version(transaction, name, id)?;
+    let (mut object, mut stored, bucket) = find_version(transaction, name, id)?;
     if !stored.version.is_delete_marker {
-        stored.version.description.tags = tags.to_vec();
+        let description = &mut stored.version.description;
+        match *change {
+            VersionChange::Tags(ref tags) => description.tags.clone_from(tags),
+            _ if bucket.lock.is_none() => return Err(ObjectError::NoBucketLock.into()),
+            VersionChange::LegalHold(is_on) => description.lock.legal_hold = Some(is_on),
+            VersionChange::Retention { retention, bypasses_governance } => {
+                if !description.lock.allows_retention(retention, transaction.now_us, bypasses_governance) {
+                    return Err(ObjectError::Locked.into());
+                }
+                description.lock.retention = retention;
+            }
+        }
         if stored.version.id == object.entry.newest.version.id {
             object.entry.newest = stored.clone();
         } else {

@@ -11,7 +11,7 @@ use crate::{
     call::Call,
     cors, description,
     error::{Code, Outcome, malformed_xml, not_implemented},
-    lifecycle,
+    lifecycle, object_lock,
     policy::{self, Policy},
     protections,
     response::{Response, add_owner, is_owner},
@@ -48,6 +48,9 @@ pub(super) async fn get(call: &mut Call) -> Outcome<Response> {
         Code::NoSuchCORSConfiguration => code.with("The CORS configuration does not exist"),
         Code::NoSuchBucketPolicy => code.with("The bucket policy does not exist"),
         Code::NoSuchTagSet => code.with("The TagSet does not exist"),
+        Code::ObjectLockConfigurationNotFoundError => {
+            code.with("Object Lock configuration does not exist for this bucket")
+        }
         _ => code.with(format!("The {setting} configuration does not exist")),
     };
     if let Some((kind, code)) = document_of(&setting) {
@@ -64,7 +67,8 @@ pub(super) async fn get(call: &mut Call) -> Outcome<Response> {
             _ => Response::document("application/xml", document),
         });
     }
-    let status = match call.objects.bucket(&call.request.name.bucket).await?.versioning {
+    let bucket = call.objects.bucket(&call.request.name.bucket).await?;
+    let status = match bucket.versioning {
         Versioning::Off => None,
         Versioning::Enabled => Some("Enabled"),
         Versioning::Suspended => Some("Suspended"),
@@ -87,7 +91,10 @@ pub(super) async fn get(call: &mut Call) -> Outcome<Response> {
             }))
         }
         "encryption" => return Err(missing(Code::ServerSideEncryptionConfigurationNotFoundError)),
-        "object-lock" => return Err(missing(Code::ObjectLockConfigurationNotFoundError)),
+        "object-lock" => {
+            let lock = bucket.lock.ok_or_else(|| missing(Code::ObjectLockConfigurationNotFoundError))?;
+            Response::xml(&mut object_lock::settings_xml(lock))
+        }
         "publicAccessBlock" => return Err(missing(Code::NoSuchPublicAccessBlockConfiguration)),
         "replication" => return Err(missing(Code::ReplicationConfigurationNotFoundError)),
         _ => return Err(missing(Code::NoSuchWebsiteConfiguration)),
@@ -104,6 +111,9 @@ pub(super) async fn put(call: &mut Call) -> Outcome<Response> {
     let (mut response, mut changes) = (Response::ok(), Vec::new());
     match &*setting {
         "versioning" => changes.push(versioning(&call.xml(MAX_BYTES).await?)?),
+        "object-lock" => {
+            changes.push(BucketChange::Lock(object_lock::settings_in(&call.xml(MAX_BYTES).await?)?))
+        }
         "tagging" => {
             changes.push(tags::of_bucket(description::tag_set(&call.xml(MAX_BYTES).await?)?)?);
             response = Response::no_content();

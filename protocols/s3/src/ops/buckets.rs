@@ -1,6 +1,6 @@
 //! Lists, creates and deletes buckets.
 
-use api::{BucketChange, ObjectError, ObjectName, Permission, Principal};
+use api::{BucketChange, BucketLock, ObjectError, ObjectName, Permission, Principal};
 
 use crate::{
     call::Call,
@@ -15,6 +15,8 @@ use crate::{
 const REGION_DOCUMENT: &str = "s3.region";
 /// Region of a bucket whose creator has named none.
 const DEFAULT_REGION: &str = "us-east-1";
+/// Header with which a new bucket gets object lock.
+const LOCK_HEADER: &str = "x-amz-bucket-object-lock-enabled";
 const MAX_LISTED: usize = 10_000;
 /// Memory for a list of all buckets, in bytes.
 const LIST_BYTES: usize = 2 << 20;
@@ -75,13 +77,18 @@ pub(super) async fn create(call: &mut Call) -> Outcome<Response> {
         }
         changes.extend(root.child("Tags").map(super::tags::of_bucket).transpose()?);
     }
-    match call.objects.create_bucket(&bucket).await {
-        // Amazon's first region accepts a repeated request, and many programs rely on this.
-        Err(ObjectError::BucketExists) if changes.is_empty() && region_of(call).await? == DEFAULT_REGION => {}
-        created => created?,
+    match call.request.header(LOCK_HEADER).map(str::to_ascii_lowercase).as_deref() {
+        None | Some("false") => {}
+        Some("true") => {
+            changes.extend([BucketChange::Versioning(true), BucketChange::Lock(BucketLock::default())])
+        }
+        Some(other) => return Err(invalid_argument(LOCK_HEADER, other, "The value must be true or false.")),
     }
-    if !changes.is_empty() {
-        call.objects.change_bucket(&bucket, changes).await?;
+    let has_settings = !changes.is_empty();
+    match call.objects.create_bucket(&bucket, changes).await {
+        // Amazon's first region accepts a repeated request, and many programs rely on this.
+        Err(ObjectError::BucketExists) if !has_settings && region_of(call).await? == DEFAULT_REGION => {}
+        created => created?,
     }
     Ok(Response::ok().header("location", format!("/{bucket}")))
 }

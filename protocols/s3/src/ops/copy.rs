@@ -8,7 +8,7 @@ use api::{
     ContentWriter, FoundObject, ObjectContent, ObjectError, ObjectName, ObjectWrite, Permission, VersionId,
 };
 
-use super::{get, multipart};
+use super::{get, locks, multipart};
 use crate::{
     call::{Call, transfer_memory},
     checksum::{self, Algorithm},
@@ -92,6 +92,7 @@ pub(super) async fn object(call: &mut Call) -> Outcome<Response> {
     let (request, size) = (&call.request, source.version.size);
     check_size(size)?;
     let mut description = source.version.description.clone();
+    description.lock = locks::of_new_version(call)?;
     let replaces_metadata = replaces(request, "x-amz-metadata-directive")?;
     if replaces_metadata {
         description.attributes = description::attributes(request)?;
@@ -130,7 +131,7 @@ pub(super) async fn object(call: &mut Call) -> Outcome<Response> {
     let version = match algorithm {
         None => call.objects.copy(write, source.content.clone(), size).await?,
         Some(algorithm) => {
-            call.objects.check_write(&write.name, &write.conditions).await?;
+            call.objects.check_write(&write).await?;
             let (writer, received) = rewrite(call, source.content.clone(), 0..size, algorithm).await?;
             let description = &mut write.description;
             (description.etag, description.checksum, description.upload) =

@@ -2,6 +2,7 @@
 
 use api::{DeletedObject, ObjectDeletion, ObjectName, Permission, WriteConditions};
 
+use super::locks;
 use crate::{
     call::Call,
     conditions,
@@ -16,18 +17,22 @@ const MAX_KEYS: usize = 1_000;
 /// Maximum size of the list of keys, in bytes. Each byte of a key may be escaped.
 const MAX_BYTES: usize = 4 << 20;
 
-/// Checks the permission. Removing a version also needs DROP, so that versions protect against a user who may only write.
-fn allow(call: &Call, deletion: &ObjectDeletion) -> Outcome<()> {
+/// Checks the permission, and sets whether the deletion bypasses a retention. Removing a version also needs DROP, so that
+/// versions protect against a user who may only write.
+fn allow(call: &Call, deletion: ObjectDeletion) -> Outcome<ObjectDeletion> {
     let name = ObjectName { bucket: call.request.name.bucket.clone(), key: deletion.key.clone() };
     call.allow(Permission::Write, &name.resource())?;
-    deletion.version.map_or(Ok(()), |_| call.allow(Permission::Drop, &name.resource()))
+    if deletion.version.is_some() {
+        call.allow(Permission::Drop, &name.resource())?;
+    }
+    Ok(ObjectDeletion { bypasses_governance: locks::bypasses_governance(call, &name), ..deletion })
 }
 
 pub(super) async fn one(call: &mut Call) -> Outcome<Response> {
     let request = &call.request;
     let (version, conditions) = (request.version()?, conditions::of_write(request)?);
-    let deletion = ObjectDeletion { key: request.name.key.clone(), version, conditions };
-    allow(call, &deletion)?;
+    let key = request.name.key.clone();
+    let deletion = allow(call, ObjectDeletion { key, version, conditions, bypasses_governance: false })?;
     let deleted = call
         .objects
         .delete(&call.request.name.bucket, vec![deletion])
@@ -50,7 +55,7 @@ pub(super) async fn many(call: &mut Call) -> Outcome<Response> {
         return Err(malformed_xml());
     }
     let checked: Vec<Outcome<ObjectDeletion>> =
-        objects.iter().map(|it| deletion(it).and_then(|it| allow(call, &it).map(|()| it))).collect();
+        objects.iter().map(|it| deletion(it).and_then(|it| allow(call, it))).collect();
     let allowed = checked.iter().flatten().cloned().collect();
     let mut outcomes = call.objects.delete(&call.request.name.bucket, allowed).await?.into_iter();
 
@@ -93,5 +98,6 @@ fn deletion(object: &Element) -> Outcome<ObjectDeletion> {
         key,
         version: version.map_err(|_| api::ObjectError::NoVersion)?,
         conditions: WriteConditions { etag, is_absent: false },
+        bypasses_governance: false,
     })
 }

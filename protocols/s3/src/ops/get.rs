@@ -14,6 +14,7 @@ use crate::{
     checksum, conditions,
     description::STORED_HEADERS,
     error::{Code, Failure, Outcome, invalid_argument},
+    object_lock,
     policy::PublicAction,
     response::Response,
     text,
@@ -126,6 +127,7 @@ fn describe(call: &Call, found: &FoundObject) -> Outcome<Response> {
         .header_if("x-amz-tagging-count", Some(description.tags.len()).filter(|count| *count > 0))
         // Without logins, a script with the origin of this server could read and change all buckets.
         .header_if("content-security-policy", (!requires_login).then_some("sandbox"));
+    response = object_lock::add_headers(response, &description.lock);
     for (name, value) in &description.attributes {
         response = response.header(name, value);
     }

@@ -7,11 +7,14 @@ use api::{
 use bytes::Bytes;
 use md5::{Digest, Md5};
 
-use super::get::{MAX_LISTED_PARTS, PART_BYTES};
+use super::{
+    get::{MAX_LISTED_PARTS, PART_BYTES},
+    locks,
+};
 use crate::{
     call::Call,
     checksum::{self, Algorithm, COMPOSITE, FULL_OBJECT},
-    conditions, description,
+    conditions,
     error::{Code, Failure, Outcome, invalid_argument, malformed_xml},
     request::{MAX_PARTS, Request},
     response::{Response, add_owner},
@@ -33,8 +36,7 @@ fn upload_id(request: &Request) -> Outcome<UploadId> {
 pub(super) async fn create(call: &mut Call) -> Outcome<Response> {
     call.allow_here(Permission::Write)?;
     let checksum = chosen_checksum(&call.request)?;
-    let description =
-        ObjectDescription { checksum: checksum.clone(), ..description::of_request(&call.request)? };
+    let description = ObjectDescription { checksum: checksum.clone(), ..locks::describe_new_version(call)? };
     let id = call.objects.create_upload(&call.request.name, description).await?;
     let mut xml = Xml::new("InitiateMultipartUploadResult");
     xml.add("Bucket", &call.request.name.bucket)

@@ -1,9 +1,10 @@
 //! Stores the file of an HTML form as an object.
 
-use api::{ObjectDescription, ObjectVersion, ObjectWrite, Permission, WriteConditions};
+use api::{ObjectDescription, ObjectVersion, ObjectWrite, Permission};
 use bytes::Bytes;
 use http::StatusCode;
 
+use super::locks;
 use crate::{
     call::Call,
     description::{self, MAX_OBJECT_TAGS, STORED_HEADERS},
@@ -39,9 +40,10 @@ pub(super) async fn object(call: &mut Call) -> Outcome<Response> {
     // The policy covers only the fields, so they replace the headers.
     let expected = call.request.content_length().unwrap_or(MAX_BYTES).min(MAX_BYTES);
     let description = use_fields(call, &form)?;
+    let mut write = ObjectWrite { name: call.request.name.clone(), description, ..ObjectWrite::default() };
     let mut payload = Payload::of_form(&call.request, FileDecoder::new(delimiter), *sizes.end())?;
     payload.read_checksum(&call.request)?;
-    call.objects.check_write(&call.request.name, &WriteConditions::default()).await?;
+    call.objects.check_write(&write).await?;
     let mut writer = call.writer(expected).await?;
     let received = call.receive(payload, vec![first_bytes], &mut *writer).await?;
     if received.size < *sizes.start() {
@@ -49,10 +51,7 @@ pub(super) async fn object(call: &mut Call) -> Outcome<Response> {
             Code::EntityTooSmall.with("Your proposed upload is smaller than the minimum allowed size")
         );
     }
-    let description =
-        ObjectDescription { etag: received.etag, checksum: Some(received.checksum), ..description };
-    let write =
-        ObjectWrite { name: call.request.name.clone(), description, conditions: WriteConditions::default() };
+    (write.description.etag, write.description.checksum) = (received.etag, Some(received.checksum));
     let version = writer.put_object(write).await?;
     Ok(success(call, &form, &version))
 }
@@ -91,7 +90,7 @@ fn use_fields(call: &mut Call, form: &Form) -> Outcome<ObjectDescription> {
         }
     }
     protections::check(request, call.server.is_encrypted)?;
-    let mut description = description::of_request(request)?;
+    let mut description = locks::describe_new_version(call)?;
     if let Some(tagging) = form.field("tagging") {
         description.tags = description::tags_in_xml(
             description::tag_set(&Element::parse(tagging.as_bytes())?)?,

@@ -1,11 +1,11 @@
 //! Stores the body of a request as an object, or as a part of a multipart upload.
 
-use api::{ObjectDescription, ObjectWrite, Permission};
+use api::{ObjectWrite, Permission};
 
-use super::multipart;
+use super::{locks, multipart};
 use crate::{
     call::Call,
-    checksum, conditions, description,
+    checksum, conditions,
     error::{Code, Outcome},
     payload::{MAX_BYTES, Payload, too_large},
     response::Response,
@@ -25,20 +25,21 @@ fn announced_size(payload: &Payload) -> Outcome<u64> {
 
 pub(super) async fn object(call: &mut Call) -> Outcome<Response> {
     call.allow_here(Permission::Write)?;
-    let (description, conditions) =
-        (description::of_request(&call.request)?, conditions::of_write(&call.request)?);
+    let mut write = ObjectWrite {
+        name: call.request.name.clone(),
+        description: locks::describe_new_version(call)?,
+        conditions: conditions::of_write(&call.request)?,
+    };
     let mut payload = call.payload()?;
     payload.read_checksum(&call.request)?;
     let size = announced_size(&payload)?;
     if size > EARLY_CHECK_BYTES {
-        call.objects.check_write(&call.request.name, &conditions).await?;
+        call.objects.check_write(&write).await?;
     }
     let mut writer = call.writer(size).await?;
     let received = call.receive(payload, Vec::new(), &mut *writer).await?;
-    let description =
-        ObjectDescription { etag: received.etag, checksum: Some(received.checksum), ..description };
-    let version =
-        writer.put_object(ObjectWrite { name: call.request.name.clone(), description, conditions }).await?;
+    (write.description.etag, write.description.checksum) = (received.etag, Some(received.checksum));
+    let version = writer.put_object(write).await?;
     let response = Response::ok().header("etag", text::quoted(&version.description.etag));
     Ok(call.confirm_encryption(response.new_version(&version).checksum_of(&version)))
 }

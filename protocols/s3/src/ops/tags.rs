@@ -1,6 +1,6 @@
 //! Reads and replaces tags.
 
-use api::{BucketChange, Permission};
+use api::{BucketChange, Permission, VersionChange};
 use http::Method;
 
 use super::get;
@@ -44,7 +44,7 @@ pub(super) async fn replace(call: &mut Call) -> Outcome<Response> {
         _ => (Vec::new(), Response::no_content()),
     };
     let id = call.request.version()?;
-    let version = call.objects.set_tags(&call.request.name, id, tags).await?;
+    let version = call.objects.change_version(&call.request.name, id, VersionChange::Tags(tags)).await?;
     get::reject_delete_marker(&version, id)?;
     Ok(response.new_version(&version))
 }

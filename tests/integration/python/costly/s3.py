@@ -23,7 +23,7 @@ def send(target, method, path, body=b"", headers=None):
 def stalled_uploads(target):
     """Many clients announce 5 GB, send one megabyte, and stop."""
     send(target, "PUT", "/costly")
-    connections = [begin(target, "PUT", f"/costly/{number}", {"content-length": str(5 << 30)}) for number in range(300)]
+    connections = [begin(target, "PUT", f"/costly/{number}", {"content-length": str(5 << 30)}) for number in range(900)]
     for connection in connections:
         connection.sock.setblocking(False)
         with contextlib.suppress(OSError):

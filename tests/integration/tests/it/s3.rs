@@ -2,7 +2,7 @@
 //!
 //! The promises that hold for all protocols are in `promises.rs`.
 
-use std::{fs, path::PathBuf};
+use std::{collections::BTreeMap, fs, path::PathBuf};
 
 use crate::{
     encryption::{self, wait_until_encrypted},
@@ -11,10 +11,12 @@ use crate::{
         backups::{BackupTarget, check_exit, names_in},
         cluster::{Cluster, LIMIT, await_health, await_problem, tool},
         eventually,
-        server::verify,
-        users::{ADMIN, PASSWORD, add_access_key, operate},
+        http::metric,
+        server::{can_mount, verify},
+        skip,
+        users::{ADMIN, PASSWORD, add_access_key, operate, operator},
     },
-    need_python,
+    need_python, tls,
 };
 
 /// Number of objects that `s3_files.py` writes. Each has one chunk.
@@ -66,6 +68,9 @@ fn bad_signatures_bad_bodies_and_requests_without_a_grant_are_refused() {
             operate(&node, &["grant", user, action, &format!("data:objects:team/{keys}")]);
         }
     }
+    for action in ["write", "alter", "drop"] {
+        operate(&node, &["grant", "bob", action, "data:objects:vault/*"]);
+    }
     assert_eq!(Program::run(&node, "s3_logins.py", &[PASSWORD]), ["done"]);
 }
 
@@ -85,6 +90,72 @@ fn a_kill_during_uploads_keeps_the_old_objects_and_frees_the_space() {
     await_chunk_files(&node, 0);
 }
 
+/// `HOLDFAST_S3_MEGABYTES` sets the size of each of the four objects. By default, an object has two chunks.
+#[test]
+fn large_objects_pass_with_and_without_tls_and_through_a_restore() {
+    need_python!();
+    let megabytes = std::env::var("HOLDFAST_S3_MEGABYTES").unwrap_or("70".to_owned());
+    let launch = |name| tls::launch(name, "[s3]\ntls = \"optional\"\n").0;
+    let node = launch("s3-large").start();
+    let before = node.resident_bytes();
+    tls::run(&node, "s3_transfers.py", &["write_large", &megabytes]);
+    tls::run(&node, "s3_transfers.py", &["check_large", &megabytes]);
+    assert!(node.resident_bytes() < before + (60 << 20), "{} after {before}", node.resident_bytes());
+    let target = BackupTarget::directory(&node.scratch().join("target"));
+    target.make_point(&node, &["--every", "1h", "--plaintext"]);
+    let options = launch("s3-large-restored");
+    check_exit(&target.restore(&options.scratch().join("data"), &[]), 0, "");
+    tls::run(&options.start(), "s3_transfers.py", &["check_large", &megabytes]);
+}
+
+#[test]
+fn a_thousand_uploads_at_once_take_neither_all_memory_nor_all_files() {
+    need_python!();
+    let node = ServerOptions::new("s3-flood").open_files(4_096).start();
+    let before = node.resident_bytes();
+    assert_eq!(Program::run(&node, "s3_transfers.py", &["flood"]), ["done"]);
+    assert!(node.resident_bytes() < before + (200 << 20), "{} after {before}", node.resident_bytes());
+}
+
+#[test]
+fn uploads_leave_space_on_the_disk_and_are_refused_before_their_body() {
+    need_python!();
+    if !can_mount() {
+        return skip("a test cannot mount a disk: user namespaces are disabled");
+    }
+    let node =
+        ServerOptions::new("s3-full").flags(&NO_RELEASE_DELAY).small_files().disk_of(180 << 20).start();
+    assert_eq!(Program::run(&node, "s3_transfers.py", &["fill_disk"]), ["done"]);
+    await_health(&node);
+}
+
+#[test]
+fn an_upload_and_a_download_go_on_when_a_node_with_their_chunk_dies() {
+    need_python!();
+    let mut cluster = Cluster::start("s3-transfer-kill", &["a", "b", "c", "d"]);
+    await_health(&cluster.nodes[0]);
+    let has_chunk = |node: &Server| !chunk_files(node).is_empty();
+    let transfer =
+        |cluster: &mut Cluster, (through, action): (usize, &str), is_victim: &dyn Fn(&Server) -> bool| {
+            let mut program = Program::start(&cluster.nodes[through], "s3_transfers.py", &[action, "40"]);
+            program.expect("half", LIMIT);
+            let victim = (0..4).find(|node| *node != through && is_victim(&cluster.nodes[*node])).unwrap();
+            cluster.nodes[victim].kill();
+            program.tell("go on");
+            program.expect("done", LIMIT);
+            cluster.nodes[victim].restart();
+            await_health(&cluster.nodes[victim]);
+        };
+    transfer(&mut cluster, (0, "upload_in_halves"), &has_chunk);
+    let without_copy = cluster.nodes.iter().position(|node| !has_chunk(node)).unwrap();
+    assert_eq!(cluster.nodes.iter().flat_map(chunk_files).count(), 3);
+    let read_bytes = |node: &Server| metric(node.http(), "holdfast_objects_read_bytes_total");
+    let before: BTreeMap<_, _> = cluster.nodes.iter().map(|node| (node.pid(), read_bytes(node))).collect();
+    transfer(&mut cluster, (without_copy, "download_in_halves"), &|node| {
+        read_bytes(node) > before[&node.pid()]
+    });
+}
+
 #[test]
 fn verify_and_status_report_the_damaged_chunk_of_a_single_node() {
     need_python!();
@@ -98,7 +169,9 @@ fn verify_and_status_report_the_damaged_chunk_of_a_single_node() {
     assert!(code != 0 && said.contains(file.file_name().unwrap().to_str().unwrap()), "{code}: {said}");
     node.restart();
     Program::start(&node, "s3_files.py", &["miss one", &FILES.to_string()]).expect("done", LIMIT);
-    await_problem(&[node], "no good copy");
+    let nodes = [node];
+    await_problem(&nodes, "no good copy");
+    await_problem(&nodes, "files/0");
 }
 
 #[test]
@@ -198,18 +271,22 @@ fn a_snapshot_keeps_deleted_objects_and_a_new_data_key_reaches_the_chunks() {
 #[test]
 fn one_store_keeps_its_backups_in_another() {
     need_python!();
-    let keeper = Server::start_with_users("s3-keeper");
+    let environment = vec![
+        ("AWS_ACCESS_KEY_ID", ADMIN),
+        ("AWS_SECRET_ACCESS_KEY", PASSWORD),
+        ("AWS_SESSION_TOKEN", ""),
+        ("AWS_REGION", "us-east-1"),
+    ];
+    let keeper = ServerOptions::new("s3-keeper").requires_login().environment(&environment).start();
+    operate(&keeper, &["user", "add", ADMIN, "--superuser"]);
     add_access_key(&keeper, ADMIN);
     assert_eq!(Program::run(&keeper, "s3_files.py", &["write", "0", ADMIN, PASSWORD]), ["done"]);
     let target = BackupTarget {
         url: format!("s3://files/backups?endpoint=http://{}", keeper.address("s3")),
-        environment: vec![
-            ("AWS_ACCESS_KEY_ID", ADMIN),
-            ("AWS_SECRET_ACCESS_KEY", PASSWORD),
-            ("AWS_SESSION_TOKEN", ""),
-            ("AWS_REGION", "us-east-1"),
-        ],
+        environment,
     };
+    let refusal = operator(&keeper, &["backup", "start", &target.url, "--plaintext"]).output().unwrap();
+    check_exit(&refusal, 65, "cannot keep its own backups");
     let node = ServerOptions::new("s3-backed-up").environment(&target.environment).start();
     files(&node, "write");
     target.make_point(&node, &["--every", "1h", "--plaintext"]);

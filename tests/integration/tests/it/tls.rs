@@ -22,7 +22,7 @@ const SOON: Duration = Duration::from_secs(60);
 
 /// Returns the options of a server with a certificate and with `settings`, and the authority that signed the
 /// certificate. The authority's own certificate is in `ca.pem`.
-fn launch(name: &str, settings: &str) -> (ServerOptions, Authority) {
+pub(crate) fn launch(name: &str, settings: &str) -> (ServerOptions, Authority) {
     let server_options = ServerOptions::new(name);
     let authority = Authority::new("an authority");
     let folder = server_options.scratch().to_owned();
@@ -33,7 +33,7 @@ fn launch(name: &str, settings: &str) -> (ServerOptions, Authority) {
     (server_options.config(&format!("{tls}{settings}")), authority)
 }
 
-fn run(server: &Server, program: &str, args: &[&str]) {
+pub(crate) fn run(server: &Server, program: &str, args: &[&str]) {
     let folder = server.scratch().to_str().unwrap().to_owned();
     let program = Program::start_with(server, program, args, &[("HOLDFAST_TLS", &folder)]);
     assert_eq!(program.finish(), ["done"]);

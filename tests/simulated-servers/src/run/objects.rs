@@ -6,9 +6,12 @@ use super::{BOUND, ServerSimulation};
 use crate::{
     host::Host,
     linearizability::Summary,
+    plan::RELEASE_DELAY,
     s3_client::{KEYS, S3Client, has_chunk},
 };
 
+/// Number of servers that have each chunk.
+const COPIES: usize = 3;
 /// Time in which late writes end, and missing copies are fetched.
 const REPAIR_TIME: Duration = Duration::from_secs(20);
 /// Time in which all garbage is removed. A node waits two minutes for the rest of an unfinished chunk.
@@ -22,14 +25,18 @@ impl ServerSimulation {
         runtime::time::timeout(BOUND, client.create_bucket()).await.ok_or("the bucket cannot be created")?;
         drop(self.run_clients(&create).await?);
         runtime::time::sleep(REPAIR_TIME).await;
+        runtime::time::timeout(BOUND, client.remove_leftovers())
+            .await
+            .ok_or("leftovers cannot be removed")?;
+        runtime::time::sleep(2 * RELEASE_DELAY).await;
 
         // A read would replace a missing copy, so the files are counted before the reads.
         let mut files = self.count_chunk_files();
         self.read_all_objects(None).await?;
         let needed = (0..KEYS).filter_map(|key| history.lock().newest(key)).filter(has_chunk).count();
         let deadline = self.now() + GARBAGE_TIME;
-        while files.iter().any(|&count| count != needed) {
-            if files.iter().any(|&count| count < needed) || self.now() > deadline {
+        while files.iter().sum::<usize>() != COPIES * needed || files.iter().any(|&count| count > needed) {
+            if files.iter().sum::<usize>() < COPIES * needed || self.now() > deadline {
                 return Err(format!(
                     "the objects have {needed} chunks, but the servers have {files:?} files"
                 ));

@@ -1,0 +1,70 @@
+//! Reads and changes the retention and the legal hold of a version, and checks the permissions for them.
+
+use api::{ObjectDescription, ObjectError, ObjectName, Permission, VersionChange, VersionLock};
+
+use super::get;
+use crate::{
+    call::Call,
+    description,
+    error::{Code, Outcome},
+    object_lock,
+    response::Response,
+    routing,
+};
+
+/// Maximum size of a retention or a legal hold, in bytes.
+const MAX_BYTES: usize = 4 << 10;
+
+/// Returns the protections that the request asks for its new version. They need ALTER, because they can fill a disk for
+/// years.
+pub(super) fn of_new_version(call: &Call) -> Outcome<VersionLock> {
+    let lock = object_lock::in_headers(&call.request, call.server.now_s())?;
+    if !lock.is_unset() {
+        call.allow_here(Permission::Alter)?;
+    }
+    Ok(lock)
+}
+
+/// Returns the description of a new object with its protections, but without its ETag and checksum.
+pub(super) fn describe_new_version(call: &Call) -> Outcome<ObjectDescription> {
+    Ok(ObjectDescription { lock: of_new_version(call)?, ..description::of_request(&call.request)? })
+}
+
+/// Returns whether the request asks to bypass a governance retention of this object, and may do so.
+///
+/// A request without the permission goes on, because many clients send the header with each deletion.
+pub(super) fn bypasses_governance(call: &Call, name: &ObjectName) -> bool {
+    let header = call.request.header("x-amz-bypass-governance-retention");
+    header.is_some_and(|value| value.eq_ignore_ascii_case("true"))
+        && call.has_permission(Permission::Authorize, &name.resource())
+}
+
+pub(super) async fn get(call: &mut Call) -> Outcome<Response> {
+    call.allow_here(Permission::Read)?;
+    call.objects.bucket(&call.request.name.bucket).await?.lock.ok_or(ObjectError::NoBucketLock)?;
+    let lock = get::find(call).await?.version.description.lock;
+    let xml = match routing::subresource(&call.request) {
+        "retention" => lock.retention.map(object_lock::retention_xml),
+        _ => lock.legal_hold.map(object_lock::legal_hold_xml),
+    };
+    let missing = || {
+        Code::NoSuchObjectLockConfiguration
+            .with("The specified object does not have a ObjectLock configuration")
+    };
+    Ok(Response::xml(&mut xml.ok_or_else(missing)?))
+}
+
+pub(super) async fn put(call: &mut Call) -> Outcome<Response> {
+    call.allow_here(Permission::Alter)?;
+    let (id, root) = (call.request.version()?, call.xml(MAX_BYTES).await?);
+    let change = match routing::subresource(&call.request) {
+        "retention" => VersionChange::Retention {
+            retention: object_lock::retention_in(&root, call.server.now_s())?,
+            bypasses_governance: bypasses_governance(call, &call.request.name),
+        },
+        _ => VersionChange::LegalHold(object_lock::legal_hold_in(&root)?),
+    };
+    let version = call.objects.change_version(&call.request.name, id, change).await?;
+    get::reject_delete_marker(&version, id)?;
+    Ok(Response::ok().new_version(&version))
+}
