@@ -51,11 +51,11 @@ pub use logs::{
 };
 pub use objects::{
     BucketChange, BucketInfo, BucketLock, ContentReader, ContentWriter, DeletedObject, ExpiryRule,
-    FoundObject, ListQuery, ListedItem, ListedObject, MultipartUpload, OBJECTS, OBJECTS_GROUP,
-    ObjectChecksum, ObjectClient, ObjectContent, ObjectDeletion, ObjectDescription, ObjectError,
-    ObjectListing, ObjectName, ObjectPart, ObjectResult, ObjectVersion, ObjectWrite, Objects, RetentionMode,
-    RetentionPeriod, UploadId, VersionChange, VersionId, VersionLock, VersionRetention, Versioning,
-    WriteConditions,
+    FoundObject, INLINE_OBJECT_BYTES, ListQuery, ListedItem, ListedObject, MultipartUpload, OBJECTS,
+    OBJECTS_GROUP, ObjectChecksum, ObjectClient, ObjectContent, ObjectDeletion, ObjectDescription,
+    ObjectError, ObjectListing, ObjectName, ObjectPart, ObjectResult, ObjectVersion, ObjectWrite, Objects,
+    RetentionMode, RetentionPeriod, UploadId, VersionChange, VersionId, VersionLock, VersionRetention,
+    Versioning, WriteConditions,
 };
 pub use replica_set::{ReplicaMoves, ReplicaSet};
 pub use ring::{ChangeStage, LostRange, OwnerChange, Ring, RingChange, RingRange};

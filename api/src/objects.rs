@@ -1,6 +1,6 @@
 //! Objects: buckets of named byte sequences of any size (`docs/adr/0047-objects.md`).
 //!
-//! Every operation is atomic and linearizable, and is durable when it returns. A transfer takes many steps, so these
+//! Each change of one object is atomic, linearizable, and durable on return. A transfer takes many steps, so these
 //! methods are async functions and take no [`crate::Completion`].
 
 mod bucket;
@@ -30,6 +30,9 @@ pub const OBJECTS: &str = "objects";
 
 /// Raft group with the index of objects.
 pub const OBJECTS_GROUP: GroupId = GroupId(5);
+
+/// Maximum size of content that is stored with its name, in bytes. Such content needs no chunk and no buffers.
+pub const INLINE_OBJECT_BYTES: u64 = 16 << 10;
 
 /// Error of an operation on objects. Only [`ObjectError::Store`] may have changed something.
 #[derive(Clone, Debug, PartialEq, Eq)]

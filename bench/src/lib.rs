@@ -43,6 +43,7 @@ pub mod report;
 pub mod results;
 mod running_transport;
 pub mod s3_load;
+pub mod s3_names;
 pub mod sessions;
 pub mod startup;
 pub mod three_servers;

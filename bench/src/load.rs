@@ -184,9 +184,28 @@ pub async fn run<L: Load>(
     warm_up: Duration,
     measured: Duration,
 ) -> BenchResult<Sample> {
+    let client = Arc::clone(client);
+    let operate = move |worker, random| {
+        let client = Arc::clone(&client);
+        async move { client.operate(worker, cell.work, random).await }
+    };
+    run_with(operate, server, cell.in_flight, warm_up, measured).await
+}
+
+/// Works like [`run`], for any operation. `operate` receives the index of its worker and a random number.
+pub(crate) async fn run_with<F>(
+    operate: impl Fn(usize, u64) -> F + Clone + Send + 'static,
+    server: &Server,
+    in_flight: usize,
+    warm_up: Duration,
+    measured: Duration,
+) -> BenchResult<Sample>
+where
+    F: Future<Output = Result<(), String>> + Send + 'static,
+{
     let phase = Arc::new(AtomicU8::new(WARM_UP));
-    let begin = |worker| tokio::spawn(work(Arc::clone(client), Arc::clone(&phase), worker, cell.work));
-    let workers: Vec<_> = (0..cell.in_flight).map(begin).collect();
+    let begin = |worker| tokio::spawn(work(operate.clone(), Arc::clone(&phase), worker));
+    let workers: Vec<_> = (0..in_flight).map(begin).collect();
     tokio::time::sleep(warm_up).await;
     let before = server.used()?;
     let (client_before, started) = (process::cpu(std::process::id())?, Instant::now());
@@ -200,12 +219,15 @@ pub async fn run<L: Load>(
 }
 
 /// Runs one worker until the end of the run.
-async fn work<L: Load>(client: Arc<L>, phase: Arc<AtomicU8>, worker: usize, work: Work) -> Tally {
+async fn work<F>(operate: impl Fn(usize, u64) -> F, phase: Arc<AtomicU8>, worker: usize) -> Tally
+where
+    F: Future<Output = Result<(), String>>,
+{
     let mut tally = Tally::new();
     let mut random = Random::new(worker as u64);
     while phase.load(Ordering::Relaxed) != STOP {
         let started = Instant::now();
-        let answer = client.operate(worker, work, random.bits()).await;
+        let answer = operate(worker, random.bits()).await;
         let failed = answer.is_err();
         // An operation counts if its response arrives during the measured time. The server's processor time is measured
         // for the same time.

@@ -40,11 +40,13 @@ pub enum Suite {
     Kafka,
     /// Objects, compared with MinIO. Runs only if named.
     S3,
+    /// Many objects on a small cache, beside ZooKeeper. Runs only if named.
+    S3Names,
 }
 
 impl Suite {
     /// All suites, in the order in which they run.
-    pub const ALL: [Suite; 18] = [
+    pub const ALL: [Suite; 19] = [
         Suite::Start,
         Suite::Wal,
         Suite::Cql,
@@ -63,6 +65,7 @@ impl Suite {
         Suite::EtcdKeys,
         Suite::Kafka,
         Suite::S3,
+        Suite::S3Names,
     ];
 
     /// Returns the name used on the command line and in file names.
@@ -86,6 +89,7 @@ impl Suite {
             Suite::EtcdKeys => "etcd-keys",
             Suite::Kafka => "kafka",
             Suite::S3 => "s3",
+            Suite::S3Names => "s3-names",
         }
     }
 
@@ -98,7 +102,7 @@ impl Suite {
     /// Returns the default number of rounds. For the suite `failover`, this is the number of trials.
     pub fn usual_rounds(self) -> usize {
         match self {
-            Suite::Rows | Suite::Sessions | Suite::Groups | Suite::Znodes => 1,
+            Suite::Rows | Suite::Sessions | Suite::Groups | Suite::Znodes | Suite::S3Names => 1,
             Suite::CqlOutage | Suite::CqlMoves | Suite::EtcdKeys | Suite::Kafka => 1,
             Suite::Failover => 100,
             _ => 3,
@@ -116,7 +120,7 @@ impl Suite {
         match self {
             Suite::Start => ServerKind::ALONE,
             Suite::Wal | Suite::Groups => &[],
-            Suite::Rows | Suite::CqlMoves | Suite::Znodes => &[ServerKind::Holdfast],
+            Suite::Rows | Suite::CqlMoves | Suite::Znodes | Suite::S3Names => &[ServerKind::Holdfast],
             Suite::CqlThree | Suite::CqlOutage => &[ServerKind::HoldfastThree, ServerKind::CassandraThree],
             Suite::Three => &[ServerKind::HoldfastThree, ServerKind::ZooKeeperThree],
             Suite::Failover => &[ServerKind::HoldfastThree],
@@ -169,17 +173,19 @@ pub struct Options {
 pub const USAGE: &str = "\
 usage: cargo xtask bench [start] [wal] [cql] [zookeeper]   (all of these if none is named)
        cargo xtask bench rows | cql-features | cql-three | cql-outage | cql-moves | zookeeper-sessions |
-                         zookeeper-znodes | groups | zookeeper-three | failover | etcd | etcd-keys | kafka | s3
+                         zookeeper-znodes | groups | zookeeper-three | failover | etcd | etcd-keys | kafka | s3 |
+                         s3-names
   --servers A,B     measure only these: holdfast, cassandra-batch, cassandra-periodic, zookeeper, etcd, holdfast-three,
                     zookeeper-three, cassandra-three, kafka, kafka-sync, minio
   --rounds N        rounds, in each of which all servers are measured (default: 3; failover 100 trials; rows,
-                    cql-outage, zookeeper-sessions, zookeeper-znodes, groups, etcd-keys and kafka 1)
+                    cql-outage, zookeeper-sessions, zookeeper-znodes, groups, etcd-keys, kafka and s3-names 1)
   --seconds N       measured time of each run (10), or length of the outage in the suite cql-outage (60)
   --warm-up N       warm-up before each run, in seconds (2)
   --first-warm-up N seconds of each load on each server before the first round (10); repeated for a JVM until it no
                     longer gets faster
   --quick           one round of 3 seconds, only to check that the suites work
-  --rows N          rows of 1 KB that the suites rows and cql-moves load (10000000; with --quick 100000)
+  --rows N          rows of 1 KB that the suites rows and cql-moves load, or objects of the suite s3-names
+                    (10000000; with --quick 100000)
   --share N         percent of the processors for servers and client together, in the suites cql, cql-features,
                     cql-three, etcd, zookeeper and zookeeper-three (90; bench/src/cpu_share.rs explains why)
   --pin             pin servers to core 0 and the client to core 1

@@ -72,7 +72,7 @@ impl RetentionPeriod {
     }
 }
 
-/// Holds the settings of a bucket whose versions can be locked. Such a bucket keeps versions for ever.
+/// Holds the settings of a bucket whose versions can be locked. Its versioning cannot be suspended.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BucketLock {
     /// The retention that a new version gets unless its request names one.

@@ -22,7 +22,7 @@ use bench::{
     options::{Options, Suite, USAGE},
     paths, raft_groups, report,
     s3_load::S3,
-    sessions, startup,
+    s3_names, sessions, startup,
     three_servers::ThreeServers,
     znodes,
     zookeeper_load::ZooKeeper,
@@ -84,6 +84,7 @@ async fn suites(options: &Options) -> BenchResult<()> {
             Suite::EtcdKeys => run_etcd_keys(options).await?,
             Suite::Kafka => run_kafka(options).await?,
             Suite::S3 => run_load::<S3>(suite, options).await?,
+            Suite::S3Names => run_s3_names(options).await?,
         }
     }
     Ok(())
@@ -155,6 +156,13 @@ async fn run_cql_moves(options: &Options) -> BenchResult<()> {
     let circumstances = report::circumstances(Suite::CqlMoves, options);
     let result = cql_moves::run(options.rows).await?;
     report::keep(Suite::CqlMoves, options, &circumstances, result.clone(), &cql_moves::tables(&result))
+}
+
+async fn run_s3_names(options: &Options) -> BenchResult<()> {
+    let circumstances = report::circumstances(Suite::S3Names, options);
+    let result = s3_names::run(options.rows, Duration::from_secs(options.seconds)).await?;
+    let table = s3_names::table(&result);
+    report::keep(Suite::S3Names, options, &circumstances, result, &table)
 }
 
 async fn run_etcd_keys(options: &Options) -> BenchResult<()> {

@@ -13,11 +13,11 @@ use crate::{
     target::Target,
 };
 
-/// Takes the place of a file's name in the name of a list.
+/// File name under which a list is stored as a piece, because a list belongs to no file.
 const NAME: &str = "LIST";
 /// Average number of files in a list.
 const AVERAGE_FILES: u64 = 256;
-/// Maximum number of files in a list. A chunk takes at most 1.2 KB, so a list is shorter than [`PIECE_BYTES`].
+/// Maximum number of files in a list. A chunk's entry has at most 1.2 KB, so a list fits in [`PIECE_BYTES`].
 const MAX_FILES: usize = 4_096;
 
 /// Refers to a list. The signature of a part covers the list through its hash.

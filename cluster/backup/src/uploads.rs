@@ -26,8 +26,10 @@ use crate::{
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Time between two checks whether the disk is full, and the shortest time between two listings of the points.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
-/// Longest time between two searches for unused pieces.
+/// Longest time between two searches for unused pieces, unless they take long.
 const CLEANUP_INTERVAL_MAX: Duration = Duration::from_secs(3_600);
+/// Ratio of the time between two long searches to the time of one. No point is made during a search.
+const CLEANUP_SPACING: u32 = 20;
 
 struct Uploads<'a> {
     node: &'a Node,
@@ -164,10 +166,15 @@ impl Uploads<'_> {
                 cluster.nodes.iter().filter(|node| node.state == NodeState::Removed).map(|node| node.id);
             nodes.extend(removed.filter(|node| points.iter().all(|point| !point.parts.contains_key(node))));
         }
-        if clock.time_since_boot() >= self.cleanup_at {
-            self.cleanup_at = clock.time_since_boot() + CLEANUP_INTERVAL_MAX.min(keep / 24);
+        let began = clock.time_since_boot();
+        if began >= self.cleanup_at {
+            self.cleanup_at = began + CLEANUP_INTERVAL_MAX.min(keep / 24);
             for node in nodes {
                 cleanup::remove_unused_pieces(target, node, node == own).await?;
+            }
+            let took = clock.time_since_boot() - began;
+            if took > CLEANUP_INTERVAL_MAX / CLEANUP_SPACING {
+                self.cleanup_at = began + took * CLEANUP_SPACING;
             }
         }
         Ok(())

@@ -15,7 +15,7 @@ use crate::{local::LocalObjects, message::Request, settings::InjectedObjectBug};
 
 /// Number of threads that work on chunk files at the same time. Most of them wait for the disk.
 const THREADS: usize = 16;
-/// Number of calls with blocks that may wait for one node. Their bytes stay below the limit of the crate `rpc`.
+/// Maximum number of reads and appends in flight to one node. It keeps their bytes below the limit of `rpc`.
 const CALLS_PER_NODE: usize = 14;
 /// Time limit of a call.
 const CALL_LIMIT: Duration = Duration::from_secs(15);

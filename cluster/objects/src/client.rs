@@ -26,9 +26,9 @@ use crate::{
     writer::Writer,
 };
 
-/// Total length of the keys that one transaction deletes, in bytes. It limits their number and their directories.
+/// Total key length at which a batch of deletions ends, in bytes. It bounds the records that a transaction changes.
 const DELETED_KEY_BYTES: usize = 8 << 10;
-/// Length that each such key counts at least, in bytes.
+/// Minimum length that a key counts toward [`DELETED_KEY_BYTES`], in bytes.
 const KEY_COST_BYTES: usize = 64;
 
 pub(crate) struct Client {

@@ -32,7 +32,7 @@ pub struct ObjectsHost {
     pub published: Arc<PublishedCatalog>,
     /// Changes the catalog.
     pub catalog: Arc<dyn CommandProposer>,
-    /// Calls to other nodes, in the class for chunks.
+    /// Sends requests to other nodes, in the message class for chunks.
     pub rpc: Arc<Rpc>,
     /// The node's clock.
     pub clock: Clock,
@@ -83,7 +83,7 @@ impl Context {
     pub(crate) async fn propose(&self, command: CatalogCommand) -> Result<(), Error> {
         let (completion, applied) = completion();
         self.host.catalog.propose_command(&command, completion);
-        // Clients may repeat their requests, whatever has become of the command.
+        // Every failure becomes `Busy`, because a client can safely retry even if the command was applied.
         applied.await.map(drop).map_err(|cause| Error::busy(cause.message))
     }
 

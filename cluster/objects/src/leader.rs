@@ -24,7 +24,7 @@ const MOVE_INTERVAL: Duration = Duration::from_millis(250);
 const GARBAGE_INTERVAL: Duration = Duration::from_secs(1);
 /// Time between two applications of the same expiry rules.
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(3_600);
-/// A search that finds no work is followed by a pause of at least this multiple of its time.
+/// Ratio of the pause after a step without work to that step's duration. [`PAUSE_MAX`] limits the pause.
 const PAUSE_FACTOR: u32 = 10;
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 
@@ -124,7 +124,7 @@ async fn apply_rules(context: &Context, bucket: &str) -> Result<(), Error> {
         let (bucket, began) = (bucket.to_owned(), context.host.clock.time_since_boot());
         next =
             context.index.run_task(Freshness::Local, move |it| expiry::step(it, &bucket, &position)).await?;
-        // Clients keep at least half of the time.
+        // Pausing as long as the step took leaves the index to clients for at least half of the time.
         runtime::time::sleep(context.host.clock.time_since_boot() - began).await;
     }
     Ok(())

@@ -18,7 +18,7 @@ use crate::{
     settings::Settings,
 };
 
-/// Time for which the index keeps replaced records, in milliseconds. Lists pass over them, so it is short.
+/// Time for which the index keeps replaced records, in milliseconds. It is short, because they slow down lists.
 const HISTORY_MS: u64 = 60_000;
 /// Maximum number of defects that a node remembers. It finds further ones again later.
 const MAX_DEFECTS: usize = 10_000;
@@ -30,7 +30,7 @@ pub struct LocalObjects {
     pub(crate) settings: Settings,
     pub(crate) kv: KvStore,
     pub(crate) folder: ChunkFolder,
-    /// Chunks that were found missing or damaged. A chunk of which no node has a good copy has its object's name.
+    /// Chunks that were found missing or damaged. The value is the object's name if no node has a good copy.
     pub(crate) defects: Mutex<BTreeMap<ChunkId, Option<String>>>,
     /// `true` while this node does not know whether it has all its chunks.
     pub(crate) is_checking: AtomicBool,

@@ -12,7 +12,7 @@
 //! u  root id | key, escaped | upload id       MultipartUpload
 //! p  upload id | number                       ObjectPart of an upload
 //! c  content id                               Content
-//! x  content id | end offset                  ObjectPart of a content that has parts
+//! x  content id | end offset | number         ObjectPart of a content that has parts
 //! r  time | id                                ids of contents that lose a use after a delay
 //! k  chunk id                                 ChunkRecord
 //! f  node | chunk id                          nothing; the node must fetch the chunk
@@ -29,9 +29,6 @@ use bytes::Bytes;
 use chunks::ChunkId;
 use core_types::{NodeId, key_encoding::put_escaped};
 use serde::{Deserialize, Serialize};
-
-/// Maximum size of content that is stored in the index, in bytes.
-pub(crate) const INLINE_BYTES: usize = 16 << 10;
 
 pub(crate) const BUCKET_COUNT: &[u8] = b"B";
 pub(crate) const BUCKETS: &[u8] = b"b";
@@ -168,7 +165,7 @@ pub(crate) fn content_parts(content: u128) -> Vec<u8> {
     key(b'x', content, &[])
 }
 
-/// The number follows the offset, because an empty part ends where the one before it ends.
+/// Returns the key of a part. It includes the number, because an empty part has the end offset of the previous part.
 pub(crate) fn content_part(content: u128, end: u64, number: u32) -> Vec<u8> {
     key(b'x', content, &[&end.to_be_bytes()[..], &number.to_be_bytes()].concat())
 }

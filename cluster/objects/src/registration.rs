@@ -14,7 +14,7 @@ use std::{
 
 use runtime::sync::Mutex;
 
-/// A writer that the index lists, or is about to list. It may be closed once nobody has this value.
+/// A writer that the index lists, or is about to list. The repairer closes it after this value is dropped.
 pub(crate) struct Registration {
     pub(crate) id: u64,
     next_chunk: AtomicU64,

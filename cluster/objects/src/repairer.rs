@@ -36,7 +36,7 @@ const PAGE: usize = 128;
 const FETCHES_AT_ONCE: usize = 4;
 /// Time between two attempts to find a copy of a lost chunk, and the shortest time between two sweeps.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
-/// The pause after a sweep grows by [`RETRY_INTERVAL`] for this number of local chunks.
+/// Number of local chunks that lengthen the pause after a sweep by one [`RETRY_INTERVAL`].
 const CHUNKS_PER_INTERVAL: u32 = 10_000;
 const DAY: Duration = Duration::from_secs(86_400);
 
@@ -146,7 +146,7 @@ impl Repairer {
                 self.is_sweep_due |= !self.owns(volume) && is_owner(&before, volume, node);
             }
         }
-        // Former owners get no tasks for the chunks of a volume. They remove them when their writer is closed.
+        // A volume's former nodes get no removal tasks. Retiring the writer lets their sweeps remove its garbage.
         if !before.is_empty()
             && before != self.placements
             && let Some(current) = self.context.registrations.current()
@@ -267,7 +267,7 @@ impl Repairer {
             let after = chunks.get(PAGE - 1).copied();
             checked += chunks.len();
             let placement = &self.placements[volume as usize];
-            // A volume that loses replicas must not keep a damaged copy, and drop the good ones.
+            // Before a volume loses replicas, check every byte, or only a damaged copy might remain.
             let bad = if placement.wanted().len() < placement.replicas.len() {
                 self.find_unreadable(chunks).await
             } else {
@@ -286,7 +286,7 @@ impl Repairer {
         Ok(!self.passes.is_empty() && !has_failed)
     }
 
-    /// Marks that this node has all chunks of these volumes, as far as they move.
+    /// Records in the index that this node has all chunks of these volumes. Skips volumes that are not moving.
     async fn mark_moves(&self, volumes: &[u32]) -> Result<(), Error> {
         let (placements, node) = (self.placements.clone(), self.node);
         let moving: Vec<u32> =

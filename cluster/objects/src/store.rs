@@ -76,7 +76,7 @@ impl Service for ChunkRequests {
             Ok(request) => request,
             Err(error) => return responder.respond(Err(error.into())),
         };
-        // Blocks occupy the sender's window until they are written. A fetch needs that window for its own answers.
+        // Only appends hold the flow-control window until they finish. A fetch would block the blocks it waits for.
         let window = matches!(request, Request::Append(_)).then_some(message);
         context.clone().start_job(async move {
             responder.respond(context.chunks.serve(request).await);

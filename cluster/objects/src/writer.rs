@@ -21,7 +21,7 @@ use crate::{
         transaction::{IndexResult, IndexTransaction},
         uploads, versions,
     },
-    records::{INLINE_BYTES, Layout},
+    records::Layout,
 };
 
 /// Number of times that a commit gives its chunks to the new nodes of volumes that have moved.
@@ -45,7 +45,7 @@ pub(crate) struct Writer {
 }
 
 impl Writer {
-    /// Begins the first chunk at once if the content will need one. So a lack of space or nodes shows before any byte.
+    /// Creates a writer. Begins a chunk at once for large content, so that a lack of space or nodes fails early.
     pub(crate) async fn begin(
         context: Arc<Context>,
         index: Index,
@@ -53,7 +53,7 @@ impl Writer {
         expected_bytes: u64,
     ) -> Result<Writer, Error> {
         let mut writes = ChunkWrites::new(context.clone(), index.user.clone(), expected_bytes);
-        if expected_bytes > INLINE_BYTES as u64 {
+        if expected_bytes > api::INLINE_OBJECT_BYTES {
             writes.begin_chunk().await?;
         }
         Ok(Writer { context, index, name, size: 0, inline: Vec::new(), unsent: None, writes })
@@ -95,7 +95,7 @@ impl Writer {
                     contents::create(it, Layout::Chunks(chunks.iter().map(|it| (it.id, it.size)).collect()))?;
                 target(it, id, size).map(Ok)
             };
-            // This also holds if the future is dropped during the commit.
+            // Set before the commit, so that a future that is dropped meanwhile does not discard committed chunks.
             self.writes.fate = Fate::Unknown;
             let outcome = self.index.run(Freshness::Current, commit).await;
             self.writes.fate = match &outcome {
@@ -117,7 +117,7 @@ impl Writer {
 impl ContentWriter for Writer {
     async fn write(&mut self, bytes: &[u8]) -> Result<(), Error> {
         self.size += bytes.len() as u64;
-        if self.size <= INLINE_BYTES as u64 {
+        if self.size <= api::INLINE_OBJECT_BYTES {
             self.inline.extend_from_slice(bytes);
             return Ok(());
         }

@@ -24,19 +24,17 @@ use crate::{
 
 /// Time for which a client may send no byte of its body.
 const BODY_LIMIT: Duration = Duration::from_secs(20);
-/// Number of bytes that are hashed in one job, and the most parts of the body that it takes.
+/// Limits of a batch of the body that one job hashes: its size in bytes, and its number of buffers.
 const BATCH: (usize, usize) = (256 << 10, 64);
 /// Size up to which a job runs on the connection's thread, in bytes.
 const SMALL_BYTES: usize = 32 << 10;
 /// Memory of an upload or download of a large object, in bytes.
-pub(crate) const TRANSFER_BYTES: usize = 1 << 20;
-/// Size up to which an object stays in memory as a whole, in bytes. It takes no buffers of the store.
-const WHOLE_BYTES: u64 = 16 << 10;
-/// A request waits this many times for this time until it gets its memory.
+const TRANSFER_MEMORY_BYTES: usize = 1 << 20;
+/// Number of attempts to reserve memory for a request, and the pause after each failed attempt.
 const MEMORY_WAITS: (u32, Duration) = (100, Duration::from_millis(20));
-/// Memory of a document for each of its bytes, and at most. Each four bytes may become an element.
+/// Memory reserved per byte of an XML document, and the maximum, in bytes. Four bytes of XML can be a whole element.
 const DOCUMENT_MEMORY: (usize, usize) = (40, 24 << 20);
-/// Name under which clients without a login share memory and threads while others log in. No user can have it.
+/// User name under which anonymous clients share memory and threads if logins are required. No real user can have it.
 const ANONYMOUS: &str = ":anonymous";
 
 /// Holds the store, the memory and the threads that all requests of a node use.
@@ -380,9 +378,9 @@ impl Call {
 
 /// Returns the memory that the upload or download of `size` bytes takes.
 pub(crate) fn transfer_memory(size: u64) -> usize {
-    if size <= WHOLE_BYTES {
+    if size <= api::INLINE_OBJECT_BYTES {
         4 * size as usize
     } else {
-        TRANSFER_BYTES.min(BATCH.0 + size.min(BATCH.0 as u64) as usize * 3)
+        TRANSFER_MEMORY_BYTES.min(BATCH.0 + size.min(BATCH.0 as u64) as usize * 3)
     }
 }

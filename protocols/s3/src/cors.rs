@@ -9,6 +9,7 @@ use crate::{
 /// Kind of the bucket's document with the rules.
 pub(crate) const DOCUMENT: &str = "s3.cors";
 const MAX_RULES: usize = 100;
+const MAX_ASKED_HEADERS: usize = 100;
 const METHODS: [&str; 5] = ["GET", "PUT", "POST", "DELETE", "HEAD"];
 
 /// Checks a document `CORSConfiguration`.
@@ -71,8 +72,8 @@ impl Allowance {
             .map(|name| name.trim().to_ascii_lowercase())
             .filter(|it| !it.is_empty())
             .collect();
-        // Each header is compared with each pattern, and a client needs no login for this.
-        if headers.len() > MAX_RULES {
+        // Limits the work that a client without a login can cause: each header is compared with each pattern.
+        if headers.len() > MAX_ASKED_HEADERS {
             return None;
         }
         let rule = root.children.iter().find(|rule| {

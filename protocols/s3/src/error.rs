@@ -92,6 +92,18 @@ pub(crate) fn malformed_xml() -> Failure {
         .with("The XML you provided was not well-formed or did not validate against our published schema")
 }
 
+pub(crate) fn method_not_allowed() -> Failure {
+    Code::MethodNotAllowed.with("The specified method is not allowed against this resource.")
+}
+
+pub(crate) fn too_small() -> Failure {
+    Code::EntityTooSmall.with("Your proposed upload is smaller than the minimum allowed size")
+}
+
+pub(crate) fn invalid_bucket_name() -> Failure {
+    Code::InvalidBucketName.with("The specified bucket is not valid.")
+}
+
 pub(crate) fn precondition_failed() -> Failure {
     Code::PreconditionFailed.with("At least one of the pre-conditions you specified did not hold")
 }
@@ -104,7 +116,7 @@ impl From<Error> for Failure {
             ErrorKind::Busy | ErrorKind::Conflict => Code::SlowDown,
             ErrorKind::Unavailable { .. } | ErrorKind::Moved => Code::ServiceUnavailable,
             ErrorKind::Unsupported => Code::NotImplemented,
-            // Among them is the unknown outcome, and the object that has lost its chunks.
+            // The other kinds include an unknown outcome, and an object whose chunks are lost.
             _ => Code::InternalError,
         };
         code.with(error.message)

@@ -1,4 +1,4 @@
-//! Executes the operations. Each one checks its permissions before it reads the body or the store.
+//! Executes the operations. Each checks its permissions first, unless it needs the keys or the login in its body.
 
 mod bucket_settings;
 mod buckets;

@@ -6,6 +6,8 @@ use crate::{
     request::Request,
 };
 
+/// The only ownership of objects. It means that ACLs are off.
+pub(crate) const OWNERSHIP: &str = "BucketOwnerEnforced";
 /// Beginnings of headers whose features are missing, each with the name of the feature.
 const MISSING: [(&str, &str); 9] = [
     ("x-amz-copy-source-server-side-encryption-", "encryption with keys of the client"),
@@ -31,7 +33,7 @@ pub(crate) fn check(request: &Request, is_encrypted: bool) -> Outcome<()> {
                 return Err(no_acls());
             }
             _ if name.starts_with("x-amz-grant-") => return Err(no_acls()),
-            "x-amz-object-ownership" if value != "BucketOwnerEnforced" => {
+            "x-amz-object-ownership" if value != OWNERSHIP => {
                 return Err(not_implemented("ACLs"));
             }
             _ if name.starts_with("x-amz-object-lock-") && !object_lock::HEADERS.contains(&name) => {

@@ -4,7 +4,7 @@ use api::{ObjectName, VersionId};
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Uri};
 
 use crate::{
-    error::{Code, Outcome, invalid_argument},
+    error::{Code, Outcome, invalid_argument, invalid_bucket_name},
     text,
 };
 
@@ -61,7 +61,7 @@ impl Request {
             in_host.map(|bucket| (bucket, &*path)).or(path.split_once('/')).unwrap_or((&path, ""));
         let name = ObjectName { bucket: bucket.to_owned(), key: checked_key(key)? };
         if name.bucket.contains('/') || (name.bucket.is_empty() && !name.key.is_empty()) {
-            return Err(Code::InvalidBucketName.with("The specified bucket is not valid."));
+            return Err(invalid_bucket_name());
         }
         let mut request = Request {
             is_virtual_host: in_host.is_some(),

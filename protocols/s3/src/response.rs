@@ -65,7 +65,7 @@ impl Response {
         }
     }
 
-    /// Names a version that was written. Amazon names no null version there.
+    /// Adds the header `x-amz-version-id` for a written version. Like Amazon, omits it for the null version.
     pub(crate) fn new_version(self, version: &ObjectVersion) -> Response {
         self.header_if(
             "x-amz-version-id",

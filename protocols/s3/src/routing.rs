@@ -1,7 +1,7 @@
 //! Finds the operation of a request, from its method, its path and its subresource: a parameter such as `?acl`.
 
 use crate::{
-    error::{Code, Outcome, not_implemented},
+    error::{Code, Outcome, method_not_allowed, not_implemented},
     request::Request,
 };
 
@@ -56,21 +56,27 @@ operations! {
     CreateMultipartUpload UploadPart UploadPartCopy ListParts CompleteMultipartUpload AbortMultipartUpload
 }
 
+fn is_in(list: &str, name: &str) -> bool {
+    list.split(' ').any(|it| it == name)
+}
+
+pub(crate) fn is_subresource(name: &str) -> bool {
+    BUCKET_SETTINGS.contains(&name) || is_in(SUBRESOURCES, name)
+}
+
 /// Returns the subresource of a request, or an empty text.
 ///
 /// An unknown parameter without a value counts as one. Otherwise, an operation that Amazon adds later would overwrite or
 /// delete its object. Reads of objects are the exception, because pages add such parameters to bypass caches.
 pub(crate) fn subresource(request: &Request) -> &str {
-    let is_in = |list: &str, name: &str| list.split(' ').any(|it| it == name);
     let reads_object = !request.name.key.is_empty() && request.method.is_safe();
     let is_unknown = |name: &str| {
         !reads_object && !is_in(OPTIONAL_VALUES, name) && !name.to_ascii_lowercase().starts_with("x-")
     };
-    let found = request.parameters.iter().find(|(name, value)| {
-        BUCKET_SETTINGS.contains(&name.as_str())
-            || is_in(SUBRESOURCES, name)
-            || (value.is_empty() && is_unknown(name))
-    });
+    let found = request
+        .parameters
+        .iter()
+        .find(|(name, value)| is_subresource(name) || (value.is_empty() && is_unknown(name)));
     found.map_or("", |(name, _)| name)
 }
 
@@ -122,9 +128,7 @@ pub(crate) fn route(request: &Request) -> Outcome<Operation> {
         _ => None,
     };
     operation.ok_or_else(|| match subresource {
-        "" => Code::MethodNotAllowed
-            .with("The specified method is not allowed against this resource.")
-            .detail("Method", method),
+        "" => method_not_allowed().detail("Method", method),
         _ => not_implemented(&format!("{method} with ?{subresource}")),
     })
 }

@@ -32,7 +32,7 @@ pub(crate) struct Signature {
 }
 
 impl Signature {
-    /// Returns the signature in the header `Authorization` or in the URL. Fails if its time is not `now_s`.
+    /// Returns the signature in the header `Authorization` or in the URL. Fails if it is not valid at time `now_s`.
     pub(crate) fn of_request(request: &Request, now_s: i64) -> Outcome<Option<Signature>> {
         let is_presigned = ["X-Amz-Algorithm", "X-Amz-Signature", "X-Amz-Credential"]
             .iter()

@@ -215,7 +215,7 @@ impl NewChunk {
         let Shared { disk, changes, pins, .. } = &*self.folder.0;
         let _changes = changes.read();
         let is_pinned = !pins.lock().is_empty();
-        // An encrypted copy has other stored bytes, and a backup may have read half of the first copy.
+        // A backup may be reading the old file, and with encryption the new file has different bytes.
         if is_pinned && self.folder.contains(self.chunk)? {
             return Err(pinned());
         }

@@ -1,7 +1,7 @@
 //! Stores the bytes of objects in *chunks*: files of up to 64.25 MiB that never change.
 //!
 //! - `block` defines the format. Nodes send each other blocks as they are stored, so a checksum is computed only once.
-//! - `folder` creates, opens and removes the files. All its functions wait for the disk.
+//! - `folder` creates, opens and removes the files. These operations block the thread until the disk answers.
 //! - `open_chunk` reads a file.
 //! - `verify` checks all files of a stopped node.
 //!

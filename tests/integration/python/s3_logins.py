@@ -83,6 +83,8 @@ def changed_presigned_requests():
     image = path("s3", "put_object", Key="image", ContentType="image/png")
     expect(send("PUT", image, {"content-type": "image/png"}).status, 200)
     expect(send("PUT", image, {"content-type": "image/png", "Content-Type": "text/html"}).status, 403)
+    for subresource in ["legal-hold", "retention", "tagging"]:
+        check_error(send("PUT", f"{image}&{subresource}", {"content-type": "image/png"}), 403, "SignatureDoesNotMatch")
     check_error(send("PUT", path("s3", "put_object", Key="sum", ChecksumCRC32="NhCmhg=="), body=b"other"), 400, "BadDigest")
 
 

@@ -318,7 +318,13 @@ impl ServerSimulation {
         let running = self.hosts.iter().filter_map(|host| Some(host.fabric()?.identity().node)).collect();
         let is_complete = |id| {
             let group = node_status.groups.iter().find(|group| group.group == GroupId(id));
-            group.is_some_and(|group| group.members.voters == running && group.outgoing_voters.is_empty())
+            group.is_some_and(|group| {
+                // A group has an odd number of voters, so one of four servers is a learner.
+                let (voters, learners) = (&group.members.voters, &group.members.learners);
+                voters | learners == running
+                    && learners.len() == 1 - running.len() % 2
+                    && group.outgoing_voters.is_empty()
+            })
         };
         [0, 1, 2, api::OBJECTS_GROUP.0].into_iter().all(is_complete)
     }

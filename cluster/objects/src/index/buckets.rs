@@ -12,7 +12,7 @@ use crate::records::{self, BUCKET_COUNT, BUCKETS, Bucket};
 /// Maximum number of buckets, as at Amazon by default.
 const MAX_BUCKETS: u64 = 10_000;
 
-/// Returns a bucket, which must not change before the commit.
+/// Returns a bucket. The commit fails if another transaction changes the bucket first.
 pub(crate) fn find(transaction: &mut IndexTransaction, name: &str) -> IndexResult<Bucket> {
     Ok(transaction.get_checked(&records::bucket(name))?.ok_or(ObjectError::NoBucket)?)
 }

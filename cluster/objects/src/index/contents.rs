@@ -10,7 +10,7 @@ use super::{
     copies::{self, RemovedNodes},
     transaction::{IndexResult, IndexTransaction},
 };
-use crate::records::{self, Content, INLINE_BYTES, Layout, RELEASES, StoredVersion};
+use crate::records::{self, Content, Layout, RELEASES, StoredVersion};
 
 /// Number of records after which a step of the release ends.
 const RELEASE_WORK: usize = 1_000;
@@ -48,7 +48,7 @@ pub(crate) fn share(transaction: &mut IndexTransaction, content: &ObjectContent)
 
 /// Returns the bytes of inline content, and otherwise the id.
 pub(super) fn open(transaction: &IndexTransaction, id: u128, size: u64) -> IndexResult<ObjectContent> {
-    if size <= INLINE_BYTES as u64
+    if size <= api::INLINE_OBJECT_BYTES
         && let Layout::Inline(bytes) = layout_of(transaction, id)?
     {
         return Ok(ObjectContent::Inline(bytes));
@@ -143,7 +143,7 @@ fn end_use(transaction: &mut IndexTransaction, id: u128, removed: &RemovedNodes)
             if !parts.is_empty() {
                 parts.iter().try_for_each(|(key, _)| transaction.delete(&key[..]))?;
                 transaction.put(key, &content)?;
-                // The content itself comes again after these parts.
+                // `id` is queued again, so that its remaining parts and its own record are released after these parts.
                 return Ok([id].into_iter().chain(parts.iter().map(|(_, part)| part.content)).collect());
             }
         }

@@ -212,7 +212,7 @@ pub(crate) fn is_writer_open(transaction: &IndexTransaction, writer: u64) -> Ind
     Ok(transaction.get::<NodeId>(&records::writer(writer))?.is_some())
 }
 
-/// Closes the selected writers, so that their chunks can never enter the index. Returns how many were closed so far.
+/// Closes the selected writers, so that their chunks never enter the index. Returns the number of writers ever closed.
 pub(crate) fn close_writers(
     transaction: &mut IndexTransaction,
     is_selected: impl Fn(u64, NodeId) -> bool,

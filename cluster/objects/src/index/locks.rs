@@ -15,7 +15,8 @@ pub(super) fn of_new_version(
     };
     let default = lock.default_retention.map(|(mode, period)| VersionRetention {
         mode,
-        until_us: now_us.saturating_add(period.days().saturating_mul(DAY_US)),
+        // Some clients keep only milliseconds, and must be able to send the same time again.
+        until_us: now_us.next_multiple_of(1_000).saturating_add(period.days().saturating_mul(DAY_US)),
     });
     Ok(VersionLock { retention: asked.retention.or(default), ..asked })
 }

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use super::transaction::{IndexResult, IndexTransaction, Scan, decode};
 use crate::records::{self, NAME_AT};
 
-/// Number of entries after a deleted one among which [`remove`] chooses the entry that must stay.
+/// Number of entries that [`find_sibling`] looks ahead, to pick an entry that concurrent deletions rarely remove.
 const SIBLING_DISTANCE: usize = 32;
 
 /// Splits a key into the names of its directories, and its last name.

@@ -22,7 +22,7 @@ pub(crate) fn create(
     transaction.put(records::upload(bucket.root, key, id), &upload).map(|()| id)
 }
 
-/// Returns an upload, which must not end before the commit.
+/// Returns an upload. The commit fails if another transaction ends the upload first.
 pub(crate) fn find(
     transaction: &mut IndexTransaction,
     bucket: &Bucket,

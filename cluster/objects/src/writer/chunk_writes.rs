@@ -30,7 +30,7 @@ pub(super) enum Fate {
 }
 
 struct Chunk {
-    /// The chunk so far. Its holders have all its blocks so far.
+    /// Id and current size of the chunk, and the nodes that have written every block up to now.
     written: WrittenChunk,
     volume: ReplicaSet,
     /// Nodes that may have a file of the chunk.
@@ -131,7 +131,7 @@ impl ChunkWrites {
         self.in_flight = Some(runtime::task::spawn_for_client(asked));
     }
 
-    /// Waits until a majority has executed the latest request.
+    /// Waits until a majority has executed the latest request, and up to [`STRAGGLER_LIMIT`] for the other nodes.
     pub(super) async fn await_sent(&mut self) -> Result<(), Error> {
         let Some((in_flight, chunk)) = self.in_flight.as_mut().zip(self.chunks.last_mut()) else {
             return Ok(());

@@ -10,10 +10,10 @@ use super::{buckets, get, tags};
 use crate::{
     call::Call,
     cors, description,
-    error::{Code, Outcome, malformed_xml, not_implemented},
+    error::{Code, Outcome, malformed_xml, method_not_allowed, not_implemented},
     lifecycle, object_lock,
     policy::{self, Policy},
-    protections,
+    protections::{self, OWNERSHIP},
     response::{Response, add_owner, is_owner},
     routing,
     xml::{Element, Xml},
@@ -22,7 +22,6 @@ use crate::{
 /// Maximum size of a setting, in bytes, and of the lifecycle rules.
 const MAX_BYTES: usize = 64 << 10;
 const MAX_LIFECYCLE_BYTES: usize = 512 << 10;
-const OWNERSHIP: &str = "BucketOwnerEnforced";
 /// Header that Terraform awaits after it has changed the lifecycle rules. It concerns only transitions.
 const TRANSITION_HEADER: (&str, &str) =
     ("x-amz-transition-default-minimum-object-size", "all_storage_classes_128K");
@@ -136,7 +135,7 @@ pub(super) async fn put(call: &mut Call) -> Outcome<Response> {
             response = response.header(TRANSITION_HEADER.0, TRANSITION_HEADER.1);
         }
         "policy" => {
-            // A policy gives to everyone what its author may read.
+            // A policy makes objects public, so its author needs the permission to read them.
             call.allow_here(Permission::Read)?;
             let json = call.document(policy::MAX_BYTES).await?;
             Policy::parse(&json, &bucket)?;
@@ -194,9 +193,7 @@ pub(super) async fn delete(call: &mut Call) -> Outcome<Response> {
             Vec::new()
         }
         _ => {
-            return Err(
-                Code::MethodNotAllowed.with("The specified method is not allowed against this resource.")
-            );
+            return Err(method_not_allowed());
         }
     };
     call.objects.change_bucket(&call.request.name.bucket, changes).await?;

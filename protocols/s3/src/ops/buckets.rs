@@ -4,7 +4,7 @@ use api::{BucketChange, BucketLock, ObjectError, ObjectName, Permission, Princip
 
 use crate::{
     call::Call,
-    error::{Code, Outcome, invalid_argument},
+    error::{Outcome, invalid_argument, invalid_bucket_name},
     policy::PublicAction,
     response::{Response, add_owner},
     text,
@@ -56,7 +56,7 @@ pub(super) async fn list(call: &mut Call) -> Outcome<Response> {
 pub(super) async fn create(call: &mut Call) -> Outcome<Response> {
     let bucket = call.request.name.bucket.clone();
     if !is_valid_name(&bucket) {
-        return Err(Code::InvalidBucketName.with("The specified bucket is not valid."));
+        return Err(invalid_bucket_name());
     }
     call.allow_here(Permission::Create)?;
     let (document, mut changes) = (call.document(64 << 10).await?, Vec::new());

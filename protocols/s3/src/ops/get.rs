@@ -13,7 +13,7 @@ use crate::{
     call::{Call, transfer_memory},
     checksum, conditions,
     description::STORED_HEADERS,
-    error::{Code, Failure, Outcome, invalid_argument},
+    error::{Code, Failure, Outcome, invalid_argument, method_not_allowed},
     object_lock,
     policy::PublicAction,
     response::Response,
@@ -40,8 +40,7 @@ pub(super) fn reject_delete_marker(version: &ObjectVersion, asked: Option<Versio
     }
     let failure = match asked {
         None => Failure::from(ObjectError::NoObject),
-        Some(_) => Code::MethodNotAllowed
-            .with("The specified method is not allowed against this resource.")
+        Some(_) => method_not_allowed()
             .detail("ResourceType", "DeleteMarker")
             .header("allow", "DELETE")
             .header("last-modified", text::http_time(version.modified_us)),
@@ -127,7 +126,10 @@ fn describe(call: &Call, found: &FoundObject) -> Outcome<Response> {
         .header_if("x-amz-tagging-count", Some(description.tags.len()).filter(|count| *count > 0))
         // Without logins, a script with the origin of this server could read and change all buckets.
         .header_if("content-security-policy", (!requires_login).then_some("sandbox"));
-    response = object_lock::add_headers(response, &description.lock);
+    // A policy for public reads does not include the lock.
+    if !description.lock.is_unset() && call.has_permission(Permission::Read, &call.request.name.resource()) {
+        response = object_lock::add_headers(response, &description.lock);
+    }
     for (name, value) in &description.attributes {
         response = response.header(name, value);
     }

@@ -15,7 +15,7 @@ use crate::{
     call::Call,
     checksum::{self, Algorithm, COMPOSITE, FULL_OBJECT},
     conditions,
-    error::{Code, Failure, Outcome, invalid_argument, malformed_xml},
+    error::{Code, Failure, Outcome, invalid_argument, malformed_xml, too_small},
     request::{MAX_PARTS, Request},
     response::{Response, add_owner},
     text,
@@ -185,8 +185,7 @@ fn choose(list: &Element, stored: Vec<ObjectPart>) -> Outcome<Vec<ObjectPart>> {
         })?);
     }
     if let Some(small) = parts.iter().rev().skip(1).rfind(|part| part.size < MIN_PART_BYTES) {
-        let failure =
-            Code::EntityTooSmall.with("Your proposed upload is smaller than the minimum allowed size");
+        let failure = too_small();
         return Err(failure
             .detail("ProposedSize", small.size)
             .detail("MinSizeAllowed", MIN_PART_BYTES)

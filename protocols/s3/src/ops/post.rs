@@ -8,7 +8,7 @@ use super::locks;
 use crate::{
     call::Call,
     description::{self, MAX_OBJECT_TAGS, STORED_HEADERS},
-    error::{Code, Outcome, invalid_argument},
+    error::{Code, Outcome, invalid_argument, too_small},
     form::{self, FileDecoder, Form, MAX_FIELDS_BYTES},
     payload::{MAX_BYTES, Payload},
     protections,
@@ -37,7 +37,7 @@ pub(super) async fn object(call: &mut Call) -> Outcome<Response> {
     let sizes = form.check_policy(&call.request.name.bucket, call.server.now_s())?;
     call.allow_here(Permission::Write)?;
 
-    // The policy covers only the fields, so they replace the headers.
+    // `use_fields` replaces the headers, because the policy covers only the fields. So read the length first.
     let expected = call.request.content_length().unwrap_or(MAX_BYTES).min(MAX_BYTES);
     let description = use_fields(call, &form)?;
     let mut write = ObjectWrite { name: call.request.name.clone(), description, ..ObjectWrite::default() };
@@ -47,9 +47,7 @@ pub(super) async fn object(call: &mut Call) -> Outcome<Response> {
     let mut writer = call.writer(expected).await?;
     let received = call.receive(payload, vec![first_bytes], &mut *writer).await?;
     if received.size < *sizes.start() {
-        return Err(
-            Code::EntityTooSmall.with("Your proposed upload is smaller than the minimum allowed size")
-        );
+        return Err(too_small());
     }
     (write.description.etag, write.description.checksum) = (received.etag, Some(received.checksum));
     let version = writer.put_object(write).await?;

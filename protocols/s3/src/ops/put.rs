@@ -12,9 +12,6 @@ use crate::{
     text,
 };
 
-/// Size above which the bucket and the conditions are checked before the body is read, and not only by the commit.
-const EARLY_CHECK_BYTES: u64 = 16 << 10;
-
 fn announced_size(payload: &Payload) -> Outcome<u64> {
     match payload.announced {
         None => Err(Code::MissingContentLength.with("You must provide the Content-Length HTTP header.")),
@@ -33,7 +30,8 @@ pub(super) async fn object(call: &mut Call) -> Outcome<Response> {
     let mut payload = call.payload()?;
     payload.read_checksum(&call.request)?;
     let size = announced_size(&payload)?;
-    if size > EARLY_CHECK_BYTES {
+    // The commit checks the same, which is early enough for a small body.
+    if size > api::INLINE_OBJECT_BYTES {
         call.objects.check_write(&write).await?;
     }
     let mut writer = call.writer(size).await?;

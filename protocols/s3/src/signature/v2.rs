@@ -4,12 +4,17 @@ use std::collections::BTreeMap;
 
 use ring::hmac;
 
-use crate::{request::Request, text};
+use crate::{request::Request, routing, text};
 
-/// The parameters that a signature covers, besides those that begin with `response-`.
-const SIGNED_PARAMETERS: &str = "accelerate acl analytics cors delete inventory lifecycle location logging metrics \
-    notification object-lock partNumber policy replication requestPayment restore select select-type tagging torrent \
-    uploadId uploads versionId versioning versions website";
+/// Returns whether a signature covers a parameter.
+///
+/// It covers each subresource, because the holder of a presigned URL could otherwise choose another operation. Some
+/// clients do not sign the newer subresources, and must use version 4 for them.
+fn is_signed(name: &str) -> bool {
+    routing::is_subresource(name)
+        || name.starts_with("response-")
+        || ["partNumber", "select-type", "versionId"].contains(&name)
+}
 
 pub(super) fn sign(secret: &str, text: &str) -> String {
     let key = hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, secret.as_bytes());
@@ -25,10 +30,8 @@ pub(super) fn texts(request: &Request, time: &str) -> Vec<String> {
     headers.retain(|name, _| name.starts_with("x-amz-"));
     let headers: String = headers.iter().map(|(name, value)| format!("{name}:{}\n", value.trim())).collect();
 
-    let is_signed =
-        |name: &str| name.starts_with("response-") || SIGNED_PARAMETERS.split(' ').any(|it| it == name);
     let mut parameters: Vec<_> = request.parameters.iter().filter(|(name, _)| is_signed(name)).collect();
-    // The text has no escapes. So one parameter could swallow the next one, and the signature would stay valid.
+    // The signed text is not escaped, so a value that contains `&NAME=` has the same signature as two parameters.
     let swallows = |(name, value): &&(String, String)| {
         let mut inner_names = value.split('&').skip(1).filter_map(|rest| rest.split('=').next());
         name.contains(['&', '=']) || inner_names.any(is_signed)

@@ -91,7 +91,7 @@ pub(super) fn texts(
             Code::AccessDenied.with("There were headers present in the request which were not signed");
         return Err(failure.detail("HeadersNotSigned", name));
     }
-    // A name that is repeated would repeat its value.
+    // A repeated name would copy its header's value many times into the text that is hashed.
     if !names.is_sorted_by(|one, next| one < next) {
         return Err(Code::AuthorizationHeaderMalformed
             .with("The signed headers must be sorted, and each may appear once."));
