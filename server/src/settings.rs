@@ -102,6 +102,9 @@ fn read_node(all: &mut toml::Table) -> Result<node::Settings, Error> {
         if let Some(ms) = section.get("release_delay_ms", within(0, 86_400_000))? {
             objects.release_delay = Duration::from_millis(ms);
         }
+        if let Some(count) = section.get("writes_at_once", within(1, 16))? {
+            objects.writes_at_once = count as usize;
+        }
         Ok(())
     })?;
     read_section(all, "repair", |section| {

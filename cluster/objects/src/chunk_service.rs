@@ -55,6 +55,8 @@ pub(crate) struct ChunkService {
     rpc: Arc<Rpc>,
     clock: Clock,
     threads: ComputeQueue,
+    /// Writes the blocks that need no sync. A sync of the WAL waits for all writes that the device has queued.
+    write_threads: ComputeQueue,
     unfinished: Mutex<BTreeMap<ChunkId, Unfinished>>,
     calls: Mutex<BTreeMap<NodeId, Arc<Semaphore>>>,
 }
@@ -67,7 +69,8 @@ impl ChunkService {
         clock: Clock,
     ) -> ChunkService {
         let (threads, (unfinished, calls)) = (ComputeQueue::new(THREADS), Default::default());
-        ChunkService { local, published, rpc, clock, threads, unfinished, calls }
+        let write_threads = ComputeQueue::new(local.settings.writes_at_once);
+        ChunkService { local, published, rpc, clock, threads, write_threads, unfinished, calls }
     }
 
     /// Runs `work` on a thread that may wait for the disk.
@@ -77,8 +80,13 @@ impl ChunkService {
         work: impl FnOnce(&ChunkFolder) -> Result<T, Error> + Send + 'static,
     ) -> Result<T, Error> {
         let folder = self.local.folder.clone();
-        let done = self.threads.run(user, move || work(&folder)).await;
-        done.unwrap_or_else(|| Err(Error::uncertain("the work on a chunk was interrupted")))
+        self.threads.run(user, move || work(&folder)).await.unwrap_or_else(interrupted)
+    }
+
+    /// Appends blocks to a file, and returns the file.
+    async fn write(&self, user: User<'_>, mut file: NewChunk, blocks: Blocks) -> Result<NewChunk, Error> {
+        let threads = if blocks.is_end { &self.threads } else { &self.write_threads };
+        threads.run(user, move || file.append(&blocks).map(|()| file)).await.unwrap_or_else(interrupted)
     }
 
     /// Executes a request on `node`, and returns the answer.
@@ -158,9 +166,9 @@ impl ChunkService {
     async fn append(&self, user: User<'_>, blocks: Blocks) -> Result<(), Error> {
         let (chunk, is_end, bytes) = (blocks.chunk, blocks.is_end, blocks.stored.len());
         let file = self.unfinished.lock().get_mut(&chunk).and_then(|it| it.file.take());
-        let mut file =
+        let file =
             file.ok_or_else(|| Error::busy("a node has restarted, or has stopped waiting for this upload"))?;
-        let appended = self.on_disk(user, move |_| file.append(&blocks).map(|()| file)).await;
+        let appended = self.write(user, file, blocks).await;
         let mut unfinished = self.unfinished.lock();
         if unfinished.remove(&chunk).is_none() || is_end {
             drop(unfinished);
@@ -307,11 +315,15 @@ impl ChunkService {
                 .read(None, (chunk, size), (first, TRANSFER_BLOCKS.min(end - first)), &mut source)
                 .await?;
             let blocks = Blocks { stored: self.aligned(&blocks.stored), ..blocks };
-            file = self.on_disk(None, move |_| file.append(&blocks).map(|()| file)).await?;
+            file = self.write(None, file, blocks).await?;
         }
         metrics::counter!("holdfast_objects_fetched_bytes_total").increment(size);
         Ok(())
     }
+}
+
+fn interrupted<T>() -> Result<T, Error> {
+    Err(Error::uncertain("the work on a chunk was interrupted"))
 }
 
 /// Returns the live nodes in the order in which they are asked for a chunk. Owners come first, and among them this node

@@ -9,13 +9,20 @@ pub struct Settings {
     pub release_delay: Duration,
     /// Maximum number of chunk files that uploads and downloads keep open. Default 4,096.
     pub max_open_files: usize,
+    /// Maximum number of writes to chunks that are in progress, each of 256 KiB. Default 2.
+    pub writes_at_once: usize,
     /// Bug to inject, for tests. Release builds ignore it.
     pub injected_bug: Option<InjectedObjectBug>,
 }
 
 impl Default for Settings {
     fn default() -> Settings {
-        Settings { release_delay: Duration::from_secs(600), max_open_files: 4_096, injected_bug: None }
+        Settings {
+            release_delay: Duration::from_secs(600),
+            max_open_files: 4_096,
+            writes_at_once: 2,
+            injected_bug: None,
+        }
     }
 }
 
