@@ -23,6 +23,8 @@ use crate::{
 
 /// Number of files that are uploaded at once. Each has one piece in memory.
 const FILES_AT_ONCE: usize = 3;
+/// Number of unchanged files after which the upload lets other tasks run.
+const FILES_PER_TURN: usize = 256;
 /// A shorter last piece of a growing file is uploaded again with the new bytes. Otherwise, the WAL of a quiet node
 /// would consist of thousands of tiny pieces.
 const SHORT_PIECE_BYTES: u64 = 64 << 10;
@@ -44,6 +46,8 @@ pub struct Uploader {
 struct KnownFile {
     /// The first bytes of the file, and its [version](CapturedFile::version).
     head: (Vec<u8>, Option<FileId>),
+    /// See [`CapturedFile::chunk_generation`].
+    chunk_generation: Option<u64>,
     file: PartFile,
 }
 
@@ -80,17 +84,20 @@ impl Uploader {
         let upload = Upload { disk: self.disk.clone(), target: target.clone(), node: identity.node, stored };
         let uploads = stream::iter(files.into_iter().enumerate()).map(|(place, file)| {
             let known = self.known.get(file.name()).filter(|_| !file.is_replaceable()).cloned();
-            let is_chunk = file.is_chunk();
-            upload.upload_file(Arc::new(file), known, on_file).map_ok(move |known| (place, is_chunk, known))
+            upload.upload_unless_known(place, file, known, on_file).map_ok(move |known| (place, known))
         });
         let mut uploaded: Vec<_> = uploads.buffer_unordered(FILES_AT_ONCE).try_collect().await?;
-        uploaded.sort_unstable_by_key(|(place, ..)| *place);
+        uploaded.sort_unstable_by_key(|(place, _)| *place);
         let (mut chunks, mut files) = (Vec::new(), Vec::new());
-        for (_, is_chunk, known) in &uploaded {
-            if *is_chunk { chunks.push(&known.file) } else { files.push(known.file.clone()) }
+        for (_, known) in &uploaded {
+            if known.chunk_generation.is_some() {
+                chunks.push(&known.file)
+            } else {
+                files.push(known.file.clone())
+            }
         }
         let lists = upload.upload_lists(&chunks).await;
-        self.known = uploaded.into_iter().map(|(.., known)| (known.file.name.clone(), known)).collect();
+        self.known = uploaded.into_iter().map(|(_, known)| (known.file.name.clone(), known)).collect();
         let part = Part {
             disk_format: node::DISK_FORMAT,
             cluster: identity.cluster,
@@ -110,11 +117,41 @@ impl Uploader {
 }
 
 impl Upload {
+    /// Uploads the file at this place of its point. Does not open a chunk that is unchanged, because there may be millions.
+    async fn upload_unless_known(
+        &self,
+        place: usize,
+        captured: CapturedFile,
+        known: Option<KnownFile>,
+        on_file: &(dyn Fn() + Sync),
+    ) -> Result<KnownFile, Error> {
+        if place.is_multiple_of(FILES_PER_TURN) {
+            self.yield_now().await;
+        }
+        let is_unchanged = |known: &KnownFile| {
+            known.chunk_generation.is_some()
+                && known.chunk_generation == captured.chunk_generation()
+                && known.file.pieces().all(|piece| self.stored.contains(&piece.name))
+        };
+        let uploaded = match known {
+            Some(known) if is_unchanged(&known) => known,
+            known => self.upload_file(Arc::new(captured), known).await?,
+        };
+        on_file();
+        Ok(uploaded)
+    }
+
+    /// Lets the other tasks of this thread run. Tests with a disk in memory have no async runtime.
+    async fn yield_now(&self) {
+        if self.disk.is_real() {
+            runtime::task::yield_now().await;
+        }
+    }
+
     async fn upload_file(
         &self,
         captured: Arc<CapturedFile>,
         known: Option<KnownFile>,
-        on_file: &(dyn Fn() + Sync),
     ) -> Result<KnownFile, Error> {
         let own = captured.clone();
         let describe = move || {
@@ -144,16 +181,14 @@ impl Upload {
             file.pieces.push((len, checksum));
             file.hashes.push(hash);
         }
-        if !captured.is_chunk() {
-            // This frees the file's space, if the node has removed the file meanwhile.
-            let release = move || {
-                drop(captured);
-                Ok(())
-            };
-            on_disk(&self.disk, release).await?;
-        }
-        on_file();
-        Ok(KnownFile { head, file })
+        let chunk_generation = captured.chunk_generation();
+        // This frees the file's space, if the node has removed the file meanwhile.
+        let release = move || {
+            drop(captured);
+            Ok(())
+        };
+        on_disk(&self.disk, release).await?;
+        Ok(KnownFile { head, chunk_generation, file })
     }
 
     async fn upload_lists(&self, chunks: &[&PartFile]) -> Result<Vec<FileList>, Error> {
@@ -161,10 +196,7 @@ impl Upload {
         for (list, bytes) in file_list::split(chunks) {
             self.put_if_missing(&list.piece(), bytes).await?;
             lists.push(list);
-            // Encoding all lists at once would hold up the other tasks of this thread.
-            if self.disk.is_real() {
-                runtime::task::yield_now().await;
-            }
+            self.yield_now().await;
         }
         Ok(lists)
     }

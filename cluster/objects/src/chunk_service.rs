@@ -308,7 +308,7 @@ impl ChunkService {
     /// Creates or replaces the local copy of a chunk. Fails like [`ChunkService::read`], or if the disk does.
     pub(crate) async fn fetch(&self, chunk: ChunkId, size: u64) -> Result<(), Error> {
         let (mut file, mut source) =
-            (self.on_disk(None, move |folder| folder.create(chunk, size)).await?, Source::default());
+            (self.on_disk(None, move |folder| folder.create_copy(chunk, size)).await?, Source::default());
         let end = block_count(size);
         for first in (0..end).step_by(TRANSFER_BLOCKS as usize) {
             let blocks = self

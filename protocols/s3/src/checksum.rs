@@ -19,6 +19,8 @@ use crate::{
 const HEADER_PREFIX: &str = "x-amz-checksum-";
 pub(crate) const COMPOSITE: &str = "COMPOSITE";
 pub(crate) const FULL_OBJECT: &str = "FULL_OBJECT";
+/// Combining the CRC of a part takes about as long as hashing this number of bytes.
+pub(crate) const COMBINE_BYTES: usize = 8 << 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Algorithm {

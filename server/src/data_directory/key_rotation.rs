@@ -169,7 +169,7 @@ impl KeyRotation {
         for index in (0..folders.len()).map(|index| (first + index) % folders.len()) {
             let (disk, folder) = (&self.disk, &folders[index]);
             let copied = match self.chunks.get().filter(|_| folder == node::CHUNK_FOLDER) {
-                Some(chunks) => self.keys.reencrypt_next_with(disk, folder, || chunks.lock_unless_pinned()),
+                Some(chunks) => self.keys.reencrypt_next_with(disk, folder, || chunks.lock_for_replacement()),
                 None => self.keys.reencrypt_next(disk, folder),
             };
             match copied {

@@ -42,6 +42,8 @@ struct Shared {
     process: u64,
     next_number: AtomicU64,
     exists: AtomicBool,
+    /// See [`ChunkPin::generation`].
+    generation: AtomicU64,
     /// Each change of a chunk's name holds this lock for reading. So a new pin waits for the changes in progress.
     changes: RwLock<()>,
     /// For each pin, the chunks that were finished since it began.
@@ -55,6 +57,8 @@ pub struct NewChunk {
     chunk: ChunkId,
     file: File,
     next_block: u32,
+    /// `true` if this node may have had the chunk before.
+    is_copy: bool,
     is_renamed: bool,
     _descriptor: Descriptor,
 }
@@ -70,7 +74,7 @@ impl ChunkFolder {
     /// Refers to the folder on `disk`, which is created with the first chunk. `process` must be new for each start.
     /// Transfers keep at most `max_open_files` files open.
     pub fn new(disk: Disk, process: u64, max_open_files: usize) -> ChunkFolder {
-        let (buffers, (next_number, exists, changes, pins)) =
+        let (buffers, (next_number, exists, generation, changes, pins)) =
             (BufferPool::new(TRANSFER_BYTES), Default::default());
         let descriptors = Descriptors::new(max_open_files);
         ChunkFolder(Arc::new(Shared {
@@ -80,6 +84,7 @@ impl ChunkFolder {
             process,
             next_number,
             exists,
+            generation,
             changes,
             pins,
         }))
@@ -115,9 +120,17 @@ impl ChunkFolder {
             chunk,
             file: disk.create(&name, 0)?,
             next_block: 0,
+            is_copy: false,
             is_renamed: false,
             _descriptor: descriptor,
         })
+    }
+
+    /// Works like [`ChunkFolder::create`], for a chunk that this node may have or may have had.
+    pub fn create_copy(&self, chunk: ChunkId, bytes: u64) -> Result<NewChunk, Error> {
+        let mut file = self.create(chunk, bytes)?;
+        file.is_copy = true;
+        Ok(file)
     }
 
     fn check_space(&self, bytes: u64) -> Result<(), Error> {
@@ -183,8 +196,12 @@ impl ChunkFolder {
         ChunkPin { folder: self.clone(), number }
     }
 
-    /// Returns a guard under which chunk files may be removed or replaced. Returns `None` while the chunks are pinned.
-    pub fn lock_unless_pinned(&self) -> Option<RwLockReadGuard<'_, ()>> {
+    /// Returns a guard under which a chunk file may be replaced. Returns `None` while the chunks are pinned.
+    pub fn lock_for_replacement(&self) -> Option<RwLockReadGuard<'_, ()>> {
+        self.lock_unless_pinned().inspect(|_| _ = self.0.generation.fetch_add(1, Relaxed))
+    }
+
+    fn lock_unless_pinned(&self) -> Option<RwLockReadGuard<'_, ()>> {
         Some(self.0.changes.read()).filter(|_| self.0.pins.lock().is_empty())
     }
 }
@@ -212,7 +229,7 @@ impl NewChunk {
     }
 
     fn rename(&mut self) -> Result<(), Error> {
-        let Shared { disk, changes, pins, .. } = &*self.folder.0;
+        let Shared { disk, generation, changes, pins, .. } = &*self.folder.0;
         let _changes = changes.read();
         let is_pinned = !pins.lock().is_empty();
         // A backup may be reading the old file, and with encryption the new file has different bytes.
@@ -221,6 +238,7 @@ impl NewChunk {
         }
         disk.rename(self.file.name(), &self.chunk.path())?;
         self.is_renamed = true;
+        generation.fetch_add(self.is_copy.into(), Relaxed);
         pins.lock().values_mut().for_each(|finished| finished.push(self.chunk));
         Ok(())
     }
@@ -236,6 +254,11 @@ impl Drop for NewChunk {
 }
 
 impl ChunkPin {
+    /// Returns a number that changes whenever a chunk that the folder has had may have got other stored bytes.
+    pub fn generation(&self) -> u64 {
+        self.folder.0.generation.load(Relaxed)
+    }
+
     /// Returns the chunks that were finished since the pin began. Does not wait for the disk.
     pub fn finished_chunks(&self) -> Vec<ChunkId> {
         self.folder.0.pins.lock().get(&self.number).cloned().unwrap_or_default()

@@ -6,6 +6,7 @@ import hashlib
 import io
 import os
 import urllib.request
+import zlib
 
 import boto3.s3.transfer
 import s3_checks
@@ -73,6 +74,8 @@ def multipart_uploads(bucket):
     assert s3.head_object(Bucket=bucket, Key="large")["ETag"].endswith('-3"')
     expect(read(s3, bucket, "large"), body)
     expect(read(s3, bucket, "large", PartNumber=3), body[10 * MIB:])
+    whole = s3.copy_object(Bucket=bucket, Key="copy", CopySource=f"{bucket}/large")["CopyObjectResult"]["ChecksumCRC32"]
+    expect(base64.b64decode(whole), zlib.crc32(body).to_bytes(4, "big"))
     upload = {"Bucket": bucket, "Key": "joined", "UploadId": s3.create_multipart_upload(Bucket=bucket, Key="joined")["UploadId"]}
     copied = s3.upload_part_copy(**upload, PartNumber=1, CopySource=f"{bucket}/large", CopySourceRange=f"bytes=7-{5 * MIB + 6}")
     tags = [copied["CopyPartResult"]["ETag"]] + [s3.upload_part(**upload, PartNumber=n, Body=b"end")["ETag"] for n in (2, 3)]

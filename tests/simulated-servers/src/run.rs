@@ -231,7 +231,7 @@ impl ServerSimulation {
         self.storm().await?;
 
         self.tell(|| "all faults have ended".to_owned());
-        if self.plan.protocol == ClientProtocol::S3 {
+        if self.plan.protocol == ClientProtocol::S3 && self.plan.faults.contains(&ServerFault::ClockJump) {
             // Servers whose clocks differ do not call each other for chunks.
             self.hosts.iter().for_each(Host::agree_on_time);
         }

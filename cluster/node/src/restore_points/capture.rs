@@ -137,6 +137,7 @@ impl Capture {
         let mut files = self.files;
         files.extend(self.tree_files.into_iter().chain(self.batch_files.into_values()));
         if let Some((mut chunks, pin)) = self.chunks {
+            // New chunks then stand together, and change only few lists of a backup.
             chunks.sort_unstable_by_key(|chunk| (chunk.writer, chunk.number, chunk.volume));
             chunks.dedup();
             files.extend(

@@ -24,7 +24,7 @@ enum Content {
     /// A hard link to a file that never changes. There may be too many such files to keep them open.
     Link(Disk, String),
     /// A chunk, which stays under its own name as long as the pin exists.
-    Chunk { disk: Disk, _pin: Arc<ChunkPin> },
+    Chunk { disk: Disk, generation: u64, _pin: Arc<ChunkPin> },
     /// A segment of the WAL, which may be on another device than the links. For the active segment, `end` contains
     /// the length of the body, and the bytes of the tail.
     Segment { file: File, end: Option<(u64, Vec<u8>)> },
@@ -46,7 +46,10 @@ impl CapturedFile {
 
     /// Refers to a chunk that `pin` keeps unchanged.
     pub(super) fn chunk(disk: &Disk, chunk: ChunkId, pin: Arc<ChunkPin>) -> CapturedFile {
-        CapturedFile { name: chunk.path(), content: Content::Chunk { disk: disk.clone(), _pin: pin } }
+        CapturedFile {
+            name: chunk.path(),
+            content: Content::Chunk { disk: disk.clone(), generation: pin.generation(), _pin: pin },
+        }
     }
 
     /// Removes the links of all attempts. Other files in their folder are the operator's.
@@ -87,9 +90,10 @@ impl CapturedFile {
         Ok((len, body_len.unwrap_or(len)))
     }
 
-    /// Returns whether the file is a chunk. A point has its chunks last, those of each writer in the order of their age.
-    pub fn is_chunk(&self) -> bool {
-        matches!(self.content, Content::Chunk { .. })
+    /// Returns [`ChunkPin::generation`] for a chunk, and `None` for all other files. Does not wait for the disk.
+    pub fn chunk_generation(&self) -> Option<u64> {
+        let Content::Chunk { generation, .. } = self.content else { return None };
+        Some(generation)
     }
 
     /// Returns a value that changes when a chunk is replaced by a good copy. Returns `None` for all other files.

@@ -5,7 +5,8 @@
 use std::ops::Range;
 
 use api::{
-    ContentWriter, FoundObject, ObjectContent, ObjectError, ObjectName, ObjectWrite, Permission, VersionId,
+    ContentWriter, FoundObject, ObjectContent, ObjectDescription, ObjectError, ObjectName, ObjectWrite,
+    Permission, VersionId,
 };
 
 use super::{get, locks, multipart};
@@ -121,13 +122,10 @@ pub(super) async fn object(call: &mut Call) -> Outcome<Response> {
              metadata, storage class, website redirect location or encryption attributes.",
         ));
     }
-    let algorithm = request.header("x-amz-checksum-algorithm").map(Algorithm::named).transpose()?;
-    let is_known = |it: &Algorithm| {
-        description.checksum.as_ref().is_some_and(|known| known.algorithm == it.name() && !known.is_composite)
-    };
-    let algorithm = algorithm.filter(|it| !is_known(it));
+    let asked = request.header("x-amz-checksum-algorithm").map(Algorithm::named).transpose()?;
     let mut write =
         ObjectWrite { name: request.name.clone(), description, conditions: conditions::of_write(request)? };
+    let algorithm = choose_checksum(call, &source, asked, &mut write.description).await?;
     let version = match algorithm {
         None => call.objects.copy(write, source.content.clone(), size).await?,
         Some(algorithm) => {
@@ -147,6 +145,26 @@ pub(super) async fn object(call: &mut Call) -> Outcome<Response> {
         Response::xml(checksum::add_of_object(&mut xml, &version)).new_version(&version),
         &source,
     ))
+}
+
+/// Gives a copy a checksum of its whole content, as Amazon does. Returns the algorithm if the bytes must be read for it.
+async fn choose_checksum(
+    call: &mut Call,
+    source: &FoundObject,
+    asked: Option<Algorithm>,
+    description: &mut ObjectDescription,
+) -> Outcome<Option<Algorithm>> {
+    let Some(known) = &description.checksum else { return Ok(asked) };
+    let algorithm = Algorithm::named(&known.algorithm)?;
+    if asked.is_some_and(|asked| asked != algorithm) {
+        return Ok(asked);
+    }
+    if known.is_composite && algorithm.is_crc() {
+        let parts = get::parts_of(call, source).await?;
+        let bytes = parts.len() * checksum::COMBINE_BYTES;
+        description.checksum = call.compute(bytes, move || Ok(algorithm.combine(&parts, false))).await?;
+    }
+    Ok(description.checksum.as_ref().is_none_or(|it| it.is_composite).then_some(algorithm))
 }
 
 pub(super) async fn part(call: &mut Call) -> Outcome<Response> {

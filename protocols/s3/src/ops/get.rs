@@ -151,7 +151,7 @@ fn describe(call: &Call, found: &FoundObject) -> Outcome<Response> {
 }
 
 /// Returns the parts of an object that a multipart upload has created.
-async fn parts_of(call: &mut Call, found: &FoundObject) -> Outcome<Vec<ObjectPart>> {
+pub(super) async fn parts_of(call: &mut Call, found: &FoundObject) -> Outcome<Vec<ObjectPart>> {
     let Some((_, count)) = found.version.description.upload else { return Ok(Vec::new()) };
     call.keep_memory(count as usize * PART_BYTES).await?;
     Ok(call.objects.parts_of(&found.content).await?)

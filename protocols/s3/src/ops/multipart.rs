@@ -128,11 +128,10 @@ pub(super) async fn complete(call: &mut Call) -> Outcome<Response> {
         etag_of(list.children.iter().map(|part| text::unquoted(part.text_of("ETag").unwrap_or_default())));
     let completed = match call.objects.find_upload(&name, id, 0, usize::MAX).await {
         Ok((upload, stored)) => {
-            // Combining the CRC of a part takes about as long as hashing 8 KiB.
             let describe = move || {
                 choose(&list, stored).and_then(|parts| Ok((describe(id, upload.description, &parts)?, parts)))
             };
-            let (description, parts) = call.compute(listed << 13, describe).await?;
+            let (description, parts) = call.compute(listed * checksum::COMBINE_BYTES, describe).await?;
             check_claims(&call.request, &description, &parts)?;
             call.objects
                 .complete_upload(ObjectWrite { name: name.clone(), description, conditions }, id, parts)

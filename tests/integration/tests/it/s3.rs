@@ -269,6 +269,28 @@ fn a_snapshot_keeps_deleted_objects_and_a_new_data_key_reaches_the_chunks() {
 }
 
 #[test]
+fn a_point_after_a_rotation_has_the_chunks_with_the_new_data_key() {
+    need_python!();
+    let options = encryption::options("s3-rotation-backup");
+    let settings = encryption::settings_with_new_key(options.scratch(), "first");
+    let config = ["--config", settings.to_str().unwrap()];
+    let mut node = options.flags(&config).start();
+    files(&node, "write");
+    let target = BackupTarget::directory(&node.scratch().join("target"));
+    let first = target.make_point(&node, &["--every", "1s"]);
+    operate(&node, &["encryption", "rotate"]);
+    encryption::write(&node, 0..1);
+    wait_until_encrypted(&node);
+    // The next point may have been made before the old key was removed.
+    let next = target.wait_for_point(&target.points().pop().map_or(first, |point| point.time), &[1]);
+    target.wait_for_point(&next.time, &[1]);
+    node.kill();
+    let restored = ServerOptions::new("s3-rotation-restored").flags(&config);
+    check_exit(&target.restore(&restored.scratch().join("data"), &config), 0, "");
+    files(&restored.start(), "check");
+}
+
+#[test]
 fn one_store_keeps_its_backups_in_another() {
     need_python!();
     let environment = vec![
