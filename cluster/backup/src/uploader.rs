@@ -117,7 +117,7 @@ impl Uploader {
 }
 
 impl Upload {
-    /// Uploads the file at this place of its point. Does not open a chunk that is unchanged, because there may be millions.
+    /// Uploads the file at this place of its point. Opens no unchanged chunk, because there may be millions.
     async fn upload_unless_known(
         &self,
         place: usize,

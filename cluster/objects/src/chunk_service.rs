@@ -85,7 +85,8 @@ impl ChunkService {
 
     /// Appends blocks to a file, and returns the file.
     async fn write(&self, user: User<'_>, mut file: NewChunk, blocks: Blocks) -> Result<NewChunk, Error> {
-        let threads = if blocks.is_end { &self.threads } else { &self.write_threads };
+        // The share of one user would be one of the two threads. Users take turns anyway, because writes are short.
+        let (threads, user) = if blocks.is_end { (&self.threads, user) } else { (&self.write_threads, None) };
         threads.run(user, move || file.append(&blocks).map(|()| file)).await.unwrap_or_else(interrupted)
     }
 

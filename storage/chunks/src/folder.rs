@@ -254,7 +254,7 @@ impl Drop for NewChunk {
 }
 
 impl ChunkPin {
-    /// Returns a number that changes whenever a chunk that the folder has had may have got other stored bytes.
+    /// Returns a number that grows with each fetched or replaced chunk. While it stays, each id has the same stored bytes.
     pub fn generation(&self) -> u64 {
         self.folder.0.generation.load(Relaxed)
     }

@@ -108,3 +108,17 @@ fn readers_leave_descriptors_to_writers() {
     drop((readers, writer));
     write(&folder, CHUNK, &data(1)).unwrap();
 }
+
+#[test]
+fn only_copies_and_replacements_begin_a_new_generation() {
+    let folder = ChunkFolder::new(Disk::in_memory(), 1, 8);
+    let generation = || folder.pin().generation();
+    write(&folder, CHUNK, &data(1)).unwrap();
+    let blocks = folder.open(CHUNK).unwrap().read(0, 1).unwrap();
+    folder.remove(CHUNK).unwrap();
+    assert_eq!(generation(), 0);
+    folder.create_copy(CHUNK, 1).unwrap().append(&blocks).unwrap();
+    assert_eq!(generation(), 1);
+    drop(folder.lock_for_replacement());
+    assert_eq!(generation(), 2);
+}

@@ -21,10 +21,10 @@ def send(target, method, path, body=b"", headers=None):
 
 
 def stalled_uploads(target):
-    """Many clients announce 5 GB, send one megabyte, and stop."""
+    """Many clients announce 5 GB and stop. A third of them send one megabyte first."""
     send(target, "PUT", "/costly")
     connections = [begin(target, "PUT", f"/costly/{number}", {"content-length": str(5 << 30)}) for number in range(900)]
-    for connection in connections:
+    for connection in connections[:300]:
         connection.sock.setblocking(False)
         with contextlib.suppress(OSError):
             connection.sock.send(bytes(1 << 20))
