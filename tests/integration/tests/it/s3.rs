@@ -96,16 +96,24 @@ fn large_objects_pass_with_and_without_tls_and_through_a_restore() {
     need_python!();
     let megabytes = std::env::var("HOLDFAST_S3_MEGABYTES").unwrap_or("70".to_owned());
     let launch = |name| tls::launch(name, "[s3]\ntls = \"optional\"\n").0;
+    let run = |node: &Server, action| {
+        let variables = [("HOLDFAST_TLS", node.scratch().to_str().unwrap())];
+        let program = Program::start_with(node, "s3_transfers.py", &[action, &megabytes], &variables);
+        assert_eq!(
+            program.finish_within(2 * LIMIT + Duration::from_secs(megabytes.parse().unwrap())),
+            ["done"]
+        );
+    };
     let node = launch("s3-large").start();
     let before = node.resident_bytes();
-    tls::run(&node, "s3_transfers.py", &["write_large", &megabytes]);
-    tls::run(&node, "s3_transfers.py", &["check_large", &megabytes]);
+    run(&node, "write_large");
+    run(&node, "check_large");
     assert!(node.resident_bytes() < before + (60 << 20), "{} after {before}", node.resident_bytes());
     let target = BackupTarget::directory(&node.scratch().join("target"));
     target.make_point(&node, &["--every", "1h", "--plaintext"]);
     let options = launch("s3-large-restored");
     check_exit(&target.restore(&options.scratch().join("data"), &[]), 0, "");
-    tls::run(&options.start(), "s3_transfers.py", &["check_large", &megabytes]);
+    run(&options.start(), "check_large");
 }
 
 #[test]

@@ -33,7 +33,7 @@ pub(crate) fn launch(name: &str, settings: &str) -> (ServerOptions, Authority) {
     (server_options.config(&format!("{tls}{settings}")), authority)
 }
 
-pub(crate) fn run(server: &Server, program: &str, args: &[&str]) {
+fn run(server: &Server, program: &str, args: &[&str]) {
     let folder = server.scratch().to_str().unwrap().to_owned();
     let program = Program::start_with(server, program, args, &[("HOLDFAST_TLS", &folder)]);
     assert_eq!(program.finish(), ["done"]);
