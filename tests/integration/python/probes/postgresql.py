@@ -1,5 +1,7 @@
 """Stores items as rows of SQL, with psycopg."""
 
+import threading
+
 import psycopg
 from probes import MARKER, TIMEOUT_S, split
 
@@ -11,6 +13,8 @@ class Probe:
         self.options = {"host": ",".join(hosts), "port": ",".join(map(str, ports)), "dbname": "postgres", "user": user,
                         "password": password, "autocommit": True, "connect_timeout": TIMEOUT_S}
         self.db = psycopg.connect(**self.options)
+        # Keeps the writes of another thread out of the transaction of `try_lock`, whose rollback would undo them.
+        self.turn = threading.Lock()
 
     def execute(self, *query):
         # Like a pool of connections, the probe replaces only a connection that is closed.
@@ -24,7 +28,8 @@ class Probe:
         self.execute("INSERT INTO probe_lock VALUES (1) ON CONFLICT DO NOTHING")
 
     def write(self, number, value):
-        self.execute(f"INSERT INTO {MARKER} VALUES (%s, %s)", (number, value))
+        with self.turn:
+            self.execute(f"INSERT INTO {MARKER} VALUES (%s, %s)", (number, value))
 
     def read(self):
         last = -1
@@ -33,11 +38,12 @@ class Probe:
             last = page[-1][0]
 
     def try_lock(self):
-        self.execute("BEGIN")
-        is_taken = bool(self.execute("SELECT id FROM probe_lock FOR UPDATE SKIP LOCKED").fetchall())
-        if not is_taken:
-            self.execute("ROLLBACK")
-        return is_taken
+        with self.turn:
+            self.execute("BEGIN")
+            is_taken = bool(self.execute("SELECT id FROM probe_lock FOR UPDATE SKIP LOCKED").fetchall())
+            if not is_taken:
+                self.execute("ROLLBACK")
+            return is_taken
 
     def close(self):
         self.db.close()
