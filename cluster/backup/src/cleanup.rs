@@ -10,7 +10,8 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 
 use crate::{
     listing::{ListedPoint, list_points},
-    part::{Part, Piece, folder_of, pieces_of},
+    part::Part,
+    piece::{Piece, folder_of, pieces_of},
     target::Target,
 };
 

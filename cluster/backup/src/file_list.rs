@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     checksum::{checksum, checksum_and_hash},
-    part::{PIECE_BYTES, PartFile, Piece, check_files},
+    piece::{PIECE_BYTES, PartFile, Piece, check_files},
     signature::damaged,
     target::Target,
 };

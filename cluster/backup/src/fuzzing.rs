@@ -6,7 +6,8 @@ use runtime::fuzz_inputs::FuzzTarget;
 
 use crate::{
     listing,
-    part::{PIECE_BYTES, Part, PartFile, Piece},
+    part::Part,
+    piece::{PIECE_BYTES, PartFile, Piece},
     signature::{seal, with_checksum},
 };
 

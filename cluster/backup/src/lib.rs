@@ -29,6 +29,7 @@ mod history;
 mod index;
 mod listing;
 mod part;
+mod piece;
 mod restore;
 mod retention;
 mod schedule_change;

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use core_types::{Error, NodeId};
 
 use crate::{
-    part::{PART_BYTES_MAX, Part, PartFile},
+    part::{PART_BYTES_MAX, Part},
+    piece::PartFile,
     signature::Trust,
     target::{POINTS, Target},
     time_text::{format_time, parse_time},

@@ -16,7 +16,8 @@ use crate::{
     disk_work::on_disk,
     history::PointHistory,
     listing::{ListedPoint, read_part},
-    part::{Part, PartFile, folder_of, pieces_of},
+    part::Part,
+    piece::{PartFile, folder_of, pieces_of},
     signature::Trust,
     target::Target,
 };

@@ -16,7 +16,7 @@ use runtime::{
 };
 
 use crate::{
-    listing::list_points, part::folder_of, retention, schedule_change::ScheduleChange, scheduler,
+    listing::list_points, piece::folder_of, retention, schedule_change::ScheduleChange, scheduler,
     session::Session, target::Target, time_text::format_duration, uploads,
 };
 

@@ -11,7 +11,7 @@ use node::CapturedPoint;
 use runtime::{Disk, DiskError, File, KEY_FILES, SNAPSHOT_PREFIX};
 use serde::{Deserialize, Serialize};
 
-use crate::part::PIECE_BYTES;
+use crate::piece::PIECE_BYTES;
 
 /// Name of the file that describes a snapshot.
 const DESCRIPTION: &str = "SNAPSHOT";

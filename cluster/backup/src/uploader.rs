@@ -16,7 +16,8 @@ use crate::{
     disk_work::on_disk,
     file_list::{self, FileList},
     listing,
-    part::{PART_BYTES_MAX, PIECE_BYTES, Part, PartFile, Piece, folder_of},
+    part::{PART_BYTES_MAX, Part},
+    piece::{PIECE_BYTES, PartFile, Piece, folder_of},
     signature::seal,
     target::Target,
 };

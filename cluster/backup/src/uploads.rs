@@ -14,7 +14,7 @@ use crate::{
     cleanup,
     index::IndexWriter,
     listing::{ListedPoint, list_points},
-    part::folder_of,
+    piece::folder_of,
     retention::ExpiryClock,
     scheduler::leads_catalog,
     session::Session,

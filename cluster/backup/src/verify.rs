@@ -9,7 +9,7 @@ use crate::{
     file_list::FileList,
     history::{PointHistory, split_fault},
     listing::{ListedPoint, list_points, read_part},
-    part::{Piece, pieces_of},
+    piece::{Piece, pieces_of},
     signature::Trust,
     target::Target,
 };
