@@ -264,6 +264,36 @@ impl Authorizer {
         }
     }
 
+    /// Returns whether `principal` has a permission on a resource. Reports no refusal to the observer.
+    pub fn has(&self, principal: &Principal, permission: Permission, resource: &ResourceName) -> bool {
+        match (self.rules(), principal) {
+            (None, _) | (_, Principal::Node) => true,
+            (Some(_), Principal::Anonymous) => false,
+            (Some(rules), Principal::User(login)) => {
+                rules.has(&(rules.schema)(), login, permission, resource)
+            }
+        }
+    }
+
+    /// Returns whether `principal` has any permission on any key of a [`ResourceName::Data`].
+    pub fn has_any_within(&self, principal: &Principal, resource: &ResourceName) -> bool {
+        let (Some(rules), Principal::User(login), ResourceName::Data(protocol, keys)) =
+            (self.rules(), principal, resource)
+        else {
+            return self.is_superuser(principal);
+        };
+        let is_before = |start: &Vec<u8>, end: &Option<Vec<u8>>| end.as_ref().is_none_or(|end| start < end);
+        let overlaps = |granted: &ResourceName| {
+            matches!(granted, ResourceName::Data(of, it)
+                if of == protocol && is_before(&it.start, &keys.end) && is_before(&keys.start, &it.end))
+        };
+        let schema = (rules.schema)();
+        let is_granted = || {
+            schema.access.with_memberships(&login.name).iter().any(|role| role.grants.keys().any(overlaps))
+        };
+        rules.is_valid(&schema, login) && (schema.access.is_superuser(&login.name) || is_granted())
+    }
+
     /// Fails unless `principal` has a permission on a resource.
     ///
     /// # Errors
@@ -274,13 +304,12 @@ impl Authorizer {
         permission: Permission,
         resource: &ResourceName,
     ) -> Result<(), Error> {
-        let Some(rules) = self.rules() else { return Ok(()) };
-        let is_allowed = match principal {
-            Principal::Node => true,
-            Principal::Anonymous => false,
-            Principal::User(login) => rules.has(&(rules.schema)(), login, permission, resource),
-        };
-        if is_allowed { Ok(()) } else { Err(rules.refuse(principal, permission, resource)) }
+        match self.rules() {
+            Some(rules) if !self.has(principal, permission, resource) => {
+                Err(rules.refuse(principal, permission, resource))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Returns a permit for [`Catalog::change_schema`](crate::Catalog::change_schema) if `principal` may make this

@@ -22,6 +22,7 @@ mod catalog;
 mod completion;
 #[cfg(feature = "conformance")]
 pub mod conformance;
+mod files;
 mod index_entries;
 mod key_interval;
 mod logs;
@@ -42,6 +43,10 @@ pub use catalog::{
 pub use completion::{Completion, CompletionFuture, CompletionQueue, completion, on_completion};
 pub use core_types::ReadTier;
 pub use core_types::{Page, PagePosition, PartitionRows, Row, Selection, Slice, TableSize};
+pub use files::{
+    AttributeChange, CallId, DirectoryPage, FileAppender, FileAttributes, FileCaller, FileChange, FileClient,
+    FileFault, FileLease, FilePath, FileStatus, FileSummary, NewFile, RenameMode,
+};
 pub use index_entries::{EntryOrigin, IndexEntryBuilder};
 pub use key_interval::KeyInterval;
 pub use logs::{

@@ -23,7 +23,7 @@ pub use object::{
 };
 pub use upload::{MultipartUpload, ObjectPart, UploadId};
 
-use crate::Permit;
+use crate::{FileCaller, FileClient, FileFault, Permit};
 
 /// Name of the Raft group with the index of objects. Grants have the form `data:objects:BUCKET/PREFIX*`.
 pub const OBJECTS: &str = "objects";
@@ -61,6 +61,8 @@ pub enum ObjectError {
     NoBucketLock,
     /// The change would leave a bucket with a [`BucketLock`] that does not keep versions.
     LockNeedsVersions,
+    /// The file system has refused the operation. The text names the path and the reason.
+    File(FileFault, String),
     /// The store has failed. With the kind `Uncertain`, the operation may have taken effect.
     Store(Error),
 }
@@ -82,6 +84,9 @@ pub trait Objects: Send + Sync {
     /// # Errors
     /// `Bug` if the permit is for something else.
     fn client(&self, permit: Permit, user: Option<&str>) -> Result<Arc<dyn ObjectClient>, Error>;
+
+    /// Returns a client that sees the objects as files. It checks the caller's grants itself.
+    fn files(&self, caller: FileCaller) -> Arc<dyn FileClient>;
 }
 
 /// Reads and changes buckets and objects. Every method that names a bucket may fail with [`ObjectError::NoBucket`].

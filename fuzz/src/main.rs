@@ -15,6 +15,7 @@ fn targets() -> impl Iterator<Item = FuzzTarget> {
     let protocols = protocols.chain(etcd::fuzzing::TARGETS).chain(protocol_common::fuzzing::TARGETS);
     let protocols = protocols.chain(kafka::fuzzing::TARGETS).chain(postgresql::fuzzing::TARGETS);
     let protocols = protocols.chain(sql::fuzzing::TARGETS).chain(server::fuzzing::TARGETS).chain(s3::fuzzing::TARGETS);
+    let protocols = protocols.chain(hdfs::fuzzing::TARGETS);
     let tables = lsm::fuzzing::TREE.into_iter().chain(lsm::fuzzing::ROWS).chain(lsm::fuzzing::WIRE);
     let storage = tables.chain(wal::fuzzing::TARGETS);
     let cluster = node::fuzzing::TARGETS.into_iter().chain(transport::fuzzing::TARGETS);

@@ -17,6 +17,7 @@ pub static CLIENT_PROTOCOLS: &[&ProtocolSpec] = &[
     &kafka::PROTOCOL,
     &postgresql::PROTOCOL,
     &s3::PROTOCOL,
+    &hdfs::PROTOCOL,
 ];
 
 /// The client protocols of this process. They are global, because parsers of the command line take no context.
@@ -99,6 +100,11 @@ impl Protocol {
             Protocol::Http => 7070,
             Protocol::Node => 7071,
         }
+    }
+
+    /// See [`ProtocolSpec::has_tls`].
+    pub(crate) fn has_tls(self) -> bool {
+        !matches!(self, Protocol::Client(index) if !client_protocols()[index].has_tls)
     }
 
     /// See [`ProtocolSpec::sends_urls`].

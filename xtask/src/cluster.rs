@@ -149,6 +149,7 @@ impl Server {
             ("kafka", "off"),
             ("postgresql", "off"),
             ("s3", "off"),
+            ("hdfs", "off"),
             ("http", "127.0.0.1:0"),
             ("node", "127.0.0.1:0"),
         ];

@@ -38,6 +38,25 @@ pub(crate) fn clients(root: &Path) -> Result<PathBuf, String> {
     jars(&crate::target(root).join("java"), POM)
 }
 
+/// Version of Apache Hadoop, for its client and for the real HDFS that Holdfast is compared with.
+const HADOOP_VERSION: &str = "3.5.0";
+
+/// Returns the folder with Hadoop's client. It is a folder of its own, because the client brings another logger.
+pub(crate) fn hadoop_client(root: &Path) -> Result<PathBuf, String> {
+    jars(&crate::target(root).join("hadoop"), &hadoop_pom(&["api", "runtime"]))
+}
+
+/// Returns a Maven project with these parts of `hadoop-client`.
+pub(crate) fn hadoop_pom(parts: &[&str]) -> String {
+    let hadoop =
+        parts.iter().map(|part| ("org.apache.hadoop", format!("hadoop-client-{part}"), HADOOP_VERSION));
+    let dependencies = hadoop.chain([("org.slf4j", "slf4j-simple".to_owned(), "1.7.36")]).map(|(group, name, version)| {
+        format!("<dependency><groupId>{group}</groupId><artifactId>{name}</artifactId><version>{version}</version></dependency>")
+    });
+    let (head, _) = POM.split_once("<dependencies>").unwrap_or_default();
+    format!("{head}<dependencies>{}</dependencies></project>", dependencies.collect::<String>())
+}
+
 /// Returns a folder in `home` with the dependencies of the Maven project `pom`. Downloads them if necessary.
 pub(crate) fn jars(home: &Path, pom: &str) -> Result<PathBuf, String> {
     run::can_run("java", "-version")?;

@@ -198,7 +198,7 @@ impl ObjectClient for Client {
         limit: usize,
     ) -> ObjectResult<(MultipartUpload, Vec<ObjectPart>)> {
         let find = move |it: &mut IndexTransaction, bucket: &Bucket, key: &str| {
-            Ok((uploads::find(it, bucket, key, upload)?, uploads::parts(it, upload, after, limit)?))
+            Ok((uploads::find(it, bucket.root, key, upload)?, uploads::parts(it, upload, after, limit)?))
         };
         self.run_on(name, find).await
     }
@@ -211,14 +211,14 @@ impl ObjectClient for Client {
     ) -> ObjectResult<ObjectVersion> {
         let (name, size) = (write.name.clone(), parts.iter().map(|part| part.size).sum());
         let complete = move |it: &mut IndexTransaction, bucket: &Bucket, key: &str| {
-            let content = uploads::complete(it, bucket, key, upload, &parts)?;
+            let content = uploads::complete(it, bucket.root, key, upload, &parts)?;
             versions::put(it, &write, content, size)
         };
         self.run_on(&name, complete).await
     }
 
     async fn abort_upload(&self, name: &ObjectName, upload: UploadId) -> ObjectResult<()> {
-        self.run_on(name, move |it, bucket, key| uploads::abort(it, bucket, key, upload)).await
+        self.run_on(name, move |it, bucket, key| uploads::abort(it, bucket.root, key, upload)).await
     }
 
     async fn list_uploads(

@@ -7,6 +7,8 @@ pub(crate) mod buckets;
 pub(crate) mod contents;
 pub(crate) mod copies;
 pub(crate) mod expiry;
+pub(crate) mod extents;
+pub(crate) mod files;
 pub(crate) mod listing;
 mod locks;
 #[cfg(test)]
@@ -52,16 +54,24 @@ pub(crate) struct Index {
     state: Arc<IndexState>,
     threads: Arc<ComputeQueue>,
     pub(crate) user: Option<Arc<str>>,
+    /// `true` if a transaction is repeated after an unknown outcome too.
+    repeats_unknown: bool,
 }
 
 impl Index {
     pub(crate) fn new(kv: KvClient, clock: Clock, entropy: Entropy) -> Index {
         let (state, threads) = (Arc::new(IndexState::new(&entropy)), Arc::new(ComputeQueue::new(THREADS)));
-        Index { kv, clock, entropy, state, threads, user: None }
+        Index { kv, clock, entropy, state, threads, user: None, repeats_unknown: false }
     }
 
     pub(crate) fn for_user(&self, user: Option<&str>) -> Index {
         Index { user: user.map(Arc::from), ..self.clone() }
+    }
+
+    /// Returns an index that also repeats a transaction whose outcome is unknown. Each body must notice if an earlier
+    /// attempt has committed.
+    pub(crate) fn repeating_unknown(self) -> Index {
+        Index { repeats_unknown: true, ..self }
     }
 
     /// Runs `body` and commits its changes. An error of `body` discards them.
@@ -90,15 +100,20 @@ impl Index {
 
     async fn repeat(&self, mut freshness: Freshness, body: Body) -> ObjectResult<Output> {
         let (deadline, mut pause_us) = (self.clock.time_since_boot() + PATIENCE, PAUSES_US.0);
+        let mut unknown = None;
         loop {
             let cause = match self.attempt(freshness, &body).await {
                 Ok(output) => return Ok(output),
-                Err(IndexError::Object(error)) => return Err(error),
+                Err(IndexError::Object(error)) => return Err(unknown.unwrap_or(error)),
                 Err(IndexError::Kv(cause)) => cause,
             };
             let may_repeat = matches!(cause, KvError::Conflict | KvError::SnapshotTooOld);
-            if !may_repeat || self.clock.time_since_boot() >= deadline {
-                return Err(store_error(cause).into());
+            let is_unknown = self.repeats_unknown && matches!(cause, KvError::OutcomeUnknown(_));
+            if !(may_repeat || is_unknown) || self.clock.time_since_boot() >= deadline {
+                return Err(unknown.unwrap_or_else(|| store_error(cause).into()));
+            }
+            if is_unknown {
+                unknown = Some(store_error(cause).into());
             }
             metrics::counter!("holdfast_objects_conflicts_total").increment(1);
             runtime::time::sleep(Duration::from_micros(self.entropy.below(pause_us))).await;

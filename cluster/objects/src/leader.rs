@@ -14,6 +14,7 @@ use crate::{
     index::{
         Freshness, contents, copies,
         expiry::{self, Position},
+        files::{calls, leases, purge},
         transaction::IndexTransaction,
     },
 };
@@ -22,6 +23,9 @@ use crate::{
 const MOVE_INTERVAL: Duration = Duration::from_millis(250);
 /// Time between two searches for released content, and for new expiry rules.
 const GARBAGE_INTERVAL: Duration = Duration::from_secs(1);
+/// Time between two searches for leases that have expired.
+const LEASE_INTERVAL: Duration = Duration::from_secs(10);
+
 /// Time between two applications of the same expiry rules.
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(3_600);
 /// Ratio of the pause after a step without work to that step's duration. [`PAUSE_MAX`] limits the pause.
@@ -84,17 +88,36 @@ async fn move_step(context: &Context) -> Result<bool, Error> {
     context.propose(CatalogCommand::MovePartitions(steps)).await.map(|()| true)
 }
 
-/// Releases deleted content, and forgets removed nodes, until it is dropped.
+/// Releases deleted content, purges deleted directories, and forgets old calls and removed nodes, until it is dropped.
 pub(crate) async fn collect_garbage(context: &Context) {
     let step = || {
         let (removed, delay_us) =
             (context.removed_nodes(), context.local.settings.release_delay.as_micros() as u64);
         context.index.run_task(Freshness::Local, move |it| {
             Ok(contents::release_due(it, it.now_us.saturating_sub(delay_us), &removed)?
-                || copies::forget_nodes(it, &removed)?)
+                || copies::forget_nodes(it, &removed)?
+                || purge::step(it)?
+                || calls::drop_old(it)?)
         })
     };
     repeat(context, GARBAGE_INTERVAL, step).await;
+}
+
+/// Closes the files whose writers have stopped renewing their leases, until it is dropped.
+pub(crate) async fn expire_leases(context: &Context) {
+    let step = || async {
+        let mut from = Vec::new();
+        loop {
+            let found = context.index.run_task(Freshness::Local, move |it| leases::search(it, &from)).await?;
+            let Some(last) = found.last() else { return Ok(false) };
+            from = [last, &[0][..]].concat();
+            for key in found {
+                context.index.run_task(Freshness::Local, move |it| leases::expire(it, &key)).await?;
+            }
+            runtime::task::yield_now().await;
+        }
+    };
+    repeat(context, LEASE_INTERVAL, step).await;
 }
 
 /// Applies the expiry rules of all buckets until it is dropped: new rules at once, and then once an hour.

@@ -11,8 +11,9 @@
 //! | `records`, `index` | the records of the index, and the transactions on them. They know neither files nor other nodes |
 //! | `message`, `chunk_service`, `local` | requests about chunks, and the state of this node |
 //! | `client`, `writer`, `registration`, `reader` | the operations of clients |
+//! | `files` | the operations of clients that see a file system (`docs/adr/0048-files.md`) |
 //! | `repairer`, `scrubber` | work of each node: fetches missing chunks, removes garbage, finds damage |
-//! | `leader` | work of the index's leader: moves volumes, releases deleted content, applies expiry rules |
+//! | `leader` | work of the index's leader: moves volumes, releases deleted content, ends leases, applies expiry rules |
 //!
 //! # Invariants
 //!
@@ -27,6 +28,7 @@
 mod chunk_service;
 mod client;
 mod context;
+mod files;
 mod index;
 mod leader;
 mod local;

@@ -6,7 +6,7 @@ use api::{ContentReader, ObjectContent};
 use async_trait::async_trait;
 use bytes::Bytes;
 use chunks::{BLOCK_DATA_BYTES, ChunkId, TRANSFER_BLOCKS, block_count};
-use core_types::Error;
+use core_types::{Error, ErrorKind};
 use futures_util::future::BoxFuture;
 use runtime::task::JoinHandle;
 
@@ -26,8 +26,8 @@ pub(crate) struct Reader {
     content: u128,
     /// The bytes whose read has not begun.
     rest: Range<u64>,
-    /// The part of the content that was read last, with the offset at which it begins.
-    part: Option<(u64, Layout)>,
+    /// The part of the content that was read last, with the range of the content that it has.
+    part: Option<(Range<u64>, Layout)>,
     /// The source of the previous bytes. A read takes it, and gives it back.
     source: Source,
     ahead: Option<JoinHandle<Read>>,
@@ -42,7 +42,7 @@ impl Reader {
         rest: Range<u64>,
     ) -> Reader {
         let (content, part) = match content {
-            ObjectContent::Inline(bytes) => (0, Some((0, Layout::Inline(bytes)))),
+            ObjectContent::Inline(bytes) => (0, Some((0..bytes.len() as u64, Layout::Inline(bytes)))),
             ObjectContent::Stored(id) => (id, None),
         };
         let source = Source::preferring(context.host.published.local);
@@ -57,11 +57,14 @@ impl Reader {
         if let Some(read) = self.plan_in_part() {
             return Ok(Some(read));
         }
-        // This node has seen the content before, and contents never change.
         let (content, offset) = (self.content, self.rest.start);
-        self.part = Some(
-            self.index.run_task(Freshness::Local, move |it| contents::locate(it, content, offset)).await?,
-        );
+        let locate =
+            |freshness| self.index.run_task(freshness, move |it| contents::locate(it, content, offset));
+        // Bytes never change, so any snapshot that has them will do. Another node may have shown them to the client.
+        self.part = Some(match locate(Freshness::Local).await {
+            Err(cause) if cause.kind == ErrorKind::NotFound => locate(Freshness::Current).await?,
+            located => located?,
+        });
         self.plan_in_part()
             .map(Some)
             .ok_or_else(|| Error::corrupt("an object is shorter than the index says"))
@@ -69,17 +72,18 @@ impl Reader {
 
     /// Works like [`Reader::plan`]. Returns `None` if the bytes are not in the current part.
     fn plan_in_part(&mut self) -> Option<BoxFuture<'static, Read>> {
-        let (start, layout) = self.part.as_ref()?;
-        let (mut offset, wanted) = (self.rest.start - start, self.rest.end - self.rest.start);
+        let (part, layout) = self.part.as_ref().filter(|(part, _)| part.contains(&self.rest.start))?;
+        let (mut offset, wanted) =
+            (self.rest.start - part.start, self.rest.end.min(part.end) - self.rest.start);
         let chunks = match layout {
-            Layout::Inline(bytes) if offset < bytes.len() as u64 => {
-                let bytes = bytes.slice(offset as usize..(offset + wanted).min(bytes.len() as u64) as usize);
+            Layout::Inline(bytes) => {
+                let bytes = bytes.slice(offset as usize..(offset + wanted) as usize);
                 self.rest.start += bytes.len() as u64;
                 let read = Ok(([bytes].into(), std::mem::take(&mut self.source)));
                 return Some(Box::pin(std::future::ready(read)));
             }
             Layout::Chunks(chunks) => chunks,
-            Layout::Inline(_) | Layout::Parts => return None,
+            Layout::Parts | Layout::Extents { .. } => return None,
         };
         for &(chunk, size) in chunks {
             if offset < size {

@@ -8,6 +8,8 @@
 //! l  bucket name                              expiry rules
 //! e  directory id | name with a slash         id of a directory
 //! e  directory id | name without one          Entry: the newest version of an object
+//! D  directory id                             key of the directory's entry, or of its bucket
+//! P  directory id                             key from which on the entries of a deleted directory remain
 //! o  directory id | name, escaped | !time     an older StoredVersion
 //! u  root id | key, escaped | upload id       MultipartUpload
 //! p  upload id | number                       ObjectPart of an upload
@@ -22,9 +24,14 @@
 //! m  volume | node                            nothing; the node has all chunks from before the volume's move
 //! w  writer id                                node of a writer that may still commit
 //! W                                           number of closed writers
+//! O  holder | lease id                        OpenFile
+//! H  holder                                   time at which the holder has renewed its leases
+//! q  period | user | call id                  result of a call that must have no second effect
+//! Q                                           first period whose results are kept
+//! S                                           the signing key
 //! ```
 
-use api::{BucketInfo, KeyInterval, ObjectVersion, UploadId};
+use api::{BucketInfo, CallId, FileAttributes, KeyInterval, ObjectVersion, UploadId};
 use bytes::Bytes;
 use chunks::ChunkId;
 use core_types::{NodeId, key_encoding::put_escaped};
@@ -39,12 +46,21 @@ pub(crate) const PLACEMENTS_VERSION: &[u8] = b"V";
 pub(crate) const MARKS: &[u8] = b"m";
 pub(crate) const WRITERS: &[u8] = b"w";
 pub(crate) const CLOSED_WRITERS: &[u8] = b"W";
+pub(crate) const PURGES: &[u8] = b"P";
+pub(crate) const OPEN_FILES: &[u8] = b"O";
+pub(crate) const RENEWALS: &[u8] = b"H";
+pub(crate) const CALLS: &[u8] = b"q";
+pub(crate) const FIRST_CALL_PERIOD: &[u8] = b"Q";
+pub(crate) const SIGNING_KEY: &[u8] = b"S";
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Bucket {
     pub(crate) info: BucketInfo,
     /// Id of the root directory. A bucket that is created again has another one.
     pub(crate) root: u128,
+    /// Attributes of the root directory, and its time in microseconds since 1970.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) directory: Option<(Option<FileAttributes>, u64)>,
 }
 
 /// The newest version of an object.
@@ -54,6 +70,22 @@ pub(crate) struct Entry {
     /// Time of the null version, if it is one of the older versions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) older_null_us: Option<u64>,
+    /// `None` unless a file system has written or changed the newest version.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) attributes: Option<FileAttributes>,
+    /// Key of the [`OpenFile`], while the object has a writer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) lease: Option<Bytes>,
+}
+
+/// A lease. It is valid only while its entry names it, so a write over the file need not remove it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct OpenFile {
+    /// Key of the file's [`Entry`].
+    pub(crate) entry: Bytes,
+    pub(crate) generation: u64,
+    /// Time at which the file was opened, in microseconds since 1970.
+    pub(crate) opened_us: u64,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -63,7 +95,7 @@ pub(crate) struct StoredVersion {
     pub(crate) content: Option<u128>,
 }
 
-/// Bytes that never change. Versions and parts use them.
+/// Bytes that never change, although more may be appended. Each version or part uses the first bytes, up to its size.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Content {
     /// Number of uses. It is 0 while the parts of the content are being released.
@@ -76,8 +108,15 @@ pub(crate) enum Layout {
     Inline(Bytes),
     /// Each chunk with the size of its data, in bytes.
     Chunks(Vec<(ChunkId, u64)>),
-    /// The content consists of other contents, which have no parts themselves.
+    /// The content consists of the parts of a multipart upload.
     Parts,
+    /// The content consists of parts that appends, truncations and concatenations have created.
+    Extents {
+        /// Total size of the parts, in bytes.
+        size: u64,
+        /// Total size of the small parts at the end, in bytes. A later append replaces them by one chunk.
+        small_bytes: u64,
+    },
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -121,6 +160,19 @@ pub(crate) fn rules(bucket: &str) -> Vec<u8> {
 
 pub(crate) fn entry(directory: u128, name: &[u8]) -> Vec<u8> {
     key(b'e', directory, name)
+}
+
+/// Returns the id that follows the first byte of a key. For an entry, this is its directory.
+pub(crate) fn id_in(key: &[u8]) -> u128 {
+    key[1..].first_chunk().map_or(0, |id| u128::from_be_bytes(*id))
+}
+
+pub(crate) fn directory_link(directory: u128) -> Vec<u8> {
+    key(b'D', directory, &[])
+}
+
+pub(crate) fn purge(directory: u128) -> Vec<u8> {
+    key(PURGES[0], directory, &[])
 }
 
 /// Returns the prefix of the older versions of the object with this entry.
@@ -204,4 +256,33 @@ pub(crate) fn mark(volume: u32, node: NodeId) -> Vec<u8> {
 
 pub(crate) fn writer(id: u64) -> Vec<u8> {
     [WRITERS, &id.to_be_bytes()].concat()
+}
+
+/// Returns the prefix of the open files of one holder.
+pub(crate) fn open_files(user: &str, holder: &str) -> Vec<u8> {
+    let mut key = OPEN_FILES.to_vec();
+    [user, holder].iter().for_each(|name| put_escaped(&mut key, name.as_bytes()));
+    key
+}
+
+pub(crate) fn open_file(user: &str, holder: &str, lease: u64) -> Vec<u8> {
+    [open_files(user, holder), lease.to_be_bytes().to_vec()].concat()
+}
+
+/// Returns the id of the lease whose [`OpenFile`] has this key.
+pub(crate) fn lease_in(open_file: &[u8]) -> u64 {
+    open_file.last_chunk().map_or(0, |id| u64::from_be_bytes(*id))
+}
+
+/// Returns the key with the last renewal of the lease whose [`OpenFile`] has this key.
+pub(crate) fn renewal(open_file: &[u8]) -> Vec<u8> {
+    [RENEWALS, &open_file[1..open_file.len() - size_of::<u64>()]].concat()
+}
+
+pub(crate) fn calls(period: u64) -> Vec<u8> {
+    [CALLS, &period.to_be_bytes()].concat()
+}
+
+pub(crate) fn call(period: u64, user: &str, call: CallId) -> Vec<u8> {
+    [&calls(period)[..], &call.client, &call.number.to_be_bytes(), user.as_bytes()].concat()
 }

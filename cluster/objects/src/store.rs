@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Weak};
 
-use api::{Action, OBJECTS_GROUP, ObjectClient, Objects, Permit, Resource};
+use api::{Action, FileCaller, FileClient, OBJECTS_GROUP, ObjectClient, Objects, Permit, Resource};
 use core_types::{Error, NodeId};
 use futures_util::{
     StreamExt,
@@ -17,6 +17,7 @@ use transport::IncomingMessage;
 use crate::{
     client::Client,
     context::{Context, ObjectsHost},
+    files::Files,
     leader,
     local::LocalObjects,
     message::Request,
@@ -51,6 +52,7 @@ impl ObjectStore {
             Box::pin(scrubber::run(context.clone())),
             Box::pin(leader::move_volumes(context)),
             Box::pin(leader::collect_garbage(context)),
+            Box::pin(leader::expire_leases(context)),
         ];
         if expires {
             work.push(Box::pin(leader::expire(context)));
@@ -63,6 +65,10 @@ impl Objects for ObjectStore {
     fn client(&self, permit: Permit, user: Option<&str>) -> Result<Arc<dyn ObjectClient>, Error> {
         permit.check(Action::Write, Resource::StateMachine(OBJECTS_GROUP))?;
         Ok(Arc::new(Client { context: self.context.clone(), index: self.context.index.for_user(user) }))
+    }
+
+    fn files(&self, caller: FileCaller) -> Arc<dyn FileClient> {
+        Arc::new(Files::new(self.context.clone(), caller))
     }
 }
 

@@ -29,8 +29,11 @@ const MAX_CATCH_UPS: usize = 20;
 /// Pause after a node has failed to fetch such a chunk.
 const CATCH_UP_PAUSE: Duration = Duration::from_millis(100);
 
-/// Stores a version or a part. It gets the id of the content, and its size.
-type Target<T> = Arc<dyn Fn(&mut IndexTransaction, u128, u64) -> IndexResult<T> + Send + Sync>;
+/// Stores a version or a part. It gets the layout of the new bytes, and their size.
+type Target<T> = Arc<dyn Fn(&mut IndexTransaction, Layout, u64) -> IndexResult<T> + Send + Sync>;
+
+/// Returns the result of an earlier attempt of the same commit, if that has succeeded.
+type FindStored<T> = Arc<dyn Fn(&mut IndexTransaction) -> IndexResult<Option<T>> + Send + Sync>;
 
 pub(crate) struct Writer {
     context: Arc<Context>,
@@ -71,29 +74,35 @@ impl Writer {
         Ok(())
     }
 
-    async fn commit<T: Send + 'static>(mut self, target: Target<T>) -> ObjectResult<T> {
+    /// Waits until a majority has the chunks, and stores them in one transaction with `target`.
+    pub(crate) async fn commit<T: Send + 'static>(
+        mut self,
+        target: Target<T>,
+        find_stored: FindStored<T>,
+    ) -> ObjectResult<T> {
         let size = self.size;
         let Some(unsent) = self.unsent.take() else {
             let layout = Layout::Inline(Bytes::from(self.inline));
             let commit = move |it: &mut IndexTransaction| {
-                contents::create(it, layout.clone()).and_then(|id| target(it, id, size))
+                find_stored(it)?.map_or_else(|| target(it, layout.clone(), size), Ok)
             };
             return self.index.run(Freshness::Current, commit).await;
         };
         self.writes.send(unsent, true).await?;
         self.writes.await_sent().await?;
         for _ in 0..MAX_CATCH_UPS {
-            let (chunks, target) = (self.writes.written(), target.clone());
+            let (chunks, target, find_stored) = (self.writes.written(), target.clone(), find_stored.clone());
             let (origin, removed) = (self.name.to_string(), self.context.removed_nodes());
             let commit = move |it: &mut IndexTransaction| {
+                if let Some(output) = find_stored(it)? {
+                    return Ok(Ok(output));
+                }
                 let missing = copies::find_missing(it, &chunks)?;
                 if !missing.is_empty() {
                     return Ok(Err(missing));
                 }
                 chunks.iter().try_for_each(|chunk| copies::add(it, chunk, &origin, &removed))?;
-                let id =
-                    contents::create(it, Layout::Chunks(chunks.iter().map(|it| (it.id, it.size)).collect()))?;
-                target(it, id, size).map(Ok)
+                target(it, Layout::Chunks(chunks.iter().map(|it| (it.id, it.size)).collect()), size).map(Ok)
             };
             // Set before the commit, so that a future that is dropped meanwhile does not discard committed chunks.
             self.writes.fate = Fate::Unknown;
@@ -127,7 +136,10 @@ impl ContentWriter for Writer {
     }
 
     async fn put_object(self: Box<Self>, write: ObjectWrite) -> ObjectResult<ObjectVersion> {
-        self.commit(Arc::new(move |it, content, size| versions::put(it, &write, content, size))).await
+        let put = move |it: &mut IndexTransaction, layout, size| {
+            contents::create(it, layout).and_then(|content| versions::put(it, &write, content, size))
+        };
+        self.commit(Arc::new(put), Arc::new(|_| Ok(None))).await
     }
 
     async fn put_part(
@@ -138,9 +150,10 @@ impl ContentWriter for Writer {
         checksum: Option<ObjectChecksum>,
     ) -> ObjectResult<ObjectPart> {
         let name = self.name.clone();
-        let put = move |it: &mut IndexTransaction, content, size| {
+        let put = move |it: &mut IndexTransaction, layout, size| {
+            let content = contents::create(it, layout)?;
             let bucket = buckets::find(it, &name.bucket)?;
-            uploads::find(it, &bucket, &name.key, upload)?;
+            uploads::find(it, bucket.root, &name.key, upload)?;
             let part = ObjectPart {
                 number,
                 content,
@@ -151,6 +164,6 @@ impl ContentWriter for Writer {
             };
             uploads::put_part(it, upload, &part).map(|()| part)
         };
-        self.commit(Arc::new(put)).await
+        self.commit(Arc::new(put), Arc::new(|_| Ok(None))).await
     }
 }

@@ -13,13 +13,15 @@
 //!
 //! A token has 256 random bits and cannot be guessed. Its verifier is therefore a fast hash.
 //!
-//! An [`AccessKey`] is its own verifier.
+//! An [`AccessKey`] is its own verifier, and so is the key of a user's [`DelegationToken`]s.
 //!
 //! After a login with a password, a client can get a [`SessionToken`], which needs no verifier of its own.
 
 #![warn(missing_docs)]
 
 mod access_key;
+mod delegation_token;
+mod digest_md5;
 mod scram;
 mod session_token;
 
@@ -27,11 +29,12 @@ use std::collections::BTreeMap;
 
 use argon2::{Argon2, Params, PasswordHash, PasswordHasher, PasswordVerifier, password_hash::SaltString};
 use core_types::{from_hex, hex_digits};
-use md5::Md5;
 use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 
 pub use access_key::{ACCESS_KEY, AccessKey, new_access_key};
+pub use delegation_token::{DelegationToken, HADOOP_KEY};
+pub use digest_md5::{DigestResponse, DigestService};
 pub use scram::{ScramExchange, ScramMechanism, ScramVerifier};
 pub use session_token::SessionToken;
 
@@ -50,9 +53,6 @@ pub const CERTIFICATE: &str = "certificate";
 /// Maximum length of a password in bytes. Longer passwords match no verifier.
 pub const MAX_PASSWORD_BYTES: usize = 1024;
 
-/// The realm of ZooKeeper's servers, which is part of the DIGEST-MD5 key.
-const SASL_REALM: &[u8] = b":zk-sasl-md5:";
-
 /// Characters of new passwords. Characters that look alike in some fonts are missing.
 const PASSWORD_CHARACTERS: &[u8] = b"abcdefghijkmnopqrstuvwxyzABCDEFGHJKLMNPQRSTUVWXYZ23456789";
 
@@ -63,14 +63,10 @@ pub fn password_verifiers(name: &str, password: &str, random: [u8; 16]) -> BTree
     let salt = SaltString::encode_b64(&random).expect("a salt may have 16 bytes");
     let hash = Argon2::default().hash_password(password.as_bytes(), &salt);
     let hash = hash.expect("the default parameters are valid").to_string();
-    let key = Md5::digest([sasl_text(name).as_slice(), SASL_REALM, &sasl_text(password)].concat());
+    let key = hex_digits(&DigestService::ZOOKEEPER.key(name, password)).collect();
     let scram = ScramMechanism::ALL
         .map(|mechanism| ScramVerifier::of_password(mechanism, password, &random).encode());
-    PASSWORD_KINDS
-        .map(str::to_owned)
-        .into_iter()
-        .zip([hash, format!("{key:x}")].into_iter().chain(scram))
-        .collect()
+    PASSWORD_KINDS.map(str::to_owned).into_iter().zip([hash, key].into_iter().chain(scram)).collect()
 }
 
 /// Returns whether `verifier`, which is of the kind [`PASSWORD`], belongs to `password`. A verifier whose check would
@@ -137,13 +133,6 @@ pub fn matches_token(verifier: &str, token: &str) -> bool {
 /// Returns the key that a verifier of the kind [`DIGEST_MD5`] contains: the MD5 hash of `NAME:zk-sasl-md5:PASSWORD`.
 pub fn digest_md5_key(verifier: &str) -> Option<[u8; 16]> {
     from_hex(verifier)?.try_into().ok()
-}
-
-/// Returns the bytes of a name or password as DIGEST-MD5 hashes them: ISO 8859-1 if it has all the characters,
-/// otherwise UTF-8 (RFC 2831, section 2.1.2.1).
-fn sasl_text(text: &str) -> Vec<u8> {
-    let latin: Option<Vec<u8>> = text.chars().map(|character| u8::try_from(character).ok()).collect();
-    latin.unwrap_or_else(|| text.as_bytes().to_vec())
 }
 
 #[cfg(test)]

@@ -27,8 +27,8 @@ use std::{
 use api::{Authorizer, Login, Principal, Role, Schema};
 use core_types::{Error, RoleId};
 use credentials::{
-    CERTIFICATE, DIGEST_MD5, MAX_PASSWORD_BYTES, PASSWORD, ScramExchange, ScramMechanism, ScramVerifier,
-    SessionToken, TOKEN,
+    CERTIFICATE, DIGEST_MD5, DelegationToken, DigestResponse, MAX_PASSWORD_BYTES, PASSWORD, ScramExchange,
+    ScramMechanism, ScramVerifier, SessionToken, TOKEN,
 };
 use runtime::{Clock, Entropy, compute, time};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -316,6 +316,26 @@ impl Authenticator {
             (is_valid(&key.unwrap_or_default()) && key.is_some()).then_some(())
         };
         Ok(self.log_in_with_proof(origin, name, DIGEST_MD5, check).await?.0)
+    }
+
+    /// Checks a SASL DIGEST-MD5 exchange whose name is a [`DelegationToken`]. Returns the login, and the last message of
+    /// the server.
+    ///
+    /// # Errors
+    /// If the token is wrong or has expired, if the role may not log in, or if too many logins have failed.
+    pub async fn log_in_with_delegation_token(
+        &self,
+        origin: ClientOrigin,
+        response: &DigestResponse,
+    ) -> Result<(Principal, String), LoginRefused> {
+        let token = DelegationToken::of_sasl_name(&response.name).ok_or_else(|| self.refuse(origin, ""))?;
+        let is_current = self.clock.wall_millis() < token.until_ms;
+        let check = |key: Option<&str>| {
+            // Without a key, the exchange is checked all the same, so that the answer takes as long.
+            let proof = response.verify(&token.digest_md5_key(key.unwrap_or_default()));
+            proof.filter(|_| is_current && key.is_some())
+        };
+        self.log_in_with_proof(origin, &token.owner, credentials::HADOOP_KEY, check).await
     }
 
     /// Answers the first message of a SCRAM login. Returns `None` if the message is not valid. All nodes must have the

@@ -46,6 +46,7 @@ mod http_server;
 mod limits;
 mod listener_context;
 mod memory_budget;
+mod memory_wait;
 mod outbox;
 mod protocol;
 mod request_task;
@@ -68,6 +69,7 @@ pub use http_server::{
 };
 pub use limits::ConnectionLimits;
 pub use memory_budget::MemoryBudget;
+pub use memory_wait::wait_for_memory;
 pub use outbox::{Outbox, Sealer};
 pub use protocol::{
     DataFolders, NodeLimits, ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup, ProtocolSpec,

@@ -31,6 +31,8 @@ pub struct ProtocolSpec {
     pub is_announced: bool,
     /// `true` if the protocol checks permissions on [`api::ResourceName::Data`]. Otherwise, they cannot be granted.
     pub has_data_permissions: bool,
+    /// `false` if the clients of the protocol cannot use TLS. Beyond loopback, the setting `tls` must then be `off`.
+    pub has_tls: bool,
     /// Returns a command with which a user can try the listener at this address.
     pub example: fn(SocketAddr) -> String,
     /// Reads the settings of the protocol. The server has read `tls`, and rejects what the protocol leaves unread.

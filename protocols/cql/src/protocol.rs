@@ -22,6 +22,7 @@ pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
     sends_urls: false,
     is_announced: true,
     has_data_permissions: false,
+    has_tls: true,
     example: |address| format!("cqlsh {} {}", address.ip(), address.port()),
     configure: |section, _| Ok(Box::new(Settings::read(section)?)),
 };

@@ -51,6 +51,7 @@ pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
     sends_urls: true,
     is_announced: false,
     has_data_permissions: false,
+    has_tls: true,
     example: |address| format!("etcdctl --endpoints={address} put greeting hello"),
     configure: |section, _| Ok(Box::new(Settings::read(section)?)),
 };

@@ -35,6 +35,7 @@ pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
     sends_urls: true,
     is_announced: false,
     has_data_permissions: true,
+    has_tls: true,
     example: |address| format!("echo hello | kcat -b {address} -P -t greetings"),
     configure: |section, node| Ok(Box::new(Settings::read(section, node)?)),
 };

@@ -27,6 +27,7 @@ pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
     sends_urls: false,
     is_announced: false,
     has_data_permissions: true,
+    has_tls: true,
     example: |address| format!("psql -h {} -p {} postgres", address.ip(), address.port()),
     configure: |section, _| Ok(Box::new(Settings::read(section)?)),
 };

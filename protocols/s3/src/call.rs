@@ -3,8 +3,8 @@
 use std::{sync::Arc, time::Duration};
 
 use api::{
-    Action, ContentWriter, KeyInterval, OBJECTS, OBJECTS_GROUP, ObjectClient, ObjectName, Permission,
-    Principal, ResourceName, Store,
+    Action, ContentWriter, OBJECTS_GROUP, ObjectClient, ObjectName, Permission, Principal, ResourceName,
+    Store,
 };
 use bytes::Bytes;
 use core_types::{Error, MemoryReservation, MemoryShares};
@@ -30,8 +30,8 @@ const BATCH: (usize, usize) = (256 << 10, 64);
 const SMALL_BYTES: usize = 32 << 10;
 /// Memory of an upload or download of a large object, in bytes.
 const TRANSFER_MEMORY_BYTES: usize = 1 << 20;
-/// Number of attempts to reserve memory for a request, and the pause after each failed attempt.
-const MEMORY_WAITS: (u32, Duration) = (100, Duration::from_millis(20));
+/// Time for which a request waits for memory.
+const MEMORY_LIMIT: Duration = Duration::from_secs(2);
 /// Memory reserved per byte of an XML document, and the maximum, in bytes. Four bytes of XML can be a whole element.
 const DOCUMENT_MEMORY: (usize, usize) = (40, 24 << 20);
 /// User name under which anonymous clients share memory and threads if logins are required. No real user can have it.
@@ -152,30 +152,13 @@ impl Call {
 
     /// Works like [`Call::allow`], but reports no refusal to the audit log.
     pub(crate) fn has_permission(&self, permission: Permission, resource: &ResourceName) -> bool {
-        let store = &self.server.store;
-        let granted = |user| store.catalog.schema().access.permissions(user, resource);
-        store.authorizer.is_superuser(&self.principal)
-            || self.principal.user_name().is_some_and(|user| granted(user).contains(permission))
+        self.server.store.authorizer.has(&self.principal, permission, resource)
     }
 
     /// Returns whether the client has any permission on any key of a bucket. It may then know that the bucket exists.
     pub(crate) fn may_see(&self, bucket: &str) -> bool {
-        let (store, keys) = (&self.server.store, KeyInterval::prefix(format!("{bucket}/").as_bytes()));
-        let is_before = |start: &Vec<u8>, end: &Option<Vec<u8>>| end.as_ref().is_none_or(|end| start < end);
-        let overlaps = |resource: &ResourceName| {
-            matches!(resource, ResourceName::Data(protocol, it)
-                if protocol == OBJECTS && is_before(&it.start, &keys.end) && is_before(&keys.start, &it.end))
-        };
-        let has_any = |user| {
-            store
-                .catalog
-                .schema()
-                .access
-                .with_memberships(user)
-                .iter()
-                .any(|role| role.grants.keys().any(overlaps))
-        };
-        store.authorizer.is_superuser(&self.principal) || self.principal.user_name().is_some_and(has_any)
+        let all = ObjectName { bucket: bucket.to_owned(), key: String::new() }.prefix_resource();
+        self.server.store.authorizer.has_any_within(&self.principal, &all)
     }
 
     /// Returns whether the bucket's policy allows an action to everyone. A missing bucket allows nothing.
@@ -212,14 +195,8 @@ impl Call {
     /// Reserves memory, and waits up to two seconds for it.
     pub(crate) async fn reserve(&mut self, bytes: usize) -> Outcome<MemoryReservation> {
         let pool = self.server.memory.of(self.user());
-        for _ in 0..MEMORY_WAITS.0 {
-            if let Some(reservation) = pool.try_reserve(bytes) {
-                return Ok(reservation);
-            }
-            runtime::time::sleep(MEMORY_WAITS.1).await;
-        }
-        metrics::counter!("holdfast_refused_total", "why" => "transfers").increment(1);
-        Err(Code::SlowDown.with("Please reduce your request rate."))
+        let reserved = protocol_common::wait_for_memory(&pool, bytes, MEMORY_LIMIT).await;
+        reserved.ok_or_else(|| Code::SlowDown.with("Please reduce your request rate."))
     }
 
     /// Reserves memory until the end of the call.

@@ -142,6 +142,7 @@ impl From<ObjectError> for Failure {
             ObjectError::NoBucketLock => Code::InvalidRequest.with("Bucket is missing Object Lock Configuration"),
             ObjectError::LockNeedsVersions => Code::InvalidBucketState
                 .with("Versioning must be 'Enabled' on the bucket to apply a Object Lock configuration"),
+            ObjectError::File(_, message) => Code::InvalidRequest.with(message),
             ObjectError::Store(error) => error.into(),
         }
     }

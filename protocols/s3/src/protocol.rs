@@ -19,6 +19,7 @@ pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
     sends_urls: true,
     is_announced: false,
     has_data_permissions: false,
+    has_tls: true,
     example: |address| format!("aws --endpoint-url http://{address} --no-sign-request s3 ls"),
     configure: |section, _| {
         let mut settings = Settings { transfer_bytes: 256 << 20, connections: ConnectionLimits::default() };

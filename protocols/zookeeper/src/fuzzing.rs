@@ -6,13 +6,13 @@ use std::sync::LazyLock;
 use api::StateChanges;
 use bytes::Bytes;
 use core_types::{Error, from_hex};
+use credentials::{DigestResponse, DigestService};
 use protocol_common::{certificate_subject, is_distinguished_name};
 use runtime::{Clock, Entropy, fuzz_inputs::FuzzTarget};
 
 use crate::{
     Settings,
     ops::OPERATIONS,
-    sasl::DigestResponse,
     testing::{MemoryState, TestServer, client::*, test_connection::TestConnection},
     transaction::Transaction,
     wire::{
@@ -428,7 +428,9 @@ fn sasl_responses() -> Vec<Vec<u8>> {
 /// Decodes a client's response to a SASL challenge. A response must not be valid for two different keys. Returns `true`
 /// if the bytes are a response.
 pub fn sasl(bytes: &[u8]) -> bool {
-    let Some(response) = DigestResponse::parse(bytes, SASL_NONCE.to_owned()) else { return false };
+    let Some(response) = DigestResponse::parse(DigestService::ZOOKEEPER, bytes, SASL_NONCE.to_owned()) else {
+        return false;
+    };
     let is_valid = |key: u8| response.verify(&[key; 16]).is_some();
     assert!(!is_valid(0) || !is_valid(1), "the role {:?} has two keys", response.name);
     true
@@ -491,5 +493,41 @@ mod tests {
                 restore(&state);
             }
         }
+    }
+
+    fn parse_sasl(token: &str) -> Option<DigestResponse> {
+        DigestResponse::parse(DigestService::ZOOKEEPER, token.as_bytes(), SASL_NONCE.to_owned())
+    }
+
+    #[test]
+    fn sasl_responses_of_known_clients_are_valid() {
+        let key = DigestService::ZOOKEEPER.key("jaasuser", "jaas_password");
+        let proofs = ["331b34483317bf39ed18d402de6cbc84", "1243e48a7362969b3134d8b0269ed605"];
+        for (token, proof) in SASL_RESPONSES.into_iter().zip(proofs) {
+            let response = parse_sasl(token).expect("a valid response");
+            assert_eq!(response.name, "jaasuser");
+            assert_eq!(response.verify(&key), Some(format!("rspauth={proof}")));
+            assert_eq!(response.verify(&[0; 16]), None);
+        }
+    }
+
+    #[test]
+    fn sasl_responses_to_another_challenge_are_rejected() {
+        let valid = SASL_RESPONSES[1];
+        for (from, to) in [
+            (SASL_NONCE, "100102030405060708090a0b0c0d0e0f"),
+            ("nc=00000001", "nc=00000002"),
+            ("zookeeper/", "imap/"),
+            ("realm=\"zk-sasl-md5\"", "realm=\"\""),
+            ("qop=auth", "qop=auth-conf"),
+            ("qop=auth", "nc=00000001"),
+            ("cnonce=", "other="),
+            ("username=\"jaasuser\"", "username=\"jaasuser\"x"),
+        ] {
+            let changed = valid.replace(from, to);
+            assert_ne!(changed, valid);
+            assert!(parse_sasl(&changed).is_none(), "{changed}");
+        }
+        assert!(parse_sasl(&format!("{valid},x={}", "x".repeat(4096))).is_none());
     }
 }

@@ -11,6 +11,7 @@ use std::{
 use api::{Action, Completion, Principal, ResourceName};
 use bytes::{Buf, Bytes, BytesMut};
 use core_types::{MemoryReservation, is_injected};
+use credentials::{DigestResponse, DigestService};
 use protocol_common::{CloseReason, ConnectionContext, ConnectionHandler};
 use runtime::panics;
 
@@ -24,7 +25,6 @@ use crate::{
     errors::ErrorCode,
     four_letter_words::{self, CommandInput},
     ops::{self, Operation, OperationHandler},
-    sasl::{self, DigestResponse},
     transaction::{Transaction, TransactionKind},
     wire::{
         Frame, LENGTH_BYTES, frame,
@@ -295,13 +295,14 @@ impl ZkConnectionHandler {
         self.accept(header, Bytes::new(), now_ms);
     }
 
-    /// Handles a client's token in a SASL exchange ([`crate::sasl`]). An empty token begins an exchange.
+    /// Handles a client's token in a SASL exchange ([`DigestService`]). An empty token begins an exchange.
     fn on_sasl_token(&mut self, header: RequestHeader, token: &[u8], now_ms: u64) {
         let nonce = self.sasl_nonce.take();
         if token.is_empty() {
-            let nonce = sasl::new_nonce(&self.service().server.entropy);
+            let nonce =
+                core_types::hex_digits(&self.service().server.entropy.bytes::<16>()).collect::<String>();
             let mut record = Vec::new();
-            put_str(&mut record, &sasl::challenge(&nonce));
+            put_str(&mut record, &DigestService::ZOOKEEPER.challenge(&nonce));
             self.sasl_nonce = Some(nonce);
             return self.accept(header, record.into(), now_ms);
         }
@@ -311,7 +312,7 @@ impl ZkConnectionHandler {
         if nonce.is_none() && !self.service().has_roles() {
             return self.accept(header, Bytes::from_static(&NULL), now_ms);
         }
-        match nonce.and_then(|nonce| DigestResponse::parse(token, nonce)) {
+        match nonce.and_then(|nonce| DigestResponse::parse(DigestService::ZOOKEEPER, token, nonce)) {
             Some(response) => self.connection.log_in(header.xid, RoleCredentials::Sasl(response), now_ms),
             None => {
                 self.connection.count_failed_login();

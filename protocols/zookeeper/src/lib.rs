@@ -30,7 +30,6 @@ mod quota;
 mod replicated_state;
 mod request_stats;
 mod revocation;
-mod sasl;
 #[cfg(any(test, feature = "script"))]
 pub mod script;
 mod serve;

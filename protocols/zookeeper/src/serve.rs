@@ -41,6 +41,7 @@ pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
     sends_urls: false,
     is_announced: false,
     has_data_permissions: false,
+    has_tls: true,
     example: |address| format!("zkCli.sh -server {address}"),
     configure: |section, node| Ok(Box::new(Settings::read(section, node)?)),
 };

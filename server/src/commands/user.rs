@@ -12,6 +12,7 @@ use clap::Subcommand;
 use runtime::Entropy;
 use serde_json::{Value, json};
 
+use super::common::private_file::{remove_private_file, write_private_file};
 use super::common::{
     node_args::{NodeArgs, QueryArgs},
     node_client::NodeClient,
@@ -27,6 +28,9 @@ use crate::{
 const NEW_PASSWORD_VARIABLE: &str = "HOLDFAST_NEW_PASSWORD";
 /// Environment variable with the new access key of a user.
 const NEW_ACCESS_KEY_VARIABLE: &str = "HOLDFAST_NEW_ACCESS_KEY";
+
+/// Environment variable with the new key of a user's delegation tokens.
+const NEW_HADOOP_KEY_VARIABLE: &str = "HOLDFAST_NEW_HADOOP_KEY";
 
 /// Commands of `holdfast user`.
 #[derive(Debug, Subcommand)]
@@ -53,6 +57,11 @@ pub(crate) enum UserCommand {
     /// An earlier access key of the user is no longer valid. To keep a key from another S3 server, put it into the
     /// environment variable HOLDFAST_NEW_ACCESS_KEY; nothing is printed then. The node receives the secret itself.
     AccessKey(RoleArgs),
+    /// Write a file with which Hadoop's clients log in as a user.
+    ///
+    /// Clients find the file by the environment variable HADOOP_TOKEN_FILE_LOCATION. Earlier files of the user are no
+    /// longer valid. The key of the tokens is random, unless the environment variable HOLDFAST_NEW_HADOOP_KEY has one.
+    HadoopToken(HadoopTokenArgs),
     /// Let a user log in with a client certificate.
     Certificate(UserCertificateArgs),
     /// Remove a user. The user's connections end within a few seconds.
@@ -106,6 +115,22 @@ pub(crate) struct UserCertificateArgs {
     subject: String,
 }
 
+/// Arguments of `holdfast user hadoop-token`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct HadoopTokenArgs {
+    #[command(flatten)]
+    role_args: RoleArgs,
+    /// The new file. It must not exist.
+    file: PathBuf,
+    /// Number of days for which the token is valid.
+    #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u64).range(1..=36_500))]
+    days: u64,
+    /// A further address that clients use, as IP:PORT, or a further name service, as ha-hdfs:NAME. The token is always
+    /// valid for the present addresses of all nodes, and for the name service `holdfast`.
+    #[arg(long)]
+    service: Vec<String>,
+}
+
 /// Runs a command of `holdfast user`.
 pub(crate) fn user(command: &UserCommand) -> Result<(), ExitError> {
     match command {
@@ -127,6 +152,7 @@ pub(crate) fn user(command: &UserCommand) -> Result<(), ExitError> {
             print_secret(&format!("created a token of {}", options.name), &token)
         }
         UserCommand::AccessKey(options) => set_access_key(options),
+        UserCommand::HadoopToken(options) => write_hadoop_token(options),
         UserCommand::Certificate(options) => {
             let (name, subject) = (options.role_args.name.clone(), options.subject.clone());
             let verifier = (credentials::CERTIFICATE.to_owned(), subject);
@@ -177,6 +203,30 @@ fn set_access_key(options: &RoleArgs) -> Result<(), ExitError> {
     }
 }
 
+fn write_hadoop_token(options: &HadoopTokenArgs) -> Result<(), ExitError> {
+    let (name, client) = (&options.role_args.name, NodeClient::new(&options.role_args.node_args)?);
+    let key = passwords::provided(None, NEW_HADOOP_KEY_VARIABLE)?
+        .unwrap_or_else(|| credentials::new_token(Entropy::real().bytes()));
+    let nodes = client.get_json("/nodes")?;
+    let addresses = nodes["nodes"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter_map(|node| node["addresses"][hdfs::PROTOCOL.name].as_str());
+    let services =
+        addresses.chain(["ha-hdfs:holdfast"]).map(str::to_owned).chain(options.service.iter().cloned());
+    let services = Vec::from_iter(services.collect::<BTreeSet<_>>());
+    let now_ms = runtime::Clock::real().wall_millis();
+    let token = credentials::DelegationToken::new(name, now_ms, now_ms + options.days * 86_400_000);
+    // The file is written first, so that a wrong path does not end the user's earlier tokens.
+    write_private_file(&options.file, &token.file(&key, &services))?;
+    let changed =
+        client.change_access(&alter(name.clone(), [(credentials::HADOOP_KEY.to_owned(), key)].into()));
+    changed.inspect_err(|_| remove_private_file(&options.file))?;
+    eprintln!("wrote a token of {name} for {} days, and for {}", options.days, services.join(", "));
+    Ok(())
+}
+
 /// Prints a secret alone on standard output, and a message on standard error.
 fn print_secret(message: &str, secret: &str) -> Result<(), ExitError> {
     eprintln!("{message}. It is not shown again:");
@@ -211,6 +261,7 @@ fn logins(role: &Value) -> String {
         (credentials::TOKEN, "token"),
         (credentials::CERTIFICATE, "certificate"),
         (credentials::ACCESS_KEY, "access key"),
+        (credentials::HADOOP_KEY, "Hadoop token"),
     ];
     // Kafka's tools create users that have only these verifiers.
     let scram = credentials::ScramMechanism::ALL.map(|mechanism| (mechanism.kind(), mechanism.name()));

@@ -96,7 +96,7 @@ impl AccessRequest {
 fn check_kinds(verifiers: &BTreeMap<String, String>) -> Result<(), Error> {
     let kinds = [
         &credentials::PASSWORD_KINDS[..],
-        &[credentials::TOKEN, credentials::CERTIFICATE, credentials::ACCESS_KEY],
+        &[credentials::TOKEN, credentials::CERTIFICATE, credentials::ACCESS_KEY, credentials::HADOOP_KEY],
     ]
     .concat();
     if verifiers

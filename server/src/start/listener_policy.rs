@@ -1,8 +1,8 @@
 //! Decides what the listeners of the client protocols demand: a login, and TLS.
 //!
 //! On loopback addresses, nothing is demanded unless the settings say so. On other addresses, clients must log in and
-//! use TLS, because clients of every protocol may send their passwords as plain text. The option `--insecure` lifts
-//! this rule.
+//! use TLS, because clients of every protocol may send their passwords as plain text. A protocol without TLS needs the
+//! setting `tls = "off"` there. The option `--insecure` lifts these rules.
 
 use std::{collections::BTreeMap, net::SocketAddr, path::PathBuf};
 
@@ -34,6 +34,13 @@ impl ListenerPolicy {
         let (mut tls, mut exposed) = (BTreeMap::new(), BTreeMap::new());
         for protocol in Protocol::all() {
             let setting = settings.tls(protocol);
+            let (name, needed) =
+                (protocol.name(), if protocol.has_tls() { TlsSetting::Required } else { TlsSetting::Off });
+            if !protocol.has_tls() && setting.is_some_and(|setting| setting != needed) {
+                return Err(invalid_setting(format!(
+                    "{name}.tls must be `off`, because its clients cannot use TLS"
+                )));
+            }
             let address = listeners::listen_address_of(options, protocol);
             // The protocol `node` may listen anywhere, because it authenticates peers with certificates.
             let is_exposed = |address: &SocketAddr| {
@@ -43,8 +50,14 @@ impl ListenerPolicy {
                 tls.insert(protocol, setting.unwrap_or(TlsSetting::Off));
                 continue;
             };
-            let name = protocol.name();
-            if setting.is_some_and(|setting| setting != TlsSetting::Required) {
+            if !protocol.has_tls() && setting.is_none() {
+                let why = format!(
+                    "its clients cannot use TLS, so whoever can read the traffic can read and change their data. To accept \
+                     this, set {name}.tls to `off`. Clients must still log in"
+                );
+                return Err(insecure(protocol, address, &why));
+            }
+            if setting.is_some_and(|setting| setting != needed) {
                 let why =
                     format!("clients could send passwords without encryption; set {name}.tls to `required`");
                 return Err(insecure(protocol, address, &why));
@@ -52,7 +65,7 @@ impl ListenerPolicy {
             if settings.requires_login() == Some(false) {
                 return Err(insecure(protocol, address, "auth.required is false; remove this setting"));
             }
-            tls.insert(protocol, TlsSetting::Required);
+            tls.insert(protocol, needed);
             exposed.insert(protocol, address);
         }
         let requires_login = settings.requires_login().unwrap_or(!exposed.is_empty());
@@ -124,6 +137,18 @@ mod tests {
         let line = ["start"].into_iter().chain(arguments.split_whitespace());
         let options = StartArgs::try_parse_from(line).expect(arguments);
         ListenerPolicy::new(&options, &Settings::read(None, &options.settings())?)
+    }
+
+    #[test]
+    fn a_protocol_without_tls_needs_a_setting_and_logins_beyond_loopback() {
+        let error = policy("--listen hdfs=10.0.0.1:8020").expect_err("the lack of TLS is not accepted");
+        assert!(error.exit == ExitReason::Insecure && error.message.contains("set hdfs.tls to `off`"));
+        let accepted = policy("--listen hdfs=10.0.0.1:8020 --set hdfs.tls=off").expect("a valid policy");
+        assert!(accepted.requires_login && accepted.first_with_tls().is_none());
+        assert_eq!(
+            policy("--set hdfs.tls=required").expect_err("there is no TLS").exit,
+            ExitReason::Settings
+        );
     }
 
     #[test]

@@ -28,6 +28,7 @@ pub(crate) static PROTOCOL: ProtocolSpec = ProtocolSpec {
     sends_urls: true,
     is_announced: false,
     has_data_permissions: true,
+    has_tls: true,
     example: |address| format!("curl --data hello http://{address}/greeting"),
     configure: |section, _| {
         let mut settings = Settings { ttl_ms: 60_000 };

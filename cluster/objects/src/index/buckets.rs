@@ -23,6 +23,11 @@ pub(crate) fn list(transaction: &IndexTransaction) -> IndexResult<Vec<BucketInfo
 }
 
 pub(crate) fn create(transaction: &mut IndexTransaction, name: &str) -> IndexResult<()> {
+    add(transaction, name, transaction.new_id()).map(drop)
+}
+
+/// Creates a bucket whose root is the directory `root`.
+pub(super) fn add(transaction: &mut IndexTransaction, name: &str, root: u128) -> IndexResult<Bucket> {
     if transaction.get::<Bucket>(&records::bucket(name))?.is_some() {
         return Err(ObjectError::BucketExists.into());
     }
@@ -37,7 +42,9 @@ pub(crate) fn create(transaction: &mut IndexTransaction, name: &str) -> IndexRes
         versioning: Versioning::Off,
         lock: None,
     };
-    transaction.put(records::bucket(name), &Bucket { info, root: transaction.new_id() })
+    let bucket = Bucket { info, root, directory: None };
+    transaction.put(records::directory_link(root), &Bytes::from(records::bucket(name)))?;
+    transaction.put(records::bucket(name), &bucket).map(|()| bucket)
 }
 
 /// Takes a step in the deletion of an empty bucket. Returns `false` if it has only aborted some uploads.
@@ -48,15 +55,22 @@ pub(crate) fn delete(transaction: &mut IndexTransaction, name: &str) -> IndexRes
         return Err(ObjectError::BucketNotEmpty.into());
     }
     if let Some((_, upload)) = transaction.records::<MultipartUpload>(&all_uploads, &[], 1)?.pop() {
-        return uploads::abort(transaction, &bucket, &upload.key, upload.id).map(|()| false);
+        return uploads::abort(transaction, bucket.root, &upload.key, upload.id).map(|()| false);
     }
     transaction.check_prefix(&entries);
     transaction.check_prefix(&all_uploads);
+    remove(transaction, &bucket).map(|()| true)
+}
+
+/// Removes a bucket and its settings. Its entries and uploads stay.
+pub(super) fn remove(transaction: &mut IndexTransaction, bucket: &Bucket) -> IndexResult<()> {
+    let name = &bucket.info.name;
+    transaction.delete(records::directory_link(bucket.root))?;
     transaction.delete_prefix(&records::document(bucket.root, ""), usize::MAX)?;
     transaction.delete(records::rules(name))?;
     let count: u64 = transaction.get(BUCKET_COUNT)?.unwrap_or(0);
     transaction.put(BUCKET_COUNT, &count.saturating_sub(1))?;
-    transaction.delete(records::bucket(name)).map(|()| true)
+    transaction.delete(records::bucket(name))
 }
 
 pub(crate) fn change(

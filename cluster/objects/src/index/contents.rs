@@ -3,6 +3,8 @@
 //! A content that loses a use stays in a queue for some time, so that running reads can finish. Inline content needs no
 //! such time, because a reader gets it together with its version.
 
+use std::ops::Range;
+
 use api::{ObjectContent, ObjectError, ObjectPart};
 use core_types::Error;
 
@@ -56,7 +58,7 @@ pub(super) fn open(transaction: &IndexTransaction, id: u128, size: u64) -> Index
     Ok(ObjectContent::Stored(id))
 }
 
-fn layout_of(transaction: &IndexTransaction, id: u128) -> IndexResult<Layout> {
+pub(super) fn layout_of(transaction: &IndexTransaction, id: u128) -> IndexResult<Layout> {
     Ok(transaction
         .get::<Content>(&records::content(id))?
         .filter(|it| it.uses > 0)
@@ -68,28 +70,50 @@ fn deleted() -> Error {
     Error::not_found("the object was deleted while it was being read")
 }
 
-/// Returns the part of a content that contains the byte `offset`, and the offset at which this part begins.
-pub(crate) fn locate(transaction: &IndexTransaction, id: u128, offset: u64) -> IndexResult<(u64, Layout)> {
-    let layout = layout_of(transaction, id)?;
-    if !matches!(layout, Layout::Parts) {
-        return Ok((0, layout));
+/// Returns the layout without parts that has the byte `offset` of a content, and the range of the content that it begins.
+pub(crate) fn locate(
+    transaction: &IndexTransaction,
+    mut id: u128,
+    offset: u64,
+) -> IndexResult<(Range<u64>, Layout)> {
+    let mut range = 0..u64::MAX;
+    loop {
+        let layout = layout_of(transaction, id)?;
+        let size = match &layout {
+            Layout::Inline(bytes) => bytes.len() as u64,
+            Layout::Chunks(chunks) => chunks.iter().map(|(_, size)| size).sum(),
+            Layout::Parts | Layout::Extents { .. } => {
+                let (prefix, from) =
+                    (records::content_parts(id), records::content_part(id, offset - range.start + 1, 0));
+                let (key, part) =
+                    transaction.records::<ObjectPart>(&prefix, &from, 1)?.pop().ok_or_else(deleted)?;
+                let end =
+                    range.start + key[prefix.len()..].first_chunk().map_or(0, |end| u64::from_be_bytes(*end));
+                (id, range) = (part.content, end.saturating_sub(part.size)..end.min(range.end));
+                continue;
+            }
+        };
+        range.end = range.end.min(range.start + size);
+        return if range.contains(&offset) { Ok((range, layout)) } else { Err(deleted().into()) };
     }
-    let (prefix, from) = (records::content_parts(id), records::content_part(id, offset + 1, 0));
-    let (key, part) = transaction.records::<ObjectPart>(&prefix, &from, 1)?.pop().ok_or_else(deleted)?;
-    let end = key[prefix.len()..].first_chunk().map_or(0, |end| u64::from_be_bytes(*end));
-    Ok((end.saturating_sub(part.size), layout_of(transaction, part.content)?))
 }
 
 pub(crate) fn parts(transaction: &IndexTransaction, id: u128) -> IndexResult<Vec<ObjectPart>> {
-    layout_of(transaction, id)?;
+    if !matches!(layout_of(transaction, id)?, Layout::Parts) {
+        return Ok(Vec::new());
+    }
     let parts = transaction.records(&records::content_parts(id), &[], usize::MAX)?;
     Ok(parts.into_iter().map(|(_, part)| part).collect())
 }
 
 /// Ends the use of a content by a version.
 pub(super) fn release_version(transaction: &mut IndexTransaction, stored: &StoredVersion) -> IndexResult<()> {
-    let Some(id) = stored.content else { return Ok(()) };
-    match open(transaction, id, stored.version.size)? {
+    stored.content.map_or(Ok(()), |id| release_one(transaction, id, stored.version.size))
+}
+
+/// Ends a use of `size` bytes of a content. Inline content has only one use, and is deleted at once.
+pub(super) fn release_one(transaction: &mut IndexTransaction, id: u128, size: u64) -> IndexResult<()> {
+    match open(transaction, id, size)? {
         ObjectContent::Inline(_) => transaction.delete(records::content(id)),
         ObjectContent::Stored(_) => release(transaction, &[id]),
     }
@@ -138,7 +162,7 @@ fn end_use(transaction: &mut IndexTransaction, id: u128, removed: &RemovedNodes)
         Layout::Chunks(chunks) => {
             chunks.iter().try_for_each(|(chunk, _)| copies::remove(transaction, *chunk, removed))?
         }
-        Layout::Parts => {
+        Layout::Parts | Layout::Extents { .. } => {
             let parts = transaction.records::<ObjectPart>(&records::content_parts(id), &[], RELEASE_BATCH)?;
             if !parts.is_empty() {
                 parts.iter().try_for_each(|(key, _)| transaction.delete(&key[..]))?;

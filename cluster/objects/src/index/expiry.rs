@@ -139,7 +139,7 @@ fn expire_uploads(
         }
         next = Some([&key[..], &[0]].concat());
         if is_due(transaction.now_us, upload.created_us, rule.upload_days) {
-            uploads::abort(transaction, bucket, &upload.key, upload.id)?;
+            uploads::abort(transaction, bucket.root, &upload.key, upload.id)?;
             break;
         }
     }

@@ -25,13 +25,13 @@ const BUCKET: &str = "bucket";
 const DAY_US: u64 = 86_400_000_000;
 
 /// An index with one bucket.
-struct Fixture {
-    index: Index,
-    clock: Clock,
+pub(super) struct Fixture {
+    pub(super) index: Index,
+    pub(super) clock: Clock,
 }
 
 impl Fixture {
-    async fn new() -> Fixture {
+    pub(super) async fn new() -> Fixture {
         let (clock, entropy) = (Clock::simulated(100 * DAY_US + 1), Entropy::seeded(1));
         let kv = KvStore::new(clock.clone(), entropy.clone(), kv::Settings::default());
         let store = kv::testing::store_of(kv.state_machine());
@@ -41,7 +41,7 @@ impl Fixture {
         fixture
     }
 
-    async fn run<T: Send + 'static>(
+    pub(super) async fn run<T: Send + 'static>(
         &self,
         body: impl Fn(&mut IndexTransaction) -> IndexResult<T> + Send + Sync + 'static,
     ) -> T {
@@ -52,7 +52,7 @@ impl Fixture {
         self.run(move |it| buckets::change(it, BUCKET, std::slice::from_ref(&change))).await;
     }
 
-    async fn put(&self, key: &str) -> VersionId {
+    pub(super) async fn put(&self, key: &str) -> VersionId {
         let name = ObjectName { bucket: BUCKET.to_owned(), key: key.to_owned() };
         let write = ObjectWrite { name, description: Default::default(), conditions: Default::default() };
         let put = move |it: &mut IndexTransaction| {

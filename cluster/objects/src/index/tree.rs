@@ -1,4 +1,4 @@
-//! Stores keys as paths in a tree of directories, so that a file system can later rename a directory in one step.
+//! Stores keys as paths in a tree of directories, so that a file system can rename a directory in one step.
 //!
 //! The key `a/b/c` has the names `a/`, `b/` and `c`. The key `a/` has the names `a/` and an empty one. A name has a
 //! slash only at its end, so a depth-first walk finds the keys in the order of their bytes. A directory exists as long
@@ -45,11 +45,17 @@ pub(super) fn create(transaction: &mut IndexTransaction, root: u128, key: &str) 
             Some(child) => child,
             None => {
                 let child = transaction.new_id();
-                transaction.put(entry, &child).map(|()| child)?
+                link(transaction, entry, child).map(|()| child)?
             }
         };
     }
     Ok(records::entry(directory, name))
+}
+
+/// Stores the entry of a directory, and the record that leads from the directory back to this entry.
+pub(super) fn link(transaction: &mut IndexTransaction, entry: Vec<u8>, directory: u128) -> IndexResult<()> {
+    transaction.put(records::directory_link(directory), &Bytes::copy_from_slice(&entry))?;
+    transaction.put(entry, &directory)
 }
 
 /// Removes the object with this path, and the directories that become empty.
@@ -65,6 +71,7 @@ pub(super) fn remove(transaction: &mut IndexTransaction, path: &[Vec<u8>]) -> In
             break;
         }
         transaction.check_prefix(&entry[..NAME_AT]);
+        transaction.delete(records::directory_link(records::id_in(entry)))?;
     }
     Ok(())
 }

@@ -25,11 +25,11 @@ pub(crate) fn create(
 /// Returns an upload. The commit fails if another transaction ends the upload first.
 pub(crate) fn find(
     transaction: &mut IndexTransaction,
-    bucket: &Bucket,
+    root: u128,
     key: &str,
     id: UploadId,
 ) -> IndexResult<MultipartUpload> {
-    Ok(transaction.get_checked(&records::upload(bucket.root, key, id))?.ok_or(ObjectError::NoUpload)?)
+    Ok(transaction.get_checked(&records::upload(root, key, id))?.ok_or(ObjectError::NoUpload)?)
 }
 
 /// Returns up to `limit` parts with numbers above `after`.
@@ -63,12 +63,12 @@ pub(crate) fn put_part(
 /// Completes a multipart upload: joins the `chosen` parts into one content record, and returns its id.
 pub(crate) fn complete(
     transaction: &mut IndexTransaction,
-    bucket: &Bucket,
+    root: u128,
     key: &str,
     id: UploadId,
     chosen: &[ObjectPart],
 ) -> IndexResult<u128> {
-    let mut unused = end(transaction, bucket, key, id)?;
+    let mut unused = end(transaction, root, key, id)?;
     if !chosen.iter().all(|part| unused.remove(&part.number) == Some(part.content)) {
         return Err(ObjectError::PartChanged.into());
     }
@@ -78,23 +78,23 @@ pub(crate) fn complete(
 
 pub(crate) fn abort(
     transaction: &mut IndexTransaction,
-    bucket: &Bucket,
+    root: u128,
     key: &str,
     id: UploadId,
 ) -> IndexResult<()> {
-    let unused = end(transaction, bucket, key, id)?;
+    let unused = end(transaction, root, key, id)?;
     contents::release(transaction, &Vec::from_iter(unused.into_values()))
 }
 
 /// Deletes an upload and its parts. Returns the content of each part, by the part's number.
 fn end(
     transaction: &mut IndexTransaction,
-    bucket: &Bucket,
+    root: u128,
     key: &str,
     id: UploadId,
 ) -> IndexResult<BTreeMap<u32, u128>> {
-    find(transaction, bucket, key, id)?;
-    transaction.delete(records::upload(bucket.root, key, id))?;
+    find(transaction, root, key, id)?;
+    transaction.delete(records::upload(root, key, id))?;
     transaction.check_prefix(&records::upload_parts(id));
     let parts = parts(transaction, id, 0, usize::MAX)?;
     parts.iter().try_for_each(|part| transaction.delete(records::upload_part(id, part.number)))?;

@@ -152,7 +152,7 @@ fn add(
         Versioning::Off | Versioning::Suspended => VersionId::NULL,
     };
     let mut older_null_us = None;
-    if let Some(Entry { newest, older_null_us: before }) = entry {
+    if let Some(Entry { newest, older_null_us: before, .. }) = entry {
         older_null_us = before;
         if let Some(time_us) = older_null_us.take_if(|_| id == VersionId::NULL) {
             let older_key = records::older_version(&key, time_us);
@@ -177,7 +177,8 @@ fn add(
         is_delete_marker: content.is_none(),
         description,
     };
-    let entry = Entry { newest: StoredVersion { version, content }, older_null_us };
+    let entry =
+        Entry { newest: StoredVersion { version, content }, older_null_us, attributes: None, lease: None };
     transaction.put(key, &entry)?;
     Ok(entry.newest.version)
 }

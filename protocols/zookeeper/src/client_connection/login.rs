@@ -7,6 +7,7 @@ use std::sync::{Arc, atomic::Ordering};
 
 use api::{Login, Principal};
 use bytes::Bytes;
+use credentials::DigestResponse;
 use protocol_common::ClientOrigin;
 
 use super::{ClientConnection, RequestStep};
@@ -15,7 +16,6 @@ use crate::{
     auth::ConnectionIds,
     errors::ErrorCode,
     lost_permissions::has_lost,
-    sasl::DigestResponse,
     wire::{jute::put_buffer, reply},
 };
 

@@ -9,7 +9,7 @@ use core_types::RoleId;
 use super::{client::*, *};
 use crate::{
     fuzzing::lively, lost_permissions::has_lost, ops::OPERATIONS,
-    revocation::close_sessions_of_revoked_users, sasl, wire::request::opcode,
+    revocation::close_sessions_of_revoked_users, wire::request::opcode,
 };
 
 /// A minimal certificate with the subject `CN=client`.
@@ -86,7 +86,10 @@ fn log_in_with_sasl(client: &mut Client, password: &str) {
     client.request(opcode::SASL, &[0; 4]);
     let challenge = client.receive().remove(0);
     let nonce = &challenge.split("nonce=").nth(1).unwrap()[2..34];
-    client.request(opcode::SASL, &text(&sasl::tests::respond(nonce, "client", password)));
+    client.request(
+        opcode::SASL,
+        &text(&credentials::DigestService::ZOOKEEPER.respond(nonce, "client", password)),
+    );
 }
 
 /// Sends every operation on a connection of its own. Returns the names of those that are answered with `error`.

@@ -23,3 +23,10 @@ pub(crate) fn write_private_file(file: &Path, bytes: &[u8]) -> Result<(), ExitEr
     });
     written.map_err(|error| ExitError::new(ExitReason::System, format!("{}: {error}", file.display())))
 }
+
+/// Removes a file that [`write_private_file`] has created for a command that has then failed.
+#[allow(clippy::disallowed_methods, reason = "a file that the user names, outside any data directory")]
+pub(crate) fn remove_private_file(file: &Path) {
+    // The command reports its own failure, and the file's secret is of no use.
+    let _ = std::fs::remove_file(file);
+}

@@ -16,7 +16,7 @@ use crate::{
         cluster::{Cluster, LIMIT, await_health, tool},
         eventually, http,
         probes::{Probes, SMALL, client_protocols, selected_protocols},
-        users::{ADMIN, PASSWORD, add_access_key, operate},
+        users::{ADMIN, PASSWORD, add_keys, operate},
     },
     need_python,
 };
@@ -47,7 +47,7 @@ fn the_costliest_requests_of_one_protocol_delay_no_other() {
     for user in ["ungranted", "granted"] {
         operate(node, &["user", "add", user]);
     }
-    [ADMIN, "ungranted", "granted"].iter().for_each(|user| add_access_key(node, user));
+    [ADMIN, "ungranted", "granted"].iter().for_each(|user| add_keys(node, user));
     for resource in ALL_DATA {
         operate(node, &["grant", "granted", "all", resource]);
     }

@@ -20,6 +20,7 @@ mod example_programs;
 mod example_protocol;
 mod floods;
 mod harness;
+mod hdfs;
 mod isolation;
 mod join;
 mod kafka;

@@ -22,7 +22,7 @@ use crate::{
         root,
         server::can_mount,
         skip,
-        users::{ADMIN, add_access_key, operate},
+        users::{ADMIN, add_keys, operate},
     },
     need_python,
 };
@@ -135,7 +135,7 @@ fn a_dropped_user_loses_its_connections_and_locks() {
     let cluster = three_nodes("promise-dropped", ServerOptions::requires_login);
     let [mut admin, mut ann] = [ADMIN, "ann"].map(|user| {
         operate(&cluster.nodes[0], &["user", "add", user, "--superuser"]);
-        add_access_key(&cluster.nodes[0], user);
+        add_keys(&cluster.nodes[0], user);
         Probes::start(&selected_protocols(), &cluster.nodes[1..], Some(user))
     });
     ann.write_megabytes(megabytes());

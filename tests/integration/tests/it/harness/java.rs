@@ -7,6 +7,11 @@ pub(crate) fn jars() -> Option<PathBuf> {
     super::optional_clients("java", "-version", "HOLDFAST_JAVA", "target/java/lib")
 }
 
+/// Works like [`jars`], for Hadoop's client.
+pub(crate) fn hadoop_jars() -> Option<PathBuf> {
+    super::optional_clients("java", "-version", "HOLDFAST_HADOOP", "target/hadoop/lib")
+}
+
 /// Returns a `java` command with all jars on its class path.
 pub(crate) fn java(jars: &std::path::Path) -> Command {
     let mut command = Command::new("java");

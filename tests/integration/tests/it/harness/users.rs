@@ -54,6 +54,21 @@ pub(crate) fn add_access_key(server: &Server, user: &str) {
     assert!(output.status.success(), "{}", text(&output));
 }
 
+/// Writes a file with a token of `user` for HDFS, and returns its path. The key of the token is [`PASSWORD`].
+pub(crate) fn add_hadoop_token(server: &Server, user: &str) -> std::path::PathBuf {
+    let file = server.scratch().join(format!("{user}.token"));
+    let mut command = operator(server, &["user", "hadoop-token", user, file.to_str().unwrap()]);
+    let output = command.env("HOLDFAST_NEW_HADOOP_KEY", PASSWORD).output().unwrap();
+    assert!(output.status.success(), "{}", text(&output));
+    file
+}
+
+/// Lets `user` log in with the protocols that accept no password.
+pub(crate) fn add_keys(server: &Server, user: &str) {
+    add_access_key(server, user);
+    add_hadoop_token(server, user);
+}
+
 /// Returns everything that a command has printed.
 pub(crate) fn text(output: &Output) -> String {
     String::from_utf8_lossy(&[&output.stdout[..], &output.stderr].concat()).into_owned()

@@ -1,4 +1,4 @@
-//! Decodes and checks logins with SASL's mechanism DIGEST-MD5 (RFC 2831), in the form that ZooKeeper's servers use.
+//! Decodes and checks logins with SASL's mechanism DIGEST-MD5 (RFC 2831) for ZooKeeper and Hadoop.
 //!
 //! ```text
 //! client    an empty token
@@ -15,14 +15,6 @@ use std::collections::BTreeMap;
 
 use core_types::hex_digits;
 use md5::{Digest, Md5};
-use runtime::Entropy;
-
-/// The realm of all ZooKeeper servers. Java's clients have this name built in. The crate `credentials` computes the
-/// keys for this realm.
-const REALM: &str = "zk-sasl-md5";
-
-/// Name of the service for which the client computes its response.
-const DIGEST_URI: &str = "zookeeper/zk-sasl-md5";
 
 /// Number of times that the client has used the nonce, as it appears in the hashes. Each nonce is valid once.
 const NONCE_COUNT: &str = "00000001";
@@ -30,19 +22,53 @@ const NONCE_COUNT: &str = "00000001";
 /// Maximum length of a client's response, in bytes. RFC 2831 has the same limit.
 const MAX_RESPONSE_BYTES: usize = 4096;
 
-pub(crate) fn new_nonce(entropy: &Entropy) -> String {
-    hex_digits(&entropy.bytes::<16>()).collect()
+/// Names a service. Both names are part of the hashes.
+#[derive(Clone, Copy, Debug)]
+pub struct DigestService {
+    realm: &'static str,
+    uri: &'static str,
 }
 
-/// Returns the server's first token.
-pub(crate) fn challenge(nonce: &str) -> String {
-    format!("realm=\"{REALM}\",nonce=\"{nonce}\",qop=\"auth\",charset=utf-8,algorithm=md5-sess")
+impl DigestService {
+    /// The names that ZooKeeper's Java clients have built in. Verifiers of passwords have this realm.
+    pub const ZOOKEEPER: DigestService = DigestService { realm: "zk-sasl-md5", uri: "zookeeper/zk-sasl-md5" };
+
+    /// The names with which Hadoop's clients prove that they have a token.
+    pub const HADOOP: DigestService = DigestService { realm: "default", uri: "/default" };
+
+    /// Returns the server's first token. `nonce` must be random, and new for each login.
+    pub fn challenge(self, nonce: &str) -> String {
+        format!("realm=\"{}\",nonce=\"{nonce}\",qop=\"auth\",charset=utf-8,algorithm=md5-sess", self.realm)
+    }
+
+    /// Returns the key of a user: the MD5 hash of `NAME:REALM:PASSWORD`.
+    pub fn key(self, name: &str, password: &str) -> [u8; 16] {
+        Md5::digest([&sasl_text(name), self.realm.as_bytes(), &sasl_text(password)].join(&b':')).into()
+    }
+
+    /// Returns what a client answers to the challenge with this nonce. Tests log in with it.
+    pub fn respond(self, nonce: &str, name: &str, password: &str) -> String {
+        let DigestService { realm, uri } = self;
+        let response = DigestResponse {
+            name: name.to_owned(),
+            nonce: nonce.to_owned(),
+            client_nonce: b"c".to_vec(),
+            digest_uri: uri.into(),
+            authorization_id: None,
+            hash: Vec::new(),
+        };
+        let hash = response.hash_with(&self.key(name, password), "AUTHENTICATE");
+        format!(
+            "username=\"{name}\",realm=\"{realm}\",nonce=\"{nonce}\",nc={NONCE_COUNT},cnonce=\"c\",\
+             digest-uri=\"{uri}\",response={hash}"
+        )
+    }
 }
 
 /// A client's response to a challenge.
-pub(crate) struct DigestResponse {
+pub struct DigestResponse {
     /// Name of the role.
-    pub(crate) name: String,
+    pub name: String,
     nonce: String,
     client_nonce: Vec<u8>,
     digest_uri: Vec<u8>,
@@ -54,18 +80,18 @@ pub(crate) struct DigestResponse {
 
 impl DigestResponse {
     /// Decodes the response to the challenge with this nonce. Returns `None` if it is malformed, or for another server.
-    pub(crate) fn parse(token: &[u8], nonce: String) -> Option<DigestResponse> {
+    pub fn parse(service: DigestService, token: &[u8], nonce: String) -> Option<DigestResponse> {
         if token.len() > MAX_RESPONSE_BYTES {
             return None;
         }
         let mut directives = directives(token)?;
         let mut take = |name: &str| directives.remove(name);
         let digest_uri = take("digest-uri")?;
-        let is_expected = take("realm")? == REALM.as_bytes()
+        let is_expected = take("realm")? == service.realm.as_bytes()
             && take("nonce")? == nonce.as_bytes()
             && take("nc")? == NONCE_COUNT.as_bytes()
             && take("qop").is_none_or(|qop| qop == b"auth")
-            && digest_uri.eq_ignore_ascii_case(DIGEST_URI.as_bytes());
+            && digest_uri.eq_ignore_ascii_case(service.uri.as_bytes());
         if !is_expected {
             return None;
         }
@@ -81,7 +107,7 @@ impl DigestResponse {
 
     /// Returns the server's last token if the client has computed its response with `key`. Each response belongs to its
     /// own nonce, so the time of the comparison reveals nothing useful.
-    pub(crate) fn verify(&self, key: &[u8; 16]) -> Option<String> {
+    pub fn verify(&self, key: &[u8; 16]) -> Option<String> {
         let is_valid = self.hash_with(key, "AUTHENTICATE").as_bytes() == self.hash;
         is_valid.then(|| format!("rspauth={}", self.hash_with(key, "")))
     }
@@ -158,48 +184,20 @@ fn unquoted<'a>(quoted: &'a [u8], rest: &mut &'a [u8]) -> Option<Vec<u8>> {
     None
 }
 
+/// Returns the bytes of a name or password as DIGEST-MD5 hashes them: ISO 8859-1 if it has all the characters,
+/// otherwise UTF-8 (RFC 2831, section 2.1.2.1).
+fn sasl_text(text: &str) -> Vec<u8> {
+    let latin: Option<Vec<u8>> = text.chars().map(|character| u8::try_from(character).ok()).collect();
+    latin.unwrap_or_else(|| text.as_bytes().to_vec())
+}
+
 #[cfg(test)]
-pub(crate) mod tests {
+mod tests {
     #![allow(clippy::unwrap_used)]
 
     use super::*;
-    use crate::fuzzing::{SASL_NONCE, SASL_RESPONSES};
-
-    fn parse(token: &str) -> Option<DigestResponse> {
-        DigestResponse::parse(token.as_bytes(), SASL_NONCE.to_owned())
-    }
-
     fn key(text: &str) -> [u8; 16] {
         Md5::digest(text).into()
-    }
-
-    /// Returns a client's response to the challenge with this nonce.
-    pub(crate) fn respond(nonce: &str, name: &str, password: &str) -> String {
-        let response = DigestResponse {
-            name: name.to_owned(),
-            nonce: nonce.to_owned(),
-            client_nonce: b"c".to_vec(),
-            digest_uri: DIGEST_URI.into(),
-            authorization_id: None,
-            hash: Vec::new(),
-        };
-        let hash = response.hash_with(&key(&format!("{name}:{REALM}:{password}")), "AUTHENTICATE");
-        format!(
-            "username=\"{name}\",realm=\"{REALM}\",nonce=\"{nonce}\",nc={NONCE_COUNT},cnonce=\"c\",\
-             digest-uri=\"{DIGEST_URI}\",response={hash}"
-        )
-    }
-
-    #[test]
-    fn responses_of_known_clients_are_valid() {
-        let key = key("jaasuser:zk-sasl-md5:jaas_password");
-        let proofs = ["331b34483317bf39ed18d402de6cbc84", "1243e48a7362969b3134d8b0269ed605"];
-        for (token, proof) in SASL_RESPONSES.into_iter().zip(proofs) {
-            let response = parse(token).unwrap();
-            assert_eq!(response.name, "jaasuser");
-            assert_eq!(response.verify(&key), Some(format!("rspauth={proof}")));
-            assert_eq!(response.verify(&[0; 16]), None);
-        }
     }
 
     #[test]
@@ -214,26 +212,6 @@ pub(crate) mod tests {
         };
         let proof = response.verify(&key("chris:elwood.innosoft.com:secret"));
         assert_eq!(proof.as_deref(), Some("rspauth=ea40f60335c427b5527b84dbabcdfffd"));
-    }
-
-    #[test]
-    fn responses_to_another_challenge_are_rejected() {
-        let valid = SASL_RESPONSES[1];
-        for (from, to) in [
-            (SASL_NONCE, "100102030405060708090a0b0c0d0e0f"),
-            ("nc=00000001", "nc=00000002"),
-            ("zookeeper/", "imap/"),
-            ("realm=\"zk-sasl-md5\"", "realm=\"\""),
-            ("qop=auth", "qop=auth-conf"),
-            ("qop=auth", "nc=00000001"),
-            ("cnonce=", "other="),
-            ("username=\"jaasuser\"", "username=\"jaasuser\"x"),
-        ] {
-            let changed = valid.replace(from, to);
-            assert_ne!(changed, valid);
-            assert!(parse(&changed).is_none(), "{changed}");
-        }
-        assert!(parse(&format!("{valid},x={}", "x".repeat(MAX_RESPONSE_BYTES))).is_none());
     }
 
     #[test]

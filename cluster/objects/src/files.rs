@@ -1,0 +1,94 @@
+//! Implements [`api::FileClient`]. Most operations are one transaction on the index.
+
+mod appender;
+
+use std::{ops::Range, sync::Arc};
+
+use api::{
+    CallId, ContentReader, DirectoryPage, FileAppender, FileCaller, FileChange, FileClient, FileLease,
+    FilePath, FileStatus, FileSummary, ObjectContent, ObjectResult,
+};
+use async_trait::async_trait;
+use core_types::Error;
+
+use self::appender::{Appender, Session};
+use crate::{
+    context::Context,
+    index::{Freshness, files, files::reads},
+    reader::Reader,
+};
+
+pub(crate) struct Files(Arc<Session>);
+
+impl Files {
+    pub(crate) fn new(context: Arc<Context>, caller: FileCaller) -> Files {
+        let index = context.index.for_user(caller.principal.user_name()).repeating_unknown();
+        Files(Arc::new(Session { context, index, caller: Arc::new(caller) }))
+    }
+
+    /// Adds what is in and below a path other than the root to `summary`.
+    async fn count(&self, path: &FilePath, mut summary: FileSummary) -> ObjectResult<FileSummary> {
+        let mut from: Option<String> = None;
+        loop {
+            let path = path.clone();
+            (summary, from) = self
+                .0
+                .run(move |it, caller| reads::count(it, caller, &path, (summary, from.as_deref())))
+                .await?;
+            if from.is_none() {
+                return Ok(summary);
+            }
+            runtime::task::yield_now().await;
+        }
+    }
+}
+
+#[async_trait]
+impl FileClient for Files {
+    async fn status(&self, path: &FilePath) -> ObjectResult<Option<FileStatus>> {
+        let path = path.clone();
+        self.0.run(move |it, caller| reads::status(it, caller, &path)).await
+    }
+
+    async fn list(&self, path: &FilePath, after: &str, limit: usize) -> ObjectResult<Option<DirectoryPage>> {
+        let (path, after) = (path.clone(), after.to_owned());
+        self.0.run(move |it, caller| reads::list(it, caller, &path, (&after, limit))).await
+    }
+
+    async fn summary(&self, path: &FilePath) -> ObjectResult<FileSummary> {
+        if *path != FilePath::default() {
+            return self.count(path, FileSummary::default()).await;
+        }
+        let mut summary = FileSummary { directories: 1, ..FileSummary::default() };
+        for (bucket, _) in self.list(path, "", usize::MAX).await?.into_iter().flat_map(|page| page.entries) {
+            summary = self.count(&path.join(&bucket), summary).await?;
+        }
+        Ok(summary)
+    }
+
+    async fn change(&self, call: CallId, change: FileChange) -> ObjectResult<Option<FileStatus>> {
+        self.0.run(move |it, caller| files::change(it, caller, call, &change)).await
+    }
+
+    fn read(&self, content: u128, range: Range<u64>) -> Box<dyn ContentReader> {
+        Box::new(Reader::new(
+            self.0.context.clone(),
+            self.0.index.clone(),
+            ObjectContent::Stored(content),
+            range,
+        ))
+    }
+
+    async fn appender(
+        &self,
+        lease: &FileLease,
+        generation: Option<u64>,
+    ) -> ObjectResult<Box<dyn FileAppender>> {
+        Ok(Box::new(Appender::open(self.0.clone(), lease.clone(), generation).await?))
+    }
+
+    async fn signing_key(&self) -> Result<[u8; 32], Error> {
+        let random = self.0.context.host.entropy.bytes();
+        self.0.index.run_task(Freshness::Current, move |it| reads::signing_key(it, random)).await
+    }
+}

@@ -1,0 +1,178 @@
+//! Creates directories, and stores the attributes of files and directories.
+
+use api::{
+    AttributeChange, FileAttributes, FileCaller, FileFault, FilePath, ObjectDescription, ObjectVersion,
+    Permission, VersionId,
+};
+use bytes::Bytes;
+
+use super::{
+    access,
+    nodes::{self, Lookup, Node},
+};
+use crate::{
+    index::{
+        buckets, contents,
+        transaction::{IndexResult, IndexTransaction},
+        tree,
+    },
+    records::{self, Entry, Layout, StoredVersion},
+};
+
+/// The MD5 hash of no bytes.
+const EMPTY_ETAG: &str = "d41d8cd98f00b204e9800998ecf8427e";
+
+/// The latest time that all protocols can show, in microseconds since 1970. It is in the year 9999.
+const LATEST_US: u64 = 253_400_000_000_000_000;
+
+/// Stores an empty content, and returns an entry for it.
+pub(super) fn empty_entry(
+    transaction: &mut IndexTransaction,
+    (attributes, modified_us): (Option<FileAttributes>, u64),
+) -> IndexResult<Entry> {
+    let content = Some(contents::create(transaction, Layout::Inline(Bytes::new()))?);
+    let description = ObjectDescription { etag: EMPTY_ETAG.to_owned(), ..ObjectDescription::default() };
+    let version =
+        ObjectVersion { id: VersionId::NULL, modified_us, size: 0, is_delete_marker: false, description };
+    Ok(Entry { newest: StoredVersion { version, content }, older_null_us: None, attributes, lease: None })
+}
+
+/// Stores the attributes and the time of a node.
+pub(super) fn store_state(
+    transaction: &mut IndexTransaction,
+    node: Node,
+    state: (Option<FileAttributes>, u64),
+) -> IndexResult<()> {
+    let (key, entry) = match node {
+        Node::Root => return Err(FileFault::Impossible.with("The root has no attributes").into()),
+        Node::Bucket(mut bucket) => {
+            bucket.directory = Some(state);
+            return transaction.put(records::bucket(&bucket.info.name), &bucket);
+        }
+        Node::Directory(_, id) => (records::entry(id, &[]), transaction.get(&records::entry(id, &[]))?),
+        Node::File(key, entry) => (key, Some(*entry)),
+    };
+    let mut entry = entry.map_or_else(|| empty_entry(transaction, (None, 0)), Ok)?;
+    (entry.attributes, entry.newest.version.modified_us) = state;
+    transaction.put(key, &entry)
+}
+
+/// Makes sure that the directory of the entry with this key stays after the entry is gone.
+pub(super) fn keep_parent(transaction: &mut IndexTransaction, entry: &[u8]) -> IndexResult<()> {
+    let parent = records::id_in(entry);
+    let marker = records::entry(parent, &[]);
+    if transaction.get::<Entry>(&marker)?.is_some() {
+        transaction.kv.check_not_deleted(&marker);
+    } else if transaction
+        .get::<Bytes>(&records::directory_link(parent))?
+        .is_some_and(|key| !key.starts_with(records::BUCKETS))
+    {
+        let entry = empty_entry(transaction, (None, (parent >> 64) as u64))?;
+        transaction.put(marker, &entry)?;
+    }
+    Ok(())
+}
+
+/// Makes the directory `id` the entry `name` of `parent`, with these attributes and this time.
+pub(super) fn attach(
+    transaction: &mut IndexTransaction,
+    caller: &FileCaller,
+    (parent, name): (Option<u128>, &str),
+    id: u128,
+    state: (Option<FileAttributes>, u64),
+) -> IndexResult<()> {
+    let node = match parent {
+        Some(parent) => {
+            let key = nodes::directory_entry(parent, name);
+            tree::link(transaction, key.clone(), id)?;
+            Node::Directory(key, id)
+        }
+        None => {
+            access::allow_directory(caller, Permission::Create, &FilePath::default().join(name))?;
+            // An object cannot have an empty key, so the bucket itself holds what a marker would.
+            if let Some(marker) = transaction.get_checked::<Entry>(&records::entry(id, &[]))? {
+                contents::release_version(transaction, &marker.newest)?;
+                transaction.delete(records::entry(id, &[]))?;
+            }
+            Node::Bucket(Box::new(buckets::add(transaction, name, id)?))
+        }
+    };
+    store_state(transaction, node, state)
+}
+
+/// Creates the missing ancestors of `path`. Returns the id of its parent, or `None` for the root.
+pub(super) fn make_ancestors(
+    transaction: &mut IndexTransaction,
+    caller: &FileCaller,
+    path: &FilePath,
+    lookup: &Lookup,
+    mode: u16,
+) -> IndexResult<Option<u128>> {
+    let (mut parent, existing) = (lookup.node.directory(), path.names().count() - lookup.missing);
+    for name in path.names().skip(existing).take(lookup.missing - 1) {
+        parent = Some(add(transaction, caller, (parent, name), mode)?);
+    }
+    Ok(parent)
+}
+
+fn add(
+    transaction: &mut IndexTransaction,
+    caller: &FileCaller,
+    place: (Option<u128>, &str),
+    mode: u16,
+) -> IndexResult<u128> {
+    let (id, state) =
+        (transaction.new_id(), (Some(nodes::new_attributes(caller, mode, 0, 0)), transaction.now_us));
+    attach(transaction, caller, place, id, state).map(|()| id)
+}
+
+pub(super) fn make(
+    transaction: &mut IndexTransaction,
+    caller: &FileCaller,
+    path: &FilePath,
+    mode: u16,
+    makes_parents: bool,
+) -> IndexResult<()> {
+    let (lookup, Some((_, name))) = (Lookup::of(transaction, path)?, path.split_last()) else {
+        return Ok(());
+    };
+    if lookup.found().is_some_and(|node| !node.is_file()) && access::may_see(caller, path) {
+        return Ok(());
+    }
+    access::allow_directory(caller, Permission::Write, path)?;
+    lookup.check_writable()?;
+    if lookup.found().is_some() {
+        return Err(FileFault::Exists.with(format!("Path is not a directory: {path}")).into());
+    }
+    lookup.check_parent(path, makes_parents)?;
+    // The owner must be able to add entries to the ancestors.
+    let parent = make_ancestors(transaction, caller, path, &lookup, mode | 0o300)?;
+    add(transaction, caller, (parent, name), mode).map(drop)
+}
+
+pub(super) fn set_attributes(
+    transaction: &mut IndexTransaction,
+    caller: &FileCaller,
+    path: &FilePath,
+    change: &AttributeChange,
+) -> IndexResult<()> {
+    let lookup = access::look_up(transaction, caller, Permission::Write, path)?;
+    let node = lookup.found().ok_or_else(|| nodes::not_found(path))?;
+    if change.modified_us.max(change.accessed_us) > Some(LATEST_US) {
+        return Err(FileFault::InvalidArgument.with("A time must be before the end of the year 9999").into());
+    }
+    let status = nodes::status(transaction, caller, node)?;
+    let (old, change) = (status.attributes, change.clone());
+    let attributes = FileAttributes {
+        owner: change.owner.unwrap_or(old.owner),
+        group: change.group.unwrap_or(old.group),
+        mode: change.mode.unwrap_or(old.mode),
+        block_bytes: old.block_bytes,
+        accessed_us: change.accessed_us.unwrap_or(old.accessed_us),
+    };
+    store_state(
+        transaction,
+        node.clone(),
+        (Some(attributes), change.modified_us.unwrap_or(status.modified_us)),
+    )
+}

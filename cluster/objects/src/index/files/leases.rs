@@ -1,0 +1,183 @@
+//! Grants, checks and ends the leases of open files.
+//!
+//! Times only decide when a lease may be taken. Each commit of a writer checks its lease, so wrong clocks lose no data.
+
+use api::{FileCaller, FileFault, FileLease, FilePath, Permission, Versioning};
+use bytes::Bytes;
+
+use super::{access, nodes};
+use crate::{
+    index::transaction::{IndexResult, IndexTransaction},
+    records::{self, BUCKETS, Bucket, Entry, NAME_AT, OPEN_FILES, OpenFile, RENEWALS},
+};
+
+/// Time without a renewal after which another client may take a file, in microseconds. HDFS calls it soft limit.
+const TAKEOVER_US: u64 = 60_000_000;
+
+/// Time without a renewal after which a file is closed, in microseconds. HDFS calls it hard limit.
+const EXPIRY_US: u64 = 20 * TAKEOVER_US;
+
+/// Time after a stored renewal in which further ones are not stored, in microseconds. Go's client renews each second.
+const RENEWAL_PAUSE_US: u64 = 5_000_000;
+
+/// Number of records that one search for ended leases looks at.
+const SEARCH_BATCH: usize = 100;
+
+/// Maximum number of directories above an open file. Only renames can exceed the limit of a [`FilePath`].
+const MAX_DEPTH: usize = 2_000;
+
+/// An open file whose lease is valid.
+pub(super) struct Leased {
+    key: Vec<u8>,
+    pub(super) open: OpenFile,
+    pub(super) entry: Entry,
+    pub(super) path: FilePath,
+}
+
+/// Gives a lease on `entry`, which the caller stores under `key`.
+pub(super) fn grant(
+    transaction: &mut IndexTransaction,
+    caller: &FileCaller,
+    holder: &str,
+    (key, entry): (&[u8], &mut Entry),
+) -> IndexResult<()> {
+    // Hadoop's clients keep the id in a signed number, and take 0 for none.
+    let id = (transaction.new_id() as u64 & (u64::MAX >> 2)) + 1;
+    let lease = records::open_file(access::user(caller), holder, id);
+    entry.lease = Some(lease.clone().into());
+    transaction.put(
+        lease,
+        &OpenFile { entry: Bytes::copy_from_slice(key), generation: 1, opened_us: transaction.now_us },
+    )
+}
+
+/// Ends the lease on `entry`, if it has one. The caller stores the entry.
+pub(super) fn end(transaction: &mut IndexTransaction, entry: &mut Entry) -> IndexResult<()> {
+    entry.lease.take().map_or(Ok(()), |lease| transaction.delete(lease))
+}
+
+/// Ends the lease on `entry` if its holder has stopped renewing it. Fails if the file still has a writer.
+pub(super) fn take_over(
+    transaction: &mut IndexTransaction,
+    path: &FilePath,
+    entry: &mut Entry,
+) -> IndexResult<()> {
+    if let Some(lease) = &entry.lease
+        && !is_older(transaction, lease, TAKEOVER_US)?
+    {
+        return Err(FileFault::BeingWritten
+            .with(format!("{path} is being written: its lease is held by a client"))
+            .into());
+    }
+    end(transaction, entry)
+}
+
+/// Returns whether the last renewal of the lease with this key is more than `age_us` ago.
+fn is_older(transaction: &mut IndexTransaction, lease: &[u8], age_us: u64) -> IndexResult<bool> {
+    let opened_us = transaction.get::<OpenFile>(lease)?.map(|open| open.opened_us);
+    let renewed_us = transaction.get_checked(&records::renewal(lease))?;
+    Ok(opened_us.max(renewed_us).unwrap_or(0) + age_us < transaction.now_us)
+}
+
+/// Tells the lease on `entry`, if it has one, that the entry has moved to `key`.
+pub(super) fn follow(transaction: &mut IndexTransaction, entry: &Entry, key: &[u8]) -> IndexResult<()> {
+    let Some(lease) = &entry.lease else { return Ok(()) };
+    let Some(open) = transaction.get::<OpenFile>(lease)? else { return Ok(()) };
+    transaction.put(&lease[..], &OpenFile { entry: Bytes::copy_from_slice(key), ..open })
+}
+
+/// Returns the file of a lease, if the caller may still write it.
+pub(super) fn find(
+    transaction: &mut IndexTransaction,
+    caller: &FileCaller,
+    lease: &FileLease,
+) -> IndexResult<Leased> {
+    let key = records::open_file(access::user(caller), &lease.holder, lease.id);
+    let Some(open) = transaction.get_checked(&key)? else {
+        return Err(FileFault::LeaseLost
+            .with(format!("{} is no longer the writer of this file", lease.holder))
+            .into());
+    };
+    let Some((entry, path, bucket)) = file_of(transaction, &key, &open)? else {
+        return Err(FileFault::NotFound
+            .with("File does not exist: it was deleted or replaced while it was open")
+            .into());
+    };
+    access::allow_file(caller, Permission::Write, &path)?;
+    if bucket.info.versioning != Versioning::Off {
+        return Err(nodes::versioned().into());
+    }
+    Ok(Leased { key, open, entry, path })
+}
+
+/// Returns the entry, the path and the bucket of an open file. Returns `None` if the file was deleted or replaced.
+fn file_of(
+    transaction: &mut IndexTransaction,
+    lease: &[u8],
+    open: &OpenFile,
+) -> IndexResult<Option<(Entry, FilePath, Bucket)>> {
+    let entry = transaction.get_checked::<Entry>(&open.entry)?;
+    let Some(entry) = entry.filter(|entry| entry.lease.as_deref() == Some(lease)) else { return Ok(None) };
+    let (mut key, mut names) = (open.entry.clone(), Vec::new());
+    while !key.starts_with(BUCKETS) {
+        names.push(String::from_utf8_lossy(&key[NAME_AT..]).trim_end_matches('/').to_owned());
+        match transaction.get_checked(&records::directory_link(records::id_in(&key)))? {
+            Some(parent) if names.len() < MAX_DEPTH => key = parent,
+            _ => return Ok(None),
+        }
+    }
+    let Some(bucket) = transaction.get_checked::<Bucket>(&key)? else { return Ok(None) };
+    names.push(bucket.info.name.clone());
+    names.reverse();
+    Ok(Some((entry, FilePath::default().join(&names.join("/")), bucket)))
+}
+
+pub(super) fn fence(
+    transaction: &mut IndexTransaction,
+    caller: &FileCaller,
+    lease: &FileLease,
+    generation: u64,
+) -> IndexResult<()> {
+    let Leased { key, open, .. } = find(transaction, caller, lease)?;
+    transaction.put(key, &OpenFile { generation: generation.max(open.generation), ..open })
+}
+
+pub(super) fn renew(
+    transaction: &mut IndexTransaction,
+    caller: &FileCaller,
+    holder: &str,
+) -> IndexResult<()> {
+    let (user, now_us) = (access::user(caller), transaction.now_us);
+    let key = records::renewal(&records::open_file(user, holder, 0));
+    if transaction.get::<u64>(&key)?.is_some_and(|renewed_us| renewed_us.abs_diff(now_us) < RENEWAL_PAUSE_US)
+        || transaction.scan(&records::open_files(user, holder), &[])?.next().transpose()?.is_none()
+    {
+        return Ok(());
+    }
+    transaction.put(key, &now_us)
+}
+
+/// Returns the keys of some leases and renewals from the key `from` on. The next search begins after the last one.
+pub(crate) fn search(transaction: &IndexTransaction, from: &[u8]) -> IndexResult<Vec<Bytes>> {
+    let found = transaction
+        .scan(RENEWALS, from.min(&records::end_of(RENEWALS)))?
+        .chain(transaction.scan(OPEN_FILES, from)?);
+    found.take(SEARCH_BATCH).map(|found| Ok(found?.0)).collect()
+}
+
+/// Removes a record that [`search`] has found, if it has expired or has no file any more. Closes its file.
+pub(crate) fn expire(transaction: &mut IndexTransaction, key: &[u8]) -> IndexResult<()> {
+    if key.starts_with(RENEWALS) {
+        let is_old = transaction
+            .get::<u64>(key)?
+            .is_some_and(|renewed_us| renewed_us + EXPIRY_US < transaction.now_us);
+        return if is_old { transaction.delete(key) } else { Ok(()) };
+    }
+    let Some(open) = transaction.get::<OpenFile>(key)? else { return Ok(()) };
+    let Some((mut entry, ..)) = file_of(transaction, key, &open)? else { return transaction.delete(key) };
+    if is_older(transaction, key, EXPIRY_US)? {
+        end(transaction, &mut entry)?;
+        transaction.put(open.entry, &entry)?;
+    }
+    Ok(())
+}

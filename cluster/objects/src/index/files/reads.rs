@@ -1,0 +1,161 @@
+//! Describes, lists and counts files and directories.
+
+use std::collections::BTreeMap;
+
+use api::{DirectoryPage, FileCaller, FilePath, FileStatus, FileSummary, Permission};
+
+use super::{
+    access,
+    nodes::{self, Lookup, Node},
+};
+use crate::{
+    index::{
+        transaction::{IndexResult, IndexTransaction, decode},
+        tree::Walker,
+    },
+    records::{self, BUCKETS, Bucket, Entry, NAME_AT},
+};
+
+/// Number of records that one step of a summary reads.
+const SUMMARY_WORK: usize = 2_000;
+
+pub(crate) fn status(
+    transaction: &mut IndexTransaction,
+    caller: &FileCaller,
+    path: &FilePath,
+) -> IndexResult<Option<FileStatus>> {
+    let lookup = Lookup::of(transaction, path)?;
+    let is_visible = match lookup.found() {
+        Some(Node::Root) => true,
+        Some(Node::File(..)) => false,
+        _ => access::may_see(caller, path),
+    };
+    if !is_visible {
+        access::allow_file(caller, Permission::Read, path)?;
+    }
+    lookup.found().map(|node| nodes::status(transaction, caller, node)).transpose()
+}
+
+pub(crate) fn list(
+    transaction: &mut IndexTransaction,
+    caller: &FileCaller,
+    path: &FilePath,
+    (after, limit): (&str, usize),
+) -> IndexResult<Option<DirectoryPage>> {
+    let (children, is_truncated) = if *path == FilePath::default() {
+        buckets(transaction, caller, after, limit)?
+    } else {
+        let lookup = access::look_up(transaction, caller, Permission::Read, path)?;
+        match lookup.found().map(|node| (node, node.directory())) {
+            Some((_, Some(directory))) => children(transaction, directory, after, limit)?,
+            Some((file, None)) => ([(String::new(), file.clone())].into(), false),
+            None => return Ok(None),
+        }
+    };
+    let entries =
+        children.into_iter().map(|(name, node)| Ok((name, nodes::status(transaction, caller, &node)?)));
+    Ok(Some(DirectoryPage { entries: entries.collect::<IndexResult<_>>()?, is_truncated }))
+}
+
+/// Nodes by their names, and whether further ones may follow.
+type Children = (BTreeMap<String, Node>, bool);
+
+/// Returns the buckets that the caller may see.
+fn buckets(
+    transaction: &IndexTransaction,
+    caller: &FileCaller,
+    after: &str,
+    limit: usize,
+) -> IndexResult<Children> {
+    let mut found = BTreeMap::new();
+    for record in transaction.scan(BUCKETS, &records::bucket(&format!("{after}\0")))? {
+        if found.len() >= limit {
+            return Ok((found, true));
+        }
+        let bucket: Box<Bucket> = decode(&record?.1)?;
+        if access::may_see(caller, &FilePath::default().join(&bucket.info.name)) {
+            found.insert(bucket.info.name.clone(), Node::Bucket(bucket));
+        }
+    }
+    Ok((found, false))
+}
+
+fn children(
+    transaction: &IndexTransaction,
+    directory: u128,
+    after: &str,
+    limit: usize,
+) -> IndexResult<Children> {
+    let (mut found, mut is_truncated) = (BTreeMap::new(), false);
+    let from = records::entry(directory, &[after.as_bytes(), &[0]].concat());
+    for record in transaction.scan(&records::entry(directory, &[]), &from)? {
+        is_truncated = found.len() >= limit;
+        if is_truncated {
+            break;
+        }
+        let (key, value) = record?;
+        let stored = String::from_utf8_lossy(&key[NAME_AT..]);
+        let name = stored.strip_suffix('/').unwrap_or(&stored);
+        if name <= after || !FilePath::is_valid_name(name) {
+            continue;
+        }
+        // A directory follows the file with its name, and so replaces it.
+        if stored.ends_with('/') {
+            found.insert(name.to_owned(), Node::Directory(key.to_vec(), decode(&value)?));
+        } else if let Some(entry) =
+            Some(decode::<Box<Entry>>(&value)?).filter(|it| !it.newest.version.is_delete_marker)
+        {
+            found.insert(name.to_owned(), Node::File(key.to_vec(), entry));
+        }
+    }
+    // The directory `a` is stored as `a/`, which follows `a.txt`. A page that ends with `a.txt` must still have it.
+    let last = found.keys().next_back().filter(|_| is_truncated).cloned().unwrap_or_default();
+    let ends = last.match_indices(|character| character < '/').map(|(at, _)| at).chain([last.len()]);
+    for name in ends.map(|end| &last[..end]).filter(|name| *name > after && FilePath::is_valid_name(name)) {
+        let key = nodes::directory_entry(directory, name);
+        if let Some(id) = transaction.get(&key)? {
+            found.insert(name.to_owned(), Node::Directory(key, id));
+        }
+    }
+    Ok((found, is_truncated))
+}
+
+/// Adds some of what is in and below `path` to `summary`. Begins at the key `from`, relative to the path. Returns the key at
+/// which the next step begins. Hidden objects count too, because they take space.
+pub(crate) fn count(
+    transaction: &mut IndexTransaction,
+    caller: &FileCaller,
+    path: &FilePath,
+    (mut summary, from): (FileSummary, Option<&str>),
+) -> IndexResult<(FileSummary, Option<String>)> {
+    let lookup = access::look_up(transaction, caller, Permission::Read, path)?;
+    let node = lookup.found().ok_or_else(|| nodes::not_found(path))?;
+    let Some(directory) = node.directory() else {
+        summary.files += 1;
+        summary.bytes += nodes::status(transaction, caller, node)?.size;
+        return Ok((summary, None));
+    };
+    summary.directories += u64::from(from.is_none());
+    let mut walker = Walker::seek(transaction, directory, from.unwrap_or_default().as_bytes())?;
+    while let Some(visit) = walker.next()? {
+        let Some((key, value)) = visit.object else {
+            summary.directories += 1;
+            continue;
+        };
+        if transaction.work() > SUMMARY_WORK && from != Some(&visit.path) {
+            return Ok((summary, Some(visit.path)));
+        }
+        let version = decode::<Entry>(&value)?.newest.version;
+        summary.files += u64::from(key.len() > NAME_AT && !version.is_delete_marker);
+        summary.bytes = summary.bytes.saturating_add(version.size);
+    }
+    Ok((summary, None))
+}
+
+/// Returns the signing key. Stores `random` if there is none yet.
+pub(crate) fn signing_key(transaction: &mut IndexTransaction, random: [u8; 32]) -> IndexResult<[u8; 32]> {
+    match transaction.get(records::SIGNING_KEY)? {
+        Some(key) => Ok(key),
+        None => transaction.put(records::SIGNING_KEY, &random).map(|()| random),
+    }
+}

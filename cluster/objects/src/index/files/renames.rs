@@ -1,0 +1,151 @@
+//! Renames and deletes files and directories. Both take the same time for any number of entries.
+
+use api::{FileCaller, FileFault, FilePath, Permission, RenameMode};
+use bytes::Bytes;
+
+use super::{
+    access, directories, leases,
+    nodes::{self, Node},
+};
+use crate::{
+    index::{
+        buckets, contents,
+        transaction::{IndexResult, IndexTransaction},
+    },
+    records,
+};
+
+pub(super) fn delete(
+    transaction: &mut IndexTransaction,
+    caller: &FileCaller,
+    path: &FilePath,
+    is_recursive: bool,
+) -> IndexResult<()> {
+    let lookup = access::look_up(transaction, caller, Permission::Write, path)?;
+    let node = lookup.found().ok_or_else(|| nodes::not_found(path))?;
+    if !is_recursive && has_entries(transaction, node)? {
+        return Err(FileFault::NotEmpty
+            .with(format!("`{path} is non empty': Directory is not empty"))
+            .into());
+    }
+    remove(transaction, caller, path, node)
+}
+
+/// Returns whether a node has entries besides its marker. If it has none, it must get none before the commit.
+fn has_entries(transaction: &mut IndexTransaction, node: &Node) -> IndexResult<bool> {
+    let (prefix, from) = match (node, node.directory()) {
+        (Node::Root, _) => (records::BUCKETS.to_vec(), Vec::new()),
+        (_, Some(id)) => (records::entry(id, &[]), records::entry(id, &[0])),
+        (_, None) => return Ok(false),
+    };
+    transaction.check_prefix(&prefix);
+    Ok(transaction.scan(&prefix, &from)?.next().transpose()?.is_some())
+}
+
+/// Deletes a node. The entries of a directory are out of sight at once, and are purged later.
+pub(super) fn remove(
+    transaction: &mut IndexTransaction,
+    caller: &FileCaller,
+    path: &FilePath,
+    node: &Node,
+) -> IndexResult<()> {
+    detach(transaction, caller, path, node)?;
+    if let Node::File(_, entry) = node {
+        contents::release_version(transaction, &entry.newest)?;
+    }
+    node.directory().map_or(Ok(()), |id| transaction.put(records::purge(id), &Bytes::new()))
+}
+
+/// Takes a node out of its parent.
+fn detach(
+    transaction: &mut IndexTransaction,
+    caller: &FileCaller,
+    path: &FilePath,
+    node: &Node,
+) -> IndexResult<()> {
+    let key = match node {
+        Node::Root => {
+            return Err(FileFault::Impossible.with("The root can be neither deleted nor replaced").into());
+        }
+        Node::Bucket(bucket) => {
+            access::allow_directory(caller, Permission::Drop, path)?;
+            return buckets::remove(transaction, bucket);
+        }
+        Node::Directory(key, id) => transaction.delete(records::directory_link(*id)).map(|()| key)?,
+        Node::File(key, _) => key,
+    };
+    directories::keep_parent(transaction, key)?;
+    transaction.delete(&key[..])
+}
+
+pub(super) fn rename(
+    transaction: &mut IndexTransaction,
+    caller: &FileCaller,
+    from: &FilePath,
+    to: &FilePath,
+    mode: RenameMode,
+) -> IndexResult<()> {
+    let source = access::look_up(transaction, caller, Permission::Write, from)?;
+    let node = source
+        .found()
+        .ok_or_else(|| FileFault::NotFound.with(format!("rename source {from} is not found")))?;
+    access::allow(caller, Permission::Read, from, node)?;
+    let impossible =
+        |why: &str| Err(FileFault::Impossible.with(format!("Cannot rename {from} to {to}: {why}")).into());
+    let Some((_, own_name)) = from.split_last() else { return impossible("the source is the root") };
+    let is_into = mode == RenameMode::IntoDirectory
+        && nodes::Lookup::of(transaction, to)?.found().is_some_and(|it| !it.is_file());
+    let to = &if is_into { to.join(own_name) } else { to.clone() };
+    access::allow(caller, Permission::Write, to, node)?;
+    let target = access::look_up(transaction, caller, Permission::Write, to)?;
+    let exists = || Err(FileFault::Exists.with(format!("rename destination {to} already exists")).into());
+    if to == from {
+        return if mode == RenameMode::IntoDirectory { Ok(()) } else { exists() };
+    }
+    target.check_parent(to, true)?;
+    let Some((_, name)) = to.split_last() else { return impossible("the destination is the root") };
+    if to.is_below(from) {
+        return impossible("the destination is below the source");
+    }
+    target.check_parent(to, false)?;
+    let parent = match target.found() {
+        None => target.node.directory(),
+        Some(old) if old.is_file() != node.is_file() => {
+            return impossible("one is a file, and the other a directory");
+        }
+        Some(_) if mode != RenameMode::Overwrite => return exists(),
+        Some(old) if has_entries(transaction, old)? => {
+            return impossible("the destination directory is not empty");
+        }
+        Some(old) => {
+            remove(transaction, caller, to, old)?;
+            match old {
+                Node::Directory(key, _) | Node::File(key, _) => Some(records::id_in(key)),
+                Node::Root | Node::Bucket(_) => None,
+            }
+        }
+    };
+    if has_settings(transaction, node)? {
+        return impossible("the source is a bucket with settings or unfinished uploads of S3");
+    }
+    detach(transaction, caller, from, node)?;
+    if let Node::File(_, entry) = node {
+        let key = records::entry(parent.ok_or_else(|| nodes::file_in_root(to))?, name.as_bytes());
+        leases::follow(transaction, entry, &key)?;
+        return transaction.put(key, entry);
+    }
+    let state = nodes::directory_state(transaction, node)?;
+    node.directory().map_or(Ok(()), |id| directories::attach(transaction, caller, (parent, name), id, state))
+}
+
+/// Returns whether a node is a bucket with something that a rename would lose.
+fn has_settings(transaction: &mut IndexTransaction, node: &Node) -> IndexResult<bool> {
+    let Node::Bucket(bucket) = node else { return Ok(false) };
+    for prefix in [records::document(bucket.root, ""), records::all_uploads(bucket.root)] {
+        transaction.check_prefix(&prefix);
+        if transaction.scan(&prefix, &[])?.next().transpose()?.is_some() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}

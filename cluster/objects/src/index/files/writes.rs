@@ -1,0 +1,263 @@
+//! Creates, opens, extends, closes, shortens and joins files.
+
+use api::{FileCaller, FileFault, FileLease, FilePath, FileStatus, NewFile, ObjectError, Permission};
+
+use super::{
+    access, directories,
+    leases::{self, Leased},
+    nodes::{self, Node},
+    renames,
+};
+use crate::{
+    index::{
+        contents,
+        extents::{self, Prefix},
+        transaction::{IndexResult, IndexTransaction},
+    },
+    records::{self, Entry, Layout},
+};
+
+/// Maximum number of files that one concatenation deletes.
+const MAX_SOURCES: usize = 1_000;
+
+/// Describes an open file to its appender.
+#[derive(Clone, Debug)]
+pub(crate) struct AppendState {
+    pub(crate) path: FilePath,
+    pub(crate) status: FileStatus,
+    pub(crate) generation: u64,
+    /// See [`extents::append_offset`].
+    pub(crate) offset: u64,
+    pub(crate) etag: String,
+}
+
+pub(super) fn create(
+    transaction: &mut IndexTransaction,
+    caller: &FileCaller,
+    new: &NewFile,
+) -> IndexResult<FileStatus> {
+    let path = &new.path;
+    access::allow_file(caller, Permission::Write, path)?;
+    let lookup = nodes::Lookup::of(transaction, path)?;
+    lookup.check_writable()?;
+    lookup.check_parent(path, new.makes_parents)?;
+    let key = match lookup.found() {
+        Some(Node::File(key, old)) if new.overwrites => {
+            contents::release_version(transaction, &old.newest).map(|()| key.clone())?
+        }
+        Some(Node::File(_, old)) => {
+            leases::take_over(transaction, path, &mut old.clone())?;
+            return Err(FileFault::Exists.with(format!("{path} already exists")).into());
+        }
+        Some(_) => {
+            return Err(FileFault::Exists.with(format!("{path} already exists as a directory")).into());
+        }
+        None if new.must_exist => return Err(nodes::not_found(path).into()),
+        None => {
+            let parent = directories::make_ancestors(transaction, caller, path, &lookup, 0o755)?;
+            let name = path.names().last().unwrap_or_default();
+            records::entry(parent.ok_or_else(|| nodes::file_in_root(path))?, name.as_bytes())
+        }
+    };
+    let attributes = nodes::new_attributes(caller, new.mode, new.block_bytes, transaction.now_us);
+    let entry = directories::empty_entry(transaction, (Some(attributes), transaction.now_us))?;
+    store_open(transaction, caller, &new.holder, (key, entry))
+}
+
+fn store_open(
+    transaction: &mut IndexTransaction,
+    caller: &FileCaller,
+    holder: &str,
+    (key, mut entry): (Vec<u8>, Entry),
+) -> IndexResult<FileStatus> {
+    leases::grant(transaction, caller, holder, (&key, &mut entry))?;
+    transaction.put(key, &entry)?;
+    Ok(nodes::file_status(caller, &entry))
+}
+
+/// Returns the key and the entry of a file that the caller may change. `of_directory` is the fault for a directory.
+fn find_file(
+    transaction: &mut IndexTransaction,
+    caller: &FileCaller,
+    path: &FilePath,
+    of_directory: FileFault,
+) -> IndexResult<(Vec<u8>, Entry)> {
+    match access::look_up(transaction, caller, Permission::Write, path)?.found() {
+        Some(Node::File(key, entry)) => Ok((key.clone(), (**entry).clone())),
+        Some(_) => Err(of_directory.with(format!("Path is not a file: {path}")).into()),
+        None => Err(nodes::not_found(path).into()),
+    }
+}
+
+pub(super) fn open(
+    transaction: &mut IndexTransaction,
+    caller: &FileCaller,
+    path: &FilePath,
+    holder: &str,
+) -> IndexResult<FileStatus> {
+    let (key, mut entry) = find_file(transaction, caller, path, FileFault::Exists)?;
+    leases::take_over(transaction, path, &mut entry)?;
+    store_open(transaction, caller, holder, (key, entry))
+}
+
+pub(super) fn close(
+    transaction: &mut IndexTransaction,
+    caller: &FileCaller,
+    lease: &FileLease,
+    size: u64,
+) -> IndexResult<()> {
+    let Leased { open, mut entry, path, .. } = leases::find(transaction, caller, lease)?;
+    if entry.newest.version.size < size {
+        let stored = entry.newest.version.size;
+        return Err(FileFault::Impossible
+            .with(format!("{path} has {stored} bytes, but its writer has sent {size}"))
+            .into());
+    }
+    leases::end(transaction, &mut entry)?;
+    transaction.put(open.entry, &entry)
+}
+
+pub(super) fn recover(
+    transaction: &mut IndexTransaction,
+    caller: &FileCaller,
+    path: &FilePath,
+) -> IndexResult<()> {
+    let (key, mut entry) = find_file(transaction, caller, path, FileFault::NotFound)?;
+    if entry.lease.is_none() {
+        return Ok(());
+    }
+    leases::end(transaction, &mut entry)?;
+    transaction.put(key, &entry)
+}
+
+fn bytes_of(entry: &Entry) -> Prefix {
+    Prefix { content: entry.newest.content.unwrap_or_default(), size: entry.newest.version.size }
+}
+
+/// Returns an ETag for content whose MD5 hash is unknown. Clients of S3 compare no hash with an ETag that has a hyphen.
+pub(crate) fn etag_of(id: u128) -> String {
+    format!("{id:032x}-1")
+}
+
+/// Gives an entry other bytes, and removes what has described the earlier ones.
+fn set_bytes(transaction: &IndexTransaction, entry: &mut Entry, bytes: Prefix, etag: String) {
+    let version = &mut entry.newest.version;
+    (entry.newest.content, version.size) = (Some(bytes.content), bytes.size);
+    version.modified_us = transaction.now_us;
+    (version.description.etag, version.description.checksum, version.description.upload) = (etag, None, None);
+}
+
+/// Replaces the content of a file by these bytes, and stores its entry.
+fn replace(
+    transaction: &mut IndexTransaction,
+    (key, mut entry): (Vec<u8>, Entry),
+    bytes: &[Prefix],
+) -> IndexResult<()> {
+    let joined = extents::concat(transaction, bytes)?;
+    contents::release_version(transaction, &entry.newest)?;
+    set_bytes(transaction, &mut entry, joined, etag_of(joined.content));
+    transaction.put(key, &entry)
+}
+
+pub(super) fn truncate(
+    transaction: &mut IndexTransaction,
+    caller: &FileCaller,
+    path: &FilePath,
+    size: u64,
+) -> IndexResult<()> {
+    let (key, mut entry) = find_file(transaction, caller, path, FileFault::NotFound)?;
+    leases::take_over(transaction, path, &mut entry)?;
+    let old = bytes_of(&entry);
+    if size > old.size {
+        let message = format!(
+            "Cannot truncate to a larger file size. Current size: {}, truncate size: {size}.",
+            old.size
+        );
+        return Err(FileFault::InvalidArgument.with(message).into());
+    }
+    if size == old.size {
+        transaction.put(key, &entry)
+    } else {
+        replace(transaction, (key, entry), &[Prefix { size, ..old }])
+    }
+}
+
+pub(super) fn concat(
+    transaction: &mut IndexTransaction,
+    caller: &FileCaller,
+    path: &FilePath,
+    sources: &[FilePath],
+) -> IndexResult<()> {
+    let invalid = |why: String| -> ObjectError { FileFault::InvalidArgument.with(format!("concat: {why}")) };
+    if !(1..=MAX_SOURCES).contains(&sources.len()) {
+        return Err(invalid(format!("there must be 1 to {MAX_SOURCES} source files")).into());
+    }
+    let target = find_file(transaction, caller, path, FileFault::NotFound)?;
+    if target.1.lease.is_some() {
+        return Err(invalid(format!("target file {path} is under construction")).into());
+    }
+    let (mut bytes, mut files) = (vec![bytes_of(&target.1)], Vec::<(&FilePath, Node)>::new());
+    for source in sources {
+        let (key, entry) = find_file(transaction, caller, source, FileFault::NotFound)?;
+        access::allow_file(caller, Permission::Read, source)?;
+        if records::id_in(&key) != records::id_in(&target.0) {
+            return Err(invalid(format!("{source} is not in the same directory as {path}")).into());
+        }
+        if source == path || files.iter().any(|(other, _)| *other == source) {
+            return Err(invalid(format!("{source} is named twice")).into());
+        }
+        if entry.lease.is_some() || entry.newest.version.size == 0 {
+            return Err(invalid(format!("source file {source} is empty or under construction")).into());
+        }
+        bytes.push(bytes_of(&entry));
+        files.push((source, Node::File(key, Box::new(entry))));
+    }
+    replace(transaction, target, &bytes)?;
+    files.iter().try_for_each(|(source, node)| renames::remove(transaction, caller, source, node))
+}
+
+pub(crate) fn append_state(
+    transaction: &mut IndexTransaction,
+    caller: &FileCaller,
+    lease: &FileLease,
+) -> IndexResult<AppendState> {
+    let leased = leases::find(transaction, caller, lease)?;
+    state_of(transaction, caller, leased)
+}
+
+fn state_of(
+    transaction: &IndexTransaction,
+    caller: &FileCaller,
+    Leased { open, entry, path, .. }: Leased,
+) -> IndexResult<AppendState> {
+    let (status, offset) =
+        (nodes::file_status(caller, &entry), extents::append_offset(transaction, bytes_of(&entry))?);
+    Ok(AppendState {
+        path,
+        status,
+        generation: open.generation,
+        offset,
+        etag: entry.newest.version.description.etag,
+    })
+}
+
+/// Stores new bytes at the offset of `before`. Fails if the file has another writer by now.
+pub(crate) fn append(
+    transaction: &mut IndexTransaction,
+    caller: &FileCaller,
+    (lease, before): (&FileLease, &AppendState),
+    added: (Layout, u64),
+    etag: String,
+) -> IndexResult<AppendState> {
+    let mut leased = leases::find(transaction, caller, lease)?;
+    let old = bytes_of(&leased.entry);
+    if (leased.open.generation, old.size) != (before.generation, before.status.size) {
+        return Err(FileFault::LeaseLost
+            .with(format!("{} is written on another connection", leased.path))
+            .into());
+    }
+    let bytes = extents::append(transaction, old, before.offset, added)?;
+    set_bytes(transaction, &mut leased.entry, bytes, etag);
+    transaction.put(&leased.open.entry[..], &leased.entry)?;
+    state_of(transaction, caller, leased)
+}

@@ -1,0 +1,86 @@
+//! Turns errors into Java's exceptions. Programs act on the names of their classes.
+
+use api::{FileFault, ObjectError};
+use core_types::{Error, ErrorKind};
+
+pub(crate) const IO: &str = "java.io.IOException";
+pub(crate) const UNSUPPORTED: &str = "java.lang.UnsupportedOperationException";
+pub(crate) const ACCESS_CONTROL: &str = "org.apache.hadoop.security.AccessControlException";
+pub(crate) const INVALID_TOKEN: &str = "org.apache.hadoop.security.token.SecretManager$InvalidToken";
+pub(crate) const NO_SUCH_METHOD: &str = "org.apache.hadoop.ipc.RpcNoSuchMethodException";
+pub(crate) const NO_SUCH_PROTOCOL: &str = "org.apache.hadoop.ipc.RpcNoSuchProtocolException";
+pub(crate) const MALFORMED: &str = "org.apache.hadoop.ipc.RpcServerException";
+pub(crate) const VERSION_MISMATCH: &str = "org.apache.hadoop.ipc.RPC$VersionMismatch";
+
+/// Sends a client that knows several nodes to the next one.
+pub(crate) const STANDBY: &str = "org.apache.hadoop.ipc.StandbyException";
+
+/// Makes a client that knows several nodes repeat its call, with the same id.
+const RETRIABLE: &str = "org.apache.hadoop.ipc.RetriableException";
+
+#[derive(Debug)]
+pub(crate) struct Exception {
+    pub(crate) class: &'static str,
+    pub(crate) message: String,
+}
+
+pub(crate) type Outcome<T> = Result<T, Exception>;
+
+impl Exception {
+    pub(crate) fn new(class: &'static str, message: impl Into<String>) -> Exception {
+        Exception { class, message: message.into() }
+    }
+
+    /// Returns the exception for a feature of HDFS that Holdfast lacks.
+    pub(crate) fn refusal(feature: &str) -> Exception {
+        Exception::new(UNSUPPORTED, format!("Holdfast does not support {feature}"))
+    }
+}
+
+impl From<Error> for Exception {
+    fn from(error: Error) -> Exception {
+        let class = match error.kind {
+            ErrorKind::PermissionDenied => ACCESS_CONTROL,
+            ErrorKind::Unsupported => UNSUPPORTED,
+            ErrorKind::Uncertain { .. } => {
+                return Exception::new(RETRIABLE, format!("The outcome is unknown: {}", error.message));
+            }
+            ErrorKind::Busy | ErrorKind::Conflict | ErrorKind::Unavailable { .. } | ErrorKind::Moved => {
+                RETRIABLE
+            }
+            _ => IO,
+        };
+        Exception::new(class, error.message)
+    }
+}
+
+impl From<ObjectError> for Exception {
+    fn from(error: ObjectError) -> Exception {
+        let (fault, message) = match error {
+            ObjectError::File(fault, message) => (fault, message),
+            ObjectError::Store(error) => return error.into(),
+            ObjectError::TooManyBuckets => {
+                (FileFault::Impossible, "The root has its maximum number of entries".to_owned())
+            }
+            other => (FileFault::Impossible, format!("The store has refused the call: {other:?}")),
+        };
+        let class = match fault {
+            FileFault::NotFound => "java.io.FileNotFoundException",
+            FileFault::Exists => "org.apache.hadoop.fs.FileAlreadyExistsException",
+            FileFault::ParentIsFile => "org.apache.hadoop.fs.ParentNotDirectoryException",
+            FileFault::NotEmpty => "org.apache.hadoop.fs.PathIsNotEmptyDirectoryException",
+            FileFault::BeingWritten => "org.apache.hadoop.hdfs.protocol.AlreadyBeingCreatedException",
+            FileFault::LeaseLost => "org.apache.hadoop.hdfs.server.namenode.LeaseExpiredException",
+            FileFault::InvalidPath => "org.apache.hadoop.fs.InvalidPathException",
+            FileFault::InvalidArgument => "org.apache.hadoop.HadoopIllegalArgumentException",
+            FileFault::Impossible => IO,
+        };
+        Exception::new(class, message)
+    }
+}
+
+impl From<prost::DecodeError> for Exception {
+    fn from(error: prost::DecodeError) -> Exception {
+        Exception::new(MALFORMED, error.to_string())
+    }
+}
