@@ -10,7 +10,6 @@ use std::{ops::Range, sync::Arc};
 
 use async_trait::async_trait;
 pub use change::{AttributeChange, CallId, FileChange, NewFile, RenameMode};
-use core_types::Error;
 pub use path::FilePath;
 use serde::{Deserialize, Serialize};
 
@@ -23,8 +22,10 @@ pub enum FileFault {
     NotFound,
     /// The path has a file or directory already.
     Exists,
-    /// An ancestor of the path is a file.
+    /// An ancestor of a new path is a file.
     ParentIsFile,
+    /// The same, for a path that should exist. HDFS tells the two cases apart.
+    BelowFile,
     /// The directory has entries.
     NotEmpty,
     /// The file has a writer.
@@ -150,9 +151,6 @@ pub trait FileClient: Send + Sync {
         lease: &FileLease,
         generation: Option<u64>,
     ) -> ObjectResult<Box<dyn FileAppender>>;
-
-    /// Returns a random key that all nodes share, and that no client knows.
-    async fn signing_key(&self) -> Result<[u8; 32], Error>;
 }
 
 /// Appends to an open file. It keeps about 512 KiB in memory while it has bytes that are not flushed.

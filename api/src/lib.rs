@@ -56,11 +56,11 @@ pub use logs::{
 };
 pub use objects::{
     BucketChange, BucketInfo, BucketLock, ContentReader, ContentWriter, DeletedObject, ExpiryRule,
-    FoundObject, INLINE_OBJECT_BYTES, ListQuery, ListedItem, ListedObject, MultipartUpload, OBJECTS,
-    OBJECTS_GROUP, ObjectChecksum, ObjectClient, ObjectContent, ObjectDeletion, ObjectDescription,
-    ObjectError, ObjectListing, ObjectName, ObjectPart, ObjectResult, ObjectVersion, ObjectWrite, Objects,
-    RetentionMode, RetentionPeriod, UploadId, VersionChange, VersionId, VersionLock, VersionRetention,
-    Versioning, WriteConditions,
+    FoundObject, INLINE_OBJECT_BYTES, ListQuery, ListedItem, ListedObject, MultipartUpload, NewPart,
+    NumberCondition, OBJECTS, OBJECTS_GROUP, ObjectChecksum, ObjectClient, ObjectContent, ObjectDeletion,
+    ObjectDescription, ObjectError, ObjectListing, ObjectName, ObjectPart, ObjectResult, ObjectVersion,
+    ObjectWrite, Objects, RetentionMode, RetentionPeriod, UploadId, VersionChange, VersionId, VersionLock,
+    VersionRetention, Versioning, WriteConditions,
 };
 pub use replica_set::{ReplicaMoves, ReplicaSet};
 pub use ring::{ChangeStage, LostRange, OwnerChange, Ring, RingChange, RingRange};
@@ -105,6 +105,26 @@ impl Store {
         let (completion, reached) = completion();
         self.state_machines.barrier(permit, CATALOG_GROUP, completion);
         reached.await
+    }
+
+    /// Returns the objects.
+    ///
+    /// # Errors
+    /// `Unsupported` in a store without objects.
+    pub fn objects(&self) -> Result<&dyn Objects, Error> {
+        self.objects.as_deref().ok_or_else(|| Error::unsupported("this node stores no objects"))
+    }
+
+    /// Returns a client of the objects that checks no grants, and whose long work counts for `user`.
+    ///
+    /// # Errors
+    /// Those of [`Store::objects`].
+    pub fn object_client(&self, user: Option<&str>) -> Result<Arc<dyn ObjectClient>, Error> {
+        let all = || ObjectName::default().prefix_resource();
+        self.objects()?.client(
+            self.authorizer.authorize_state(&Principal::Node, Action::Write, OBJECTS_GROUP, all)?,
+            user,
+        )
     }
 
     /// Returns [`RaftStatus::is_cut_off`] for a Raft group. A protocol then sends its clients to other nodes.

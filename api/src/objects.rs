@@ -9,7 +9,7 @@ mod lock;
 mod object;
 mod upload;
 
-use std::{ops::Range, sync::Arc};
+use std::{ops::Range, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 pub use bucket::{BucketChange, BucketInfo, ExpiryRule, Versioning};
@@ -18,10 +18,10 @@ use core_types::{Error, GroupId};
 pub use listing::{ListQuery, ListedItem, ListedObject, ObjectListing};
 pub use lock::{BucketLock, RetentionMode, RetentionPeriod, VersionLock, VersionRetention};
 pub use object::{
-    DeletedObject, FoundObject, ObjectChecksum, ObjectContent, ObjectDeletion, ObjectDescription, ObjectName,
-    ObjectVersion, ObjectWrite, VersionChange, VersionId, WriteConditions,
+    DeletedObject, FoundObject, NumberCondition, ObjectChecksum, ObjectContent, ObjectDeletion,
+    ObjectDescription, ObjectName, ObjectVersion, ObjectWrite, VersionChange, VersionId, WriteConditions,
 };
-pub use upload::{MultipartUpload, ObjectPart, UploadId};
+pub use upload::{MultipartUpload, NewPart, ObjectPart, UploadId};
 
 use crate::{FileCaller, FileClient, FileFault, Permit};
 
@@ -77,6 +77,7 @@ impl From<Error> for ObjectError {
 pub type ObjectResult<T> = Result<T, ObjectError>;
 
 /// Gives access to the objects of the cluster.
+#[async_trait]
 pub trait Objects: Send + Sync {
     /// Returns a client whose long work counts for `user`. Needs a `Write` permit on the state machine
     /// [`OBJECTS_GROUP`]. The protocol must check the grants for each name ([`ObjectName::resource`]).
@@ -87,6 +88,9 @@ pub trait Objects: Send + Sync {
 
     /// Returns a client that sees the objects as files. It checks the caller's grants itself.
     fn files(&self, caller: FileCaller) -> Arc<dyn FileClient>;
+
+    /// Returns a random key that all nodes share, and that no client knows. Protocols sign their tokens with it.
+    async fn signing_key(&self) -> Result<[u8; 32], Error>;
 }
 
 /// Reads and changes buckets and objects. Every method that names a bucket may fail with [`ObjectError::NoBucket`].
@@ -113,6 +117,9 @@ pub trait ObjectClient: Send + Sync {
     /// Returns a version of an object, by default the newest one. The version may be a delete marker.
     async fn find(&self, name: &ObjectName, version: Option<VersionId>) -> ObjectResult<FoundObject>;
 
+    /// Returns the version of an object with this [`ObjectVersion::generation`]. It may be a delete marker.
+    async fn find_generation(&self, name: &ObjectName, generation: u64) -> ObjectResult<FoundObject>;
+
     /// Begins to read a range that lies within the content. The content stays readable for some minutes after its
     /// last object was deleted.
     fn read(&self, content: ObjectContent, range: Range<u64>) -> Box<dyn ContentReader>;
@@ -134,6 +141,21 @@ pub trait ObjectClient: Send + Sync {
         write: ObjectWrite,
         content: ObjectContent,
         size: u64,
+    ) -> ObjectResult<ObjectVersion>;
+
+    /// Works like [`ObjectClient::copy`], for an object that consists of several contents, each with its size.
+    async fn compose(
+        &self,
+        write: ObjectWrite,
+        contents: Vec<(ObjectContent, u64)>,
+    ) -> ObjectResult<ObjectVersion>;
+
+    /// Deletes the newest version of a key, and stores it under another key of its bucket, in one step. Both conditions
+    /// must be true. The object keeps its description.
+    async fn rename(
+        &self,
+        from: (ObjectName, WriteConditions),
+        to: (String, WriteConditions),
     ) -> ObjectResult<ObjectVersion>;
 
     /// Deletes objects or versions, and returns the outcome of each. The deletions are not atomic together.
@@ -162,11 +184,20 @@ pub trait ObjectClient: Send + Sync {
         after_version: Option<VersionId>,
     ) -> ObjectResult<ObjectListing<ListedObject>>;
 
-    /// Begins a multipart upload.
+    /// Lists all versions without the delete markers, the oldest of each key first. With `after_generation`, the list begins
+    /// with the newer versions of the key [`ListQuery::after`]. Each page reads all newer versions of its last key.
+    async fn list_generations(
+        &self,
+        query: ListQuery,
+        after_generation: Option<u64>,
+    ) -> ObjectResult<ObjectListing<ListedObject>>;
+
+    /// Begins a multipart upload. The store aborts it after `lifetime`.
     async fn create_upload(
         &self,
         name: &ObjectName,
         description: ObjectDescription,
+        lifetime: Option<Duration>,
     ) -> ObjectResult<UploadId>;
 
     /// Returns a multipart upload, and up to `limit` of its parts with numbers above `after`.
@@ -217,12 +248,6 @@ pub trait ContentWriter: Send {
     /// Stores the content as an object.
     async fn put_object(self: Box<Self>, write: ObjectWrite) -> ObjectResult<ObjectVersion>;
 
-    /// Stores the content as a part of a multipart upload. Replaces an earlier part with the same number.
-    async fn put_part(
-        self: Box<Self>,
-        upload: UploadId,
-        number: u32,
-        etag: String,
-        checksum: Option<ObjectChecksum>,
-    ) -> ObjectResult<ObjectPart>;
+    /// Stores the content as a part of a multipart upload.
+    async fn put_part(self: Box<Self>, part: NewPart) -> ObjectResult<ObjectPart>;
 }

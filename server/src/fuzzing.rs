@@ -2,7 +2,7 @@
 
 use runtime::fuzz_inputs::FuzzTarget;
 
-use crate::http_api::login::HttpCredentials;
+use protocol_common::HttpCredentials;
 
 pub const TARGETS: [FuzzTarget; 1] =
     [FuzzTarget { name: "http_authorization", samples: headers, read: header }];

@@ -13,7 +13,6 @@ pub(crate) mod backup_problems;
 pub(crate) mod backups;
 pub(crate) mod cluster_health;
 pub(crate) mod cluster_status;
-pub(crate) mod login;
 
 use std::{net::IpAddr, sync::Arc};
 
@@ -27,8 +26,8 @@ use http::{
 };
 use metrics_exporter_prometheus::PrometheusHandle;
 use protocol_common::{
-    BodyError, BoxFuture, ClientOrigin, ConnectionLimits, HttpClient, HttpRequest, HttpResponse, HttpService,
-    ListenerSetup, LoginRefused, ResponseBody, Shutdown, TlsPolicy, serve_http,
+    BodyError, BoxFuture, ClientOrigin, ConnectionLimits, HttpClient, HttpCredentials, HttpRequest,
+    HttpResponse, HttpService, ListenerSetup, LoginRefused, ResponseBody, Shutdown, TlsPolicy, serve_http,
 };
 
 use self::{
@@ -36,7 +35,6 @@ use self::{
     backups::{BACKUP_PATH, BackupApi, BackupRequest, SNAPSHOTS_PATH},
     cluster_health::{ClusterHealth, STATUS_PATH},
     cluster_status::ClusterStatus,
-    login::HttpCredentials,
 };
 use crate::{
     client_access::ClientAccess,

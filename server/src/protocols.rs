@@ -17,7 +17,9 @@ pub static CLIENT_PROTOCOLS: &[&ProtocolSpec] = &[
     &kafka::PROTOCOL,
     &postgresql::PROTOCOL,
     &s3::PROTOCOL,
+    &gcs::PROTOCOL,
     &hdfs::PROTOCOL,
+    &hdfs::WEB_PROTOCOL,
 ];
 
 /// The client protocols of this process. They are global, because parsers of the command line take no context.

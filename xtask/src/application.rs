@@ -1,12 +1,15 @@
-//! `cargo xtask application`: runs applications that store their data in etcd, Cassandra, Kafka or S3 on Holdfast instead.
+//! `cargo xtask application`: runs applications that use etcd, Cassandra, Kafka, S3 or HDFS on Holdfast instead.
 //!
 //! The applications are unchanged. For each one, a Python program starts it, uses it, and checks the results. With
 //! three nodes, programs that use etcd's protocol kill the leader in between.
 
+mod gcs_go;
+mod hdfs;
 mod kubernetes;
 mod mirror_maker;
 mod patroni;
 mod s3_tools;
+mod spark;
 mod zipkin;
 
 use std::{
@@ -29,6 +32,8 @@ const LIMIT: Duration = Duration::from_secs(30 * 60);
 const ETCD: ClientProtocol = ClientProtocol { name: "etcd", port: 0, settings: &[] };
 const CQL: ClientProtocol = ClientProtocol { name: "cql", port: 0, settings: &[] };
 const KAFKA: ClientProtocol = ClientProtocol { name: "kafka", port: 0, settings: &[] };
+const GCS: ClientProtocol = ClientProtocol { name: "gcs", port: 0, settings: &[] };
+const HDFS: ClientProtocol = ClientProtocol { name: "hdfs", port: 0, settings: &[] };
 const S3: ClientProtocol = ClientProtocol { name: "s3", port: 0, settings: &["s3.tls=optional"] };
 
 /// Installs an application, and returns the program that uses it. The program keeps its files in the given folder. Its
@@ -41,7 +46,10 @@ struct Application {
     prepare: Prepare,
 }
 
-const APPLICATIONS: [Application; 5] = [
+const APPLICATIONS: [Application; 8] = [
+    Application { name: "gcs-go", protocol: GCS, prepare: gcs_go::prepare },
+    Application { name: "hdfs-differential", protocol: HDFS, prepare: hdfs::differential },
+    Application { name: "hdfs-speed", protocol: HDFS, prepare: hdfs::speed },
     Application { name: "kubernetes", protocol: ETCD, prepare: kubernetes::prepare },
     Application { name: "mirror-maker", protocol: KAFKA, prepare: mirror_maker::prepare },
     Application { name: "patroni", protocol: ETCD, prepare: patroni::prepare },
@@ -59,6 +67,11 @@ enum Servers<'a> {
 
 /// Runs the application that `args` names, on the servers that `args` describes.
 pub(crate) fn run(root: &Path, args: &[&str]) -> ExitCode {
+    match args {
+        ["spark"] => return exit_code(spark::run(root, None)),
+        ["spark", "--binary", binary] => return exit_code(spark::run(root, Some(binary))),
+        _ => {}
+    }
     let application = |name: &str| APPLICATIONS.iter().find(|known| known.name == name);
     let Some(application) = args.first().copied().and_then(application) else {
         return crate::usage();
@@ -71,7 +84,11 @@ pub(crate) fn run(root: &Path, args: &[&str]) -> ExitCode {
         }
         _ => return crate::usage(),
     };
-    match use_application(root, application, &servers) {
+    exit_code(use_application(root, application, &servers))
+}
+
+fn exit_code(result: Result<(), Box<dyn Error>>) -> ExitCode {
+    match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(why) => {
             eprintln!("xtask: {why}");
@@ -95,7 +112,7 @@ fn use_application(
         Servers::Holdfast(nodes) => {
             let binary = programs::build_release(root)?;
             let mut cluster = Cluster::start(&binary, &folder, protocol, *nodes)?;
-            program.args(cluster.addresses());
+            program.args(cluster.addresses()).envs([cluster.pids_variable()]);
             if *nodes > 1 {
                 program.env("HOLDFAST_FAILOVER", "1");
             }

@@ -6,7 +6,7 @@ use std::{
     fs::{self, File},
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
-    thread,
+    slice, thread,
     time::{Duration, Instant},
 };
 
@@ -18,7 +18,7 @@ const LIMIT: Duration = Duration::from_secs(60);
 /// Interval between two checks for such a change.
 const CHECK_EVERY: Duration = Duration::from_millis(20);
 
-/// The client protocol that a cluster serves. All other client protocols are off.
+/// A client protocol that a cluster serves. All other client protocols are off.
 pub(crate) struct ClientProtocol {
     /// Name of the protocol's listener.
     pub(crate) name: &'static str,
@@ -30,7 +30,7 @@ pub(crate) struct ClientProtocol {
 
 /// Servers that store their data together. Each is killed when this value is dropped.
 pub(crate) struct Cluster {
-    protocol: &'static str,
+    protocols: Vec<&'static str>,
     servers: Vec<Server>,
 }
 
@@ -43,18 +43,34 @@ impl Cluster {
         protocol: &ClientProtocol,
         nodes: u8,
     ) -> Result<Cluster, Box<dyn Error>> {
-        let mut cluster = Cluster { protocol: protocol.name, servers: Vec::new() };
-        let (mut port, mut join) = (protocol.port.to_string(), Vec::new());
+        Cluster::start_with_protocols(binary, folder, slice::from_ref(protocol), nodes)
+    }
+
+    /// Starts servers like [`Cluster::start`], with one or more protocols. Methods that name no protocol use the first.
+    pub(crate) fn start_with_protocols(
+        binary: &Path,
+        folder: &Path,
+        protocols: &[ClientProtocol],
+        nodes: u8,
+    ) -> Result<Cluster, Box<dyn Error>> {
+        let names = protocols.iter().map(|protocol| protocol.name).collect();
+        let mut cluster = Cluster { protocols: names, servers: Vec::new() };
+        let settings = || protocols.iter().flat_map(|protocol| protocol.settings);
+        let mut join = Vec::new();
         for node in 1..=nodes {
             let data = folder.join(format!("node-{node}"));
-            let mut server =
-                Server::new(binary, data, protocol, format!("127.0.0.{node}:{port}"), join.clone());
-            if protocol.settings.iter().any(|setting| setting.contains(".tls=")) {
+            let options = join.iter().cloned().chain(settings().map(|setting| format!("--set={setting}")));
+            let mut server = Server::new(binary, data, options.collect());
+            for ClientProtocol { name, port, .. } in protocols {
+                let first = cluster.servers.first();
+                let port = first.map_or_else(|| port.to_string(), |first| first.port(name).to_owned());
+                server.listeners.insert((*name).to_owned(), format!("127.0.0.{node}:{port}"));
+            }
+            if settings().any(|setting| setting.contains(".tls=")) {
                 server.create_certificate()?;
             }
             server.start()?;
             if node == 1 && nodes > 1 {
-                port = server.port(protocol.name).to_owned();
                 join = server.join_options()?;
             }
             cluster.servers.push(server);
@@ -69,17 +85,39 @@ impl Cluster {
 
     /// Returns the addresses for clients.
     pub(crate) fn addresses(&self) -> impl Iterator<Item = &str> {
-        self.servers.iter().map(move |server| &*server.listeners[self.protocol])
+        self.servers.iter().map(move |server| &*server.listeners[self.protocols[0]])
     }
 
     /// Returns the environment variables that describe the cluster to a program: the address of the first node, and the
     /// process ids of all nodes.
     pub(crate) fn variables(&self) -> [(String, String); 2] {
         let address = self.addresses().next().unwrap_or_default().to_owned();
+        [(variable_name(self.protocols[0]), address), self.pids_variable()]
+    }
+
+    /// Returns environment variables with the addresses of all nodes for each protocol, and with their process ids.
+    pub(crate) fn variables_of_all_nodes(&self) -> impl Iterator<Item = (String, String)> {
+        let addresses = self.protocols.iter().map(|protocol| {
+            let addresses: Vec<&str> =
+                self.servers.iter().map(|server| &*server.listeners[*protocol]).collect();
+            (variable_name(protocol), addresses.join(","))
+        });
+        addresses.chain([self.pids_variable()])
+    }
+
+    /// Returns the environment variable with the process ids of all nodes.
+    pub(crate) fn pids_variable(&self) -> (String, String) {
         let processes = self.servers.iter().filter_map(|server| server.process.as_ref());
         let pids: Vec<String> = processes.map(|process| process.id().to_string()).collect();
-        let variable = format!("HOLDFAST_{}", self.protocol.to_uppercase());
-        [(variable, address), ("HOLDFAST_PIDS".to_owned(), pids.join(","))]
+        (variable_name("pids"), pids.join(","))
+    }
+
+    /// Moves the leader of a Raft group to the front of the lists of addresses and process ids.
+    pub(crate) fn put_leader_first(&mut self, group: &str) -> Result<(), Box<dyn Error>> {
+        wait_until("a leader", || self.leader(group).is_some())?;
+        let leader = self.leader(group).ok_or_else(|| format!("the group {group} has no leader"))?;
+        self.servers.rotate_left(leader);
+        Ok(())
     }
 
     /// Creates a superuser with the password `secret`, and an access key whose id is the user's name.
@@ -116,8 +154,8 @@ impl Cluster {
     fn leader(&self, group: &str) -> Option<usize> {
         let groups = self.servers.iter().find(|server| server.process.is_some())?.groups();
         let group = groups.iter().find(|candidate| candidate["name"] == group)?;
-        // Node ids begin with 1.
-        usize::try_from(group["leader"].as_u64()?).ok()?.checked_sub(1)
+        let folder = format!("node-{}", group["leader"].as_u64()?);
+        self.servers.iter().position(|server| server.data.ends_with(&folder))
     }
 }
 
@@ -133,15 +171,8 @@ struct Server {
 }
 
 impl Server {
-    /// Prepares a server for clients at `address`.
-    fn new(
-        binary: &Path,
-        data: PathBuf,
-        protocol: &ClientProtocol,
-        address: String,
-        mut options: Vec<String>,
-    ) -> Server {
-        options.extend(protocol.settings.iter().map(|setting| format!("--set={setting}")));
+    /// Prepares a server whose client protocols are all off.
+    fn new(binary: &Path, data: PathBuf, options: Vec<String>) -> Server {
         let listeners = [
             ("cql", "off"),
             ("zookeeper", "off"),
@@ -150,12 +181,13 @@ impl Server {
             ("postgresql", "off"),
             ("s3", "off"),
             ("hdfs", "off"),
+            ("gcs", "off"),
+            ("webhdfs", "off"),
             ("http", "127.0.0.1:0"),
             ("node", "127.0.0.1:0"),
         ];
-        let mut listeners =
+        let listeners =
             BTreeMap::from(listeners.map(|(name, address)| (name.to_owned(), address.to_owned())));
-        listeners.insert(protocol.name.to_owned(), address);
         Server { binary: binary.to_owned(), data, options, listeners, process: None }
     }
 
@@ -231,6 +263,10 @@ impl Drop for Server {
     fn drop(&mut self) {
         self.kill();
     }
+}
+
+fn variable_name(subject: &str) -> String {
+    format!("HOLDFAST_{}", subject.to_uppercase())
 }
 
 /// Returns the addresses on which a process listens. The server writes them to its data directory when it is ready.

@@ -35,8 +35,12 @@ pub enum Versioning {
 pub enum BucketChange {
     /// Begins to keep versions, or with `false` suspends this.
     Versioning(bool),
+    /// While versioning is suspended, a write no longer replaces a null version that is not the newest one.
+    KeepOlderVersions,
     /// Stores or removes the document of one kind. Only the protocol knows its meaning.
     Document(&'static str, Option<Bytes>),
+    /// Changes nothing, but fails with `ConditionFailed` unless the document of this kind has these bytes.
+    Expect(&'static str, Option<Bytes>),
     /// Replaces the expiry rules.
     Expiry(Vec<ExpiryRule>),
     /// Allows locks for good, and replaces their settings. The bucket must keep versions.

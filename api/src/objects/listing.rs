@@ -13,6 +13,8 @@ pub struct ListQuery {
     pub delimiter: String,
     /// Only keys and prefixes above this text are listed.
     pub after: String,
+    /// Only objects with this key or a higher one are listed, and only their prefixes. Uploads ignore it.
+    pub from: String,
     /// Maximum number of items.
     pub limit: usize,
 }
@@ -51,4 +53,6 @@ pub struct ListedObject {
     pub version: ObjectVersion,
     /// `true` if the key has no newer version.
     pub is_newest: bool,
+    /// Time at which the next version was written, in microseconds since 1970. Only lists of generations have it.
+    pub replaced_us: Option<u64>,
 }

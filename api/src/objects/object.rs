@@ -82,14 +82,40 @@ pub struct ObjectDescription {
 pub struct ObjectVersion {
     /// Id of the version.
     pub id: VersionId,
-    /// Time of the write, in microseconds since 1970. It is later than that of the key's previous version.
+    /// Time of the write, in microseconds since 1970. A file system may set it to any time.
     pub modified_us: u64,
+    /// Time of the last change of the content, in microseconds since 1970. It is later than that of the content which this
+    /// one has replaced, and so identifies the content among those of its key.
+    pub generation: u64,
+    /// Number of the [`VersionChange::Attributes`] in this generation, and the time of the last one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub patches: Option<(u64, u64)>,
     /// Size of the content, in bytes.
     pub size: u64,
     /// `true` if the version records a deletion.
     pub is_delete_marker: bool,
     /// Everything that the protocol has stored with the object.
     pub description: ObjectDescription,
+}
+
+impl ObjectVersion {
+    /// Describes content that is written at the time `generation`, in microseconds since 1970.
+    pub fn new(id: VersionId, generation: u64, size: u64, description: ObjectDescription) -> ObjectVersion {
+        ObjectVersion {
+            id,
+            modified_us: generation,
+            generation,
+            patches: None,
+            size,
+            is_delete_marker: false,
+            description,
+        }
+    }
+
+    /// Returns a number that is 1 for a new generation, and grows with each change of the attributes.
+    pub fn metageneration(&self) -> u64 {
+        self.patches.map_or(1, |(count, _)| count + 1)
+    }
 }
 
 /// The bytes of an object.
@@ -120,6 +146,27 @@ pub struct WriteConditions {
     pub etag: Option<String>,
     /// `true` if the key must have no object.
     pub is_absent: bool,
+    /// Condition on [`ObjectVersion::generation`].
+    pub generation: NumberCondition,
+    /// Condition on [`ObjectVersion::metageneration`].
+    pub metageneration: NumberCondition,
+}
+
+/// Compares a number of an object. Without an object, only the condition that it equals 0 is true.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NumberCondition {
+    /// The number must have this value.
+    pub equals: Option<u64>,
+    /// The number must have another value.
+    pub differs: Option<u64>,
+}
+
+impl NumberCondition {
+    /// Returns whether the condition is true for the number of an object, or for no object.
+    pub fn holds(&self, number: Option<u64>) -> bool {
+        self.equals.is_none_or(|wanted| wanted == number.unwrap_or(0))
+            && self.differs.is_none_or(|other| number.is_some_and(|number| number != other))
+    }
 }
 
 /// A request to store an object.
@@ -147,6 +194,8 @@ pub enum VersionChange {
     },
     /// Sets or lifts the legal hold.
     LegalHold(bool),
+    /// Replaces [`ObjectDescription::attributes`], if the conditions are true for the version.
+    Attributes(BTreeMap<String, String>, WriteConditions),
 }
 
 /// A request to delete an object. Without conditions, the deletion of a missing object succeeds.

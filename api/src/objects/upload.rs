@@ -17,6 +17,9 @@ pub struct MultipartUpload {
     pub key: String,
     /// Time of the beginning, in microseconds since 1970.
     pub created_us: u64,
+    /// Time at which the store aborts the upload, in microseconds since 1970.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expires_us: Option<u64>,
     /// Metadata of the future object, as the client has given it at the start of the upload.
     pub description: ObjectDescription,
 }
@@ -36,4 +39,19 @@ pub struct ObjectPart {
     pub etag: String,
     /// Checksum of the bytes.
     pub checksum: Option<ObjectChecksum>,
+}
+
+/// A request to store a part.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NewPart {
+    /// The multipart upload.
+    pub upload: UploadId,
+    /// See [`ObjectPart::number`].
+    pub number: u32,
+    /// See [`ObjectPart::etag`].
+    pub etag: String,
+    /// See [`ObjectPart::checksum`].
+    pub checksum: Option<ObjectChecksum>,
+    /// `true` if the part replaces one with the same number. Otherwise, this is the error `PartChanged`.
+    pub replaces: bool,
 }

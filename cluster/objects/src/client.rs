@@ -6,7 +6,7 @@ use api::{
     BucketChange, BucketInfo, ContentReader, ContentWriter, DeletedObject, FoundObject, ListQuery,
     ListedObject, MultipartUpload, ObjectClient, ObjectContent, ObjectDeletion, ObjectDescription,
     ObjectListing, ObjectName, ObjectPart, ObjectResult, ObjectVersion, ObjectWrite, UploadId, VersionChange,
-    VersionId,
+    VersionId, WriteConditions,
 };
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -15,7 +15,7 @@ use core_types::is_injected;
 use crate::{
     context::Context,
     index::{
-        Freshness, Index, buckets, contents,
+        Freshness, Index, buckets, contents, extents,
         listing::{self, Shown},
         transaction::{IndexResult, IndexTransaction},
         uploads, versions,
@@ -98,6 +98,11 @@ impl ObjectClient for Client {
         self.run(move |it| versions::find(it, &name, version)).await
     }
 
+    async fn find_generation(&self, name: &ObjectName, generation: u64) -> ObjectResult<FoundObject> {
+        let name = name.clone();
+        self.run(move |it| versions::find_generation(it, &name, generation)).await
+    }
+
     fn read(&self, content: ObjectContent, range: Range<u64>) -> Box<dyn ContentReader> {
         Box::new(Reader::new(self.context.clone(), self.index.clone(), content, range))
     }
@@ -126,6 +131,25 @@ impl ObjectClient for Client {
     ) -> ObjectResult<ObjectVersion> {
         self.run(move |it| contents::share(it, &content).and_then(|id| versions::put(it, &write, id, size)))
             .await
+    }
+
+    async fn compose(
+        &self,
+        write: ObjectWrite,
+        contents: Vec<(ObjectContent, u64)>,
+    ) -> ObjectResult<ObjectVersion> {
+        self.run(move |it| {
+            extents::compose(it, &contents).and_then(|all| versions::put(it, &write, all.content, all.size))
+        })
+        .await
+    }
+
+    async fn rename(
+        &self,
+        from: (ObjectName, WriteConditions),
+        to: (String, WriteConditions),
+    ) -> ObjectResult<ObjectVersion> {
+        self.run(move |it| versions::rename(it, &from, &to)).await
     }
 
     async fn delete(
@@ -182,12 +206,24 @@ impl ObjectClient for Client {
         self.run(move |it| listing::objects(it, &query, Shown::Versions { after })).await
     }
 
+    async fn list_generations(
+        &self,
+        query: ListQuery,
+        after: Option<u64>,
+    ) -> ObjectResult<ObjectListing<ListedObject>> {
+        self.run(move |it| listing::objects(it, &query, Shown::Generations { after })).await
+    }
+
     async fn create_upload(
         &self,
         name: &ObjectName,
         description: ObjectDescription,
+        lifetime: Option<std::time::Duration>,
     ) -> ObjectResult<UploadId> {
-        self.run_on(name, move |it, bucket, key| uploads::create(it, bucket, key, description.clone())).await
+        self.run_on(name, move |it, bucket, key| {
+            uploads::create(it, bucket, key, description.clone(), lifetime)
+        })
+        .await
     }
 
     async fn find_upload(

@@ -2,19 +2,22 @@
 
 mod appender;
 
-use std::{ops::Range, sync::Arc};
+use std::{
+    ops::{ControlFlow, Range},
+    sync::Arc,
+};
 
 use api::{
     CallId, ContentReader, DirectoryPage, FileAppender, FileCaller, FileChange, FileClient, FileLease,
     FilePath, FileStatus, FileSummary, ObjectContent, ObjectResult,
 };
 use async_trait::async_trait;
-use core_types::Error;
+use bytes::Bytes;
 
 use self::appender::{Appender, Session};
 use crate::{
     context::Context,
-    index::{Freshness, files, files::reads},
+    index::{files, files::reads},
     reader::Reader,
 };
 
@@ -51,8 +54,16 @@ impl FileClient for Files {
     }
 
     async fn list(&self, path: &FilePath, after: &str, limit: usize) -> ObjectResult<Option<DirectoryPage>> {
-        let (path, after) = (path.clone(), after.to_owned());
-        self.0.run(move |it, caller| reads::list(it, caller, &path, (&after, limit))).await
+        let mut from = Bytes::new();
+        loop {
+            let (path, after) = (path.clone(), after.to_owned());
+            match self.0.run(move |it, caller| reads::list(it, caller, &path, (&after, limit), &from)).await?
+            {
+                ControlFlow::Break(page) => return Ok(page),
+                ControlFlow::Continue(next) => from = next,
+            }
+            runtime::task::yield_now().await;
+        }
     }
 
     async fn summary(&self, path: &FilePath) -> ObjectResult<FileSummary> {
@@ -85,10 +96,5 @@ impl FileClient for Files {
         generation: Option<u64>,
     ) -> ObjectResult<Box<dyn FileAppender>> {
         Ok(Box::new(Appender::open(self.0.clone(), lease.clone(), generation).await?))
-    }
-
-    async fn signing_key(&self) -> Result<[u8; 32], Error> {
-        let random = self.0.context.host.entropy.bytes();
-        self.0.index.run_task(Freshness::Current, move |it| reads::signing_key(it, random)).await
     }
 }

@@ -16,6 +16,7 @@ use crate::{
         expiry::{self, Position},
         files::{calls, leases, purge},
         transaction::IndexTransaction,
+        uploads,
     },
 };
 
@@ -88,16 +89,24 @@ async fn move_step(context: &Context) -> Result<bool, Error> {
     context.propose(CatalogCommand::MovePartitions(steps)).await.map(|()| true)
 }
 
-/// Releases deleted content, purges deleted directories, and forgets old calls and removed nodes, until it is dropped.
+/// Releases deleted content, and forgets removed nodes, until it is dropped.
 pub(crate) async fn collect_garbage(context: &Context) {
     let step = || {
         let (removed, delay_us) =
             (context.removed_nodes(), context.local.settings.release_delay.as_micros() as u64);
         context.index.run_task(Freshness::Local, move |it| {
             Ok(contents::release_due(it, it.now_us.saturating_sub(delay_us), &removed)?
-                || copies::forget_nodes(it, &removed)?
-                || purge::step(it)?
-                || calls::drop_old(it)?)
+                || copies::forget_nodes(it, &removed)?)
+        })
+    };
+    repeat(context, GARBAGE_INTERVAL, step).await;
+}
+
+/// Purges deleted directories, forgets old calls, and aborts expired uploads, until it is dropped.
+pub(crate) async fn remove_leftovers(context: &Context) {
+    let step = || {
+        context.index.run_task(Freshness::Local, |it| {
+            Ok(calls::drop_old(it)? || uploads::abort_expired(it)? || purge::step(it)?)
         })
     };
     repeat(context, GARBAGE_INTERVAL, step).await;
@@ -131,7 +140,12 @@ pub(crate) async fn expire(context: &Context) {
         for (bucket, rules) in buckets {
             let now = context.host.clock.time_since_boot();
             if schedule.lock().get(&bucket).is_none_or(|(known, due)| *known != rules || *due <= now) {
-                apply_rules(context, &bucket).await?;
+                match apply_rules(context, &bucket).await {
+                    Err(cause) if cause.kind == core_types::ErrorKind::Invalid => {
+                        tracing::warn!("the expiry rules of {bucket} fail: {cause}")
+                    }
+                    applied => applied?,
+                }
                 schedule.lock().insert(bucket, (rules.to_vec(), now + EXPIRY_INTERVAL));
                 has_applied = true;
             }

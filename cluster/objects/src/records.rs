@@ -10,9 +10,10 @@
 //! e  directory id | name without one          Entry: the newest version of an object
 //! D  directory id                             key of the directory's entry, or of its bucket
 //! P  directory id                             key from which on the entries of a deleted directory remain
-//! o  directory id | name, escaped | !time     an older StoredVersion
+//! o  directory id | name, escaped | !generation an older StoredVersion
 //! u  root id | key, escaped | upload id       MultipartUpload
 //! p  upload id | number                       ObjectPart of an upload
+//! E  time | upload id                         root id and key of an upload that expires at this time
 //! c  content id                               Content
 //! x  content id | end offset | number         ObjectPart of a content that has parts
 //! r  time | id                                ids of contents that lose a use after a delay
@@ -46,6 +47,7 @@ pub(crate) const PLACEMENTS_VERSION: &[u8] = b"V";
 pub(crate) const MARKS: &[u8] = b"m";
 pub(crate) const WRITERS: &[u8] = b"w";
 pub(crate) const CLOSED_WRITERS: &[u8] = b"W";
+pub(crate) const UPLOAD_EXPIRIES: &[u8] = b"E";
 pub(crate) const PURGES: &[u8] = b"P";
 pub(crate) const OPEN_FILES: &[u8] = b"O";
 pub(crate) const RENEWALS: &[u8] = b"H";
@@ -61,13 +63,16 @@ pub(crate) struct Bucket {
     /// Attributes of the root directory, and its time in microseconds since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) directory: Option<(Option<FileAttributes>, u64)>,
+    /// See [`api::BucketChange::KeepOlderVersions`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) keeps_older_versions: bool,
 }
 
 /// The newest version of an object.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Entry {
     pub(crate) newest: StoredVersion,
-    /// Time of the null version, if it is one of the older versions.
+    /// Generation of the null version, if it is one of the older versions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) older_null_us: Option<u64>,
     /// `None` unless a file system has written or changed the newest version.
@@ -182,8 +187,8 @@ pub(crate) fn older_versions(entry: &[u8]) -> Vec<u8> {
     key
 }
 
-pub(crate) fn older_version(entry: &[u8], modified_us: u64) -> Vec<u8> {
-    [older_versions(entry), (!modified_us).to_be_bytes().to_vec()].concat()
+pub(crate) fn older_version(entry: &[u8], generation: u64) -> Vec<u8> {
+    [older_versions(entry), (!generation).to_be_bytes().to_vec()].concat()
 }
 
 /// Returns the prefix of the uploads of one key.
@@ -199,6 +204,10 @@ pub(crate) fn all_uploads(root: u128) -> Vec<u8> {
 
 pub(crate) fn upload(root: u128, object_key: &str, id: UploadId) -> Vec<u8> {
     [uploads(root, object_key.as_bytes()), id.0.to_be_bytes().to_vec()].concat()
+}
+
+pub(crate) fn upload_expiry(time_us: u64, upload: UploadId) -> Vec<u8> {
+    [UPLOAD_EXPIRIES, &time_us.to_be_bytes(), &upload.0.to_be_bytes()].concat()
 }
 
 pub(crate) fn upload_parts(upload: UploadId) -> Vec<u8> {

@@ -1,6 +1,6 @@
 //! Implements [`api::Objects`], and runs the background work of a node.
 
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 
 use api::{Action, FileCaller, FileClient, OBJECTS_GROUP, ObjectClient, Objects, Permit, Resource};
 use core_types::{Error, NodeId};
@@ -18,15 +18,17 @@ use crate::{
     client::Client,
     context::{Context, ObjectsHost},
     files::Files,
+    index::Freshness,
     leader,
     local::LocalObjects,
     message::Request,
-    repairer, scrubber,
+    records, repairer, scrubber,
 };
 
 /// The objects of a cluster, as one node serves them.
 pub struct ObjectStore {
     context: Arc<Context>,
+    signing_key: OnceLock<[u8; 32]>,
     /// `None` once [`ObjectStore::run`] has begun.
     jobs: Mutex<Option<mpsc::UnboundedReceiver<BoxFuture<'static, ()>>>>,
 }
@@ -35,7 +37,7 @@ impl ObjectStore {
     /// Creates the store of a node. Uploads need [`ObjectStore::run`] on their node and on those with their chunks.
     pub fn new(local: Arc<LocalObjects>, host: ObjectsHost) -> ObjectStore {
         let (context, jobs) = Context::new(local, host);
-        ObjectStore { context: Arc::new(context), jobs: Mutex::new(Some(jobs)) }
+        ObjectStore { context: Arc::new(context), signing_key: OnceLock::new(), jobs: Mutex::new(Some(jobs)) }
     }
 
     /// Answers other nodes, repairs and moves chunks, and collects garbage, until the future is dropped. With `expires`,
@@ -53,6 +55,7 @@ impl ObjectStore {
             Box::pin(leader::move_volumes(context)),
             Box::pin(leader::collect_garbage(context)),
             Box::pin(leader::expire_leases(context)),
+            Box::pin(leader::remove_leftovers(context)),
         ];
         if expires {
             work.push(Box::pin(leader::expire(context)));
@@ -61,6 +64,7 @@ impl ObjectStore {
     }
 }
 
+#[async_trait::async_trait]
 impl Objects for ObjectStore {
     fn client(&self, permit: Permit, user: Option<&str>) -> Result<Arc<dyn ObjectClient>, Error> {
         permit.check(Action::Write, Resource::StateMachine(OBJECTS_GROUP))?;
@@ -69,6 +73,19 @@ impl Objects for ObjectStore {
 
     fn files(&self, caller: FileCaller) -> Arc<dyn FileClient> {
         Arc::new(Files::new(self.context.clone(), caller))
+    }
+
+    async fn signing_key(&self) -> Result<[u8; 32], Error> {
+        if let Some(key) = self.signing_key.get() {
+            return Ok(*key);
+        }
+        let random = self.context.host.entropy.bytes();
+        let key = self
+            .context
+            .index
+            .run_task(Freshness::Current, move |it| it.get_or_put(records::SIGNING_KEY, random))
+            .await?;
+        Ok(*self.signing_key.get_or_init(|| key))
     }
 }
 

@@ -5,8 +5,7 @@ mod chunk_writes;
 use std::{sync::Arc, time::Duration};
 
 use api::{
-    ContentWriter, ObjectChecksum, ObjectError, ObjectName, ObjectPart, ObjectResult, ObjectVersion,
-    ObjectWrite, UploadId,
+    ContentWriter, NewPart, ObjectError, ObjectName, ObjectPart, ObjectResult, ObjectVersion, ObjectWrite,
 };
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -142,14 +141,8 @@ impl ContentWriter for Writer {
         self.commit(Arc::new(put), Arc::new(|_| Ok(None))).await
     }
 
-    async fn put_part(
-        self: Box<Self>,
-        upload: UploadId,
-        number: u32,
-        etag: String,
-        checksum: Option<ObjectChecksum>,
-    ) -> ObjectResult<ObjectPart> {
-        let name = self.name.clone();
+    async fn put_part(self: Box<Self>, new: NewPart) -> ObjectResult<ObjectPart> {
+        let (name, NewPart { upload, number, etag, checksum, replaces }) = (self.name.clone(), new);
         let put = move |it: &mut IndexTransaction, layout, size| {
             let content = contents::create(it, layout)?;
             let bucket = buckets::find(it, &name.bucket)?;
@@ -162,7 +155,7 @@ impl ContentWriter for Writer {
                 etag: etag.clone(),
                 checksum: checksum.clone(),
             };
-            uploads::put_part(it, upload, &part).map(|()| part)
+            uploads::put_part(it, upload, &part, replaces).map(|()| part)
         };
         self.commit(Arc::new(put), Arc::new(|_| Ok(None))).await
     }

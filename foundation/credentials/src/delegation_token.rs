@@ -8,13 +8,17 @@
 //! Numbers are Hadoop's variable-length integers, and each text follows its length. Source: the classes
 //! `AbstractDelegationTokenIdentifier`, `Credentials` and `WritableUtils` of Apache Hadoop.
 
-use base64ct::{Base64, Encoding};
+use base64ct::{Base64, Base64UrlUnpadded, Encoding};
 use ring::hmac;
+use subtle::ConstantTimeEq;
 
 use crate::DigestService;
 
 /// Kind of the verifier for delegation tokens. It is the key of their passwords, so whoever steals it can log in.
 pub const HADOOP_KEY: &str = "hadoop-key";
+
+/// Kinds of the tokens for the schemes `hdfs`, `webhdfs` and `swebhdfs`.
+const KINDS: [&str; 3] = ["HDFS_DELEGATION_TOKEN", "WEBHDFS delegation", "SWEBHDFS delegation"];
 
 /// The first byte of a number from 128 on is this value minus the number of the bytes that follow.
 const LENGTH_BASE: u8 = 0x90;
@@ -40,7 +44,22 @@ impl DelegationToken {
 
     /// Reads the name of a SASL login, which is an identifier in Base64. Returns `None` if it is malformed.
     pub fn of_sasl_name(name: &str) -> Option<DelegationToken> {
-        let identifier = Base64::decode_vec(name).ok()?;
+        DelegationToken::decode(Base64::decode_vec(name).ok()?)
+    }
+
+    /// Reads the parameter `delegation` of WebHDFS. Returns the token, and the password that the client has sent.
+    pub fn of_url(text: &str) -> Option<(DelegationToken, Vec<u8>)> {
+        let bytes = Base64UrlUnpadded::decode_vec(text.trim_end_matches('=')).ok()?;
+        let rest = &mut &bytes[..];
+        Some((DelegationToken::decode(take_bytes(rest)?.to_vec())?, take_bytes(rest)?.to_vec()))
+    }
+
+    /// Returns whether `password` belongs to this token. Compares in constant time.
+    pub fn has_password(&self, key: &str, password: &[u8]) -> bool {
+        self.password(key).as_ref().ct_eq(password).into()
+    }
+
+    fn decode(identifier: Vec<u8>) -> Option<DelegationToken> {
         let rest = &mut identifier.strip_prefix(&[0])?;
         let owner = String::from_utf8(take_bytes(rest)?.to_vec()).ok()?;
         let (_renewer, _real_user, _issued_ms) = (take_bytes(rest)?, take_bytes(rest)?, take_number(rest)?);
@@ -58,12 +77,16 @@ impl DelegationToken {
         DigestService::HADOOP.key(&name, &password)
     }
 
-    /// Returns the file that clients read from `HADOOP_TOKEN_FILE_LOCATION`. It has the token once for each service.
+    /// Returns the file that clients read from `HADOOP_TOKEN_FILE_LOCATION`. It has the token once for each service
+    /// and each scheme.
     pub fn file(&self, key: &str, services: &[String]) -> Vec<u8> {
         let (mut file, password) = (b"HDTS\0".to_vec(), self.password(key));
-        put_number(&mut file, services.len() as u64);
-        for service in services.iter().map(String::as_bytes) {
-            for field in [service, &self.identifier, password.as_ref(), b"HDFS_DELEGATION_TOKEN", service] {
+        put_number(&mut file, (services.len() * KINDS.len()) as u64);
+        for (service, kind) in services.iter().flat_map(|service| KINDS.map(|kind| (service, kind))) {
+            let alias = format!("{service} {kind}");
+            for field in
+                [alias.as_bytes(), &self.identifier, password.as_ref(), kind.as_bytes(), service.as_bytes()]
+            {
                 put_bytes(&mut file, field);
             }
         }

@@ -27,8 +27,8 @@ use std::{
 use api::{Authorizer, Login, Principal, Role, Schema};
 use core_types::{Error, RoleId};
 use credentials::{
-    CERTIFICATE, DIGEST_MD5, DelegationToken, DigestResponse, MAX_PASSWORD_BYTES, PASSWORD, ScramExchange,
-    ScramMechanism, ScramVerifier, SessionToken, TOKEN,
+    CERTIFICATE, DIGEST_MD5, DelegationToken, MAX_PASSWORD_BYTES, PASSWORD, ScramExchange, ScramMechanism,
+    ScramVerifier, SessionToken, TOKEN,
 };
 use runtime::{Clock, Entropy, compute, time};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -318,24 +318,29 @@ impl Authenticator {
         Ok(self.log_in_with_proof(origin, name, DIGEST_MD5, check).await?.0)
     }
 
-    /// Checks a SASL DIGEST-MD5 exchange whose name is a [`DelegationToken`]. Returns the login, and the last message of
-    /// the server.
+    /// Checks a delegation token. `check` gets the key of its owner, and returns something if the client has proved that it
+    /// knows the token's password.
     ///
     /// # Errors
     /// If the token is wrong or has expired, if the role may not log in, or if too many logins have failed.
-    pub async fn log_in_with_delegation_token(
+    pub async fn log_in_with_delegation_token<T>(
         &self,
         origin: ClientOrigin,
-        response: &DigestResponse,
-    ) -> Result<(Principal, String), LoginRefused> {
-        let token = DelegationToken::of_sasl_name(&response.name).ok_or_else(|| self.refuse(origin, ""))?;
+        token: &DelegationToken,
+        check: impl FnOnce(&str) -> Option<T>,
+    ) -> Result<(Principal, T), LoginRefused> {
         let is_current = self.clock.wall_millis() < token.until_ms;
-        let check = |key: Option<&str>| {
-            // Without a key, the exchange is checked all the same, so that the answer takes as long.
-            let proof = response.verify(&token.digest_md5_key(key.unwrap_or_default()));
-            proof.filter(|_| is_current && key.is_some())
-        };
+        // Without a key, the proof is checked all the same, so that the answer takes as long.
+        let check =
+            |key: Option<&str>| check(key.unwrap_or_default()).filter(|_| is_current && key.is_some());
         self.log_in_with_proof(origin, &token.owner, credentials::HADOOP_KEY, check).await
+    }
+
+    /// Returns whether a token with which a client has logged in is still valid. `key` is the one that was checked then.
+    pub fn is_delegation_token_valid(&self, token: &DelegationToken, key: &str) -> bool {
+        let has_key =
+            |role: Arc<Role>| role.verifiers.get(credentials::HADOOP_KEY).is_some_and(|known| known == key);
+        self.clock.wall_millis() < token.until_ms && self.role(&token.owner).is_some_and(has_key)
     }
 
     /// Answers the first message of a SCRAM login. Returns `None` if the message is not valid. All nodes must have the

@@ -22,13 +22,16 @@
 //! Requests that a browser may have sent for another website are rejected (`other_websites.rs`).
 
 mod client;
+mod credentials;
 mod memory;
 mod other_websites;
 mod request_body;
 mod response_body;
+mod response_head;
 mod socket;
 #[cfg(test)]
 pub(crate) mod tests;
+mod transfer;
 pub(crate) mod websocket;
 
 use std::{
@@ -62,10 +65,13 @@ use memory::{ConnectionMemory, RequestMemory};
 use response_body::OutgoingBody;
 use socket::{HttpSocket, SharedSocket};
 
+pub use self::credentials::HttpCredentials;
 pub use client::HttpClient;
 pub use other_websites::{is_from_other_website, request_host, subdomain};
 pub use request_body::{BodyError, RequestBody};
 pub use response_body::ResponseBody;
+pub use response_head::ResponseHead;
+pub use transfer::{UploadBody, UploadFault, download_body, transfer_memory};
 pub use websocket::{accept_websocket, is_websocket_handshake};
 
 /// Maximum number of simultaneous requests of one connection with HTTP/2. Some clients keep one open for each thing

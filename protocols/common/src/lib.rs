@@ -43,6 +43,7 @@ pub mod fuzzing;
 pub mod grpc;
 mod handler;
 mod http_server;
+pub mod http_text;
 mod limits;
 mod listener_context;
 mod memory_budget;
@@ -64,8 +65,9 @@ pub use counters::request_counter;
 pub use distinguished_name::{certificate_subject, is_distinguished_name};
 pub use handler::{CloseReason, ConnectionContext, ConnectionHandler};
 pub use http_server::{
-    BodyError, BoxFuture, HttpClient, HttpRequest, HttpResponse, HttpService, RequestBody, ResponseBody,
-    accept_websocket, is_from_other_website, is_websocket_handshake, request_host, subdomain,
+    BodyError, BoxFuture, HttpClient, HttpCredentials, HttpRequest, HttpResponse, HttpService, RequestBody,
+    ResponseBody, ResponseHead, UploadBody, UploadFault, accept_websocket, download_body,
+    is_from_other_website, is_websocket_handshake, request_host, subdomain, transfer_memory,
 };
 pub use limits::ConnectionLimits;
 pub use memory_budget::MemoryBudget;

@@ -9,12 +9,12 @@ use api::{Cluster, FileLease, FilePath, FileStatus, Principal};
 use core_types::NodeId;
 
 use crate::{
-    NAME, block_token,
+    block_token,
     exception::{self, Exception, Outcome},
     messages::{
         Block, BlockGrant, Datanode, DatanodeId, LocatedBlock, LocatedBlocks, ReadGrant, Token, WriteGrant,
     },
-    server::Connection,
+    server::Caller,
 };
 
 /// Number of copies of each byte, if the cluster has enough nodes.
@@ -88,8 +88,7 @@ pub(crate) struct Locator {
 }
 
 impl Locator {
-    pub(crate) async fn new(connection: &Connection, principal: &Principal) -> Outcome<Locator> {
-        let server = &connection.server;
+    pub(crate) async fn new(Caller { server, address, principal, .. }: &Caller) -> Outcome<Locator> {
         let mut grant = BlockGrant {
             until_ms: server.setup.clock.wall_millis() + block_token::LIFETIME_MS,
             ..BlockGrant::default()
@@ -97,7 +96,7 @@ impl Locator {
         if let Principal::User(login) = principal {
             (grant.role, grant.user) = (login.role.0, login.name.clone());
         }
-        let nodes = reachable_nodes(&server.store.catalog.cluster(), connection.context.peer.ip());
+        let nodes = reachable_nodes(&server.store.catalog.cluster(), server.name, *address);
         if nodes.is_empty() {
             return Err(core_types::Error::busy("no node has announced its address for HDFS yet").into());
         }
@@ -156,7 +155,11 @@ impl Locator {
             size: range.end - range.start,
         };
         // Only HBase sends its packets to all nodes, and it never continues a block.
-        let writer = self.nodes.first().filter(|_| range.is_empty() && generation == 1).map(|(id, _)| id.0);
+        let writer = self
+            .nodes
+            .first()
+            .filter(|_| range.is_empty() && generation == 1 && self.nodes.len() > 1)
+            .map(|(id, _)| id.0);
         let write = Some(WriteGrant { holder: lease.holder, block_id: block.id, generation, writer });
         let grant = BlockGrant {
             pool: block.pool.clone(),
@@ -183,12 +186,13 @@ pub(crate) fn located(block: Block, nodes: Vec<Datanode>, token: Token) -> Locat
 }
 
 /// Returns the live nodes with a listener that a client at `client` can reach, this node first.
-fn reachable_nodes(cluster: &Cluster, client: IpAddr) -> Vec<(NodeId, Datanode)> {
+fn reachable_nodes(cluster: &Cluster, listener: &str, client: IpAddr) -> Vec<(NodeId, Datanode)> {
     let mut members: Vec<_> = cluster.remaining_nodes().filter(|node| cluster.is_live(node.id)).collect();
     members.sort_by_key(|node| node.id != cluster.local);
     let mut nodes: Vec<(NodeId, Datanode)> = Vec::new();
     for node in members {
-        let (Some(address), Some((_, port))) = (node.client_address(NAME), node.addresses.get(NAME)) else {
+        let (Some(address), Some((_, port))) = (node.client_address(listener), node.addresses.get(listener))
+        else {
             continue;
         };
         let host = address.rsplit_once(':').map_or("", |(host, _)| host).to_owned();

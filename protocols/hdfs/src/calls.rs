@@ -5,9 +5,7 @@
 //! response  length u32 | ResponseHeader | result       an exception has no result
 //! ```
 
-use std::sync::Arc;
-
-use api::{CallId, FileClient, Principal};
+use api::CallId;
 use bytes::Bytes;
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use prost::Message;
@@ -16,10 +14,10 @@ use protocol_common::{Inbox, RequestGuard};
 use crate::{
     exception::{self, Exception, Outcome},
     frames::Frame,
-    login::{LoginStage, Step},
+    login::{LoginStage, Step, UsedToken, invalid_token},
     messages::{CallHeader, MethodHeader, ResponseHeader},
     methods::{self, Call},
-    server::Connection,
+    server::{Caller, Connection},
 };
 
 const VERSION: u8 = 9;
@@ -43,12 +41,11 @@ pub(crate) async fn serve(connection: &Connection, mut inbox: Inbox<Frame>, vers
                 format!("Server IPC version {VERSION} cannot communicate with client version {version}");
             return Err(Exception::new(exception::VERSION_MISMATCH, message));
         }
-        let Some((principal, owner)) = log_in(connection, &mut inbox, uses_sasl, &mut header).await? else {
+        let Some((caller, token)) = log_in(connection, &mut inbox, uses_sasl, &mut header).await? else {
             return Ok(());
         };
         header.call_id = -1;
-        let files = connection.server.files(principal.clone(), owner)?;
-        answer_calls(connection, &mut inbox, (&principal, &files)).await
+        answer_calls(connection, &mut inbox, &caller, token).await
     };
     if let Err(exception) = served.await {
         respond(connection, header, Err((Severity::Fatal, exception)));
@@ -70,13 +67,13 @@ async fn next_call(inbox: &mut Inbox<Frame>) -> Outcome<Option<(CallHeader, Byte
     }
 }
 
-/// Returns the client, and the owner of its files. Keeps the header of the latest call in `header`.
+/// Returns the client, and its token. Keeps the header of the latest call in `header`.
 async fn log_in(
     connection: &Connection,
     inbox: &mut Inbox<Frame>,
     uses_sasl: bool,
     header: &mut CallHeader,
-) -> Outcome<Option<(Principal, String)>> {
+) -> Outcome<Option<(Caller, Option<UsedToken>)>> {
     let mut login = LoginStage::new(uses_sasl);
     while let Some((next, message, _guard)) = next_call(inbox).await? {
         *header = next;
@@ -84,9 +81,9 @@ async fn log_in(
             Step::Answer(sasl) => {
                 respond(connection, header.clone(), Ok(sasl.encode_length_delimited_to_vec()))
             }
-            Step::Done(principal, owner) => {
-                connection.confirm_login(inbox, principal.clone());
-                return Ok(Some((principal, owner)));
+            Step::Done(caller, token) => {
+                connection.confirm_login(inbox, caller.principal.clone());
+                return Ok(Some((caller, token)));
             }
         }
     }
@@ -96,10 +93,11 @@ async fn log_in(
 async fn answer_calls(
     connection: &Connection,
     inbox: &mut Inbox<Frame>,
-    (principal, files): (&Principal, &Arc<dyn FileClient>),
+    caller: &Caller,
+    token: Option<UsedToken>,
 ) -> Outcome<()> {
     let answer = |header: CallHeader, id, message, guard| async move {
-        let mut call = Call { connection, principal, files: &**files, id, memory: None };
+        let mut call = Call { caller, outbox: Some(&connection.context.outbox), id, memory: None };
         let outcome = execute(&mut call, message).await;
         respond(connection, header, outcome.map_err(|exception| (Severity::Error, exception)));
         drop(guard);
@@ -117,6 +115,12 @@ async fn answer_calls(
                 "A call needs a client id of 16 bytes, and an id that is not negative",
             ));
         };
+        if token
+            .as_deref()
+            .is_some_and(|(token, key)| !caller.server.authenticator.is_delegation_token_valid(token, key))
+        {
+            break Err(invalid_token());
+        }
         running.push(answer(header, CallId { client, number }, message, guard));
     };
     running.collect::<()>().await;
@@ -128,7 +132,7 @@ async fn execute(call: &mut Call<'_>, mut message: Bytes) -> Outcome<Vec<u8>> {
     if protocol != CLIENT_PROTOCOL {
         return Err(Exception::new(exception::NO_SUCH_PROTOCOL, format!("Unknown protocol: {protocol}")));
     }
-    call.connection.server.admit(&method)?;
+    call.caller.server.admit(&method)?;
     runtime::panics::inject("hdfs handler");
     methods::execute(call, &method, message).await
 }

@@ -4,6 +4,11 @@ use api::{FileFault, ObjectError};
 use core_types::{Error, ErrorKind};
 
 pub(crate) const IO: &str = "java.io.IOException";
+pub(crate) const NOT_FOUND: &str = "java.io.FileNotFoundException";
+pub(crate) const SECURITY: &str = "java.lang.SecurityException";
+pub(crate) const ILLEGAL_ARGUMENT: &str = "java.lang.IllegalArgumentException";
+pub(crate) const HADOOP_ILLEGAL_ARGUMENT: &str = "org.apache.hadoop.HadoopIllegalArgumentException";
+pub(crate) const INVALID_PATH: &str = "org.apache.hadoop.fs.InvalidPathException";
 pub(crate) const UNSUPPORTED: &str = "java.lang.UnsupportedOperationException";
 pub(crate) const ACCESS_CONTROL: &str = "org.apache.hadoop.security.AccessControlException";
 pub(crate) const INVALID_TOKEN: &str = "org.apache.hadoop.security.token.SecretManager$InvalidToken";
@@ -17,6 +22,9 @@ pub(crate) const STANDBY: &str = "org.apache.hadoop.ipc.StandbyException";
 
 /// Makes a client that knows several nodes repeat its call, with the same id.
 const RETRIABLE: &str = "org.apache.hadoop.ipc.RetriableException";
+
+/// Begins the message of an exception after which the call may have had its effect.
+pub(crate) const UNKNOWN_OUTCOME: &str = "The outcome is unknown";
 
 #[derive(Debug)]
 pub(crate) struct Exception {
@@ -43,7 +51,7 @@ impl From<Error> for Exception {
             ErrorKind::PermissionDenied => ACCESS_CONTROL,
             ErrorKind::Unsupported => UNSUPPORTED,
             ErrorKind::Uncertain { .. } => {
-                return Exception::new(RETRIABLE, format!("The outcome is unknown: {}", error.message));
+                return Exception::new(RETRIABLE, format!("{UNKNOWN_OUTCOME}: {}", error.message));
             }
             ErrorKind::Busy | ErrorKind::Conflict | ErrorKind::Unavailable { .. } | ErrorKind::Moved => {
                 RETRIABLE
@@ -65,15 +73,16 @@ impl From<ObjectError> for Exception {
             other => (FileFault::Impossible, format!("The store has refused the call: {other:?}")),
         };
         let class = match fault {
-            FileFault::NotFound => "java.io.FileNotFoundException",
+            FileFault::NotFound => NOT_FOUND,
             FileFault::Exists => "org.apache.hadoop.fs.FileAlreadyExistsException",
             FileFault::ParentIsFile => "org.apache.hadoop.fs.ParentNotDirectoryException",
             FileFault::NotEmpty => "org.apache.hadoop.fs.PathIsNotEmptyDirectoryException",
             FileFault::BeingWritten => "org.apache.hadoop.hdfs.protocol.AlreadyBeingCreatedException",
             FileFault::LeaseLost => "org.apache.hadoop.hdfs.server.namenode.LeaseExpiredException",
-            FileFault::InvalidPath => "org.apache.hadoop.fs.InvalidPathException",
-            FileFault::InvalidArgument => "org.apache.hadoop.HadoopIllegalArgumentException",
+            FileFault::InvalidPath => INVALID_PATH,
+            FileFault::InvalidArgument => HADOOP_ILLEGAL_ARGUMENT,
             FileFault::Impossible => IO,
+            FileFault::BelowFile => ACCESS_CONTROL,
         };
         Exception::new(class, message)
     }

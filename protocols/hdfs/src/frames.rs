@@ -34,6 +34,9 @@ const DECODED_BYTES: usize = 24;
 /// Maximum number of frames in flight on one connection, and their total memory in bytes.
 const MAX_IN_FLIGHT: (usize, usize) = (128, 1 << 20);
 
+/// Memory that frames leave free in the budget, in bytes. A connection ends if there is none for its incomplete frame.
+const INPUT_BYTES: usize = 48 << 20;
+
 /// The value of `auth` with which a client asks for SASL.
 const SASL: u8 = 0xdf;
 
@@ -182,7 +185,7 @@ impl RequestSplitter for Splitter {
         requests > 0
             && (requests >= MAX_IN_FLIGHT.0
                 || bytes >= MAX_IN_FLIGHT.1
-                || self.budget.is_over()
+                || !self.budget.has_room(INPUT_BYTES)
                 || self.principal.lock().is_none())
     }
 

@@ -7,6 +7,7 @@
 //! | `calls`, `login`, `methods` | the NameNode: Hadoop's IPC, version 9, with the methods of `ClientProtocol` |
 //! | `transfers`, `packet` | the DataNode: `DataTransferProtocol`, version 28 |
 //! | `blocks`, `block_token` | what the first tells the client about the second |
+//! | `web` | WebHDFS, on a port of its own. It calls the same `methods` |
 //!
 //! A *block* is only a range of a file, and nothing is stored for it. Any node serves any block. Sources: the `.proto`
 //! files of Apache Hadoop 3.5, and its "FileSystem specification".
@@ -23,11 +24,16 @@ mod login;
 mod messages;
 mod methods;
 mod packet;
+mod pieces;
 mod protocol;
 mod server;
 mod transfers;
+mod web;
 
-pub use protocol::PROTOCOL;
+pub use protocol::{PROTOCOL, WEB_PROTOCOL};
 
 /// Name of the protocol in settings, metrics, the audit log and the addresses of nodes.
 const NAME: &str = "hdfs";
+
+/// The same for WebHDFS.
+const WEB_NAME: &str = "webhdfs";

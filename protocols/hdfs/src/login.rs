@@ -6,15 +6,17 @@
 //! client  the connection's context, which gets no answer. Without SASL, this is the only step
 //! ```
 
+use std::{net::IpAddr, sync::Arc};
+
 use api::Principal;
 use bytes::Bytes;
-use credentials::{DigestResponse, DigestService};
+use credentials::{DelegationToken, DigestResponse, DigestService};
 use prost::Message;
 
 use crate::{
     exception::{self, Exception, Outcome},
     messages::{IpcContext, Sasl, SaslAuth},
-    server::Connection,
+    server::{Caller, Connection, Server},
 };
 
 /// Ids of the calls that belong to a login.
@@ -34,18 +36,21 @@ pub(crate) enum LoginStage {
     Negotiate,
     /// The client has got a challenge with this nonce.
     Response(String),
-    Context(Principal),
+    /// The client has logged in, with this token if it needs one.
+    Context(Principal, Option<UsedToken>),
 }
 
 pub(crate) enum Step {
     Answer(Sasl),
-    /// The login has ended, with the client and the owner of its files.
-    Done(Principal, String),
+    Done(Caller, Option<UsedToken>),
 }
+
+/// A token, with the key that its owner had at the login.
+pub(crate) type UsedToken = Arc<(DelegationToken, String)>;
 
 impl LoginStage {
     pub(crate) fn new(uses_sasl: bool) -> LoginStage {
-        if uses_sasl { LoginStage::Negotiate } else { LoginStage::Context(Principal::Anonymous) }
+        if uses_sasl { LoginStage::Negotiate } else { LoginStage::Context(Principal::Anonymous, None) }
     }
 
     /// Handles the next call. An exception ends the connection.
@@ -56,8 +61,11 @@ impl LoginStage {
         message: Bytes,
     ) -> Outcome<Step> {
         match (&*self, call_id) {
-            (LoginStage::Context(principal), CONTEXT_CALL) => {
-                finish(connection, principal, IpcContext::decode_length_delimited(message)?)
+            (LoginStage::Context(principal, token), CONTEXT_CALL) => {
+                let stated = IpcContext::decode_length_delimited(message)?.user.effective_user;
+                let caller =
+                    caller_of(&connection.server, connection.context.peer.ip(), principal.clone(), stated)?;
+                Ok(Step::Done(caller, token.clone()))
             }
             (_, SASL_CALL) => {
                 self.exchange(connection, Sasl::decode_length_delimited(message)?).await.map(Step::Answer)
@@ -71,7 +79,7 @@ impl LoginStage {
         match (&*self, request.state) {
             // This answer makes the client state its name instead.
             (LoginStage::Negotiate, NEGOTIATE) if !authenticator.is_required() => {
-                *self = LoginStage::Context(Principal::Anonymous);
+                *self = LoginStage::Context(Principal::Anonymous, None);
                 Ok(Sasl { state: SUCCESS, token: None, auth: None })
             }
             (LoginStage::Negotiate, NEGOTIATE) => {
@@ -92,15 +100,15 @@ impl LoginStage {
             (LoginStage::Response(nonce), INITIATE)
                 if request.auth.is_some_and(|auth| auth.method == "TOKEN") =>
             {
-                let refused = || {
-                    Exception::new(exception::INVALID_TOKEN, "The delegation token is wrong, or has expired")
-                };
                 let response =
                     DigestResponse::parse(service, &request.token.unwrap_or_default(), nonce.clone())
-                        .ok_or_else(refused)?;
-                let login = authenticator.log_in_with_delegation_token(connection.origin(), &response).await;
-                let (principal, proof) = login.map_err(|_| refused())?;
-                *self = LoginStage::Context(principal);
+                        .ok_or_else(invalid_token)?;
+                let token = DelegationToken::of_sasl_name(&response.name).ok_or_else(invalid_token)?;
+                let check = |key: &str| Some((response.verify(&token.digest_md5_key(key))?, key.to_owned()));
+                let login =
+                    authenticator.log_in_with_delegation_token(connection.origin(), &token, check).await;
+                let (principal, (proof, key)) = login.map_err(|_| invalid_token())?;
+                *self = LoginStage::Context(principal, Some(Arc::new((token, key))));
                 Ok(Sasl { state: SUCCESS, token: Some(proof.into()), auth: None })
             }
             _ => Err(needs_token()),
@@ -108,18 +116,27 @@ impl LoginStage {
     }
 }
 
-fn finish(connection: &Connection, principal: &Principal, context: IpcContext) -> Outcome<Step> {
-    let stated = context.user.effective_user;
+/// Returns the caller for a client that has stated a name. The name counts only without logins.
+pub(crate) fn caller_of(
+    server: &Arc<Server>,
+    address: IpAddr,
+    principal: Principal,
+    stated: String,
+) -> Outcome<Caller> {
     let owner = match principal.user_name() {
         Some(name) => name.to_owned(),
-        None if connection.server.authenticator.is_required() => return Err(needs_token()),
+        None if server.authenticator.is_required() => return Err(needs_token()),
         None if stated.len() > MAX_NAME_BYTES => {
             return Err(Exception::new(exception::ACCESS_CONTROL, "The name of the user is too long"));
         }
         None if stated.is_empty() => "anonymous".to_owned(),
         None => stated,
     };
-    Ok(Step::Done(principal.clone(), owner))
+    Ok(Caller::new(server.clone(), address, principal, owner)?)
+}
+
+pub(crate) fn invalid_token() -> Exception {
+    Exception::new(exception::INVALID_TOKEN, "The delegation token is wrong, has expired, or was replaced")
 }
 
 fn needs_token() -> Exception {

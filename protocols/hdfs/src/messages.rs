@@ -150,6 +150,7 @@ messages! {
     GetListing { required string path = 1; required string after = 2; required bool needs_locations = 3; }
     SetPermission { required string path = 1; required message(Mode) mode = 2; }
     SetOwner { required string path = 1; optional string owner = 2; optional string group = 3; }
+    SetErasureCodingPolicy { required string policy = 2; }
     SetTimes { required string path = 1; required uint64 modified_ms = 2; required uint64 accessed_ms = 3; }
 }
 

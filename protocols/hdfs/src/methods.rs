@@ -1,15 +1,15 @@
 //! Passes each call of `ClientProtocol` to its method, and refuses the features that Holdfast lacks.
 
 mod call;
-mod changes;
-mod cluster;
-mod reads;
-mod writers;
+pub(crate) mod changes;
+pub(crate) mod cluster;
+pub(crate) mod reads;
+pub(crate) mod writers;
 
 use bytes::Bytes;
 use prost::Message;
 
-pub(crate) use self::call::Call;
+pub(crate) use self::call::{Call, DIRECTORY};
 use crate::exception::{self, Exception, Outcome};
 
 /// Defines [`NAMES`] and [`execute`] from a list of methods with their functions.
@@ -22,7 +22,7 @@ macro_rules! methods {
         pub(crate) async fn execute(call: &mut Call<'_>, method: &str, arguments: Bytes) -> Outcome<Vec<u8>> {
             match method {
                 $($name => Ok($function(call, Message::decode_length_delimited(arguments)?).await?.encode_length_delimited_to_vec()),)*
-                _ => Err(refuse(method)),
+                _ => Err(refusal(method).unwrap_or_else(|| Exception::new(exception::NO_SUCH_METHOD, format!("Unknown method {method} called on ClientProtocol")))),
             }
         }
     };
@@ -73,6 +73,8 @@ methods! {
     "getEZForPath" => cluster::nothing,
     "getErasureCodingPolicy" => cluster::nothing,
     "getSnapshottableDirListing" => cluster::nothing,
+    "unsetErasureCodingPolicy" => cluster::nothing,
+    "setErasureCodingPolicy" => cluster::set_erasure_coding,
     "listEncryptionZones" => cluster::no_zones,
 }
 
@@ -82,8 +84,8 @@ const REFUSED: [(&str, &[&str]); 11] = [
     ("quotas", &["Quota"]),
     ("ACLs; `holdfast grant` gives permissions on paths", &["Acl"]),
     ("extended attributes", &["XAttr"]),
-    ("erasure coding", &["ErasureCoding", "ECTopology", "ECBlock"]),
-    ("encryption zones; a node can encrypt all its files", &["ncryption"]),
+    ("erasure coding", &["ErasureCoding", "ECTopology", "ECPolic", "ECCodec", "ECBlock"]),
+    ("encryption zones; a node can encrypt all its files", &["Encryption"]),
     ("symbolic links", &["Symlink", "LinkTarget"]),
     ("storage policies", &["StoragePolic"]),
     ("the cache of HDFS", &["Cache"]),
@@ -106,12 +108,11 @@ const REFUSED: [(&str, &[&str]); 11] = [
     ),
 ];
 
-fn refuse(method: &str) -> Exception {
-    match REFUSED.iter().find(|(_, parts)| parts.iter().any(|part| method.contains(part))) {
-        Some((feature, _)) => Exception::refusal(&format!("{method}, or {feature}")),
-        None => Exception::new(
-            exception::NO_SUCH_METHOD,
-            format!("Unknown method {method} called on ClientProtocol"),
-        ),
-    }
+/// Returns the exception for a method or an operation of WebHDFS that belongs to a missing feature.
+pub(crate) fn refusal(method: &str) -> Option<Exception> {
+    let lower = method.to_ascii_lowercase();
+    let (feature, _) = REFUSED
+        .iter()
+        .find(|(_, parts)| parts.iter().any(|part| lower.contains(&part.to_ascii_lowercase())))?;
+    Some(Exception::refusal(&format!("{method}, or {feature}")))
 }

@@ -1,20 +1,22 @@
-//! Describes the protocol to the server, reads its settings, and starts the task of each connection.
+//! Describes HDFS and WebHDFS to the server, reads their settings, and starts the task of each connection.
 
 use std::sync::Arc;
 
-use core_types::{MemoryPool, MemoryShares};
+use core_types::{Error, MemoryPool, MemoryShares};
 use protocol_common::{
     BoxFuture, ConnectionLimits, Inbox, ListenerSetup, ProtocolHost, ProtocolServer, ProtocolSettings,
-    ProtocolSetup, ProtocolSpec, Shutdown, TlsPolicy, request_counter, serve, spawn_request_task, within,
+    ProtocolSetup, ProtocolSpec, SettingsSection, Shutdown, request_counter, serve, serve_http,
+    spawn_request_task, within,
 };
 use runtime::net::Listener;
 
 use crate::{
-    NAME, calls,
+    NAME, WEB_NAME, calls,
     frames::{Frame, Splitter},
     methods,
     server::{Connection, Server},
     transfers,
+    web::{self, WebService},
 };
 
 /// The protocol, as the server sees it. The node itself runs the Raft group of the objects.
@@ -27,18 +29,41 @@ pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
     has_data_permissions: false,
     has_tls: false,
     example: |address| format!("hadoop fs -ls hdfs://{address}/"),
-    configure: |section, _| {
-        let mut settings = Settings { transfer_bytes: 256 << 20, connections: ConnectionLimits::default() };
-        section.read("transfer_memory_bytes", &mut settings.transfer_bytes, within(64 << 20, usize::MAX))?;
-        section.read("connections", &mut settings.connections.max_connections, within(1, 1_000_000))?;
-        Ok(Box::new(settings))
-    },
+    configure: |section, _| Settings::read(section, NAME),
 };
 
+/// WebHDFS, as the server sees it.
+pub static WEB_PROTOCOL: ProtocolSpec = ProtocolSpec {
+    name: WEB_NAME,
+    port: 9870,
+    has_tls: true,
+    example: |address| format!("curl 'http://{address}/webhdfs/v1/?op=LISTSTATUS'"),
+    configure: |section, _| Settings::read(section, WEB_NAME),
+    ..PROTOCOL
+};
+
+/// Time for which a reader may take no bytes, in milliseconds. HDFS has the same default, and Go's client relies on it.
+const WRITE_TIMEOUT_MS: u64 = 480_000;
+
 struct Settings {
-    /// Memory for the transfers and listings in progress, in bytes. A transfer takes 1 MiB. Default 256 MiB.
+    /// Name of the listener.
+    name: &'static str,
+    /// Memory for the transfers in progress, in bytes. Each takes 1 MiB. Default 256 MiB. The buffers of the connections
+    /// may take as much again, and the results of calls half of it.
     transfer_bytes: usize,
     connections: ConnectionLimits,
+}
+
+impl Settings {
+    fn read(section: &mut SettingsSection, name: &'static str) -> Result<Box<dyn ProtocolSettings>, Error> {
+        let (mut transfer_bytes, mut connections) = (256 << 20, ConnectionLimits::default());
+        section.read("transfer_memory_bytes", &mut transfer_bytes, within(128 << 20, usize::MAX))?;
+        section.read("connections", &mut connections.max_connections, within(1, 1_000_000))?;
+        if name == NAME {
+            (connections.budget_bytes, connections.write_timeout_ms) = (transfer_bytes, WRITE_TIMEOUT_MS);
+        }
+        Ok(Box::new(Settings { name, transfer_bytes, connections }))
+    }
 }
 
 impl ProtocolSettings for Settings {
@@ -61,17 +86,26 @@ impl ProtocolServer for HdfsServer {
         let HdfsServer { settings, setup } = &*self;
         let limits = ConnectionLimits { quota: setup.quota.clone(), ..settings.connections.clone() };
         let authorizer = host.store.authorizer.clone();
-        let names = methods::NAMES.iter().chain(&transfers::NAMES);
+        let (name, is_web) = (settings.name, settings.name == WEB_NAME);
+        let operations =
+            if is_web { web::NAMES.to_vec() } else { [methods::NAMES, &transfers::NAMES].concat() };
         let server = Arc::new(Server {
+            name,
             store: host.store,
             authenticator: host.authenticator,
             setup: setup.clone(),
-            memory: MemoryShares::new(MemoryPool::new(settings.transfer_bytes)),
-            counters: names.map(|name| (*name, request_counter(NAME, name))).collect(),
-            signing_key: Default::default(),
+            transfer_memory: MemoryShares::new(MemoryPool::new(settings.transfer_bytes)),
+            result_memory: MemoryShares::new(MemoryPool::new(settings.transfer_bytes / 2)),
+            counters: operations
+                .into_iter()
+                .map(|operation| (operation, request_counter(name, operation)))
+                .collect(),
         });
         let setup =
-            ListenerSetup { protocol: NAME, listener, limits, tls: TlsPolicy::Off, authorizer, shutdown };
+            ListenerSetup { protocol: name, listener, limits, tls: setup.tls.clone(), authorizer, shutdown };
+        if is_web {
+            return Box::pin(serve_http(setup, Arc::new(WebService(server))));
+        }
         Box::pin(serve(setup, move |context| {
             let splitter = Splitter::new(context.budget.clone());
             let connection = Connection {

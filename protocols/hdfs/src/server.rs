@@ -1,16 +1,12 @@
 //! Holds what the connections of a node share, and what belongs to one connection.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, OnceLock},
-    time::Duration,
-};
+use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
 
-use api::{FileCaller, FileClient, OBJECTS_GROUP, Principal, Store};
+use api::{FileCaller, FileClient, OBJECTS_GROUP, Permission, Principal, ResourceName, Store};
 use core_types::{Error, MemoryReservation, MemoryShares};
 use metrics::Counter;
 use protocol_common::{
-    Authenticator, ClientOrigin, ConnectionContext, Inbox, ProtocolSetup, wait_for_memory,
+    Authenticator, ClientOrigin, ConnectionContext, Inbox, ProtocolSetup, transfer_memory, wait_for_memory,
 };
 use runtime::sync::Mutex;
 
@@ -23,24 +19,20 @@ use crate::{
 /// Time for which a request waits for memory. Hadoop's clients wait for a minute.
 const MEMORY_LIMIT: Duration = Duration::from_secs(30);
 
+/// Serves one listener.
 pub(crate) struct Server {
+    pub(crate) name: &'static str,
     pub(crate) store: Store,
     pub(crate) authenticator: Arc<Authenticator>,
     pub(crate) setup: ProtocolSetup,
-    pub(crate) memory: MemoryShares,
+    pub(crate) transfer_memory: MemoryShares,
+    /// Memory for listings and locations. It is separate, so that transfers cannot keep them waiting.
+    pub(crate) result_memory: MemoryShares,
     /// Counter of each method and each kind of transfer.
     pub(crate) counters: BTreeMap<&'static str, Counter>,
-    pub(crate) signing_key: OnceLock<[u8; 32]>,
 }
 
 impl Server {
-    /// Returns the file system as `principal` sees it. `owner` gets its new files.
-    pub(crate) fn files(&self, principal: Principal, owner: String) -> Result<Arc<dyn FileClient>, Error> {
-        let objects =
-            self.store.objects.as_ref().ok_or_else(|| Error::unsupported("this node stores no objects"))?;
-        Ok(objects.files(FileCaller { authorizer: self.store.authorizer.clone(), principal, owner }))
-    }
-
     /// Counts a request. Sends its client to another node if this one is cut off.
     pub(crate) fn admit(&self, name: &str) -> Outcome<()> {
         self.counters.get(name).inspect(|counter| counter.increment(1));
@@ -55,22 +47,60 @@ impl Server {
 
     /// Returns the key of block tokens. Without logins, tokens need no signature, and there is no key.
     pub(crate) async fn signing_key(&self) -> Result<Option<[u8; 32]>, Error> {
-        if self.authenticator.is_required() && self.signing_key.get().is_none() {
-            let key = self.files(Principal::Node, String::new())?.signing_key().await?;
-            self.signing_key.get_or_init(|| key);
-        }
-        Ok(self.signing_key.get().copied())
+        Ok(if self.authenticator.is_required() {
+            Some(self.store.objects()?.signing_key().await?)
+        } else {
+            None
+        })
+    }
+}
+
+/// A client that has logged in.
+#[derive(Clone)]
+pub(crate) struct Caller {
+    pub(crate) server: Arc<Server>,
+    pub(crate) address: IpAddr,
+    pub(crate) principal: Principal,
+    pub(crate) files: Arc<dyn FileClient>,
+}
+
+impl Caller {
+    /// Gives a client the file system. `owner` gets its new files.
+    pub(crate) fn new(
+        server: Arc<Server>,
+        address: IpAddr,
+        principal: Principal,
+        owner: String,
+    ) -> Result<Caller, Error> {
+        let files = server.store.objects()?.files(FileCaller {
+            authorizer: server.store.authorizer.clone(),
+            principal: principal.clone(),
+            owner,
+        });
+        Ok(Caller { server, address, principal, files })
     }
 
-    /// Reserves memory in the share of `principal`, and waits for it.
-    pub(crate) async fn reserve(
-        &self,
-        principal: &Principal,
-        bytes: usize,
-    ) -> Result<MemoryReservation, Error> {
-        let reserved = wait_for_memory(&self.memory.of(principal.user_name()), bytes, MEMORY_LIMIT).await;
+    pub(crate) fn allow(&self, permission: Permission, resource: &ResourceName) -> Result<(), Error> {
+        self.server.store.authorizer.check(&self.principal, permission, resource)
+    }
+
+    /// Reserves the memory of a transfer, and waits for it.
+    pub(crate) async fn reserve_transfer(&self) -> Result<MemoryReservation, Error> {
+        self.reserve(&self.server.transfer_memory, transfer_memory(u64::MAX)).await
+    }
+
+    /// Reserves memory for a large result, and waits for it.
+    pub(crate) async fn reserve_result(&self, bytes: usize) -> Result<MemoryReservation, Error> {
+        self.reserve(&self.server.result_memory, bytes).await
+    }
+
+    async fn reserve(&self, shares: &MemoryShares, bytes: usize) -> Result<MemoryReservation, Error> {
+        let reserved = wait_for_memory(&shares.of(self.principal.user_name()), bytes, MEMORY_LIMIT).await;
+        let name = self.server.name;
         reserved.ok_or_else(|| {
-            Error::busy("the node has no memory for this request: see the setting hdfs.transfer_memory_bytes")
+            Error::busy(format!(
+                "the node has no memory for this request: see the setting {name}.transfer_memory_bytes"
+            ))
         })
     }
 }

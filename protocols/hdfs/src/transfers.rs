@@ -5,7 +5,7 @@ mod write;
 
 use std::sync::Arc;
 
-use api::{FileClient, Login, Principal};
+use api::{Login, Principal};
 use bytes::Bytes;
 use core_types::RoleId;
 use prost::Message;
@@ -18,7 +18,7 @@ use crate::{
     messages::{
         BaseHeader, Block, BlockChecksum, BlockGrant, OperationResult, ReadBlock, TransferBlock, WriteBlock,
     },
-    server::Connection,
+    server::{Caller, Connection},
 };
 
 /// Names of the operations, in metrics.
@@ -36,14 +36,10 @@ const ERROR_CHECKSUM: u32 = 2;
 const ERROR_ACCESS_TOKEN: u32 = 5;
 const ERROR_UNSUPPORTED: u32 = 7;
 
-/// Memory of a transfer while it moves bytes, in bytes.
-const MEMORY_BYTES: usize = 1 << 20;
-
 /// An operation whose token is valid.
 struct Transfer<'a> {
     connection: &'a Connection,
-    principal: Principal,
-    files: Arc<dyn FileClient>,
+    caller: Caller,
     block: Block,
     grant: BlockGrant,
 }
@@ -153,8 +149,7 @@ async fn begin<'a>(
     connection.confirm_login(inbox, principal.clone());
     Ok(Transfer {
         connection,
-        files: server.files(principal.clone(), String::new())?,
-        principal,
+        caller: Caller::new(server.clone(), connection.context.peer.ip(), principal, String::new())?,
         block,
         grant,
     })

@@ -2,13 +2,12 @@
 
 use std::{sync::Arc, time::Duration};
 
-use api::{
-    Action, ContentWriter, OBJECTS_GROUP, ObjectClient, ObjectName, Permission, Principal, ResourceName,
-    Store,
-};
+use api::{ContentWriter, ObjectClient, ObjectName, Permission, Principal, ResourceName, Store};
 use bytes::Bytes;
-use core_types::{Error, MemoryReservation, MemoryShares};
-use protocol_common::{Authenticator, ClientOrigin, HttpClient, RequestBody, SignatureRefused};
+use core_types::{MemoryReservation, MemoryShares};
+use protocol_common::{
+    Authenticator, ClientOrigin, HttpClient, RequestBody, SignatureRefused, UploadBody, transfer_memory,
+};
 use runtime::{Clock, compute::ComputeQueue};
 
 use crate::{
@@ -22,14 +21,8 @@ use crate::{
     xml::Element,
 };
 
-/// Time for which a client may send no byte of its body.
-const BODY_LIMIT: Duration = Duration::from_secs(20);
-/// Limits of a batch of the body that one job hashes: its size in bytes, and its number of buffers.
-const BATCH: (usize, usize) = (256 << 10, 64);
 /// Size up to which a job runs on the connection's thread, in bytes.
 const SMALL_BYTES: usize = 32 << 10;
-/// Memory of an upload or download of a large object, in bytes.
-const TRANSFER_MEMORY_BYTES: usize = 1 << 20;
 /// Time for which a request waits for memory.
 const MEMORY_LIMIT: Duration = Duration::from_secs(2);
 /// Memory reserved per byte of an XML document, and the maximum, in bytes. Four bytes of XML can be a whole element.
@@ -54,18 +47,6 @@ impl Server {
     pub(crate) fn now_s(&self) -> i64 {
         (self.clock.wall_micros() / 1_000_000) as i64
     }
-
-    /// Returns a client of the objects. It acts as the node, because a policy may allow what no grant does.
-    fn objects(&self, user: Option<&str>) -> Result<Arc<dyn ObjectClient>, Error> {
-        let all = || ObjectName::default().prefix_resource();
-        let permit =
-            self.store.authorizer.authorize_state(&Principal::Node, Action::Write, OBJECTS_GROUP, all)?;
-        self.store
-            .objects
-            .as_ref()
-            .ok_or_else(|| Error::unsupported("this node stores no objects"))?
-            .client(permit, user)
-    }
 }
 
 /// One request in progress.
@@ -75,10 +56,7 @@ pub(crate) struct Call {
     pub(crate) request: Request,
     pub(crate) objects: Arc<dyn ObjectClient>,
     pub(crate) principal: Principal,
-    /// `None` once the body has ended.
-    body: Option<RequestBody>,
-    /// `true` if the client may be sending its body, and does not wait for "100 Continue".
-    is_sending: bool,
+    pub(crate) body: UploadBody,
     signer: Option<Signer>,
     /// Memory that the call keeps until its end.
     reservations: Vec<MemoryReservation>,
@@ -92,9 +70,8 @@ impl Call {
         body: RequestBody,
     ) -> Outcome<Call> {
         Ok(Call {
-            objects: server.objects(server.authenticator.is_required().then_some(ANONYMOUS))?,
-            is_sending: request.header("expect").is_none(),
-            body: (!body.is_empty()).then_some(body),
+            objects: server.store.object_client(server.authenticator.is_required().then_some(ANONYMOUS))?,
+            body: UploadBody::new(body, &request.sent_headers),
             principal: Principal::Anonymous,
             signer: None,
             reservations: Vec::new(),
@@ -118,7 +95,7 @@ impl Call {
                     .with("The AWS Access Key Id you provided does not exist in our records."),
                 SignatureRefused::WrongSignature => signature::mismatch(),
             })?;
-            self.objects = self.server.objects(self.principal.user_name())?;
+            self.objects = self.server.store.object_client(self.principal.user_name())?;
         }
         client.confirm_login(&self.principal);
         Ok(())
@@ -226,33 +203,8 @@ impl Call {
     /// Returns the decoder for the request's body.
     pub(crate) fn payload(&mut self) -> Outcome<Payload> {
         let mut payload = Payload::of_request(&self.request, self.signer.take())?;
-        payload.announced = payload.announced.or(self.body.is_none().then_some(0));
+        payload.announced = payload.announced.or(self.body.has_ended().then_some(0));
         Ok(payload)
-    }
-
-    /// Receives the next bytes of the body. Returns `None` at its end.
-    pub(crate) async fn next_bytes(&mut self) -> Outcome<Option<Bytes>> {
-        let Some(body) = &mut self.body else { return Ok(None) };
-        self.is_sending = true;
-        let Some(next) = runtime::time::timeout(BODY_LIMIT, body.next_uncounted()).await else {
-            self.is_sending = false;
-            return Err(Code::RequestTimeout.with("Your socket connection to the server was not read from or written to within the timeout period."));
-        };
-        self.body.take_if(|body| next.is_none() || body.is_empty());
-        next.transpose().map_err(|_| Code::IncompleteBody.with("The request body terminated unexpectedly"))
-    }
-
-    /// Receives the next bytes of the body, up to the size of a batch. Returns none at its end.
-    async fn next_batch(&mut self) -> Outcome<Vec<Bytes>> {
-        let (mut batch, mut bytes) = (Vec::new(), 0);
-        while bytes < BATCH.0
-            && batch.len() < BATCH.1
-            && let Some(next) = self.next_bytes().await?
-        {
-            bytes += next.len();
-            batch.push(next);
-        }
-        Ok(batch)
     }
 
     /// Decodes and hashes bytes of a body, and returns the data in them.
@@ -284,7 +236,7 @@ impl Call {
             for bytes in data {
                 writer.write(&bytes).await?;
             }
-            batch = self.next_batch().await?;
+            batch = self.body.next_batch().await?;
             if batch.is_empty() {
                 return payload.finish();
             }
@@ -309,7 +261,7 @@ impl Call {
         let mut document = Vec::new();
         loop {
             let (batch, data);
-            batch = self.next_batch().await?;
+            batch = self.body.next_batch().await?;
             if batch.is_empty() {
                 return payload.finish().map(|_| document);
             }
@@ -334,30 +286,9 @@ impl Call {
         self.parse(document).await
     }
 
-    /// Discards up to 8 MiB of a body that the operation has not read, for up to a second. Returns whether the body has
-    /// ended. Many clients read no response before they have sent all, and would see only a broken connection.
+    /// Ends the call, and returns whether its body has ended. See [`UploadBody::discard`].
     pub(crate) async fn discard_body(&mut self) -> bool {
         self.reservations.clear();
-        if self.body.is_some() && self.is_sending {
-            let discard = async {
-                let mut bytes = 0;
-                while bytes <= 8 << 20
-                    && let Ok(Some(next)) = self.next_bytes().await
-                {
-                    bytes += next.len();
-                }
-            };
-            runtime::time::timeout(Duration::from_secs(1), discard).await;
-        }
-        self.body.is_none()
-    }
-}
-
-/// Returns the memory that the upload or download of `size` bytes takes.
-pub(crate) fn transfer_memory(size: u64) -> usize {
-    if size <= api::INLINE_OBJECT_BYTES {
-        4 * size as usize
-    } else {
-        TRANSFER_MEMORY_BYTES.min(BATCH.0 + size.min(BATCH.0 as u64) as usize * 3)
+        self.body.discard().await
     }
 }

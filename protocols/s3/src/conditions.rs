@@ -4,6 +4,8 @@ use std::ops::Range;
 
 use api::{ObjectVersion, WriteConditions};
 
+use protocol_common::http_text;
+
 use crate::{
     error::{Code, Outcome, not_implemented, precondition_failed},
     request::Request,
@@ -25,6 +27,7 @@ pub(crate) fn of_write(request: &Request) -> Outcome<WriteConditions> {
     Ok(WriteConditions {
         etag: request.header("if-match").map(|etag| text::unquoted(etag).to_owned()),
         is_absent,
+        ..WriteConditions::default()
     })
 }
 
@@ -65,7 +68,8 @@ pub(crate) fn range(request: &Request, version: &ObjectVersion) -> Outcome<Optio
         text::unquoted(it) == version.description.etag || it == text::http_time(version.modified_us)
     };
     let header = request.header("range").filter(|_| request.header("if-range").is_none_or(is_current));
-    let Some((header, range)) = header.and_then(|header| Some((header, parse_range(header, version.size)?)))
+    let Some((header, range)) =
+        header.and_then(|header| Some((header, http_text::byte_range(header, version.size)?)))
     else {
         return Ok(None);
     };
@@ -78,36 +82,4 @@ pub(crate) fn range(request: &Request, version: &ObjectVersion) -> Outcome<Optio
             .header("content-range", format_args!("bytes */{}", version.size)));
     }
     Ok(Some(range))
-}
-
-/// Reads `bytes=FIRST-LAST`, `bytes=FIRST-` or `bytes=-COUNT`. The result is empty if the object has none of these bytes.
-pub(crate) fn parse_range(header: &str, size: u64) -> Option<Range<u64>> {
-    Some(match header.strip_prefix("bytes=")?.trim().split_once('-')? {
-        ("", count) => size.saturating_sub(text::number(count)?)..size,
-        (first, "") => text::number(first)?..size,
-        (first, last) => {
-            let first = text::number(first)?;
-            first..size.min(text::number(last).filter(|last| *last >= first)?.saturating_add(1))
-        }
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used)]
-
-    use super::*;
-
-    #[test]
-    fn ranges_end_with_the_object() {
-        let ranges = ["0-0", "2-99", "-3", "-99", "7-", "0-18446744073709551615"]
-            .map(|it| parse_range(&format!("bytes={it}"), 10));
-        assert_eq!(ranges, [0..1, 2..10, 7..10, 0..10, 7..10, 0..10].map(Some));
-        for empty in ["bytes=10-", "bytes=11-12", "bytes=-0"] {
-            assert!(parse_range(empty, 10).unwrap().is_empty(), "{empty}");
-        }
-        for ignored in ["bytes=3-2", "bytes=0-1,3-4", "items=0-1", "bytes=-", "bytes=+1-2"] {
-            assert_eq!(parse_range(ignored, 10), None, "{ignored}");
-        }
-    }
 }

@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use api::ObjectError;
 use core_types::{Error, ErrorKind};
 use http::StatusCode;
+use protocol_common::UploadFault;
 
 macro_rules! codes {
     ($($status:literal => $($name:ident)+;)+) => {
@@ -120,6 +121,15 @@ impl From<Error> for Failure {
             _ => Code::InternalError,
         };
         code.with(error.message)
+    }
+}
+
+impl From<UploadFault> for Failure {
+    fn from(fault: UploadFault) -> Failure {
+        match fault {
+            UploadFault::Idle => Code::RequestTimeout.with("Your socket connection to the server was not read from or written to within the timeout period."),
+            UploadFault::Broken => Code::IncompleteBody.with("The request body terminated unexpectedly"),
+        }
     }
 }
 

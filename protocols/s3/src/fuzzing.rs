@@ -63,13 +63,12 @@ fn request(bytes: &[u8]) -> bool {
     };
     let signature = Signature::of_request(&request, NOW_S);
     assert!(!matches!(&signature, Ok(Some(it)) if it.check(SECRET).is_some()), "a signature was forged");
-    let version = api::ObjectVersion {
-        id: api::VersionId::NULL,
-        modified_us: 0,
-        size: 10,
-        is_delete_marker: false,
-        description: description::of_request(&request).unwrap_or_default(),
-    };
+    let version = api::ObjectVersion::new(
+        api::VersionId::NULL,
+        0,
+        10,
+        description::of_request(&request).unwrap_or_default(),
+    );
     let range = conditions::range(&request, &version).ok().flatten();
     assert!(range.is_none_or(|range| range.start < range.end && range.end <= version.size));
     let _ = (conditions::check_read(&request, "", &version, NOW_S), conditions::of_write(&request));

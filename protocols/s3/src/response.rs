@@ -2,8 +2,8 @@
 
 use api::{ObjectVersion, VersionId};
 use bytes::Bytes;
-use http::{HeaderName, HeaderValue, StatusCode};
-use protocol_common::{HttpResponse, ResponseBody};
+use http::StatusCode;
+use protocol_common::{HttpResponse, ResponseBody, ResponseHead};
 
 use crate::{checksum, error::Failure, text, xml::Xml};
 
@@ -43,26 +43,17 @@ impl Response {
         failure.headers.into_iter().fold(response, |response, (name, value)| response.header(name, value))
     }
 
-    pub(crate) fn status(mut self, status: StatusCode) -> Response {
-        *self.0.status_mut() = status;
-        self
+    pub(crate) fn status(self, status: StatusCode) -> Response {
+        Response(self.0.with_status(status))
     }
 
-    /// Sets a header. A name or a value that HTTP does not allow is left out.
-    pub(crate) fn header(mut self, name: &str, value: impl ToString) -> Response {
-        if let (Ok(name), Ok(value)) =
-            (HeaderName::try_from(name), HeaderValue::try_from(value.to_string().into_bytes()))
-        {
-            self.0.headers_mut().insert(name, value);
-        }
-        self
+    /// See [`ResponseHead::with_header`].
+    pub(crate) fn header(self, name: &str, value: impl ToString) -> Response {
+        Response(self.0.with_header(name, value))
     }
 
     pub(crate) fn header_if(self, name: &str, value: Option<impl ToString>) -> Response {
-        match value {
-            Some(value) => self.header(name, value),
-            None => self,
-        }
+        Response(self.0.with_header_if(name, value))
     }
 
     /// Adds the header `x-amz-version-id` for a written version. Like Amazon, omits it for the null version.

@@ -26,6 +26,12 @@ use crate::{
 
 /// Environment variable with the new password of a user.
 const NEW_PASSWORD_VARIABLE: &str = "HOLDFAST_NEW_PASSWORD";
+/// Environment variable with the new token of a user.
+const NEW_TOKEN_VARIABLE: &str = "HOLDFAST_NEW_TOKEN";
+
+/// Minimum length of a token, in bytes. Its verifier is a fast hash, so it must be hard to guess.
+const MIN_TOKEN_BYTES: usize = 24;
+
 /// Environment variable with the new access key of a user.
 const NEW_ACCESS_KEY_VARIABLE: &str = "HOLDFAST_NEW_ACCESS_KEY";
 
@@ -48,9 +54,10 @@ pub(crate) enum UserCommand {
     List(QueryArgs),
     /// Show what a user may do, and which roles give the permissions.
     Show(ShowUserArgs),
-    /// Give a user a token for the HTTP API (`Authorization: Bearer TOKEN`), and print it.
+    /// Give a user a token for the HTTP API, GCS and WebHDFS (`Authorization: Bearer TOKEN`), and print it.
     ///
-    /// An earlier token of the user is no longer valid.
+    /// An earlier token of the user is no longer valid. To choose the token, put it into the environment variable
+    /// HOLDFAST_NEW_TOKEN; nothing is printed then.
     Token(RoleArgs),
     /// Give a user an access key for S3, and print it as ID:SECRET.
     ///
@@ -125,7 +132,7 @@ pub(crate) struct HadoopTokenArgs {
     /// Number of days for which the token is valid.
     #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u64).range(1..=36_500))]
     days: u64,
-    /// A further address that clients use, as IP:PORT, or a further name service, as ha-hdfs:NAME. The token is always
+    /// A further address that clients use, as HOST:PORT, or a further name service, as ha-hdfs:NAME. The token is always
     /// valid for the present addresses of all nodes, and for the name service `holdfast`.
     #[arg(long)]
     service: Vec<String>,
@@ -144,13 +151,7 @@ pub(crate) fn user(command: &UserCommand) -> Result<(), ExitError> {
         UserCommand::Passwd(options) => set_password(options, "changed the password of", alter),
         UserCommand::List(options) => list_roles(options, |role| role["login"] == true),
         UserCommand::Show(options) => show(options),
-        UserCommand::Token(options) => {
-            let client = NodeClient::new(&options.node_args)?;
-            let token = credentials::new_token(Entropy::real().bytes());
-            let verifier = (credentials::TOKEN.to_owned(), credentials::token_verifier(&token));
-            client.change_access(&alter(options.name.clone(), [verifier].into()))?;
-            print_secret(&format!("created a token of {}", options.name), &token)
-        }
+        UserCommand::Token(options) => set_token(options),
         UserCommand::AccessKey(options) => set_access_key(options),
         UserCommand::HadoopToken(options) => write_hadoop_token(options),
         UserCommand::Certificate(options) => {
@@ -192,6 +193,18 @@ fn set_password(
     }
 }
 
+fn set_token(options: &RoleArgs) -> Result<(), ExitError> {
+    let provided = passwords::provided(None, NEW_TOKEN_VARIABLE)?;
+    let token = provided.clone().unwrap_or_else(|| credentials::new_token(Entropy::real().bytes()));
+    if token.len() < MIN_TOKEN_BYTES {
+        let why = format!("{NEW_TOKEN_VARIABLE} needs at least {MIN_TOKEN_BYTES} random characters");
+        return Err(ExitError::new(ExitReason::Data, why));
+    }
+    let verifier = (credentials::TOKEN.to_owned(), credentials::token_verifier(&token));
+    NodeClient::new(&options.node_args)?.change_access(&alter(options.name.clone(), [verifier].into()))?;
+    provided.map_or_else(|| print_secret(&format!("created a token of {}", options.name), &token), |_| Ok(()))
+}
+
 fn set_access_key(options: &RoleArgs) -> Result<(), ExitError> {
     let provided = passwords::provided(None, NEW_ACCESS_KEY_VARIABLE)?;
     let key = provided.clone().unwrap_or_else(|| credentials::new_access_key(Entropy::real().bytes()));
@@ -207,15 +220,7 @@ fn write_hadoop_token(options: &HadoopTokenArgs) -> Result<(), ExitError> {
     let (name, client) = (&options.role_args.name, NodeClient::new(&options.role_args.node_args)?);
     let key = passwords::provided(None, NEW_HADOOP_KEY_VARIABLE)?
         .unwrap_or_else(|| credentials::new_token(Entropy::real().bytes()));
-    let nodes = client.get_json("/nodes")?;
-    let addresses = nodes["nodes"]
-        .as_array()
-        .into_iter()
-        .flatten()
-        .filter_map(|node| node["addresses"][hdfs::PROTOCOL.name].as_str());
-    let services =
-        addresses.chain(["ha-hdfs:holdfast"]).map(str::to_owned).chain(options.service.iter().cloned());
-    let services = Vec::from_iter(services.collect::<BTreeSet<_>>());
+    let services = token_services(&client.get_json("/nodes")?, &options.service)?;
     let now_ms = runtime::Clock::real().wall_millis();
     let token = credentials::DelegationToken::new(name, now_ms, now_ms + options.days * 86_400_000);
     // The file is written first, so that a wrong path does not end the user's earlier tokens.
@@ -225,6 +230,36 @@ fn write_hadoop_token(options: &HadoopTokenArgs) -> Result<(), ExitError> {
     changed.inspect_err(|_| remove_private_file(&options.file))?;
     eprintln!("wrote a token of {name} for {} days, and for {}", options.days, services.join(", "));
     Ok(())
+}
+
+/// Returns the services of a token: the addresses of the nodes in the response to `GET /nodes`, and `further` ones.
+fn token_services(nodes: &Value, further: &[String]) -> Result<Vec<String>, ExitError> {
+    let listeners = [hdfs::PROTOCOL.name, hdfs::WEB_PROTOCOL.name];
+    let addresses = nodes["nodes"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .flat_map(|node| listeners.map(|name| node["addresses"][name].as_str()));
+    let mut services: BTreeSet<String> = addresses
+        .flatten()
+        .chain(["ha-hdfs:holdfast"])
+        .map(str::to_owned)
+        .chain(further.iter().cloned())
+        .collect();
+    // Java's client looks for the IP address, even if it was given a name.
+    let runtime = runtime::task::runtime(1).map_err(system)?;
+    for service in services.clone() {
+        if let Some((host, Ok(port))) = service.rsplit_once(':').map(|(host, port)| (host, port.parse())) {
+            services.extend(
+                runtime
+                    .block_on(runtime::net::resolve(host, port))
+                    .into_iter()
+                    .flatten()
+                    .map(|it| it.to_string()),
+            );
+        }
+    }
+    Ok(services.into_iter().collect())
 }
 
 /// Prints a secret alone on standard output, and a message on standard error.

@@ -1,5 +1,6 @@
 // Uses Hadoop's own client and its shell against HDFS. The arguments are ADDRESSES CASE..., where ADDRESSES is
-// HOST:PORT[,HOST:PORT...]. The cases are `files`, `refusals`, `writer`, `allowed=PATH` and `denied=PATH`.
+// HOST:PORT[,HOST:PORT...]. The cases are `files`, `refusals`, `writer`, `web=HOST:PORT`,
+// `allowed=PATH` and `denied=PATH`.
 // A real HDFS with three DataNodes passes `files` and `writer` too.
 
 import java.io.*;
@@ -410,7 +411,7 @@ public class HdfsClient {
         expectMatch(shell("-ls -R @/a"),
             "drwxr-xr-x .*/a/b\n-rw-r--r-- .* 2000 .*/a/b/copy\n-rw------- .* 100000 .*/a/put");
         expectMatch(shell("-du -s @"), "102000 +\\d+ +/java-files/shell");
-        expectMatch(shell("-df @"), "Filesystem.*\nhdfs://\\S+ +[1-9]\\d* +\\d+ +\\d+ +\\d+%");
+        expectMatch(shell("-df @"), "Filesystem.*\n(web)?hdfs://\\S+ +[1-9]\\d* +\\d+ +\\d+ +\\d+%");
         expectMatch(shell("-count @"), "3 +3 +102000 /java-files/shell");
         expect(shell("-stat %n,%b,%o,%a,%F @/a/put"), "put,100000,1048576,600,regular file");
         shell("-test -d @/a");
@@ -418,7 +419,7 @@ public class HdfsClient {
         runShell(1, "-test -e @/missing");
         shell("-rm -r @/a");
         expect(list(path("shell")), List.of("empty"));
-        var trash = new Path(fs.getHomeDirectory(), ".Trash");
+        var trash = new Path(FileSystem.get(settings).getTrashRoot(path("shell")).toUri().getPath());
         expectData(new Path(trash, "Current/java-files/shell/a/put"), 100_000);
         shell("-expunge");
         expectMatch(list(trash).toString(), "\\[\\d+]");
@@ -438,6 +439,35 @@ public class HdfsClient {
         checkAttributes();
         checkErrors();
         checkShell();
+    }
+
+    /** Runs the shell through WebHDFS, and compares what WebHDFS and the native protocol say about the same files. */
+    static void checkWeb(String address) throws Exception {
+        settings.set("fs.defaultFS", "webhdfs://" + address);
+        fs.delete(path("shell"), true);
+        checkShell();
+        var web = FileSystem.get(settings);
+        for (int length : new int[] {0, 513, 2 * BLOCK + 1, DATA.length}) {
+            var file = path("web/" + length);
+            finish(web.create(file), 0, length);
+            expectData(file, length);
+            expect(web.getFileChecksum(file), fs.getFileChecksum(file));
+            expect(describe(web.getFileBlockLocations(file, 0, length)), describe(fs.getFileBlockLocations(file, 0, length)));
+            expect(web.getFileStatus(file).getModificationTime(), fs.getFileStatus(file).getModificationTime());
+        }
+        try (var input = web.open(path("web/" + DATA.length))) {
+            input.seek(BLOCK - 700);
+            expectBytes(input.readNBytes(2000), Arrays.copyOfRange(DATA, BLOCK - 700, BLOCK + 1300));
+        }
+        var listed = fs.exists(path("many")) ? path("many") : path("web");
+        var names = new ArrayList<String>();
+        for (var entries = web.listStatusIterator(listed); entries.hasNext();) {
+            names.add(entries.next().getPath().getName());
+        }
+        expect(names, list(listed));
+        expect(Stream.of(web.listStatus(listed)).map(status -> status.getPath().getName()).toList(), names);
+        expectFailure(FileAlreadyExistsException.class, () -> web.create(path("web/0"), false).close());
+        expectFailure(FileNotFoundException.class, () -> web.open(path("web/missing")).read());
     }
 
     /** Checks that the server refuses a call, and that the message matches the pattern `feature`. */
@@ -581,6 +611,7 @@ public class HdfsClient {
                     case "files" -> checkFiles();
                     case "refusals" -> checkRefusals();
                     case "writer" -> writeLog();
+                    case "web" -> checkWeb(words[1]);
                     case "allowed" -> checkAllowed(new Path(words[1]));
                     case "denied" -> checkDenied(new Path(words[1]));
                     default -> throw new IllegalArgumentException("unknown case " + argument);

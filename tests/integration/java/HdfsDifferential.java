@@ -27,9 +27,11 @@ public class HdfsDifferential {
     static final List<Known> KNOWN = List.of(
         new Known("", "replication=\\d+", "Holdfast always keeps min(3, nodes) copies"),
         new Known("", "directory mtime=\\w+", "Holdfast does not change a directory's mtime with its children"),
+        new Known("", "mtime=\\w+(?= open)", "in Holdfast, each flush changes the mtime of an open file"),
         new Known("", "open length=\\d+", "Holdfast lists the flushed length of an open file, and HDFS an older one"),
         new Known("recoverLease \\[open|truncate \\[file", "^(true|false)$", "Holdfast finishes at once"),
-        new Known("close \\[(deleted|recovered)", "^throws \\w+", "in HDFS, a DataNode or the NameNode objects first"));
+        new Known("close \\[deleted", "^throws \\w+", "in HDFS, a DataNode or the NameNode objects first"),
+        new Known("close \\[recovered", "^(throws \\w+|ok)", "HDFS may let a former writer close, Holdfast never"));
 
     static final int BLOCK = 1 << 20;
     static final byte[] DATA = new byte[2 * BLOCK];
@@ -228,7 +230,7 @@ public class HdfsDifferential {
                 restB = restB.replaceAll(known.text, "*");
             }
         }
-        if (!restA.equals(restB) || messages.size() == 1) {
+        if (!restA.equals(restB) || (messages.size() == 1 && !name.startsWith("close"))) {
             List<String> linesA = restA.lines().toList(), linesB = restB.lines().toList();
             boolean isList = linesA.size() > 1 && linesB.size() > 1 && !Set.copyOf(linesA).equals(Set.copyOf(linesB));
             var shownA = isList ? lines(linesA.stream().filter(line -> !linesB.contains(line)).toList()) : a;

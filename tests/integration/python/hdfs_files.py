@@ -145,19 +145,16 @@ def check_both(key, content):
     return head["ETag"]
 
 
-def each_protocol_uses_the_files_of_the_other():
-    for store, content in [(put_by_hdfs, SMALL), (put_by_hdfs, LARGE), (put, b""), (put, SMALL), (put, LARGE),
-                           (put_in_parts, data(3, 5 * MIB + 700)), (put_by_copy, LARGE)]:
+def an_append_changes_the_etag_of_each_kind_of_object():
+    for store, content in [(put_by_hdfs, LARGE), (put, b""), (put_in_parts, data(3, 5 * MIB + 700)),
+                           (put_by_copy, LARGE)]:
         folder = f"{store.__name__}-{len(content)}"
         store(f"{folder}/old", content)
         etag = check_both(f"{folder}/old", content)
         append(hdfs, f"/files/{folder}/old", SMALL)
         hdfs.rename(f"/files/{folder}/old", f"/files/{folder}/new")
         assert check_both(f"{folder}/new", content + SMALL) != etag, f"the append has kept the ETag in {folder}"
-        if store is put_by_hdfs:
-            s3.delete_object(Bucket="files", Key=f"{folder}/new")
-        else:
-            expect(hdfs.delete(f"/files/{folder}/new"), True)
+        expect(hdfs.delete(f"/files/{folder}/new"), True)
         for key in [f"{folder}/old", f"{folder}/new"]:
             is_missing(f"/files/{key}")
             s3_checks.fails("NoSuchKey", s3.get_object, Bucket="files", Key=key)
@@ -226,7 +223,7 @@ def a_put_ends_the_lease():
 
 
 for test in [reads_and_writes, listings, renames_and_deletions, changes_of_length, attributes, errors, through_fsspec,
-             each_protocol_uses_the_files_of_the_other, copies_are_independent, directories_and_buckets, hidden_names,
-             a_bucket_with_versions_is_read_only, a_put_ends_the_lease]:
+             an_append_changes_the_etag_of_each_kind_of_object, copies_are_independent, directories_and_buckets,
+             hidden_names, a_bucket_with_versions_is_read_only, a_put_ends_the_lease]:
     test()
 say("done")

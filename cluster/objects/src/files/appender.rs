@@ -111,8 +111,14 @@ impl FileAppender for Appender {
         let flush = Arc::new((self.session.caller.clone(), self.lease.clone(), self.state.clone(), etag));
         let repeated = flush.clone();
         let find_stored = move |it: &mut IndexTransaction| {
-            let (caller, lease, _, etag) = &*repeated;
-            Ok(Some(writes::append_state(it, caller, lease)?).filter(|state| state.etag == *etag))
+            let (caller, lease, before, etag) = &*repeated;
+            let state = writes::append_state(it, caller, lease)?;
+            if state.etag == *etag {
+                return Ok(Some(state));
+            }
+            // A later writer hides whether an earlier attempt has committed. This error keeps its outcome unknown.
+            before.check_unchanged(state.generation, state.status.size)?;
+            Ok(None)
         };
         let store = move |it: &mut IndexTransaction, layout, size| {
             let (caller, lease, before, etag) = &*flush;

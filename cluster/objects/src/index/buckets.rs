@@ -42,7 +42,7 @@ pub(super) fn add(transaction: &mut IndexTransaction, name: &str, root: u128) ->
         versioning: Versioning::Off,
         lock: None,
     };
-    let bucket = Bucket { info, root, directory: None };
+    let bucket = Bucket { info, root, directory: None, keeps_older_versions: false };
     transaction.put(records::directory_link(root), &Bytes::from(records::bucket(name)))?;
     transaction.put(records::bucket(name), &bucket).map(|()| bucket)
 }
@@ -83,10 +83,16 @@ pub(crate) fn change(
         match change {
             BucketChange::Versioning(true) => bucket.info.versioning = Versioning::Enabled,
             BucketChange::Versioning(false) => bucket.info.versioning = Versioning::Suspended,
+            BucketChange::KeepOlderVersions => bucket.keeps_older_versions = true,
             BucketChange::Document(kind, Some(text)) => {
                 transaction.put(records::document(bucket.root, kind), text)?
             }
             BucketChange::Document(kind, None) => transaction.delete(records::document(bucket.root, kind))?,
+            BucketChange::Expect(kind, text) => {
+                if transaction.get(&records::document(bucket.root, kind))? != *text {
+                    return Err(ObjectError::ConditionFailed.into());
+                }
+            }
             BucketChange::Expiry(rules) if rules.is_empty() => transaction.delete(records::rules(name))?,
             BucketChange::Expiry(rules) => transaction.put(records::rules(name), rules)?,
             BucketChange::Lock(lock) => bucket.info.lock = Some(*lock),

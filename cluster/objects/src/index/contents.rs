@@ -111,6 +111,14 @@ pub(super) fn release_version(transaction: &mut IndexTransaction, stored: &Store
     stored.content.map_or(Ok(()), |id| release_one(transaction, id, stored.version.size))
 }
 
+/// Works like [`release_version`], but also keeps inline bytes for a while. A file's reader asks for its bytes later.
+pub(super) fn release_file(transaction: &mut IndexTransaction, stored: &StoredVersion) -> IndexResult<()> {
+    match stored.content.filter(|_| stored.version.size > 0) {
+        Some(id) => release(transaction, &[id]),
+        None => release_version(transaction, stored),
+    }
+}
+
 /// Ends a use of `size` bytes of a content. Inline content has only one use, and is deleted at once.
 pub(super) fn release_one(transaction: &mut IndexTransaction, id: u128, size: u64) -> IndexResult<()> {
     match open(transaction, id, size)? {
@@ -135,12 +143,19 @@ pub(crate) fn release_due(
     let end = records::release(until_us, 0);
     let mut queued = transaction.records::<Vec<u128>>(RELEASES, &[], RELEASE_BATCH)?;
     queued.retain(|(key, _)| key[..] < end[..]);
-    let has_work = !queued.is_empty();
+    let (has_work, mut is_alone) = (!queued.is_empty(), false);
     for (key, mut ids) in queued {
         while transaction.work() < RELEASE_WORK
-            && let Some(id) = ids.pop()
+            && !is_alone
+            && let Some(&id) = ids.last()
         {
-            ids.extend(end_use(transaction, id, removed)?);
+            // Each append conflicts with a change of this record. A step that changes nothing else is short enough to win.
+            let content = transaction.get::<Content>(&records::content(id))?;
+            is_alone = content.is_some_and(|it| it.uses > 1 && matches!(it.layout, Layout::Extents { .. }));
+            if !is_alone || !transaction.kv.has_changes() {
+                ids.pop();
+                ids.extend(end_use(transaction, id, removed)?);
+            }
         }
         if !ids.is_empty() {
             transaction.put(key, &ids)?;

@@ -28,7 +28,7 @@ const COPIED_PARTS: usize = 500;
 /// Number of records after which a transaction copies no further lists of parts.
 const COPY_WORK: usize = 4_000;
 
-/// Maximum size of the inline parts in a copied list, in bytes.
+/// Maximum size of the inline parts in all lists that a content takes, in bytes.
 const COPIED_INLINE_BYTES: u64 = 1 << 20;
 
 /// The first bytes of a content.
@@ -44,11 +44,13 @@ struct Extents {
     uses: u64,
     size: u64,
     small_bytes: u64,
+    /// See [`COPIED_INLINE_BYTES`].
+    copied_inline_bytes: u64,
 }
 
 impl Extents {
     fn new(id: u128, uses: u64) -> Extents {
-        Extents { id, uses, size: 0, small_bytes: 0 }
+        Extents { id, uses, size: 0, small_bytes: 0, copied_inline_bytes: 0 }
     }
 
     /// Adds a part, which takes over one use of its content.
@@ -94,7 +96,8 @@ impl Extents {
         }
         let inline_bytes: u64 =
             parts.iter().map(|part| part.size).filter(|size| *size <= INLINE_OBJECT_BYTES).sum();
-        if rest > 0 || inline_bytes > COPIED_INLINE_BYTES {
+        self.copied_inline_bytes += inline_bytes;
+        if rest > 0 || self.copied_inline_bytes > COPIED_INLINE_BYTES {
             parts = vec![prefix];
         }
         parts
@@ -133,7 +136,7 @@ impl Extents {
     }
 
     fn store(self, transaction: &mut IndexTransaction) -> IndexResult<Prefix> {
-        let Extents { id, uses, size, small_bytes } = self;
+        let Extents { id, uses, size, small_bytes, .. } = self;
         transaction
             .put(records::content(id), &Content { uses, layout: Layout::Extents { size, small_bytes } })?;
         Ok(Prefix { content: id, size })
@@ -204,5 +207,27 @@ pub(crate) fn concat(transaction: &mut IndexTransaction, prefixes: &[Prefix]) ->
     }
     let mut extents = Extents::new(transaction.new_id(), 1);
     prefixes.iter().try_for_each(|prefix| extents.push_all(transaction, *prefix))?;
+    extents.store(transaction)
+}
+
+/// Works like [`concat()`], for contents that a client has found.
+pub(crate) fn compose(
+    transaction: &mut IndexTransaction,
+    found: &[(ObjectContent, u64)],
+) -> IndexResult<Prefix> {
+    if found.iter().all(|(_, size)| *size == 0) {
+        return concat(transaction, &[]);
+    }
+    let mut extents = Extents::new(transaction.new_id(), 1);
+    for (content, size) in found.iter().filter(|(_, size)| *size > 0) {
+        match content {
+            ObjectContent::Inline(bytes) => {
+                extents.append(transaction, Layout::Inline(bytes.clone()), *size)?
+            }
+            ObjectContent::Stored(content) => {
+                extents.push_all(transaction, Prefix { content: *content, size: *size })?
+            }
+        }
+    }
     extents.store(transaction)
 }

@@ -51,6 +51,8 @@ pub(crate) enum Shown {
     Objects,
     /// All versions. The list may begin within the versions of the key [`ListQuery::after`].
     Versions { after: Option<VersionId> },
+    /// The same without delete markers, and the oldest version of each key first.
+    Generations { after: Option<u64> },
 }
 
 pub(crate) fn objects(
@@ -60,10 +62,14 @@ pub(crate) fn objects(
 ) -> IndexResult<ObjectListing<ListedObject>> {
     let (bucket, mut page) = (buckets::find(transaction, &query.bucket)?, Page::new(query));
     let mut from = query.after.clone();
-    from.extend((!matches!(shown, Shown::Versions { after: Some(_) })).then_some('\0'));
+    from.extend(
+        (!matches!(shown, Shown::Versions { after: Some(_) } | Shown::Generations { after: Some(_) }))
+            .then_some('\0'),
+    );
     // A directory always has an entry, but with versions all its entries may be delete markers.
     let shows_directories = shown != Shown::Objects || bucket.info.versioning == Versioning::Off;
-    let mut walker = Walker::seek(transaction, bucket.root, from.as_str().max(&query.prefix).as_bytes())?;
+    let mut walker =
+        Walker::seek(transaction, bucket.root, from.as_str().max(&query.prefix).max(&query.from).as_bytes())?;
     while !page.listing.is_truncated
         && let Some(Visit { path, object }) =
             walker.next()?.filter(|visit| visit.path.starts_with(&query.prefix))
@@ -80,8 +86,12 @@ pub(crate) fn objects(
             (None, Some((_, entry)), Shown::Objects) => {
                 page.push(ListedItem::Key(
                     path,
-                    ListedObject { version: entry.newest.version, is_newest: true },
+                    ListedObject { version: entry.newest.version, is_newest: true, replaced_us: None },
                 ));
+            }
+            (None, Some((key, entry)), Shown::Generations { after }) => {
+                let after = after.filter(|_| path == query.after);
+                push_generations(transaction, &mut page, &path, (&key, entry), after)?;
             }
             (None, Some((key, entry)), Shown::Versions { after }) => {
                 let after = after.filter(|_| path == query.after);
@@ -102,8 +112,10 @@ fn push_versions(
     after: Option<VersionId>,
 ) -> IndexResult<()> {
     let before_us = after.and_then(|id| versions::time_of(&entry, id)).unwrap_or(u64::MAX);
-    let item = |version, is_newest| ListedItem::Key(path.to_owned(), ListedObject { version, is_newest });
-    if entry.newest.version.modified_us < before_us {
+    let item = |version, is_newest| {
+        ListedItem::Key(path.to_owned(), ListedObject { version, is_newest, replaced_us: None })
+    };
+    if entry.newest.version.generation < before_us {
         page.push(item(entry.newest.version, true));
     }
     let from = records::older_version(key, before_us.saturating_sub(1));
@@ -111,6 +123,32 @@ fn push_versions(
     for (_, older) in transaction.records::<StoredVersion>(&records::older_versions(key), &from, limit)? {
         page.push(item(older.version, false));
     }
+    Ok(())
+}
+
+/// Adds the versions of one key that are newer than the generation `after`. They are stored with the newest one first.
+fn push_generations(
+    transaction: &IndexTransaction,
+    page: &mut Page<'_, ListedObject>,
+    path: &str,
+    (key, entry): (&[u8], Entry),
+    after: Option<u64>,
+) -> IndexResult<()> {
+    let older =
+        transaction.scan(&records::older_versions(key), &[])?.map(|found| decode::<StoredVersion>(&found?.1));
+    let (mut oldest, mut replaced_us) = (std::collections::VecDeque::new(), None);
+    for stored in [Ok(entry.newest)].into_iter().chain(older) {
+        let version = stored?.version;
+        if Some(version.generation) <= after {
+            break;
+        }
+        let replaced_us = replaced_us.replace(version.generation);
+        if !version.is_delete_marker {
+            oldest.truncate(page.query.limit - page.listing.items.len());
+            oldest.push_front(ListedObject { version, is_newest: replaced_us.is_none(), replaced_us });
+        }
+    }
+    oldest.into_iter().for_each(|listed| page.push(ListedItem::Key(path.to_owned(), listed)));
     Ok(())
 }
 

@@ -73,7 +73,8 @@ impl Fixture {
     /// Returns the names in all pages. A delete marker has an exclamation mark after its name.
     async fn list(&self, prefix: &str, delimiter: &str, limit: usize, mut shown: Shown) -> Vec<String> {
         let [bucket, prefix, delimiter, after] = [BUCKET, prefix, delimiter, ""].map(str::to_owned);
-        let (mut query, mut names) = (ListQuery { bucket, prefix, delimiter, after, limit }, Vec::new());
+        let (mut query, mut names) =
+            (ListQuery { bucket, prefix, delimiter, after, limit, ..ListQuery::default() }, Vec::new());
         loop {
             let asked = query.clone();
             let page = self.run(move |it| listing::objects(it, &asked, shown)).await;
@@ -195,7 +196,7 @@ fn objects_and_uploads_expire_at_the_midnight_after_their_days() {
         }
         let begin = |it: &mut IndexTransaction| {
             buckets::find(it, BUCKET)
-                .and_then(|bucket| uploads::create(it, &bucket, "logs/a", Default::default()))
+                .and_then(|bucket| uploads::create(it, &bucket, "logs/a", Default::default(), None))
         };
         fixture.run(begin).await;
         let rule = ExpiryRule {

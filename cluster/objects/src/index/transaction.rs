@@ -144,6 +144,15 @@ impl IndexTransaction {
         Ok(self.kv.put(key.into(), record::encode(value))?)
     }
 
+    /// Returns the record with this key. Stores `value` if there is none.
+    pub(crate) fn get_or_put<T: Serialize + DeserializeOwned>(
+        &mut self,
+        key: &[u8],
+        value: T,
+    ) -> IndexResult<T> {
+        self.get(key)?.map_or_else(|| self.put(key, &value).map(|()| value), Ok)
+    }
+
     pub(super) fn delete(&mut self, key: impl Into<Vec<u8>>) -> IndexResult<()> {
         self.count_record()?;
         Ok(self.kv.delete(key.into())?)

@@ -12,6 +12,9 @@ use crate::records::{self, NAME_AT};
 /// Number of entries that [`find_sibling`] looks ahead, to pick an entry that concurrent deletions rarely remove.
 const SIBLING_DISTANCE: usize = 32;
 
+/// Maximum length of a path that a [`Walker`] visits, in bytes. Only renames of directories can make longer ones.
+const MAX_PATH_BYTES: usize = 16 << 10;
+
 /// Splits a key into the names of its directories, and its last name.
 fn split(key: &[u8]) -> (impl Iterator<Item = &[u8]>, &[u8]) {
     let (directories, name) = key.split_at(key.iter().rposition(|byte| *byte == b'/').map_or(0, |at| at + 1));
@@ -148,6 +151,13 @@ impl<'a> Walker<'a> {
             };
             self.path.truncate(level.path_len);
             self.path.extend(&key[NAME_AT..]);
+            if self.path.len() > MAX_PATH_BYTES {
+                let start = String::from_utf8_lossy(&self.path[..200]);
+                return Err(core_types::Error::invalid(format!(
+                    "renames have made keys longer than 16 KiB, below {start}"
+                ))
+                .into());
+            }
             let path = String::from_utf8_lossy(&self.path).into_owned();
             if !key[NAME_AT..].ends_with(b"/") {
                 return Ok(Some(Visit { path, object: Some((key, value)) }));

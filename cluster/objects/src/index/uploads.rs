@@ -15,10 +15,16 @@ pub(crate) fn create(
     bucket: &Bucket,
     key: &str,
     description: ObjectDescription,
+    lifetime: Option<std::time::Duration>,
 ) -> IndexResult<UploadId> {
     locks::of_new_version(&bucket.info, description.lock, transaction.now_us)?;
     let id = UploadId(transaction.new_id());
-    let upload = MultipartUpload { id, key: key.to_owned(), created_us: transaction.now_us, description };
+    let expires_us = lifetime.map(|lifetime| transaction.now_us + lifetime.as_micros() as u64);
+    if let Some(expires_us) = expires_us {
+        transaction.put(records::upload_expiry(expires_us, id), &(bucket.root, key, id))?;
+    }
+    let upload =
+        MultipartUpload { id, key: key.to_owned(), created_us: transaction.now_us, expires_us, description };
     transaction.put(records::upload(bucket.root, key, id), &upload).map(|()| id)
 }
 
@@ -52,9 +58,13 @@ pub(crate) fn put_part(
     transaction: &mut IndexTransaction,
     id: UploadId,
     part: &ObjectPart,
+    replaces: bool,
 ) -> IndexResult<()> {
     let key = records::upload_part(id, part.number);
     if let Some(replaced) = transaction.get::<ObjectPart>(&key)? {
+        if !replaces {
+            return Err(ObjectError::PartChanged.into());
+        }
         contents::release(transaction, &[replaced.content])?;
     }
     transaction.put(key, part)
@@ -86,6 +96,14 @@ pub(crate) fn abort(
     contents::release(transaction, &Vec::from_iter(unused.into_values()))
 }
 
+/// Aborts an upload whose lifetime has ended. Returns whether there was one.
+pub(crate) fn abort_expired(transaction: &mut IndexTransaction) -> IndexResult<bool> {
+    let first = transaction.records::<(u128, String, UploadId)>(records::UPLOAD_EXPIRIES, &[], 1)?.pop();
+    let due = first.filter(|(key, _)| key[..] < records::upload_expiry(transaction.now_us, UploadId(0))[..]);
+    let Some((_, (root, key, id))) = due else { return Ok(false) };
+    abort(transaction, root, &key, id).map(|()| true)
+}
+
 /// Deletes an upload and its parts. Returns the content of each part, by the part's number.
 fn end(
     transaction: &mut IndexTransaction,
@@ -93,7 +111,9 @@ fn end(
     key: &str,
     id: UploadId,
 ) -> IndexResult<BTreeMap<u32, u128>> {
-    find(transaction, root, key, id)?;
+    if let Some(expires_us) = find(transaction, root, key, id)?.expires_us {
+        transaction.delete(records::upload_expiry(expires_us, id))?;
+    }
     transaction.delete(records::upload(root, key, id))?;
     transaction.check_prefix(&records::upload_parts(id));
     let parts = parts(transaction, id, 0, usize::MAX)?;

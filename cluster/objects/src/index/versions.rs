@@ -4,7 +4,8 @@
 
 use api::{
     BucketInfo, DeletedObject, FoundObject, ObjectContent, ObjectDeletion, ObjectDescription, ObjectError,
-    ObjectName, ObjectVersion, ObjectWrite, VersionChange, VersionId, Versioning, WriteConditions,
+    ObjectName, ObjectVersion, ObjectWrite, VersionChange, VersionId, VersionLock, Versioning,
+    WriteConditions,
 };
 use bytes::Bytes;
 
@@ -59,16 +60,16 @@ impl Object {
             gone = next.version.clone();
             self.entry.newest = next;
         }
-        transaction.delete(records::older_version(&self.key, gone.modified_us))?;
+        transaction.delete(records::older_version(&self.key, gone.generation))?;
         self.entry.older_null_us.take_if(|_| gone.id == VersionId::NULL);
         transaction.put(self.key, &self.entry)
     }
 }
 
-/// Returns the time that the version `id` has or had. Returns `None` for a null version that does not exist.
+/// Returns the generation that the version `id` has or had. Returns `None` for a null version that does not exist.
 pub(super) fn time_of(entry: &Entry, id: VersionId) -> Option<u64> {
     match id {
-        _ if id == entry.newest.version.id => Some(entry.newest.version.modified_us),
+        _ if id == entry.newest.version.id => Some(entry.newest.version.generation),
         VersionId::NULL => entry.older_null_us,
         VersionId(id) => Some((id >> 64) as u64),
     }
@@ -82,6 +83,11 @@ fn check(conditions: &WriteConditions, stored: Option<&StoredVersion>) -> Result
             Err(ObjectError::ConditionFailed)
         }
         (_, Some(_)) if conditions.is_absent => Err(ObjectError::ConditionFailed),
+        _ if !conditions.generation.holds(version.map(|it| it.generation))
+            || !conditions.metageneration.holds(version.map(ObjectVersion::metageneration)) =>
+        {
+            Err(ObjectError::ConditionFailed)
+        }
         _ => Ok(()),
     }
 }
@@ -105,6 +111,29 @@ pub(crate) fn find(
     id: Option<VersionId>,
 ) -> IndexResult<FoundObject> {
     let (_, stored, bucket) = find_version(transaction, name, id)?;
+    open(transaction, stored, &bucket)
+}
+
+pub(crate) fn find_generation(
+    transaction: &mut IndexTransaction,
+    name: &ObjectName,
+    generation: u64,
+) -> IndexResult<FoundObject> {
+    let (object, newest, bucket) = find_version(transaction, name, None)?;
+    let stored = match newest.version.generation == generation {
+        true => newest,
+        false => transaction
+            .get(&records::older_version(&object.key, generation))?
+            .ok_or(ObjectError::NoVersion)?,
+    };
+    open(transaction, stored, &bucket)
+}
+
+fn open(
+    transaction: &IndexTransaction,
+    stored: StoredVersion,
+    bucket: &BucketInfo,
+) -> IndexResult<FoundObject> {
     let content = match stored.content {
         Some(content) => contents::open(transaction, content, stored.version.size)?,
         None => ObjectContent::Inline(Bytes::new()),
@@ -135,6 +164,15 @@ pub(crate) fn put(
     add(transaction, &bucket, (key, entry), description, Some((content, size)))
 }
 
+/// Returns the generation of content that replaces that of `entry`.
+pub(super) fn next_generation(transaction: &IndexTransaction, entry: Option<&Entry>) -> u64 {
+    transaction.now_us.max(entry.map_or(0, |entry| entry.newest.version.generation + 1))
+}
+
+fn new_version_id(transaction: &IndexTransaction, generation: u64) -> VersionId {
+    VersionId(u128::from(generation) << 64 | u128::from(transaction.new_id() as u64))
+}
+
 /// Adds the newest version to an entry. Without content, the version is a delete marker.
 fn add(
     transaction: &mut IndexTransaction,
@@ -143,12 +181,9 @@ fn add(
     description: ObjectDescription,
     content: Option<(u128, u64)>,
 ) -> IndexResult<ObjectVersion> {
-    let modified_us =
-        transaction.now_us.max(entry.as_ref().map_or(0, |entry| entry.newest.version.modified_us + 1));
+    let generation = next_generation(transaction, entry.as_ref());
     let id = match bucket.info.versioning {
-        Versioning::Enabled => {
-            VersionId(u128::from(modified_us) << 64 | u128::from(transaction.new_id() as u64))
-        }
+        Versioning::Enabled => new_version_id(transaction, generation),
         Versioning::Off | Versioning::Suspended => VersionId::NULL,
     };
     let mut older_null_us = None;
@@ -156,26 +191,28 @@ fn add(
         older_null_us = before;
         if let Some(time_us) = older_null_us.take_if(|_| id == VersionId::NULL) {
             let older_key = records::older_version(&key, time_us);
-            if let Some(replaced) = transaction.get(&older_key)? {
-                contents::release_version(transaction, &replaced)?;
+            match transaction.get::<StoredVersion>(&older_key)? {
+                Some(mut older) if bucket.keeps_older_versions => {
+                    older.version.id = new_version_id(transaction, older.version.generation);
+                    transaction.put(older_key, &older)?;
+                }
+                Some(older) => contents::release_version(transaction, &older)
+                    .and_then(|()| transaction.delete(older_key))?,
+                None => {}
             }
-            transaction.delete(older_key)?;
         }
         if newest.version.id == id {
             contents::release_version(transaction, &newest)?;
         } else {
-            older_null_us = older_null_us
-                .or((newest.version.id == VersionId::NULL).then_some(newest.version.modified_us));
-            transaction.put(records::older_version(&key, newest.version.modified_us), &newest)?;
+            older_null_us =
+                older_null_us.or((newest.version.id == VersionId::NULL).then_some(newest.version.generation));
+            transaction.put(records::older_version(&key, newest.version.generation), &newest)?;
         }
     }
     let (content, size) = content.unzip();
     let version = ObjectVersion {
-        id,
-        modified_us,
-        size: size.unwrap_or(0),
         is_delete_marker: content.is_none(),
-        description,
+        ..ObjectVersion::new(id, generation, size.unwrap_or(0), description)
     };
     let entry =
         Entry { newest: StoredVersion { version, content }, older_null_us, attributes: None, lease: None };
@@ -209,6 +246,30 @@ pub(crate) fn delete(
     Ok(Ok(DeletedObject { delete_marker: stored.version.is_delete_marker.then_some(stored.version.id) }))
 }
 
+pub(crate) fn rename(
+    transaction: &mut IndexTransaction,
+    (from, conditions): &(ObjectName, WriteConditions),
+    (key, new_conditions): &(String, WriteConditions),
+) -> IndexResult<ObjectVersion> {
+    let FoundObject { version, content, .. } = find(transaction, from, None)?;
+    if version.is_delete_marker {
+        return Err(ObjectError::NoObject.into());
+    }
+    let (bucket, content) =
+        (buckets::find(transaction, &from.bucket)?, contents::share(transaction, &content)?);
+    let deletion =
+        ObjectDeletion { key: from.key.clone(), conditions: conditions.clone(), ..ObjectDeletion::default() };
+    delete(transaction, &bucket, &deletion)??;
+    let name = ObjectName { bucket: from.bucket.clone(), key: key.clone() };
+    let description = ObjectDescription { lock: VersionLock::default(), ..version.description };
+    put(
+        transaction,
+        &ObjectWrite { name, description, conditions: new_conditions.clone() },
+        content,
+        version.size,
+    )
+}
+
 pub(crate) fn change(
     transaction: &mut IndexTransaction,
     name: &ObjectName,
@@ -216,10 +277,15 @@ pub(crate) fn change(
     change: &VersionChange,
 ) -> IndexResult<ObjectVersion> {
     let (mut object, mut stored, bucket) = find_version(transaction, name, id)?;
+    if let VersionChange::Attributes(_, conditions) = change {
+        check(conditions, Some(&stored))?;
+        stored.version.patches = Some((stored.version.metageneration(), transaction.now_us));
+    }
     if !stored.version.is_delete_marker {
         let description = &mut stored.version.description;
         match *change {
             VersionChange::Tags(ref tags) => description.tags.clone_from(tags),
+            VersionChange::Attributes(ref attributes, _) => description.attributes.clone_from(attributes),
             _ if bucket.lock.is_none() => return Err(ObjectError::NoBucketLock.into()),
             VersionChange::LegalHold(is_on) => description.lock.legal_hold = Some(is_on),
             VersionChange::Retention { retention, bypasses_governance } => {
@@ -232,7 +298,7 @@ pub(crate) fn change(
         if stored.version.id == object.entry.newest.version.id {
             object.entry.newest = stored.clone();
         } else {
-            transaction.put(records::older_version(&object.key, stored.version.modified_us), &stored)?;
+            transaction.put(records::older_version(&object.key, stored.version.generation), &stored)?;
         }
         transaction.put(object.key, &object.entry)?;
     }

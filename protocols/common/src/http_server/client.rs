@@ -3,15 +3,25 @@
 use std::{
     net::SocketAddr,
     sync::{Arc, OnceLock},
+    time::Duration,
 };
 
 use api::Principal;
 use bytes::Bytes;
+use runtime::{Clock, sync::Mutex};
+use sha2::{Digest, Sha256};
 
 use super::memory::ConnectionMemory;
 #[cfg(any(test, feature = "testing"))]
 use crate::connection_quota::PendingLogin;
-use crate::{Authenticator, ClientOrigin, certificate_subject, revocation::ConnectionUsers};
+use crate::{Authenticator, ClientOrigin, LoginRefused, certificate_subject, revocation::ConnectionUsers};
+
+/// Time for which a connection need not repeat a login.
+const LOGIN_MEMORY: Duration = Duration::from_secs(1);
+
+/// Holds the hash of the credentials that were checked last, the result, and the time of the check.
+#[derive(Debug)]
+struct LastLogin([u8; 32], Principal, Duration);
 
 /// The client of one HTTP connection.
 #[derive(Debug)]
@@ -23,6 +33,7 @@ pub struct HttpClient {
     /// The client's certificate, DER-encoded and verified, if the client presented one.
     certificate: Option<Bytes>,
     certificate_login: OnceLock<Option<Principal>>,
+    last_login: Mutex<Option<LastLogin>>,
     memory: Arc<ConnectionMemory>,
     pub(super) users: ConnectionUsers,
 }
@@ -36,7 +47,15 @@ impl HttpClient {
         memory: Arc<ConnectionMemory>,
         users: ConnectionUsers,
     ) -> HttpClient {
-        HttpClient { peer, is_encrypted, certificate, certificate_login: OnceLock::new(), memory, users }
+        HttpClient {
+            peer,
+            is_encrypted,
+            certificate,
+            certificate_login: OnceLock::new(),
+            last_login: Mutex::default(),
+            memory,
+            users,
+        }
     }
 
     /// Describes a client without a connection, for tests of services.
@@ -55,6 +74,30 @@ impl HttpClient {
         self.users.add(principal);
         self.memory.budget.assign_to(principal);
         self.memory.pending_login.finish();
+    }
+
+    /// Runs `log_in`, which checks `credentials`, and confirms the login. Skips the check for a second after it has passed,
+    /// so that a client's requests do not fill the audit log.
+    ///
+    /// # Errors
+    /// Those of `log_in`.
+    pub async fn log_in_once(
+        &self,
+        clock: &Clock,
+        credentials: &str,
+        log_in: impl Future<Output = Result<Principal, LoginRefused>>,
+    ) -> Result<Principal, LoginRefused> {
+        let (hash, now) = (Sha256::digest(credentials).into(), clock.time_since_boot());
+        if let Some(LastLogin(known, principal, at)) = &*self.last_login.lock()
+            && *known == hash
+            && now < *at + LOGIN_MEMORY
+        {
+            return Ok(principal.clone());
+        }
+        let principal = log_in.await?;
+        self.confirm_login(&principal);
+        *self.last_login.lock() = Some(LastLogin(hash, principal.clone(), now));
+        Ok(principal)
     }
 
     /// Returns whether [`HttpClient::confirm_login`] was called for this user.

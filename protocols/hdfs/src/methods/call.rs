@@ -1,61 +1,64 @@
 //! Gives a method its client, and describes files as HDFS does.
 
-use api::{CallId, FileChange, FileClient, FileFault, FilePath, FileStatus, ObjectResult, Principal};
+use api::{CallId, FileChange, FileFault, FilePath, FileStatus, ObjectResult};
 use core_types::MemoryReservation;
+use protocol_common::Outbox;
 
 use crate::{
     blocks::{self, Locator},
     exception::Outcome,
     login::MAX_NAME_BYTES,
     messages::{Mode, Status},
-    server::Connection,
+    server::Caller,
 };
 
 /// Number of unsent bytes up to which a method begins to build a large result.
 const UNSENT_BYTES: usize = 1 << 20;
 
 /// Kinds of a status.
-const DIRECTORY: u32 = 1;
+pub(crate) const DIRECTORY: u32 = 1;
 const FILE: u32 = 2;
 
 /// One call in progress.
 pub(crate) struct Call<'a> {
-    pub(crate) connection: &'a Connection,
-    pub(crate) principal: &'a Principal,
-    pub(crate) files: &'a dyn FileClient,
+    pub(crate) caller: &'a Caller,
+    /// The outbox that gets the result. WebHDFS has none.
+    pub(crate) outbox: Option<&'a Outbox>,
     pub(crate) id: CallId,
     /// Memory for a large result, until that is in the outbox.
     pub(crate) memory: Option<MemoryReservation>,
 }
 
 impl Call<'_> {
-    pub(super) async fn change(&self, change: FileChange) -> ObjectResult<Option<FileStatus>> {
-        self.files.change(self.id, change).await
+    pub(crate) async fn change(&self, change: FileChange) -> ObjectResult<Option<FileStatus>> {
+        self.caller.files.change(self.id, change).await
     }
 
     /// Returns the status of a file. Fails for a directory.
-    pub(super) async fn file(&self, path: &FilePath) -> Outcome<FileStatus> {
-        match self.files.status(path).await? {
+    pub(crate) async fn file(&self, path: &FilePath) -> Outcome<FileStatus> {
+        match self.caller.files.status(path).await? {
             Some(status) if status.content.is_some() => Ok(status),
             Some(_) => Err(FileFault::NotFound.with(format!("Path is not a file: {path}")).into()),
             None => Err(FileFault::NotFound.with(format!("File does not exist: {path}")).into()),
         }
     }
 
-    pub(super) async fn locator(&self) -> Outcome<Locator> {
-        Locator::new(self.connection, self.principal).await
+    pub(crate) async fn locator(&self) -> Outcome<Locator> {
+        Locator::new(self.caller).await
     }
 
     /// Replaces the memory for the result. Waits for it, and for a client that has not read its earlier results.
-    pub(super) async fn reserve(&mut self, bytes: usize) -> Outcome<()> {
+    pub(crate) async fn reserve(&mut self, bytes: usize) -> Outcome<()> {
         self.memory = None;
-        self.connection.context.outbox.wait_for_room(UNSENT_BYTES).await;
-        self.memory = Some(self.connection.server.reserve(self.principal, bytes).await?);
+        if let Some(outbox) = self.outbox {
+            outbox.wait_for_room(UNSENT_BYTES).await;
+        }
+        self.memory = Some(self.caller.reserve_result(bytes).await?);
         Ok(())
     }
 
     pub(super) fn replication(&self) -> u32 {
-        blocks::replication(&self.connection.server.store.catalog.cluster())
+        blocks::replication(&self.caller.server.store.catalog.cluster())
     }
 }
 

@@ -21,19 +21,19 @@ fn has_succeeded<T>(outcome: ObjectResult<T>, faults: &[FileFault]) -> Outcome<F
     }
 }
 
-pub(super) async fn mkdirs(call: &Call<'_>, Mkdirs { path, mode, makes_parents }: Mkdirs) -> Outcome<Flag> {
+pub(crate) async fn mkdirs(call: &Call<'_>, Mkdirs { path, mode, makes_parents }: Mkdirs) -> Outcome<Flag> {
     let change =
         FileChange::MakeDirectory { path: FilePath::parse(&path)?, mode: mode.stored(), makes_parents };
     has_succeeded(call.change(change).await, &[])
 }
 
-pub(super) async fn rename(call: &Call<'_>, Rename { from, to, .. }: Rename) -> Outcome<Flag> {
+pub(crate) async fn rename(call: &Call<'_>, Rename { from, to, .. }: Rename) -> Outcome<Flag> {
     let change =
         FileChange::Rename(FilePath::parse(&from)?, FilePath::parse(&to)?, RenameMode::IntoDirectory);
     has_succeeded(call.change(change).await, &[FileFault::NotFound, FileFault::Exists, FileFault::Impossible])
 }
 
-pub(super) async fn rename2(call: &Call<'_>, Rename { from, to, overwrites }: Rename) -> Outcome<()> {
+pub(crate) async fn rename2(call: &Call<'_>, Rename { from, to, overwrites }: Rename) -> Outcome<()> {
     let mode = if overwrites { RenameMode::Overwrite } else { RenameMode::Keep };
     Ok(call
         .change(FileChange::Rename(FilePath::parse(&from)?, FilePath::parse(&to)?, mode))
@@ -41,20 +41,20 @@ pub(super) async fn rename2(call: &Call<'_>, Rename { from, to, overwrites }: Re
         .map(drop)?)
 }
 
-pub(super) async fn delete(call: &Call<'_>, Delete { path, is_recursive }: Delete) -> Outcome<Flag> {
+pub(crate) async fn delete(call: &Call<'_>, Delete { path, is_recursive }: Delete) -> Outcome<Flag> {
     let change = FileChange::Delete { path: FilePath::parse(&path)?, is_recursive };
     has_succeeded(call.change(change).await, &[FileFault::NotFound, FileFault::Impossible])
 }
 
 /// Returns `true`, which says that the client need not wait for the truncation.
-pub(super) async fn truncate(
+pub(crate) async fn truncate(
     call: &Call<'_>,
     PathAndNumber { path, number }: PathAndNumber,
 ) -> Outcome<Flag> {
     has_succeeded(call.change(FileChange::Truncate(FilePath::parse(&path)?, number)).await, &[])
 }
 
-pub(super) async fn concat(call: &Call<'_>, Concat { target, sources }: Concat) -> Outcome<()> {
+pub(crate) async fn concat(call: &Call<'_>, Concat { target, sources }: Concat) -> Outcome<()> {
     let sources = sources.iter().map(|source| FilePath::parse(source)).collect::<Result<_, _>>()?;
     Ok(call.change(FileChange::Concat(FilePath::parse(&target)?, sources)).await.map(drop)?)
 }
@@ -63,7 +63,7 @@ async fn set_attributes(call: &Call<'_>, path: &str, change: AttributeChange) ->
     Ok(call.change(FileChange::SetAttributes(FilePath::parse(path)?, change)).await.map(drop)?)
 }
 
-pub(super) async fn set_permission(
+pub(crate) async fn set_permission(
     call: &Call<'_>,
     SetPermission { path, mode }: SetPermission,
 ) -> Outcome<()> {
@@ -71,12 +71,12 @@ pub(super) async fn set_permission(
         .await
 }
 
-pub(super) async fn set_owner(call: &Call<'_>, SetOwner { path, owner, group }: SetOwner) -> Outcome<()> {
+pub(crate) async fn set_owner(call: &Call<'_>, SetOwner { path, owner, group }: SetOwner) -> Outcome<()> {
     let (owner, group) = (owner.map(short).transpose()?, group.map(short).transpose()?);
     set_attributes(call, &path, AttributeChange { owner, group, ..AttributeChange::default() }).await
 }
 
-pub(super) async fn set_times(
+pub(crate) async fn set_times(
     call: &Call<'_>,
     SetTimes { path, modified_ms, accessed_ms }: SetTimes,
 ) -> Outcome<()> {
@@ -88,15 +88,11 @@ pub(super) async fn set_times(
 
 /// Returns whether the path is a file. Its number of copies stays, as its status then shows. Spark and MapReduce ask for
 /// more copies of their programs, and must not fail.
-pub(super) async fn set_replication(call: &Call<'_>, request: PathAndNumber) -> Outcome<Flag> {
+pub(crate) async fn set_replication(call: &Call<'_>, request: PathAndNumber) -> Outcome<Flag> {
     let path = FilePath::parse(&request.path)?;
-    let is_file = call.files.status(&path).await?.is_some_and(|status| status.content.is_some());
+    let is_file = call.caller.files.status(&path).await?.is_some_and(|status| status.content.is_some());
     if is_file {
-        call.connection.server.store.authorizer.check(
-            call.principal,
-            Permission::Write,
-            &path.object().resource(),
-        )?;
+        call.caller.allow(Permission::Write, &path.object().resource())?;
     }
     Ok(Flag { value: is_file })
 }

@@ -7,7 +7,7 @@ use api::FileAttributes;
 use super::call::Call;
 use crate::{
     exception::{Exception, Outcome},
-    messages::{Defaults, DefaultsResult, Flag, Number, Space, Zones},
+    messages::{Defaults, DefaultsResult, Flag, Number, SetErasureCodingPolicy, Space, Zones},
     packet::{CHECKED_BYTES, CRC32C},
 };
 
@@ -17,7 +17,7 @@ const ENTER: u64 = 2;
 /// The state of a NameNode that serves clients.
 const ACTIVE: u64 = 1;
 
-pub(super) async fn defaults(call: &Call<'_>, (): ()) -> Outcome<DefaultsResult> {
+pub(crate) async fn defaults(call: &Call<'_>, (): ()) -> Outcome<DefaultsResult> {
     let defaults = Defaults {
         block_bytes: FileAttributes::DEFAULT_BLOCK_BYTES,
         bytes_per_checksum: CHECKED_BYTES as u32,
@@ -30,8 +30,8 @@ pub(super) async fn defaults(call: &Call<'_>, (): ()) -> Outcome<DefaultsResult>
 }
 
 /// Returns the space on the disk of this node. It counts no blocks, because there are none.
-pub(super) async fn space(call: &Call<'_>, (): ()) -> Outcome<Space> {
-    let space = call.connection.server.setup.folders.disk.space().map_err(core_types::Error::from)?;
+pub(crate) async fn space(call: &Call<'_>, (): ()) -> Outcome<Space> {
+    let space = call.caller.server.setup.folders.disk.space().map_err(core_types::Error::from)?;
     let (total_bytes, free_bytes) = (space.total_bytes, space.free_bytes);
     Ok(Space {
         total_bytes,
@@ -42,18 +42,23 @@ pub(super) async fn space(call: &Call<'_>, (): ()) -> Outcome<Space> {
 }
 
 /// Says that the safe mode is off.
-pub(super) async fn safe_mode(_: &Call<'_>, action: Number) -> Outcome<Flag> {
+pub(crate) async fn safe_mode(_: &Call<'_>, action: Number) -> Outcome<Flag> {
     if action.value == ENTER { Err(Exception::refusal("the safe mode")) } else { Ok(Flag { value: false }) }
 }
 
-pub(super) async fn service_state(_: &Call<'_>, (): ()) -> Outcome<Number> {
+pub(crate) async fn service_state(_: &Call<'_>, (): ()) -> Outcome<Number> {
     Ok(Number { value: ACTIVE })
 }
 
-pub(super) async fn no_zones(_: &Call<'_>, (): ()) -> Outcome<Zones> {
+/// Accepts the policy that all files have. MapReduce sets it on the directory of each job.
+pub(crate) async fn set_erasure_coding(_: &Call<'_>, request: SetErasureCodingPolicy) -> Outcome<()> {
+    if request.policy == "replication" { Ok(()) } else { Err(Exception::refusal("erasure coding")) }
+}
+
+pub(crate) async fn no_zones(_: &Call<'_>, (): ()) -> Outcome<Zones> {
     Ok(Zones { has_more: false })
 }
 
-pub(super) async fn nothing(_: &Call<'_>, (): ()) -> Outcome<()> {
+pub(crate) async fn nothing(_: &Call<'_>, (): ()) -> Outcome<()> {
     Ok(())
 }

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use api::{FileFault, FilePath, FileStatus, Permission};
+use api::{FileFault, FilePath, FileStatus, ObjectError, Permission};
 
 use super::call::{Call, describe};
 use crate::{
@@ -29,8 +29,16 @@ const WHOLE_FILE: Range<u64> = 0..u64::MAX;
 /// The value of a quota that is not set.
 const NO_QUOTA: u64 = u64::MAX;
 
-pub(super) async fn file_info(call: &Call<'_>, path: Text) -> Outcome<StatusResult> {
-    let status = call.files.status(&FilePath::parse(&path.text)?).await?;
+/// Returns the status of a path. A path below a file has none.
+async fn find(call: &Call<'_>, path: &FilePath) -> Outcome<Option<FileStatus>> {
+    match call.caller.files.status(path).await {
+        Err(ObjectError::File(FileFault::BelowFile, _)) => Ok(None),
+        found => Ok(found?),
+    }
+}
+
+pub(crate) async fn file_info(call: &Call<'_>, path: Text) -> Outcome<StatusResult> {
+    let status = find(call, &FilePath::parse(&path.text)?).await?;
     Ok(StatusResult { status: status.map(|status| describe(String::new(), status, call.replication())) })
 }
 
@@ -47,16 +55,16 @@ async fn locate(
     Ok(call.locator().await?.for_reader(path, status, &range))
 }
 
-pub(super) async fn located_file_info(call: &mut Call<'_>, path: Text) -> Outcome<StatusResult> {
+pub(crate) async fn located_file_info(call: &mut Call<'_>, path: Text) -> Outcome<StatusResult> {
     let path = FilePath::parse(&path.text)?;
-    let Some(status) = call.files.status(&path).await? else { return Ok(StatusResult::default()) };
+    let Some(status) = find(call, &path).await? else { return Ok(StatusResult::default()) };
     let locations = locate(call, &path, &status, WHOLE_FILE).await?;
     Ok(StatusResult {
         status: Some(Status { locations, ..describe(String::new(), status, call.replication()) }),
     })
 }
 
-pub(super) async fn block_locations(
+pub(crate) async fn block_locations(
     call: &mut Call<'_>,
     request: GetBlockLocations,
 ) -> Outcome<BlocksResult> {
@@ -66,10 +74,10 @@ pub(super) async fn block_locations(
     Ok(BlocksResult { locations: locate(call, &path, &status, range).await?.unwrap_or_default() })
 }
 
-pub(super) async fn listing(call: &mut Call<'_>, request: GetListing) -> Outcome<ListingResult> {
+pub(crate) async fn listing(call: &mut Call<'_>, request: GetListing) -> Outcome<ListingResult> {
     let path = FilePath::parse(&request.path)?;
     call.reserve(PAGE_BYTES).await?;
-    let Some(mut page) = call.files.list(&path, &request.after, PAGE_ENTRIES).await? else {
+    let Some(mut page) = call.caller.files.list(&path, &request.after, PAGE_ENTRIES).await? else {
         return Ok(ListingResult::default());
     };
     let path_of = |name: &str| if name.is_empty() { path.clone() } else { path.join(name) };
@@ -97,9 +105,9 @@ pub(super) async fn listing(call: &mut Call<'_>, request: GetListing) -> Outcome
     })
 }
 
-pub(super) async fn content_summary(call: &Call<'_>, path: Text) -> Outcome<SummaryResult> {
+pub(crate) async fn content_summary(call: &Call<'_>, path: Text) -> Outcome<SummaryResult> {
     let api::FileSummary { files, directories, bytes } =
-        call.files.summary(&FilePath::parse(&path.text)?).await?;
+        call.caller.files.summary(&FilePath::parse(&path.text)?).await?;
     let used_bytes = bytes.saturating_mul(call.replication().into());
     Ok(SummaryResult {
         summary: ContentSummary {
@@ -113,24 +121,25 @@ pub(super) async fn content_summary(call: &Call<'_>, path: Text) -> Outcome<Summ
     })
 }
 
-pub(super) async fn quota_usage(call: &Call<'_>, path: Text) -> Outcome<UsageResult> {
+pub(crate) async fn quota_usage(call: &Call<'_>, path: Text) -> Outcome<UsageResult> {
     let ContentSummary { files, directories, quota, used_bytes, space_quota, .. } =
         content_summary(call, path).await?.summary;
     Ok(UsageResult { usage: QuotaUsage { names: files + directories, quota, used_bytes, space_quota } })
 }
 
-pub(super) async fn block_size(call: &Call<'_>, path: Text) -> Outcome<Number> {
+pub(crate) async fn block_size(call: &Call<'_>, path: Text) -> Outcome<Number> {
     Ok(Number { value: call.file(&FilePath::parse(&path.text)?).await?.attributes.block_bytes })
 }
 
-pub(super) async fn is_file_closed(call: &Call<'_>, path: Text) -> Outcome<Flag> {
+pub(crate) async fn is_file_closed(call: &Call<'_>, path: Text) -> Outcome<Flag> {
     Ok(Flag { value: call.file(&FilePath::parse(&path.text)?).await?.lease.is_none() })
 }
 
 /// Checks the grants for the bits of a mode: 4 for reading, 2 for writing.
-pub(super) async fn check_access(call: &Call<'_>, request: PathAndNumber) -> Outcome<()> {
+pub(crate) async fn check_access(call: &Call<'_>, request: PathAndNumber) -> Outcome<()> {
     let path = FilePath::parse(&request.path)?;
     let status = call
+        .caller
         .files
         .status(&path)
         .await?
@@ -140,7 +149,7 @@ pub(super) async fn check_access(call: &Call<'_>, request: PathAndNumber) -> Out
     for (_, permission) in
         [(4, Permission::Read), (2, Permission::Write)].iter().filter(|(bit, _)| request.number & bit != 0)
     {
-        call.connection.server.store.authorizer.check(call.principal, *permission, &resource)?;
+        call.caller.allow(*permission, &resource)?;
     }
     Ok(())
 }

@@ -16,8 +16,8 @@ use crate::{
 };
 
 /// Flags of `create`.
-const CREATE: u32 = 1;
-const OVERWRITE: u32 = 2;
+pub(crate) const CREATE: u32 = 1;
+pub(crate) const OVERWRITE: u32 = 2;
 
 /// Smallest size of a block, in bytes. HDFS has the same default.
 const MIN_BLOCK_BYTES: u64 = 1 << 20;
@@ -37,7 +37,7 @@ async fn open(call: &Call<'_>, holder: &str, change: FileChange) -> Outcome<(Fil
     Ok((status.clone(), describe(String::new(), status, replication)))
 }
 
-pub(super) async fn create(call: &Call<'_>, request: Create) -> Outcome<StatusResult> {
+pub(crate) async fn create(call: &Call<'_>, request: Create) -> Outcome<StatusResult> {
     let Create { path, mode, holder, flags, makes_parents, block_bytes, erasure_coding } = request;
     if !matches!(&*erasure_coding, "" | "replication") {
         return Err(Exception::refusal("erasure coding"));
@@ -56,7 +56,7 @@ pub(super) async fn create(call: &Call<'_>, request: Create) -> Outcome<StatusRe
     Ok(StatusResult { status: Some(open(call, &holder, FileChange::Create(new)).await?.1) })
 }
 
-pub(super) async fn append(call: &Call<'_>, Append { path, holder }: Append) -> Outcome<AppendResult> {
+pub(crate) async fn append(call: &Call<'_>, Append { path, holder }: Append) -> Outcome<AppendResult> {
     let (holder, locator) = (short(holder)?, call.locator().await?);
     let (file, status) =
         open(call, &holder, FileChange::Append(FilePath::parse(&path)?, holder.clone())).await?;
@@ -78,9 +78,9 @@ fn decode_nodes(nodes: &[Vec<u8>]) -> Outcome<Vec<Datanode>> {
     nodes.iter().take(MAX_LISTED_NODES).map(|node| Ok(Datanode::decode(&node[..])?)).collect()
 }
 
-pub(super) async fn add_block(call: &Call<'_>, request: AddBlock) -> Outcome<BlockResult> {
+pub(crate) async fn add_block(call: &Call<'_>, request: AddBlock) -> Outcome<BlockResult> {
     let lease = lease_of(call, &request.path, request.holder, request.file_id).await?;
-    let (file, mut locator) = (call.files.appender(&lease, None).await?, call.locator().await?);
+    let (file, mut locator) = (call.caller.files.appender(&lease, None).await?, call.locator().await?);
     let size = file.status().size;
     if request.previous.is_some_and(|previous| previous.end() > size) {
         return Err(FileFault::Impossible
@@ -97,12 +97,12 @@ pub(super) async fn add_block(call: &Call<'_>, request: AddBlock) -> Outcome<Blo
 
 /// Returns a writer's block with the present generation of its lease, on which any node may write.
 async fn current_block(call: &Call<'_>, block: &Block, lease: FileLease) -> Outcome<LocatedBlock> {
-    let file = call.files.appender(&lease, None).await?;
+    let file = call.caller.files.appender(&lease, None).await?;
     Ok(call.locator().await?.for_writer(lease, file.status(), file.generation(), block.start()..block.end()))
 }
 
 /// Adds a node to the end of a pipeline. Without a further live node, one of the pipeline gets a second id.
-pub(super) async fn additional_datanode(
+pub(crate) async fn additional_datanode(
     call: &Call<'_>,
     request: GetAdditionalDatanode,
 ) -> Outcome<BlockResult> {
@@ -111,13 +111,13 @@ pub(super) async fn additional_datanode(
     let uses =
         |candidate: &&Datanode| nodes.iter().filter(|node| node.id.has_address_of(&candidate.id)).count();
     let mut added = located.nodes.iter().min_by_key(uses).cloned().unwrap_or_default();
-    added.id.uuid = format!("{:032x}", call.connection.server.setup.entropy.uuid());
+    added.id.uuid = format!("{:032x}", call.caller.server.setup.entropy.uuid());
     nodes.push(added);
     Ok(BlockResult { block: blocks::located(request.block, nodes, located.token) })
 }
 
 /// Begins a new generation of a block. Packets that the client's earlier connections still carry are then refused.
-pub(super) async fn update_block(
+pub(crate) async fn update_block(
     call: &Call<'_>,
     UpdateBlockForPipeline { block, holder }: UpdateBlockForPipeline,
 ) -> Outcome<BlockResult> {
@@ -127,11 +127,11 @@ pub(super) async fn update_block(
 }
 
 /// Checks the lease. All acknowledged bytes are durable already.
-pub(super) async fn fsync(call: &Call<'_>, Fsync { path, holder, file_id }: Fsync) -> Outcome<()> {
-    Ok(call.files.appender(&lease_of(call, &path, holder, file_id).await?, None).await.map(drop)?)
+pub(crate) async fn fsync(call: &Call<'_>, Fsync { path, holder, file_id }: Fsync) -> Outcome<()> {
+    Ok(call.caller.files.appender(&lease_of(call, &path, holder, file_id).await?, None).await.map(drop)?)
 }
 
-pub(super) async fn complete(
+pub(crate) async fn complete(
     call: &Call<'_>,
     Complete { path, holder, last, file_id }: Complete,
 ) -> Outcome<Flag> {
@@ -140,12 +140,12 @@ pub(super) async fn complete(
     Ok(Flag { value: true })
 }
 
-pub(super) async fn renew_lease(call: &Call<'_>, holder: Text) -> Outcome<()> {
+pub(crate) async fn renew_lease(call: &Call<'_>, holder: Text) -> Outcome<()> {
     Ok(call.change(FileChange::Renew(short(holder.text)?)).await.map(drop)?)
 }
 
 /// Returns `true`, which says that the file is closed.
-pub(super) async fn recover_lease(call: &Call<'_>, path: Text) -> Outcome<Flag> {
+pub(crate) async fn recover_lease(call: &Call<'_>, path: Text) -> Outcome<Flag> {
     call.change(FileChange::Recover(FilePath::parse(&path.text)?)).await?;
     Ok(Flag { value: true })
 }

@@ -12,9 +12,9 @@ use futures_util::FutureExt;
 use prost::Message;
 use protocol_common::Inbox;
 
-use super::{ERROR, ERROR_CHECKSUM, MEMORY_BYTES, Next, SUCCESS, Transfer, send, wrong_token};
+use super::{ERROR, ERROR_CHECKSUM, Next, SUCCESS, Transfer, send, wrong_token};
 use crate::{
-    exception::{self, Exception, Outcome},
+    exception::{Exception, Outcome},
     frames::Frame,
     messages::{Ack, Checksum, OperationResult, PacketHeader},
     packet::{self, CHECKED_BYTES, PacketFault},
@@ -85,7 +85,7 @@ pub(super) async fn write(
         ));
     }
     let (connection, lease) = (transfer.connection, transfer.block.lease(grant.holder)?);
-    let appender = transfer.files.appender(&lease, Some(grant.generation)).await?;
+    let appender = transfer.caller.files.appender(&lease, Some(grant.generation)).await?;
     let local = connection.server.store.catalog.cluster().local.0;
     let mut writer = BlockWriter {
         is_follower: nodes == 1 && grant.writer.is_some_and(|writer| writer != local),
@@ -115,7 +115,7 @@ impl BlockWriter<'_> {
             && let Some(first) = inbox.receive().await
         {
             // A client may close its direction after its last packet. The guard keeps the connection open for the flush.
- let (mut next, mut in_flight) = (Some(first), None);
+            let (mut next, mut in_flight) = (Some(first), None);
             while let Some((frame, guard)) = next.take() {
                 let is_full = self.add(frame).await?;
                 in_flight = Some(guard);
@@ -139,7 +139,7 @@ impl BlockWriter<'_> {
                 }
             }
             self.flush(nodes).await?;
- drop(in_flight);
+            drop(in_flight);
         }
         Ok(())
     }
@@ -162,15 +162,13 @@ impl BlockWriter<'_> {
             (header.offset.cast_unsigned(), data.len(), self.transfer.grant.block_bytes);
         // A client sends bytes again after a flush within a checksum, and after the failure of a node.
         let known = self.size.checked_sub(self.transfer.block.start().saturating_add(offset));
-        let Some(known) = known.filter(|_| offset + size as u64 <= block_bytes) else {
-            return Err(Exception::new(exception::IO, "a packet leaves a gap, or exceeds its block").into());
-        };
+        let known = known.ok_or_else(|| Failure(ERROR, "a packet leaves a gap".to_owned()))?;
         self.append(data.slice(size.min(known as usize)..)).await?;
         self.has_ended = header.is_last;
         Ok(size >= FULL_BYTES
             && size.is_multiple_of(CHECKED_BYTES)
             && header.syncs != Some(true)
-            && offset + (size as u64) < block_bytes)
+            && offset + size as u64 != block_bytes)
     }
 
     async fn append(&mut self, bytes: Bytes) -> Result<(), Failure> {
@@ -179,8 +177,7 @@ impl BlockWriter<'_> {
             return Ok(());
         }
         if self.memory.is_none() {
-            self.memory =
-                Some(self.transfer.connection.server.reserve(&self.transfer.principal, MEMORY_BYTES).await?);
+            self.memory = Some(self.transfer.caller.reserve_transfer().await?);
         }
         Ok(self.appender.write(&bytes).await?)
     }

@@ -11,7 +11,7 @@ use api::{
 
 use super::{get, locks, multipart};
 use crate::{
-    call::{Call, transfer_memory},
+    call::Call,
     checksum::{self, Algorithm},
     conditions, description,
     error::{Code, Failure, Outcome, invalid_argument, precondition_failed},
@@ -175,7 +175,15 @@ pub(super) async fn part(call: &mut Call) -> Outcome<Response> {
     check_size(range.end - range.start)?;
     let (writer, received) =
         rewrite(call, source.content.clone(), range, required.unwrap_or(Algorithm::Crc64)).await?;
-    let part = writer.put_part(upload, number, received.etag, Some(received.checksum)).await?;
+    let part = writer
+        .put_part(api::NewPart {
+            upload,
+            number,
+            etag: received.etag,
+            checksum: Some(received.checksum),
+            replaces: true,
+        })
+        .await?;
     let mut xml = Xml::new("CopyPartResult");
     xml.add("LastModified", text::xml_time(part.modified_us)).add("ETag", text::quoted(&part.etag));
     Ok(name_source(
@@ -189,7 +197,7 @@ pub(super) async fn part(call: &mut Call) -> Outcome<Response> {
 fn source_range(request: &Request, size: u64) -> Outcome<Range<u64>> {
     let Some(header) = request.header(SOURCE_RANGE) else { return Ok(0..size) };
     let has_both_ends = !header.contains("=-") && !header.ends_with('-');
-    match conditions::parse_range(header, u64::MAX).filter(|_| has_both_ends) {
+    match protocol_common::http_text::byte_range(header, u64::MAX).filter(|_| has_both_ends) {
         Some(range) if range.end <= size && !range.is_empty() => Ok(range),
         Some(_) => Err(invalid_argument(
             SOURCE_RANGE,
@@ -212,7 +220,7 @@ async fn rewrite(
     algorithm: Algorithm,
 ) -> Outcome<(Box<dyn ContentWriter>, Received)> {
     let size = range.end - range.start;
-    call.keep_memory(transfer_memory(size)).await?;
+    call.keep_memory(protocol_common::transfer_memory(size)).await?;
     let (mut writer, mut reader) = (call.writer(size).await?, call.objects.read(content, range));
     let mut payload = Payload::plain(algorithm);
     while let Some(bytes) = reader.next().await? {

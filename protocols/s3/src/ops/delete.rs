@@ -97,7 +97,7 @@ fn deletion(object: &Element) -> Outcome<ObjectDeletion> {
     Ok(ObjectDeletion {
         key,
         version: version.map_err(|_| api::ObjectError::NoVersion)?,
-        conditions: WriteConditions { etag, is_absent: false },
+        conditions: WriteConditions { etag, ..WriteConditions::default() },
         bypasses_governance: false,
     })
 }

@@ -5,12 +5,11 @@ use std::ops::Range;
 use api::{
     FoundObject, ObjectChecksum, ObjectError, ObjectPart, ObjectVersion, Permission, Principal, VersionId,
 };
-use futures_util::{StreamExt, stream};
 use http::{Method, StatusCode};
-use protocol_common::ResponseBody;
+use protocol_common::{ResponseBody, download_body, transfer_memory};
 
 use crate::{
-    call::{Call, transfer_memory},
+    call::Call,
     checksum, conditions,
     description::STORED_HEADERS,
     error::{Code, Failure, Outcome, invalid_argument, method_not_allowed},
@@ -177,22 +176,12 @@ async fn find_part(
     ))
 }
 
-/// Reads the first bytes at once, so that an object whose bytes are lost gets an error and no broken response.
 async fn body(call: &mut Call, found: FoundObject, range: Range<u64>) -> Outcome<ResponseBody> {
     let len = range.end - range.start;
     let reservation = call
         .reserve(transfer_memory(if len == found.version.size { len } else { len.max(64 << 10) }))
         .await?;
-    let mut reader = call.objects.read(found.content, range);
-    let first = reader.next().await?.unwrap_or_default();
-    if first.len() as u64 == len {
-        // A part of a block would keep the store's whole buffer while a slow client reads it.
-        return Ok(ResponseBody::full(first.to_vec()));
-    }
-    let rest = stream::try_unfold((reader, reservation), |(mut reader, reservation)| async move {
-        Ok(reader.next().await?.map(|bytes| (bytes, (reader, reservation))))
-    });
-    Ok(ResponseBody::from_source(stream::iter([Ok(first)]).chain(rest).boxed()))
+    Ok(download_body(call.objects.read(found.content, range), len, reservation).await?)
 }
 
 /// Answers GetObjectAttributes.

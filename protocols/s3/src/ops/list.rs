@@ -40,6 +40,7 @@ impl Options {
             prefix,
             delimiter,
             after,
+            from: String::new(),
             limit: request.limit(limit, MAX_ITEMS)?,
         };
         let escapes = match request.parameter("encoding-type") {

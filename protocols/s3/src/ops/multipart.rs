@@ -37,7 +37,7 @@ pub(super) async fn create(call: &mut Call) -> Outcome<Response> {
     call.allow_here(Permission::Write)?;
     let checksum = chosen_checksum(&call.request)?;
     let description = ObjectDescription { checksum: checksum.clone(), ..locks::describe_new_version(call)? };
-    let id = call.objects.create_upload(&call.request.name, description).await?;
+    let id = call.objects.create_upload(&call.request.name, description, None).await?;
     let mut xml = Xml::new("InitiateMultipartUploadResult");
     xml.add("Bucket", &call.request.name.bucket)
         .add("Key", &call.request.name.key)

@@ -58,7 +58,7 @@ pub(super) async fn object(call: &mut Call) -> Outcome<Response> {
 async fn receive_fields(call: &mut Call, delimiter: &[u8]) -> Outcome<(Form, Bytes)> {
     let (_memory, mut body) = (call.reserve(4 * MAX_FIELDS_BYTES).await?, Vec::new());
     for _ in 0..MAX_PIECES {
-        body.extend_from_slice(&call.next_bytes().await?.ok_or_else(form::malformed)?);
+        body.extend_from_slice(&call.body.next_bytes().await?.ok_or_else(form::malformed)?);
         if let Some((form, at)) = Form::parse(&body, delimiter)? {
             return Ok((form, Bytes::from(body).slice(at..)));
         }

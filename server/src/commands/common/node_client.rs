@@ -16,6 +16,7 @@ use std::{
 
 use bytes::BytesMut;
 use core_types::hex_digits;
+use protocol_common::HttpCredentials;
 use runtime::{Clock, Disk, Entropy, net::Stream};
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -29,9 +30,7 @@ use crate::{
         operator_token,
     },
     exit::{ExitError, ExitReason, system},
-    http_api::{
-        RUN_HEADER, access::AccessRequest, admin::ADMIN_HEADER, login::HttpCredentials, proof_of_run,
-    },
+    http_api::{RUN_HEADER, access::AccessRequest, admin::ADMIN_HEADER, proof_of_run},
     protocols::Protocol,
 };
 

@@ -41,3 +41,32 @@ def patiently(call):
 def split(address):
     host, port = address.rsplit(":", 1)
     return host, int(port)
+
+
+def bucket_name(prefix):
+    """Returns a name with the marker. The name of a bucket cannot contain an underscore."""
+    return f"{prefix}-{MARKER}".replace("_", "-")
+
+
+class BalancedProbe:
+    """Keeps a client for each node, for the protocols over HTTP, whose clients know only one address.
+
+    A subclass has `connect(address, login)`, which returns a client, and `unreachable`, the class of the errors after
+    which the same call goes to the next node."""
+
+    def __init__(self, addresses, login):
+        self.clients = [self.connect(address, login) for address in addresses]
+
+    def call(self, operation):
+        """Turns to the next node after an error, as a load balancer would."""
+        for untried in reversed(range(len(self.clients))):
+            try:
+                return operation(self.clients[0])
+            except Exception as error:
+                self.clients = self.clients[1:] + self.clients[:1]
+                if not (untried and isinstance(error, self.unreachable)):
+                    raise
+
+    def close(self):
+        for client in self.clients:
+            client.close()

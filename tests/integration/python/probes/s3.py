@@ -2,26 +2,17 @@
 
 import s3_checks
 from botocore.exceptions import EndpointConnectionError
-from probes import MARKER, TIMEOUT_S
+from probes import MARKER, TIMEOUT_S, BalancedProbe
 
 # The name of a bucket cannot contain an underscore.
 BUCKET = MARKER.replace("_", "-")
 
 
-class Probe:
-    def __init__(self, addresses, login):
-        self.clients = [s3_checks.client(address, login, connect_timeout=TIMEOUT_S, read_timeout=TIMEOUT_S)
-                        for address in addresses]
+class Probe(BalancedProbe):
+    unreachable = EndpointConnectionError
 
-    def call(self, operation):
-        """Turns to the next node after an error, as a load balancer would. A client of S3 knows only one address."""
-        for untried in reversed(range(len(self.clients))):
-            try:
-                return operation(self.clients[0])
-            except Exception as error:
-                self.clients = self.clients[1:] + self.clients[:1]
-                if not (untried and isinstance(error, EndpointConnectionError)):
-                    raise
+    def connect(self, address, login):
+        return s3_checks.client(address, login, connect_timeout=TIMEOUT_S, read_timeout=TIMEOUT_S)
 
     def create(self):
         self.call(lambda s3: s3.create_bucket(Bucket=BUCKET))
@@ -32,7 +23,3 @@ class Probe:
     def read(self):
         for key in self.call(lambda s3: s3_checks.keys(s3, BUCKET)):
             yield int(key.split("/")[1]), self.call(lambda s3: s3_checks.read(s3, BUCKET, key)).decode()
-
-    def close(self):
-        for s3 in self.clients:
-            s3.close()

@@ -1,4 +1,4 @@
-//! Tests HDFS with Hadoop's client and with `hdfs-native`: operations, the same files through S3, logins, and kills.
+//! Tests HDFS and WebHDFS with Hadoop's client and with those for Python: operations, logins, and kills.
 //!
 //! The promises that hold for all protocols are in `promises.rs`.
 
@@ -28,6 +28,10 @@ fn client(jars: &Path, nodes: &[Server], case: &[&str]) -> Command {
     command
 }
 
+fn web_case(node: &Server) -> String {
+    format!("web={}", node.address("webhdfs"))
+}
+
 fn start(command: Command) -> Program {
     Program::start_command("HdfsClient.java", command)
 }
@@ -44,13 +48,19 @@ fn node_with_users(name: &str) -> Server {
 fn the_java_client_and_its_shell_use_the_operations() {
     let Some(jars) = hadoop_jars() else { return };
     let nodes = [Server::start("hdfs-java")];
-    start(client(&jars, &nodes, &["files", "refusals"])).finish();
+    start(client(&jars, &nodes, &["files", "refusals", &web_case(&nodes[0])])).finish();
 }
 
 #[test]
 fn hdfs_native_and_boto3_share_their_files() {
     need_python!();
     assert_eq!(Program::run(&Server::start("hdfs-native"), "hdfs_files.py", &[]), ["done"]);
+}
+
+#[test]
+fn the_python_clients_of_webhdfs_use_the_operations() {
+    need_python!();
+    assert_eq!(Program::run(&Server::start("webhdfs"), "webhdfs_files.py", &[]), ["done"]);
 }
 
 #[test]
@@ -92,7 +102,7 @@ fn the_java_client_logs_in_with_the_token_that_the_command_writes() {
         command.env("HADOOP_TOKEN_FILE_LOCATION", token);
         start(command).finish();
     };
-    run(&add_hadoop_token(&nodes[0], ADMIN), &["allowed=/shared/other"]);
+    run(&add_hadoop_token(&nodes[0], ADMIN), &["allowed=/shared/other", &web_case(&nodes[0])]);
     let write_token = |user: &str, file: &Path| {
         operator(&nodes[0], &["user", "hadoop-token", user, file.to_str().unwrap()]).output().unwrap()
     };

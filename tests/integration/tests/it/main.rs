@@ -19,6 +19,7 @@ mod etcd;
 mod example_programs;
 mod example_protocol;
 mod floods;
+mod gcs;
 mod harness;
 mod hdfs;
 mod isolation;

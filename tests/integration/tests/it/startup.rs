@@ -23,7 +23,10 @@ const SETTINGS_WRONG: i32 = 78;
 fn a_server_starts_on_an_empty_directory_and_prints_its_addresses() {
     let server = Server::start("start-fresh");
     let open: Vec<&str> = server.listeners().keys().map(String::as_str).collect();
-    assert_eq!(open, ["cql", "etcd", "hdfs", "http", "kafka", "node", "postgresql", "s3", "zookeeper"]);
+    assert_eq!(
+        open,
+        ["cql", "etcd", "gcs", "hdfs", "http", "kafka", "node", "postgresql", "s3", "webhdfs", "zookeeper"]
+    );
     let ports: std::collections::BTreeSet<u16> =
         server.listeners().values().map(|address| address.port()).collect();
     assert_eq!(ports.len(), open.len());
@@ -115,7 +118,9 @@ fn a_killed_node_leaves_no_lock_behind() {
 
 #[test]
 fn a_port_in_use_is_rejected_with_the_name_of_the_listener() {
-    for listener in ["cql", "zookeeper", "etcd", "http", "kafka", "postgresql", "s3", "hdfs", "node"] {
+    for listener in
+        ["cql", "zookeeper", "etcd", "http", "kafka", "postgresql", "s3", "gcs", "hdfs", "webhdfs", "node"]
+    {
         let taken = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = taken.local_addr().unwrap().to_string();
         let server_options = ServerOptions::new("start-taken").listen(listener, &address);
@@ -167,7 +172,7 @@ fn clients_of_etcd_get_the_host_name_that_a_node_advertises() {
 fn a_listener_can_be_disabled() {
     let server = ServerOptions::new("start-off").listen("zookeeper", "off").start();
     let open: Vec<&str> = server.listeners().keys().map(String::as_str).collect();
-    assert_eq!(open, ["cql", "etcd", "hdfs", "http", "kafka", "node", "postgresql", "s3"]);
+    assert_eq!(open, ["cql", "etcd", "gcs", "hdfs", "http", "kafka", "node", "postgresql", "s3", "webhdfs"]);
     assert!(!server.said().lines().any(|line| line.starts_with("zookeeper")));
     let mut connection = RawCqlConnection::open(server.cql());
     std::io::Write::write_all(&mut connection.0, &frame(3, OPTIONS, &[])).unwrap();

@@ -43,7 +43,7 @@ pub(super) fn may_see(caller: &FileCaller, path: &FilePath) -> bool {
 }
 
 /// Looks a path up, if the caller has `permission` on what is there. A caller without grants there learns nothing.
-pub(super) fn look_up(
+pub(super) fn look_up_place(
     transaction: &mut IndexTransaction,
     caller: &FileCaller,
     permission: Permission,
@@ -59,5 +59,17 @@ pub(super) fn look_up(
     if permission == Permission::Write {
         lookup.check_writable()?;
     }
+    Ok(lookup)
+}
+
+/// Works like [`look_up_place`], for a path that should exist.
+pub(super) fn look_up(
+    transaction: &mut IndexTransaction,
+    caller: &FileCaller,
+    permission: Permission,
+    path: &FilePath,
+) -> IndexResult<Lookup> {
+    let lookup = look_up_place(transaction, caller, permission, path)?;
+    lookup.check_not_below_file(path)?;
     Ok(lookup)
 }

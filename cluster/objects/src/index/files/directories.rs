@@ -32,8 +32,10 @@ pub(super) fn empty_entry(
 ) -> IndexResult<Entry> {
     let content = Some(contents::create(transaction, Layout::Inline(Bytes::new()))?);
     let description = ObjectDescription { etag: EMPTY_ETAG.to_owned(), ..ObjectDescription::default() };
-    let version =
-        ObjectVersion { id: VersionId::NULL, modified_us, size: 0, is_delete_marker: false, description };
+    let version = ObjectVersion {
+        modified_us,
+        ..ObjectVersion::new(VersionId::NULL, transaction.now_us, 0, description)
+    };
     Ok(Entry { newest: StoredVersion { version, content }, older_null_us: None, attributes, lease: None })
 }
 
@@ -53,7 +55,9 @@ pub(super) fn store_state(
         Node::File(key, entry) => (key, Some(*entry)),
     };
     let mut entry = entry.map_or_else(|| empty_entry(transaction, (None, 0)), Ok)?;
-    (entry.attributes, entry.newest.version.modified_us) = state;
+    let version = &mut entry.newest.version;
+    (entry.attributes, version.modified_us) = state;
+    version.patches = version.patches.map(|(count, _)| (count, version.modified_us));
     transaction.put(key, &entry)
 }
 
@@ -91,6 +95,11 @@ pub(super) fn attach(
             access::allow_directory(caller, Permission::Create, &FilePath::default().join(name))?;
             // An object cannot have an empty key, so the bucket itself holds what a marker would.
             if let Some(marker) = transaction.get_checked::<Entry>(&records::entry(id, &[]))? {
+                if marker.newest.version.size > 0 {
+                    return Err(FileFault::Impossible
+                        .with("A bucket cannot keep the bytes of the object that names this directory")
+                        .into());
+                }
                 contents::release_version(transaction, &marker.newest)?;
                 transaction.delete(records::entry(id, &[]))?;
             }
@@ -100,29 +109,36 @@ pub(super) fn attach(
     store_state(transaction, node, state)
 }
 
-/// Creates the missing ancestors of `path`. Returns the id of its parent, or `None` for the root.
+/// Creates the missing ancestors of `path`. They get `mode`, or that of the last existing ancestor. Returns the id of the
+/// parent, which the root lacks, and the attributes of a new node with that mode and with the ancestor's group.
 pub(super) fn make_ancestors(
     transaction: &mut IndexTransaction,
     caller: &FileCaller,
     path: &FilePath,
     lookup: &Lookup,
-    mode: u16,
-) -> IndexResult<Option<u128>> {
+    mode: Option<u16>,
+) -> IndexResult<(Option<u128>, FileAttributes)> {
+    let inherited = nodes::status(transaction, caller, &lookup.node)?.attributes;
+    let attributes = FileAttributes {
+        group: inherited.group,
+        ..nodes::new_attributes(caller, mode.unwrap_or(inherited.mode), 0, 0)
+    };
     let (mut parent, existing) = (lookup.node.directory(), path.names().count() - lookup.missing);
     for name in path.names().skip(existing).take(lookup.missing - 1) {
-        parent = Some(add(transaction, caller, (parent, name), mode)?);
+        // The owner must be able to add entries.
+        let writable = FileAttributes { mode: attributes.mode & 0o777 | 0o300, ..attributes.clone() };
+        parent = Some(add(transaction, caller, (parent, name), writable)?);
     }
-    Ok(parent)
+    Ok((parent, attributes))
 }
 
 fn add(
     transaction: &mut IndexTransaction,
     caller: &FileCaller,
     place: (Option<u128>, &str),
-    mode: u16,
+    attributes: FileAttributes,
 ) -> IndexResult<u128> {
-    let (id, state) =
-        (transaction.new_id(), (Some(nodes::new_attributes(caller, mode, 0, 0)), transaction.now_us));
+    let (id, state) = (transaction.new_id(), (Some(attributes), transaction.now_us));
     attach(transaction, caller, place, id, state).map(|()| id)
 }
 
@@ -145,9 +161,8 @@ pub(super) fn make(
         return Err(FileFault::Exists.with(format!("Path is not a directory: {path}")).into());
     }
     lookup.check_parent(path, makes_parents)?;
-    // The owner must be able to add entries to the ancestors.
-    let parent = make_ancestors(transaction, caller, path, &lookup, mode | 0o300)?;
-    add(transaction, caller, (parent, name), mode).map(drop)
+    let (parent, attributes) = make_ancestors(transaction, caller, path, &lookup, Some(mode))?;
+    add(transaction, caller, (parent, name), attributes).map(drop)
 }
 
 pub(super) fn set_attributes(

@@ -72,6 +72,14 @@ impl Lookup {
         if self.is_versioned { Err(versioned()) } else { Ok(()) }
     }
 
+    /// Fails if the path should exist, but one of its ancestors is a file.
+    pub(super) fn check_not_below_file(&self, path: &FilePath) -> Result<(), ObjectError> {
+        if self.missing > 0 && self.node.is_file() {
+            return Err(FileFault::BelowFile.with(format!("An ancestor of {path} is not a directory")));
+        }
+        Ok(())
+    }
+
     /// Fails unless the missing node of `path` has a place.
     pub(super) fn check_parent(&self, path: &FilePath, makes_parents: bool) -> Result<(), ObjectError> {
         if self.missing > 0 && self.node.is_file() {

@@ -1,8 +1,9 @@
 //! Describes, lists and counts files and directories.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, ops::ControlFlow};
 
 use api::{DirectoryPage, FileCaller, FilePath, FileStatus, FileSummary, Permission};
+use bytes::Bytes;
 
 use super::{
     access,
@@ -16,8 +17,8 @@ use crate::{
     records::{self, BUCKETS, Bucket, Entry, NAME_AT},
 };
 
-/// Number of records that one step of a summary reads.
-const SUMMARY_WORK: usize = 2_000;
+/// Number of records that one step of a listing or a summary reads.
+const STEP_RECORDS: usize = 2_000;
 
 pub(crate) fn status(
     transaction: &mut IndexTransaction,
@@ -33,32 +34,42 @@ pub(crate) fn status(
     if !is_visible {
         access::allow_file(caller, Permission::Read, path)?;
     }
+    lookup.check_not_below_file(path)?;
     lookup.found().map(|node| nodes::status(transaction, caller, node)).transpose()
 }
 
+/// Returns a page, or the index key at which the search goes on if it has found only hidden names from `from` on.
 pub(crate) fn list(
     transaction: &mut IndexTransaction,
     caller: &FileCaller,
     path: &FilePath,
     (after, limit): (&str, usize),
-) -> IndexResult<Option<DirectoryPage>> {
-    let (children, is_truncated) = if *path == FilePath::default() {
+    from: &[u8],
+) -> IndexResult<ControlFlow<Option<DirectoryPage>, Bytes>> {
+    let (children, next) = if *path == FilePath::default() {
         buckets(transaction, caller, after, limit)?
     } else {
         let lookup = access::look_up(transaction, caller, Permission::Read, path)?;
         match lookup.found().map(|node| (node, node.directory())) {
-            Some((_, Some(directory))) => children(transaction, directory, after, limit)?,
-            Some((file, None)) => ([(String::new(), file.clone())].into(), false),
-            None => return Ok(None),
+            Some((_, Some(directory))) => children(transaction, directory, (after, limit), from)?,
+            Some((file, None)) => ([(String::new(), file.clone())].into(), None),
+            None => return Ok(ControlFlow::Break(None)),
         }
     };
+    let is_truncated = next.is_some();
+    if let Some(next) = next.filter(|_| children.is_empty()) {
+        return Ok(ControlFlow::Continue(next));
+    }
     let entries =
         children.into_iter().map(|(name, node)| Ok((name, nodes::status(transaction, caller, &node)?)));
-    Ok(Some(DirectoryPage { entries: entries.collect::<IndexResult<_>>()?, is_truncated }))
+    Ok(ControlFlow::Break(Some(DirectoryPage {
+        entries: entries.collect::<IndexResult<_>>()?,
+        is_truncated,
+    })))
 }
 
-/// Nodes by their names, and whether further ones may follow.
-type Children = (BTreeMap<String, Node>, bool);
+/// Nodes by their names, and the index key of the next record if there is one.
+type Children = (BTreeMap<String, Node>, Option<Bytes>);
 
 /// Returns the buckets that the caller may see.
 fn buckets(
@@ -69,31 +80,34 @@ fn buckets(
 ) -> IndexResult<Children> {
     let mut found = BTreeMap::new();
     for record in transaction.scan(BUCKETS, &records::bucket(&format!("{after}\0")))? {
+        let (key, value) = record?;
         if found.len() >= limit {
-            return Ok((found, true));
+            return Ok((found, Some(key)));
         }
-        let bucket: Box<Bucket> = decode(&record?.1)?;
+        let bucket: Box<Bucket> = decode(&value)?;
         if access::may_see(caller, &FilePath::default().join(&bucket.info.name)) {
             found.insert(bucket.info.name.clone(), Node::Bucket(bucket));
         }
     }
-    Ok((found, false))
+    Ok((found, None))
 }
 
 fn children(
     transaction: &IndexTransaction,
     directory: u128,
-    after: &str,
-    limit: usize,
+    (after, limit): (&str, usize),
+    from: &[u8],
 ) -> IndexResult<Children> {
-    let (mut found, mut is_truncated) = (BTreeMap::new(), false);
-    let from = records::entry(directory, &[after.as_bytes(), &[0]].concat());
-    for record in transaction.scan(&records::entry(directory, &[]), &from)? {
-        is_truncated = found.len() >= limit;
-        if is_truncated {
+    let (mut found, mut next) = (BTreeMap::new(), None);
+    let first = records::entry(directory, &[after.as_bytes(), &[0]].concat());
+    // The path may have another directory by now.
+    let from = if from.starts_with(&first[..NAME_AT]) { from } else { &first };
+    for (count, record) in transaction.scan(&first[..NAME_AT], from)?.enumerate() {
+        let (key, value) = record?;
+        if found.len() >= limit || count >= STEP_RECORDS {
+            next = Some(key);
             break;
         }
-        let (key, value) = record?;
         let stored = String::from_utf8_lossy(&key[NAME_AT..]);
         let name = stored.strip_suffix('/').unwrap_or(&stored);
         if name <= after || !FilePath::is_valid_name(name) {
@@ -109,7 +123,7 @@ fn children(
         }
     }
     // The directory `a` is stored as `a/`, which follows `a.txt`. A page that ends with `a.txt` must still have it.
-    let last = found.keys().next_back().filter(|_| is_truncated).cloned().unwrap_or_default();
+    let last = found.keys().next_back().filter(|_| next.is_some()).cloned().unwrap_or_default();
     let ends = last.match_indices(|character| character < '/').map(|(at, _)| at).chain([last.len()]);
     for name in ends.map(|end| &last[..end]).filter(|name| *name > after && FilePath::is_valid_name(name)) {
         let key = nodes::directory_entry(directory, name);
@@ -117,7 +131,7 @@ fn children(
             found.insert(name.to_owned(), Node::Directory(key, id));
         }
     }
-    Ok((found, is_truncated))
+    Ok((found, next))
 }
 
 /// Adds some of what is in and below `path` to `summary`. Begins at the key `from`, relative to the path. Returns the key at
@@ -142,7 +156,7 @@ pub(crate) fn count(
             summary.directories += 1;
             continue;
         };
-        if transaction.work() > SUMMARY_WORK && from != Some(&visit.path) {
+        if transaction.work() > STEP_RECORDS && from != Some(&visit.path) {
             return Ok((summary, Some(visit.path)));
         }
         let version = decode::<Entry>(&value)?.newest.version;
@@ -150,12 +164,4 @@ pub(crate) fn count(
         summary.bytes = summary.bytes.saturating_add(version.size);
     }
     Ok((summary, None))
-}
-
-/// Returns the signing key. Stores `random` if there is none yet.
-pub(crate) fn signing_key(transaction: &mut IndexTransaction, random: [u8; 32]) -> IndexResult<[u8; 32]> {
-    match transaction.get(records::SIGNING_KEY)? {
-        Some(key) => Ok(key),
-        None => transaction.put(records::SIGNING_KEY, &random).map(|()| random),
-    }
 }

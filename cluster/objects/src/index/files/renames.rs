@@ -11,8 +11,9 @@ use crate::{
     index::{
         buckets, contents,
         transaction::{IndexResult, IndexTransaction},
+        versions,
     },
-    records,
+    records::{self, Entry},
 };
 
 pub(super) fn delete(
@@ -31,7 +32,7 @@ pub(super) fn delete(
     remove(transaction, caller, path, node)
 }
 
-/// Returns whether a node has entries besides its marker. If it has none, it must get none before the commit.
+/// Returns whether a node has entries besides an empty marker. If it has none, it must get none before the commit.
 fn has_entries(transaction: &mut IndexTransaction, node: &Node) -> IndexResult<bool> {
     let (prefix, from) = match (node, node.directory()) {
         (Node::Root, _) => (records::BUCKETS.to_vec(), Vec::new()),
@@ -39,7 +40,8 @@ fn has_entries(transaction: &mut IndexTransaction, node: &Node) -> IndexResult<b
         (_, None) => return Ok(false),
     };
     transaction.check_prefix(&prefix);
-    Ok(transaction.scan(&prefix, &from)?.next().transpose()?.is_some())
+    let has_data = transaction.get::<Entry>(&prefix)?.is_some_and(|marker| marker.newest.version.size > 0);
+    Ok(has_data || transaction.scan(&prefix, &from)?.next().transpose()?.is_some())
 }
 
 /// Deletes a node. The entries of a directory are out of sight at once, and are purged later.
@@ -51,7 +53,7 @@ pub(super) fn remove(
 ) -> IndexResult<()> {
     detach(transaction, caller, path, node)?;
     if let Node::File(_, entry) = node {
-        contents::release_version(transaction, &entry.newest)?;
+        contents::release_file(transaction, &entry.newest)?;
     }
     node.directory().map_or(Ok(()), |id| transaction.put(records::purge(id), &Bytes::new()))
 }
@@ -86,6 +88,9 @@ pub(super) fn rename(
     mode: RenameMode,
 ) -> IndexResult<()> {
     let source = access::look_up(transaction, caller, Permission::Write, from)?;
+    if access::may_see(caller, to) {
+        nodes::Lookup::of(transaction, to)?.check_parent(to, true)?;
+    }
     let node = source
         .found()
         .ok_or_else(|| FileFault::NotFound.with(format!("rename source {from} is not found")))?;
@@ -94,10 +99,11 @@ pub(super) fn rename(
         |why: &str| Err(FileFault::Impossible.with(format!("Cannot rename {from} to {to}: {why}")).into());
     let Some((_, own_name)) = from.split_last() else { return impossible("the source is the root") };
     let is_into = mode == RenameMode::IntoDirectory
+        && access::may_see(caller, to)
         && nodes::Lookup::of(transaction, to)?.found().is_some_and(|it| !it.is_file());
     let to = &if is_into { to.join(own_name) } else { to.clone() };
     access::allow(caller, Permission::Write, to, node)?;
-    let target = access::look_up(transaction, caller, Permission::Write, to)?;
+    let target = access::look_up_place(transaction, caller, Permission::Write, to)?;
     let exists = || Err(FileFault::Exists.with(format!("rename destination {to} already exists")).into());
     if to == from {
         return if mode == RenameMode::IntoDirectory { Ok(()) } else { exists() };
@@ -132,7 +138,12 @@ pub(super) fn rename(
     if let Node::File(_, entry) = node {
         let key = records::entry(parent.ok_or_else(|| nodes::file_in_root(to))?, name.as_bytes());
         leases::follow(transaction, entry, &key)?;
-        return transaction.put(key, entry);
+        let mut entry = entry.clone();
+        let replaced =
+            target.found().and_then(|old| if let Node::File(_, old) = old { Some(&**old) } else { None });
+        entry.newest.version.generation = versions::next_generation(transaction, Some(&entry))
+            .max(versions::next_generation(transaction, replaced));
+        return transaction.put(key, &entry);
     }
     let state = nodes::directory_state(transaction, node)?;
     node.directory().map_or(Ok(()), |id| directories::attach(transaction, caller, (parent, name), id, state))

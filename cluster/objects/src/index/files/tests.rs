@@ -113,166 +113,181 @@ impl Fixture {
     }
 }
 
-#[tokio::test]
-async fn random_changes_keep_the_bytes_of_all_files_and_leave_no_records() {
-    for seed in 0..4 {
-        let (fixture, entropy, mut model) =
-            (Fixture::new().await, Entropy::seeded(seed), BTreeMap::<String, Vec<u8>>::new());
-        for _ in 0..250 {
-            let [key, other] = [(); 2].map(|()| format!("d/{}", entropy.below(4)));
-            let (own, others) =
-                (model.get(&key).cloned(), model.get(&other).filter(|_| other != key).cloned());
-            match (entropy.below(8), own, others) {
-                (0, Some(mut bytes), _) => {
-                    bytes.truncate(entropy.below(bytes.len() as u64 + 1) as usize);
-                    fixture.apply(FileChange::Truncate(path(&key), bytes.len() as u64)).await.unwrap();
-                    model.insert(key, bytes);
-                }
-                (1, Some(bytes), Some(added)) if !added.is_empty() => {
-                    fixture.apply(FileChange::Concat(path(&key), vec![path(&other)])).await.unwrap();
-                    model.remove(&other);
-                    model.insert(key, [bytes, added].concat());
-                }
-                // A copy of S3 shares the content.
-                (2, _, Some(bytes)) if bytes.len() < 100_000 => {
-                    let (from, write) = (
-                        path(&other).object(),
-                        ObjectWrite { name: path(&key).object(), ..ObjectWrite::default() },
-                    );
-                    let copy = fixture.run(move |it| {
-                        let found = versions::find(it, &from, None)?;
-                        contents::share(it, &found.content)
-                            .and_then(|id| versions::put(it, &write, id, found.version.size))
-                    });
-                    copy.await;
-                    model.insert(key, bytes);
-                }
-                (3, _, Some(bytes)) => {
-                    fixture
-                        .apply(FileChange::Rename(path(&other), path(&key), RenameMode::Overwrite))
-                        .await
-                        .unwrap();
-                    model.remove(&other);
-                    model.insert(key, bytes);
-                }
-                (4, ..) => fixture.clean_up().await,
-                (_, own, _) => {
-                    let change = if own.is_some() {
-                        FileChange::Append(path(&key), "writer".to_owned())
-                    } else {
-                        create(&key)
-                    };
-                    let (lease, bytes) = (fixture.open(change).await, model.entry(key).or_default());
-                    for _ in 0..entropy.below(4) {
-                        let mut added = vec![0; 1 << entropy.below(15)];
-                        entropy.fill(&mut added);
-                        fixture.flush(&lease, &added).await.unwrap();
-                        bytes.extend(added);
+#[test]
+fn random_changes_keep_the_bytes_of_all_files_and_leave_no_records() {
+    runtime::simulation::run(async {
+        for seed in 0..4 {
+            let (fixture, entropy, mut model) =
+                (Fixture::new().await, Entropy::seeded(seed), BTreeMap::<String, Vec<u8>>::new());
+            for _ in 0..250 {
+                let [key, other] = [(); 2].map(|()| format!("d/{}", entropy.below(4)));
+                let (own, others) =
+                    (model.get(&key).cloned(), model.get(&other).filter(|_| other != key).cloned());
+                match (entropy.below(8), own, others) {
+                    (0, Some(mut bytes), _) => {
+                        bytes.truncate(entropy.below(bytes.len() as u64 + 1) as usize);
+                        fixture.apply(FileChange::Truncate(path(&key), bytes.len() as u64)).await.unwrap();
+                        model.insert(key, bytes);
                     }
-                    fixture.apply(FileChange::Close(lease, bytes.len() as u64)).await.unwrap();
+                    (1, Some(bytes), Some(added)) if !added.is_empty() => {
+                        fixture.apply(FileChange::Concat(path(&key), vec![path(&other)])).await.unwrap();
+                        model.remove(&other);
+                        model.insert(key, [bytes, added].concat());
+                    }
+                    // A copy of S3 shares the content.
+                    (2, _, Some(bytes)) if bytes.len() < 100_000 => {
+                        let (from, write) = (
+                            path(&other).object(),
+                            ObjectWrite { name: path(&key).object(), ..ObjectWrite::default() },
+                        );
+                        let copy = fixture.run(move |it| {
+                            let found = versions::find(it, &from, None)?;
+                            contents::share(it, &found.content)
+                                .and_then(|id| versions::put(it, &write, id, found.version.size))
+                        });
+                        copy.await;
+                        model.insert(key, bytes);
+                    }
+                    (3, _, Some(bytes)) => {
+                        fixture
+                            .apply(FileChange::Rename(path(&other), path(&key), RenameMode::Overwrite))
+                            .await
+                            .unwrap();
+                        model.remove(&other);
+                        model.insert(key, bytes);
+                    }
+                    (4, ..) => fixture.clean_up().await,
+                    (_, own, _) => {
+                        let change = if own.is_some() {
+                            FileChange::Append(path(&key), "writer".to_owned())
+                        } else {
+                            create(&key)
+                        };
+                        let (lease, bytes) = (fixture.open(change).await, model.entry(key).or_default());
+                        for _ in 0..entropy.below(4) {
+                            let mut added = vec![0; 1 << entropy.below(15)];
+                            entropy.fill(&mut added);
+                            fixture.flush(&lease, &added).await.unwrap();
+                            bytes.extend(added);
+                        }
+                        fixture.apply(FileChange::Close(lease, bytes.len() as u64)).await.unwrap();
+                    }
+                }
+                for (key, bytes) in &model {
+                    assert!(fixture.read(key).await == *bytes, "seed {seed}: {key}");
                 }
             }
-            for (key, bytes) in &model {
-                assert!(fixture.read(key).await == *bytes, "seed {seed}: {key}");
+            fixture.open(create("d/e/open")).await;
+            fixture.apply(FileChange::Delete { path: path(""), is_recursive: true }).await.unwrap();
+            fixture.clean_up().await;
+            for prefix in ["b", "c", "D", "e", "O", "P", "r", "x"] {
+                assert_eq!(
+                    fixture.run(move |it| Ok(it.scan(prefix.as_bytes(), &[])?.count())).await,
+                    0,
+                    "seed {seed}: {prefix}"
+                );
             }
         }
-        fixture.open(create("d/e/open")).await;
-        fixture.apply(FileChange::Delete { path: path(""), is_recursive: true }).await.unwrap();
-        fixture.clean_up().await;
-        for prefix in ["b", "c", "D", "e", "O", "P", "r", "x"] {
+    });
+}
+
+#[test]
+fn pages_of_any_size_have_the_visible_names_in_their_order() {
+    runtime::simulation::run(async {
+        let fixture = Fixture::new().await;
+        for key in [
+            "a/x", "a", "a b/x", "a b c", "a-b", "a.txt", "a0", "b", "b.c/x", "b.c.d", "/x", "../x", "c:d",
+            "z/",
+        ] {
+            fixture.put(key).await;
+        }
+        for limit in 1..5 {
+            let (mut names, mut after) = (Vec::new(), String::new());
+            loop {
+                let from = after.clone();
+                let page = fixture
+                    .run(move |it| reads::list(it, &caller(), &path(""), (&from, limit), &[]))
+                    .await
+                    .break_value()
+                    .flatten()
+                    .unwrap();
+                for (name, status) in page.entries {
+                    names.push(format!("{name}{}", if status.content.is_none() { "/" } else { "" }));
+                    after = name;
+                }
+                if !page.is_truncated {
+                    break;
+                }
+            }
             assert_eq!(
-                fixture.run(move |it| Ok(it.scan(prefix.as_bytes(), &[])?.count())).await,
-                0,
-                "seed {seed}: {prefix}"
+                names,
+                ["a/", "a b/", "a b c", "a-b", "a.txt", "a0", "b", "b.c/", "b.c.d", "z/"],
+                "{limit}"
             );
         }
-    }
+    });
 }
 
-#[tokio::test]
-async fn pages_of_any_size_have_the_visible_names_in_their_order() {
-    let fixture = Fixture::new().await;
-    for key in
-        ["a/x", "a", "a b/x", "a b c", "a-b", "a.txt", "a0", "b", "b.c/x", "b.c.d", "/x", "../x", "c:d", "z/"]
-    {
-        fixture.put(key).await;
-    }
-    for limit in 1..5 {
-        let (mut names, mut after) = (Vec::new(), String::new());
-        loop {
-            let from = after.clone();
-            let page =
-                fixture.run(move |it| reads::list(it, &caller(), &path(""), (&from, limit))).await.unwrap();
-            for (name, status) in page.entries {
-                names.push(format!("{name}{}", if status.content.is_none() { "/" } else { "" }));
-                after = name;
-            }
-            if !page.is_truncated {
-                break;
-            }
+#[test]
+fn a_lease_follows_renames_and_ends_without_renewals() {
+    runtime::simulation::run(async {
+        let fixture = Fixture::new().await;
+        let lease = fixture.open(create("a/b/file")).await;
+        fixture.apply(FileChange::Rename(path("a/b/file"), path("a/log"), RenameMode::Keep)).await.unwrap();
+        fixture.apply(FileChange::Rename(path("a"), path("c"), RenameMode::Keep)).await.unwrap();
+        let take = || fixture.apply(FileChange::Append(path("c/log"), "writer".to_owned()));
+        fixture.clock.advance(Duration::from_secs(50));
+        fixture.apply(FileChange::Renew("writer".to_owned())).await.unwrap();
+        fixture.clock.advance(Duration::from_secs(50));
+        assert_eq!(take().await, Err(FileFault::BeingWritten));
+        fixture.flush(&lease, b"kept").await.unwrap();
+        fixture.clock.advance(Duration::from_secs(11));
+        assert!(take().await.is_ok());
+        assert_eq!(fixture.flush(&lease, b"late").await, Err(FileFault::LeaseLost));
+        for (seconds, is_open) in [(1_199, true), (2, false)] {
+            fixture.clock.advance(Duration::from_secs(seconds));
+            fixture.clean_up().await;
+            assert_eq!(fixture.status("c/log").await.unwrap().lease.is_some(), is_open);
         }
-        assert_eq!(
-            names,
-            ["a/", "a b/", "a b c", "a-b", "a.txt", "a0", "b", "b.c/", "b.c.d", "z/"],
-            "{limit}"
-        );
-    }
+        assert_eq!(fixture.read("c/log").await, b"kept");
+        assert!(fixture.run(|it| leases::search(it, &[])).await.is_empty());
+    });
 }
 
-#[tokio::test]
-async fn a_lease_follows_renames_and_ends_without_renewals() {
-    let fixture = Fixture::new().await;
-    let lease = fixture.open(create("a/b/file")).await;
-    fixture.apply(FileChange::Rename(path("a/b/file"), path("a/log"), RenameMode::Keep)).await.unwrap();
-    fixture.apply(FileChange::Rename(path("a"), path("c"), RenameMode::Keep)).await.unwrap();
-    let take = || fixture.apply(FileChange::Append(path("c/log"), "writer".to_owned()));
-    fixture.clock.advance(Duration::from_secs(50));
-    fixture.apply(FileChange::Renew("writer".to_owned())).await.unwrap();
-    fixture.clock.advance(Duration::from_secs(50));
-    assert_eq!(take().await, Err(FileFault::BeingWritten));
-    fixture.flush(&lease, b"kept").await.unwrap();
-    fixture.clock.advance(Duration::from_secs(11));
-    assert!(take().await.is_ok());
-    assert_eq!(fixture.flush(&lease, b"late").await, Err(FileFault::LeaseLost));
-    for (seconds, is_open) in [(1_199, true), (2, false)] {
-        fixture.clock.advance(Duration::from_secs(seconds));
-        fixture.clean_up().await;
-        assert_eq!(fixture.status("c/log").await.unwrap().lease.is_some(), is_open);
-    }
-    assert_eq!(fixture.read("c/log").await, b"kept");
-    assert!(fixture.run(|it| leases::search(it, &[])).await.is_empty());
+#[test]
+fn a_repeated_call_has_no_second_effect_for_ten_minutes() {
+    runtime::simulation::run(async {
+        let (fixture, call) = (Fixture::new().await, CallId::default());
+        let delete = || fixture.call(call, FileChange::Delete { path: path("file"), is_recursive: false });
+        fixture.put("file").await;
+        delete().await.unwrap();
+        fixture.put("file").await;
+        fixture.clock.advance(Duration::from_secs(600));
+        assert!(!fixture.run(calls::drop_old).await);
+        delete().await.unwrap();
+        assert!(fixture.status("file").await.is_some());
+        fixture.clock.advance(Duration::from_secs(600));
+        assert!(fixture.run(calls::drop_old).await && !fixture.run(calls::drop_old).await);
+    });
 }
 
-#[tokio::test]
-async fn a_repeated_call_has_no_second_effect_for_ten_minutes() {
-    let (fixture, call) = (Fixture::new().await, CallId::default());
-    let delete = || fixture.call(call, FileChange::Delete { path: path("file"), is_recursive: false });
-    fixture.put("file").await;
-    delete().await.unwrap();
-    fixture.put("file").await;
-    fixture.clock.advance(Duration::from_secs(600));
-    assert!(!fixture.run(calls::drop_old).await);
-    delete().await.unwrap();
-    assert!(fixture.status("file").await.is_some());
-    fixture.clock.advance(Duration::from_secs(600));
-    assert!(fixture.run(calls::drop_old).await && !fixture.run(calls::drop_old).await);
-}
-
-#[tokio::test]
-async fn a_directory_outlives_its_files_only_if_the_file_system_has_used_it() {
-    let fixture = Fixture::new().await;
-    for key in ["implied/file", "used/file"] {
-        fixture.put(key).await;
-    }
-    let before = fixture.status("used").await;
-    fixture.apply(FileChange::Delete { path: path("used/file"), is_recursive: false }).await.unwrap();
-    let deletion = ObjectDeletion { key: "implied/file".to_owned(), ..ObjectDeletion::default() };
-    fixture
-        .run(move |it| {
-            buckets::find(it, "bucket").and_then(|bucket| versions::delete(it, &bucket, &deletion))
-        })
-        .await
-        .unwrap();
-    assert_eq!((fixture.status("implied").await, fixture.status("used").await), (None, before));
-    assert_eq!(fixture.run(|it| Ok(it.scan(b"D", &[])?.count())).await, 2);
+#[test]
+fn a_directory_outlives_its_files_only_if_the_file_system_has_used_it() {
+    runtime::simulation::run(async {
+        let fixture = Fixture::new().await;
+        for key in ["implied/file", "used/file"] {
+            fixture.put(key).await;
+        }
+        let before = fixture.status("used").await;
+        fixture.apply(FileChange::Delete { path: path("used/file"), is_recursive: false }).await.unwrap();
+        let deletion = ObjectDeletion { key: "implied/file".to_owned(), ..ObjectDeletion::default() };
+        fixture
+            .run(move |it| {
+                buckets::find(it, "bucket").and_then(|bucket| versions::delete(it, &bucket, &deletion))
+            })
+            .await
+            .unwrap();
+        assert_eq!((fixture.status("implied").await, fixture.status("used").await), (None, before));
+        assert_eq!(fixture.run(|it| Ok(it.scan(b"D", &[])?.count())).await, 2);
+    });
 }

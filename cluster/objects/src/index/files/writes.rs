@@ -1,6 +1,8 @@
 //! Creates, opens, extends, closes, shortens and joins files.
 
-use api::{FileCaller, FileFault, FileLease, FilePath, FileStatus, NewFile, ObjectError, Permission};
+use api::{
+    FileAttributes, FileCaller, FileFault, FileLease, FilePath, FileStatus, NewFile, ObjectError, Permission,
+};
 
 use super::{
     access, directories,
@@ -13,6 +15,7 @@ use crate::{
         contents,
         extents::{self, Prefix},
         transaction::{IndexResult, IndexTransaction},
+        versions,
     },
     records::{self, Entry, Layout},
 };
@@ -31,6 +34,16 @@ pub(crate) struct AppendState {
     pub(crate) etag: String,
 }
 
+impl AppendState {
+    /// Fails unless the file still has this generation of its lease, and this size.
+    pub(crate) fn check_unchanged(&self, generation: u64, size: u64) -> Result<(), ObjectError> {
+        if (generation, size) != (self.generation, self.status.size) {
+            return Err(FileFault::LeaseLost.with(format!("{} is written on another connection", self.path)));
+        }
+        Ok(())
+    }
+}
+
 pub(super) fn create(
     transaction: &mut IndexTransaction,
     caller: &FileCaller,
@@ -41,9 +54,15 @@ pub(super) fn create(
     let lookup = nodes::Lookup::of(transaction, path)?;
     lookup.check_writable()?;
     lookup.check_parent(path, new.makes_parents)?;
-    let key = match lookup.found() {
+    let (key, group, generation) = match lookup.found() {
         Some(Node::File(key, old)) if new.overwrites => {
-            contents::release_version(transaction, &old.newest).map(|()| key.clone())?
+            contents::release_file(transaction, &old.newest)?;
+            let parent = nodes::Lookup::of(transaction, &path.split_last().unwrap_or_default().0)?.node;
+            (
+                key.clone(),
+                nodes::status(transaction, caller, &parent)?.attributes.group,
+                versions::next_generation(transaction, Some(old)),
+            )
         }
         Some(Node::File(_, old)) => {
             leases::take_over(transaction, path, &mut old.clone())?;
@@ -54,13 +73,21 @@ pub(super) fn create(
         }
         None if new.must_exist => return Err(nodes::not_found(path).into()),
         None => {
-            let parent = directories::make_ancestors(transaction, caller, path, &lookup, 0o755)?;
+            let (parent, inherited) = directories::make_ancestors(transaction, caller, path, &lookup, None)?;
             let name = path.names().last().unwrap_or_default();
-            records::entry(parent.ok_or_else(|| nodes::file_in_root(path))?, name.as_bytes())
+            (
+                records::entry(parent.ok_or_else(|| nodes::file_in_root(path))?, name.as_bytes()),
+                inherited.group,
+                transaction.now_us,
+            )
         }
     };
-    let attributes = nodes::new_attributes(caller, new.mode, new.block_bytes, transaction.now_us);
-    let entry = directories::empty_entry(transaction, (Some(attributes), transaction.now_us))?;
+    let attributes = FileAttributes {
+        group,
+        ..nodes::new_attributes(caller, new.mode, new.block_bytes, transaction.now_us)
+    };
+    let mut entry = directories::empty_entry(transaction, (Some(attributes), transaction.now_us))?;
+    entry.newest.version.generation = generation;
     store_open(transaction, caller, &new.holder, (key, entry))
 }
 
@@ -106,15 +133,14 @@ pub(super) fn close(
     lease: &FileLease,
     size: u64,
 ) -> IndexResult<()> {
-    let Leased { open, mut entry, path, .. } = leases::find(transaction, caller, lease)?;
+    let Leased { open, entry, path, .. } = leases::find(transaction, caller, lease)?;
     if entry.newest.version.size < size {
         let stored = entry.newest.version.size;
         return Err(FileFault::Impossible
             .with(format!("{path} has {stored} bytes, but its writer has sent {size}"))
             .into());
     }
-    leases::end(transaction, &mut entry)?;
-    transaction.put(open.entry, &entry)
+    finish(transaction, &open.entry, entry)
 }
 
 pub(super) fn recover(
@@ -122,11 +148,14 @@ pub(super) fn recover(
     caller: &FileCaller,
     path: &FilePath,
 ) -> IndexResult<()> {
-    let (key, mut entry) = find_file(transaction, caller, path, FileFault::NotFound)?;
-    if entry.lease.is_none() {
-        return Ok(());
-    }
+    let (key, entry) = find_file(transaction, caller, path, FileFault::NotFound)?;
+    if entry.lease.is_some() { finish(transaction, &key, entry) } else { Ok(()) }
+}
+
+/// Closes an open file.
+fn finish(transaction: &mut IndexTransaction, key: &[u8], mut entry: Entry) -> IndexResult<()> {
     leases::end(transaction, &mut entry)?;
+    entry.newest.version.modified_us = transaction.now_us;
     transaction.put(key, &entry)
 }
 
@@ -141,9 +170,10 @@ pub(crate) fn etag_of(id: u128) -> String {
 
 /// Gives an entry other bytes, and removes what has described the earlier ones.
 fn set_bytes(transaction: &IndexTransaction, entry: &mut Entry, bytes: Prefix, etag: String) {
+    let generation = versions::next_generation(transaction, Some(entry));
     let version = &mut entry.newest.version;
     (entry.newest.content, version.size) = (Some(bytes.content), bytes.size);
-    version.modified_us = transaction.now_us;
+    (version.modified_us, version.generation, version.patches) = (transaction.now_us, generation, None);
     (version.description.etag, version.description.checksum, version.description.upload) = (etag, None, None);
 }
 
@@ -154,7 +184,7 @@ fn replace(
     bytes: &[Prefix],
 ) -> IndexResult<()> {
     let joined = extents::concat(transaction, bytes)?;
-    contents::release_version(transaction, &entry.newest)?;
+    contents::release_file(transaction, &entry.newest)?;
     set_bytes(transaction, &mut entry, joined, etag_of(joined.content));
     transaction.put(key, &entry)
 }
@@ -251,11 +281,7 @@ pub(crate) fn append(
 ) -> IndexResult<AppendState> {
     let mut leased = leases::find(transaction, caller, lease)?;
     let old = bytes_of(&leased.entry);
-    if (leased.open.generation, old.size) != (before.generation, before.status.size) {
-        return Err(FileFault::LeaseLost
-            .with(format!("{} is written on another connection", leased.path))
-            .into());
-    }
+    before.check_unchanged(leased.open.generation, old.size)?;
     let bytes = extents::append(transaction, old, before.offset, added)?;
     set_bytes(transaction, &mut leased.entry, bytes, etag);
     transaction.put(&leased.open.entry[..], &leased.entry)?;

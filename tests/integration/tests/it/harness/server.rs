@@ -18,7 +18,8 @@ const START_LIMIT: Duration = Duration::from_secs(30);
 /// Time limit for a clean stop.
 const STOP_LIMIT: Duration = Duration::from_secs(30);
 
-const LISTENERS: [&str; 8] = ["cql", "zookeeper", "etcd", "kafka", "postgresql", "s3", "hdfs", "http"];
+const LISTENERS: [&str; 10] =
+    ["cql", "zookeeper", "etcd", "kafka", "postgresql", "s3", "gcs", "hdfs", "webhdfs", "http"];
 /// The listener for other nodes. A server that runs in memory does not have this listener.
 const NODE: &str = "node";
 
@@ -112,10 +113,12 @@ impl ServerOptions {
         self
     }
 
-    /// Leaves the addresses of the listeners at the server's defaults. The listeners `postgresql`, `s3` and `hdfs`
+    /// Leaves the addresses of the listeners at the server's defaults. Those of SQL, objects and files
     /// keep their free ports, because many machines run other servers there.
     pub(crate) fn default_ports(mut self) -> ServerOptions {
-        self.listen.retain(|listener, _| ["postgresql", "s3", "hdfs"].contains(&listener.as_str()));
+        self.listen.retain(|listener, _| {
+            ["postgresql", "s3", "gcs", "hdfs", "webhdfs"].contains(&listener.as_str())
+        });
         self
     }
 

@@ -63,10 +63,15 @@ pub(crate) fn add_hadoop_token(server: &Server, user: &str) -> std::path::PathBu
     file
 }
 
-/// Lets `user` log in with the protocols that accept no password.
+/// Lets `user` log in with the protocols that accept no password. Its bearer token is `USER:PASSWORD`.
 pub(crate) fn add_keys(server: &Server, user: &str) {
     add_access_key(server, user);
     add_hadoop_token(server, user);
+    let output = operator(server, &["user", "token", user])
+        .env("HOLDFAST_NEW_TOKEN", format!("{user}:{PASSWORD}"))
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{}", text(&output));
 }
 
 /// Returns everything that a command has printed.

@@ -1,11 +1,13 @@
 //! Credentials in the HTTP header `Authorization`: name and password (`Basic`, RFC 7617), or a token (`Bearer`, RFC
 //! 6750).
 
+use crate::{Authenticator, ClientOrigin, LoginRefused};
 use api::Principal;
 use base64ct::{Base64, Encoding};
-use protocol_common::{Authenticator, ClientOrigin, LoginRefused};
 
-pub(crate) enum HttpCredentials {
+/// Credentials of a request.
+#[derive(Clone, PartialEq, Eq)]
+pub enum HttpCredentials {
     /// Name and password of a user.
     Password(String, Vec<u8>),
     /// Token of a user or of the operator.
@@ -14,7 +16,7 @@ pub(crate) enum HttpCredentials {
 
 impl HttpCredentials {
     /// Parses the value of the header. Returns `None` if it is malformed or of another kind.
-    pub(crate) fn parse(header: &str) -> Option<HttpCredentials> {
+    pub fn parse(header: &str) -> Option<HttpCredentials> {
         let (scheme, value) = header.split_once(' ')?;
         let value = value.trim();
         if scheme.eq_ignore_ascii_case("bearer") {
@@ -26,7 +28,8 @@ impl HttpCredentials {
         Some(HttpCredentials::Password(name.to_owned(), decoded[colon + 1..].to_vec()))
     }
 
-    pub(crate) fn header(&self) -> String {
+    /// Returns the value of the header.
+    pub fn header(&self) -> String {
         match self {
             HttpCredentials::Password(name, password) => {
                 format!("Basic {}", Base64::encode_string(&[name.as_bytes(), b":", password].concat()))
@@ -35,7 +38,11 @@ impl HttpCredentials {
         }
     }
 
-    pub(crate) async fn log_in(
+    /// Checks the credentials.
+    ///
+    /// # Errors
+    /// If they are wrong.
+    pub async fn log_in(
         &self,
         authenticator: &Authenticator,
         origin: ClientOrigin,

@@ -1,0 +1,198 @@
+//! Gives an operation its request, its user and its body.
+
+use std::{sync::Arc, time::Duration};
+
+use api::{
+    FoundObject, ObjectClient, ObjectError, ObjectName, ObjectVersion, Permission, Principal, ResourceName,
+    Store,
+};
+use bytes::Bytes;
+use core_types::{MemoryReservation, MemoryShares};
+use http::StatusCode;
+use metrics::Counter;
+use protocol_common::{
+    Authenticator, HttpClient, HttpResponse, ProtocolSetup, ResponseBody, ResponseHead, wait_for_memory,
+};
+use runtime::compute::ComputeQueue;
+use serde_json::Value;
+
+use crate::{
+    body::Body,
+    failure::{Failure, Outcome, invalid, not_found},
+    hashes::Hasher,
+    request::Request,
+    resource,
+};
+
+/// Maximum size of a body of JSON, in bytes.
+pub(crate) const MAX_JSON_BYTES: usize = 64 << 10;
+
+/// Memory that one byte of JSON can take after decoding, in bytes.
+const DECODED_BYTES: usize = 32;
+
+/// Size up to which bytes are hashed on the connection's thread.
+const SMALL_BYTES: usize = 32 << 10;
+
+/// Time for which a request waits for memory.
+const MEMORY_LIMIT: Duration = Duration::from_secs(2);
+
+/// Holds the store, the memory and the threads that all requests of a node use.
+pub(crate) struct Server {
+    pub(crate) store: Store,
+    pub(crate) authenticator: Arc<Authenticator>,
+    pub(crate) setup: ProtocolSetup,
+    pub(crate) memory: MemoryShares,
+    /// Computes hashes.
+    pub(crate) threads: ComputeQueue,
+    /// Counter of each operation.
+    pub(crate) counters: Vec<Counter>,
+}
+
+/// A response in JSON, which a batch can contain. An empty text stands for no body.
+pub(crate) struct Reply(pub(crate) StatusCode, pub(crate) String);
+
+impl Reply {
+    pub(crate) fn ok(value: &Value) -> Reply {
+        Reply(StatusCode::OK, value.to_string())
+    }
+
+    pub(crate) fn no_content() -> Reply {
+        Reply(StatusCode::NO_CONTENT, String::new())
+    }
+
+    pub(crate) fn of_failure(failure: Failure) -> Reply {
+        Reply(
+            failure.status,
+            if failure.status == StatusCode::NOT_MODIFIED {
+                String::new()
+            } else {
+                failure.json().to_string()
+            },
+        )
+    }
+
+    pub(crate) fn into_response(self) -> HttpResponse {
+        let content_type = (!self.1.is_empty()).then_some("application/json; charset=UTF-8");
+        HttpResponse::new(ResponseBody::full(self.1))
+            .with_status(self.0)
+            .with_header_if("content-type", content_type)
+    }
+}
+
+/// One request in progress.
+pub(crate) struct Call {
+    pub(crate) server: Arc<Server>,
+    pub(crate) client: Arc<HttpClient>,
+    pub(crate) principal: Principal,
+    pub(crate) objects: Arc<dyn ObjectClient>,
+    pub(crate) request: Request,
+    pub(crate) body: Body,
+    /// Memory that the call keeps until its end.
+    reservations: Vec<MemoryReservation>,
+}
+
+impl Call {
+    /// Creates a call that has no body yet.
+    pub(crate) fn new(
+        server: Arc<Server>,
+        client: Arc<HttpClient>,
+        principal: Principal,
+        request: Request,
+    ) -> Outcome<Call> {
+        let objects = server.store.object_client(principal.user_name())?;
+        Ok(Call {
+            server,
+            client,
+            principal,
+            objects,
+            request,
+            body: Body::default(),
+            reservations: Vec::new(),
+        })
+    }
+
+    pub(crate) fn allow(&self, permission: Permission, resource: &ResourceName) -> Outcome<()> {
+        Ok(self.server.store.authorizer.check(&self.principal, permission, resource)?)
+    }
+
+    /// Reserves memory, and waits up to two seconds for it.
+    pub(crate) async fn reserve(&mut self, bytes: usize) -> Outcome<MemoryReservation> {
+        let reserved =
+            wait_for_memory(&self.server.memory.of(self.principal.user_name()), bytes, MEMORY_LIMIT).await;
+        reserved.ok_or_else(|| {
+            Failure::new(
+                StatusCode::TOO_MANY_REQUESTS,
+                "rateLimitExceeded",
+                "The node has too many transfers in progress.",
+            )
+        })
+    }
+
+    /// Reserves memory until the end of the call.
+    pub(crate) async fn keep_memory(&mut self, bytes: usize) -> Outcome<()> {
+        let reservation = self.reserve(bytes).await?;
+        self.reservations.push(reservation);
+        Ok(())
+    }
+
+    /// Receives a body that is an object of JSON. No body counts as an object without fields.
+    pub(crate) async fn json(&mut self) -> Outcome<Value> {
+        let _buffers = self.reserve(6 * MAX_JSON_BYTES).await?;
+        let text = self.body.read_all(MAX_JSON_BYTES).await?;
+        self.parse(&text).await
+    }
+
+    /// Works like [`Call::json`], for bytes that were received already.
+    pub(crate) async fn parse(&mut self, text: &[u8]) -> Outcome<Value> {
+        self.keep_memory(text.len() * DECODED_BYTES).await?;
+        let text = if matches!(text.trim_ascii(), b"" | b"null") { b"{}" } else { text };
+        let fields = serde_json::from_slice(text).map_err(|error| {
+            Failure::new(StatusCode::BAD_REQUEST, "parseError", format!("Parse Error: {error}"))
+        });
+        Some(fields?).filter(Value::is_object).ok_or_else(|| invalid("The body must be an object of JSON."))
+    }
+
+    /// Adds bytes to a hash. Unless they are few, this runs on a thread of lower priority.
+    pub(crate) async fn hash(&mut self, mut hasher: Hasher, batch: Vec<Bytes>) -> Outcome<Hasher> {
+        let is_small = batch.iter().map(Bytes::len).sum::<usize>() <= SMALL_BYTES;
+        let job = move || {
+            hasher.update(&batch);
+            hasher
+        };
+        let hashed = if is_small {
+            Some(job())
+        } else {
+            self.server.threads.run(self.principal.user_name(), job).await
+        };
+        Ok(hashed.ok_or_else(|| core_types::Error::busy("the request was interrupted"))?)
+    }
+
+    /// Returns an object that the client may read: the live one, or that with this generation.
+    pub(crate) async fn find(&mut self, name: &ObjectName, generation: Option<u64>) -> Outcome<FoundObject> {
+        self.allow(Permission::Read, &name.resource())?;
+        self.find_unchecked(name, generation).await
+    }
+
+    /// Works like [`Call::find`], but checks no grant.
+    pub(crate) async fn find_unchecked(
+        &mut self,
+        name: &ObjectName,
+        generation: Option<u64>,
+    ) -> Outcome<FoundObject> {
+        let found = match generation {
+            Some(generation) => self.objects.find_generation(name, generation).await,
+            None => self.objects.find(name, None).await,
+        };
+        match found {
+            Ok(found) if !found.version.is_delete_marker => Ok(found),
+            Ok(_) | Err(ObjectError::NoObject | ObjectError::NoVersion) => {
+                Err(not_found(format!("No such object: {name}")))
+            }
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    pub(crate) fn describe(&self, name: &ObjectName, version: &ObjectVersion) -> Value {
+        resource::describe(&self.request.origin, name, version)
+    }
+}

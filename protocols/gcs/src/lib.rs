@@ -1,0 +1,28 @@
+//! Serves the clients of Google Cloud Storage, on [`api::Objects`]. `docs/gcs/compatibility.md` lists what is supported.
+//!
+//! `service` decodes a `request`, checks its login, and passes it to a module of `ops`. That module checks the grants, and
+//! gets a `call::Call`. `resource` translates between objects and their JSON. Source: Google's "Cloud Storage JSON API".
+
+mod body;
+mod call;
+mod conditions;
+mod failure;
+#[cfg(any(test, feature = "fuzzing"))]
+#[doc(hidden)]
+pub mod fuzzing;
+mod gzip;
+mod hashes;
+mod multipart;
+mod ops;
+mod protocol;
+mod refusals;
+mod request;
+mod resource;
+mod routing;
+mod service;
+mod session;
+
+pub use protocol::PROTOCOL;
+
+/// Name of the protocol in settings, metrics and the audit log.
+const NAME: &str = "gcs";

@@ -1,0 +1,259 @@
+//! Creates, describes, changes, lists and deletes buckets.
+
+use api::{
+    BucketChange, BucketInfo, ListQuery, ListedItem, ObjectDeletion, ObjectError, ObjectName, Permission,
+    Versioning,
+};
+use bytes::Bytes;
+use http::Method;
+use protocol_common::http_text::escape_parameter;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::list;
+use crate::{
+    call::{Call, Reply},
+    conditions,
+    failure::{Outcome, invalid, not_implemented, unavailable},
+    refusals,
+    resource::{self, Attributes},
+};
+
+/// Kind of the document with the [`Settings`] of a bucket.
+const DOCUMENT: &str = "gcs";
+
+/// Maximum length of a location and of a storage class, in bytes.
+const MAX_NAME_BYTES: usize = 64;
+
+/// Number of times that a change is tried while others change the bucket too.
+const ATTEMPTS: usize = 20;
+
+/// Holds what only this API knows about a bucket. Location and storage class have no effect.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+struct Settings {
+    labels: Attributes,
+    location: Option<String>,
+    storage_class: Option<String>,
+    /// Number of changes through this API, and the time of the last one in microseconds since 1970.
+    changes: Option<(u64, u64)>,
+}
+
+impl Settings {
+    fn metageneration(&self) -> u64 {
+        self.changes.map_or(1, |(count, _)| count + 1)
+    }
+
+    /// Applies the fields of a resource, and returns the changes that store the result.
+    fn patch(&mut self, fields: &Value, versioning: Versioning) -> Outcome<Vec<BucketChange>> {
+        refusals::check_fields(fields)?;
+        if fields["iamConfiguration"]["publicAccessPrevention"] == "enforced" {
+            return Err(not_implemented(
+                "public access prevention. Only a bucket policy of S3 makes objects public",
+            ));
+        }
+        resource::patch_map(&mut self.labels, "", fields, "labels")?;
+        for (name, default, value) in
+            [("location", "US", &mut self.location), ("storageClass", "STANDARD", &mut self.storage_class)]
+        {
+            let Some(text) = resource::text_in(name, &fields[name])?.filter(|text| !text.is_empty()) else {
+                continue;
+            };
+            if text.len() > MAX_NAME_BYTES {
+                return Err(invalid(format!("The value of {name} is too long.")));
+            }
+            *value = Some(text.to_ascii_uppercase()).filter(|text| text != default);
+        }
+        let keeps_versions = fields
+            .get("versioning")
+            .map(|it| it["enabled"] == true)
+            .filter(|keeps| *keeps || versioning != Versioning::Off);
+        let document = (*self != Settings::default()).then(|| Bytes::from(json!(self).to_string()));
+        let versioning = keeps_versions
+            .into_iter()
+            .flat_map(|keeps| [BucketChange::Versioning(keeps), BucketChange::KeepOlderVersions]);
+        Ok([BucketChange::Document(DOCUMENT, document)].into_iter().chain(versioning).collect())
+    }
+}
+
+/// Returns the settings of a bucket, and their document.
+async fn settings_of(call: &mut Call, bucket: &str) -> Outcome<(Settings, Option<Bytes>)> {
+    let document = call.objects.bucket_document(bucket, DOCUMENT).await?;
+    let settings = document.as_deref().map(serde_json::from_slice).transpose();
+    Ok((
+        settings
+            .map_err(|_| core_types::Error::corrupt("the settings of a bucket are damaged"))?
+            .unwrap_or_default(),
+        document,
+    ))
+}
+
+fn describe(call: &Call, info: &BucketInfo, settings: &Settings) -> Value {
+    let mut bucket = json!({
+        "kind": "storage#bucket",
+        "id": info.name,
+        "name": info.name,
+        "selfLink": format!("{}/storage/v1/b/{}", call.request.origin, escape_parameter(&info.name)),
+        "projectNumber": "0",
+        "metageneration": settings.metageneration().to_string(),
+        "etag": settings.metageneration().to_string(),
+        "location": settings.location.as_deref().unwrap_or("US"),
+        "locationType": "region",
+        "storageClass": settings.storage_class.as_deref().unwrap_or("STANDARD"),
+        "timeCreated": resource::time(info.created_us),
+        "updated": resource::time(settings.changes.map_or(info.created_us, |(_, time_us)| time_us)),
+        "versioning": { "enabled": info.versioning == Versioning::Enabled },
+        "iamConfiguration": { "uniformBucketLevelAccess": { "enabled": true }, "bucketPolicyOnly": { "enabled": true }, "publicAccessPrevention": "inherited" },
+    });
+    if !settings.labels.is_empty() {
+        bucket["labels"] = json!(settings.labels);
+    }
+    bucket
+}
+
+fn may_see(call: &Call, name: &ObjectName) -> bool {
+    call.server.store.authorizer.has_any_within(&call.principal, &name.prefix_resource())
+}
+
+/// Returns a bucket, if the client has any grant in it.
+async fn find(call: &mut Call, name: &ObjectName) -> Outcome<(BucketInfo, Settings)> {
+    if !may_see(call, name) {
+        call.allow(Permission::Describe, &name.prefix_resource())?;
+    }
+    Ok((call.objects.bucket(&name.bucket).await?, settings_of(call, &name.bucket).await?.0))
+}
+
+pub(super) async fn get(call: &mut Call, name: &ObjectName) -> Outcome<Reply> {
+    let (info, settings) = find(call, name).await?;
+    let (condition, number) =
+        (conditions::of_number(&call.request, "Metageneration")?, settings.metageneration());
+    conditions::check_read(&call.request, &[(condition, number)], &[&number.to_string()])?;
+    Ok(Reply::ok(&describe(call, &info, &settings)))
+}
+
+pub(super) async fn storage_layout(call: &mut Call, name: &ObjectName) -> Outcome<Reply> {
+    let (info, settings) = find(call, name).await?;
+    let bucket = describe(call, &info, &settings);
+    Ok(Reply::ok(&json!({
+        "kind": "storage#storageLayout",
+        "bucket": info.name,
+        "location": bucket["location"],
+        "locationType": bucket["locationType"],
+        "hierarchicalNamespace": { "enabled": false },
+    })))
+}
+
+pub(super) async fn list(call: &mut Call) -> Outcome<Reply> {
+    call.keep_memory(list::PAGE_MEMORY_BYTES).await?;
+    let (limit, all) = (list::limit(&call.request)?, call.objects.buckets().await?);
+    let [prefix, after] =
+        ["prefix", "pageToken"].map(|name| call.request.parameter(name).unwrap_or_default().to_owned());
+    let (mut items, mut bytes, mut last, mut next) = (Vec::new(), 0, None, None);
+    for info in all.into_iter().filter(|it| it.name.starts_with(&prefix) && it.name > after) {
+        if !may_see(call, &ObjectName { bucket: info.name.clone(), key: String::new() }) {
+            continue;
+        }
+        if items.len() == limit || bytes >= list::PAGE_BYTES {
+            next = last;
+            break;
+        }
+        // Another client may have deleted the bucket meanwhile.
+        match settings_of(call, &info.name).await {
+            Err(failure) if failure.status == http::StatusCode::NOT_FOUND => {}
+            found => items.push(describe(call, &info, &found?.0).to_string()),
+        }
+        bytes += items.last().map_or(0, String::len);
+        last = Some(info.name);
+    }
+    Ok(list::page("storage#buckets", &items, &[], next))
+}
+
+fn is_valid_name(name: &str) -> bool {
+    let is_plain = |byte: &u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
+    let bytes = name.as_bytes();
+    (3..=222).contains(&bytes.len())
+        && name.split('.').all(|label| (1..=63).contains(&label.len()))
+        && bytes.iter().all(|byte| is_plain(byte) || b"-_.".contains(byte))
+        && [bytes.first(), bytes.last()].into_iter().flatten().all(is_plain)
+        && name.parse::<std::net::Ipv4Addr>().is_err()
+}
+
+pub(super) async fn insert(call: &mut Call) -> Outcome<Reply> {
+    let fields = call.json().await?;
+    let bucket = fields["name"]
+        .as_str()
+        .filter(|name| is_valid_name(name))
+        .ok_or_else(|| invalid(format!("Invalid bucket name: {}", fields["name"])))?;
+    let (name, mut settings) =
+        (ObjectName { bucket: bucket.to_owned(), key: String::new() }, Settings::default());
+    call.allow(Permission::Create, &name.prefix_resource())?;
+    call.objects.create_bucket(bucket, settings.patch(&fields, Versioning::Off)?).await?;
+    let info = call.objects.bucket(bucket).await?;
+    Ok(Reply::ok(&describe(call, &info, &settings)))
+}
+
+/// Returns the settings of a bucket and their document, if the request's conditions are true for them.
+async fn settings_to_change(call: &mut Call, bucket: &str) -> Outcome<(Settings, Option<Bytes>)> {
+    conditions::refuse_etags(&call.request)?;
+    let (settings, document) = settings_of(call, bucket).await?;
+    let holds =
+        conditions::of_number(&call.request, "Metageneration")?.holds(Some(settings.metageneration()));
+    if holds { Ok((settings, document)) } else { Err(ObjectError::ConditionFailed.into()) }
+}
+
+/// Answers PATCH, and PUT, which replaces the labels.
+pub(super) async fn change(call: &mut Call, name: &ObjectName) -> Outcome<Reply> {
+    call.allow(Permission::Alter, &name.prefix_resource())?;
+    let (fields, bucket) = (call.json().await?, &name.bucket);
+    for _ in 0..ATTEMPTS {
+        let (versioning, (mut settings, document)) =
+            (call.objects.bucket(bucket).await?.versioning, settings_to_change(call, bucket).await?);
+        settings.labels.retain(|_, _| call.request.method != Method::PUT);
+        settings.changes = Some((settings.metageneration(), call.server.setup.clock.wall_micros()));
+        let changes =
+            [vec![BucketChange::Expect(DOCUMENT, document)], settings.patch(&fields, versioning)?].concat();
+        match call.objects.change_bucket(bucket, changes).await {
+            Err(ObjectError::ConditionFailed) => continue,
+            changed => changed?,
+        }
+        let info = call.objects.bucket(bucket).await?;
+        return Ok(Reply::ok(&describe(call, &info, &settings)));
+    }
+    Err(unavailable("Too many clients change this bucket."))
+}
+
+pub(super) async fn delete(call: &mut Call, name: &ObjectName) -> Outcome<Reply> {
+    call.allow(Permission::Drop, &name.prefix_resource())?;
+    settings_to_change(call, &name.bucket).await?;
+    loop {
+        match call.objects.delete_bucket(&name.bucket).await {
+            Err(ObjectError::BucketNotEmpty) if delete_markers(call, &name.bucket).await? => {}
+            deleted => return Ok(deleted.map(|()| Reply::no_content())?),
+        }
+    }
+}
+
+/// Deletes the delete markers at the beginning of a bucket, which this API cannot show. Returns whether there were any.
+async fn delete_markers(call: &mut Call, bucket: &str) -> Outcome<bool> {
+    let page = call
+        .objects
+        .list_versions(ListQuery { bucket: bucket.to_owned(), limit: 200, ..ListQuery::default() }, None)
+        .await?;
+    let (mut deletions, last) =
+        (Vec::new(), page.items.last().filter(|_| page.is_truncated).map(ListedItem::name));
+    for item in &page.items {
+        match item {
+            ListedItem::Key(key, listed) if listed.version.is_delete_marker => {
+                // The newest marker of the last key may hide an object on the next page.
+                let deletion = ObjectDeletion {
+                    key: key.clone(),
+                    version: Some(listed.version.id),
+                    ..ObjectDeletion::default()
+                };
+                deletions.extend((!listed.is_newest || last != Some(key)).then_some(deletion));
+            }
+            _ => return Ok(false),
+        }
+    }
+    let outcomes = call.objects.delete(bucket, deletions).await?;
+    Ok(outcomes.iter().any(Result::is_ok))
+}

@@ -1,0 +1,67 @@
+//! Describes, changes and deletes one object.
+
+use api::{ObjectDeletion, ObjectError, ObjectName, Permission, VersionChange, WriteConditions};
+use http::Method;
+
+use crate::{
+    call::{Call, Reply},
+    conditions,
+    failure::{Outcome, not_found, unavailable},
+    resource,
+};
+
+/// Number of times that a change is tried while others change the object too.
+const ATTEMPTS: usize = 20;
+
+pub(super) async fn get(call: &mut Call, name: &ObjectName) -> Outcome<Reply> {
+    let version = call.find(name, call.request.number("generation")?).await?.version;
+    conditions::check_object_read(&call.request, &version)?;
+    Ok(Reply::ok(&call.describe(name, &version)))
+}
+
+/// Answers PATCH, and PUT, which replaces all fields.
+pub(super) async fn change(call: &mut Call, name: &ObjectName) -> Outcome<Reply> {
+    call.allow(Permission::Write, &name.resource())?;
+    let (generation, conditions, fields) =
+        (call.request.number("generation")?, conditions::of_write(&call.request)?, call.json().await?);
+    for _ in 0..ATTEMPTS {
+        let version = call.find(name, generation).await?.version;
+        conditions::check(&conditions, &version)?;
+        let mut attributes = version.description.attributes.clone();
+        if call.request.method == Method::PUT {
+            resource::clear(&mut attributes);
+        }
+        resource::patch(&mut attributes, &fields)?;
+        let change = VersionChange::Attributes(attributes, conditions::unchanged(&version));
+        match call.objects.change_version(name, generation.map(|_| version.id), change).await {
+            Err(ObjectError::ConditionFailed) => {}
+            changed => return Ok(Reply::ok(&call.describe(name, &changed?))),
+        }
+    }
+    Err(unavailable("Too many clients change this object."))
+}
+
+pub(super) async fn delete(call: &mut Call, name: &ObjectName) -> Outcome<Reply> {
+    call.allow(Permission::Write, &name.resource())?;
+    let conditions = WriteConditions { etag: Some("*".to_owned()), ..conditions::of_write(&call.request)? };
+    let mut deletions =
+        vec![ObjectDeletion { key: name.key.clone(), conditions, ..ObjectDeletion::default() }];
+    if let Some(generation) = call.request.number("generation")? {
+        let found = call.find_unchecked(name, Some(generation)).await?;
+        conditions::check(&deletions[0].conditions, &found.version)?;
+        if found.is_versioned
+            && !found.version.description.lock.allows_removal(call.server.setup.clock.wall_micros(), false)
+        {
+            return Err(ObjectError::Locked.into());
+        }
+        // The first deletion adds a delete marker if the version is the live one. Otherwise, an older one would be live.
+        deletions[0].conditions.generation = conditions::unchanged(&found.version).generation;
+        deletions.push(ObjectDeletion { version: Some(found.version.id), ..deletions[0].clone() });
+    }
+    let outcomes = call.objects.delete(&name.bucket, deletions).await?;
+    match outcomes.into_iter().reduce(Result::or) {
+        Some(Err(ObjectError::NoObject)) => Err(not_found(format!("No such object: {name}"))),
+        Some(Err(error)) => Err(error.into()),
+        Some(Ok(_)) | None => Ok(Reply::no_content()),
+    }
+}

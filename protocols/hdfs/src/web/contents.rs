@@ -1,0 +1,200 @@
+//! Answers the operations that read or write the bytes of a file.
+
+use std::time::Duration;
+
+use api::{CallId, FileAttributes, FileChange, FileLease, FilePath};
+use core_types::hex_digits;
+use http::StatusCode;
+use md5::{Digest, Md5};
+use protocol_common::{HttpResponse, ResponseHead, UploadFault, download_body};
+use serde_json::json;
+
+use super::{json, request::Request};
+use crate::{
+    exception::{self, Exception, Outcome},
+    messages::{Append, Create},
+    methods::{Call, writers},
+    packet::CHECKED_BYTES,
+    pieces::Pieces,
+    server::Caller,
+};
+
+/// Number of bytes after which a write is flushed. They fill one chunk.
+const FLUSH_BYTES: usize = 64_000_000;
+
+/// Time after which a write is flushed, and its lease is renewed.
+const FLUSH_INTERVAL: Duration = Duration::from_secs(20);
+
+/// Time for which a client may send no bytes. It keeps one request open as long as its program writes the file.
+const IDLE_LIMIT: Duration = Duration::from_secs(3_600);
+
+/// Returns the redirect to the same URL with `data=true`, unless the request has this parameter.
+fn redirect(request: &Request) -> Outcome<Option<HttpResponse>> {
+    if request.is_set("data")? {
+        return Ok(None);
+    }
+    let location = format!("{}&data=true", request.url);
+    Ok(Some(match request.is_set("noredirect")? {
+        true => json::response(&json!({ "Location": location })),
+        false => {
+            json::nothing(()).with_status(StatusCode::TEMPORARY_REDIRECT).with_header("location", location)
+        }
+    }))
+}
+
+pub(super) async fn open(call: &Call<'_>, request: &Request) -> Outcome<HttpResponse> {
+    let (offset, length): (u64, u64) =
+        (request.value("offset")?.unwrap_or(0), request.value("length")?.unwrap_or(u64::MAX));
+    let file = call.file(&FilePath::parse(&request.path)?).await?;
+    if offset > file.size {
+        return Err(Exception::new(
+            exception::IO,
+            format!("Offset={offset} out of the range [0, {}); OPEN, path={}", file.size, request.path),
+        ));
+    }
+    if let Some(response) = redirect(request)? {
+        return Ok(response);
+    }
+    let (length, memory) = (length.min(file.size - offset), call.caller.reserve_transfer().await?);
+    let reader = call.caller.files.read(file.content.unwrap_or_default(), offset..offset + length);
+    Ok(HttpResponse::new(download_body(reader, length, memory).await?)
+        .with_header("content-length", length)
+        .with_header("content-type", "application/octet-stream")
+        .with_header("x-content-type-options", "nosniff"))
+}
+
+/// Returns a name under which this request alone holds a lease.
+fn holder(call: &Call<'_>) -> String {
+    "webhdfs-".chars().chain(hex_digits(&call.id.client)).collect()
+}
+
+pub(super) async fn create(call: &Call<'_>, request: &mut Request) -> Outcome<HttpResponse> {
+    if request.lists("createflag", "append") {
+        return Err(Exception::refusal("the flag APPEND in CREATE; use the operation APPEND"));
+    }
+    let overwrites = request.is_set("overwrite")? || request.lists("createflag", "overwrite");
+    let may_be_new = request.text("createflag").is_none() || request.lists("createflag", "create");
+    let create = Create {
+        path: FilePath::parse(&request.path)?.to_string(),
+        mode: request.mode(0o644)?,
+        holder: holder(call),
+        flags: if overwrites { writers::OVERWRITE } else { 0 } | if may_be_new { writers::CREATE } else { 0 },
+        makes_parents: request.value("createparent")?.unwrap_or(true),
+        block_bytes: request.value("blocksize")?.unwrap_or(FileAttributes::DEFAULT_BLOCK_BYTES),
+        erasure_coding: String::new(),
+    };
+    if let Some(response) = redirect(request)? {
+        return Ok(response);
+    }
+    let _memory = call.caller.reserve_transfer().await?;
+    let lease = writers::create(call, create).await?.status.unwrap_or_default().file_id;
+    OpenFile::new(call, lease).receive(request).await?;
+    Ok(json::nothing(()).with_status(StatusCode::CREATED))
+}
+
+pub(super) async fn append(call: &Call<'_>, request: &mut Request) -> Outcome<HttpResponse> {
+    if let Some(response) = redirect(request)? {
+        return Ok(response);
+    }
+    let _memory = call.caller.reserve_transfer().await?;
+    let lease = writers::append(call, Append { path: request.path.clone(), holder: holder(call) })
+        .await?
+        .status
+        .file_id;
+    OpenFile::new(call, lease).receive(request).await.map(json::nothing)
+}
+
+/// A file that a request has opened. It is closed even if the request is dropped, and keeps what was flushed.
+struct OpenFile {
+    caller: Caller,
+    /// Id of the call that closes the file.
+    id: CallId,
+    lease: FileLease,
+    is_closed: bool,
+}
+
+impl OpenFile {
+    fn new(call: &Call<'_>, id: u64) -> OpenFile {
+        OpenFile {
+            caller: call.caller.clone(),
+            id: CallId { number: 1, ..call.id },
+            lease: FileLease { holder: holder(call), id },
+            is_closed: false,
+        }
+    }
+
+    /// Appends the body of the request, and closes the file.
+    async fn receive(mut self, request: &mut Request) -> Outcome<()> {
+        let (files, clock) = (&self.caller.files, &self.caller.server.setup.clock);
+        let (mut appender, mut unflushed, mut flushed_at) =
+            (files.appender(&self.lease, None).await?, 0, clock.time_since_boot());
+        let mut received_at = flushed_at;
+        loop {
+            let bytes = match request.body.next_bytes().await {
+                Ok(Some(bytes)) => {
+                    received_at = clock.time_since_boot();
+                    bytes
+                }
+                Ok(None) => break,
+                Err(UploadFault::Idle) if clock.time_since_boot() < received_at + IDLE_LIMIT => {
+                    Default::default()
+                }
+                Err(_) => {
+                    return Err(Exception::new(exception::IO, "The body of the request has ended early"));
+                }
+            };
+            appender.write(&bytes).await?;
+            unflushed += bytes.len();
+            if unflushed >= FLUSH_BYTES || clock.time_since_boot() >= flushed_at + FLUSH_INTERVAL {
+                appender.flush().await?;
+                files.change(self.id, FileChange::Renew(self.lease.holder.clone())).await?;
+                (unflushed, flushed_at) = (0, clock.time_since_boot());
+            }
+        }
+        appender.flush().await?;
+        files.change(self.id, FileChange::Close(self.lease.clone(), 0)).await?;
+        self.is_closed = true;
+        Ok(())
+    }
+}
+
+impl Drop for OpenFile {
+    fn drop(&mut self) {
+        let Some(runtime) = runtime::task::RuntimeHandle::current().filter(|_| !self.is_closed) else {
+            return;
+        };
+        let (files, id, lease) = (self.caller.files.clone(), self.id, self.lease.clone());
+        // If this fails too, the lease expires.
+        runtime.enter(|| {
+            runtime::task::spawn(async move { drop(files.change(id, FileChange::Close(lease, 0)).await) })
+        });
+    }
+}
+
+/// Returns the default checksum of HDFS: the MD5 hash of the checksums of the blocks.
+pub(super) async fn checksum(call: &Call<'_>, request: &Request) -> Outcome<HttpResponse> {
+    let file = call.file(&FilePath::parse(&request.path)?).await?;
+    if let Some(response) = redirect(request)? {
+        return Ok(response);
+    }
+    let (block_bytes, mut md5) = (file.attributes.block_bytes.max(1), Md5::new());
+    let blocks = file.size.div_ceil(block_bytes);
+    for start in (0..blocks).map(|number| number * block_bytes) {
+        let block = Pieces::new(
+            call.caller,
+            file.content.unwrap_or_default(),
+            start..file.size.min(start + block_bytes),
+        );
+        md5.update(block.md5_of_crcs().await?);
+    }
+    // Hadoop also hashes the unused end of its buffer, which begins with 32 bytes and doubles.
+    (blocks..blocks.next_power_of_two().max(2)).for_each(|_| md5.update([0; 16]));
+    let (checked, kind) = if blocks == 0 { (0, "CRC32") } else { (CHECKED_BYTES as u32, "CRC32C") };
+    let per_block = if blocks > 1 { block_bytes / CHECKED_BYTES as u64 } else { 0 };
+    let bytes = [&checked.to_be_bytes()[..], &per_block.to_be_bytes(), &md5.finalize()].concat();
+    let (algorithm, digits) =
+        (format!("MD5-of-{per_block}MD5-of-{checked}{kind}"), hex_digits(&bytes).collect::<String>());
+    Ok(json::response(
+        &json!({ "FileChecksum": { "algorithm": algorithm, "bytes": digits, "length": bytes.len() } }),
+    ))
+}

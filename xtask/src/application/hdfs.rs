@@ -1,0 +1,23 @@
+//! Installs a real HDFS, and compares its answers or its speed with those of Holdfast.
+
+use std::{error::Error, path::Path, process::Command};
+
+use crate::{java, python};
+
+/// Returns the program that runs random operations on both servers.
+pub(super) fn differential(root: &Path, folder: &Path) -> Result<Command, Box<dyn Error>> {
+    prepare(root, folder, "differential")
+}
+
+/// Returns the program that measures the same workloads on both servers.
+pub(super) fn speed(root: &Path, folder: &Path) -> Result<Command, Box<dyn Error>> {
+    prepare(root, folder, "speed")
+}
+
+fn prepare(root: &Path, folder: &Path, name: &str) -> Result<Command, Box<dyn Error>> {
+    let jars =
+        java::jars(&crate::target(root).join("hdfs"), &java::hadoop_pom(&["api", "runtime", "minicluster"]))?;
+    let mut program = Command::new(python::environment(root)?);
+    program.arg(root.join(python::PROGRAMS).join("hdfs_beside.py")).arg(name).arg(jars).arg(folder);
+    Ok(program)
+}
