@@ -45,7 +45,7 @@ const USAGE: &str = "usage: cargo xtask test [--long | --record | fmt | clippy |
        cargo xtask application spark [--binary FILE]
        cargo xtask application gcs-go|hdfs-differential|hdfs-speed [--nodes 3]
        cargo xtask sim [--seeds N | --hours N | --seed N [--explain] | --table]
-       cargo xtask sim --servers [--objects] [--seeds N | --hours N | --seed N]
+       cargo xtask sim --servers [--objects | --files] [--seeds N | --hours N | --seed N]
 
 test    builds everything and runs all tests, or those of one part; the last line counts them; --long also
         checks the tests with clippy, gives the release build to the clients, and tries new seeds; --record writes

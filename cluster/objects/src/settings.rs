@@ -39,4 +39,6 @@ pub enum InjectedObjectBug {
     UncheckedBlocks,
     /// Requests read the local index without a barrier.
     StaleIndex,
+    /// An appender reports a flush as done although its commit has failed.
+    UncheckedFlush,
 }

@@ -20,8 +20,8 @@ use crate::{
     server::{Caller, Connection},
 };
 
-const VERSION: u8 = 9;
-const CLIENT_PROTOCOL: &str = "org.apache.hadoop.hdfs.protocol.ClientProtocol";
+pub(crate) const VERSION: u8 = 9;
+pub(crate) const CLIENT_PROTOCOL: &str = "org.apache.hadoop.hdfs.protocol.ClientProtocol";
 
 /// Id of a call that only keeps the connection open.
 const PING: i32 = -4;

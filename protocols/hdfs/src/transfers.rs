@@ -24,8 +24,8 @@ use crate::{
 /// Names of the operations, in metrics.
 pub(crate) const NAMES: [&str; 4] = ["WRITE_BLOCK", "READ_BLOCK", "BLOCK_CHECKSUM", "TRANSFER_BLOCK"];
 
-const VERSION: u16 = 28;
-const READ_BLOCK: u8 = 81;
+pub(crate) const VERSION: u16 = 28;
+pub(crate) const READ_BLOCK: u8 = 81;
 const BLOCK_CHECKSUM: u8 = 85;
 const TRANSFER_BLOCK: u8 = 86;
 

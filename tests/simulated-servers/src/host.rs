@@ -126,6 +126,7 @@ impl Host {
             ClientProtocol::ZooKeeper => 2181,
             ClientProtocol::Etcd => 2379,
             ClientProtocol::S3 => 9000,
+            ClientProtocol::Hdfs => 8020,
         };
         (self.0.plan.closed_server != Some(self.0.number)).then(|| SocketAddr::new(self.address(), port))
     }
@@ -203,7 +204,7 @@ impl Host {
     fn arguments(&self) -> Vec<String> {
         let own = self.address();
         let mut line = "start --insecure --listen cql=off --listen kafka=off --listen postgresql=off \
-                        --listen http=off \
+                        --listen http=off --listen gcs=off --listen webhdfs=off \
                         --set node.certificate=node.pem --set node.key=node.key --set node.ca=ca.pem"
             .to_owned();
         line += &format!(" --listen node={own}:7071 --set cluster.zone=z{own}");
@@ -211,6 +212,7 @@ impl Host {
             ("zookeeper", ClientProtocol::ZooKeeper),
             ("etcd", ClientProtocol::Etcd),
             ("s3", ClientProtocol::S3),
+            ("hdfs", ClientProtocol::Hdfs),
         ] {
             let address = self.listener(protocol).map_or("off".to_owned(), |address| address.to_string());
             line += &format!(" --listen {name}={address}");

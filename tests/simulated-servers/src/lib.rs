@@ -5,6 +5,7 @@ mod client;
 mod etcd_checker;
 mod etcd_client;
 mod faults;
+mod hdfs_client;
 #[path = "../../integration/tests/it/zookeeper/linearizability/history.rs"]
 #[allow(dead_code, reason = "only the tests of real processes use everything")]
 mod history;

@@ -16,8 +16,9 @@ use runtime::sync::Mutex;
 use runtime::{Clock, simulation::OperatorFiles, task};
 use simulated_servers::{ProtocolBug, ServerFault, ServerRunReport, ServerScenario, certificates, run};
 
-const USAGE: &str = "usage: simulated-servers [--seeds N | --at-least N | --hours N] [--first N] [--objects]
-       simulated-servers --seed N [--objects]
+const USAGE: &str =
+    "usage: simulated-servers [--seeds N | --at-least N | --hours N] [--first N] [--objects | --files]
+       simulated-servers --seed N [--objects | --files]
        simulated-servers --bugs [--cores | --objects] [--seeds N]
 
 --seeds N    runs N seeds (default: 40); fails if a seed fails or a kind of fault never happened
@@ -25,7 +26,8 @@ const USAGE: &str = "usage: simulated-servers [--seeds N | --at-least N | --hour
 --hours N    runs seeds for N hours
 --first N    starts with seed N (default: 0)
 --seed N     runs one seed twice, and prints what happened
---objects    selects the clients and bugs of S3, instead of those of ZooKeeper and etcd
+--objects    selects the clients of S3 and the bugs of objects, instead of those of ZooKeeper and etcd
+--files      selects the clients of HDFS
 --bugs       injects the bugs of client protocols, and prints which seed finds each; fails if one is not found
 --cores      with --bugs: also injects the bugs of the simulator of nodes, which need not be found here";
 
@@ -45,12 +47,15 @@ struct Args {
     bugs: bool,
     cores: bool,
     objects: bool,
+    files: bool,
 }
 
 impl Args {
     fn scenario(&self, seed: u64) -> ServerScenario {
         let mut scenario = ServerScenario::of(seed);
-        if self.objects {
+        if self.files {
+            scenario.use_files();
+        } else if self.objects {
             scenario.use_objects();
         }
         scenario
@@ -83,12 +88,14 @@ fn parse(mut args: impl Iterator<Item = String>) -> Option<Args> {
         bugs: false,
         cores: false,
         objects: false,
+        files: false,
     };
     while let Some(flag) = args.next() {
         let switches = [
             ("--bugs", &mut parsed.bugs),
             ("--cores", &mut parsed.cores),
             ("--objects", &mut parsed.objects),
+            ("--files", &mut parsed.files),
         ];
         if let Some((_, switch)) = switches.into_iter().find(|(name, _)| flag == *name) {
             *switch = true;

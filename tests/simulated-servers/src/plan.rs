@@ -85,6 +85,13 @@ pub(crate) enum ClientProtocol {
     ZooKeeper,
     Etcd,
     S3,
+    Hdfs,
+}
+
+impl ClientProtocol {
+    pub(crate) fn has_objects(self) -> bool {
+        matches!(self, ClientProtocol::S3 | ClientProtocol::Hdfs)
+    }
 }
 
 /// A bug in the server of a client protocol that can only appear with several nodes.
@@ -99,7 +106,7 @@ pub enum ProtocolBug {
 }
 
 impl ProtocolBug {
-    pub const ALL: [ProtocolBug; 13] = [
+    pub const ALL: [ProtocolBug; 14] = [
         ProtocolBug::ZooKeeper(InjectedSessionBug::ExpireMoved),
         ProtocolBug::ZooKeeper(InjectedSessionBug::StateWithoutSessions),
         ProtocolBug::ZooKeeper(InjectedSessionBug::ForgetMissedEvents),
@@ -113,6 +120,7 @@ impl ProtocolBug {
         ProtocolBug::Objects(InjectedObjectBug::EarlyGarbage),
         ProtocolBug::Objects(InjectedObjectBug::UncheckedBlocks),
         ProtocolBug::Objects(InjectedObjectBug::StaleIndex),
+        ProtocolBug::Objects(InjectedObjectBug::UncheckedFlush),
     ];
 }
 
@@ -145,6 +153,9 @@ impl fmt::Display for ProtocolBug {
                 InjectedObjectBug::EarlyGarbage => "a node removes the chunks of a running upload",
                 InjectedObjectBug::UncheckedBlocks => "a node sends blocks without checking them",
                 InjectedObjectBug::StaleIndex => "a node reads objects without asking the leader",
+                InjectedObjectBug::UncheckedFlush => {
+                    "a flush of a file is acknowledged although its commit has failed"
+                }
             },
         })
     }
@@ -225,6 +236,12 @@ impl ServerScenario {
         self.servers += u64::from(self.seed % 4 == 3);
     }
 
+    /// Works like [`ServerScenario::use_objects`], for clients of HDFS.
+    pub fn use_files(&mut self) {
+        self.use_objects();
+        self.protocol = ClientProtocol::Hdfs;
+    }
+
     /// Lets the operator take disks away as if `holdfast status` said nothing about Raft groups.
     pub fn ignore_groups(&mut self) {
         self.faults = [ServerFault::LostDisk].into();
@@ -236,6 +253,7 @@ impl ServerScenario {
         self.protocol = match bug {
             ProtocolBug::ZooKeeper(_) => ClientProtocol::ZooKeeper,
             ProtocolBug::Etcd(_) => ClientProtocol::Etcd,
+            ProtocolBug::Objects(InjectedObjectBug::UncheckedFlush) => ClientProtocol::Hdfs,
             ProtocolBug::Objects(_) => ClientProtocol::S3,
         };
         self.protocol_bug = Some(bug);
@@ -258,7 +276,7 @@ impl ServerScenario {
         if self.protocol != ClientProtocol::ZooKeeper {
             groups.retained_entries = RETAINED_ENTRIES;
         }
-        if self.protocol == ClientProtocol::S3 {
+        if self.protocol.has_objects() {
             // One entry releases the chunks of many objects.
             (log.max_record_bytes, log.segment_bytes, log.queue_bytes) = (64 << 10, 256 << 10, 256 << 10);
         }

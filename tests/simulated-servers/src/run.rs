@@ -163,6 +163,7 @@ impl ServerSimulation {
             ClientProtocol::ZooKeeper => self.test_zookeeper().await,
             ClientProtocol::Etcd => self.test_etcd().await,
             ClientProtocol::S3 => self.test_s3().await,
+            ClientProtocol::Hdfs => self.test_hdfs().await,
         }
     }
 
@@ -231,7 +232,7 @@ impl ServerSimulation {
         self.storm().await?;
 
         self.tell(|| "all faults have ended".to_owned());
-        if self.plan.protocol == ClientProtocol::S3 && self.plan.faults.contains(&ServerFault::ClockJump) {
+        if self.plan.protocol.has_objects() && self.plan.faults.contains(&ServerFault::ClockJump) {
             // Servers whose clocks differ do not call each other for chunks.
             self.hosts.iter().for_each(Host::agree_on_time);
         }

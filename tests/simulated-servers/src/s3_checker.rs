@@ -74,6 +74,30 @@ impl ObjectHistory {
         generation
     }
 
+    /// Works like [`ObjectHistory::read`], for the bytes of a file from `offset` on. They must be values at their own offsets.
+    pub(crate) fn read_appended(
+        &mut self,
+        key: u64,
+        known: Option<ObjectValue>,
+        mut offset: u64,
+        mut bytes: &[u8],
+    ) {
+        let mut last = None;
+        while !bytes.is_empty() {
+            let size = bytes
+                .get(24..)
+                .and_then(|rest| rest.first_chunk())
+                .map_or(0, |size| u64::from_le_bytes(*size));
+            last = bytes.split_off(..size as usize);
+            if self.read(key, None, last) != offset + 1 {
+                return self
+                    .fail(format!("the file {key} has bytes at {offset} that nobody has written there"));
+            }
+            offset += size;
+        }
+        self.read(key, known, last);
+    }
+
     /// Records the status of the answer to a write, or its lack.
     pub(crate) fn write(&mut self, value: ObjectValue, status: Option<u16>) {
         match status {

@@ -19,12 +19,13 @@ const WORKSPACE_FILES: [&str; 3] = ["Cargo.toml", "Cargo.lock", ".cargo/config.t
 pub(crate) const INTEGRATION_TESTS: &str = "tests/integration/tests/it/";
 
 /// Protocols that have clients in a simulator, and the beginning of the names of these simulations.
-const SIMULATIONS: [(&str, &str); 5] = [
+const SIMULATIONS: [(&str, &str); 6] = [
     ("kafka", "simulator --kafka"),
     ("kafka", "simulator::tests::every_bug_of_kafka"),
     ("zookeeper", "simulated-servers"),
     ("etcd", "simulated-servers"),
     ("s3", "simulated-servers"),
+    ("hdfs", "simulated-servers --files"),
 ];
 
 /// Maximum recorded time of a test over all protocols that runs after a change of one protocol, in seconds.

@@ -10,13 +10,14 @@ use super::job::{Job, Part};
 
 /// The command line of each batch, and its minimum number of seeds. A batch continues until it has reached all of its
 /// coverage points. It has no time limit, because a busy machine would then test less.
-const BATCHES: [(&str, u64); 6] = [
+const BATCHES: [(&str, u64); 7] = [
     ("simulator", 400),
     ("simulator --transactions", 150),
     ("simulator --kafka", 30),
     ("simulator --restores", 60),
     ("simulated-servers", 20),
     ("simulated-servers --objects", 10),
+    ("simulated-servers --files", 4),
 ];
 
 /// Factor by which the long run tries more seeds.

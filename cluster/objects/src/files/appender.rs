@@ -7,7 +7,7 @@ use api::{
     ObjectResult,
 };
 use async_trait::async_trait;
-use core_types::Error;
+use core_types::{Error, is_injected};
 
 use crate::{
     context::Context,
@@ -17,6 +17,7 @@ use crate::{
         transaction::{IndexResult, IndexTransaction},
     },
     reader::Reader,
+    settings::InjectedObjectBug,
     writer::Writer,
 };
 
@@ -124,7 +125,14 @@ impl FileAppender for Appender {
             let (caller, lease, before, etag) = &*flush;
             writes::append(it, caller, (lease, before), (layout, size), etag.clone())
         };
-        self.state = writer.commit(Arc::new(store), Arc::new(find_stored)).await?;
+        match writer.commit(Arc::new(store), Arc::new(find_stored)).await {
+            Err(_)
+                if is_injected!(
+                    self.session.context.local.settings.injected_bug,
+                    InjectedObjectBug::UncheckedFlush
+                ) => {}
+            committed => self.state = committed?,
+        }
         Ok(())
     }
 

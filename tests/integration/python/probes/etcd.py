@@ -30,7 +30,7 @@ class Probe:
             yield int(found.key.rsplit(b"/", 1)[1]), self.client.get(found.key)[0].decode()
 
     def try_lock(self):
-        return self.client.put_if_not_exists("/probe-lock", "", self.client.lease(300))
+        return self.client.put_if_not_exists("/probe-lock", "", self.client.lease(1800))
 
     def close(self):
         self.client.close()

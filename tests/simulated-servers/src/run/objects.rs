@@ -1,9 +1,10 @@
-//! Runs clients of S3, and afterwards checks the chunk files of each server.
+//! Runs clients of S3 or of HDFS, and afterwards checks the chunk files of each server.
 
 use std::time::Duration;
 
 use super::{BOUND, ServerSimulation};
 use crate::{
+    hdfs_client::HdfsClient,
     host::Host,
     linearizability::Summary,
     plan::RELEASE_DELAY,
@@ -53,6 +54,28 @@ impl ServerSimulation {
         }
         self.read_all_objects(Some(&damaged)).await?;
         history.lock().check()
+    }
+
+    pub(super) async fn test_hdfs(&mut self) -> Result<Summary, String> {
+        let history = self.object_history.clone();
+        let create = |host| HdfsClient::new(host, history.clone());
+        let mut client = create(self.client_host(None));
+        runtime::time::timeout(BOUND, client.create_files()).await.ok_or("the files cannot be created")?;
+        drop(self.run_clients(&create).await?);
+        runtime::time::timeout(2 * BOUND, client.read_all())
+            .await
+            .ok_or("a file cannot be read after the faults have ended")?;
+        let summary = history.lock().check()?;
+        runtime::time::timeout(BOUND, client.delete_files()).await.ok_or("the files cannot be deleted")?;
+        let deadline = self.now() + REPAIR_TIME + GARBAGE_TIME;
+        while self.count_chunk_files().iter().any(|count| *count > 0) {
+            if self.now() > deadline {
+                let files: Vec<_> = self.hosts.iter().map(chunk_files).collect();
+                return Err(format!("all files are deleted, but the servers have {files:?}"));
+            }
+            runtime::time::sleep(Duration::from_secs(1)).await;
+        }
+        Ok(summary)
     }
 
     fn count_chunk_files(&self) -> Vec<usize> {

@@ -14,7 +14,11 @@ pub(crate) const SMALL: usize = 100;
 /// Returns the names of the crates in `CLIENT_PROTOCOLS`. Each of them must have a probe.
 pub(crate) fn client_protocols() -> Vec<String> {
     let list = source("server/src/protocols.rs", "pub static CLIENT_PROTOCOLS", ";");
-    list.split('&').filter_map(|item| Some(item.split_once("::")?.0.to_owned())).collect()
+    // `hdfs::WEB_PROTOCOL` has the name `webhdfs`.
+    let name = |(package, rest): (&str, &str)| {
+        Some(rest.split_once("PROTOCOL")?.0.trim_end_matches('_').to_lowercase() + package)
+    };
+    list.split('&').filter_map(|item| name(item.split_once("::")?)).collect()
 }
 
 /// Returns the protocols for the tests of the promises: all of them, unless `cargo xtask promises` has selected one.
