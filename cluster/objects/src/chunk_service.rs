@@ -147,7 +147,8 @@ impl ChunkService {
             Request::Abort(chunk) => self.abort(vec![chunk]).await?,
             Request::Discard(chunk) => {
                 self.abort(vec![chunk]).await?;
-                self.on_disk(user, move |folder| folder.remove(chunk)).await?;
+                // Without the sync, a power cut could bring the file back, and no sweep removes it while its writer is open.
+                self.on_disk(user, move |folder| folder.remove(chunk).and_then(|()| folder.sync())).await?;
             }
             Request::Read { chunk, first, count } => {
                 return Ok(self.read_local(user, chunk, (first, count), &mut None).await?.stored);

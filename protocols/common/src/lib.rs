@@ -48,6 +48,7 @@ mod limits;
 mod listener_context;
 mod memory_budget;
 mod memory_wait;
+mod object_server;
 mod outbox;
 mod protocol;
 mod request_task;
@@ -72,6 +73,7 @@ pub use http_server::{
 pub use limits::ConnectionLimits;
 pub use memory_budget::MemoryBudget;
 pub use memory_wait::wait_for_memory;
+pub use object_server::ObjectServer;
 pub use outbox::{Outbox, Sealer};
 pub use protocol::{
     DataFolders, NodeLimits, ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup, ProtocolSpec,

@@ -4,16 +4,11 @@ use std::{sync::Arc, time::Duration};
 
 use api::{
     FoundObject, ObjectClient, ObjectError, ObjectName, ObjectVersion, Permission, Principal, ResourceName,
-    Store,
 };
 use bytes::Bytes;
-use core_types::{MemoryReservation, MemoryShares};
+use core_types::MemoryReservation;
 use http::StatusCode;
-use metrics::Counter;
-use protocol_common::{
-    Authenticator, HttpClient, HttpResponse, ProtocolSetup, ResponseBody, ResponseHead, wait_for_memory,
-};
-use runtime::compute::ComputeQueue;
+use protocol_common::{HttpClient, HttpResponse, ObjectServer, ResponseBody, ResponseHead, wait_for_memory};
 use serde_json::Value;
 
 use crate::{
@@ -35,18 +30,6 @@ const SMALL_BYTES: usize = 32 << 10;
 
 /// Time for which a request waits for memory.
 const MEMORY_LIMIT: Duration = Duration::from_secs(2);
-
-/// Holds the store, the memory and the threads that all requests of a node use.
-pub(crate) struct Server {
-    pub(crate) store: Store,
-    pub(crate) authenticator: Arc<Authenticator>,
-    pub(crate) setup: ProtocolSetup,
-    pub(crate) memory: MemoryShares,
-    /// Computes hashes.
-    pub(crate) threads: ComputeQueue,
-    /// Counter of each operation.
-    pub(crate) counters: Vec<Counter>,
-}
 
 /// A response in JSON, which a batch can contain. An empty text stands for no body.
 pub(crate) struct Reply(pub(crate) StatusCode, pub(crate) String);
@@ -81,7 +64,7 @@ impl Reply {
 
 /// One request in progress.
 pub(crate) struct Call {
-    pub(crate) server: Arc<Server>,
+    pub(crate) server: Arc<ObjectServer>,
     pub(crate) client: Arc<HttpClient>,
     pub(crate) principal: Principal,
     pub(crate) objects: Arc<dyn ObjectClient>,
@@ -94,7 +77,7 @@ pub(crate) struct Call {
 impl Call {
     /// Creates a call that has no body yet.
     pub(crate) fn new(
-        server: Arc<Server>,
+        server: Arc<ObjectServer>,
         client: Arc<HttpClient>,
         principal: Principal,
         request: Request,

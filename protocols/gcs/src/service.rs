@@ -4,30 +4,43 @@ use std::sync::Arc;
 
 use api::{OBJECTS_GROUP, Principal};
 use http::{Method, StatusCode, Version};
+use metrics::Counter;
 use protocol_common::{
     BoxFuture, ClientOrigin, HttpClient, HttpCredentials, HttpRequest, HttpResponse, HttpService,
-    LoginRefused, ResponseBody, ResponseHead, UploadBody, http_text, request_host,
+    LoginRefused, ObjectServer, ResponseBody, ResponseHead, UploadBody, http_text, request_counter,
+    request_host,
 };
 
 use crate::{
     NAME,
     body::Body,
-    call::{Call, Reply, Server},
+    call::{Call, Reply},
     failure::{Failure, Outcome, not_implemented, unavailable},
     ops, refusals,
     request::Request,
     routing::{self, Operation},
 };
 
-pub(crate) struct GcsService(pub(crate) Arc<Server>);
+pub(crate) struct GcsService {
+    server: Arc<ObjectServer>,
+    /// Counter of each [`Operation`]. A batch counts once.
+    counters: Arc<[Counter]>,
+}
+
+impl GcsService {
+    pub(crate) fn new(server: ObjectServer) -> GcsService {
+        let counters = routing::NAMES.iter().map(|name| request_counter(NAME, name)).collect();
+        GcsService { server: Arc::new(server), counters }
+    }
+}
 
 impl HttpService for GcsService {
     fn host_names(&self) -> &[String] {
-        &self.0.setup.host_names
+        &self.server.setup.host_names
     }
 
     fn call(&self, client: Arc<HttpClient>, request: HttpRequest) -> BoxFuture<HttpResponse> {
-        let server = self.0.clone();
+        let (server, counters) = (self.server.clone(), self.counters.clone());
         Box::pin(async move {
             runtime::panics::inject("gcs decoder");
             let origin = format!(
@@ -45,6 +58,7 @@ impl HttpService for GcsService {
             let outcome = async {
                 respond(
                     &server,
+                    &counters,
                     client,
                     Request::decode(head.method, target, head.headers, origin)?,
                     &mut body,
@@ -67,13 +81,14 @@ impl HttpService for GcsService {
 }
 
 async fn respond(
-    server: &Arc<Server>,
+    server: &Arc<ObjectServer>,
+    counters: &[Counter],
     client: Arc<HttpClient>,
     request: Request,
     body: &mut UploadBody,
 ) -> Outcome<HttpResponse> {
     let route = routing::route(&request)?;
-    server.counters[route.operation as usize].increment(1);
+    counters[route.operation as usize].increment(1);
     if server.store.is_cut_off_from(OBJECTS_GROUP) {
         return Err(unavailable("This node cannot reach the majority of its cluster: use another node."));
     }
@@ -97,7 +112,7 @@ async fn respond(
 }
 
 /// Checks the header `Authorization`. If clients need not log in, it may have any value.
-async fn log_in(server: &Server, client: &HttpClient, request: &Request) -> Outcome<Principal> {
+async fn log_in(server: &ObjectServer, client: &HttpClient, request: &Request) -> Outcome<Principal> {
     if !server.authenticator.is_required() {
         client.confirm_login(&Principal::Anonymous);
         return Ok(Principal::Anonymous);

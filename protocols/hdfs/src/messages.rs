@@ -212,8 +212,10 @@ messages! {
         required message(Number) kind = 5;
     }
     ReadStart { required message(Checksum) checksum = 1; required uint64 offset = 2; }
+    /// Answers an operation. Go's client 2.4 waits for five bytes, which the empty `bad_node` completes.
     OperationResult {
         required uint32 status = 1;
+        required string bad_node = 2;
         optional message(BlockChecksumResult) block_checksum = 3;
         optional message(ReadStart) read = 4;
         optional string message = 5;

@@ -2,13 +2,12 @@
 
 use std::{sync::Arc, time::Duration};
 
-use api::{ContentWriter, ObjectClient, ObjectName, Permission, Principal, ResourceName, Store};
+use api::{ContentWriter, ObjectClient, ObjectName, Permission, Principal, ResourceName};
 use bytes::Bytes;
-use core_types::{MemoryReservation, MemoryShares};
+use core_types::MemoryReservation;
 use protocol_common::{
-    Authenticator, ClientOrigin, HttpClient, RequestBody, SignatureRefused, UploadBody, transfer_memory,
+    ClientOrigin, HttpClient, ObjectServer, RequestBody, SignatureRefused, UploadBody, transfer_memory,
 };
-use runtime::{Clock, compute::ComputeQueue};
 
 use crate::{
     NAME,
@@ -30,28 +29,9 @@ const DOCUMENT_MEMORY: (usize, usize) = (40, 24 << 20);
 /// User name under which anonymous clients share memory and threads if logins are required. No real user can have it.
 const ANONYMOUS: &str = ":anonymous";
 
-/// Holds the store, the memory and the threads that all requests of a node use.
-pub(crate) struct Server {
-    pub(crate) store: Store,
-    pub(crate) authenticator: Arc<Authenticator>,
-    pub(crate) clock: Clock,
-    pub(crate) host_names: Vec<String>,
-    /// `true` if the node encrypts its files.
-    pub(crate) is_encrypted: bool,
-    pub(crate) memory: MemoryShares,
-    /// Computes hashes, and reads and writes large documents.
-    pub(crate) threads: ComputeQueue,
-}
-
-impl Server {
-    pub(crate) fn now_s(&self) -> i64 {
-        (self.clock.wall_micros() / 1_000_000) as i64
-    }
-}
-
 /// One request in progress.
 pub(crate) struct Call {
-    pub(crate) server: Arc<Server>,
+    pub(crate) server: Arc<ObjectServer>,
     pub(crate) client: Arc<HttpClient>,
     pub(crate) request: Request,
     pub(crate) objects: Arc<dyn ObjectClient>,
@@ -64,7 +44,7 @@ pub(crate) struct Call {
 
 impl Call {
     pub(crate) fn new(
-        server: Arc<Server>,
+        server: Arc<ObjectServer>,
         client: Arc<HttpClient>,
         request: Request,
         body: RequestBody,
@@ -99,6 +79,10 @@ impl Call {
         }
         client.confirm_login(&self.principal);
         Ok(())
+    }
+
+    pub(crate) fn now_s(&self) -> i64 {
+        (self.server.setup.clock.wall_micros() / 1_000_000) as i64
     }
 
     /// Returns the name under which the client gets memory and threads.
@@ -166,7 +150,7 @@ impl Call {
 
     /// Adds the header that says that an object is encrypted, if this node encrypts its files.
     pub(crate) fn confirm_encryption(&self, response: Response) -> Response {
-        response.header_if("x-amz-server-side-encryption", self.server.is_encrypted.then_some("AES256"))
+        response.header_if("x-amz-server-side-encryption", self.server.setup.is_encrypted.then_some("AES256"))
     }
 
     /// Reserves memory, and waits up to two seconds for it.

@@ -9,13 +9,14 @@ use api::{OBJECTS_GROUP, ObjectError};
 use http::{Method, Version};
 use metrics::Counter;
 use protocol_common::{
-    BoxFuture, HttpClient, HttpRequest, HttpResponse, HttpService, is_from_other_website, request_counter,
+    BoxFuture, HttpClient, HttpRequest, HttpResponse, HttpService, ObjectServer, is_from_other_website,
+    request_counter,
 };
 use runtime::panics;
 
 use crate::{
     NAME,
-    call::{Call, Server},
+    call::Call,
     cors::{self, Allowance},
     error::{Code, Outcome},
     ops, protections,
@@ -28,14 +29,15 @@ use crate::{
 };
 
 pub(crate) struct S3Service {
-    server: Arc<Server>,
+    server: Arc<ObjectServer>,
     /// Counter of each [`Operation`].
     counters: Arc<[Counter]>,
     next_request: AtomicU64,
 }
 
 impl S3Service {
-    pub(crate) fn new(server: Server, first_request: u64) -> S3Service {
+    pub(crate) fn new(server: ObjectServer) -> S3Service {
+        let first_request = server.setup.entropy.u64();
         let counters = routing::NAMES.iter().map(|name| request_counter(NAME, name)).collect();
         S3Service { server: Arc::new(server), counters, next_request: AtomicU64::new(first_request) }
     }
@@ -43,7 +45,7 @@ impl S3Service {
 
 impl HttpService for S3Service {
     fn host_names(&self) -> &[String] {
-        &self.server.host_names
+        &self.server.setup.host_names
     }
 
     fn has_subdomains(&self) -> bool {
@@ -63,14 +65,14 @@ impl HttpService for S3Service {
             if is_head {
                 *response.0.body_mut() = protocol_common::ResponseBody::empty();
             }
-            let date = text::http_time(server.clock.wall_micros());
+            let date = text::http_time(server.setup.clock.wall_micros());
             response.header("x-amz-request-id", id).header("date", date).header("server", "Holdfast").0
         })
     }
 }
 
 async fn respond(
-    server: Arc<Server>,
+    server: Arc<ObjectServer>,
     counters: &[Counter],
     client: Arc<HttpClient>,
     request: HttpRequest,
@@ -79,7 +81,7 @@ async fn respond(
     panics::inject("s3 decoder");
     let (is_foreign, is_http1) = (is_from_other_website(&request), request.version() < Version::HTTP_2);
     let (head, body) = request.into_parts();
-    let decoded = Request::decode(http::Request::from_parts(head, ()), &server.host_names);
+    let decoded = Request::decode(http::Request::from_parts(head, ()), &server.setup.host_names);
     let mut call = match decoded.and_then(|request| Call::new(server, client, request, body)) {
         Ok(call) => call,
         Err(failure) => {
@@ -133,10 +135,10 @@ async fn execute(
     }
     // A preflight request has the URL of the request that follows, and so its signature does not fit.
     if operation != Operation::Preflight {
-        let signature = Signature::of_request(&call.request, call.server.now_s())?;
+        let signature = Signature::of_request(&call.request, call.now_s())?;
         call.log_in(signature)?;
     }
-    protections::check(&call.request, call.server.is_encrypted)?;
+    protections::check(&call.request, call.server.setup.is_encrypted)?;
     if is_foreign && needs_rule && call.request.header("x-amz-copy-source").is_some() {
         return Err(
             Code::AccessForbidden.with("Without logins, a page of another website may not copy objects.")

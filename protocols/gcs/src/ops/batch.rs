@@ -54,7 +54,6 @@ pub(super) async fn execute<F: Future<Output = Outcome<Reply>>>(
     let begin = |part| -> Outcome<F> {
         let (request, body) = decode_call(part, origin)?;
         let route = routing::route(&request)?;
-        server.counters[route.operation as usize].increment(1);
         refusals::check_request(&request)?;
         let mut call = Call::new(server.clone(), client.clone(), principal.clone(), request)?;
         call.body = Body::of(body);

@@ -84,7 +84,7 @@ pub(super) async fn get(call: &mut Call) -> Outcome<Response> {
         "ownershipControls" => Response::xml(
             Xml::new("OwnershipControls").nest("Rule", |xml| _ = xml.add("ObjectOwnership", OWNERSHIP)),
         ),
-        "encryption" if call.server.is_encrypted => {
+        "encryption" if call.server.setup.is_encrypted => {
             Response::xml(Xml::new("ServerSideEncryptionConfiguration").nest("Rule", |xml| {
                 xml.nest("ApplyServerSideEncryptionByDefault", |xml| _ = xml.add("SSEAlgorithm", "AES256"));
             }))
@@ -149,7 +149,7 @@ pub(super) async fn put(call: &mut Call) -> Outcome<Response> {
                 root.child("Rule").and_then(|rule| rule.child("ApplyServerSideEncryptionByDefault"));
             protections::check_encryption(
                 default.ok_or_else(malformed_xml)?.required("SSEAlgorithm")?,
-                call.server.is_encrypted,
+                call.server.setup.is_encrypted,
             )?;
         }
         "ownershipControls" => {

@@ -61,7 +61,7 @@ async fn find_source(call: &mut Call) -> Outcome<FoundObject> {
     let found = found
         .map_err(|error| Failure::from(error).detail("BucketName", &name.bucket).detail("Key", &name.key))?;
     let is_modified =
-        conditions::check_read(&call.request, "x-amz-copy-source-", &found.version, call.server.now_s())?;
+        conditions::check_read(&call.request, "x-amz-copy-source-", &found.version, call.now_s())?;
     let condition = match call.request.header("x-amz-copy-source-if-none-match") {
         Some(_) => "x-amz-copy-source-If-None-Match",
         None => "x-amz-copy-source-If-Modified-Since",

@@ -59,7 +59,7 @@ pub(super) async fn object(call: &mut Call) -> Outcome<Response> {
     call.allow_read(&name, read_action(call.request.version()?)).await?;
     let found = find(call).await?;
     let version = &found.version;
-    if !conditions::check_read(&call.request, "", version, call.server.now_s())? {
+    if !conditions::check_read(&call.request, "", version, call.now_s())? {
         let response = identify(Response::empty(StatusCode::NOT_MODIFIED), &found);
         let cached =
             ["cache-control", "expires"].map(|name| (name, version.description.attributes.get(name)));

@@ -18,7 +18,7 @@ const MAX_BYTES: usize = 4 << 10;
 /// Returns the protections that the request asks for its new version. They need ALTER, because they can fill a disk for
 /// years.
 pub(super) fn of_new_version(call: &Call) -> Outcome<VersionLock> {
-    let lock = object_lock::in_headers(&call.request, call.server.now_s())?;
+    let lock = object_lock::in_headers(&call.request, call.now_s())?;
     if !lock.is_unset() {
         call.allow_here(Permission::Alter)?;
     }
@@ -59,7 +59,7 @@ pub(super) async fn put(call: &mut Call) -> Outcome<Response> {
     let (id, root) = (call.request.version()?, call.xml(MAX_BYTES).await?);
     let change = match routing::subresource(&call.request) {
         "retention" => VersionChange::Retention {
-            retention: object_lock::retention_in(&root, call.server.now_s())?,
+            retention: object_lock::retention_in(&root, call.now_s())?,
             bypasses_governance: bypasses_governance(call, &call.request.name),
         },
         _ => VersionChange::LegalHold(object_lock::legal_hold_in(&root)?),

@@ -34,7 +34,7 @@ pub(super) async fn object(call: &mut Call) -> Outcome<Response> {
         key.ok_or_else(|| invalid_argument("key", "", "Bucket POST must contain a field named 'key'."))?;
     call.request.name.key = checked_key(&key)?;
     form.fields.insert("key".to_owned(), key);
-    let sizes = form.check_policy(&call.request.name.bucket, call.server.now_s())?;
+    let sizes = form.check_policy(&call.request.name.bucket, call.now_s())?;
     call.allow_here(Permission::Write)?;
 
     // `use_fields` replaces the headers, because the policy covers only the fields. So read the length first.
@@ -87,7 +87,7 @@ fn use_fields(call: &mut Call, form: &Form) -> Outcome<ObjectDescription> {
             _ => {}
         }
     }
-    protections::check(request, call.server.is_encrypted)?;
+    protections::check(request, call.server.setup.is_encrypted)?;
     let mut description = locks::describe_new_version(call)?;
     if let Some(tagging) = form.field("tagging") {
         description.tags = description::tags_in_xml(

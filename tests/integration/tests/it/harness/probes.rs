@@ -11,7 +11,7 @@ const STEP_LIMIT: Duration = Duration::from_secs(600);
 /// Size of an item that is only written to show that writing works, in bytes.
 pub(crate) const SMALL: usize = 100;
 
-/// Returns the names of the crates in `CLIENT_PROTOCOLS`. Each of them must have a probe.
+/// Returns the names of the protocols in `CLIENT_PROTOCOLS`. Each of them must have a probe.
 pub(crate) fn client_protocols() -> Vec<String> {
     let list = source("server/src/protocols.rs", "pub static CLIENT_PROTOCOLS", ";");
     // `hdfs::WEB_PROTOCOL` has the name `webhdfs`.

@@ -1,0 +1,87 @@
+//! Reads the settings of a protocol for objects over HTTP, and serves its listener.
+
+use std::sync::Arc;
+
+use api::Store;
+use core_types::{Error, MemoryPool, MemoryShares};
+use runtime::{compute::ComputeQueue, net::Listener};
+
+use crate::{
+    authenticator::Authenticator,
+    http_server::{BoxFuture, HttpService},
+    limits::ConnectionLimits,
+    protocol::{ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup},
+    serve::{ListenerSetup, serve_http},
+    settings_section::{SettingsSection, within},
+    shutdown::Shutdown,
+};
+
+/// Holds the store, the memory and the threads that all requests of a listener use.
+pub struct ObjectServer {
+    /// The replicated store.
+    pub store: Store,
+    /// Checks the credentials of clients.
+    pub authenticator: Arc<Authenticator>,
+    /// The node's clock, random numbers and host names.
+    pub setup: ProtocolSetup,
+    /// Memory for the uploads, downloads and lists in progress. It is the setting `transfer_memory_bytes`.
+    pub memory: MemoryShares,
+    /// Computes hashes, and reads and writes large documents.
+    pub threads: ComputeQueue,
+}
+
+impl ObjectServer {
+    /// Reads the settings of the protocol `name`. `service` will create what answers its requests.
+    ///
+    /// # Errors
+    /// `Invalid` if a setting is out of its range.
+    pub fn configure(
+        section: &mut SettingsSection,
+        name: &'static str,
+        service: fn(ObjectServer) -> Arc<dyn HttpService>,
+    ) -> Result<Box<dyn ProtocolSettings>, Error> {
+        let mut settings =
+            Settings { name, service, transfer_bytes: 256 << 20, connections: ConnectionLimits::default() };
+        section.read("transfer_memory_bytes", &mut settings.transfer_bytes, within(64 << 20, usize::MAX))?;
+        section.read("connections", &mut settings.connections.max_connections, within(1, 1_000_000))?;
+        Ok(Box::new(settings))
+    }
+}
+
+struct Settings {
+    name: &'static str,
+    service: fn(ObjectServer) -> Arc<dyn HttpService>,
+    transfer_bytes: usize,
+    connections: ConnectionLimits,
+}
+
+impl ProtocolSettings for Settings {
+    fn create(self: Box<Self>, setup: ProtocolSetup) -> Arc<dyn ProtocolServer> {
+        Arc::new(Configured(*self, setup))
+    }
+}
+
+struct Configured(Settings, ProtocolSetup);
+
+impl ProtocolServer for Configured {
+    fn run_background(self: Arc<Self>, _: ProtocolHost, _: Shutdown) -> BoxFuture<()> {
+        Box::pin(async {})
+    }
+
+    fn serve(self: Arc<Self>, listener: Listener, host: ProtocolHost, shutdown: Shutdown) -> BoxFuture<()> {
+        let Configured(settings, setup) = &*self;
+        let limits = ConnectionLimits { quota: setup.quota.clone(), ..settings.connections.clone() };
+        let (tls, authorizer) = (setup.tls.clone(), host.store.authorizer.clone());
+        let service = (settings.service)(ObjectServer {
+            store: host.store,
+            authenticator: host.authenticator,
+            setup: setup.clone(),
+            memory: MemoryShares::new(MemoryPool::new(settings.transfer_bytes)),
+            threads: ComputeQueue::new(2 * runtime::task::cores()),
+        });
+        Box::pin(serve_http(
+            ListenerSetup { protocol: settings.name, listener, limits, tls, authorizer, shutdown },
+            service,
+        ))
+    }
+}
