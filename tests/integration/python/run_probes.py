@@ -67,10 +67,10 @@ class ProbeRunner:
         for _ in range(megabytes * 1_000_000 // LARGE_BYTES):
             patiently(lambda: self.write(LARGE_BYTES))
 
-    def start(self, size):
+    def start(self, size, pause_s=0.1):
         """Writes items of this size until `stop`."""
         def write_on():
-            while not self.stopping.wait(0.1):
+            while not self.stopping.wait(pause_s):
                 began = time.monotonic()
                 try:
                     self.write(size)
