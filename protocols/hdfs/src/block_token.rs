@@ -24,7 +24,8 @@ pub(crate) fn sign(grant: &BlockGrant, key: Option<[u8; 32]>) -> Token {
     }
 }
 
-/// Returns the grant of a token for the blocks of `pool`. Without a key, any signature is accepted.
+/// Checks a block token, and returns what it permits. Returns `None` if it is forged, expired, or for another `pool`.
+/// Skips the check of the signature if there is no `key`.
 pub(crate) fn check(token: &Token, pool: &str, key: Option<[u8; 32]>, now_ms: u64) -> Option<BlockGrant> {
     let is_signed = |key: [u8; 32]| {
         hmac::verify(&hmac::Key::new(hmac::HMAC_SHA256, &key), &token.identifier, &token.password).is_ok()

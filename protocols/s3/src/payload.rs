@@ -2,7 +2,7 @@
 
 pub(crate) mod chunked;
 
-use api::ObjectChecksum;
+use api::{NewPart, ObjectChecksum, UploadId};
 use bytes::Bytes;
 use chunked::ChunkedDecoder;
 use md5::{Digest, Md5};
@@ -57,6 +57,13 @@ pub(crate) struct Received {
     /// The MD5 hash, in hexadecimal digits.
     pub(crate) etag: String,
     pub(crate) checksum: ObjectChecksum,
+}
+
+impl Received {
+    /// Returns these bytes as a part of a multipart upload. It replaces an earlier part with the same number.
+    pub(crate) fn into_part(self, upload: UploadId, number: u32) -> NewPart {
+        NewPart { upload, number, etag: self.etag, checksum: Some(self.checksum), replaces: true }
+    }
 }
 
 impl Payload {

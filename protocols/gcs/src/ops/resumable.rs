@@ -34,7 +34,8 @@ const MAX_CHUNKS: usize = 10_000;
 /// Memory of the description of a part, in bytes.
 const PART_BYTES: usize = 250;
 
-/// Size of the earlier chunks up to which the last request reads them again for an MD5 hash that the client has not named.
+/// Maximum number of stored bytes that the last request of an upload reads again to compute the MD5 hash.
+/// The limit does not apply if the client has sent a hash to compare.
 const MAX_HASHED_BYTES: u64 = 256 << 20;
 
 /// The header `Content-Range` of a chunk, as far as the client knows its numbers.

@@ -1,4 +1,4 @@
-//! Answers the operations that move no bytes of files. Each calls a method of `ClientProtocol`.
+//! Answers WebHDFS's operations on names and attributes. Each calls a method of `ClientProtocol`.
 
 #![allow(clippy::unused_async, reason = "all operations have the same form")]
 

@@ -175,15 +175,7 @@ pub(super) async fn part(call: &mut Call) -> Outcome<Response> {
     check_size(range.end - range.start)?;
     let (writer, received) =
         rewrite(call, source.content.clone(), range, required.unwrap_or(Algorithm::Crc64)).await?;
-    let part = writer
-        .put_part(api::NewPart {
-            upload,
-            number,
-            etag: received.etag,
-            checksum: Some(received.checksum),
-            replaces: true,
-        })
-        .await?;
+    let part = writer.put_part(received.into_part(upload, number)).await?;
     let mut xml = Xml::new("CopyPartResult");
     xml.add("LastModified", text::xml_time(part.modified_us)).add("ETag", text::quoted(&part.etag));
     Ok(name_source(

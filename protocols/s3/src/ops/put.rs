@@ -62,15 +62,7 @@ pub(super) async fn part(call: &mut Call) -> Outcome<Response> {
     let received = call.receive(payload, Vec::new(), &mut *writer).await?;
     let header = checksum::header_name(&received.checksum.algorithm);
     let value = chosen.or(required).map(|_| text::base64(&received.checksum.value));
-    let part = writer
-        .put_part(api::NewPart {
-            upload,
-            number,
-            etag: received.etag,
-            checksum: Some(received.checksum),
-            replaces: true,
-        })
-        .await?;
+    let part = writer.put_part(received.into_part(upload, number)).await?;
     Ok(call.confirm_encryption(
         Response::ok().header("etag", text::quoted(&part.etag)).header_if(&header, value),
     ))
