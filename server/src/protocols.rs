@@ -17,7 +17,7 @@ pub static CLIENT_PROTOCOLS: &[&ProtocolSpec] = &[
     &kafka::PROTOCOL,
     &postgresql::PROTOCOL,
     &s3::PROTOCOL,
-    &gcs::PROTOCOL,
+    &gcs::protocol::<s3::S3Service>(),
     &hdfs::PROTOCOL,
     &hdfs::WEB_PROTOCOL,
 ];

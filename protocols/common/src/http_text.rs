@@ -51,6 +51,17 @@ pub fn http_time(time_us: u64) -> String {
     timestamp(time_us).strftime("%a, %d %b %Y %H:%M:%S GMT").to_string()
 }
 
+/// Reads the time of an HTTP header, as seconds since 1970.
+pub fn parse_http_time(text: &str) -> Option<i64> {
+    Some(
+        jiff::fmt::rfc2822::DateTimeParser::new()
+            .relaxed_weekday(true)
+            .parse_timestamp(text)
+            .ok()?
+            .as_second(),
+    )
+}
+
 /// Formats microseconds since 1970 as ISO 8601, with the digits of milliseconds or of microseconds.
 pub fn iso_time(time_us: u64) -> String {
     let digits = if time_us.is_multiple_of(1_000) { 3 } else { 6 };

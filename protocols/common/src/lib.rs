@@ -58,6 +58,7 @@ mod settings_section;
 mod shutdown;
 mod tls_accept;
 mod tls_policy;
+mod xml_api;
 
 pub use crate::tls_policy::{TlsPolicy, TlsUpgrade};
 pub use authenticator::{Authenticator, ClientOrigin, LoginRefused, SignatureRefused};
@@ -83,3 +84,4 @@ pub use revocation::wait_for_revoked;
 pub use serve::{ListenerSetup, serve, serve_http, serve_with_tls_upgrade};
 pub use settings_section::{SettingsSection, any_value, within};
 pub use shutdown::{Shutdown, ShutdownTrigger, shutdown};
+pub use xml_api::{XmlApi, XmlAssignment};

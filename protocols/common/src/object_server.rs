@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use api::Store;
+use api::{Principal, Store};
 use core_types::{Error, MemoryPool, MemoryShares};
 use runtime::{compute::ComputeQueue, net::Listener};
 
 use crate::{
-    authenticator::Authenticator,
-    http_server::{BoxFuture, HttpService},
+    authenticator::{Authenticator, LoginRefused},
+    http_server::{BoxFuture, HttpClient, HttpService},
     limits::ConnectionLimits,
     protocol::{ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup},
     serve::{ListenerSetup, serve_http},
@@ -18,6 +18,8 @@ use crate::{
 
 /// Holds the store, the memory and the threads that all requests of a listener use.
 pub struct ObjectServer {
+    /// Name of the protocol in metrics and in the audit log.
+    pub protocol: &'static str,
     /// The replicated store.
     pub store: Store,
     /// Checks the credentials of clients.
@@ -46,6 +48,18 @@ impl ObjectServer {
         section.read("connections", &mut settings.connections.max_connections, within(1, 1_000_000))?;
         Ok(Box::new(settings))
     }
+
+    /// Checks the value of a header `Authorization`. If clients need not log in, it may have any value.
+    ///
+    /// # Errors
+    /// If the credentials are malformed or wrong.
+    pub async fn log_in(&self, client: &HttpClient, header: &str) -> Result<Principal, LoginRefused> {
+        if !self.authenticator.is_required() {
+            client.confirm_login(&Principal::Anonymous);
+            return Ok(Principal::Anonymous);
+        }
+        client.log_in_with_header(&self.setup.clock, &self.authenticator, self.protocol, header).await
+    }
 }
 
 struct Settings {
@@ -73,6 +87,7 @@ impl ProtocolServer for Configured {
         let limits = ConnectionLimits { quota: setup.quota.clone(), ..settings.connections.clone() };
         let (tls, authorizer) = (setup.tls.clone(), host.store.authorizer.clone());
         let service = (settings.service)(ObjectServer {
+            protocol: settings.name,
             store: host.store,
             authenticator: host.authenticator,
             setup: setup.clone(),

@@ -2,6 +2,7 @@
 
 use api::{NumberCondition, ObjectError, ObjectVersion, WriteConditions};
 use http::StatusCode;
+use protocol_common::http_text;
 
 use crate::{
     failure::{Failure, Outcome, not_implemented},
@@ -104,14 +105,32 @@ pub(crate) fn check_read(
     if lists("if-none-match") == Some(true)
         || numbers.iter().any(|(condition, number)| condition.differs == Some(*number))
     {
-        return Err(Failure::new(StatusCode::NOT_MODIFIED, "notModified", "Not Modified"));
+        return Err(not_modified());
     }
     Ok(())
 }
 
-/// Works like [`check_read`], for an object.
+/// Works like [`check_read`], for an object. A condition on its time counts only without one on its ETag.
 pub(crate) fn check_object_read(request: &Request, version: &ObjectVersion) -> Outcome<()> {
     let WriteConditions { generation, metageneration, .. } = of_object(request)?;
     let numbers = [(generation, version.generation), (metageneration, version.metageneration())];
-    check_read(request, &numbers, &[&resource::etag(version), &version.description.etag])
+    let is_modified = |header, stronger| {
+        let time_s = request.header(header).filter(|_| request.header(stronger).is_none());
+        time_s
+            .and_then(http_text::parse_http_time)
+            .map(|time_s| (version.modified_us / 1_000_000) as i64 > time_s)
+    };
+    if is_modified("if-unmodified-since", "if-match") == Some(true) {
+        return Err(ObjectError::ConditionFailed.into());
+    }
+    check_read(request, &numbers, &[&resource::etag(version), &version.description.etag])?;
+    if is_modified("if-modified-since", "if-none-match") == Some(false) {
+        Err(not_modified())
+    } else {
+        Ok(())
+    }
+}
+
+fn not_modified() -> Failure {
+    Failure::new(StatusCode::NOT_MODIFIED, "notModified", "Not Modified")
 }

@@ -6,6 +6,8 @@ use http::StatusCode;
 use protocol_common::UploadFault;
 use serde_json::{Value, json};
 
+const NO_BUCKET: &str = "The specified bucket does not exist.";
+
 #[derive(Clone, Debug)]
 pub(crate) struct Failure {
     pub(crate) status: StatusCode,
@@ -23,6 +25,31 @@ impl Failure {
     pub(crate) fn json(&self) -> Value {
         let Failure { status, reason, message } = self;
         json!({ "error": { "code": status.as_u16(), "message": message, "errors": [{ "message": message, "domain": "global", "reason": reason }] } })
+    }
+
+    /// Returns the error as the XML API describes it.
+    pub(crate) fn xml(&self) -> String {
+        let code = match self.status.as_u16() {
+            400 if self.reason == "notImplemented" => "NotImplemented",
+            400 => "InvalidArgument",
+            401 => "AuthenticationRequired",
+            403 => "AccessDenied",
+            404 if self.message == NO_BUCKET => "NoSuchBucket",
+            404 => "NoSuchKey",
+            412 => "PreconditionFailed",
+            429 => "SlowDown",
+            503 => "ServiceUnavailable",
+            _ => "InternalError",
+        };
+        let message = self
+            .message
+            .replace('&', "&amp;")
+            .replace('<', "&lt;")
+            .replace('>', "&gt;")
+            .replace(char::is_control, " ");
+        format!(
+            "<?xml version='1.0' encoding='UTF-8'?><Error><Code>{code}</Code><Message>{message}</Message></Error>"
+        )
     }
 }
 
@@ -79,7 +106,7 @@ impl From<ObjectError> for Failure {
     fn from(error: ObjectError) -> Failure {
         let conflict = |message| Failure::new(StatusCode::CONFLICT, "conflict", message);
         match error {
-            ObjectError::NoBucket => not_found("The specified bucket does not exist."),
+            ObjectError::NoBucket => not_found(NO_BUCKET),
             ObjectError::NoObject | ObjectError::NoVersion => not_found("No such object."),
             ObjectError::NoUpload => not_found("No such upload. It may have ended, or have expired."),
             ObjectError::BucketExists => conflict("A bucket with this name exists already."),

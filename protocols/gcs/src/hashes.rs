@@ -84,6 +84,11 @@ impl Hashes {
         Hashes { crc: crc_in(description.checksum.as_ref()), md5 }
     }
 
+    /// Takes each missing hash from `others`.
+    pub(crate) fn or(self, others: Hashes) -> Hashes {
+        Hashes { crc: self.crc.or(others.crc), md5: self.md5.or(others.md5) }
+    }
+
     /// Fails unless these hashes have the values that `expected` has.
     pub(crate) fn check(&self, expected: &Hashes) -> Outcome<()> {
         let (provided, calculated) = (expected.texts(), self.texts());

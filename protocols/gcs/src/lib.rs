@@ -2,6 +2,8 @@
 //!
 //! `service` decodes a `request`, checks its login, and passes it to a module of `ops`. That module checks the grants, and
 //! gets a `call::Call`. `resource` translates between objects and their JSON. Source: Google's "Cloud Storage JSON API".
+//!
+//! The code of S3 serves most of the XML API. `xml` translates the rest into requests of the JSON API.
 
 mod body;
 mod call;
@@ -21,8 +23,9 @@ mod resource;
 mod routing;
 mod service;
 mod session;
+mod xml;
 
-pub use protocol::PROTOCOL;
+pub use protocol::protocol;
 
 /// Name of the protocol in settings, metrics and the audit log.
 const NAME: &str = "gcs";

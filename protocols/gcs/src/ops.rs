@@ -9,7 +9,7 @@ mod objects;
 mod resumable;
 mod upload;
 
-use protocol_common::HttpResponse;
+use protocol_common::{HttpResponse, ResponseHead};
 
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) use self::{batch::decode_call, resumable::ContentRange};
@@ -27,7 +27,12 @@ pub(crate) async fn execute(call: &mut Call, route: Route) -> Outcome<HttpRespon
             return client.create_large_response(batch::execute(call, execute_in_batch)).await;
         }
         Operation::Upload if call.request.parameter("uploadType") == Some("resumable") => {
-            return resumable::begin(call, bucket).await;
+            let fields = call.json().await?;
+            return resumable::begin(call, bucket, &fields).await;
+        }
+        Operation::BeginXmlUpload => {
+            let fields = crate::xml::fields(&call.request, &route.name.key);
+            return Ok(resumable::begin(call, bucket, &fields).await?.with_status(http::StatusCode::CREATED));
         }
         Operation::ContinueUpload => return resumable::resume(call).await,
         Operation::Upload => upload::upload(call, bucket).await,

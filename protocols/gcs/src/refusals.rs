@@ -58,12 +58,6 @@ pub(crate) fn of_name(name: &str) -> Option<Failure> {
     MISSING.iter().find(|(_, names)| names.contains(&name)).map(|(feature, _)| not_implemented(feature))
 }
 
-pub(crate) fn xml_api() -> Failure {
-    not_implemented(
-        "the XML API on this port, except for downloads. Clients with HMAC keys use the listener `s3`",
-    )
-}
-
 /// Checks the parameters and the headers of a request.
 pub(crate) fn check_request(request: &Request) -> Outcome<()> {
     for (name, value) in request.parameters() {
@@ -75,8 +69,8 @@ pub(crate) fn check_request(request: &Request) -> Outcome<()> {
             return Err(refusal);
         }
     }
-    if request.header("if-unmodified-since").is_some() {
-        return Err(not_implemented("the header If-Unmodified-Since; use generations"));
+    if request.header("if-unmodified-since").is_some() && !request.method.is_safe() {
+        return Err(not_implemented("the header If-Unmodified-Since in a change; use generations"));
     }
     let has_key = request
         .headers

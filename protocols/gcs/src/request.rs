@@ -4,7 +4,10 @@ use api::ObjectName;
 use http::{HeaderMap, Method};
 use protocol_common::http_text;
 
-use crate::failure::{Outcome, invalid};
+use crate::{
+    failure::{Outcome, invalid},
+    routing,
+};
 
 /// Maximum length of the name of an object, in bytes.
 const MAX_KEY_BYTES: usize = 1024;
@@ -17,7 +20,7 @@ pub(crate) struct Request {
     pub(crate) headers: HeaderMap,
     /// Scheme and host, as the client has named them.
     pub(crate) origin: String,
-    parameters: Vec<(String, String)>,
+    pub(crate) parameters: Vec<(String, String)>,
 }
 
 impl Request {
@@ -33,8 +36,10 @@ impl Request {
         let (segments, parameters) = segments
             .zip(http_text::parameters(query))
             .ok_or_else(|| invalid("The URL is not valid UTF-8."))?;
-        // Java's HTTP client cannot send PATCH.
-        let other = headers.get("x-http-method-override").filter(|_| method == Method::POST);
+        // Java's HTTP client cannot send PATCH. A signature of the XML API would not cover the other method.
+        let other = headers
+            .get("x-http-method-override")
+            .filter(|_| method == Method::POST && routing::is_json_api(path));
         let method = other.and_then(|other| Method::from_bytes(other.as_bytes()).ok()).unwrap_or(method);
         Ok(Request { method, segments, headers, origin, parameters })
     }

@@ -36,6 +36,7 @@ operations! {
     Move "objects.move",
     Upload "objects.insert",
     ContinueUpload "objects.resume",
+    BeginXmlUpload "objects.beginXmlUpload",
     Batch "batch",
 }
 
@@ -46,6 +47,21 @@ pub(crate) struct Route {
     pub(crate) name: ObjectName,
     /// The destination of a copy or a move.
     pub(crate) target: ObjectName,
+}
+
+/// Returns whether a path belongs to the JSON API or to the gRPC API. Any other path begins with a bucket of the XML API.
+pub(crate) fn is_json_api(path: &str) -> bool {
+    let starts = [
+        "/storage/v1",
+        "/download/storage/v1",
+        "/upload/storage/v1",
+        "/resumable/upload/storage/v1",
+        "/batch/storage/v1",
+        "/b",
+    ];
+    let has_start =
+        |start| path.strip_prefix(start).is_some_and(|rest: &str| rest.is_empty() || rest.starts_with('/'));
+    starts.into_iter().any(has_start) || path == "/batch" || path.starts_with("/google.storage.")
 }
 
 pub(crate) fn route(request: &Request) -> Outcome<Route> {
@@ -70,10 +86,7 @@ pub(crate) fn route(request: &Request) -> Outcome<Route> {
         [service, ..] if service.starts_with("google.storage.") => {
             return Err(not_implemented("Google's gRPC API"));
         }
-        [bucket, key @ ..] if matches!(method, "GET" | "HEAD") && !key.concat().is_empty() => {
-            return at(Download, bucket, &key.join("/"));
-        }
-        _ => return Err(refusals::xml_api()),
+        _ => return Err(not_found("Not Found")),
     };
     match (method, rest.strip_suffix(&[""]).unwrap_or(rest)) {
         ("GET", ["b"]) => at(ListBuckets, "", ""),

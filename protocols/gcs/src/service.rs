@@ -6,9 +6,8 @@ use api::{OBJECTS_GROUP, Principal};
 use http::{Method, StatusCode, Version};
 use metrics::Counter;
 use protocol_common::{
-    BoxFuture, ClientOrigin, HttpClient, HttpCredentials, HttpRequest, HttpResponse, HttpService,
-    LoginRefused, ObjectServer, ResponseBody, ResponseHead, UploadBody, http_text, request_counter,
-    request_host,
+    BoxFuture, HttpClient, HttpRequest, HttpResponse, HttpService, ObjectServer, ResponseBody, ResponseHead,
+    UploadBody, XmlApi, XmlAssignment, http_text, request_counter, request_host,
 };
 
 use crate::{
@@ -18,19 +17,22 @@ use crate::{
     failure::{Failure, Outcome, not_implemented, unavailable},
     ops, refusals,
     request::Request,
-    routing::{self, Operation},
+    routing::{self, Operation, Route},
+    xml,
 };
 
 pub(crate) struct GcsService {
     server: Arc<ObjectServer>,
     /// Counter of each [`Operation`]. A batch counts once.
     counters: Arc<[Counter]>,
+    xml_api: Box<dyn XmlApi>,
 }
 
 impl GcsService {
-    pub(crate) fn new(server: ObjectServer) -> GcsService {
+    pub(crate) fn new<Xml: XmlApi>(server: ObjectServer) -> GcsService {
         let counters = routing::NAMES.iter().map(|name| request_counter(NAME, name)).collect();
-        GcsService { server: Arc::new(server), counters }
+        let server = Arc::new(server);
+        GcsService { xml_api: Box::new(Xml::new(server.clone())), server, counters }
     }
 }
 
@@ -40,33 +42,34 @@ impl HttpService for GcsService {
     }
 
     fn call(&self, client: Arc<HttpClient>, request: HttpRequest) -> BoxFuture<HttpResponse> {
+        let is_xml = !routing::is_json_api(request.uri().path());
+        let assignment =
+            if is_xml { self.xml_api.assign(&client, &request) } else { XmlAssignment::JsonApi(None) };
+        let signer = match assignment {
+            XmlAssignment::XmlApi => return self.xml_api.call(client, request),
+            XmlAssignment::JsonApi(signer) => Ok(signer),
+            XmlAssignment::Refused(response) => Err(response),
+        };
         let (server, counters) = (self.server.clone(), self.counters.clone());
         Box::pin(async move {
             runtime::panics::inject("gcs decoder");
-            let origin = format!(
-                "http{}://{}",
-                if client.is_encrypted { "s" } else { "" },
-                request_host(&request).unwrap_or_default()
-            );
+            let scheme = if client.is_encrypted { "https" } else { "http" };
+            let origin = format!("{scheme}://{}", request_host(&request).unwrap_or_default());
             let (head, body) = request.into_parts();
-            let (is_head, is_http1, mut body) = (
-                head.method == Method::HEAD,
-                head.version < Version::HTTP_2,
-                UploadBody::new(body, &head.headers),
-            );
+            let (is_head, is_http1) = (head.method == Method::HEAD, head.version < Version::HTTP_2);
+            let mut body = UploadBody::new(body, &head.headers);
             let target = head.uri.path_and_query().map_or("/", |it| it.as_str());
             let outcome = async {
-                respond(
-                    &server,
-                    &counters,
-                    client,
-                    Request::decode(head.method, target, head.headers, origin)?,
-                    &mut body,
-                )
-                .await
+                let signer = match signer {
+                    Ok(signer) => signer,
+                    Err(refusal) => return Ok(refusal),
+                };
+                let mut request = Request::decode(head.method, target, head.headers, origin)?;
+                let route = if is_xml { xml::translate(&mut request) } else { routing::route(&request) }?;
+                counters[route.operation as usize].increment(1);
+                respond(&server, client, (request, route), signer, &mut body).await
             };
-            let mut response =
-                outcome.await.unwrap_or_else(|failure| Reply::of_failure(failure).into_response());
+            let mut response = outcome.await.unwrap_or_else(|failure| failure_response(failure, is_xml));
             if is_head {
                 *response.body_mut() = ResponseBody::empty();
             }
@@ -80,25 +83,40 @@ impl HttpService for GcsService {
     }
 }
 
+fn failure_response(failure: Failure, is_xml: bool) -> HttpResponse {
+    if is_xml && failure.status != StatusCode::NOT_MODIFIED {
+        Reply(failure.status, failure.xml()).into_response().with_header("content-type", "application/xml")
+    } else {
+        Reply::of_failure(failure).into_response()
+    }
+}
+
+/// Executes a request. `signer` is the user who has signed it.
 async fn respond(
     server: &Arc<ObjectServer>,
-    counters: &[Counter],
     client: Arc<HttpClient>,
-    request: Request,
+    (request, route): (Request, Route),
+    signer: Option<Principal>,
     body: &mut UploadBody,
 ) -> Outcome<HttpResponse> {
-    let route = routing::route(&request)?;
-    counters[route.operation as usize].increment(1);
     if server.store.is_cut_off_from(OBJECTS_GROUP) {
         return Err(unavailable("This node cannot reach the majority of its cluster: use another node."));
     }
-    // The id of an upload names its user.
-    let principal = match route.operation {
-        Operation::ContinueUpload => Principal::Anonymous,
-        _ => log_in(server, &client, &request).await?,
+    let principal = match (signer, route.operation) {
+        (Some(signer), _) => signer,
+        // The id of an upload names its user.
+        (None, Operation::ContinueUpload) => Principal::Anonymous,
+        (None, _) => {
+            let header = request.header("authorization").unwrap_or_default();
+            let message = "Invalid Credentials. Send a token from `holdfast user token` as the access token.";
+            let refused = |_| Failure::new(StatusCode::UNAUTHORIZED, "authError", message);
+            server.log_in(&client, header).await.map_err(refused)?
+        }
     };
     refusals::check_request(&request)?;
     let is_gzip = match request.header("content-encoding") {
+        // In the XML API, the header describes the object.
+        _ if route.operation == Operation::BeginXmlUpload => false,
         None | Some("identity") => false,
         Some("gzip") => true,
         Some(_) => return Err(not_implemented("other codings of a request than gzip")),
@@ -109,23 +127,4 @@ async fn respond(
     let response = ops::execute(&mut call, route).await;
     *body = call.body.network;
     response
-}
-
-/// Checks the header `Authorization`. If clients need not log in, it may have any value.
-async fn log_in(server: &ObjectServer, client: &HttpClient, request: &Request) -> Outcome<Principal> {
-    if !server.authenticator.is_required() {
-        client.confirm_login(&Principal::Anonymous);
-        return Ok(Principal::Anonymous);
-    }
-    let (header, origin) = (
-        request.header("authorization").unwrap_or_default(),
-        ClientOrigin { protocol: NAME, address: client.peer.ip() },
-    );
-    let log_in = async {
-        HttpCredentials::parse(header).ok_or(LoginRefused)?.log_in(&server.authenticator, origin).await
-    };
-    client.log_in_once(&server.setup.clock, header, log_in).await.map_err(|_| {
-        let message = "Invalid Credentials. Send a token from `holdfast user token` as the access token. Signed requests use the listener `s3`.";
-        Failure::new(StatusCode::UNAUTHORIZED, "authError", message)
-    })
 }

@@ -13,8 +13,8 @@ use api::{CallId, Principal};
 use credentials::DelegationToken;
 use http::{StatusCode, Version};
 use protocol_common::{
-    BoxFuture, ClientOrigin, HttpClient, HttpCredentials, HttpRequest, HttpResponse, HttpService,
-    LoginRefused, ResponseHead, UploadBody,
+    BoxFuture, ClientOrigin, HttpClient, HttpRequest, HttpResponse, HttpService, LoginRefused, ResponseHead,
+    UploadBody,
 };
 
 use self::request::Request;
@@ -145,10 +145,7 @@ async fn log_in(
                 .map_err(|_| login::invalid_token())?)
         }
         (None, Some(text)) => {
-            let log_in = async {
-                HttpCredentials::parse(text).ok_or(LoginRefused)?.log_in(authenticator, origin).await
-            };
-            client.log_in_once(&server.setup.clock, text, log_in).await
+            client.log_in_with_header(&server.setup.clock, authenticator, origin.protocol, text).await
         }
         (None, None) => Err(LoginRefused),
     };

@@ -2,21 +2,19 @@
 
 use std::{sync::Arc, time::Duration};
 
-use api::{ContentWriter, ObjectClient, ObjectName, Permission, Principal, ResourceName};
+use api::{ContentWriter, ObjectClient, ObjectName, ObjectVersion, Permission, Principal, ResourceName};
 use bytes::Bytes;
 use core_types::MemoryReservation;
-use protocol_common::{
-    ClientOrigin, HttpClient, ObjectServer, RequestBody, SignatureRefused, UploadBody, transfer_memory,
-};
+use protocol_common::{HttpClient, ObjectServer, RequestBody, UploadBody, transfer_memory};
 
 use crate::{
-    NAME,
     error::{Code, Outcome},
+    google,
     payload::{Payload, Received},
     policy::{self, Policy, PublicAction},
     request::Request,
     response::Response,
-    signature::{self, Signature, v4::Signer},
+    signature::{Signature, v4::Signer},
     xml::Element,
 };
 
@@ -28,6 +26,11 @@ const MEMORY_LIMIT: Duration = Duration::from_secs(2);
 const DOCUMENT_MEMORY: (usize, usize) = (40, 24 << 20);
 /// User name under which anonymous clients share memory and threads if logins are required. No real user can have it.
 const ANONYMOUS: &str = ":anonymous";
+
+/// Returns the time in seconds since 1970.
+pub(crate) fn now_s(server: &ObjectServer) -> i64 {
+    (server.setup.clock.wall_micros() / 1_000_000) as i64
+}
 
 /// One request in progress.
 pub(crate) struct Call {
@@ -63,26 +66,29 @@ impl Call {
 
     /// Checks a signature. If clients need not log in, any signature is accepted.
     pub(crate) fn log_in(&mut self, signature: Option<Signature>) -> Outcome<()> {
-        let (authenticator, client) = (&self.server.authenticator, &self.client);
-        if authenticator.is_required() {
-            let Some(signature) = signature else { return Ok(()) };
-            let origin = ClientOrigin { protocol: NAME, address: client.peer.ip() };
-            let is_known = |role| client.has_logged_in_as(role);
-            let login = authenticator
-                .log_in_with_signature(origin, &signature.key, is_known, |secret| signature.check(secret));
-            (self.principal, self.signer) = login.map_err(|refusal| match refusal {
-                SignatureRefused::UnknownKey => Code::InvalidAccessKeyId
-                    .with("The AWS Access Key Id you provided does not exist in our records."),
-                SignatureRefused::WrongSignature => signature::mismatch(),
-            })?;
-            self.objects = self.server.store.object_client(self.principal.user_name())?;
+        match signature {
+            _ if !self.server.authenticator.is_required() => self.client.confirm_login(&self.principal),
+            None => {}
+            Some(signature) => {
+                (self.principal, self.signer) = signature.log_in(&self.server, &self.client)?;
+                self.objects = self.server.store.object_client(self.principal.user_name())?;
+            }
         }
-        client.confirm_login(&self.principal);
+        Ok(())
+    }
+
+    /// Checks the token or the password in the header `Authorization`. Only Google's dialect has these.
+    pub(crate) async fn log_in_with_header(&mut self, header: String) -> Outcome<()> {
+        let refused = |_| {
+            Code::AuthenticationRequired.with("Send a token from `holdfast user token` as the access token.")
+        };
+        self.principal = self.server.log_in(&self.client, &header).await.map_err(refused)?;
+        self.objects = self.server.store.object_client(self.principal.user_name())?;
         Ok(())
     }
 
     pub(crate) fn now_s(&self) -> i64 {
-        (self.server.setup.clock.wall_micros() / 1_000_000) as i64
+        now_s(&self.server)
     }
 
     /// Returns the name under which the client gets memory and threads.
@@ -151,6 +157,12 @@ impl Call {
     /// Adds the header that says that an object is encrypted, if this node encrypts its files.
     pub(crate) fn confirm_encryption(&self, response: Response) -> Response {
         response.header_if("x-amz-server-side-encryption", self.server.setup.is_encrypted.then_some("AES256"))
+    }
+
+    /// Adds the headers that describe a version that the request has written.
+    pub(crate) fn confirm_write(&self, response: Response, version: &ObjectVersion) -> Response {
+        let response = self.confirm_encryption(response.new_version(version));
+        if self.request.is_for_google { google::add_version(response, version) } else { response }
     }
 
     /// Reserves memory, and waits up to two seconds for it.

@@ -8,6 +8,7 @@ use protocol_common::http_text;
 
 use crate::{
     error::{Code, Outcome, not_implemented, precondition_failed},
+    google,
     request::Request,
     text,
 };
@@ -27,7 +28,8 @@ pub(crate) fn of_write(request: &Request) -> Outcome<WriteConditions> {
     Ok(WriteConditions {
         etag: request.header("if-match").map(|etag| text::unquoted(etag).to_owned()),
         is_absent,
-        ..WriteConditions::default()
+        generation: google::condition(request, "generation")?,
+        metageneration: google::condition(request, "metageneration")?,
     })
 }
 

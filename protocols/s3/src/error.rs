@@ -34,6 +34,7 @@ codes! {
         MalformedPOSTRequest MalformedPolicy MalformedTrailerError MalformedXML MaxMessageLengthExceeded
         MaxPostPreDataLengthExceededError MetadataTooLarge MissingRequestBodyError
         RequestTimeout TooManyBuckets XAmzContentSHA256Mismatch;
+    401 => AuthenticationRequired;
     403 => AccessDenied AccessForbidden InvalidAccessKeyId RequestTimeTooSkewed SignatureDoesNotMatch;
     404 => NoSuchBucket NoSuchBucketPolicy NoSuchCORSConfiguration NoSuchKey
         NoSuchLifecycleConfiguration NoSuchObjectLockConfiguration NoSuchPublicAccessBlockConfiguration NoSuchTagSet

@@ -15,7 +15,15 @@ pub(crate) const MAX_FIELDS_BYTES: usize = 20 << 10;
 /// Maximum length of a boundary (RFC 2046).
 const MAX_BOUNDARY_BYTES: usize = 70;
 /// Fields that a policy need not name.
-const FREE_FIELDS: [&str; 5] = ["awsaccesskeyid", "bucket", "policy", "signature", "x-amz-signature"];
+const FREE_FIELDS: [&str; 7] = [
+    "awsaccesskeyid",
+    "bucket",
+    "googleaccessid",
+    "policy",
+    "signature",
+    "x-amz-signature",
+    "x-goog-signature",
+];
 
 /// The fields of a form before its file.
 #[derive(Debug, Default, PartialEq, Eq)]

@@ -6,7 +6,7 @@ use runtime::fuzz_inputs::FuzzTarget;
 use crate::{
     checksum, conditions, cors, description,
     form::{FileDecoder, Form},
-    lifecycle, object_lock,
+    google, lifecycle, object_lock,
     payload::Payload,
     policy::{Policy, PublicAction},
     protections,
@@ -41,6 +41,10 @@ fn requests() -> Vec<Vec<u8>> {
             "GET /b/k?X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential={credential}&X-Amz-Date=20130524T000000Z&\
              X-Amz-Expires=9&X-Amz-SignedHeaders=host&X-Amz-Signature=0&x-amz-tagging=a%3Db\nrange:bytes=1-2\n\n"
         ),
+        "PUT /b/k?X-Goog-Algorithm=GOOG4-HMAC-SHA256&X-Goog-Credential=id/20130524/r/storage/goog4_request&\
+         X-Goog-Date=20130524T000000Z&X-Goog-Expires=9&X-Goog-SignedHeaders=host&X-Goog-Signature=0&x-goog-meta-a=b&\
+         x-goog-hash=crc32c%3DAAAAAA%3D%3D&x-goog-content-length-range=0,1&x-goog-if-generation-match=0\ncontent-length:0\n\n"
+            .to_owned(),
         "PUT /b/k?AWSAccessKeyId=id&Expires=1369353600&Signature=0&acl\nif-none-match:*\ncontent-encoding:gzip\n\n".to_owned(),
         "PUT /b/k\nauthorization:AWS id:0\ndate:Fri, 24 May 2013 00:00:00 GMT\ncontent-md5:DMF1ucDxtqgxw5niaXcmYQ==\n\na".to_owned(),
     ];
@@ -58,11 +62,13 @@ fn request(bytes: &[u8]) -> bool {
     for mut line in lines.take(100).map(|line| line.splitn(2, |byte| *byte == b':')) {
         head = head.header(line.next().unwrap_or_default(), line.next().unwrap_or_default());
     }
-    let Some(request) = head.body(()).ok().and_then(|head| Request::decode(head, &[]).ok()) else {
+    let Some(mut request) = head.body(()).ok().and_then(|head| Request::decode(head, &[], true).ok()) else {
         return false;
     };
     let signature = Signature::of_request(&request, NOW_S);
     assert!(!matches!(&signature, Ok(Some(it)) if it.check(SECRET).is_some()), "a signature was forged");
+    let operation = google::translate(&mut request).and_then(|()| routing::route(&request));
+    let is_valid = operation.and_then(|operation| google::prepare(&mut request, operation)).is_ok();
     let version = api::ObjectVersion::new(
         api::VersionId::NULL,
         0,
@@ -86,7 +92,7 @@ fn request(bytes: &[u8]) -> bool {
     };
     let whole = decode(usize::MAX);
     assert_eq!(whole, decode(3), "the data depends on how the body arrives");
-    routing::route(&request).is_ok() && signature.is_ok() && whole.is_some()
+    is_valid && signature.is_ok() && whole.is_some()
 }
 
 fn forms() -> Vec<Vec<u8>> {
@@ -111,8 +117,9 @@ fn form(bytes: &[u8]) -> bool {
     let Ok(Some((mut form, at))) = Form::parse(bytes, DELIMITER) else { return false };
     let mut decoder = FileDecoder::new(DELIMITER.to_vec());
     bytes[at..].chunks(7).for_each(|part| decoder.feed(part, &mut drop));
-    let is_valid =
-        Signature::of_form(|name| form.field(name)).is_ok() && form.check_policy("b", NOW_S).is_ok();
+    let request = Request::decode(http::Request::new(()), &[], true).expect("the request is empty");
+    let is_valid = Signature::of_form(&request, |name| form.field(name)).is_ok()
+        && form.check_policy("b", NOW_S).is_ok();
     // Random bytes hardly ever are the Base64 of JSON, so the file is tried as the policy too.
     form.fields.insert(
         "policy".to_owned(),

@@ -9,6 +9,8 @@
 //!
 //! No step reads the body before the one that needs it. So a client that waits for "100 Continue" sends no bytes in vain.
 //! `payload` decodes and checks bodies. Sources: Amazon's "S3 API Reference", and its pages on Signature Version 4.
+//!
+//! The listener `gcs` uses the same service for Google's XML API. `google` translates that dialect.
 
 mod call;
 mod checksum;
@@ -20,6 +22,7 @@ mod form;
 #[cfg(any(test, feature = "fuzzing"))]
 #[doc(hidden)]
 pub mod fuzzing;
+mod google;
 mod lifecycle;
 mod object_lock;
 mod ops;
@@ -36,6 +39,7 @@ mod text;
 mod xml;
 
 pub use protocol::PROTOCOL;
+pub use service::S3Service;
 
 /// Name of the protocol in settings, metrics and the audit log.
 const NAME: &str = "s3";

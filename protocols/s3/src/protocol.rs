@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use protocol_common::{ObjectServer, ProtocolSpec};
+use protocol_common::{ObjectServer, ProtocolSpec, XmlApi};
 
 use crate::{NAME, service::S3Service};
 
@@ -16,5 +16,7 @@ pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
     has_data_permissions: false,
     has_tls: true,
     example: |address| format!("aws --endpoint-url http://{address} --no-sign-request s3 ls"),
-    configure: |section, _| ObjectServer::configure(section, NAME, |server| Arc::new(S3Service::new(server))),
+    configure: |section, _| {
+        ObjectServer::configure(section, NAME, |server| Arc::new(S3Service::new(Arc::new(server))))
+    },
 };

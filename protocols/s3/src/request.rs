@@ -5,7 +5,7 @@ use http::{HeaderMap, HeaderName, HeaderValue, Method, Uri};
 
 use crate::{
     error::{Code, Outcome, invalid_argument, invalid_bucket_name},
-    text,
+    google, text,
 };
 
 /// Maximum length of a key, in bytes.
@@ -40,6 +40,8 @@ pub(crate) struct Request {
     pub(crate) host: String,
     /// `true` if the host names the bucket, and the path only the key.
     pub(crate) is_virtual_host: bool,
+    /// `true` if the request has arrived at the listener `gcs`, where it may use Google's dialect.
+    pub(crate) is_for_google: bool,
     /// The key is empty for a request about a bucket, and the bucket too for one about the service.
     pub(crate) name: ObjectName,
     pub(crate) parameters: Vec<(String, String)>,
@@ -50,7 +52,11 @@ pub(crate) struct Request {
 }
 
 impl Request {
-    pub(crate) fn decode(head: http::Request<()>, host_names: &[String]) -> Outcome<Request> {
+    pub(crate) fn decode(
+        head: http::Request<()>,
+        host_names: &[String],
+        is_for_google: bool,
+    ) -> Outcome<Request> {
         let host = protocol_common::request_host(&head).unwrap_or_default().to_owned();
         let (head, ()) = head.into_parts();
         let path =
@@ -65,6 +71,7 @@ impl Request {
         }
         let mut request = Request {
             is_virtual_host: in_host.is_some(),
+            is_for_google,
             parameters: text::parameters(head.uri.query().unwrap_or_default())?,
             method: head.method,
             uri: head.uri,
@@ -76,11 +83,16 @@ impl Request {
         for (name, value) in request.parameters.clone() {
             let name = name.to_ascii_lowercase();
             let is_ignored = NO_HEADERS.contains(&name.as_str()) || PLACEHOLDERS.contains(&(&name, &value));
-            if name.starts_with("x-amz-") && !is_ignored {
+            if request.is_extension(&name) && !is_ignored {
                 request.add_header(&name, &value)?;
             }
         }
         Ok(request)
+    }
+
+    /// Returns whether a header is one of Amazon, or one of Google in its dialect. A signature must cover all of these.
+    pub(crate) fn is_extension(&self, name: &str) -> bool {
+        name.starts_with("x-amz-") || (self.is_for_google && name.starts_with(google::PREFIX))
     }
 
     pub(crate) fn add_header(&mut self, name: &str, value: &str) -> Outcome<()> {
@@ -157,7 +169,8 @@ pub(crate) fn checked_key(key: &str) -> Outcome<String> {
 pub(crate) fn example(method: &str, uri: &str, headers: &[(&str, &str)]) -> Request {
     let head =
         headers.iter().fold(http::Request::builder(), |head, (name, value)| head.header(*name, *value));
-    Request::decode(head.method(method).uri(uri).body(()).unwrap(), &["s3.amazonaws.com".to_owned()]).unwrap()
+    Request::decode(head.method(method).uri(uri).body(()).unwrap(), &["s3.amazonaws.com".to_owned()], false)
+        .unwrap()
 }
 
 #[cfg(test)]

@@ -56,7 +56,7 @@ operations! {
     CreateMultipartUpload UploadPart UploadPartCopy ListParts CompleteMultipartUpload AbortMultipartUpload
 }
 
-fn is_in(list: &str, name: &str) -> bool {
+pub(crate) fn is_in(list: &str, name: &str) -> bool {
     list.split(' ').any(|it| it == name)
 }
 

@@ -9,17 +9,17 @@ use api::{OBJECTS_GROUP, ObjectError};
 use http::{Method, Version};
 use metrics::Counter;
 use protocol_common::{
-    BoxFuture, HttpClient, HttpRequest, HttpResponse, HttpService, ObjectServer, is_from_other_website,
-    request_counter,
+    BoxFuture, HttpClient, HttpRequest, HttpResponse, HttpService, ObjectServer, XmlApi, XmlAssignment,
+    is_from_other_website, request_counter,
 };
 use runtime::panics;
 
 use crate::{
     NAME,
-    call::Call,
+    call::{self, Call},
     cors::{self, Allowance},
     error::{Code, Outcome},
-    ops, protections,
+    google, ops, protections,
     request::Request,
     response::Response,
     routing::{self, Operation},
@@ -28,7 +28,8 @@ use crate::{
     xml::Element,
 };
 
-pub(crate) struct S3Service {
+/// Answers the requests of one listener.
+pub struct S3Service {
     server: Arc<ObjectServer>,
     /// Counter of each [`Operation`].
     counters: Arc<[Counter]>,
@@ -36,11 +37,42 @@ pub(crate) struct S3Service {
 }
 
 impl S3Service {
-    pub(crate) fn new(server: ObjectServer) -> S3Service {
-        let first_request = server.setup.entropy.u64();
-        let counters = routing::NAMES.iter().map(|name| request_counter(NAME, name)).collect();
-        S3Service { server: Arc::new(server), counters, next_request: AtomicU64::new(first_request) }
+    fn request_id(&self) -> String {
+        format!("{:016X}", self.next_request.fetch_add(1, Ordering::Relaxed))
     }
+}
+
+impl XmlApi for S3Service {
+    fn new(server: Arc<ObjectServer>) -> S3Service {
+        let first_request = server.setup.entropy.u64();
+        let counters = routing::NAMES.iter().map(|name| request_counter(server.protocol, name)).collect();
+        S3Service { server, counters, next_request: AtomicU64::new(first_request) }
+    }
+
+    fn assign(&self, client: &HttpClient, request: &HttpRequest) -> XmlAssignment {
+        let mut head = http::Request::new(());
+        (*head.method_mut(), *head.uri_mut(), *head.headers_mut()) =
+            (request.method().clone(), request.uri().clone(), request.headers().clone());
+        let Some(request) = decode(&self.server, head).ok().filter(google::needs_json_api) else {
+            return XmlAssignment::XmlApi;
+        };
+        let assignment = Signature::of_request(&request, call::now_s(&self.server)).and_then(|signature| {
+            Ok(match signature {
+                _ if !self.server.authenticator.is_required() => XmlAssignment::JsonApi(None),
+                Some(signature) => XmlAssignment::JsonApi(Some(signature.log_in(&self.server, client)?.0)),
+                None if request.header("authorization").is_some() => XmlAssignment::JsonApi(None),
+                // The policy of the bucket may allow everyone to read.
+                None => XmlAssignment::XmlApi,
+            })
+        });
+        assignment.unwrap_or_else(|failure| {
+            XmlAssignment::Refused(Response::of_failure(failure, &self.request_id()).0)
+        })
+    }
+}
+
+fn decode(server: &ObjectServer, head: http::Request<()>) -> Outcome<Request> {
+    Request::decode(head, &server.setup.host_names, server.protocol != NAME)
 }
 
 impl HttpService for S3Service {
@@ -58,7 +90,7 @@ impl HttpService for S3Service {
 
     fn call(&self, client: Arc<HttpClient>, request: HttpRequest) -> BoxFuture<HttpResponse> {
         let (server, counters) = (self.server.clone(), self.counters.clone());
-        let id = format!("{:016X}", self.next_request.fetch_add(1, Ordering::Relaxed));
+        let id = self.request_id();
         Box::pin(async move {
             let is_head = request.method() == Method::HEAD;
             let mut response = respond(server.clone(), &counters, client, request, &id).await;
@@ -81,7 +113,7 @@ async fn respond(
     panics::inject("s3 decoder");
     let (is_foreign, is_http1) = (is_from_other_website(&request), request.version() < Version::HTTP_2);
     let (head, body) = request.into_parts();
-    let decoded = Request::decode(http::Request::from_parts(head, ()), &server.setup.host_names);
+    let decoded = decode(&server, http::Request::from_parts(head, ()));
     let mut call = match decoded.and_then(|request| Call::new(server, client, request, body)) {
         Ok(call) => call,
         Err(failure) => {
@@ -118,6 +150,10 @@ async fn execute(
     is_foreign: bool,
     allowance: &mut Option<Allowance>,
 ) -> Outcome<Response> {
+    let signature = Signature::of_request(&call.request, call.now_s());
+    if call.request.is_for_google {
+        google::translate(&mut call.request)?;
+    }
     let operation = routing::route(&call.request)?;
     counters[operation as usize].increment(1);
     if call.server.store.is_cut_off_from(OBJECTS_GROUP) {
@@ -135,8 +171,13 @@ async fn execute(
     }
     // A preflight request has the URL of the request that follows, and so its signature does not fit.
     if operation != Operation::Preflight {
-        let signature = Signature::of_request(&call.request, call.now_s())?;
-        call.log_in(signature)?;
+        match (signature?, call.request.header("authorization").map(str::to_owned)) {
+            (None, Some(header)) => call.log_in_with_header(header).await?,
+            (signature, _) => call.log_in(signature)?,
+        }
+    }
+    if call.request.is_for_google {
+        google::prepare(&mut call.request, operation)?;
     }
     protections::check(&call.request, call.server.setup.is_encrypted)?;
     if is_foreign && needs_rule && call.request.header("x-amz-copy-source").is_some() {

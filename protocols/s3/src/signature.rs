@@ -1,15 +1,19 @@
 //! Finds the signature of a request, in a header, in a presigned URL or in a form, and checks it with a secret.
 //!
-//! Version 2 is outdated, but boto3 still uses it by default for presigned URLs and forms.
+//! Version 2 is outdated, but boto3 still uses it by default for presigned URLs and forms. Google has both versions
+//! too, with other names.
 
 mod v2;
 pub(crate) mod v4;
 
+use api::Principal;
+use protocol_common::{ClientOrigin, HttpClient, ObjectServer, SignatureRefused};
 use subtle::ConstantTimeEq;
 use v4::{Scope, Signer};
 
 use crate::{
     error::{Code, Failure, Outcome, invalid_argument},
+    google,
     request::Request,
     text,
 };
@@ -18,6 +22,57 @@ use crate::{
 const MAX_SKEW_S: i64 = 15 * 60;
 /// Longest validity of a presigned URL of version 4, in seconds.
 const MAX_VALIDITY_S: u64 = 7 * 86_400;
+
+/// Holds the names with which the clients of Amazon, or those of Google, send a signature.
+struct Dialect {
+    /// Beginning of the headers, parameters and fields, in lower case.
+    prefix: &'static str,
+    algorithms: &'static [&'static str],
+    /// First word of the header `Authorization` in version 2.
+    scheme_v2: &'static str,
+    /// Parameter with the id of the key in version 2.
+    key_v2: &'static str,
+}
+
+const AMAZON: Dialect =
+    Dialect { prefix: "x-amz-", algorithms: &[v4::ALGORITHM], scheme_v2: "AWS", key_v2: "AWSAccessKeyId" };
+const GOOGLE: Dialect = Dialect {
+    prefix: google::PREFIX,
+    algorithms: &v4::GOOGLE_ALGORITHMS,
+    scheme_v2: "GOOG1",
+    key_v2: "GoogleAccessId",
+};
+
+impl Dialect {
+    fn of(request: &Request) -> &'static Dialect {
+        if request.is_for_google && !is_of_amazon(request) { &GOOGLE } else { &AMAZON }
+    }
+
+    fn algorithm(&self, name: &str) -> Option<&'static str> {
+        self.algorithms.iter().copied().find(|it| *it == name)
+    }
+
+    /// Returns the parameter with the prefix and this name, in any case.
+    fn parameter<'a>(&self, request: &'a Request, name: &str) -> Option<&'a str> {
+        let is_named = |it: &str| {
+            let parts = it.split_at_checked(self.prefix.len());
+            parts.is_some_and(|(start, end)| {
+                start.eq_ignore_ascii_case(self.prefix) && end.eq_ignore_ascii_case(name)
+            })
+        };
+        request.parameters.iter().find(|(it, _)| is_named(it)).map(|(_, value)| value.as_str())
+    }
+
+    fn header<'a>(&self, request: &'a Request, name: &str) -> Option<&'a str> {
+        request.header(&[self.prefix, name].concat())
+    }
+}
+
+/// Returns whether a request has a signature with the names of Amazon.
+pub(crate) fn is_of_amazon(request: &Request) -> bool {
+    request.header("authorization").is_some_and(|header| header.starts_with(AMAZON.scheme_v2))
+        || AMAZON.parameter(request, "Signature").or(request.parameter(AMAZON.key_v2)).is_some()
+}
 
 /// A signature that a client has sent.
 pub(crate) struct Signature {
@@ -34,16 +89,21 @@ pub(crate) struct Signature {
 impl Signature {
     /// Returns the signature in the header `Authorization` or in the URL. Fails if it is not valid at time `now_s`.
     pub(crate) fn of_request(request: &Request, now_s: i64) -> Outcome<Option<Signature>> {
-        let is_presigned = ["X-Amz-Algorithm", "X-Amz-Signature", "X-Amz-Credential"]
+        let dialect = Dialect::of(request);
+        let is_presigned = ["Algorithm", "Signature", "Credential"]
             .iter()
-            .any(|it| request.parameter(it).is_some());
+            .any(|name| dialect.parameter(request, name).is_some());
         let signature = match (request.header("authorization"), is_presigned, request.parameter("Signature"))
         {
             (None, false, None) => return Ok(None),
-            (Some(header), false, None) => match header.split_once(' ') {
-                Some((v4::ALGORITHM, fields)) => in_header(request, fields, now_s),
-                Some(("AWS", fields)) => in_header_v2(request, fields, now_s),
-                _ => Err(invalid_argument("Authorization", "", "Unsupported Authorization Type")),
+            (Some(header), false, None) => match header.split_once(' ').unwrap_or_default() {
+                (scheme, fields) if scheme == dialect.scheme_v2 => in_header_v2(request, fields, now_s),
+                (scheme, fields) => match dialect.algorithm(scheme) {
+                    Some(algorithm) => in_header(request, algorithm, fields, now_s),
+                    // The header may have a token.
+                    None if request.is_for_google && !is_of_amazon(request) => return Ok(None),
+                    None => Err(invalid_argument("Authorization", "", "Unsupported Authorization Type")),
+                },
             },
             (None, true, None) => in_url(request, now_s),
             (None, false, Some(value)) => in_url_v2(request, value, now_s),
@@ -53,29 +113,57 @@ impl Signature {
     }
 
     /// Returns the signature of a form's policy. `field` returns a field by its lower-case name.
-    pub(crate) fn of_form<'a>(field: impl Fn(&str) -> Option<&'a str>) -> Outcome<Option<Signature>> {
-        if ["policy", "x-amz-signature", "signature"].iter().all(|name| field(name).is_none()) {
+    pub(crate) fn of_form<'a>(
+        request: &Request,
+        field: impl Fn(&str) -> Option<&'a str>,
+    ) -> Outcome<Option<Signature>> {
+        let is_google =
+            request.is_for_google && field("x-goog-signature").or(field("googleaccessid")).is_some();
+        let dialect = if is_google { &GOOGLE } else { &AMAZON };
+        let [algorithm, credential, time, value] =
+            ["algorithm", "credential", "date", "signature"].map(|name| [dialect.prefix, name].concat());
+        if ["policy", &value, "signature"].iter().all(|name| field(name).is_none()) {
             return Ok(None);
         }
-        let missing =
-            |name| invalid_argument(name, "", format!("Bucket POST must contain a field named '{name}'."));
-        let required = |name| field(name).map(str::to_owned).ok_or_else(|| missing(name));
+        let required = |name: &str| {
+            let missing =
+                || invalid_argument(name, "", format!("Bucket POST must contain a field named '{name}'."));
+            field(name).map(str::to_owned).ok_or_else(missing)
+        };
         let texts = vec![required("policy")?];
-        if field("x-amz-algorithm").is_none() && field("x-amz-signature").is_none() {
-            return Ok(Some(Signature {
-                key: required("awsaccesskeyid")?,
-                value: required("signature")?,
-                scope: None,
-                texts,
-            }));
+        if field(&algorithm).is_none() && field(&value).is_none() {
+            let key = required(&dialect.key_v2.to_ascii_lowercase())?;
+            return Ok(Some(Signature { key, value: required("signature")?, scope: None, texts }));
         }
-        let (credential, time) = (required("x-amz-credential")?, required("x-amz-date")?);
-        let scope =
-            Scope::parse(&credential, &time).filter(|_| field("x-amz-algorithm") == Some(v4::ALGORITHM));
-        let (key, scope) = scope.ok_or_else(|| {
-            invalid_argument("X-Amz-Credential", &credential, "The credential is not valid.")
+        let (credential, time) = (required(&credential)?, required(&time)?);
+        let algorithm = field(&algorithm).and_then(|name| dialect.algorithm(name));
+        let (key, scope) =
+            algorithm.and_then(|it| Scope::parse(it, &credential, &time)).ok_or_else(|| {
+                invalid_argument("X-Amz-Credential", &credential, "The credential is not valid.")
+            })?;
+        Ok(Some(Signature { key, value: required(&value)?, scope: Some(scope), texts }))
+    }
+
+    /// Returns the user whose access key has made the signature, and the signer for the chunks of the body.
+    pub(crate) fn log_in(
+        &self,
+        server: &ObjectServer,
+        client: &HttpClient,
+    ) -> Outcome<(Principal, Option<Signer>)> {
+        let origin = ClientOrigin { protocol: server.protocol, address: client.peer.ip() };
+        let is_known = |role| client.has_logged_in_as(role);
+        let login = server
+            .authenticator
+            .log_in_with_signature(origin, &self.key, is_known, |secret| self.check(secret));
+        let (principal, signer) = login.map_err(|refusal| match refusal {
+            SignatureRefused::UnknownKey if self.key.contains('@') => Code::InvalidAccessKeyId
+                .with("Holdfast has no service accounts. Sign with a key from `holdfast user access-key`."),
+            SignatureRefused::UnknownKey => Code::InvalidAccessKeyId
+                .with("The AWS Access Key Id you provided does not exist in our records."),
+            SignatureRefused::WrongSignature => mismatch(),
         })?;
-        Ok(Some(Signature { key, value: required("x-amz-signature")?, scope: Some(scope), texts }))
+        client.confirm_login(&principal);
+        Ok((principal, signer))
     }
 
     /// Returns `None` unless the client has used this secret. For version 4, the result checks the chunks of the body.
@@ -90,7 +178,7 @@ impl Signature {
     }
 }
 
-fn in_header(request: &Request, fields: &str, now_s: i64) -> Outcome<Signature> {
+fn in_header(request: &Request, algorithm: &'static str, fields: &str, now_s: i64) -> Outcome<Signature> {
     let malformed = || Code::AuthorizationHeaderMalformed.with("The authorization header is malformed.");
     let field = |name: &str| {
         fields.split(',').find_map(|field| field.trim().strip_prefix(name)).ok_or_else(malformed)
@@ -99,40 +187,47 @@ fn in_header(request: &Request, fields: &str, now_s: i64) -> Outcome<Signature> 
         (field("Credential=")?, field("SignedHeaders=")?, field("Signature=")?);
     let time_s = request_time(request, now_s)?;
     let time = text::xml_time(time_s as u64 * 1_000_000).replace(".000", "").replace(['-', ':'], "");
-    let (key, scope) = Scope::parse(credential, &time).ok_or_else(malformed)?;
-    let missing =
-        || Code::InvalidRequest.with("Missing required header for this request: x-amz-content-sha256");
-    let texts =
-        v4::texts(request, &scope, headers, request.header("x-amz-content-sha256").ok_or_else(missing)?)?;
+    let (key, scope) = Scope::parse(algorithm, credential, &time).ok_or_else(malformed)?;
+    let dialect = Dialect::of(request);
+    let missing = || {
+        Code::InvalidRequest
+            .with(format!("Missing required header for this request: {}content-sha256", dialect.prefix))
+    };
+    // Google does not need the header. Without it, the hash of a body is not known before the body has arrived.
+    let has_body = matches!(request.method.as_str(), "PUT" | "POST") && request.content_length() != Some(0);
+    let of_no_body = (algorithm != v4::ALGORITHM && !has_body).then_some(v4::EMPTY_HASH);
+    let hash = dialect.header(request, "content-sha256").or(of_no_body).ok_or_else(missing)?;
+    let texts = v4::texts(request, &scope, headers, hash)?;
     Ok(Signature { key, value: value.to_owned(), scope: Some(scope), texts })
 }
 
 fn in_url(request: &Request, now_s: i64) -> Outcome<Signature> {
+    let dialect = Dialect::of(request);
     let invalid = |name| {
-        Code::AuthorizationQueryParametersError.with(format!("The parameter {name} is missing or not valid."))
+        let message = format!("The parameter {}{name} is missing or not valid.", dialect.prefix);
+        Code::AuthorizationQueryParametersError.with(message)
     };
-    let parameter = |name| request.parameter(name).ok_or_else(|| invalid(name));
-    if parameter("X-Amz-Algorithm")? != v4::ALGORITHM {
-        return Err(invalid("X-Amz-Algorithm"));
-    }
-    let time = parameter("X-Amz-Date")?;
-    let time_s = text::parse_iso_time(time).ok_or_else(|| invalid("X-Amz-Date"))?;
-    let validity_s = text::number(parameter("X-Amz-Expires")?).filter(|seconds| *seconds <= MAX_VALIDITY_S);
-    let validity_s = validity_s.ok_or_else(|| invalid("X-Amz-Expires"))?;
+    let parameter = |name| dialect.parameter(request, name).ok_or_else(|| invalid(name));
+    let algorithm = dialect.algorithm(parameter("Algorithm")?).ok_or_else(|| invalid("Algorithm"))?;
+    let time = parameter("Date")?;
+    let time_s = text::parse_iso_time(time).ok_or_else(|| invalid("Date"))?;
+    let validity_s = text::number(parameter("Expires")?).filter(|seconds| *seconds <= MAX_VALIDITY_S);
+    let validity_s = validity_s.ok_or_else(|| invalid("Expires"))?;
     let (key, scope) =
-        Scope::parse(parameter("X-Amz-Credential")?, time).ok_or_else(|| invalid("X-Amz-Credential"))?;
+        Scope::parse(algorithm, parameter("Credential")?, time).ok_or_else(|| invalid("Credential"))?;
     if time_s > now_s + MAX_SKEW_S {
         return Err(Code::AccessDenied.with("Request is not valid yet"));
     }
     if time_s + (validity_s as i64) < now_s {
         return Err(expired());
     }
-    let headers = parameter("X-Amz-SignedHeaders")?;
-    let is_hash_signed = headers.split(';').any(|name| name == "x-amz-content-sha256");
+    let headers = parameter("SignedHeaders")?;
+    let is_hash_signed =
+        headers.split(';').any(|name| name.strip_prefix(dialect.prefix) == Some("content-sha256"));
     let hash =
-        request.header("x-amz-content-sha256").filter(|_| is_hash_signed).unwrap_or(v4::UNSIGNED_PAYLOAD);
+        dialect.header(request, "content-sha256").filter(|_| is_hash_signed).unwrap_or(v4::UNSIGNED_PAYLOAD);
     let texts = v4::texts(request, &scope, headers, hash)?;
-    Ok(Signature { key, value: parameter("X-Amz-Signature")?.to_owned(), scope: Some(scope), texts })
+    Ok(Signature { key, value: parameter("Signature")?.to_owned(), scope: Some(scope), texts })
 }
 
 fn in_header_v2(request: &Request, fields: &str, now_s: i64) -> Outcome<Signature> {
@@ -145,7 +240,10 @@ fn in_header_v2(request: &Request, fields: &str, now_s: i64) -> Outcome<Signatur
     };
     let (key, value) = fields.split_once(':').ok_or_else(invalid)?;
     request_time(request, now_s)?;
-    let date = request.header("date").filter(|_| request.header("x-amz-date").is_none()).unwrap_or_default();
+    let date = request
+        .header("date")
+        .filter(|_| Dialect::of(request).header(request, "date").is_none())
+        .unwrap_or_default();
     Ok(Signature {
         key: key.to_owned(),
         value: value.to_owned(),
@@ -159,8 +257,10 @@ fn in_url_v2(request: &Request, value: &str, now_s: i64) -> Outcome<Signature> {
         Code::AccessDenied
             .with("Query-string authentication requires the Signature, Expires and AWSAccessKeyId parameters")
     };
-    let (key, expires) =
-        request.parameter("AWSAccessKeyId").zip(request.parameter("Expires")).ok_or_else(missing)?;
+    let (key, expires) = request
+        .parameter(Dialect::of(request).key_v2)
+        .zip(request.parameter("Expires"))
+        .ok_or_else(missing)?;
     if expires.parse::<i64>().map_err(|_| missing())? < now_s {
         return Err(expired());
     }
@@ -174,7 +274,7 @@ fn in_url_v2(request: &Request, value: &str, now_s: i64) -> Outcome<Signature> {
 
 /// Returns the time in the headers of a request, in seconds since 1970. Fails if it is too far from `now_s`.
 fn request_time(request: &Request, now_s: i64) -> Outcome<i64> {
-    let time = request.header("x-amz-date").or(request.header("date")).unwrap_or_default();
+    let time = Dialect::of(request).header(request, "date").or(request.header("date")).unwrap_or_default();
     let time_s =
         text::parse_iso_time(time).or_else(|| text::parse_http_time(time)).filter(|time_s| *time_s >= 0);
     let time_s = time_s.ok_or_else(|| {

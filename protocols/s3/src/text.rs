@@ -4,7 +4,7 @@ use api::{UploadId, VersionId};
 use base64ct::{Base64, Encoding};
 use protocol_common::http_text;
 pub(crate) use protocol_common::http_text::{
-    escape_parameter, escape_path, http_time, iso_time as exact_time, number,
+    escape_parameter, escape_path, http_time, iso_time as exact_time, number, parse_http_time,
     parse_iso_time as parse_exact_time,
 };
 
@@ -67,17 +67,6 @@ fn id_in(text: &str) -> Option<u128> {
 /// Formats a time for XML. Like Amazon, it has whole seconds, so that lists and headers show the same time.
 pub(crate) fn xml_time(time_us: u64) -> String {
     exact_time(time_us - time_us % 1_000_000)
-}
-
-/// Reads the time of an HTTP header, as seconds since 1970.
-pub(crate) fn parse_http_time(text: &str) -> Option<i64> {
-    Some(
-        jiff::fmt::rfc2822::DateTimeParser::new()
-            .relaxed_weekday(true)
-            .parse_timestamp(text)
-            .ok()?
-            .as_second(),
-    )
 }
 
 /// Reads a time of ISO 8601, with or without separators, as seconds since 1970.

@@ -455,7 +455,7 @@ def gcs_logins():
         send(200, "POST", f"{upload_of(key)}media", SMALL, bearer("admin"))
     for login in [{}, bearer("admin", "wrong"), bearer("nobody"), {"authorization": "Bearer admin"}]:
         for path in [f"{BUCKETS}?project=any", f"/storage/v1/{path_of(GIVEN)}", f"/{GIVEN}"]:
-            send(401, "GET", path, headers=login)
+            send(401 if login or path != f"/{GIVEN}" else 403, "GET", path, headers=login)
         fails(401, "POST", f"{upload_of(GIVEN)}resumable", {}, login)
     session = begin_upload({}, headers=bearer("granted"), path=upload_of("shared/granted/resumed"))
     send_chunk(200, session, 0, 10, 10)

@@ -100,6 +100,24 @@ impl HttpClient {
         Ok(principal)
     }
 
+    /// Checks the password or the token in the value of a header `Authorization`, like [`HttpClient::log_in_once`].
+    ///
+    /// # Errors
+    /// If the credentials are malformed or wrong.
+    pub async fn log_in_with_header(
+        &self,
+        clock: &Clock,
+        authenticator: &Authenticator,
+        protocol: &'static str,
+        header: &str,
+    ) -> Result<Principal, LoginRefused> {
+        let origin = ClientOrigin { protocol, address: self.peer.ip() };
+        let log_in = async {
+            super::HttpCredentials::parse(header).ok_or(LoginRefused)?.log_in(authenticator, origin).await
+        };
+        self.log_in_once(clock, header, log_in).await
+    }
+
     /// Returns whether [`HttpClient::confirm_login`] was called for this user.
     pub fn has_logged_in_as(&self, role: core_types::RoleId) -> bool {
         self.users.contains(role)

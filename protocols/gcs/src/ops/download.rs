@@ -117,10 +117,13 @@ fn describe(request: &Request, version: &ObjectVersion) -> HttpResponse {
         response.headers_mut().append("x-goog-hash", hash);
     }
     let is_xml_api = request.parameter("alt").is_none();
-    attributes.iter().fold(response, |response, (name, value)| match name.strip_prefix(USER_PREFIX) {
-        Some(key) => response.with_header_if(&format!("x-goog-meta-{key}"), is_xml_api.then_some(value)),
-        None => {
-            response.with_header_if(name, resource::FIELDS.iter().any(|(_, it)| it == name).then_some(value))
-        }
+    let response =
+        attributes.iter().fold(response, |response, (name, value)| match name.strip_prefix(USER_PREFIX) {
+            Some(key) => response.with_header_if(&format!("x-goog-meta-{key}"), is_xml_api.then_some(value)),
+            None => response
+                .with_header_if(name, resource::FIELDS.iter().any(|(_, it)| it == name).then_some(value)),
+        });
+    ["content-disposition", CONTENT_TYPE].into_iter().fold(response, |response, name| {
+        response.with_header_if(name, request.parameter(&format!("response-{name}")))
     })
 }

@@ -12,6 +12,7 @@ use core_types::RoleId;
 use http::{Method, StatusCode};
 use md5::{Digest, Md5};
 use protocol_common::{HttpResponse, ResponseHead, http_text, transfer_memory};
+use serde_json::Value;
 
 use super::upload;
 use crate::{
@@ -84,9 +85,8 @@ impl ContentRange {
     }
 }
 
-pub(super) async fn begin(call: &mut Call, bucket: &str) -> Outcome<HttpResponse> {
-    let fields = call.json().await?;
-    let write = upload::new_write(call, bucket, &fields, call.request.header("x-upload-content-type"))?;
+pub(super) async fn begin(call: &mut Call, bucket: &str, fields: &Value) -> Outcome<HttpResponse> {
+    let write = upload::new_write(call, bucket, fields, call.request.header("x-upload-content-type"))?;
     let mut session = Session {
         upload: 0,
         bucket: bucket.to_owned(),
@@ -97,7 +97,7 @@ pub(super) async fn begin(call: &mut Call, bucket: &str) -> Outcome<HttpResponse
             None
         },
         conditions: [write.conditions.generation, write.conditions.metageneration],
-        hashes: Hashes::in_resource(&fields)?,
+        hashes: Hashes::in_resource(fields)?.or(Hashes::in_headers(&call.request)?),
         size: call.request.number("x-upload-content-length")?,
     };
     call.objects.check_write(&write).await?;

@@ -142,7 +142,7 @@ pub(super) async fn object(call: &mut Call) -> Outcome<Response> {
         .add("ETag", text::quoted(&version.description.etag));
     Ok(name_source(
         call,
-        Response::xml(checksum::add_of_object(&mut xml, &version)).new_version(&version),
+        call.confirm_write(Response::xml(checksum::add_of_object(&mut xml, &version)), &version),
         &source,
     ))
 }

@@ -242,5 +242,5 @@ fn completion_response(call: &Call, version: &ObjectVersion) -> Response {
         .add("Bucket", &call.request.name.bucket)
         .add("Key", &call.request.name.key);
     checksum::add_of_object(xml.add("ETag", text::quoted(&version.description.etag)), version);
-    call.confirm_encryption(Response::xml(&mut xml).new_version(version))
+    call.confirm_write(Response::xml(&mut xml), version)
 }

@@ -10,10 +10,12 @@ use crate::{
     description::{self, MAX_OBJECT_TAGS, STORED_HEADERS},
     error::{Code, Outcome, invalid_argument, too_small},
     form::{self, FileDecoder, Form, MAX_FIELDS_BYTES},
+    google,
     payload::{MAX_BYTES, Payload},
     protections,
     request::checked_key,
     response::Response,
+    routing::Operation,
     signature::Signature,
     text,
     xml::{Element, Xml},
@@ -25,7 +27,7 @@ const MAX_PIECES: usize = 256;
 pub(super) async fn object(call: &mut Call) -> Outcome<Response> {
     let delimiter = form::delimiter(call.request.header("content-type").unwrap_or_default())?;
     let (mut form, first_bytes) = receive_fields(call, &delimiter).await?;
-    call.log_in(Signature::of_form(|name| form.field(name))?)?;
+    call.log_in(Signature::of_form(&call.request, |name| form.field(name))?)?;
     let key = form
         .field("key")
         .map(|key| key.replace("${filename}", &form.file_name))
@@ -78,7 +80,7 @@ fn use_fields(call: &mut Call, form: &Form) -> Outcome<ObjectDescription> {
     for (name, value) in &form.fields {
         match name.as_str() {
             "acl" => request.add_header("x-amz-acl", value)?,
-            _ if name.starts_with("x-amz-")
+            _ if request.is_extension(name)
                 || name == "content-md5"
                 || STORED_HEADERS.contains(&name.as_str()) =>
             {
@@ -86,6 +88,10 @@ fn use_fields(call: &mut Call, form: &Form) -> Outcome<ObjectDescription> {
             }
             _ => {}
         }
+    }
+    if request.is_for_google {
+        google::translate(request)?;
+        google::prepare(request, Operation::PostObject)?;
     }
     protections::check(request, call.server.setup.is_encrypted)?;
     let mut description = locks::describe_new_version(call)?;
@@ -125,7 +131,8 @@ fn success(call: &Call, form: &Form, version: &ObjectVersion) -> Response {
         (None, Some("200")) => Response::ok(),
         (None, _) => Response::no_content(),
     };
-    call.confirm_encryption(
-        response.header("location", location).header("etag", etag).new_version(version).checksum_of(version),
+    call.confirm_write(
+        response.header("location", location).header("etag", etag).checksum_of(version),
+        version,
     )
 }

@@ -7,6 +7,7 @@ use crate::{
     call::Call,
     checksum, conditions,
     error::{Code, Outcome},
+    google,
     payload::{MAX_BYTES, Payload, too_large},
     response::Response,
     text,
@@ -39,7 +40,7 @@ pub(super) async fn object(call: &mut Call) -> Outcome<Response> {
     (write.description.etag, write.description.checksum) = (received.etag, Some(received.checksum));
     let version = writer.put_object(write).await?;
     let response = Response::ok().header("etag", text::quoted(&version.description.etag));
-    Ok(call.confirm_encryption(response.new_version(&version).checksum_of(&version)))
+    Ok(call.confirm_write(response.checksum_of(&version), &version))
 }
 
 pub(super) async fn part(call: &mut Call) -> Outcome<Response> {
@@ -63,7 +64,9 @@ pub(super) async fn part(call: &mut Call) -> Outcome<Response> {
     let header = checksum::header_name(&received.checksum.algorithm);
     let value = chosen.or(required).map(|_| text::base64(&received.checksum.value));
     let part = writer.put_part(received.into_part(upload, number)).await?;
-    Ok(call.confirm_encryption(
-        Response::ok().header("etag", text::quoted(&part.etag)).header_if(&header, value),
-    ))
+    let response = Response::ok().header("etag", text::quoted(&part.etag)).header_if(&header, value);
+    Ok(call.confirm_encryption(match call.request.is_for_google {
+        true => google::add_hashes(response, &part.etag, part.checksum.as_ref()),
+        false => response,
+    }))
 }

@@ -162,7 +162,12 @@ mod tests {
             "a".repeat(65_536),
             "a".repeat(1_024)
         );
-        let (_, scope) = Scope::parse("id/20130524/us-east-1/s3/aws4_request", "20130524T000000Z").unwrap();
+        let (_, scope) = Scope::parse(
+            crate::signature::v4::ALGORITHM,
+            "id/20130524/us-east-1/s3/aws4_request",
+            "20130524T000000Z",
+        )
+        .unwrap();
         let seed = "106e2a8a18243abcf37539882f36619c00e2dfc72633413f02d3b74544bfeb8e".to_owned();
         (body.into_bytes(), Signer::new(scope, "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY", seed))
     }

@@ -13,7 +13,7 @@ use crate::{request::Request, routing, text};
 fn is_signed(name: &str) -> bool {
     routing::is_subresource(name)
         || name.starts_with("response-")
-        || ["partNumber", "select-type", "versionId"].contains(&name)
+        || ["generation", "partNumber", "select-type", "versionId"].contains(&name)
 }
 
 pub(super) fn sign(secret: &str, text: &str) -> String {
@@ -27,7 +27,7 @@ pub(super) fn texts(request: &Request, time: &str) -> Vec<String> {
     let mut headers: BTreeMap<_, _> = request.headers().collect();
     let [md5, content_type] =
         ["content-md5", "content-type"].map(|name| headers.remove(name).unwrap_or_default());
-    headers.retain(|name, _| name.starts_with("x-amz-"));
+    headers.retain(|name, _| request.is_extension(name));
     let headers: String = headers.iter().map(|(name, value)| format!("{name}:{}\n", value.trim())).collect();
 
     let mut parameters: Vec<_> = request.parameters.iter().filter(|(name, _)| is_signed(name)).collect();

@@ -10,24 +10,32 @@ use crate::{
 };
 
 pub(crate) const ALGORITHM: &str = "AWS4-HMAC-SHA256";
+/// Google's algorithms. Only a node without logins accepts RSA, because Holdfast has no service accounts.
+pub(super) const GOOGLE_ALGORITHMS: [&str; 2] = ["GOOG4-HMAC-SHA256", "GOOG4-RSA-SHA256"];
 pub(crate) const UNSIGNED_PAYLOAD: &str = "UNSIGNED-PAYLOAD";
+/// The headers with the hash of the body, at Amazon and at Google.
+const CONTENT_HASHES: [&str; 2] = ["x-amz-content-sha256", "x-goog-content-sha256"];
 /// The SHA-256 hash of no bytes.
 pub(crate) const EMPTY_HASH: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 
 /// The time of a request, and the day, region and service for which its key is derived. Every region is accepted.
 #[derive(Clone)]
 pub(crate) struct Scope {
+    algorithm: &'static str,
     time: String,
     path: String,
 }
 
 impl Scope {
-    /// Reads `KEY/DAY/REGION/s3/aws4_request`, and returns the key's id too. `time` must be on that day.
-    pub(crate) fn parse(credential: &str, time: &str) -> Option<(String, Scope)> {
-        let ["aws4_request", "s3", _, day, key] = credential.rsplitn(5, '/').collect::<Vec<_>>()[..] else {
+    /// Reads `KEY/DAY/REGION/s3/aws4_request`, or Google's form of it, and returns the key's id too. `time` must be on that day.
+    pub(crate) fn parse(algorithm: &'static str, credential: &str, time: &str) -> Option<(String, Scope)> {
+        let [end, "s3" | "storage", _, day, key] = credential.rsplitn(5, '/').collect::<Vec<_>>()[..] else {
             return None;
         };
-        let scope = Scope { time: time.to_owned(), path: credential[key.len() + 1..].to_owned() };
+        if !end.strip_suffix("_request")?.eq_ignore_ascii_case(vendor(algorithm)) {
+            return None;
+        }
+        let scope = Scope { algorithm, time: time.to_owned(), path: credential[key.len() + 1..].to_owned() };
         (time.get(..8) == Some(day)).then(|| (key.to_owned(), scope))
     }
 }
@@ -44,7 +52,10 @@ impl Signer {
     pub(crate) fn new(scope: Scope, secret: &str, previous: String) -> Signer {
         let key_of = |bytes: &[u8]| hmac::Key::new(hmac::HMAC_SHA256, bytes);
         let derive = |key, part: &str| key_of(hmac::sign(&key, part.as_bytes()).as_ref());
-        let key = scope.path.split('/').fold(key_of(format!("AWS4{secret}").as_bytes()), derive);
+        let key = scope
+            .path
+            .split('/')
+            .fold(key_of(format!("{}{secret}", vendor(scope.algorithm)).as_bytes()), derive);
         Signer { scope, key: Box::new(key), previous }
     }
 
@@ -63,10 +74,15 @@ impl Signer {
     }
 
     fn check_next(&mut self, kind: &str, hashes: &str, signature: &str) -> bool {
-        let Signer { scope: Scope { time, path }, previous, .. } = &*self;
+        let Signer { scope: Scope { time, path, .. }, previous, .. } = &*self;
         self.previous = self.sign(&format!("{ALGORITHM}-{kind}\n{time}\n{path}\n{previous}\n{hashes}"));
         self.previous.as_bytes().ct_eq(signature.as_bytes()).into()
     }
+}
+
+/// Returns the first word of an algorithm, such as `AWS4`.
+fn vendor(algorithm: &str) -> &str {
+    algorithm.split('-').next().unwrap_or_default()
 }
 
 fn sha256(bytes: &[u8]) -> String {
@@ -75,7 +91,7 @@ fn sha256(bytes: &[u8]) -> String {
 
 /// Returns the strings to sign for the path as it was sent, and in its canonical form.
 ///
-/// Fails if a header of Amazon is not signed. Otherwise, whoever has a presigned URL could turn an upload into a copy.
+/// Fails if a header of Amazon or Google is not signed. Otherwise, whoever has a presigned URL could turn an upload into a copy.
 pub(super) fn texts(
     request: &Request,
     scope: &Scope,
@@ -85,7 +101,7 @@ pub(super) fn texts(
     let names: Vec<&str> = signed.split(';').collect();
     let sent = request.sent_headers.keys().map(|name| name.as_str());
     let mut needed =
-        sent.filter(|name| name.starts_with("x-amz-") && *name != "x-amz-content-sha256").chain(["host"]);
+        sent.filter(|name| request.is_extension(name) && !CONTENT_HASHES.contains(name)).chain(["host"]);
     if let Some(name) = needed.find(|name| !names.contains(name)) {
         let failure =
             Code::AccessDenied.with("There were headers present in the request which were not signed");
@@ -97,7 +113,9 @@ pub(super) fn texts(
             .with("The signed headers must be sorted, and each may appear once."));
     }
 
-    let parameters = request.parameters.iter().filter(|(name, _)| name != "X-Amz-Signature");
+    let parameters = request.parameters.iter().filter(|(name, _)| {
+        !["x-amz-signature", "x-goog-signature"].iter().any(|it| name.eq_ignore_ascii_case(it))
+    });
     let mut parameters: Vec<_> =
         parameters.map(|(name, value)| [name, value].map(|it| text::escape_parameter(it))).collect();
     parameters.sort();
@@ -113,7 +131,7 @@ pub(super) fn texts(
     paths.dedup();
     let text_for = |path: &String| {
         let canonical = [request.method.as_str().as_bytes(), b"\n", path.as_bytes(), &after_path].concat();
-        format!("{ALGORITHM}\n{}\n{}\n{}", scope.time, scope.path, sha256(&canonical))
+        format!("{}\n{}\n{}\n{}", scope.algorithm, scope.time, scope.path, sha256(&canonical))
     };
     Ok(paths.iter().map(text_for).collect())
 }

@@ -17,19 +17,39 @@ fn the_python_client_uses_the_operations_and_bad_input_is_refused() {
 }
 
 #[test]
+fn the_xml_api_has_generations_parts_and_signed_urls() {
+    need_python!();
+    assert_eq!(Program::run(&Server::start("gcs-xml"), "gcs_xml.py", &[]), ["done"]);
+}
+
+#[test]
 fn each_protocol_reads_and_changes_the_files_of_each_other_one() {
     need_python!();
     assert_eq!(Program::run(&Server::start("gcs-matrix"), "objects_matrix.py", &[]), ["done"]);
 }
 
-#[test]
-fn one_grant_holds_for_gcs_and_webhdfs() {
-    need_python!();
-    let node = Server::start_with_users("gcs-logins");
+/// Starts a node on which `granted` may use one folder.
+fn start_with_grants(name: &str) -> Server {
+    let node = Server::start_with_users(name);
     operate(&node, &["user", "add", "granted"]);
     for action in ["read", "write"] {
         operate(&node, &["grant", "granted", action, "data:objects:shared/granted/*"]);
     }
     [ADMIN, "granted"].iter().for_each(|user| add_keys(&node, user));
-    assert_eq!(Program::run(&node, "gcs_objects.py", &["logins", PASSWORD]), ["done"]);
+    node
+}
+
+#[test]
+fn one_grant_holds_for_gcs_and_webhdfs() {
+    need_python!();
+    assert_eq!(
+        Program::run(&start_with_grants("gcs-logins"), "gcs_objects.py", &["logins", PASSWORD]),
+        ["done"]
+    );
+}
+
+#[test]
+fn the_xml_api_checks_signatures_and_grants() {
+    need_python!();
+    assert_eq!(Program::run(&start_with_grants("gcs-xml-logins"), "gcs_xml.py", &[PASSWORD]), ["done"]);
 }

@@ -1,0 +1,31 @@
+//! Connects the two protocols that share the listener `gcs`. Google's XML API is a dialect of S3.
+
+use std::sync::Arc;
+
+use api::Principal;
+
+use crate::{
+    http_server::{HttpClient, HttpRequest, HttpResponse, HttpService},
+    object_server::ObjectServer,
+};
+
+/// Serves Google's XML API, except for the requests that need the code of the JSON API.
+pub trait XmlApi: HttpService {
+    /// Creates the service. It shares the memory and the threads of `server` with the JSON API.
+    fn new(server: Arc<ObjectServer>) -> Self
+    where
+        Self: Sized;
+
+    /// Decides which code serves a request. If it is that of the JSON API, this also checks the signature.
+    fn assign(&self, client: &HttpClient, request: &HttpRequest) -> XmlAssignment;
+}
+
+/// Names the code that serves a request of the XML API.
+pub enum XmlAssignment {
+    /// [`HttpService::call`] of the [`XmlApi`] serves the request.
+    XmlApi,
+    /// The request downloads or deletes an object, or begins a resumable upload. The user is known if it has a signature.
+    JsonApi(Option<Principal>),
+    /// The signature is not valid. The client gets this response.
+    Refused(HttpResponse),
+}

@@ -1,0 +1,155 @@
+//! Translates Google's XML API, which is a dialect of S3. Source: Google's "XML API" for Cloud Storage.
+//!
+//! Most headers of Google have an equal at Amazon. The others are evaluated here, ignored, or refused.
+
+use api::{NumberCondition, ObjectVersion};
+use http::{HeaderValue, Method};
+
+use crate::{
+    error::{Code, Outcome, invalid_argument, not_implemented, too_small},
+    payload::too_large,
+    request::Request,
+    response::Response,
+    routing::{self, Operation},
+    signature, text,
+};
+
+pub(crate) const PREFIX: &str = "x-goog-";
+const CRC32C: &str = "x-amz-checksum-crc32c";
+
+/// The headers that mean the same at Amazon, without their prefix. All that begin with `meta-` do so too.
+const EQUAL: &str = "acl content-sha256 copy-source copy-source-if-match copy-source-if-modified-since \
+    copy-source-if-none-match copy-source-if-unmodified-since copy-source-range metadata-directive storage-class";
+/// The headers and fields that ask for nothing that Holdfast could leave undone.
+const IGNORED: &str = "algorithm api-client api-version credential date expires gcs-idempotency-token project-id \
+    request-reason signature signedheaders user-project";
+
+/// Returns whether the code of the JSON API must serve a request, because its answer depends on generations.
+pub(crate) fn needs_json_api(request: &Request) -> bool {
+    let is_about_object = !request.name.key.is_empty()
+        && !request.is_virtual_host
+        && routing::subresource(request).is_empty()
+        && ["partNumber", "versionId"].iter().all(|name| request.parameter(name).is_none());
+    let is_resumable = request.method == Method::POST && request.header("x-goog-resumable") == Some("start");
+    let is_read_or_deletion = matches!(request.method, Method::GET | Method::HEAD | Method::DELETE);
+    is_about_object && (is_resumable || is_read_or_deletion) && !signature::is_of_amazon(request)
+}
+
+/// Adds the header of Amazon for each header of Google that has an equal. A signature does not cover the added headers.
+pub(crate) fn translate(request: &mut Request) -> Outcome<()> {
+    let headers =
+        request.headers().filter_map(|(name, value)| Some((name.strip_prefix(PREFIX)?.to_owned(), value)));
+    for (name, value) in headers.collect::<Vec<_>>() {
+        if name == "hash" {
+            for hash in value.split(',') {
+                match hash.trim().split_once('=') {
+                    Some(("crc32c", crc)) => request.add_header(CRC32C, crc)?,
+                    Some(("md5", md5)) if request.header("content-md5").is_none_or(|it| it == md5) => {
+                        request.add_header("content-md5", md5)?;
+                    }
+                    _ => return Err(invalid_argument("x-goog-hash", &value, "A hash is not valid.")),
+                }
+            }
+        } else if has_equal(&name) {
+            // Otherwise, a hash of the body that is not signed could replace a signed one.
+            let equal = format!("x-amz-{name}");
+            if request.header(&equal).is_some() {
+                return Err(invalid_argument(
+                    &equal,
+                    &value,
+                    "The request has this header with the prefix x-goog- too.",
+                ));
+            }
+            request.add_header(&equal, &value)?;
+        }
+    }
+    Ok(())
+}
+
+fn has_equal(name: &str) -> bool {
+    name.starts_with("meta-") || routing::is_in(EQUAL, name)
+}
+
+/// Checks the headers and parameters that have no equal, and chooses the checksum that Google stores.
+pub(crate) fn prepare(request: &mut Request, operation: Operation) -> Outcome<()> {
+    use Operation::*;
+    for (header, value) in request.headers() {
+        match (header.strip_prefix(PREFIX), operation) {
+            (None, _) | (Some("hash"), PutObject | PostObject | UploadPart | CompleteMultipartUpload) => {}
+            (
+                Some("if-generation-match" | "if-metageneration-match"),
+                PutObject | CopyObject | DeleteObject | CompleteMultipartUpload,
+            ) => {}
+            (Some("content-length-range"), PutObject) => check_length(request, &value)?,
+            (Some(name), _) if has_equal(name) || routing::is_in(IGNORED, name) => {}
+            _ => return Err(not_implemented(&format!("the header {header} in this request"))),
+        }
+    }
+    // Without this check, such a request would read, replace or delete the live object.
+    if let Some(name) = ["generation", "upload_id"].into_iter().find(|name| request.parameter(name).is_some())
+    {
+        return Err(not_implemented(&format!("the parameter {name} in this request")));
+    }
+    let has_chosen =
+        request.headers().any(|(name, _)| name.starts_with("x-amz-") && name.contains("checksum"));
+    match operation {
+        _ if has_chosen || signature::is_of_amazon(request) => Ok(()),
+        PutObject | PostObject => request.add_header("x-amz-checksum-algorithm", "CRC32C"),
+        CreateMultipartUpload => {
+            request.add_header("x-amz-checksum-algorithm", "CRC32C")?;
+            request.add_header("x-amz-checksum-type", crate::checksum::FULL_OBJECT)
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Checks the length of the body against `MIN,MAX`. Signed URLs limit uploads in this way.
+fn check_length(request: &Request, range: &str) -> Outcome<()> {
+    let limits =
+        range.split_once(',').and_then(|(min, max)| text::number(min.trim()).zip(text::number(max.trim())));
+    let (min, max) = limits
+        .ok_or_else(|| invalid_argument("x-goog-content-length-range", range, "The range is not valid."))?;
+    match request.content_length() {
+        None => Err(Code::MissingContentLength.with("A range of lengths needs the header Content-Length.")),
+        Some(length) if length < min => Err(too_small()),
+        Some(length) if length > max => Err(too_large(length, max)),
+        Some(_) => Ok(()),
+    }
+}
+
+/// Reads the header `x-goog-if-NAME-match`. Requests to the listener `s3` have no such condition.
+pub(crate) fn condition(request: &Request, name: &str) -> Outcome<NumberCondition> {
+    if !request.is_for_google {
+        return Ok(NumberCondition::default());
+    }
+    let name = format!("{PREFIX}if-{name}-match");
+    let parse = |value| {
+        text::number(value).ok_or_else(|| invalid_argument(&name, value, "The value must be a number."))
+    };
+    Ok(NumberCondition { equals: request.header(&name).map(parse).transpose()?, differs: None })
+}
+
+/// Adds the hashes of a written object or part. Go's client reads one hash from each header.
+pub(crate) fn add_hashes(
+    mut response: Response,
+    etag: &str,
+    checksum: Option<&api::ObjectChecksum>,
+) -> Response {
+    let crc = checksum.filter(|it| it.algorithm == "CRC32C" && !it.is_composite);
+    let hashes = [
+        crc.map(|crc| format!("crc32c={}", text::base64(&crc.value))),
+        core_types::from_hex(etag).map(|md5| format!("md5={}", text::base64(&md5))),
+    ];
+    for hash in hashes.into_iter().flatten().filter_map(|hash| HeaderValue::try_from(hash).ok()) {
+        response.0.headers_mut().append("x-goog-hash", hash);
+    }
+    response
+}
+
+/// Adds the headers with which Google describes a written object.
+pub(crate) fn add_version(response: Response, version: &ObjectVersion) -> Response {
+    add_hashes(response, &version.description.etag, version.description.checksum.as_ref())
+        .header("x-goog-generation", version.generation)
+        .header("x-goog-metageneration", version.metageneration())
+        .header("x-goog-stored-content-length", version.size)
+}
