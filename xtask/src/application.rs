@@ -4,11 +4,13 @@
 //! three nodes, programs that use etcd's protocol kill the leader in between.
 
 mod gcs_go;
+mod hbase;
 mod hdfs;
 mod kubernetes;
 mod mirror_maker;
 mod patroni;
 mod s3_tools;
+mod several_protocols;
 mod spark;
 mod zipkin;
 
@@ -68,6 +70,8 @@ enum Servers<'a> {
 /// Runs the application that `args` names, on the servers that `args` describes.
 pub(crate) fn run(root: &Path, args: &[&str]) -> ExitCode {
     match args {
+        ["hbase"] => return exit_code(hbase::run(root, None)),
+        ["hbase", "--binary", binary] => return exit_code(hbase::run(root, Some(binary))),
         ["spark"] => return exit_code(spark::run(root, None)),
         ["spark", "--binary", binary] => return exit_code(spark::run(root, Some(binary))),
         _ => {}
