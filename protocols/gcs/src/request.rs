@@ -4,10 +4,7 @@ use api::ObjectName;
 use http::{HeaderMap, Method};
 use protocol_common::http_text;
 
-use crate::{
-    failure::{Outcome, invalid},
-    routing,
-};
+use crate::failure::{Outcome, invalid};
 
 /// Maximum length of the name of an object, in bytes.
 const MAX_KEY_BYTES: usize = 1024;
@@ -37,9 +34,8 @@ impl Request {
             .zip(http_text::parameters(query))
             .ok_or_else(|| invalid("The URL is not valid UTF-8."))?;
         // Java's HTTP client cannot send PATCH. A signature of the XML API would not cover the other method.
-        let other = headers
-            .get("x-http-method-override")
-            .filter(|_| method == Method::POST && routing::is_json_api(path));
+        let other =
+            headers.get("x-http-method-override").filter(|_| method == Method::POST && is_json_api(path));
         let method = other.and_then(|other| Method::from_bytes(other.as_bytes()).ok()).unwrap_or(method);
         Ok(Request { method, segments, headers, origin, parameters })
     }
@@ -72,6 +68,21 @@ impl Request {
     pub(crate) fn header(&self, name: &str) -> Option<&str> {
         Some(std::str::from_utf8(self.headers.get(name)?.as_bytes()).unwrap_or("\u{fffd}"))
     }
+}
+
+/// Returns whether a path belongs to the JSON API or to the gRPC API. Any other path begins with a bucket of the XML API.
+pub(crate) fn is_json_api(path: &str) -> bool {
+    let starts = [
+        "/storage/v1",
+        "/download/storage/v1",
+        "/upload/storage/v1",
+        "/resumable/upload/storage/v1",
+        "/batch/storage/v1",
+        "/b",
+    ];
+    let has_start =
+        |start| path.strip_prefix(start).is_some_and(|rest: &str| rest.is_empty() || rest.starts_with('/'));
+    starts.into_iter().any(has_start) || path == "/batch" || path.starts_with("/google.storage.")
 }
 
 /// Returns the name of a new object, if Google allows it.

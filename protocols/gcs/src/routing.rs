@@ -49,21 +49,6 @@ pub(crate) struct Route {
     pub(crate) target: ObjectName,
 }
 
-/// Returns whether a path belongs to the JSON API or to the gRPC API. Any other path begins with a bucket of the XML API.
-pub(crate) fn is_json_api(path: &str) -> bool {
-    let starts = [
-        "/storage/v1",
-        "/download/storage/v1",
-        "/upload/storage/v1",
-        "/resumable/upload/storage/v1",
-        "/batch/storage/v1",
-        "/b",
-    ];
-    let has_start =
-        |start| path.strip_prefix(start).is_some_and(|rest: &str| rest.is_empty() || rest.starts_with('/'));
-    starts.into_iter().any(has_start) || path == "/batch" || path.starts_with("/google.storage.")
-}
-
 pub(crate) fn route(request: &Request) -> Outcome<Route> {
     use Operation::*;
     let segments: Vec<&str> = request.segments.iter().map(String::as_str).collect();

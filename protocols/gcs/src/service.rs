@@ -16,7 +16,7 @@ use crate::{
     call::{Call, Reply},
     failure::{Failure, Outcome, not_implemented, unavailable},
     ops, refusals,
-    request::Request,
+    request::{Request, is_json_api},
     routing::{self, Operation, Route},
     xml,
 };
@@ -42,7 +42,7 @@ impl HttpService for GcsService {
     }
 
     fn call(&self, client: Arc<HttpClient>, request: HttpRequest) -> BoxFuture<HttpResponse> {
-        let is_xml = !routing::is_json_api(request.uri().path());
+        let is_xml = !is_json_api(request.uri().path());
         let assignment =
             if is_xml { self.xml_api.assign(&client, &request) } else { XmlAssignment::JsonApi(None) };
         let signer = match assignment {

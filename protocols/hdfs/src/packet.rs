@@ -11,8 +11,10 @@ const NO_CHECKSUM: u32 = 0;
 const CRC32: u32 = 1;
 pub(crate) const CRC32C: u32 = 2;
 
-/// Number of bytes that one checksum covers in the packets for readers.
+/// Number of bytes that one checksum covers in the checksum of a file, and by default in the packets of writers.
 pub(crate) const CHECKED_BYTES: usize = 512;
+/// Number of bytes that one checksum covers in the packets for readers. Fewer checksums take less time on both sides.
+pub(crate) const READ_CHECKED_BYTES: usize = 8 * CHECKED_BYTES;
 
 /// Minimum number of bytes that one checksum of a writer covers. Smaller ones cost too much time.
 const MIN_CHECKED_BYTES: u32 = 32;
@@ -56,7 +58,7 @@ pub(crate) fn data(header: &PacketHeader, body: &Bytes, checksum: &Checksum) -> 
 /// Appends a packet whose data are these pieces. A packet without data ends a read.
 pub(crate) fn put(out: &mut Vec<u8>, (offset, number): (u64, i64), pieces: [&[u8]; 2]) {
     let size = pieces[0].len() + pieces[1].len();
-    let sums_bytes = size.div_ceil(CHECKED_BYTES) * CHECKSUM_BYTES;
+    let sums_bytes = size.div_ceil(READ_CHECKED_BYTES) * CHECKSUM_BYTES;
     let header = PacketHeader {
         offset: offset.cast_signed(),
         number,
@@ -76,6 +78,6 @@ pub(crate) fn put(out: &mut Vec<u8>, (offset, number): (u64, i64), pieces: [&[u8
     sums.as_chunks_mut()
         .0
         .iter_mut()
-        .zip(data.chunks(CHECKED_BYTES))
+        .zip(data.chunks(READ_CHECKED_BYTES))
         .for_each(|(sum, piece)| *sum = crc32c(piece));
 }

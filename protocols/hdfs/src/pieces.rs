@@ -9,18 +9,18 @@ use crc_fast::CrcAlgorithm;
 use md5::{Digest, Md5};
 
 use crate::{
-    packet::{self, CHECKED_BYTES},
+    packet::{self, CHECKED_BYTES, READ_CHECKED_BYTES},
     server::Caller,
 };
 
-/// Reads a range of a content. Each piece but the last has a multiple of [`CHECKED_BYTES`] bytes.
+/// Reads a range of a content. Each piece but the last has a multiple of [`READ_CHECKED_BYTES`] bytes.
 pub(crate) struct Pieces<'a> {
     caller: &'a Caller,
     content: u128,
     /// The bytes that the reader has not returned yet.
     rest: Range<u64>,
     reader: Option<(Box<dyn ContentReader>, MemoryReservation)>,
-    /// Fewer than [`CHECKED_BYTES`] bytes that belong to the next piece.
+    /// Fewer than [`READ_CHECKED_BYTES`] bytes that belong to the next piece.
     carried: Vec<u8>,
 }
 
@@ -48,7 +48,7 @@ impl<'a> Pieces<'a> {
                 reader.next().await?.ok_or_else(|| Error::corrupt("a file is shorter than its size"))?;
             self.rest.start += bytes.len() as u64;
             let total = self.carried.len() + bytes.len();
-            let kept = if self.rest.is_empty() { 0 } else { total % CHECKED_BYTES };
+            let kept = if self.rest.is_empty() { 0 } else { total % READ_CHECKED_BYTES };
             if kept < total {
                 let next = bytes.split_off(bytes.len() - kept).to_vec();
                 return Ok((std::mem::replace(&mut self.carried, next), bytes));

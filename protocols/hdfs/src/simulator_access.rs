@@ -16,7 +16,7 @@ use crate::{
         OperationResult, PacketHeader, ReadBlock, Rename, ResponseHeader, Text, UpdateBlockForPipeline,
         WriteBlock,
     },
-    packet::{self, CHECKED_BYTES, CRC32C},
+    packet::{self, CRC32C, READ_CHECKED_BYTES},
     transfers::{self, READ_BLOCK},
 };
 
@@ -151,7 +151,7 @@ impl BlockHandle {
 
     /// Begins to write the block, as the first node of a pipeline of two.
     pub async fn begin_write(&self, stream: &mut Stream) -> io::Result<()> {
-        let checksum = Checksum { kind: CRC32C, bytes_per_checksum: CHECKED_BYTES as u32 };
+        let checksum = Checksum { kind: CRC32C, bytes_per_checksum: READ_CHECKED_BYTES as u32 };
         begin(stream, WRITE_BLOCK, WriteBlock { header: self.header(), targets: vec![Vec::new()], checksum })
             .await
     }
@@ -175,7 +175,7 @@ impl BlockHandle {
             let (header, body) =
                 (PacketHeader::decode(receive(stream, header).await?)?, receive(stream, body).await?);
             if header.is_last {
-                return Ok(all.split_off(offset as usize % CHECKED_BYTES));
+                return Ok(all.split_off(offset as usize % READ_CHECKED_BYTES));
             }
             all.extend_from_slice(&body[body.len() - header.size as usize..]);
         }

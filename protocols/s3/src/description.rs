@@ -6,6 +6,7 @@ use api::ObjectDescription;
 
 use crate::{
     error::{Code, Outcome, invalid_argument, malformed_xml},
+    google,
     request::Request,
     text,
     xml::{Element, Xml},
@@ -42,8 +43,12 @@ pub(crate) fn of_request(request: &Request) -> Outcome<ObjectDescription> {
 }
 
 pub(crate) fn attributes(request: &Request) -> Outcome<BTreeMap<String, String>> {
-    let is_stored =
-        |name: &str| STORED_HEADERS.contains(&name) || name.starts_with(USER_PREFIX) || name == REDIRECT;
+    let is_stored = |name: &str| {
+        STORED_HEADERS.contains(&name)
+            || name.starts_with(USER_PREFIX)
+            || name == REDIRECT
+            || (request.is_for_google && google::STORED_HEADERS.contains(&name))
+    };
     let mut attributes: BTreeMap<_, _> = request
         .headers()
         .filter(|(name, _)| is_stored(name))

@@ -8,21 +8,24 @@ use http::{HeaderValue, Method};
 use crate::{
     error::{Code, Outcome, invalid_argument, not_implemented, too_small},
     payload::too_large,
-    request::Request,
+    request::{GOOGLE_PREFIX, Request},
     response::Response,
     routing::{self, Operation},
     signature, text,
 };
 
-pub(crate) const PREFIX: &str = "x-goog-";
 const CRC32C: &str = "x-amz-checksum-crc32c";
 
 /// The headers that mean the same at Amazon, without their prefix. All that begin with `meta-` do so too.
 const EQUAL: &str = "acl content-sha256 copy-source copy-source-if-match copy-source-if-modified-since \
-    copy-source-if-none-match copy-source-if-unmodified-since copy-source-range metadata-directive storage-class";
+    copy-source-if-none-match copy-source-if-unmodified-since copy-source-range metadata-directive";
 /// The headers and fields that ask for nothing that Holdfast could leave undone.
 const IGNORED: &str = "algorithm api-client api-version credential date expires gcs-idempotency-token project-id \
     request-reason signature signedheaders user-project";
+
+/// The headers that are stored with an object under their own names, where the JSON API finds them.
+pub(crate) const STORED_HEADERS: [&str; 2] = ["x-goog-custom-time", "x-goog-storage-class"];
+const STORAGE_CLASSES: &str = "ARCHIVE COLDLINE MULTI_REGIONAL NEARLINE REGIONAL STANDARD";
 
 /// Returns whether the code of the JSON API must serve a request, because its answer depends on generations.
 pub(crate) fn needs_json_api(request: &Request) -> bool {
@@ -37,8 +40,9 @@ pub(crate) fn needs_json_api(request: &Request) -> bool {
 
 /// Adds the header of Amazon for each header of Google that has an equal. A signature does not cover the added headers.
 pub(crate) fn translate(request: &mut Request) -> Outcome<()> {
-    let headers =
-        request.headers().filter_map(|(name, value)| Some((name.strip_prefix(PREFIX)?.to_owned(), value)));
+    let headers = request
+        .headers()
+        .filter_map(|(name, value)| Some((name.strip_prefix(GOOGLE_PREFIX)?.to_owned(), value)));
     for (name, value) in headers.collect::<Vec<_>>() {
         if name == "hash" {
             for hash in value.split(',') {
@@ -74,15 +78,17 @@ fn has_equal(name: &str) -> bool {
 pub(crate) fn prepare(request: &mut Request, operation: Operation) -> Outcome<()> {
     use Operation::*;
     for (header, value) in request.headers() {
-        match (header.strip_prefix(PREFIX), operation) {
+        match (header.strip_prefix(GOOGLE_PREFIX), operation) {
             (None, _) | (Some("hash"), PutObject | PostObject | UploadPart | CompleteMultipartUpload) => {}
             (
                 Some("if-generation-match" | "if-metageneration-match"),
                 PutObject | CopyObject | DeleteObject | CompleteMultipartUpload,
             ) => {}
+            (Some("custom-time"), _) if text::parse_exact_time(&value).is_some() => {}
+            (Some("storage-class"), _) if routing::is_in(STORAGE_CLASSES, &value) => {}
             (Some("content-length-range"), PutObject) => check_length(request, &value)?,
             (Some(name), _) if has_equal(name) || routing::is_in(IGNORED, name) => {}
-            _ => return Err(not_implemented(&format!("the header {header} in this request"))),
+            _ => return Err(not_implemented(&format!("the header {header}, or its value, in this request"))),
         }
     }
     // Without this check, such a request would read, replace or delete the live object.
@@ -122,14 +128,14 @@ pub(crate) fn condition(request: &Request, name: &str) -> Outcome<NumberConditio
     if !request.is_for_google {
         return Ok(NumberCondition::default());
     }
-    let name = format!("{PREFIX}if-{name}-match");
+    let name = format!("{GOOGLE_PREFIX}if-{name}-match");
     let parse = |value| {
         text::number(value).ok_or_else(|| invalid_argument(&name, value, "The value must be a number."))
     };
     Ok(NumberCondition { equals: request.header(&name).map(parse).transpose()?, differs: None })
 }
 
-/// Adds the hashes of a written object or part. Go's client reads one hash from each header.
+/// Adds the hashes of a written object or part.
 pub(crate) fn add_hashes(
     mut response: Response,
     etag: &str,

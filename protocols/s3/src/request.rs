@@ -5,13 +5,16 @@ use http::{HeaderMap, HeaderName, HeaderValue, Method, Uri};
 
 use crate::{
     error::{Code, Outcome, invalid_argument, invalid_bucket_name},
-    google, text,
+    text,
 };
 
 /// Maximum length of a key, in bytes.
 const MAX_KEY_BYTES: usize = 1024;
 /// Highest number of a part.
 pub(crate) const MAX_PARTS: u32 = 10_000;
+
+/// Beginning of the headers of Google's XML API.
+pub(crate) const GOOGLE_PREFIX: &str = "x-goog-";
 
 /// Parameters that describe a signature or a checksum, and do not stand for headers.
 const NO_HEADERS: [&str; 12] = [
@@ -92,7 +95,7 @@ impl Request {
 
     /// Returns whether a header is one of Amazon, or one of Google in its dialect. A signature must cover all of these.
     pub(crate) fn is_extension(&self, name: &str) -> bool {
-        name.starts_with("x-amz-") || (self.is_for_google && name.starts_with(google::PREFIX))
+        name.starts_with("x-amz-") || (self.is_for_google && name.starts_with(GOOGLE_PREFIX))
     }
 
     pub(crate) fn add_header(&mut self, name: &str, value: &str) -> Outcome<()> {

@@ -134,7 +134,9 @@ async fn respond(
                 _ if name.bucket.is_empty() => failure,
                 _ => failure.detail("BucketName", &name.bucket),
             };
-            Response::of_failure(failure, id)
+            // Google's Python client needs this element in some errors.
+            let details = call.request.is_for_google.then(|| failure.message.clone());
+            Response::of_failure(details.into_iter().fold(failure, |it, text| it.detail("Details", text)), id)
         });
     if let Some(allowance) = allowance {
         response = allowance.add_to(response);

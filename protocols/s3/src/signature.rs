@@ -13,8 +13,7 @@ use v4::{Scope, Signer};
 
 use crate::{
     error::{Code, Failure, Outcome, invalid_argument},
-    google,
-    request::Request,
+    request::{GOOGLE_PREFIX, Request},
     text,
 };
 
@@ -37,7 +36,7 @@ struct Dialect {
 const AMAZON: Dialect =
     Dialect { prefix: "x-amz-", algorithms: &[v4::ALGORITHM], scheme_v2: "AWS", key_v2: "AWSAccessKeyId" };
 const GOOGLE: Dialect = Dialect {
-    prefix: google::PREFIX,
+    prefix: GOOGLE_PREFIX,
     algorithms: &v4::GOOGLE_ALGORITHMS,
     scheme_v2: "GOOG1",
     key_v2: "GoogleAccessId",

@@ -146,6 +146,9 @@ def downloads():
     for start, end in [(0, 0), (CHUNK - 5, CHUNK + 5), (len(LARGE) - 1, len(LARGE) + 9)]:
         expect(read(blob.name, start=start, end=end), LARGE[start:end + 1], f"bytes {start} to {end}")
     expect((read(blob.name, start=CHUNK), read(blob.name, start=-10)), (LARGE[CHUNK:], LARGE[-10:]))
+    downloaded = bucket.blob(blob.name)
+    downloaded.download_as_bytes()
+    expect((downloaded.md5_hash, downloaded.crc32c, downloaded.etag), (blob.md5_hash, blob.crc32c, blob.etag))
     for path in [f"{OBJECTS}/down%2Ffile?alt=media", f"/download{OBJECTS}/down%2Ffile?alt=media", "/objects/down/file"]:
         response = send(200, "GET", path)
         expect((response.body, response.getheader("x-goog-generation")), (LARGE, str(blob.generation)), path)
@@ -230,11 +233,11 @@ def copies():
         pass
     bucket.move_blob(rewritten, "copy/moved", if_generation_match=0)
     expect(check("copy/moved", LARGE).content_type, "text/csv")
-    # A blob that has been composed would send its old checksum with the next request.
-    small, composed = put("copy/small"), lambda: bucket.blob("copy/composed")
-    composed().compose([small, source, small])
-    composed().compose([composed(), small])
-    refused(lambda: composed().compose([small, bucket.blob("copy/missing")]), NotFound)
+    small, composed = put("copy/small"), bucket.blob("copy/composed")
+    composed.compose([small, source, small])
+    # This request contains the checksum of the object that it replaces.
+    composed.compose([composed, small])
+    refused(lambda: composed.compose([small, bucket.blob("copy/missing")]), NotFound)
     bucket.delete_blobs([small, source])
     check("copy/composed", SMALL + LARGE + SMALL + SMALL, has_md5=False)
     expect(names("copy/"), ["composed", "moved"])

@@ -62,7 +62,7 @@ def objects():
         (501, "NotImplemented", {"x-goog-encryption-kms-key-name": "key"}),
         (501, "NotImplemented", {"x-goog-copy-source": "xml/a%20b/c", "x-goog-copy-source-generation": "1"}),
     ]:
-        send(status, "PUT", "/xml/a%20b/c", code, data=b"other", headers=headers)
+        assert "<Details>" in send(status, "PUT", "/xml/a%20b/c", code, data=b"other", headers=headers).text
     send(200, "PUT", "/xml/copy", headers={"x-goog-copy-source": "xml/a%20b/c", "x-goog-if-generation-match": "0"})
     copy = send(200, "GET", "/xml/copy")
     expect((copy.content, copy.headers["x-goog-meta-colour"]), (CONTENT, "red"))
@@ -78,13 +78,14 @@ def objects():
 def multipart_upload():
     content = s3_checks.data(2, PART + 1000)
     blob = bucket.blob("parts")
-    blob.metadata = {"colour": "blue"}
+    blob.metadata, blob.storage_class = {"colour": "blue"}, "NEARLINE"
     with tempfile.NamedTemporaryFile() as file:
         file.write(content)
         file.flush()
         transfer_manager.upload_chunks_concurrently(file.name, blob, chunk_size=PART, worker_type="thread")
     blob = bucket.get_blob("parts")
     expect((blob.download_as_bytes(), blob.crc32c, blob.metadata), (content, crc32c(content), {"colour": "blue"}))
+    expect(blob.storage_class, "NEARLINE")
 
 
 def signed_urls():

@@ -10,8 +10,8 @@ import struct
 import sys
 
 from checks import expect, refused, say, soon, wait_for_line
-from hdfs_checks import (ERROR_ACCESS_TOKEN, ERROR_CHECKSUM, ERROR_UNSUPPORTED, FATAL, SUCCESS, Rpc, Transfer,
-                         addresses, client, delegation_token, encode, fails, field, names, read, write)
+from hdfs_checks import (ERROR_ACCESS_TOKEN, ERROR_CHECKSUM, ERROR_UNSUPPORTED, FATAL, SASL_CALL, SUCCESS, Rpc, RpcError,
+                         Transfer, addresses, client, delegation_token, encode, fails, field, names, read, repeated, write)
 
 KEY = sys.argv[2] if sys.argv[1:2] == ["logins"] else None
 CONTENT = random.Random(1).randbytes(3000)
@@ -73,7 +73,7 @@ def bad_packets_store_nothing():
 def bad_operations():
     block = stored_block("/bad/stored")
     with block.reader(600, len(CONTENT) - 600).accepted() as reader:
-        expect((field(reader.response, 4, 2), reader.read()), (512, CONTENT[512:]))
+        expect((field(reader.response, 4, 2) or 0, reader.read()), (0, CONTENT))
     for offset, length in [(0, len(CONTENT) + 1), (len(CONTENT) + 1, 1), (1, (1 << 64) - 1), ((1 << 64) - 1, 2)]:
         assert status_of(block.reader(offset, length)) != SUCCESS, f"the server reads {length} bytes at {offset}"
     expect(status_of(Transfer(block.addresses[0], 99, {})), ERROR_UNSUPPORTED)
@@ -156,6 +156,11 @@ def bad_logins():
     for token in [delegation_token("admin", "wrong"), delegation_token("nobody", KEY), stolen, (b"\xff" * 9, b"x"),
                   delegation_token("admin", KEY, lifetime_s=-3600)]:
         fails("", lambda: Rpc(token=token), FATAL)
+    with Rpc(greeting=b"hrpc\x09\0\xdf") as kerberos:
+        kerberos.send(kerberos.frame(SASL_CALL, {2: 1}, retry_count=-1))
+        expect([field(offer, 1) for offer in repeated(kerberos.answer(), 4)], [b"TOKEN"], "the offered logins")
+        kerberos.send(kerberos.frame(SASL_CALL, {2: 2, 3: b"ticket", 4: {1: "KERBEROS", 2: "GSSAPI"}}, retry_count=-1))
+        assert "Kerberos" in str(refused(kerberos.answer, RpcError))
 
 
 def grants():

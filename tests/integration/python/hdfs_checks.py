@@ -342,7 +342,7 @@ class Transfer(Connection):
         return self.ack()
 
     def read(self):
-        """Returns the data of all packets. The data begins at a multiple of 512."""
+        """Returns the data of all packets. The data begins at a multiple of 4,096."""
         content = b""
         while True:
             length, header_length = struct.unpack(">IH", self.take(6))

@@ -51,7 +51,7 @@ pub(super) fn add(transaction: &mut IndexTransaction, name: &str, root: u128) ->
 pub(crate) fn delete(transaction: &mut IndexTransaction, name: &str) -> IndexResult<bool> {
     let bucket = find(transaction, name)?;
     let (entries, all_uploads) = (records::entry(bucket.root, &[]), records::all_uploads(bucket.root));
-    if transaction.scan(&entries, &[])?.next().transpose()?.is_some() {
+    if transaction.has_any(&entries, &[])? {
         return Err(ObjectError::BucketNotEmpty.into());
     }
     if let Some((_, upload)) = transaction.records::<MultipartUpload>(&all_uploads, &[], 1)?.pop() {

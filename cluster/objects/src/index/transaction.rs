@@ -123,6 +123,11 @@ impl IndexTransaction {
         Ok(Box::new(found.map(|found| self.count_record().and(Ok(found?)))))
     }
 
+    /// Returns whether [`IndexTransaction::scan`] finds any key.
+    pub(super) fn has_any(&self, prefix: &[u8], from: &[u8]) -> IndexResult<bool> {
+        Ok(self.scan(prefix, from)?.next().transpose()?.is_some())
+    }
+
     /// Returns the first `limit` records of [`IndexTransaction::scan`].
     pub(super) fn records<T: DeserializeOwned>(
         &self,

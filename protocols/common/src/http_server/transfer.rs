@@ -15,6 +15,9 @@ const IDLE_LIMIT: Duration = Duration::from_secs(20);
 /// Limits of a batch of a body: its size in bytes, and its number of buffers.
 const BATCH: (usize, usize) = (256 << 10, 64);
 
+/// Limits of the bytes that [`UploadBody::discard`] reads: their number, and their time.
+const DISCARD_LIMITS: (usize, Duration) = (8 << 20, Duration::from_secs(1));
+
 /// Memory of an upload or download of a large object, in bytes.
 const TRANSFER_MEMORY_BYTES: usize = 1 << 20;
 
@@ -87,13 +90,13 @@ impl UploadBody {
         if self.body.is_some() && self.is_sending {
             let discard = async {
                 let mut bytes = 0;
-                while bytes <= 8 << 20
+                while bytes <= DISCARD_LIMITS.0
                     && let Ok(Some(next)) = self.next_bytes().await
                 {
                     bytes += next.len();
                 }
             };
-            runtime::time::timeout(Duration::from_secs(1), discard).await;
+            runtime::time::timeout(DISCARD_LIMITS.1, discard).await;
         }
         self.body.is_none()
     }

@@ -122,7 +122,10 @@ pub(super) async fn compose(call: &mut Call, target: &ObjectName) -> Outcome<Rep
         contents.push((found.content, found.version.size));
     }
     let hashes = Hashes { crc: hashes::combined_crc(crcs.into_iter()), md5: None };
-    hashes.check(&Hashes { md5: None, ..Hashes::in_resource(&fields["destination"])? })?;
+    // Python's client sends all fields of the object that is replaced, with its old hashes.
+    if fields["destination"]["generation"].is_null() {
+        hashes.check(&Hashes { md5: None, ..Hashes::in_resource(&fields["destination"])? })?;
+    }
     hashes.describe(&mut write.description, call.server.setup.entropy.uuid());
     write.description.attributes.insert(COMPONENT_COUNT.to_owned(), count.to_string());
     let version = call.objects.compose(write, contents).await?;

@@ -97,12 +97,14 @@ fn describe(request: &Request, version: &ObjectVersion) -> HttpResponse {
     let attributes = &version.description.attributes;
     let hashes = ["crc32c", "md5"].into_iter().zip(Hashes::of_object(&version.description).texts());
     let hashes: Vec<String> = hashes.filter_map(|(name, text)| Some(format!("{name}={}", text?))).collect();
+    let is_xml_api = request.parameter("alt").is_none();
+    let etag = if is_xml_api { format!("\"{}\"", version.description.etag) } else { resource::etag(version) };
     let mut response = HttpResponse::new(ResponseBody::empty())
         .with_header(CONTENT_TYPE, DEFAULT_CONTENT_TYPE)
         // A script with the origin of this server could otherwise use the browser's access to all buckets.
         .with_header("content-security-policy", "sandbox")
         .with_header("accept-ranges", "bytes")
-        .with_header("etag", format_args!("\"{}\"", version.description.etag))
+        .with_header("etag", etag)
         .with_header("last-modified", http_text::http_time(version.modified_us))
         .with_header("x-goog-generation", version.generation)
         .with_header("x-goog-metageneration", version.metageneration())
@@ -112,11 +114,13 @@ fn describe(request: &Request, version: &ObjectVersion) -> HttpResponse {
             "x-goog-stored-content-encoding",
             attributes.get(CONTENT_ENCODING).map_or("identity", String::as_str),
         );
-    // Go's client reads one hash from each header.
-    for hash in hashes.into_iter().filter_map(|hash| hash.try_into().ok()) {
-        response.headers_mut().append("x-goog-hash", hash);
+    if is_xml_api {
+        for hash in hashes.into_iter().filter_map(|hash| hash.try_into().ok()) {
+            response.headers_mut().append("x-goog-hash", hash);
+        }
+    } else {
+        response = response.with_header_if("x-goog-hash", (!hashes.is_empty()).then(|| hashes.join(",")));
     }
-    let is_xml_api = request.parameter("alt").is_none();
     let response =
         attributes.iter().fold(response, |response, (name, value)| match name.strip_prefix(USER_PREFIX) {
             Some(key) => response.with_header_if(&format!("x-goog-meta-{key}"), is_xml_api.then_some(value)),

@@ -8,12 +8,15 @@ use super::{Next, Transfer, send, wrong_token};
 use crate::{
     exception::{self, Exception, Outcome},
     messages::{BlockChecksumResult, Checksum, Number, OperationResult, ReadStart},
-    packet::{self, CHECKED_BYTES, CRC32C},
+    packet::{self, CHECKED_BYTES, CRC32C, READ_CHECKED_BYTES},
     pieces::Pieces,
 };
 
 /// Number of unsent bytes up to which the next packet is added.
 const UNSENT_BYTES: usize = 192 << 10;
+
+/// Room for [`UNSENT_BYTES`] and one more packet, in bytes.
+const BUFFER_BYTES: usize = UNSENT_BYTES + (72 << 10);
 
 /// Time after which a read gives its memory back if the client takes nothing. Clients ask for more than they read.
 const IDLE_LIMIT: Duration = Duration::from_millis(200);
@@ -39,19 +42,24 @@ fn open<'a>(
 }
 
 pub(super) async fn read(transfer: Transfer<'_>, offset: u64, length: u64) -> Outcome<Next> {
-    let mut position = offset - offset % CHECKED_BYTES as u64;
-    let (mut pieces, outbox) =
-        (open(&transfer, position..offset.saturating_add(length))?, &transfer.connection.context.outbox);
+    let (mut position, end) = (offset - offset % READ_CHECKED_BYTES as u64, offset.saturating_add(length));
+    let (mut pieces, outbox) = (open(&transfer, position..end)?, &transfer.connection.context.outbox);
     // The first piece is read before the result is sent, so that the client learns the cause of a failure.
     let mut piece = pieces.next().await?;
     let read = ReadStart {
-        checksum: Checksum { kind: CRC32C, bytes_per_checksum: CHECKED_BYTES as u32 },
+        checksum: Checksum { kind: CRC32C, bytes_per_checksum: READ_CHECKED_BYTES as u32 },
         offset: position,
     };
     send(transfer.connection, &OperationResult { read: Some(read), ..OperationResult::default() });
     for number in 0.. {
         let (first, second) = piece;
-        outbox.write(|out| packet::put(out, (position, number), [&first, &second]));
+        outbox.write(|out| {
+            // A buffer that grows with each packet would copy its bytes again.
+            if out.is_empty() && end - position > BUFFER_BYTES as u64 {
+                out.reserve(BUFFER_BYTES);
+            }
+            packet::put(out, (position, number), [&first, &second]);
+        });
         if first.is_empty() && second.is_empty() {
             break;
         }

@@ -150,7 +150,7 @@ pub(super) fn renew(
     let (user, now_us) = (access::user(caller), transaction.now_us);
     let key = records::renewal(&records::open_file(user, holder, 0));
     if transaction.get::<u64>(&key)?.is_some_and(|renewed_us| renewed_us.abs_diff(now_us) < RENEWAL_PAUSE_US)
-        || transaction.scan(&records::open_files(user, holder), &[])?.next().transpose()?.is_none()
+        || !transaction.has_any(&records::open_files(user, holder), &[])?
     {
         return Ok(());
     }

@@ -41,7 +41,7 @@ fn has_entries(transaction: &mut IndexTransaction, node: &Node) -> IndexResult<b
     };
     transaction.check_prefix(&prefix);
     let has_data = transaction.get::<Entry>(&prefix)?.is_some_and(|marker| marker.newest.version.size > 0);
-    Ok(has_data || transaction.scan(&prefix, &from)?.next().transpose()?.is_some())
+    Ok(has_data || transaction.has_any(&prefix, &from)?)
 }
 
 /// Deletes a node. The entries of a directory are out of sight at once, and are purged later.
@@ -154,7 +154,7 @@ fn has_settings(transaction: &mut IndexTransaction, node: &Node) -> IndexResult<
     let Node::Bucket(bucket) = node else { return Ok(false) };
     for prefix in [records::document(bucket.root, ""), records::all_uploads(bucket.root)] {
         transaction.check_prefix(&prefix);
-        if transaction.scan(&prefix, &[])?.next().transpose()?.is_some() {
+        if transaction.has_any(&prefix, &[])? {
             return Ok(true);
         }
     }
