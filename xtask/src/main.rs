@@ -37,7 +37,8 @@ const USAGE: &str = "usage: cargo xtask test [--long | --record | fmt | clippy |
        cargo xtask diff etcd [--operations N] [--seed N] [--record]
        cargo xtask diff postgresql [--seeds N] [--seed N] [--record]
        cargo xtask suite cqlengine|python-driver|cqlsh|python-etcd3|etcd-client|etcd-auth|vitess|kafka-python
-                         |sqlalchemy|tokio-postgres|moto|minio-py|minio-go|object-store [--source FOLDER] [--record]
+                         |sqlalchemy|tokio-postgres|moto|minio-py|minio-go|object-store|gcs-retry|python-hdfs|opendal
+                         [--source FOLDER] [--record]
        cargo xtask application kubernetes|patroni [--nodes 3 | --etcd HOST:PORT]
        cargo xtask application zipkin [--nodes 3 | --cql HOST:PORT]
        cargo xtask application mirror-maker [--nodes 3 | --kafka HOST:PORT]
@@ -63,9 +64,9 @@ moto|minio
 bench   measures Holdfast, built with the profile dist, next to its peers; see bench/README.md
 diff    sends the same requests to Holdfast and to its peer and compares the answers: random requests to Apache
         ZooKeeper, etcd or PostgreSQL (--record keeps the answers for the tests), or CQL scripts to Apache Cassandra
-suite   runs the public tests of a client of Cassandra, etcd, Kafka, PostgreSQL or S3, those of etcd for logins, or those of
-        Vitess for locks, from their Git repository or from a checkout in FOLDER; --record writes the list of the tests
-        that do not pass
+suite   runs the public tests of a client of Cassandra, etcd, Kafka, PostgreSQL, S3, GCS or HDFS, those of etcd for
+        logins, or those of Vitess for locks, from their Git repository or from a checkout in FOLDER; --record writes the
+        list of the tests that do not pass
 application
         runs Kubernetes' API server or Patroni with Holdfast instead of etcd, or Zipkin with Holdfast instead of
         Cassandra, or MirrorMaker 2 from Kafka to Holdfast, or eight tools for S3, on one node or three; --etcd, --cql,

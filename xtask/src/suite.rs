@@ -1,4 +1,5 @@
-//! `cargo xtask suite`: runs the public tests of etcd, and of programs that use Cassandra, etcd, Kafka, PostgreSQL or S3.
+//! `cargo xtask suite`: runs the public tests of etcd, and of programs that use Cassandra, etcd, Kafka, PostgreSQL, S3,
+//! GCS or HDFS.
 //!
 //! The tests come from their own repository and are not changed. The tests that do not pass must be exactly
 //! those in the list of the suite. The list also gives the reasons.
@@ -7,6 +8,7 @@ mod crate_tests;
 mod go_tests;
 mod minio_go;
 mod object_store;
+mod opendal;
 mod outcomes;
 mod pytest;
 
@@ -56,6 +58,7 @@ enum Tests {
     Go(GoTests),
     MinioGo,
     ObjectStore,
+    Opendal,
 }
 
 /// CQL as the tests of Cassandra's clients expect it. Like Cassandra, the server rejects statements that need ALLOW
@@ -227,7 +230,47 @@ const OBJECT_STORE: Suite = Suite {
     nodes: 1,
 };
 
-const SUITES: [Suite; 16] = [
+const GCS: ClientProtocol = ClientProtocol { name: "gcs", port: 0, settings: &[] };
+const HDFS: ClientProtocol = ClientProtocol { name: "hdfs", port: 0, settings: &[] };
+const WEBHDFS: ClientProtocol = ClientProtocol { name: "webhdfs", port: 0, settings: &[] };
+
+/// The tests of the Python client `hdfs`, which uses WebHDFS.
+const PYTHON_HDFS: Suite = Suite {
+    name: "python-hdfs",
+    list: "python_hdfs_not_passing.tsv",
+    repository: "https://github.com/mtth/hdfs",
+    revision: "v2.7.3",
+    folders: &["examples", "test"],
+    tests: Tests::Pytest(Pytest { plugin: "hdfs_suite_plugin", tests: "test" }),
+    protocol: WEBHDFS,
+    nodes: 1,
+};
+
+/// Google's conformance tests for retries, with its Python client.
+const GCS_RETRY: Suite = Suite {
+    name: "gcs-retry",
+    list: "gcs_retry_not_passing.tsv",
+    repository: "https://github.com/googleapis/python-storage",
+    revision: "v3.10.1",
+    folders: &["tests"],
+    tests: Tests::Pytest(Pytest { plugin: "gcs_retry_suite_plugin", tests: "tests/conformance" }),
+    protocol: GCS,
+    nodes: 1,
+};
+
+/// The behavior tests of OpenDAL. They run once for each of three protocols.
+const OPENDAL: Suite = Suite {
+    name: "opendal",
+    list: "opendal_gcs_not_passing.tsv",
+    repository: "https://github.com/apache/opendal",
+    revision: "v0.58.2",
+    folders: &["core"],
+    tests: Tests::Opendal,
+    protocol: GCS,
+    nodes: 1,
+};
+
+const SUITES: [Suite; 21] = [
     Suite {
         name: "cqlengine",
         list: "cqlengine_not_passing.tsv",
@@ -271,6 +314,11 @@ const SUITES: [Suite; 16] = [
     MINIO_PY,
     MINIO_GO,
     OBJECT_STORE,
+    PYTHON_HDFS,
+    GCS_RETRY,
+    OPENDAL,
+    Suite { protocol: HDFS, list: "opendal_hdfs_not_passing.tsv", ..OPENDAL },
+    Suite { protocol: WEBHDFS, list: "opendal_webhdfs_not_passing.tsv", ..OPENDAL },
 ];
 
 /// Runs the suites that `args` names, with the options in `args`.
@@ -311,7 +359,8 @@ impl Suite {
         if !run::succeeds(run::cargo(root).args(["build", "--package", "server"])) {
             return Err("the server does not compile".into());
         }
-        let folder = target(root).join("suites").join(format!("{}-{}", self.name, self.nodes));
+        let run_name = format!("{}-{}-{}", self.name, self.protocol.name, self.nodes);
+        let folder = target(root).join("suites").join(run_name);
         crate::empty_folder(&folder)?;
         let binary = target(root).join("debug/holdfast");
         let start = || Cluster::start(&binary, &folder, &self.protocol, self.nodes);
@@ -320,6 +369,7 @@ impl Suite {
                 self.link_folders(&source, &folder)?;
                 let interpreter = match self.protocol.name {
                     "s3" => python::environment_with(root, "s3_suite_requirements.txt", "s3-suites")?,
+                    "webhdfs" => python::environment_with(root, "hdfs_suite_requirements.txt", "hdfs-suite")?,
                     _ => python::environment(root)?,
                 };
                 pytest.run(root, &interpreter, &folder, &start()?)?
@@ -331,8 +381,15 @@ impl Suite {
             Tests::Go(go_tests) => go_tests.run(root, &source, &folder, &binary)?,
             Tests::MinioGo => minio_go::run(&source, &folder, &start()?)?,
             Tests::ObjectStore => object_store::run(root, &source, &folder, &start()?)?,
+            Tests::Opendal => opendal::run(root, &source, self.protocol.name, &start()?)?,
         };
-        println!("{} (nodes: {}): {found}; see {}", self.name, self.nodes, folder.display());
+        println!(
+            "{} ({}, nodes: {}): {found}; see {}",
+            self.name,
+            self.protocol.name,
+            self.nodes,
+            folder.display()
+        );
 
         let list = root.join(python::PROGRAMS).join(self.list);
         let listed = Outcomes::parse(&fs::read_to_string(&list)?);

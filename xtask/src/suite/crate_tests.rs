@@ -61,7 +61,8 @@ impl TestOutput {
                 "FAILED" => "failed",
                 _ => "skipped",
             };
-            self.outcomes.add(outcome, &[name, &self.suffix].concat(), "");
+            // OpenDAL's test program aligns the outcomes with spaces.
+            self.outcomes.add(outcome, &[name.trim_end(), &self.suffix].concat(), "");
         } else if let Some(name) =
             line.strip_prefix("---- ").and_then(|name| name.strip_suffix(" stdout ----"))
         {
