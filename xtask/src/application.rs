@@ -48,9 +48,10 @@ struct Application {
     prepare: Prepare,
 }
 
-const APPLICATIONS: [Application; 8] = [
+const APPLICATIONS: [Application; 9] = [
     Application { name: "gcs-go", protocol: GCS, prepare: gcs_go::prepare },
     Application { name: "hdfs-differential", protocol: HDFS, prepare: hdfs::differential },
+    Application { name: "hdfs-spark", protocol: HDFS, prepare: hdfs::spark },
     Application { name: "hdfs-speed", protocol: HDFS, prepare: hdfs::speed },
     Application { name: "kubernetes", protocol: ETCD, prepare: kubernetes::prepare },
     Application { name: "mirror-maker", protocol: KAFKA, prepare: mirror_maker::prepare },

@@ -44,7 +44,7 @@ const USAGE: &str = "usage: cargo xtask test [--long | --record | fmt | clippy |
        cargo xtask application mirror-maker [--nodes 3 | --kafka HOST:PORT]
        cargo xtask application s3-tools [--nodes 3 | --s3 HOST:PORT]
        cargo xtask application hbase|spark [--binary FILE]
-       cargo xtask application gcs-go|hdfs-differential|hdfs-speed [--nodes 3]
+       cargo xtask application gcs-go|hdfs-differential|hdfs-spark|hdfs-speed [--nodes 3]
        cargo xtask sim [--seeds N | --hours N | --seed N [--explain] | --table]
        cargo xtask sim --servers [--objects | --files] [--seeds N | --hours N | --seed N]
 

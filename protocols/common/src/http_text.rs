@@ -39,6 +39,12 @@ pub fn number(text: &str) -> Option<u64> {
     text.parse().ok().filter(|_| !text.starts_with('+'))
 }
 
+/// Reads `MIN,MAX`, with which Google's XML API limits the length of an upload.
+pub fn length_range(text: &str) -> Option<(u64, u64)> {
+    let (min, max) = text.split_once(',')?;
+    number(min.trim()).zip(number(max.trim()))
+}
+
 fn timestamp(time_us: u64) -> Timestamp {
     i64::try_from(time_us)
         .ok()

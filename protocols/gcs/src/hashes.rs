@@ -84,9 +84,10 @@ impl Hashes {
         Hashes { crc: crc_in(description.checksum.as_ref()), md5 }
     }
 
-    /// Takes each missing hash from `others`.
-    pub(crate) fn or(self, others: Hashes) -> Hashes {
-        Hashes { crc: self.crc.or(others.crc), md5: self.md5.or(others.md5) }
+    /// Takes each missing hash from `others`. Fails if they have another value for a hash.
+    pub(crate) fn and(self, others: Hashes) -> Outcome<Hashes> {
+        let both = Hashes { crc: self.crc.or(others.crc), md5: self.md5.or(others.md5) };
+        both.check(&others).map(|()| both)
     }
 
     /// Fails unless these hashes have the values that `expected` has.

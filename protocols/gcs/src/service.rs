@@ -7,7 +7,7 @@ use http::{Method, StatusCode, Version};
 use metrics::Counter;
 use protocol_common::{
     BoxFuture, HttpClient, HttpRequest, HttpResponse, HttpService, ObjectServer, ResponseBody, ResponseHead,
-    UploadBody, XmlApi, XmlAssignment, http_text, request_counter, request_host,
+    UploadBody, XmlApi, XmlAssignment, http_text, is_from_other_website, request_counter, request_host,
 };
 
 use crate::{
@@ -41,12 +41,21 @@ impl HttpService for GcsService {
         &self.server.setup.host_names
     }
 
+    fn checks_origins(&self) -> bool {
+        true
+    }
+
     fn call(&self, client: Arc<HttpClient>, request: HttpRequest) -> BoxFuture<HttpResponse> {
         let is_xml = !is_json_api(request.uri().path());
         let assignment =
             if is_xml { self.xml_api.assign(&client, &request) } else { XmlAssignment::JsonApi(None) };
         let signer = match assignment {
             XmlAssignment::XmlApi => return self.xml_api.call(client, request),
+            XmlAssignment::JsonApi(_) if is_from_other_website(&request) => {
+                let message =
+                    "A page of another website may use only the XML API, as the CORS rules of S3 allow.";
+                Err(failure_response(Failure::new(StatusCode::FORBIDDEN, "forbidden", message), false))
+            }
             XmlAssignment::JsonApi(signer) => Ok(signer),
             XmlAssignment::Refused(response) => Err(response),
         };

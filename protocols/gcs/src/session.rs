@@ -27,6 +27,8 @@ pub(crate) struct Session {
     pub(crate) conditions: [NumberCondition; 2],
     pub(crate) hashes: Hashes,
     pub(crate) size: Option<u64>,
+    /// Minimum and maximum size of the object, in bytes.
+    pub(crate) lengths: Option<(u64, u64)>,
 }
 
 impl Session {

@@ -15,7 +15,7 @@ use crate::{
 
 const PREFIX: &str = "x-goog-";
 /// The headers of Google that are obeyed, or that ask for nothing that could be left undone. So are those of metadata.
-const KNOWN: &str = "algorithm api-client api-version content-sha256 credential custom-time date expires \
+const KNOWN: &str = "algorithm api-client api-version content-length-range content-sha256 credential custom-time date expires \
     gcs-idempotency-token hash if-generation-match if-metageneration-match project-id request-reason resumable signature \
     signedheaders storage-class user-project";
 
@@ -28,13 +28,20 @@ pub(crate) fn translate(request: &mut Request) -> Outcome<Route> {
     for (parameter, value) in std::mem::take(&mut request.parameters) {
         if parameter.to_ascii_lowercase().starts_with(PREFIX) {
             let header = HeaderName::try_from(parameter).ok().zip(value.try_into().ok());
-            let added = header.and_then(|(name, value)| request.headers.try_insert(name, value).ok());
-            added.ok_or_else(|| invalid("A parameter is not valid as a header."))?;
+            let replaced = header.and_then(|(name, value)| request.headers.try_insert(name, value).ok());
+            if replaced != Some(None) {
+                return Err(invalid("A parameter is not valid as a header, or repeats one."));
+            }
         } else if parameter == "generation" || parameter.starts_with("response-") {
             request.parameters.push((parameter, value));
         }
     }
     for (header, value) in &request.headers {
+        // A signature covers all values of a header, but only the first one would be obeyed.
+        let is_stored = header.as_str().starts_with(PREFIX) || FIELDS.iter().any(|(_, it)| header == it);
+        if is_stored && header != "x-goog-hash" && request.headers.get_all(header).iter().nth(1).is_some() {
+            return Err(invalid(format!("The request has {header} twice.")));
+        }
         let Some(name) = header.as_str().strip_prefix(PREFIX) else { continue };
         if !(name.starts_with("meta-")
             || KNOWN.split(' ').any(|it| it == name)

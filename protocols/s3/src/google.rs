@@ -3,7 +3,8 @@
 //! Most headers of Google have an equal at Amazon. The others are evaluated here, ignored, or refused.
 
 use api::{NumberCondition, ObjectVersion};
-use http::{HeaderValue, Method};
+use http::{HeaderName, HeaderValue, Method};
+use protocol_common::http_text;
 
 use crate::{
     error::{Code, Outcome, invalid_argument, not_implemented, too_small},
@@ -15,6 +16,7 @@ use crate::{
 };
 
 const CRC32C: &str = "x-amz-checksum-crc32c";
+const CONTENT_HASH: &str = "x-amz-content-sha256";
 
 /// The headers that mean the same at Amazon, without their prefix. All that begin with `meta-` do so too.
 const EQUAL: &str = "acl content-sha256 copy-source copy-source-if-match copy-source-if-modified-since \
@@ -91,10 +93,10 @@ pub(crate) fn prepare(request: &mut Request, operation: Operation) -> Outcome<()
             _ => return Err(not_implemented(&format!("the header {header}, or its value, in this request"))),
         }
     }
-    // Without this check, such a request would read, replace or delete the live object.
-    if let Some(name) = ["generation", "upload_id"].into_iter().find(|name| request.parameter(name).is_some())
-    {
-        return Err(not_implemented(&format!("the parameter {name} in this request")));
+    refuse_generation(request)?;
+    let is_signed = request.header("authorization").is_some_and(|header| header.starts_with("GOOG4"));
+    if is_signed && request.header(CONTENT_HASH).is_none() {
+        request.add_header(CONTENT_HASH, signature::v4::EMPTY_HASH)?;
     }
     let has_chosen =
         request.headers().any(|(name, _)| name.starts_with("x-amz-") && name.contains("checksum"));
@@ -109,11 +111,33 @@ pub(crate) fn prepare(request: &mut Request, operation: Operation) -> Outcome<()
     }
 }
 
+/// Refuses Google's dialect at the listener `s3`. A URL that was signed for the listener `gcs` would lose its limits there.
+pub(crate) fn refuse(request: &Request) -> Outcome<()> {
+    let parameters = request.parameters.iter().map(|(name, _)| name.as_str());
+    let mut names = request.sent_headers.keys().map(HeaderName::as_str).chain(parameters);
+    let asks_for_something = |name: &&str| {
+        let parts = name
+            .split_at_checked(GOOGLE_PREFIX.len())
+            .filter(|(start, _)| start.eq_ignore_ascii_case(GOOGLE_PREFIX));
+        parts.is_some_and(|(_, name)| !routing::is_in(IGNORED, name))
+    };
+    match names.find(asks_for_something) {
+        Some(name) => Err(not_implemented(&format!("{name} on this port; use the listener `gcs`"))),
+        None => refuse_generation(request),
+    }
+}
+
+/// Refuses the parameters without which a request would read, replace or delete the live object.
+fn refuse_generation(request: &Request) -> Outcome<()> {
+    match ["generation", "upload_id"].into_iter().find(|name| request.parameter(name).is_some()) {
+        Some(name) => Err(not_implemented(&format!("the parameter {name} in this request"))),
+        None => Ok(()),
+    }
+}
+
 /// Checks the length of the body against `MIN,MAX`. Signed URLs limit uploads in this way.
 fn check_length(request: &Request, range: &str) -> Outcome<()> {
-    let limits =
-        range.split_once(',').and_then(|(min, max)| text::number(min.trim()).zip(text::number(max.trim())));
-    let (min, max) = limits
+    let (min, max) = http_text::length_range(range)
         .ok_or_else(|| invalid_argument("x-goog-content-length-range", range, "The range is not valid."))?;
     match request.content_length() {
         None => Err(Code::MissingContentLength.with("A range of lengths needs the header Content-Length.")),

@@ -98,6 +98,7 @@ pub(crate) fn route(request: &Request) -> Outcome<Operation> {
             ("GET", "uploads") => Some(ListMultipartUploads),
             ("POST", "delete") => Some(DeleteObjects),
             ("POST", "") => Some(PostObject),
+            ("GET", "storageClass") if request.is_for_google => Some(GetBucketSetting),
             ("GET", _) if is_setting => Some(GetBucketSetting),
             ("PUT", _) if is_setting => Some(PutBucketSetting),
             ("DELETE", _) if is_setting => Some(DeleteBucketSetting),

@@ -50,6 +50,10 @@ impl XmlApi for S3Service {
     }
 
     fn assign(&self, client: &HttpClient, request: &HttpRequest) -> XmlAssignment {
+        // Only this service has the rules of CORS.
+        if is_from_other_website(request) {
+            return XmlAssignment::XmlApi;
+        }
         let mut head = http::Request::new(());
         (*head.method_mut(), *head.uri_mut(), *head.headers_mut()) =
             (request.method().clone(), request.uri().clone(), request.headers().clone());
@@ -180,6 +184,8 @@ async fn execute(
     }
     if call.request.is_for_google {
         google::prepare(&mut call.request, operation)?;
+    } else {
+        google::refuse(&call.request)?;
     }
     protections::check(&call.request, call.server.setup.is_encrypted)?;
     if is_foreign && needs_rule && call.request.header("x-amz-copy-source").is_some() {

@@ -192,8 +192,8 @@ fn in_header(request: &Request, algorithm: &'static str, fields: &str, now_s: i6
         Code::InvalidRequest
             .with(format!("Missing required header for this request: {}content-sha256", dialect.prefix))
     };
-    // Google does not need the header. Without it, the hash of a body is not known before the body has arrived.
-    let has_body = matches!(request.method.as_str(), "PUT" | "POST") && request.content_length() != Some(0);
+    // Google's dialect may leave the header out if there is no body. `google::prepare` then rejects any body.
+    let has_body = request.content_length().is_some_and(|length| length > 0);
     let of_no_body = (algorithm != v4::ALGORITHM && !has_body).then_some(v4::EMPTY_HASH);
     let hash = dialect.header(request, "content-sha256").or(of_no_body).ok_or_else(missing)?;
     let texts = v4::texts(request, &scope, headers, hash)?;

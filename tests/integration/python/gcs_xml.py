@@ -46,6 +46,10 @@ def crc32c(content):
     return base64.b64encode(google_crc32c.value(content).to_bytes(4, "big")).decode()
 
 
+def md5(content):
+    return base64.b64encode(hashlib.md5(content).digest()).decode()
+
+
 def objects():
     send(200, "PUT", "/xml", headers={"x-goog-project-id": "any"})
     new = {"x-goog-if-generation-match": "0", "x-goog-meta-colour": "red", "content-type": "text/plain"}
@@ -104,6 +108,22 @@ def signed_urls():
     expect((bucket.get_blob("form").metadata, bucket.get_blob("form").crc32c), ({"a": "b"}, crc32c(CONTENT)))
 
 
+def browsers():
+    page = {"origin": "https://app.example"}
+    send(403, "GET", "/xml/form", headers=page)
+    rule = {"AllowedOrigins": [page["origin"]], "AllowedMethods": ["GET", "PUT"]}
+    s3_checks.client().put_bucket_cors(Bucket="xml", CORSConfiguration={"CORSRules": [rule]})
+    for method in ["OPTIONS", "PUT", "GET"]:
+        response = send(200, method, "/xml/form", headers=page | {"access-control-request-method": "PUT"})
+        expect(response.headers["access-control-allow-origin"], page["origin"], method)
+    send(403, "GET", "/storage/v1/b/xml/o/form", headers=page)
+
+
+def objects_of_s3():
+    s3_checks.send("PUT", "/xml/other", body=CONTENT)
+    expect(send(200, "GET", "/xml/other").headers.get("x-goog-stored-content-encoding"), None, "without a CRC-32C")
+
+
 def sign(text, day, secret):
     key = f"GOOG4{secret}".encode()
     for part in [day, "auto", "storage", "goog4_request", text]:
@@ -142,7 +162,16 @@ def signatures_and_grants():
     send(200, "PUT", given, data=CONTENT, headers=token)
     send(200, "GET", "/shared?prefix=granted/", headers=token)
     expect(send(200, "GET", given, headers=signed_in_version_2("GET", given)).content, CONTENT)
-    send(403, "GET", f"{given}?generation=1", headers=signed_in_version_2("GET", given))
+    send(404, "GET", f"{given}?generation=1", headers=signed_in_version_2("GET", given))
+    limited = start | {"x-goog-content-length-range": "2,4", "x-goog-hash": "md5=" + md5(b"good")}
+    begin = lambda status, more: send(status, "POST", signed("POST", f"{given}2", limited), headers=limited | more)
+    begin(400, {"content-md5": md5(b"evil")})
+    session = begin(201, {}).headers["location"]
+    for status, content in [(400, b"too long"), (400, b"x"), (200, b"good")]:
+        send(status, "PUT", session, data=content)
+    new = s3_checks.signed("PUT", given, ("granted", SECRET), {"x-goog-if-generation-match": "0"}, ADDRESS)
+    send(412, "PUT", given, headers=new)
+    send(501, "PUT", f"http://{s3_checks.address()}{given}", headers=new | {"host": ADDRESS})
     send(403, "PUT", signed("PUT", "/shared/granted/copy"), headers={"x-goog-copy-source": given})
     send(201, "POST", signed("POST", given, start), headers=start | {"x-http-method-override": "DELETE"})
     # A second hash must not replace the signed one.
@@ -156,6 +185,6 @@ def signatures_and_grants():
     expect((send(200, "GET", given).content, s3_checks.read(admin, "shared", "secret")), (CONTENT, b"secret"))
 
 
-for test in [signatures_and_grants] if SECRET else [objects, multipart_upload, signed_urls]:
+for test in [signatures_and_grants] if SECRET else [objects, multipart_upload, signed_urls, browsers, objects_of_s3]:
     test()
 say("done")

@@ -1,4 +1,4 @@
-"""Runs a Java program on a real HDFS and on Holdfast: `differential`, or `speed`.
+"""Runs a program on a real HDFS and on Holdfast: `differential`, `speed`, or `spark`.
 
 The arguments are the program's name, the folder with Hadoop's jars, a folder for data, and the addresses of Holdfast's
 nodes. HOLDFAST_PIDS has their process ids. HDFS gets as many DataNodes, in one JVM with its NameNode."""
@@ -8,6 +8,7 @@ import json
 import os
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 PROGRAM, JARS, FOLDER, *ADDRESSES = sys.argv[1:]
@@ -57,8 +58,31 @@ def speed(servers):
     print("resident:", ", ".join(f"{name} {resident_megabytes(pids)} MB" for name, (_, pids) in servers.items()))
 
 
+def spark_job(session, table):
+    """Writes Parquet in 400 files, appends as many, overwrites one partition, and reads all rows."""
+    rows = session.range(2_000_000, numPartitions=8).selectExpr("id", "id % 50 AS day", "md5(string(id)) AS text")
+    for mode in ["overwrite", "append"]:
+        rows.write.partitionBy("day").parquet(table, mode)
+    rows.where("day = 0").write.option("partitionOverwriteMode", "dynamic").partitionBy("day").parquet(table, "overwrite")
+    assert session.read.parquet(table).where("length(text) = 32").count() == 3_960_000
+
+
+def spark(servers):
+    # Only the environment of this program has the package.
+    from pyspark.sql import SparkSession
+
+    os.environ["SPARK_HOME"] = str(Path(sys.modules["pyspark"].__file__).parent)
+    session = SparkSession.builder.master("local[2]").config("spark.ui.enabled", False).getOrCreate()
+    for round_ in range(1, ROUNDS + 1):
+        for name, (uri, pids) in servers.items():
+            began, before = time.monotonic(), cpu_s(pids)
+            spark_job(session, f"{uri}/spark/table")
+            print(f"round {round_} {name:8} {time.monotonic() - began:6.1f} s, CPU {cpu_s(pids) - before:5.2f} s", flush=True)
+
+
 with real_hdfs() as (peer_uri, peer_pid):
     own_uri = f"hdfs://{ADDRESSES[0]}"
     if PROGRAM == "differential":
         sys.exit(subprocess.run(java("HdfsDifferential", peer_uri, own_uri, 1, 40, 250)).returncode)
-    speed({"HDFS": (peer_uri, [peer_pid]), "Holdfast": (own_uri, os.environ["HOLDFAST_PIDS"].split(","))})
+    run = spark if PROGRAM == "spark" else speed
+    run({"HDFS": (peer_uri, [peer_pid]), "Holdfast": (own_uri, os.environ["HOLDFAST_PIDS"].split(","))})

@@ -6,18 +6,23 @@ use crate::{java, python};
 
 /// Returns the program that runs random operations on both servers.
 pub(super) fn differential(root: &Path, folder: &Path) -> Result<Command, Box<dyn Error>> {
-    prepare(root, folder, "differential")
+    prepare(root, folder, "differential", &python::environment(root)?)
 }
 
 /// Returns the program that measures the same workloads on both servers.
 pub(super) fn speed(root: &Path, folder: &Path) -> Result<Command, Box<dyn Error>> {
-    prepare(root, folder, "speed")
+    prepare(root, folder, "speed", &python::environment(root)?)
 }
 
-fn prepare(root: &Path, folder: &Path, name: &str) -> Result<Command, Box<dyn Error>> {
+/// Returns the program that measures the same job of Spark on both servers.
+pub(super) fn spark(root: &Path, folder: &Path) -> Result<Command, Box<dyn Error>> {
+    prepare(root, folder, "spark", &super::spark::interpreter(root)?)
+}
+
+fn prepare(root: &Path, folder: &Path, name: &str, interpreter: &Path) -> Result<Command, Box<dyn Error>> {
     let jars =
         java::jars(&crate::target(root).join("hdfs"), &java::hadoop_pom(&["api", "runtime", "minicluster"]))?;
-    let mut program = Command::new(python::environment(root)?);
+    let mut program = Command::new(interpreter);
     program.arg(root.join(python::PROGRAMS).join("hdfs_beside.py")).arg(name).arg(jars).arg(folder);
     Ok(program)
 }

@@ -1,6 +1,11 @@
 //! Installs PySpark with its connectors, and runs jobs that use seven protocols.
 
-use std::{error::Error, fs, path::Path, process::Command};
+use std::{
+    error::Error,
+    fs,
+    path::{Path, PathBuf},
+    process::Command,
+};
 
 use super::several_protocols;
 use crate::{java, python, target};
@@ -10,12 +15,17 @@ const LISTENERS: [&str; 7] = ["hdfs", "webhdfs", "s3", "gcs", "kafka", "postgres
 /// The folder in Cargo's target folder with the downloads, which stay, and with the files of the last run.
 const HOME: &str = "applications/spark";
 
+/// Installs PySpark, and returns its Python.
+pub(super) fn interpreter(root: &Path) -> Result<PathBuf, Box<dyn Error>> {
+    Ok(python::environment_with(root, "spark_requirements.txt", &format!("{HOME}/python"))?)
+}
+
 /// Runs the jobs on the server `binary`. Without one, builds the server.
 pub(super) fn run(root: &Path, binary: Option<&str>) -> Result<(), Box<dyn Error>> {
     let home = target(root).join(HOME);
     let pom = fs::read_to_string(root.join("tests/applications/spark/pom.xml"))?;
     let jars = java::jars(&home.join("jars"), &pom)?;
-    let interpreter = python::environment_with(root, "spark_requirements.txt", &format!("{HOME}/python"))?;
+    let interpreter = interpreter(root)?;
     several_protocols::run(root, binary, &home, &LISTENERS, |folder| {
         let mut program = Command::new(&interpreter);
         program.arg(root.join(python::PROGRAMS).join("spark_jobs.py"));

@@ -97,6 +97,10 @@ fn describe(request: &Request, version: &ObjectVersion) -> HttpResponse {
     let attributes = &version.description.attributes;
     let hashes = ["crc32c", "md5"].into_iter().zip(Hashes::of_object(&version.description).texts());
     let hashes: Vec<String> = hashes.filter_map(|(name, text)| Some(format!("{name}={}", text?))).collect();
+    // If this header says `identity`, the client for Node.js rejects a download that has no CRC-32C.
+    let has_crc = Hashes::of_object(&version.description).crc.is_some();
+    let stored_encoding =
+        attributes.get(CONTENT_ENCODING).map(String::as_str).or(has_crc.then_some("identity"));
     let is_xml_api = request.parameter("alt").is_none();
     let etag = if is_xml_api { format!("\"{}\"", version.description.etag) } else { resource::etag(version) };
     let mut response = HttpResponse::new(ResponseBody::empty())
@@ -110,10 +114,7 @@ fn describe(request: &Request, version: &ObjectVersion) -> HttpResponse {
         .with_header("x-goog-metageneration", version.metageneration())
         .with_header("x-goog-storage-class", "STANDARD")
         .with_header("x-goog-stored-content-length", version.size)
-        .with_header(
-            "x-goog-stored-content-encoding",
-            attributes.get(CONTENT_ENCODING).map_or("identity", String::as_str),
-        );
+        .with_header_if("x-goog-stored-content-encoding", stored_encoding);
     if is_xml_api {
         for hash in hashes.into_iter().filter_map(|hash| hash.try_into().ok()) {
             response.headers_mut().append("x-goog-hash", hash);

@@ -97,8 +97,16 @@ pub(super) async fn begin(call: &mut Call, bucket: &str, fields: &Value) -> Outc
             None
         },
         conditions: [write.conditions.generation, write.conditions.metageneration],
-        hashes: Hashes::in_resource(fields)?.or(Hashes::in_headers(&call.request)?),
+        hashes: Hashes::in_resource(fields)?.and(Hashes::in_headers(&call.request)?)?,
         size: call.request.number("x-upload-content-length")?,
+        lengths: call
+            .request
+            .header("x-goog-content-length-range")
+            .map(|range| {
+                http_text::length_range(range)
+                    .ok_or_else(|| invalid(format!("Invalid range of lengths: {range}")))
+            })
+            .transpose()?,
     };
     call.objects.check_write(&write).await?;
     let key = call.server.store.objects()?.signing_key().await?;
@@ -194,16 +202,20 @@ async fn advance(call: &mut Call, mut upload: Upload) -> Outcome<Result<ObjectVe
     let hasher = Hasher::new(if needs_md5 { md5_of(call, &upload.parts).await? } else { None });
     let mut writer =
         call.objects.write(&upload.name, range.end.map_or(0, |end| end.saturating_sub(stored))).await?;
+    let (min, max) = upload.session.lengths.unwrap_or((0, u64::MAX));
     let (hasher, received) = upload::receive(
         call,
         None,
-        stored - start..length.unwrap_or(upload::MAX_BYTES),
+        stored - start..length.unwrap_or(upload::MAX_BYTES).min(max.saturating_sub(start)),
         hasher,
         &mut *writer,
     )
     .await?;
     if length.is_some_and(|length| received != length) || start + received < stored {
         return Err(mismatch(received));
+    }
+    if is_last && start + received < min {
+        return Err(invalid(format!("The object must have at least {min} bytes.")));
     }
     let (size, new) = (hasher.size, hasher.finish());
     let crcs = upload.parts.iter().map(|part| (hashes::crc_in(part.checksum.as_ref()), part.size));

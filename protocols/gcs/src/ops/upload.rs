@@ -126,7 +126,7 @@ pub(super) async fn receive(
             ));
         }
         if received > taken.end {
-            return Err(invalid("Invalid request. The body is longer than the Content-Range header says."));
+            return Err(invalid("Invalid request. The body is longer than the headers of its upload allow."));
         }
         writer.write(&new).await?;
         batch.push(new);

@@ -75,6 +75,7 @@ pub(super) async fn get(call: &mut Call) -> Outcome<Response> {
     Ok(match &*setting {
         "versioning" => Response::xml(Xml::new("VersioningConfiguration").add_some("Status", status)),
         "acl" => acl(),
+        "storageClass" => Response::xml(Xml::new("StorageClass").text("STANDARD")),
         "accelerate" => Response::xml(&mut Xml::new("AccelerateConfiguration")),
         "logging" => Response::xml(&mut Xml::new("BucketLoggingStatus")),
         "notification" => Response::xml(&mut Xml::new("NotificationConfiguration")),

@@ -15,6 +15,7 @@ use crate::{
     checksum::{self, Algorithm},
     conditions, description,
     error::{Code, Failure, Outcome, invalid_argument, precondition_failed},
+    google,
     payload::{MAX_BYTES, Payload, Received},
     request::{Request, checked_key},
     response::Response,
@@ -103,6 +104,9 @@ pub(super) async fn object(call: &mut Call) -> Outcome<Response> {
     description.attributes.extend(
         request.header(description::REDIRECT).map(|to| (description::REDIRECT.to_owned(), to.to_owned())),
     );
+    for name in google::STORED_HEADERS.into_iter().filter(|_| request.is_for_google) {
+        description.attributes.extend(request.header(name).map(|value| (name.to_owned(), value.to_owned())));
+    }
     if replaces(request, "x-amz-tagging-directive")? {
         description.tags = description::tags_in_header(request)?;
     } else if !description.tags.is_empty() {
@@ -115,7 +119,10 @@ pub(super) async fn object(call: &mut Call) -> Outcome<Response> {
         "x-amz-checksum-algorithm",
         description::REDIRECT,
     ];
-    let is_changed = replaces_metadata || changes.iter().any(|name| request.header(name).is_some());
+    // Google allows a copy onto itself.
+    let is_changed = replaces_metadata
+        || request.is_for_google
+        || changes.iter().any(|name| request.header(name).is_some());
     if !is_changed && source_name(request)? == (request.name.clone(), None) {
         return Err(Code::InvalidRequest.with(
             "This copy request is illegal because it is trying to copy an object to itself without changing the object's \

@@ -6,14 +6,21 @@ use ring::hmac;
 
 use crate::{request::Request, routing, text};
 
+/// The further parameters that the clients of Google sign.
+const GOOGLE_PARAMETERS: &str =
+    "billing compose defaultObjectAcl encryptionConfig storageClass userProject websiteConfig";
+
 /// Returns whether a signature covers a parameter.
 ///
 /// It covers each subresource, because the holder of a presigned URL could otherwise choose another operation. Some
 /// clients do not sign the newer subresources, and must use version 4 for them.
-fn is_signed(name: &str) -> bool {
+fn is_signed(request: &Request, name: &str) -> bool {
     routing::is_subresource(name)
         || name.starts_with("response-")
-        || ["generation", "partNumber", "select-type", "versionId"].contains(&name)
+        || ["partNumber", "select-type", "versionId"].contains(&name)
+        || (request.is_for_google && routing::is_in(GOOGLE_PARAMETERS, name))
+        // gsutil does not sign this one in its headers. The holder of a URL must not choose it.
+        || (name == "generation" && request.header("authorization").is_none())
 }
 
 pub(super) fn sign(secret: &str, text: &str) -> String {
@@ -30,11 +37,12 @@ pub(super) fn texts(request: &Request, time: &str) -> Vec<String> {
     headers.retain(|name, _| request.is_extension(name));
     let headers: String = headers.iter().map(|(name, value)| format!("{name}:{}\n", value.trim())).collect();
 
-    let mut parameters: Vec<_> = request.parameters.iter().filter(|(name, _)| is_signed(name)).collect();
+    let mut parameters: Vec<_> =
+        request.parameters.iter().filter(|(name, _)| is_signed(request, name)).collect();
     // The signed text is not escaped, so a value that contains `&NAME=` has the same signature as two parameters.
     let swallows = |(name, value): &&(String, String)| {
         let mut inner_names = value.split('&').skip(1).filter_map(|rest| rest.split('=').next());
-        name.contains(['&', '=']) || inner_names.any(is_signed)
+        name.contains(['&', '=']) || inner_names.any(|name| is_signed(request, name))
     };
     if parameters.iter().any(swallows) {
         return Vec::new();
