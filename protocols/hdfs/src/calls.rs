@@ -22,6 +22,8 @@ use crate::{
 
 pub(crate) const VERSION: u8 = 9;
 pub(crate) const CLIENT_PROTOCOL: &str = "org.apache.hadoop.hdfs.protocol.ClientProtocol";
+/// The calls of a client to a DataNode. Only `getReplicaVisibleLength` is supported.
+const DATANODE_PROTOCOL: &str = "org.apache.hadoop.hdfs.protocol.ClientDatanodeProtocol";
 
 /// Id of a call that only keeps the connection open.
 const PING: i32 = -4;
@@ -129,7 +131,7 @@ async fn answer_calls(
 
 async fn execute(call: &mut Call<'_>, mut message: Bytes) -> Outcome<Vec<u8>> {
     let MethodHeader { method, protocol } = MethodHeader::decode_length_delimited(&mut message)?;
-    if protocol != CLIENT_PROTOCOL {
+    if ![CLIENT_PROTOCOL, DATANODE_PROTOCOL].contains(&&*protocol) {
         return Err(Exception::new(exception::NO_SUCH_PROTOCOL, format!("Unknown protocol: {protocol}")));
     }
     call.caller.server.admit(&method)?;

@@ -121,6 +121,7 @@ messages! {
     Text { required string text = 1; }
     /// A path with a number: a replication factor, a length, or an access mode.
     PathAndNumber { required string path = 1; required uint64 number = 2; }
+    GetVisibleLength { required message(Block) block = 1; }
     GetBlockLocations { required string path = 1; required uint64 offset = 2; required uint64 length = 3; }
     Create {
         required string path = 1;

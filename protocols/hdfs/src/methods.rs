@@ -39,6 +39,7 @@ methods! {
     "getPreferredBlockSize" => reads::block_size,
     "isFileClosed" => reads::is_file_closed,
     "checkAccess" => reads::check_access,
+    "getReplicaVisibleLength" => reads::visible_length,
     "mkdirs" => changes::mkdirs,
     "rename" => changes::rename,
     "rename2" => changes::rename2,

@@ -37,7 +37,7 @@ pub(crate) fn needs_json_api(request: &Request) -> bool {
         && ["partNumber", "versionId"].iter().all(|name| request.parameter(name).is_none());
     let is_resumable = request.method == Method::POST && request.header("x-goog-resumable") == Some("start");
     let is_read_or_deletion = matches!(request.method, Method::GET | Method::HEAD | Method::DELETE);
-    is_about_object && (is_resumable || is_read_or_deletion) && !signature::is_of_amazon(request)
+    is_about_object && (is_resumable || is_read_or_deletion) && signature::is_of_google(request)
 }
 
 /// Adds the header of Amazon for each header of Google that has an equal. A signature does not cover the added headers.
@@ -93,7 +93,10 @@ pub(crate) fn prepare(request: &mut Request, operation: Operation) -> Outcome<()
             _ => return Err(not_implemented(&format!("the header {header}, or its value, in this request"))),
         }
     }
-    refuse_generation(request)?;
+    // All generations have the same ACL.
+    if operation != GetObjectAcl {
+        refuse_generation(request)?;
+    }
     let is_signed = request.header("authorization").is_some_and(|header| header.starts_with("GOOG4"));
     if is_signed && request.header(CONTENT_HASH).is_none() {
         request.add_header(CONTENT_HASH, signature::v4::EMPTY_HASH)?;
@@ -101,7 +104,7 @@ pub(crate) fn prepare(request: &mut Request, operation: Operation) -> Outcome<()
     let has_chosen =
         request.headers().any(|(name, _)| name.starts_with("x-amz-") && name.contains("checksum"));
     match operation {
-        _ if has_chosen || signature::is_of_amazon(request) => Ok(()),
+        _ if has_chosen || !signature::is_of_google(request) => Ok(()),
         PutObject | PostObject => request.add_header("x-amz-checksum-algorithm", "CRC32C"),
         CreateMultipartUpload => {
             request.add_header("x-amz-checksum-algorithm", "CRC32C")?;

@@ -30,7 +30,7 @@ const BUCKET_SETTINGS: [&str; 18] = [
 const SUBRESOURCES: &str = "analytics attributes delete intelligent-tiering inventory legal-hold metrics restore retention \
     select torrent uploadId uploads versions";
 /// Parameters that clients may send without a value, and that are no subresources.
-const OPTIONAL_VALUES: &str = "bucket-region continuation-token delimiter encoding-type fetch-owner key-marker marker \
+const OPTIONAL_VALUES: &str = "bucket-region continuation-token delimiter encoding-type fetch-owner generation-marker key-marker marker \
     max-keys max-parts max-uploads part-number-marker partNumber prefix start-after upload-id-marker version-id-marker \
     versionId content-type content-md5";
 

@@ -44,7 +44,7 @@ const GOOGLE: Dialect = Dialect {
 
 impl Dialect {
     fn of(request: &Request) -> &'static Dialect {
-        if request.is_for_google && !is_of_amazon(request) { &GOOGLE } else { &AMAZON }
+        if is_of_google(request) { &GOOGLE } else { &AMAZON }
     }
 
     fn algorithm(&self, name: &str) -> Option<&'static str> {
@@ -67,10 +67,11 @@ impl Dialect {
     }
 }
 
-/// Returns whether a request has a signature with the names of Amazon.
-pub(crate) fn is_of_amazon(request: &Request) -> bool {
-    request.header("authorization").is_some_and(|header| header.starts_with(AMAZON.scheme_v2))
-        || AMAZON.parameter(request, "Signature").or(request.parameter(AMAZON.key_v2)).is_some()
+/// Returns whether a request comes from a client of Google: it is for the listener `gcs`, and has no signature of Amazon.
+pub(crate) fn is_of_google(request: &Request) -> bool {
+    request.is_for_google
+        && !request.header("authorization").is_some_and(|header| header.starts_with(AMAZON.scheme_v2))
+        && AMAZON.parameter(request, "Signature").or(request.parameter(AMAZON.key_v2)).is_none()
 }
 
 /// A signature that a client has sent.
@@ -100,7 +101,7 @@ impl Signature {
                 (scheme, fields) => match dialect.algorithm(scheme) {
                     Some(algorithm) => in_header(request, algorithm, fields, now_s),
                     // The header may have a token.
-                    None if request.is_for_google && !is_of_amazon(request) => return Ok(None),
+                    None if is_of_google(request) => return Ok(None),
                     None => Err(invalid_argument("Authorization", "", "Unsupported Authorization Type")),
                 },
             },

@@ -13,6 +13,7 @@ import sys
 import tempfile
 from email.utils import formatdate
 from urllib.parse import quote, urlencode
+from xml.etree import ElementTree
 
 import google_crc32c
 import requests
@@ -77,6 +78,21 @@ def objects():
     send(404, "DELETE", "/xml/copy?generation=1", "NoSuchKey")
     send(204, "DELETE", "/xml/copy")
     send(404, "DELETE", "/xml/copy", "NoSuchKey")
+
+
+def versions():
+    versioned = gcs.bucket("versions")
+    versioned.versioning_enabled = True
+    versioned.create()
+    written = [send(200, "PUT", "/versions/key", data=content).headers["x-goog-generation"] for content in ["a", "b"]]
+    send(204, "DELETE", "/versions/key")
+    listed, query = [], {"max-keys": 1}
+    while query:
+        page = ElementTree.fromstring(send(200, "GET", "/versions?versions", params=query).text)
+        listed += [generation.text for generation in page.iterfind("{*}Version/{*}Generation")]
+        markers = {"marker": page.findtext("{*}NextMarker"), "generation-marker": page.findtext("{*}NextGenerationMarker")}
+        query = markers["marker"] and query | markers
+    expect(sorted(listed), written)
 
 
 def multipart_upload():
@@ -185,6 +201,6 @@ def signatures_and_grants():
     expect((send(200, "GET", given).content, s3_checks.read(admin, "shared", "secret")), (CONTENT, b"secret"))
 
 
-for test in [signatures_and_grants] if SECRET else [objects, multipart_upload, signed_urls, browsers, objects_of_s3]:
+for test in [signatures_and_grants] if SECRET else [objects, versions, multipart_upload, signed_urls, browsers, objects_of_s3]:
     test()
 say("done")

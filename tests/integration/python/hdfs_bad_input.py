@@ -123,6 +123,10 @@ def each_packet_goes_to_all_nodes():
         for writer in writers:
             writer.send(writer.packet(start, CONTENT[start:end]))
         expect([writer.ack() for writer in writers], [SUCCESS] * len(writers), f"the acks up to {end}")
+    # Go's client asks a DataNode for the length of an open file.
+    read_block, protocol = rpc.first_block(block.path), "org.apache.hadoop.hdfs.protocol.ClientDatanodeProtocol"
+    rpc.send(rpc.frame(next(rpc.call_ids), {1: "getReplicaVisibleLength", 2: protocol, 3: 1}, {1: read_block.extended(read_block.length)}))
+    expect(field(rpc.answer(), 1), len(CONTENT), "the visible length")
     rpc.complete(block, len(CONTENT))
     for address in addresses():
         expect(read(client([address]), block.path), CONTENT, address)

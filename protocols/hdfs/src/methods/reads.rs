@@ -9,9 +9,9 @@ use crate::{
     blocks,
     exception::Outcome,
     messages::{
-        BlocksResult, ContentSummary, Flag, GetBlockLocations, GetListing, Listing, ListingResult,
-        LocatedBlocks, Number, PathAndNumber, QuotaUsage, Status, StatusResult, SummaryResult, Text,
-        UsageResult,
+        BlocksResult, ContentSummary, Flag, GetBlockLocations, GetListing, GetVisibleLength, Listing,
+        ListingResult, LocatedBlocks, Number, PathAndNumber, QuotaUsage, Status, StatusResult, SummaryResult,
+        Text, UsageResult,
     },
 };
 
@@ -152,4 +152,9 @@ pub(crate) async fn check_access(call: &Call<'_>, request: PathAndNumber) -> Out
         call.caller.allow(*permission, &resource)?;
     }
     Ok(())
+}
+
+/// Returns the length of the last block of an open file. [`block_locations`] has told it exactly, but Go's client asks again.
+pub(super) async fn visible_length(_: &Call<'_>, request: GetVisibleLength) -> Outcome<Number> {
+    Ok(Number { value: request.block.size })
 }

@@ -12,7 +12,6 @@ use crate::{
         AddBlock, Append, AppendResult, Block, BlockResult, Complete, Create, Datanode, Flag, Fsync,
         GetAdditionalDatanode, LocatedBlock, Status, StatusResult, Text, UpdateBlockForPipeline,
     },
-    packet::CHECKED_BYTES,
 };
 
 /// Flags of `create`.
@@ -42,11 +41,8 @@ pub(crate) async fn create(call: &Call<'_>, request: Create) -> Outcome<StatusRe
     if !matches!(&*erasure_coding, "" | "replication") {
         return Err(Exception::refusal("erasure coding"));
     }
-    if !(MIN_BLOCK_BYTES..1 << 60).contains(&block_bytes) || !block_bytes.is_multiple_of(CHECKED_BYTES as u64)
-    {
-        let message = format!(
-            "The block size {block_bytes} must be a multiple of {CHECKED_BYTES}, and at least {MIN_BLOCK_BYTES}"
-        );
+    if !(MIN_BLOCK_BYTES..1 << 60).contains(&block_bytes) {
+        let message = format!("The block size {block_bytes} must be at least {MIN_BLOCK_BYTES}");
         return Err(Exception::new(exception::IO, message));
     }
     let (path, holder, mode) = (FilePath::parse(&path)?, short(holder)?, mode.stored());

@@ -8,7 +8,7 @@ use crate::{
     error::{Outcome, invalid_argument},
     policy::PublicAction,
     response::{Response, add_owner},
-    text,
+    signature, text,
     xml::Xml,
 };
 
@@ -117,7 +117,8 @@ fn add_version(xml: &mut Xml, version: &ObjectVersion, has_owner: bool) {
 
 /// Answers ListObjects and ListObjectsV2. A continuation token is the last key of its page, in hexadecimal digits.
 pub(super) async fn objects(call: &mut Call) -> Outcome<Response> {
-    let is_v2 = call.request.parameter("list-type") == Some("2");
+    let (is_v2, is_of_google) =
+        (call.request.parameter("list-type") == Some("2"), signature::is_of_google(&call.request));
     let mut options = Options::read(
         call,
         if is_v2 { "start-after" } else { "marker" },
@@ -144,15 +145,49 @@ pub(super) async fn objects(call: &mut Call) -> Outcome<Response> {
         xml.add_some("ContinuationToken", token)
             .add_some("NextContinuationToken", last.map(|key| text::hex(key.as_bytes())));
     } else {
-        let next = last.filter(|_| !options.query.delimiter.is_empty()).map(|key| options.key(key));
+        let next =
+            last.filter(|_| is_of_google || !options.query.delimiter.is_empty()).map(|key| options.key(key));
         xml.add("Marker", options.key(&marker)).add_some("NextMarker", next);
     }
     Ok(options.finish(&mut xml, &listing, |xml, key, object| {
-        xml.nest("Contents", |xml| add_version(xml.add("Key", key), &object.version, has_owners));
+        xml.nest("Contents", |xml| {
+            add_version(xml.add("Key", key), &object.version, has_owners);
+            if is_of_google {
+                add_generation(xml, &object.version);
+            }
+        });
     }))
 }
 
+/// Lists versions as Google does: with generations, and without delete markers.
+async fn generations(call: &mut Call) -> Outcome<Response> {
+    let options = Options::read(call, "marker", "max-keys", None).await?;
+    let marker = call.request.parameter("generation-marker").filter(|marker| !marker.is_empty());
+    let after = marker.map(text::parse_version).transpose()?;
+    let listing = call.objects.list_versions(options.query.clone(), after).await?;
+    let (last, mut xml) = (last_before_more(&listing), Xml::new("ListBucketResult"));
+    xml.add("Name", &options.query.bucket).add_some("NextMarker", last.map(|last| options.key(last.name())));
+    if let Some(ListedItem::Key(_, last)) = last {
+        xml.add("NextGenerationMarker", text::version_text(last.version.id));
+    }
+    Ok(options.finish(&mut xml, &listing, |xml, key, object| {
+        if !object.version.is_delete_marker {
+            xml.nest("Version", |xml| {
+                add_generation(xml.add("Key", key).add("IsLatest", object.is_newest), &object.version);
+                add_version(xml, &object.version, true);
+            });
+        }
+    }))
+}
+
+fn add_generation(xml: &mut Xml, version: &ObjectVersion) {
+    xml.add("Generation", version.generation).add("MetaGeneration", version.metageneration());
+}
+
 pub(super) async fn versions(call: &mut Call) -> Outcome<Response> {
+    if signature::is_of_google(&call.request) {
+        return generations(call).await;
+    }
     let options = Options::read(call, "key-marker", "max-keys", None).await?;
     let marker = call.request.parameter("version-id-marker").unwrap_or_default().to_owned();
     if !marker.is_empty() && options.query.after.is_empty() {
