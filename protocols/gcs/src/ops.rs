@@ -55,6 +55,7 @@ async fn execute_small(call: &mut Call, Route { operation, name, target }: Route
         Operation::ChangeBucket => buckets::change(call, &name).await,
         Operation::DeleteBucket => buckets::delete(call, &name).await,
         Operation::StorageLayout => buckets::storage_layout(call, &name).await,
+        Operation::ListManagedFolders => buckets::managed_folders(call, &name).await,
         Operation::GetObject => objects::get(call, &name).await,
         Operation::ChangeObject => objects::change(call, &name).await,
         Operation::DeleteObject => objects::delete(call, &name).await,

@@ -8,7 +8,7 @@ use crate::{
 };
 
 /// Each feature, with the names of its fields, its parameters and its segments of paths.
-const MISSING: [(&str, &[&str]); 13] = [
+const MISSING: [(&str, &[&str]); 12] = [
     (
         "ACLs and IAM policies; `holdfast grant` gives permissions",
         &["acl", "defaultObjectAcl", "iam", "ipFilter"],
@@ -45,7 +45,6 @@ const MISSING: [(&str, &[&str]); 13] = [
     ),
     ("requester pays", &["billing"]),
     ("object contexts", &["contexts"]),
-    ("deleting the sources of a composition", &["deleteSourceObjects"]),
 ];
 
 /// The parameters that name ACLs, and the values that open nothing to others.

@@ -25,6 +25,7 @@ operations! {
     ChangeBucket "buckets.patch",
     DeleteBucket "buckets.delete",
     StorageLayout "buckets.getStorageLayout",
+    ListManagedFolders "managedFolders.list",
     ListObjects "objects.list",
     GetObject "objects.get",
     Download "objects.download",
@@ -80,6 +81,7 @@ pub(crate) fn route(request: &Request) -> Outcome<Route> {
         ("PATCH" | "PUT", ["b", bucket]) => at(ChangeBucket, bucket, ""),
         ("DELETE", ["b", bucket]) if !rest.ends_with(&[""]) => at(DeleteBucket, bucket, ""),
         ("GET", ["b", bucket, "storageLayout"]) => at(StorageLayout, bucket, ""),
+        ("GET", ["b", bucket, "managedFolders"]) => at(ListManagedFolders, bucket, ""),
         ("GET", ["b", bucket, "o"]) => at(ListObjects, bucket, ""),
         ("GET" | "HEAD", ["b", bucket, "o", key]) if request.parameter("alt") == Some("media") => {
             at(Download, bucket, key)

@@ -241,6 +241,13 @@ def copies():
     bucket.delete_blobs([small, source])
     check("copy/composed", SMALL + LARGE + SMALL + SMALL, has_md5=False)
     expect(names("copy/"), ["composed", "moved"])
+    # gcloud sends such requests for large files.
+    parts = [put(f"copy/part-{number}", bytes([number])) for number in range(2)]
+    request = {"sourceObjects": [{"name": part.name} for part in parts], "deleteSourceObjects": True}
+    fails(400, "POST", f"{OBJECTS}/copy%2Fwhole/compose", request | {"destination": {"crc32c": parts[1].crc32c}})
+    send(200, "POST", f"{OBJECTS}/copy%2Fwhole/compose", request | {"destination": {"crc32c": parts[0].crc32c}})
+    expect((names("copy/"), read("copy/whole")), (["composed", "moved", "whole"], b"\0\1"))
+    expect(json.loads(send(200, "GET", f"{BUCKETS}/objects/managedFolders").body).get("items"), None)
     fails(400, "POST", f"{OBJECTS}/copy%2Fmany/compose", {"sourceObjects": [{"name": "copy/moved"}] * 33})
 
 

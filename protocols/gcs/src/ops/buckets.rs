@@ -142,6 +142,12 @@ pub(super) async fn storage_layout(call: &mut Call, name: &ObjectName) -> Outcom
     })))
 }
 
+/// Lists the managed folders of a bucket, which has none. gcloud asks for them before it removes a bucket.
+pub(super) async fn managed_folders(call: &mut Call, name: &ObjectName) -> Outcome<Reply> {
+    get(call, name).await?;
+    Ok(Reply::ok(&json!({ "kind": "storage#managedFolders" })))
+}
+
 pub(super) async fn list(call: &mut Call) -> Outcome<Reply> {
     call.keep_memory(list::PAGE_MEMORY_BYTES).await?;
     let (limit, all) = (list::limit(&call.request)?, call.objects.buckets().await?);

@@ -1,6 +1,8 @@
 //! Copies, composes and moves objects. The new object shares the bytes of its sources, so each takes one step.
 
-use api::{FoundObject, ObjectDescription, ObjectName, ObjectWrite, Permission, WriteConditions};
+use api::{
+    FoundObject, ObjectDeletion, ObjectDescription, ObjectName, ObjectWrite, Permission, WriteConditions,
+};
 use protocol_common::http_text;
 use serde_json::{Value, json};
 
@@ -110,6 +112,7 @@ pub(super) async fn compose(call: &mut Call, target: &ObjectName) -> Outcome<Rep
         .ok_or_else(|| invalid(format!("The number of source components must be 1 to {MAX_SOURCES}.")))?;
     call.keep_memory(sources.len() * 2 * api::INLINE_OBJECT_BYTES as usize).await?;
     let (mut contents, mut crcs, mut count) = (Vec::new(), Vec::new(), 0_u32);
+    let (deletes_sources, mut deletions) = (fields["deleteSourceObjects"] == true, Vec::new());
     for source in sources {
         let name = new_name(&target.bucket, source["name"].as_str().unwrap_or_default())?;
         let mut conditions = WriteConditions::default();
@@ -117,17 +120,27 @@ pub(super) async fn compose(call: &mut Call, target: &ObjectName) -> Outcome<Rep
         let found =
             find_source(call, &mut write, (&name, generation_in(&source["generation"])?), &conditions)
                 .await?;
+        if deletes_sources && name != *target {
+            call.allow(Permission::Write, &name.resource())?;
+            let conditions = conditions::unchanged(&found.version);
+            deletions.push(ObjectDeletion { key: name.key, conditions, ..ObjectDeletion::default() });
+        }
         count = count.saturating_add(resource::components(&found.version)).min(i32::MAX as u32);
         crcs.push((hashes::crc_in(found.version.description.checksum.as_ref()), found.version.size));
         contents.push((found.content, found.version.size));
     }
+    let (first_crc, expected) = (crcs[0].0, Hashes::in_resource(&fields["destination"])?.crc);
     let hashes = Hashes { crc: hashes::combined_crc(crcs.into_iter()), md5: None };
-    // Python's client sends all fields of the object that is replaced, with its old hashes.
-    if fields["destination"]["generation"].is_null() {
-        hashes.check(&Hashes { md5: None, ..Hashes::in_resource(&fields["destination"])? })?;
+    // Python's client sends the hashes of the object that is replaced, and gcloud those of the first source.
+    if fields["destination"]["generation"].is_null() && expected != first_crc {
+        hashes.check(&Hashes { crc: expected, md5: None })?;
     }
     hashes.describe(&mut write.description, call.server.setup.entropy.uuid());
     write.description.attributes.insert(COMPONENT_COUNT.to_owned(), count.to_string());
     let version = call.objects.compose(write, contents).await?;
+    // A source that has changed in the meantime stays.
+    if !deletions.is_empty() {
+        call.objects.delete(&target.bucket, deletions).await?;
+    }
     Ok(Reply::ok(&call.describe(target, &version)))
 }
