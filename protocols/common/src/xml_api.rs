@@ -24,7 +24,7 @@ pub trait XmlApi: HttpService {
 pub enum XmlAssignment {
     /// [`HttpService::call`] of the [`XmlApi`] serves the request.
     XmlApi,
-    /// The request downloads or deletes an object, or begins a resumable upload. The user is known if it has a signature.
+    /// The request is a download or a deletion, or begins a resumable upload. The user is known if it has a signature.
     JsonApi(Option<Principal>),
     /// The signature is not valid. The client gets this response.
     Refused(HttpResponse),

@@ -36,6 +36,7 @@ impl Failure {
             403 => "AccessDenied",
             404 if self.message == NO_BUCKET => "NoSuchBucket",
             404 => "NoSuchKey",
+            409 => "BucketNotEmpty",
             412 => "PreconditionFailed",
             429 => "SlowDown",
             503 => "ServiceUnavailable",

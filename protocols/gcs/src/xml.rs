@@ -51,6 +51,7 @@ pub(crate) fn translate(request: &mut Request) -> Outcome<Route> {
         }
     }
     let operation = match request.method {
+        Method::DELETE if name.key.is_empty() => Operation::DeleteBucket,
         Method::DELETE => Operation::DeleteObject,
         Method::POST => Operation::BeginXmlUpload,
         _ => Operation::Download,

@@ -31,13 +31,17 @@ const STORAGE_CLASSES: &str = "ARCHIVE COLDLINE MULTI_REGIONAL NEARLINE REGIONAL
 
 /// Returns whether the code of the JSON API must serve a request, because its answer depends on generations.
 pub(crate) fn needs_json_api(request: &Request) -> bool {
-    let is_about_object = !request.name.key.is_empty()
-        && !request.is_virtual_host
+    let is_plain = !request.is_virtual_host
         && routing::subresource(request).is_empty()
         && ["partNumber", "versionId"].iter().all(|name| request.parameter(name).is_none());
-    let is_resumable = request.method == Method::POST && request.header("x-goog-resumable") == Some("start");
-    let is_read_or_deletion = matches!(request.method, Method::GET | Method::HEAD | Method::DELETE);
-    is_about_object && (is_resumable || is_read_or_deletion) && signature::is_of_google(request)
+    let has_key = !request.name.key.is_empty();
+    let needs_generations = match request.method {
+        Method::GET | Method::HEAD => has_key,
+        Method::POST => has_key && request.header("x-goog-resumable") == Some("start"),
+        Method::DELETE => !request.name.bucket.is_empty(),
+        _ => false,
+    };
+    is_plain && needs_generations && signature::is_of_google(request)
 }
 
 /// Adds the header of Amazon for each header of Google that has an equal. A signature does not cover the added headers.

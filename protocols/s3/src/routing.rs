@@ -26,6 +26,10 @@ const BUCKET_SETTINGS: [&str; 18] = [
     "versioning",
     "website",
 ];
+/// The further settings that the clients of Google can read.
+pub(crate) const GOOGLE_SETTINGS: &str =
+    "billing defaultObjectAcl encryptionConfig storageClass websiteConfig";
+
 /// The other subresources, including some that are not supported.
 const SUBRESOURCES: &str = "analytics attributes delete intelligent-tiering inventory legal-hold metrics restore retention \
     select torrent uploadId uploads versions";
@@ -98,7 +102,9 @@ pub(crate) fn route(request: &Request) -> Outcome<Operation> {
             ("GET", "uploads") => Some(ListMultipartUploads),
             ("POST", "delete") => Some(DeleteObjects),
             ("POST", "") => Some(PostObject),
-            ("GET", "storageClass") if request.is_for_google => Some(GetBucketSetting),
+            ("GET", _) if request.is_for_google && is_in(GOOGLE_SETTINGS, subresource) => {
+                Some(GetBucketSetting)
+            }
             ("GET", _) if is_setting => Some(GetBucketSetting),
             ("PUT", _) if is_setting => Some(PutBucketSetting),
             ("DELETE", _) if is_setting => Some(DeleteBucketSetting),

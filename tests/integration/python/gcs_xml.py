@@ -93,6 +93,12 @@ def versions():
         markers = {"marker": page.findtext("{*}NextMarker"), "generation-marker": page.findtext("{*}NextGenerationMarker")}
         query = markers["marker"] and query | markers
     expect(sorted(listed), written)
+    send(409, "DELETE", "/versions", "BucketNotEmpty")
+    for generation in listed:
+        send(204, "DELETE", f"/versions/key?generation={generation}")
+    for setting in ["billing", "cors", "defaultObjectAcl", "encryptionConfig", "lifecycle", "storageClass", "tagging", "websiteConfig"]:
+        send(200, "GET", f"/versions/?{setting}")
+    send(204, "DELETE", "/versions/")
 
 
 def multipart_upload():

@@ -15,7 +15,7 @@ use crate::{
     policy::{self, Policy},
     protections::{self, OWNERSHIP},
     response::{Response, add_owner, is_owner},
-    routing,
+    routing, signature,
     xml::{Element, Xml},
 };
 
@@ -38,6 +38,21 @@ fn document_of(setting: &str) -> Option<(&'static str, Code)> {
 }
 
 pub(super) async fn get(call: &mut Call) -> Outcome<Response> {
+    let root = match read(call).await {
+        // Google sends an empty document for a setting that a bucket lacks. gsutil takes 404 for a missing bucket.
+        Err(failure) if signature::is_of_google(&call.request) => match failure.code {
+            Code::NoSuchCORSConfiguration => "CorsConfig",
+            Code::NoSuchLifecycleConfiguration => "LifecycleConfiguration",
+            Code::NoSuchTagSet => "Tagging",
+            Code::NoSuchWebsiteConfiguration => "WebsiteConfiguration",
+            _ => return Err(failure),
+        },
+        outcome => return outcome,
+    };
+    Ok(Response::xml(&mut Xml::new(root)))
+}
+
+async fn read(call: &mut Call) -> Outcome<Response> {
     let setting = routing::subresource(&call.request).to_owned();
     if setting == "location" {
         return buckets::location(call).await;
@@ -74,7 +89,9 @@ pub(super) async fn get(call: &mut Call) -> Outcome<Response> {
     };
     Ok(match &*setting {
         "versioning" => Response::xml(Xml::new("VersioningConfiguration").add_some("Status", status)),
-        "acl" => acl(),
+        "acl" | "defaultObjectAcl" => acl(),
+        "billing" => Response::xml(&mut Xml::new("BillingConfiguration")),
+        "encryptionConfig" => Response::xml(&mut Xml::new("EncryptionConfiguration")),
         "storageClass" => Response::xml(Xml::new("StorageClass").text("STANDARD")),
         "accelerate" => Response::xml(&mut Xml::new("AccelerateConfiguration")),
         "logging" => Response::xml(&mut Xml::new("BucketLoggingStatus")),

@@ -6,10 +6,6 @@ use ring::hmac;
 
 use crate::{request::Request, routing, text};
 
-/// The further parameters that the clients of Google sign.
-const GOOGLE_PARAMETERS: &str =
-    "billing compose defaultObjectAcl encryptionConfig storageClass userProject websiteConfig";
-
 /// Returns whether a signature covers a parameter.
 ///
 /// It covers each subresource, because the holder of a presigned URL could otherwise choose another operation. Some
@@ -18,7 +14,7 @@ fn is_signed(request: &Request, name: &str) -> bool {
     routing::is_subresource(name)
         || name.starts_with("response-")
         || ["partNumber", "select-type", "versionId"].contains(&name)
-        || (request.is_for_google && routing::is_in(GOOGLE_PARAMETERS, name))
+        || (request.is_for_google && [routing::GOOGLE_SETTINGS, "compose userProject"].iter().any(|list| routing::is_in(list, name)))
         // gsutil does not sign this one in its headers. The holder of a URL must not choose it.
         || (name == "generation" && request.header("authorization").is_none())
 }
