@@ -1,6 +1,9 @@
 //! Creates the state machine of a node, and the clients that begin transactions.
 
-use std::sync::Arc;
+use std::sync::{
+    Arc,
+    atomic::{AtomicU32, Ordering},
+};
 
 use api::StateMachine;
 use replicated_state::GroupClient;
@@ -10,7 +13,10 @@ use crate::{
     background,
     error::KvError,
     group_link::{GroupLink, LocalNode},
+    lock_modes::LockMode,
+    lock_notes::{LockNote, LockRequest},
     machine::KvMachine,
+    records::TransactionId,
     settings::Settings,
     transaction::KvTransaction,
 };
@@ -46,7 +52,7 @@ impl KvStore {
 
     /// Returns a client of the group that runs the state machine. This costs one allocation.
     pub fn client(&self, group: GroupClient) -> KvClient {
-        KvClient { link: Arc::new(GroupLink { node: self.node.clone(), group }) }
+        KvClient { link: Arc::new(GroupLink { node: self.node.clone(), group }), session: None }
     }
 }
 
@@ -54,6 +60,8 @@ impl KvStore {
 #[derive(Clone)]
 pub struct KvClient {
     pub(crate) link: Arc<GroupLink>,
+    /// The id of the session's first transaction, and the number of its transactions. Without it, each has its own session.
+    session: Option<Arc<(TransactionId, AtomicU32)>>,
 }
 
 impl KvClient {
@@ -68,7 +76,26 @@ impl KvClient {
 
     /// Begins a transaction at the newest commit of the local replica, which may lack acknowledged commits.
     pub fn begin_local(&self) -> KvTransaction {
-        KvTransaction::new(self.link.clone())
+        let id = match self.session.as_deref() {
+            Some((first, count)) => first | u128::from(count.fetch_add(1, Ordering::Relaxed)),
+            None => self.link.node.next_session(),
+        };
+        KvTransaction::new(self.link.clone(), id)
+    }
+
+    /// Returns a client whose transactions belong to one new session.
+    ///
+    /// They never wait for each other's locks. While one of them waits, the search for deadlocks assumes that all do.
+    pub fn for_session(&self) -> KvClient {
+        let session = (self.link.node.next_session(), AtomicU32::new(0));
+        KvClient { link: self.link.clone(), session: Some(Arc::new(session)) }
+    }
+
+    /// Tells the leader about a lock that another transaction has taken from an earlier leader. Others then wait for it
+    /// in the queue. Has no effect if the lock is not free, or if the leader does not answer.
+    pub async fn restore_lock(&self, holder: TransactionId, key: &[u8], mode: LockMode) {
+        let request = LockRequest { transaction: holder, number: 0, waits: false, locks: vec![(key, mode)] };
+        let _ = self.link.request_locks(LockNote::Acquire(request).encode()).await;
     }
 
     /// Renews the locks of all clients of this node, and collects garbage while this node is the leader. Each

@@ -21,7 +21,7 @@ use crate::{
     error::{KvError, is_temporary},
     lock_notes::LockNote,
     node_locks::NodeLocks,
-    records::TransactionId,
+    records::{SESSION_BITS, TransactionId},
     replica::Replica,
     settings::Settings,
 };
@@ -47,7 +47,7 @@ pub(crate) struct LocalNode {
     pub(crate) locks: Arc<NodeLocks>,
     lock_requests: Semaphore,
     process: u64,
-    transactions: AtomicU64,
+    sessions: AtomicU64,
 }
 
 impl LocalNode {
@@ -59,12 +59,14 @@ impl LocalNode {
             replica: Arc::new(Replica::new()),
             lock_requests: Semaphore::new(MAX_LOCK_REQUESTS),
             process: entropy.u64(),
-            transactions: AtomicU64::new(0),
+            sessions: AtomicU64::new(0),
         }
     }
 
-    pub(crate) fn next_transaction_id(&self) -> TransactionId {
-        u128::from(self.process) << 64 | u128::from(self.transactions.fetch_add(1, Ordering::Relaxed))
+    /// Returns the id of the first transaction of a new session.
+    pub(crate) fn next_session(&self) -> TransactionId {
+        let number = self.sessions.fetch_add(1, Ordering::Relaxed);
+        (u128::from(self.process) << 64).wrapping_add(u128::from(number) << SESSION_BITS)
     }
 }
 

@@ -3,13 +3,15 @@
 use std::{collections::BTreeMap, mem, sync::Arc, time::Duration};
 
 use api::ReadTier;
+use runtime::sync::Mutex;
 use runtime::time;
 use tokio::sync::Notify;
 
 use crate::{
     error::KvError,
     group_link::{GroupLink, Patience},
-    lock_notes::{LockAnswer, LockNote, LockRequest, RowLockMode},
+    lock_modes::{Conflicts, LockMode},
+    lock_notes::{LockAnswer, LockNote, LockRequest},
     lock_table::{MAX_OWNER_LOCKS, MAX_TABLE_LOCKS},
     records::{HistoryRecord, TransactionId},
 };
@@ -27,27 +29,56 @@ const LOCK_BYTES: usize = 112;
 pub(crate) struct HeldLocks {
     link: Arc<GroupLink>,
     transaction: TransactionId,
-    modes: BTreeMap<Arc<[u8]>, RowLockMode>,
-    /// For each granted lock: the number of its request, its key, and the mode that was held before.
-    journal: Vec<(u64, Arc<[u8]>, Option<RowLockMode>)>,
+    /// A statement takes locks while it reads, so taking them must not need the whole transaction.
+    state: Mutex<State>,
+    is_committed: bool,
+}
+
+#[derive(Default)]
+struct State {
+    held: BTreeMap<Arc<[u8]>, Conflicts>,
+    /// For each granted lock: the number of its request, its key, and what was held before.
+    journal: Vec<(u64, Arc<[u8]>, Option<Conflicts>)>,
     requests: u64,
     bytes: usize,
-    is_committed: bool,
+}
+
+impl State {
+    fn holds(&self, key: &[u8], mode: LockMode) -> bool {
+        self.held.get(key).is_some_and(|held| held.covers(mode))
+    }
+
+    /// Records the locks of a request, except for those at the positions `refused`. Adds their keys to `refused_keys`.
+    fn record(&mut self, request: &LockRequest<'_>, refused: &[u64], refused_keys: &mut Vec<Vec<u8>>) {
+        for (position, &(key, mode)) in (0..).zip(&request.locks) {
+            if refused.binary_search(&position).is_ok() {
+                refused_keys.push(key.to_vec());
+            } else if mode != LockMode::Presence && !self.holds(key, mode) {
+                let (key, previous) = (Arc::<[u8]>::from(key), self.held.get(key).copied());
+                self.bytes += LOCK_BYTES + key.len();
+                self.held.insert(key.clone(), previous.unwrap_or_default().with(mode));
+                self.journal.push((request.number, key, previous));
+            }
+        }
+    }
 }
 
 impl HeldLocks {
     pub(crate) fn new(link: Arc<GroupLink>, transaction: TransactionId) -> HeldLocks {
-        let (modes, journal) = Default::default();
-        HeldLocks { link, transaction, modes, journal, requests: 0, bytes: 0, is_committed: false }
+        HeldLocks { link, transaction, state: Mutex::default(), is_committed: false }
     }
 
     /// Returns the number of the next request, for [`HeldLocks::release_from`].
-    pub(crate) fn position(&self) -> u64 {
-        self.requests
+    pub(crate) fn position(&mut self) -> u64 {
+        self.state.get_mut().requests
     }
 
     pub(crate) fn memory_bytes(&self) -> usize {
-        self.bytes
+        self.state.lock().bytes
+    }
+
+    pub(crate) fn holds(&self, key: &[u8], mode: LockMode) -> bool {
+        self.state.lock().holds(key, mode)
     }
 
     /// Called after the commit, whose entry has released the locks.
@@ -58,11 +89,11 @@ impl HeldLocks {
     /// Takes the locks that are not held yet. Without `waits`, skips the locks that are not free and returns
     /// their keys.
     pub(crate) async fn acquire(
-        &mut self,
-        mut locks: Vec<(&[u8], RowLockMode)>,
+        &self,
+        mut locks: Vec<(&[u8], LockMode)>,
         waits: bool,
     ) -> Result<Vec<Vec<u8>>, KvError> {
-        locks.retain(|(key, mode)| self.modes.get(*key) < Some(mode));
+        locks.retain(|(key, mode)| !self.holds(key, *mode));
         let (mut rest, mut refused_keys) = (&locks[..], Vec::new());
         while !rest.is_empty() {
             let mut bytes = 0;
@@ -73,22 +104,17 @@ impl HeldLocks {
             };
             let locks: Vec<_> = rest.iter().take_while(fits).copied().collect();
             rest = &rest[locks.len()..];
-            let request = LockRequest { transaction: self.transaction, number: self.requests, waits, locks };
-            self.requests += 1;
+            let number = {
+                let mut state = self.state.lock();
+                state.requests += 1;
+                state.requests - 1
+            };
+            let request = LockRequest { transaction: self.transaction, number, waits, locks };
 
             let unfinished = UnfinishedRequest { link: &self.link, request: &request };
             let refused = ask_until_granted(&self.link, &request).await?;
             mem::forget(unfinished);
-
-            for (position, &(key, mode)) in (0..).zip(&request.locks) {
-                if refused.binary_search(&position).is_ok() {
-                    refused_keys.push(key.to_vec());
-                } else if mode != RowLockMode::Presence && self.modes.get(key) < Some(&mode) {
-                    let key = Arc::<[u8]>::from(key);
-                    self.bytes += LOCK_BYTES + key.len();
-                    self.journal.push((request.number, key.clone(), self.modes.insert(key, mode)));
-                }
-            }
+            self.state.lock().record(&request, &refused, &mut refused_keys);
             if !rest.is_empty() {
                 runtime::task::yield_now().await;
             }
@@ -98,15 +124,16 @@ impl HeldLocks {
 
     /// Undoes the requests from the number `first` on.
     pub(crate) fn release_from(&mut self, first: u64) {
-        let steps = self.journal.len();
-        while let Some((_, key, previous)) = self.journal.pop_if(|(number, ..)| *number >= first) {
-            self.bytes -= LOCK_BYTES + key.len();
+        let state = self.state.get_mut();
+        let steps = state.journal.len();
+        while let Some((_, key, previous)) = state.journal.pop_if(|(number, ..)| *number >= first) {
+            state.bytes -= LOCK_BYTES + key.len();
             match previous {
-                Some(mode) => self.modes.insert(key, mode),
-                None => self.modes.remove(&key),
+                Some(held) => state.held.insert(key, held),
+                None => state.held.remove(&key),
             };
         }
-        if self.journal.len() < steps {
+        if state.journal.len() < steps {
             self.link.release_locks(self.transaction, first);
         }
     }
@@ -114,7 +141,7 @@ impl HeldLocks {
 
 impl Drop for HeldLocks {
     fn drop(&mut self) {
-        if self.requests > 0 {
+        if self.position() > 0 {
             self.link.node.locks.forget(self.transaction);
             if !self.is_committed {
                 self.link.release_locks(self.transaction, 0);

@@ -9,7 +9,7 @@
 //! | `records`, `entry`, `lock_notes` | formats of the stored state, of log entries and of notifications |
 //! | `replica`, `unwritten`, `window`, `snapshot` | read the local replica while entries are applied |
 //! | `machine`, `garbage` | apply entries |
-//! | `lock_table`, `node_locks`, `held_locks` | row locks of the leader, of a node and of a transaction |
+//! | `lock_modes`, `lock_table`, `node_locks`, `held_locks` | the modes of locks, and the locks of the leader, of a node and of a transaction |
 //! | `transaction`, `changes`, `checks`, `commit` | a transaction, from its first read to its outcome |
 //! | `client`, `group_link`, `background` | requests to the group, and periodic work |
 //!
@@ -37,6 +37,7 @@ mod error;
 mod garbage;
 mod group_link;
 mod held_locks;
+mod lock_modes;
 mod lock_notes;
 mod lock_table;
 mod machine;
@@ -55,8 +56,8 @@ mod window;
 
 pub use client::{KvClient, KvStore};
 pub use error::KvError;
-pub use lock_notes::RowLockMode;
-pub use records::{MAX_KEY_BYTES, MAX_VALUE_BYTES};
+pub use lock_modes::LockMode;
+pub use records::{MAX_KEY_BYTES, MAX_VALUE_BYTES, TransactionId, session_of};
 pub use settings::{InjectedKvBug, Settings};
 pub use transaction::{KvSavepoint, KvTransaction};
 pub use window::MAX_WINDOW_BYTES;

@@ -1,54 +1,9 @@
-//! Defines the modes of row locks, and the notifications with which nodes ask the leader for them.
+//! Defines the notifications with which nodes ask the leader for locks.
 
 use bytes::Bytes;
 use core_types::{DecodeError, Decoder, Encoder};
 
-use crate::records::TransactionId;
-
-/// Mode of a row lock. The four in the middle are PostgreSQL's. A greater mode conflicts with all modes that a
-/// lesser one conflicts with.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum RowLockMode {
-    /// Waits while another transaction holds `Removal`. The lock is not kept, so nobody waits for it.
-    Presence,
-    /// Conflicts with `Update` and `Removal`.
-    KeyShare,
-    /// Conflicts with `NoKeyUpdate` and greater modes.
-    Share,
-    /// Conflicts with `Share` and greater modes.
-    NoKeyUpdate,
-    /// Conflicts with all modes except `Presence`.
-    Update,
-    /// Conflicts with all modes. Its holder deletes the key.
-    Removal,
-}
-
-impl RowLockMode {
-    /// All modes, each at the position of its code.
-    pub(crate) const ALL: [RowLockMode; 6] = [
-        RowLockMode::KeyShare,
-        RowLockMode::Share,
-        RowLockMode::NoKeyUpdate,
-        RowLockMode::Update,
-        RowLockMode::Removal,
-        RowLockMode::Presence,
-    ];
-
-    fn code(self) -> u8 {
-        RowLockMode::ALL.iter().take_while(|mode| **mode != self).count() as u8
-    }
-
-    pub(crate) fn conflicts_with(self, other: RowLockMode) -> bool {
-        match self {
-            RowLockMode::Presence => other == RowLockMode::Removal,
-            RowLockMode::KeyShare => other >= RowLockMode::Update,
-            RowLockMode::Share => other >= RowLockMode::NoKeyUpdate,
-            RowLockMode::NoKeyUpdate => other >= RowLockMode::Share,
-            RowLockMode::Update => other >= RowLockMode::KeyShare,
-            RowLockMode::Removal => true,
-        }
-    }
-}
+use crate::{lock_modes::LockMode, records::TransactionId};
 
 /// Asks for locks, in their order. A transaction that waits repeats its request, and keeps its place in the
 /// queue.
@@ -58,7 +13,7 @@ pub(crate) struct LockRequest<'a> {
     /// Number of earlier requests of the transaction, without repetitions.
     pub(crate) number: u64,
     pub(crate) waits: bool,
-    pub(crate) locks: Vec<(&'a [u8], RowLockMode)>,
+    pub(crate) locks: Vec<(&'a [u8], LockMode)>,
 }
 
 /// A notification to the leader.
@@ -88,7 +43,7 @@ impl<'a> LockNote<'a> {
                 out.u8(u8::from(request.waits));
                 out.list(&request.locks, |out, (key, mode)| {
                     out.bytes(key);
-                    out.u8(mode.code());
+                    out.u8(*mode as u8);
                 });
             }
             LockNote::Release { transaction, first } => {
@@ -114,7 +69,7 @@ impl<'a> LockNote<'a> {
                 waits: reader.u8(WHAT)? != 0,
                 locks: reader.list(WHAT, |reader| {
                     let (key, code) = (reader.bytes(WHAT)?, reader.u8(WHAT)?);
-                    Ok((key, *RowLockMode::ALL.get(usize::from(code)).ok_or(DecodeError(WHAT))?))
+                    Ok((key, *LockMode::ALL.get(usize::from(code)).ok_or(DecodeError(WHAT))?))
                 })?,
             }),
             2 => LockNote::Release { transaction: reader.u128(WHAT)?, first: reader.varint(WHAT)? },

@@ -1,7 +1,7 @@
-//! The leader's table of row locks: grants them, queues waiting transactions, and finds deadlocks.
+//! The leader's table of locks: grants them, queues waiting transactions, and finds deadlocks.
 //!
-//! As in PostgreSQL, a request that conflicts with no holder is granted at once, even if others wait. So a
-//! transaction waits only for holders, and only a new wait can complete a cycle.
+//! As in PostgreSQL, a request for a row is granted if it conflicts with no holder, even if others wait. A request for a table
+//! also waits for the conflicting requests before it, unless that would complete a cycle. Only a new wait can complete one.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -12,8 +12,9 @@ use std::{
 use tokio::sync::Notify;
 
 use crate::{
-    lock_notes::{LockAnswer, LockRequest, RowLockMode},
-    records::TransactionId,
+    lock_modes::{Conflicts, LockMode},
+    lock_notes::{LockAnswer, LockRequest},
+    records::{SESSION_BITS, TransactionId, session_of},
 };
 
 /// Time without a request or renewal after which a transaction loses its locks.
@@ -42,13 +43,15 @@ type KeyHash = i64;
 struct Grant {
     number: u64,
     key: KeyHash,
-    previous: Option<RowLockMode>,
+    previous: Option<Conflicts>,
 }
 
 struct Wait {
     number: u64,
     key: KeyHash,
-    mode: RowLockMode,
+    mode: LockMode,
+    /// `true` if the transaction waits only for holders, and not for the transactions before it in the queue.
+    overtakes: bool,
     /// Wakes the transaction, if it runs on this node.
     wakeup: Option<Arc<Notify>>,
 }
@@ -63,9 +66,9 @@ struct Owner {
 /// Row locks by key, and by transaction.
 #[derive(Default)]
 pub(crate) struct LockTable {
-    holders: BTreeMap<(KeyHash, TransactionId), RowLockMode>,
+    holders: BTreeMap<(KeyHash, TransactionId), Conflicts>,
     /// Waiting transactions, in the order of their arrival. No queue is empty.
-    queues: BTreeMap<KeyHash, VecDeque<(TransactionId, RowLockMode)>>,
+    queues: BTreeMap<KeyHash, VecDeque<(TransactionId, LockMode)>>,
     owners: BTreeMap<TransactionId, Owner>,
     grants: usize,
 }
@@ -84,36 +87,81 @@ impl LockTable {
         let mut refused = Vec::new();
         for (position, &(key, mode)) in (0..).zip(&request.locks) {
             let key = core_types::token_of(key);
-            if self.holders.get(&(key, id)) >= Some(&mode) {
+            if self.holds(key, id, mode) {
                 continue;
             }
-            let blocker = self.blockers(key, id, mode).next();
-            match blocker {
-                Some(blocker) if request.waits => {
-                    return self.wait(id, Wait { number, key, mode, wakeup: wakeup.cloned() }, blocker);
+            // A request that does not wait is in no cycle, but others may wait for the lock that its session has.
+            let overtakes =
+                !request.waits && self.holders_of(key).any(|(it, _)| session_of(it) == session_of(id));
+            let is_blocked = self.holders_against(key, id, mode).next().is_some()
+                || (!overtakes && self.waiters_against(key, id, mode).next().is_some());
+            if is_blocked && request.waits {
+                match self.wait(id, Wait { number, key, mode, overtakes, wakeup: wakeup.cloned() }) {
+                    Some(answer) => return answer,
+                    None => continue,
                 }
-                Some(_) => refused.push(position),
-                None if mode == RowLockMode::Presence || self.has_room(id) => {
-                    self.grant(id, number, key, mode)
-                }
-                None => return LockAnswer::Full,
+            }
+            if is_blocked {
+                refused.push(position);
+            } else if mode == LockMode::Presence || self.has_room(id) {
+                self.grant(id, number, key, mode);
+            } else {
+                return LockAnswer::Full;
             }
         }
-        self.end_wait(id);
+        self.cancel_wait(id);
         LockAnswer::Granted { refused }
     }
 
-    /// Returns the holders of `key` other than `id` whose locks conflict with `mode`.
-    fn blockers(
+    fn holds(&self, key: KeyHash, id: TransactionId, mode: LockMode) -> bool {
+        self.holders.get(&(key, id)).is_some_and(|held| held.covers(mode))
+    }
+
+    fn holders_of(&self, key: KeyHash) -> impl Iterator<Item = (TransactionId, Conflicts)> {
+        self.holders.range((key, 0)..=(key, TransactionId::MAX)).map(|(&(_, holder), held)| (holder, *held))
+    }
+
+    /// Returns the holders of `key` in other sessions whose locks conflict with `mode`.
+    fn holders_against(
         &self,
         key: KeyHash,
         id: TransactionId,
-        mode: RowLockMode,
+        mode: LockMode,
     ) -> impl Iterator<Item = TransactionId> {
-        let holders = self.holders.range((key, 0)..=(key, TransactionId::MAX));
-        holders.filter_map(move |(&(_, holder), held)| {
-            (holder != id && held.conflicts_with(mode)).then_some(holder)
-        })
+        let is_against =
+            move |holder, held: Conflicts| session_of(holder) != session_of(id) && held.contains(mode);
+        self.holders_of(key).filter_map(move |(holder, held)| is_against(holder, held).then_some(holder))
+    }
+
+    /// Returns the transactions before `id` in the queue whose requests conflict with `mode`.
+    fn waiters_before(
+        &self,
+        key: KeyHash,
+        id: TransactionId,
+        mode: LockMode,
+    ) -> impl Iterator<Item = TransactionId> {
+        let before = self.queues.get(&key).into_iter().flatten().take_while(move |(waiter, _)| *waiter != id);
+        before.filter_map(move |(waiter, wanted)| wanted.conflicts_with(mode).then_some(*waiter))
+    }
+
+    /// Returns those of [`LockTable::waiters_before`] that a request must not overtake.
+    fn waiters_against(
+        &self,
+        key: KeyHash,
+        id: TransactionId,
+        mode: LockMode,
+    ) -> impl Iterator<Item = TransactionId> {
+        let keeps_order =
+            mode.is_of_table() && !self.wait_of(id).is_some_and(|wait| wait.overtakes && wait.key == key);
+        keeps_order.then(|| self.waiters_before(key, id, mode)).into_iter().flatten()
+    }
+
+    fn wait_of(&self, id: TransactionId) -> Option<&Wait> {
+        self.owners.get(&id)?.wait.as_ref()
+    }
+
+    fn owners_in(&self, session: u128) -> impl Iterator<Item = (&TransactionId, &Owner)> {
+        self.owners.range(session << SESSION_BITS..).take_while(move |(id, _)| session_of(**id) == session)
     }
 
     fn has_room(&self, id: TransactionId) -> bool {
@@ -121,50 +169,88 @@ impl LockTable {
         held < if self.grants < MAX_TABLE_LOCKS { MAX_OWNER_LOCKS } else { MIN_OWNER_LOCKS }
     }
 
-    fn grant(&mut self, id: TransactionId, number: u64, key: KeyHash, mode: RowLockMode) {
+    fn grant(&mut self, id: TransactionId, number: u64, key: KeyHash, mode: LockMode) {
         let previous = self.holders.get(&(key, id)).copied();
-        if mode == RowLockMode::Presence || previous >= Some(mode) {
+        if mode == LockMode::Presence || self.holds(key, id, mode) {
             return;
         }
-        self.holders.insert((key, id), mode);
+        self.holders.insert((key, id), previous.unwrap_or_default().with(mode));
         self.grants += 1;
         let owner = self.owners.entry(id).or_default();
         owner.grants.push(Grant { number, key, previous });
     }
 
-    /// Queues `id` unless it is queued already, or would wait for itself. `blocker` holds the lock.
-    fn wait(&mut self, id: TransactionId, wait: Wait, blocker: TransactionId) -> LockAnswer {
+    /// Queues `id` unless it is queued already. Returns `None` if it has got the lock by overtaking others.
+    fn wait(&mut self, id: TransactionId, mut wait: Wait) -> Option<LockAnswer> {
         let (key, mode) = (wait.key, wait.mode);
-        let earlier = self.owners.get(&id).and_then(|owner| owner.wait.as_ref());
-        if earlier.is_none_or(|earlier| earlier.key != key || earlier.mode != mode) {
-            self.end_wait(id);
-            if self.leads_back_to(id, &wait) {
-                return LockAnswer::Deadlock;
-            }
+        let earlier = self.wait_of(id).filter(|earlier| (earlier.key, earlier.mode) == (key, mode));
+        let is_new = earlier.is_none();
+        wait.overtakes = earlier.is_some_and(|earlier| earlier.overtakes);
+        if is_new {
+            self.cancel_wait(id);
             self.queues.entry(key).or_default().push_back((id, mode));
         }
         self.owners.entry(id).or_default().wait = Some(wait);
-        let ahead = self.queues.get(&key).into_iter().flatten().take_while(|it| it.0 != id);
-        let predecessor = ahead.filter(|(_, wanted)| wanted.conflicts_with(mode)).last();
-        LockAnswer::Waiting { behind: predecessor.map_or(blocker, |(waiter, _)| *waiter) }
+        if is_new && !self.break_cycles(id) {
+            self.cancel_wait(id);
+            return Some(LockAnswer::Deadlock);
+        }
+        // The wait that was cancelled above may have been the only thing in the way.
+        if is_new && mode.is_of_table() {
+            self.serve_queue(key);
+        }
+        self.wait_of(id)?;
+        let behind = self.waiters_before(key, id, mode).last().or(self.holders_against(key, id, mode).next());
+        behind.map(|behind| LockAnswer::Waiting { behind })
     }
 
-    /// Returns whether a holder that blocks `wait` waits for `id`, directly or through others.
-    fn leads_back_to(&self, id: TransactionId, wait: &Wait) -> bool {
-        let (mut visited, mut open) = (BTreeSet::new(), vec![(id, wait)]);
-        while let Some((waiter, wait)) = open.pop() {
-            for blocker in self.blockers(wait.key, waiter, wait.mode) {
-                if blocker == id {
-                    return true;
-                }
-                if let Some(next) = self.owners.get(&blocker).and_then(|owner| owner.wait.as_ref())
-                    && visited.insert(blocker)
-                {
-                    open.push((blocker, next));
+    /// Lets transactions overtake others until the wait of `id` is in no cycle. Returns `false` if that cannot help.
+    fn break_cycles(&mut self, id: TransactionId) -> bool {
+        // Nobody waits for a session that holds nothing and is the last in its queue.
+        if self.owners_in(session_of(id)).all(|(_, owner)| owner.grants.is_empty()) {
+            return true;
+        }
+        if self.find_cycle(id, false).is_some() {
+            return false;
+        }
+        while let Some(Some(queued)) = self.find_cycle(id, true)
+            && let Some(wait) = self.owners.get_mut(&queued).and_then(|owner| owner.wait.as_mut())
+        {
+            wait.overtakes = true;
+            let key = wait.key;
+            self.serve_queue(key);
+        }
+        true
+    }
+
+    /// Searches for sessions that wait for each other, beginning with that of `id`. `follows_queues` adds the waits that
+    /// only the order of a queue causes. If there is a cycle, returns the transaction of its first such wait.
+    fn find_cycle(&self, id: TransactionId, follows_queues: bool) -> Option<Option<TransactionId>> {
+        let (mut visited, mut open) = (BTreeSet::new(), vec![(session_of(id), None)]);
+        while let Some((session, queued)) = open.pop() {
+            for (&waiter, owner) in self.owners_in(session) {
+                let Some(Wait { key, mode, .. }) = owner.wait else { continue };
+                let holders = self.holders_against(key, waiter, mode).map(|holder| (holder, queued));
+                let before =
+                    follows_queues.then(|| self.waiters_against(key, waiter, mode)).into_iter().flatten();
+                for (blocker, queued) in holders.chain(before.map(|it| (it, queued.or(Some(waiter))))) {
+                    if session_of(blocker) == session_of(id) {
+                        return Some(queued);
+                    }
+                    if visited.insert(session_of(blocker)) {
+                        open.push((session_of(blocker), queued));
+                    }
                 }
             }
         }
-        false
+        None
+    }
+
+    /// Ends the wait of `id`, and serves the transactions that have waited only because of it.
+    fn cancel_wait(&mut self, id: TransactionId) {
+        if let Some(wait) = self.end_wait(id) {
+            self.serve_queue(wait.key);
+        }
     }
 
     /// Takes `id` out of the queue in which it waits.
@@ -182,7 +268,7 @@ impl LockTable {
     pub(crate) fn release(&mut self, id: TransactionId, first: u64) {
         let Some(owner) = self.owners.get(&id) else { return };
         if owner.wait.as_ref().is_some_and(|wait| wait.number >= first) {
-            self.end_wait(id);
+            self.cancel_wait(id);
         }
         while let Some(owner) = self.owners.get_mut(&id) {
             let Some(Grant { key, previous, .. }) = owner.grants.pop_if(|grant| grant.number >= first) else {
@@ -193,18 +279,22 @@ impl LockTable {
             };
             self.grants -= 1;
             match previous {
-                Some(mode) => self.holders.insert((key, id), mode),
+                Some(held) => self.holders.insert((key, id), held),
                 None => self.holders.remove(&(key, id)),
             };
             self.serve_queue(key);
         }
     }
 
-    /// Grants the lock on `key` to the waiting transactions that no holder blocks, oldest first.
+    /// Grants the lock on `key` to the waiting transactions that nobody blocks, oldest first.
     fn serve_queue(&mut self, key: KeyHash) {
         while let Some(queue) = self.queues.get(&key)
-            && let Some(&(id, _)) =
-                queue.iter().find(|(id, mode)| self.blockers(key, *id, *mode).next().is_none())
+            && let Some(&(id, _)) = queue.iter().find(|(id, mode)| {
+                self.holders_against(key, *id, *mode)
+                    .chain(self.waiters_against(key, *id, *mode))
+                    .next()
+                    .is_none()
+            })
             && let Some(wait) = self.end_wait(id)
         {
             self.grant(id, wait.number, wait.key, wait.mode);

@@ -33,8 +33,15 @@ const REPLACED: u8 = 2;
 const HISTORY: u8 = 3;
 pub(crate) const PREFIXES: u8 = 4;
 
-/// Identifies a transaction: a random number of the node's process, followed by a counter.
-pub(crate) type TransactionId = u128;
+/// Identifies a transaction. The low [`SESSION_BITS`] count the transactions of a session, and the others identify it.
+pub type TransactionId = u128;
+
+pub(crate) const SESSION_BITS: u32 = 32;
+
+/// Returns the session of a transaction. The locks of one session never conflict.
+pub fn session_of(transaction: TransactionId) -> u128 {
+    transaction >> SESSION_BITS
+}
 
 /// Shortens the bound of a range without changing which keys the range contains.
 pub(crate) fn shortened(bound: &[u8]) -> &[u8] {

@@ -12,7 +12,7 @@ use crate::{
     error::KvError,
     group_link::GroupLink,
     held_locks::HeldLocks,
-    lock_notes::RowLockMode,
+    lock_modes::LockMode,
     records::{MAX_KEY_BYTES, TransactionId, shortened},
     snapshot::Snapshot,
 };
@@ -45,10 +45,15 @@ pub struct KvTransaction {
 
 impl KvTransaction {
     /// Begins a transaction at the newest snapshot of the local replica.
-    pub(crate) fn new(link: Arc<GroupLink>) -> KvTransaction {
-        let (id, snapshot) = (link.node.next_transaction_id(), link.node.replica.newest());
+    pub(crate) fn new(link: Arc<GroupLink>, id: TransactionId) -> KvTransaction {
+        let snapshot = link.node.replica.newest();
         let locks = HeldLocks::new(link.clone(), id);
         KvTransaction { link, id, snapshot, validated_at: snapshot, footprint: Arc::default(), locks }
+    }
+
+    /// Returns the id, which no other transaction has.
+    pub fn id(&self) -> TransactionId {
+        self.id
     }
 
     fn snapshot(&self, tier: ReadTier) -> Snapshot<'_> {
@@ -76,6 +81,11 @@ impl KvTransaction {
             Some(value) => Ok(value.map(Bytes::copy_from_slice)),
             None => self.snapshot(tier).get(key),
         }
+    }
+
+    /// Returns the value that this transaction has given to `key`. It does not read the snapshot.
+    pub fn written_value(&self, key: &[u8]) -> Option<&[u8]> {
+        self.footprint.changes.get(key).flatten()
     }
 
     /// Returns the keys with `from <= key < to` and their values, lazily and in ascending order. The errors
@@ -169,7 +179,22 @@ impl KvTransaction {
     /// because the client has seen what was read. [`KvTransaction::undo`] removes them.
     pub fn roll_back_to(&mut self, to: KvSavepoint) {
         Arc::make_mut(&mut self.footprint).changes.undo(to.changes);
-        self.locks.release_from(to.locks);
+        self.release_locks(to);
+    }
+
+    /// Releases the locks that were taken since `since`.
+    pub fn release_locks(&mut self, since: KvSavepoint) {
+        self.locks.release_from(since.locks);
+    }
+
+    /// Returns whether the transaction has taken a lock that makes this one unnecessary.
+    pub fn holds(&self, key: &[u8], mode: LockMode) -> bool {
+        self.locks.holds(key, mode)
+    }
+
+    /// Returns whether this node leads. [`KvTransaction::lock`] then takes a free lock without waiting.
+    pub fn has_local_locks(&self) -> bool {
+        self.link.node.locks.is_leader()
     }
 
     /// Returns whether the commit needs a log entry.
@@ -184,7 +209,9 @@ impl KvTransaction {
             + self.locks.memory_bytes()
     }
 
-    /// Takes row locks in the given order. Afterwards the local replica has every commit of earlier holders.
+    /// Takes locks in the given order. Calls must not overlap.
+    ///
+    /// Afterwards the local replica has every commit of earlier holders.
     ///
     /// Without `wait`, takes the free locks and returns the keys of the others. The future may be dropped at
     /// any time. Locks only save time: they can be lost, and then the commit may fail with a conflict.
@@ -192,11 +219,7 @@ impl KvTransaction {
     /// # Errors
     /// `Deadlock` if waiting would complete a cycle. `TooLarge` if there are too many locks.
     /// `Unavailable` if no leader answers for ten seconds.
-    pub async fn lock(
-        &mut self,
-        locks: &[(Vec<u8>, RowLockMode)],
-        wait: bool,
-    ) -> Result<Vec<Vec<u8>>, KvError> {
+    pub async fn lock(&self, locks: &[(Vec<u8>, LockMode)], wait: bool) -> Result<Vec<Vec<u8>>, KvError> {
         let shared = locks.iter().filter(|(key, _)| self.is_shared(key));
         let shared = shared.map(|(key, mode)| (&key[..], *mode)).collect();
         self.locks.acquire(shared, wait).await
@@ -225,7 +248,7 @@ impl KvTransaction {
     ///
     /// # Errors
     /// Those of [`KvTransaction::validate`].
-    pub async fn validate_locked(&mut self, locks: &[(Vec<u8>, RowLockMode)]) -> Result<(), KvError> {
+    pub async fn validate_locked(&mut self, locks: &[(Vec<u8>, LockMode)]) -> Result<(), KvError> {
         let replica = &self.link.node.replica;
         if replica.newest() == self.snapshot {
             return Ok(());
@@ -233,8 +256,11 @@ impl KvTransaction {
         for part in locks.chunks(VALIDATED_KEYS) {
             let mut footprint = Footprint::default();
             for (key, mode) in part {
-                let demand =
-                    if *mode <= RowLockMode::KeyShare { Demand::NotDeleted } else { Demand::Unchanged };
+                let demand = if matches!(mode, LockMode::KeyShare | LockMode::Presence) {
+                    Demand::NotDeleted
+                } else {
+                    Demand::Unchanged
+                };
                 footprint.checks.add_key(demand, key);
             }
             validate(replica, &Arc::new(footprint), self.snapshot).await?;

@@ -58,6 +58,25 @@ pub fn is_compute_thread() -> bool {
     IS_COMPUTE_THREAD.get()
 }
 
+/// Waits for `future` on this compute thread. All protocols share 512 such threads, so the caller limits its waits.
+pub fn block_on<T>(future: impl Future<Output = T>) -> T {
+    struct Unpark(std::thread::Thread);
+    impl std::task::Wake for Unpark {
+        fn wake(self: std::sync::Arc<Self>) {
+            self.0.unpark();
+        }
+    }
+    assert!(is_compute_thread(), "only a compute thread may wait");
+    let (waker, mut future) =
+        (std::sync::Arc::new(Unpark(std::thread::current())).into(), std::pin::pin!(future));
+    loop {
+        match future.as_mut().poll(&mut std::task::Context::from_waker(&waker)) {
+            std::task::Poll::Ready(output) => return output,
+            std::task::Poll::Pending => std::thread::park(),
+        }
+    }
+}
+
 /// Lowers the priority of this thread. On Linux, each thread has its own. A failure leaves the priority as it is.
 #[allow(unsafe_code, reason = "std has no priorities")]
 fn lower_priority() {

@@ -5,7 +5,7 @@ use runtime::Entropy;
 
 use super::cluster::TestCluster;
 use crate::{
-    RowLockMode,
+    LockMode,
     entry::{Collect, Commit, Entry, Load, Span, Verdict},
     lock_notes::{LockNote, LockRequest},
     records::AttemptId,
@@ -91,8 +91,7 @@ fn entries_and_records_keep_their_formats() {
 
 #[test]
 fn damaged_entries_and_notifications_do_no_harm() {
-    let locks =
-        vec![(&b"a"[..], RowLockMode::Share), (b"b", RowLockMode::Update), (b"a", RowLockMode::Update)];
+    let locks = vec![(&b"a"[..], LockMode::Share), (b"b", LockMode::Update), (b"a", LockMode::Update)];
     let notes = [
         LockNote::Acquire(LockRequest { transaction: 7, number: 1, waits: true, locks }),
         LockNote::Release { transaction: 7, first: 0 },

@@ -8,21 +8,21 @@ use runtime::Entropy;
 use super::cluster::{NODES, TestCluster, contents, poll, set};
 use crate::{
     KvError, KvTransaction,
-    RowLockMode::{self, KeyShare, NoKeyUpdate, Share, Update},
+    LockMode::{self, KeyShare, NoKeyUpdate, Share, Update},
     lock_table::{MAX_OWNER_LOCKS, MAX_TABLE_LOCKS},
 };
 
-async fn lock(transaction: &mut KvTransaction, key: &str, mode: RowLockMode) -> Result<(), KvError> {
+async fn lock(transaction: &mut KvTransaction, key: &str, mode: LockMode) -> Result<(), KvError> {
     transaction.lock(&[(key.into(), mode)], true).await.map(|refused| assert!(refused.is_empty()))
 }
 
-async fn holder(cluster: &TestCluster, node: usize, key: &str, mode: RowLockMode) -> KvTransaction {
+async fn holder(cluster: &TestCluster, node: usize, key: &str, mode: LockMode) -> KvTransaction {
     let mut transaction = cluster.begin(node).await;
     lock(&mut transaction, key, mode).await.unwrap();
     transaction
 }
 
-async fn is_free(cluster: &TestCluster, key: &str, mode: RowLockMode) -> bool {
+async fn is_free(cluster: &TestCluster, key: &str, mode: LockMode) -> bool {
     cluster.begin(0).await.lock(&[(key.into(), mode)], false).await.unwrap().is_empty()
 }
 
@@ -34,10 +34,10 @@ fn table_bytes(cluster: &TestCluster) -> usize {
 async fn modes_conflict_as_in_postgresql() {
     let cluster = TestCluster::new();
     for (held, row) in
-        RowLockMode::ALL.into_iter().zip(["...XX.", "..XXX.", ".XXXX.", "XXXXX.", "XXXXXX", "......"])
+        LockMode::ALL.into_iter().zip(["...XX.", "..XXX.", ".XXXX.", "XXXXX.", "XXXXXX", "......"])
     {
         let _holder = holder(&cluster, 1, "a", held).await;
-        for (wanted, mark) in RowLockMode::ALL.into_iter().zip(row.chars()) {
+        for (wanted, mark) in LockMode::ALL.into_iter().zip(row.chars()) {
             assert_eq!(is_free(&cluster, "a", wanted).await, mark == '.', "{held:?}, {wanted:?}");
         }
     }
@@ -125,7 +125,7 @@ async fn a_cancelled_request_leaves_nothing_behind() {
     for node in [0, 1] {
         let cluster = TestCluster::new();
         let blocker = holder(&cluster, 2, "b", Update).await;
-        let mut transaction = holder(&cluster, node, "kept", Update).await;
+        let transaction = holder(&cluster, node, "kept", Update).await;
         assert!(
             poll(pin!(transaction.lock(&[("a".into(), Update), ("b".into(), Update)], true))).is_pending()
         );
@@ -217,7 +217,7 @@ async fn a_lock_beyond_the_limits_is_refused() {
 /// Adds one to two random counters, as READ COMMITTED does.
 async fn increment(mut transaction: KvTransaction, entropy: &Entropy) -> Result<(), KvError> {
     for key in [entropy.below(4), entropy.below(4)].map(|key| key.to_string()) {
-        lock(&mut transaction, &key, RowLockMode::ALL[entropy.below(4) as usize]).await?;
+        lock(&mut transaction, &key, LockMode::ALL[entropy.below(4) as usize]).await?;
         lock(&mut transaction, &key, NoKeyUpdate).await?;
         transaction.refresh().await?;
         let count = transaction.get(key.as_bytes(), ReadTier::Disk)?.map_or(0, |value| value.len());

@@ -3,7 +3,7 @@
 use std::{pin::pin, time::Duration};
 
 use super::cluster::{Fault, TestCluster, contents, poll, set};
-use crate::{KvError, RowLockMode};
+use crate::{KvError, LockMode};
 
 #[tokio::test]
 async fn a_commit_survives_every_pair_of_faults() {
@@ -73,7 +73,7 @@ async fn requests_wait_for_an_election() {
     cluster.group().refusals = 3;
     let mut transaction = cluster.begin(1).await;
     cluster.group().refusals = 3;
-    transaction.lock(&[(b"a".to_vec(), RowLockMode::Update)], true).await.unwrap();
+    transaction.lock(&[(b"a".to_vec(), LockMode::Update)], true).await.unwrap();
     cluster.group().refusals = 3;
     transaction.barrier().await.unwrap();
 }

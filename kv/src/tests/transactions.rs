@@ -6,9 +6,7 @@ use replicated_state::GroupClient;
 use runtime::{Clock, Entropy};
 
 use super::cluster::{TestCluster, contents, set};
-use crate::{
-    KvError, KvStore, KvTransaction, MAX_KEY_BYTES, MAX_VALUE_BYTES, RowLockMode, Settings, testing,
-};
+use crate::{KvError, KvStore, KvTransaction, LockMode, MAX_KEY_BYTES, MAX_VALUE_BYTES, Settings, testing};
 
 #[tokio::test]
 async fn the_test_store_runs_transactions_in_tasks() {
@@ -20,7 +18,7 @@ async fn the_test_store_runs_transactions_in_tasks() {
     let client = kv.client(GroupClient::new(&store, GroupId(9), || ResourceName::Cluster));
     let task = runtime::task::spawn(async move {
         let mut transaction = shared(client.begin().await.unwrap());
-        transaction.lock(&[(b"a".to_vec(), RowLockMode::Update)], true).await.unwrap();
+        transaction.lock(&[(b"a".to_vec(), LockMode::Update)], true).await.unwrap();
         set(&mut transaction, "a", "1");
         transaction.refresh().await.unwrap();
         transaction.commit().await.unwrap();

@@ -1,8 +1,7 @@
 //! Runs the statements that change the schema.
 //!
 //! A statement changes a copy of the schema (`change.rs`), and reads or rewrites rows in its own transaction
-//! as it goes. The session holds the lock on the schema's version, so the changes of one database never
-//! interleave.
+//! as it goes. `locks.rs` keeps it apart from concurrent changes of the same objects.
 
 mod alter_table;
 mod change;
@@ -19,6 +18,7 @@ mod expressions;
 mod foreign_keys;
 mod grants;
 mod indexes;
+mod locks;
 mod names;
 mod rename;
 mod sequences;
@@ -63,7 +63,7 @@ pub(crate) fn run(
 ) -> RunResult<SchemaChangeOutcome> {
     authorize(executor.state, statement)?;
     let mut tag = command_name(statement).to_owned();
-    let mut change = Change::new(executor);
+    let mut change = Change::new(executor, locks::mode_of(statement));
     match statement {
         SchemaStatement::CreateDatabase { name } => databases::create_database(change.executor, name)?,
         SchemaStatement::DropDatabase { name, if_exists } => {
@@ -114,7 +114,14 @@ pub(crate) fn run(
         SchemaStatement::Comment { target, text } => comments::comment(&mut change, target, text.as_deref())?,
     }
     enum_types::qualify_stored_types(&mut change)?;
-    Ok(SchemaChangeOutcome { tag, schema: change.save()? })
+    Ok(SchemaChangeOutcome { tag, schema: finish(change)? })
+}
+
+/// Stores and locks what a statement has changed. Returns the new schema, or `None` if nothing has changed.
+fn finish(mut change: Change<'_, '_>) -> RunResult<Option<DatabaseSchema>> {
+    let changed = change.save()?;
+    locks::lock_changes(&mut change, &changed)?;
+    Ok((!changed.is_empty()).then_some(change.schema))
 }
 
 /// Runs one step of `CREATE INDEX CONCURRENTLY` that adds entries, and returns the next step.
@@ -128,9 +135,9 @@ pub(crate) fn end_index_build(
     build: &IndexBuild,
     is_complete: bool,
 ) -> RunResult<SchemaChangeOutcome> {
-    let mut change = Change::new(executor);
+    let mut change = Change::new(executor, kv::LockMode::ShareRowExclusive);
     indexes::end_build(&mut change, build, is_complete)?;
-    Ok(SchemaChangeOutcome { tag: "CREATE INDEX".to_owned(), schema: change.save()? })
+    Ok(SchemaChangeOutcome { tag: "CREATE INDEX".to_owned(), schema: finish(change)? })
 }
 
 /// Returns the name of a statement that cannot run inside a transaction block, and `None` for other

@@ -8,12 +8,18 @@ use kv::{KvClient, KvStore};
 use replicated_state::GroupClient;
 use runtime::{Clock, Entropy, compute::ComputeQueue, sync::Mutex};
 
+use tokio::sync::Semaphore;
+
 use crate::{
-    privileges::resource, schema::DatabaseSchema, schema_store::MAX_SCHEMA_BYTES, sequences::Sequences,
+    advisory::AdvisoryLocks, privileges::resource, schema::DatabaseSchema, schema_store::MAX_SCHEMA_BYTES,
+    sequences::Sequences,
 };
 
 /// Number of statements that may run on threads of their own at the same time. Further ones wait.
 const MAX_THREADS: usize = 32;
+
+/// Number of further statements that may wait on their threads. Others wait without a thread, and then run again.
+const MAX_WAITING_THREADS: usize = 64;
 
 /// Number of databases whose schema a node keeps in memory while no session uses it.
 const MAX_CACHED_SCHEMAS: usize = 64;
@@ -45,6 +51,8 @@ pub struct SqlEngine {
     pub(crate) memory: MemoryShares,
     pub(crate) sequences: Arc<Sequences>,
     pub(crate) threads: Arc<ComputeQueue>,
+    pub(crate) waiting_threads: Arc<Semaphore>,
+    pub(crate) advisory_locks: Arc<AdvisoryLocks>,
     /// The schema that was loaded last, by the OID of its database.
     schemas: Arc<Mutex<BTreeMap<u32, Arc<DatabaseSchema>>>>,
 }
@@ -55,6 +63,8 @@ impl SqlEngine {
         let kv_settings = kv::Settings { history_ms: settings.history_ms, ..kv::Settings::default() };
         SqlEngine {
             store: KvStore::new(clock.clone(), entropy.clone(), kv_settings),
+            advisory_locks: Arc::new(AdvisoryLocks::new(clock.clone(), entropy.clone())),
+            waiting_threads: Arc::new(Semaphore::new(MAX_WAITING_THREADS)),
             clock,
             entropy,
             memory: MemoryShares::new(MemoryPool::new(settings.query_memory_bytes)),
@@ -69,9 +79,13 @@ impl SqlEngine {
         self.store.state_machine()
     }
 
-    /// Renews row locks and removes old versions of rows, until `is_stopped` returns `true`. Every node must run it.
+    /// Renews locks and removes old versions of rows, until `is_stopped` returns `true`. Every node must run it.
     pub async fn run_background(&self, store: &Store, group: GroupId, is_stopped: impl Fn() -> bool + Send) {
-        self.client(store, group).run_background(is_stopped).await;
+        let (client, node) = (self.client(store, group), store.catalog.cluster().local);
+        runtime::select! {
+            () = client.run_background(is_stopped) => {}
+            () = self.advisory_locks.run_background(&client, node) => {}
+        }
     }
 
     pub(crate) fn client(&self, store: &Store, group: GroupId) -> KvClient {

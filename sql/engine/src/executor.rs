@@ -1,13 +1,15 @@
-//! Runs a plan once on a transaction's snapshot, without waiting for other transactions.
+//! Runs a plan once on a transaction's snapshot.
 //!
 //! Each step passes its rows to a callback. Changes go to the transaction's memory. Everything else that a statement
-//! causes, such as locks, is only collected as [`Effects`], because the session may run the statement again.
+//! causes, such as locks, is only collected as [`Effects`], because the session may run the statement again. A run waits only
+//! through its [`Host`], for things that its result depends on.
 
 mod frame;
 mod group;
 mod index_build;
 mod join;
 mod large_values;
+mod locks;
 mod modify;
 mod references;
 mod scalar;
@@ -18,20 +20,21 @@ mod store;
 mod window;
 
 use std::{
-    cell::RefCell,
+    cell::{Cell, RefCell},
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
     time::Duration,
 };
 
 use core_types::ReadTier;
-use kv::{KvTransaction, RowLockMode};
-use runtime::{Clock, compute::ComputeQueue};
+use kv::{KvTransaction, LockMode};
+use runtime::{Clock, compute::ComputeQueue, sync::Mutex};
 use sql_functions::ResolvedFunction;
 use sql_types::{
     BaseType, Datum, SqlError, SqlResult, SqlType, count_bytes, count_long_work, count_steps, pad,
     resolve_labels,
 };
+use tokio::sync::Semaphore;
 
 pub(crate) use self::index_build::{BuildStage, IndexBuild};
 use self::{
@@ -40,7 +43,8 @@ use self::{
 };
 pub(crate) use self::{references::referenced_key, sequence_calls::read_only_error};
 use crate::{
-    interruption::RunResult,
+    advisory::SessionLocks,
+    interruption::{LockName, RunResult, Wait},
     limits::{Canceller, QueryMemory, Reservation, StackLimit},
     plan::{Action, Layout, Plan, PlannedQuery, Scalar},
     privileges::Protected,
@@ -60,9 +64,16 @@ pub(crate) struct Services {
     pub(crate) canceller: Canceller,
     pub(crate) clock: Clock,
     pub(crate) threads: Arc<ComputeQueue>,
+    /// Limits the statements of all sessions that wait on their threads.
+    pub(crate) waiting_threads: Arc<Semaphore>,
+    pub(crate) advisory_locks: Mutex<SessionLocks>,
     /// The user whose share of `threads` the session takes. `None` without a login.
     pub(crate) user: Option<String>,
 }
+
+/// Lets a run wait, and returns `false` if a lock is refused. Returns an [`Interruption`](crate::interruption::Interruption)
+/// instead if this thread cannot wait.
+pub(crate) type Host<'a> = &'a dyn Fn(&KvTransaction, &Wait) -> RunResult<bool>;
 
 /// Holds the state that the writes of one transaction share.
 pub(crate) struct WriterState {
@@ -101,8 +112,13 @@ pub(crate) struct Attempts {
     pub(crate) input: Vec<Vec<Datum>>,
     /// The step of `CREATE INDEX CONCURRENTLY` that runs instead of the statement.
     pub(crate) index_build: Option<IndexBuild>,
-    /// Rows that `SKIP LOCKED` leaves out, because other transactions have locked them.
-    pub(crate) skipped: BTreeSet<Vec<u8>>,
+    /// Rows that the statement leaves out, because other transactions have locked them.
+    pub(crate) skipped: RefCell<BTreeSet<Vec<u8>>>,
+    /// Number of runs of which an optional lock was refused.
+    pub(crate) refusals: u32,
+    refused_advisory_locks: RefCell<BTreeSet<LockName>>,
+    /// Time for which the runs have slept. A later run does not sleep for it again.
+    slept: Cell<Duration>,
     pub(crate) sequence_values: Arc<SequenceValues>,
     /// The numbers that earlier runs have taken from each sequence. The next run uses them again.
     drawn: RefCell<BTreeMap<StorageId, Vec<i64>>>,
@@ -115,6 +131,18 @@ impl Attempts {
             *value = resolve_labels(value.clone(), *sql_type, state)?;
         }
         Ok(())
+    }
+
+    /// Remembers the outcome of a wait, so that later runs need not wait for it.
+    pub(crate) fn record(&self, wait: Wait, is_granted: bool) {
+        match wait {
+            Wait::Sleep(time) => self.slept.set(self.slept.get() + time),
+            Wait::RowLock(key, _) if !is_granted => _ = self.skipped.borrow_mut().insert(key),
+            Wait::Advisory(name, _) if !is_granted => {
+                _ = self.refused_advisory_locks.borrow_mut().insert(name)
+            }
+            Wait::RowLock(..) | Wait::Advisory(..) => {}
+        }
     }
 
     pub(crate) fn with(parameters: Vec<Datum>, input: Vec<Vec<Datum>>) -> Attempts {
@@ -132,13 +160,18 @@ enum ReadCheck {
 /// Collects the side effects of a run, such as locks and notices. The session applies them after the run.
 #[derive(Default)]
 pub(crate) struct Effects {
-    pub(crate) locks: Vec<(Vec<u8>, RowLockMode)>,
+    pub(crate) locks: Vec<(Vec<u8>, LockMode)>,
     /// Locks of `NOWAIT`, which fail if they are not free.
-    pub(crate) immediate_locks: Vec<(Vec<u8>, RowLockMode)>,
-    /// Locks of `SKIP LOCKED`.
-    pub(crate) optional_locks: Vec<(Vec<u8>, RowLockMode)>,
+    pub(crate) immediate_locks: Vec<(Vec<u8>, LockMode)>,
+    /// Locks that nobody waits for, such as those of `SKIP LOCKED`. After a refusal, the statement runs again.
+    pub(crate) optional_locks: Vec<(Vec<u8>, LockMode)>,
+    /// The locks that replace all others if a schema change fails.
+    pub(crate) failure_locks: BTreeMap<Vec<u8>, LockMode>,
+    /// The rows of `FOR KEY SHARE`. Their locks permit changes, but a change of a unique key may have made them wait.
+    pub(crate) key_shared_rows: Vec<Vec<u8>>,
     pub(crate) notices: Vec<SqlError>,
-    pub(crate) sleep: Duration,
+    /// Sum of the calls of `pg_sleep`.
+    sleep: Duration,
     /// The calls of `setval`: the sequence, the number, and whether this number counts as used.
     pub(crate) set_values: Vec<(Arc<Sequence>, i64, bool)>,
     pub(crate) sequence_values: Option<SequenceValues>,
@@ -169,6 +202,7 @@ pub(crate) struct Executor<'a> {
     services: &'a Services,
     writer: &'a mut WriterState,
     attempts: &'a Attempts,
+    host: Host<'a>,
     effects: RefCell<Effects>,
     /// Accounts for the effects, and for the rows that a schema change holds.
     memory: RefCell<Reservation>,
@@ -183,6 +217,7 @@ impl<'a> Executor<'a> {
         state: &'a SessionState,
         services: &'a Services,
         attempts: &'a Attempts,
+        host: Host<'a>,
         tier: ReadTier,
     ) -> Executor<'a> {
         let (effects, memory) = (RefCell::default(), RefCell::new(services.memory.reservation()));
@@ -193,6 +228,7 @@ impl<'a> Executor<'a> {
             services,
             writer,
             attempts,
+            host,
             effects,
             memory,
             large_values: RefCell::new(LargeValues::new(&services.memory)),
@@ -257,22 +293,10 @@ impl<'a> Executor<'a> {
                 self.check(ReadCheck::Key(self.definition_key(table.oid)))?;
             }
         }
+        for oid in &layout.locked_tables {
+            self.lock(self.definition_key(*oid), LockMode::RowShare);
+        }
         Ok(layout.rules.keys().try_for_each(|oid| self.protect_definition(*oid))?)
-    }
-
-    /// Lets schema changes of a table wait until this transaction has ended.
-    fn protect_definition(&self, table: u32) -> SqlResult<()> {
-        self.lock(self.definition_key(table), RowLockMode::KeyShare);
-        self.check(ReadCheck::Key(self.definition_key(table)))
-    }
-
-    fn definition_key(&self, oid: u32) -> Vec<u8> {
-        crate::keys::definition_key(self.state.schema.database.oid, oid)
-    }
-
-    /// Lets the session take a lock after this run.
-    pub(crate) fn lock(&self, key: Vec<u8>, mode: RowLockMode) {
-        self.effects.borrow_mut().locks.push((key, mode));
     }
 
     pub(crate) fn notice(&self, notice: SqlError) {

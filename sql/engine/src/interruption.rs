@@ -1,9 +1,9 @@
 //! The reasons for which one run of a statement ends early.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use core_types::ReadTier;
-use kv::{KvError, KvTransaction};
+use kv::{KvError, KvTransaction, LockMode};
 use sql_types::{SqlError, SqlResult, SqlState, WorkStop};
 
 use crate::schema::Sequence;
@@ -16,6 +16,25 @@ pub(crate) enum Interruption {
     NeedsThread,
     /// This node has no more numbers of the sequence, and should reserve this many.
     NeedsNumbers(Arc<Sequence>, usize),
+    /// The run must wait, and its thread cannot.
+    NeedsWait(Wait),
+}
+
+/// Something that a run waits for before it can go on.
+#[derive(Clone, Debug)]
+pub(crate) enum Wait {
+    /// Takes the lock of a row if it is free.
+    RowLock(Vec<u8>, LockMode),
+    /// Takes an advisory lock. With `false`, only if it is free.
+    Advisory(LockName, bool),
+    Sleep(Duration),
+}
+
+/// Identifies an advisory lock of a session. The shared and the exclusive lock of one key are counted apart.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct LockName {
+    pub(crate) key: Vec<u8>,
+    pub(crate) is_shared: bool,
 }
 
 pub(crate) type RunResult<T> = Result<T, Interruption>;

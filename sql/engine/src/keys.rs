@@ -9,10 +9,14 @@
 //! 2 storage                            the current number of a sequence
 //! 3 referenced key, writer             never has a value; see `reference_key`
 //! 4                                    the OID of the next database
+//! 5 database key                       the holders of an advisory lock
+//! 6 node process                       the heartbeat of a process that has advisory locks
+//! 7 database transaction               what the transaction adds to the version; only that transaction has the value
+//! 8 database kind what                 never has a value; see `claim_key`
 //! ```
 
 use core_types::key_encoding::after_prefix;
-use kv::MAX_KEY_BYTES;
+use kv::{MAX_KEY_BYTES, TransactionId};
 use sql_types::{Datum, write_key};
 
 use crate::schema::{Index, StorageId, Table};
@@ -23,6 +27,11 @@ const SCHEMA: u8 = 1;
 const STORAGE: u8 = 2;
 const REFERENCE: u8 = 3;
 pub(crate) const NEXT_DATABASE_OID: [u8; 1] = [4];
+
+pub(crate) const ADVISORY_LOCKS: [u8; 1] = [5];
+pub(crate) const HEARTBEATS: [u8; 1] = [6];
+const UNCOMMITTED_HEADER: u8 = 7;
+const CLAIM: u8 = 8;
 
 /// Length of a [`storage_prefix`].
 pub(crate) const STORAGE_PREFIX_BYTES: usize = 9;
@@ -97,4 +106,36 @@ pub(crate) fn entry_key(table: &Table, index: &Index, row: &[Datum], row_key: &[
 /// table instead would conflict with every change of that table, unless it has an index for the foreign key.
 pub(crate) fn reference_key(parent: &[u8], writer: &[u8]) -> Vec<u8> {
     [&[REFERENCE], parent, writer].concat()
+}
+
+/// Returns the key of an advisory lock with one number of 64 bits, or with two of 32 bits. These are different locks.
+pub(crate) fn advisory_key(database: u32, numbers: impl Iterator<Item = i64>) -> Vec<u8> {
+    ADVISORY_LOCKS
+        .into_iter()
+        .chain(database.to_be_bytes())
+        .chain(numbers.flat_map(i64::to_be_bytes))
+        .collect()
+}
+
+pub(crate) fn uncommitted_header_key(database: u32, transaction: TransactionId) -> Vec<u8> {
+    [&[UNCOMMITTED_HEADER][..], &database.to_be_bytes(), &transaction.to_be_bytes()].concat()
+}
+
+/// Something that only one of two concurrent transactions may have.
+pub(crate) enum Claim<'a> {
+    Oid(u32),
+    /// The name of a relation or a type in a namespace. The names of namespaces are in the namespace 0.
+    Name(u32, &'a str),
+    /// A lock of this table in a mode that conflicts with itself.
+    TableLock(u32),
+}
+
+/// Returns the key that a transaction deletes to make a claim. Of two concurrent deletions, only one commits.
+pub(crate) fn claim_key(database: u32, claim: &Claim<'_>) -> Vec<u8> {
+    let (kind, oid, name) = match *claim {
+        Claim::Oid(oid) => (0, oid, ""),
+        Claim::Name(namespace, name) => (1, namespace, name),
+        Claim::TableLock(table) => (2, table, ""),
+    };
+    [&[CLAIM][..], &database.to_be_bytes(), &[kind], &oid.to_be_bytes(), name.as_bytes()].concat()
 }

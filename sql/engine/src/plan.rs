@@ -8,7 +8,11 @@ mod explain;
 mod node;
 mod scalar;
 
-use std::{collections::BTreeMap, ops::Range, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+    sync::Arc,
+};
 
 use sql_types::SqlType;
 
@@ -49,8 +53,8 @@ pub(crate) struct Layout {
     pub(crate) accesses: Vec<(Arc<Table>, Privilege)>,
     /// The rules of each table that the statement may change, by OID.
     pub(crate) rules: BTreeMap<u32, TableRules>,
-    /// `true` if the statement has a clause such as `FOR UPDATE`.
-    pub(crate) locks_rows: bool,
+    /// The OIDs of the tables whose rows a clause such as `FOR UPDATE` locks.
+    pub(crate) locked_tables: BTreeSet<u32>,
 }
 
 #[derive(Debug)]
@@ -58,6 +62,8 @@ pub(crate) struct Subplan {
     pub(crate) rows: Rows,
     /// `true` if the rows depend on an outer query. Otherwise they are computed only once.
     pub(crate) is_correlated: bool,
+    /// Number of steps that read the rows as a common table.
+    pub(crate) readers: usize,
 }
 
 /// The expressions in a table's definition. Their slots are the positions of the table's columns.

@@ -1,6 +1,9 @@
 //! Reads and writes databases and their definitions as keys of a transaction.
 //!
 //! Values are MessagePack with field names, so that later versions can add fields.
+//!
+//! Transactions change different definitions at the same time. So each keeps its change of the [`Header`] under a key of its
+//! own, and merges it just before its commit.
 
 use std::{borrow::Cow, collections::BTreeMap, sync::Arc};
 
@@ -11,8 +14,11 @@ use sql_types::{SqlError, SqlResult, SqlState, count_steps};
 
 use crate::{
     interruption::RunResult,
-    keys::{DATABASES, NEXT_DATABASE_OID, database_key, definition_key, prefix_range, schema_key},
-    schema::{Database, DatabaseSchema, EnumType, FIRST_USER_OID, Namespace, Sequence, Table},
+    keys::{
+        DATABASES, NEXT_DATABASE_OID, database_key, definition_key, prefix_range, schema_key,
+        uncommitted_header_key,
+    },
+    schema::{Database, DatabaseSchema, EnumType, FIRST_USER_OID, Namespace, PUBLIC, Sequence, Table},
 };
 
 /// OID of the database `postgres`, as in PostgreSQL. This database exists without any key.
@@ -22,15 +28,17 @@ const DEFAULT_DATABASE_NAME: &str = "postgres";
 /// Maximum size of the stored definitions of one database, in bytes. A session needs all of them in memory.
 pub(crate) const MAX_SCHEMA_BYTES: usize = 16 << 20;
 
-/// The value of a [`schema_key`]. At version 0 no definitions are stored: the schema is that of a new
-/// database.
-#[derive(Debug, PartialEq, Serialize, Deserialize)]
+/// The value of a [`schema_key`] or of an [`uncommitted_header_key`].
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 struct Header {
     version: u64,
     next_oid: u32,
+    /// `true` while the namespace `public` is that of a new database, and is not stored. Version 0 implies this.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    has_new_public: bool,
 }
 
-const NEW_HEADER: Header = Header { version: 0, next_oid: FIRST_USER_OID };
+const NEW_HEADER: Header = Header { version: 0, next_oid: FIRST_USER_OID, has_new_public: true };
 
 /// The value of a [`definition_key`].
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
@@ -41,18 +49,18 @@ enum Definition<'a> {
     Enum(Cow<'a, EnumType>),
 }
 
-fn encode(value: &impl Serialize) -> SqlResult<Vec<u8>> {
+pub(crate) fn encode(value: &impl Serialize) -> SqlResult<Vec<u8>> {
     rmp_serde::to_vec_named(value)
         .map_err(|error| SqlError::internal(format!("could not encode a definition: {error}")))
 }
 
-fn decode<T: DeserializeOwned>(bytes: &[u8]) -> SqlResult<T> {
+pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> SqlResult<T> {
     rmp_serde::from_slice(bytes).map_err(|error| {
         SqlError::new(SqlState::DATA_CORRUPTED, format!("could not decode a stored definition: {error}"))
     })
 }
 
-fn read<T: DeserializeOwned>(
+pub(crate) fn read<T: DeserializeOwned>(
     transaction: &KvTransaction,
     key: &[u8],
     tier: ReadTier,
@@ -118,12 +126,44 @@ pub(crate) fn oid_after(oid: u32) -> SqlResult<u32> {
     oid.checked_add(1).ok_or_else(|| SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "all OIDs are used up"))
 }
 
-fn read_header(transaction: &KvTransaction, database: &Database, tier: ReadTier) -> RunResult<Header> {
-    match read(transaction, &schema_key(database.oid), tier)? {
-        Some(header) => Ok(header),
+fn committed_header(transaction: &KvTransaction, database: &Database, tier: ReadTier) -> RunResult<Header> {
+    match read::<Header>(transaction, &schema_key(database.oid), tier)? {
+        Some(header) => Ok(Header { has_new_public: header.has_new_public || header.version == 0, ..header }),
         None if database.oid == DEFAULT_DATABASE_OID => Ok(NEW_HEADER),
         None => Err(undefined_database(&database.name).into()),
     }
+}
+
+/// Returns the header of the schema that the transaction sees, with its own changes.
+fn read_header(transaction: &KvTransaction, database: &Database, tier: ReadTier) -> RunResult<Header> {
+    let committed = committed_header(transaction, database, tier)?;
+    let Some(own) = uncommitted_header(transaction, database) else { return Ok(committed) };
+    let own: Header = decode(own)?;
+    Ok(Header {
+        version: committed.version ^ own.version,
+        next_oid: committed.next_oid.max(own.next_oid),
+        has_new_public: committed.has_new_public && own.has_new_public,
+    })
+}
+
+fn uncommitted_header<'a>(transaction: &'a KvTransaction, database: &Database) -> Option<&'a [u8]> {
+    let key = transaction.has_changes().then(|| uncommitted_header_key(database.oid, transaction.id()))?;
+    transaction.written_value(&key)
+}
+
+pub(crate) fn has_changed_schema(transaction: &KvTransaction, database: &Database) -> bool {
+    uncommitted_header(transaction, database).is_some()
+}
+
+/// Merges the transaction's header into that of the database. The caller has locked the [`schema_key`], and commits next.
+pub(crate) fn merge_header(
+    transaction: &mut KvTransaction,
+    database: &Database,
+    tier: ReadTier,
+) -> RunResult<()> {
+    let header = read_header(transaction, database, tier)?;
+    transaction.delete(uncommitted_header_key(database.oid, transaction.id()))?;
+    Ok(transaction.put(schema_key(database.oid), encode(&header)?)?)
 }
 
 /// Returns the version of the schema that the transaction sees. Fails if the database was dropped.
@@ -140,12 +180,11 @@ pub(crate) fn load_schema(
     database: &Database,
     tier: ReadTier,
 ) -> RunResult<DatabaseSchema> {
-    let Header { version, next_oid } = read_header(transaction, database, tier)?;
+    let Header { version, next_oid, has_new_public } = read_header(transaction, database, tier)?;
     let mut schema = DatabaseSchema { version, next_oid, ..DatabaseSchema::new(database.clone()) };
-    if version == 0 {
-        return Ok(schema);
+    if !has_new_public {
+        schema.namespaces.clear();
     }
-    schema.namespaces.clear();
     let (_, to) = prefix_range(schema_key(database.oid));
     for entry in transaction.scan(&definition_key(database.oid, 0), &to, tier)? {
         let stored = entry?.1;
@@ -169,25 +208,26 @@ pub(crate) fn load_schema(
     Ok(schema)
 }
 
-/// Stores the version of `new`, which must not be 0, and the definitions that it does not share with `old`. A
-/// copy of a definition counts as a change. Returns the keys of the definitions that were written or deleted.
+/// Stores the version of `new`, and the definitions that it does not share with `old`. A
+/// copy of a definition counts as a change. Returns the OIDs of the definitions that were written or deleted.
 ///
 /// Updates the size of `new`, and fails if it grows beyond [`MAX_SCHEMA_BYTES`].
 pub(crate) fn save_schema(
     transaction: &mut KvTransaction,
     old: &DatabaseSchema,
     new: &mut DatabaseSchema,
-) -> RunResult<Vec<Vec<u8>>> {
-    let none = BTreeMap::new();
-    let stored_namespaces = if old.version == 0 { &none } else { &old.namespaces };
-    let changes = differences(stored_namespaces, &new.namespaces, Definition::Namespace)
+    tier: ReadTier,
+) -> RunResult<Vec<u32>> {
+    let mut header = read_header(transaction, &old.database, tier)?;
+    let changes = differences(&old.namespaces, &new.namespaces, Definition::Namespace)
         .chain(differences(&old.tables, &new.tables, Definition::Table))
         .chain(differences(&old.sequences, &new.sequences, Definition::Sequence))
         .chain(differences(&old.enums, &new.enums, Definition::Enum));
-    let (mut keys, mut stored_bytes) = (Vec::new(), old.stored_bytes);
+    let (mut oids, mut stored_bytes) = (Vec::new(), old.stored_bytes);
     for (oid, [before, after]) in changes {
         let key = definition_key(new.database.oid, oid);
-        if let Some(definition) = before {
+        let was_stored = oid != PUBLIC || !std::mem::take(&mut header.has_new_public);
+        if let Some(definition) = before.filter(|_| was_stored) {
             // An earlier version may have stored fewer fields.
             stored_bytes = stored_bytes.saturating_sub(encode(&definition)?.len());
         }
@@ -195,20 +235,21 @@ pub(crate) fn save_schema(
             Some(definition) => {
                 let stored = encode(&definition)?;
                 stored_bytes += stored.len();
-                transaction.put(key.clone(), stored)?;
+                transaction.put(key, stored)?;
             }
-            None => transaction.delete(key.clone())?,
+            None => transaction.delete(key)?,
         }
-        keys.push(key);
+        oids.push(oid);
     }
     if stored_bytes > MAX_SCHEMA_BYTES.max(old.stored_bytes) {
         let message = format!("the definitions of a database can have at most {MAX_SCHEMA_BYTES} bytes");
         return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message).into());
     }
     new.stored_bytes = stored_bytes;
-    let header = Header { version: new.version, next_oid: new.next_oid };
-    transaction.put(schema_key(new.database.oid), encode(&header)?)?;
-    Ok(keys)
+    let version = new.version ^ committed_header(transaction, &old.database, tier)?.version;
+    let header = Header { version, next_oid: new.next_oid, ..header };
+    transaction.put(uncommitted_header_key(new.database.oid, transaction.id()), encode(&header)?)?;
+    Ok(oids)
 }
 
 /// Lists the OIDs of new, replaced and removed objects, each with its old and its new definition.

@@ -5,7 +5,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use core_types::ReadTier;
-use kv::{KvClient, KvError, RowLockMode};
+use kv::{KvClient, KvError, LockMode};
 use runtime::sync::{Mutex, MutexGuard};
 use sql_types::{SqlError, SqlResult, SqlState};
 
@@ -158,7 +158,7 @@ async fn update<T>(
     let key = storage_prefix(sequence.storage);
     loop {
         let mut transaction = client.begin().await.map_err(sql_error)?;
-        transaction.lock(&[(key.clone(), RowLockMode::Update)], true).await.map_err(sql_error)?;
+        transaction.lock(&[(key.clone(), LockMode::Update)], true).await.map_err(sql_error)?;
         transaction.refresh().await.map_err(sql_error)?;
         let (mut transaction, stored) = read_with(transaction, {
             let key = key.clone();

@@ -1,11 +1,14 @@
 //! A session: the statements of one client, one after the other.
 //!
 //! `prepared` caches statements and plans, `control` begins and ends transactions, `run` runs statements that read or
-//! change data, and `commands` answers the others. `supervisor` applies the limits of time and memory.
+//! change data, and `commands` answers the others. `locks` takes the locks of a run, and `host` does its waits.
+//! `supervisor` applies the limits of time and memory.
 
 mod commands;
 mod control;
+mod host;
 mod index_build;
+mod locks;
 mod prepared;
 mod run;
 mod supervisor;
@@ -13,7 +16,7 @@ mod supervisor;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use api::{Principal, Store};
-use core_types::{GroupId, MemoryReservation};
+use core_types::{GroupId, MemoryReservation, NodeId};
 use kv::KvClient;
 use sql_syntax::ast::{CopyOptions, RoleAction, Statement};
 use sql_types::{Datum, Environment, SqlError, SqlResult, SqlState};
@@ -123,6 +126,7 @@ struct Cursor {
 pub struct SqlSession {
     engine: SqlEngine,
     client: KvClient,
+    node: NodeId,
     services: Arc<Services>,
     state: SessionState,
     /// The current transaction, explicit or implicit.
@@ -155,7 +159,7 @@ impl SqlEngine {
     ) -> SqlResult<SqlSession> {
         let SessionStart { principal, user, database: name, parameters, process_id } = start;
         let variables = Variables::new(&user, store.authorizer.is_superuser(&principal), &parameters)?;
-        let client = self.client(store, group);
+        let client = self.client(store, group).for_session();
         let find = move |transaction: &_, tier| {
             find_database(transaction, &name, tier)?.ok_or_else(|| undefined_database(&name).into())
         };
@@ -166,6 +170,8 @@ impl SqlEngine {
             canceller: Canceller::default(),
             clock: self.clock.clone(),
             threads: self.threads.clone(),
+            waiting_threads: self.waiting_threads.clone(),
+            advisory_locks: Default::default(),
             user: principal.user_name().map(str::to_owned),
         };
         let state = SessionState {
@@ -183,6 +189,7 @@ impl SqlEngine {
         Ok(SqlSession {
             engine: self.clone(),
             client,
+            node: store.catalog.cluster().local,
             state,
             block: None,
             transaction_number: 0,
@@ -232,12 +239,24 @@ impl SqlSession {
         if let Some(block) = &mut self.block {
             block.has_statements = true;
         }
+        self.release_advisory_locks().await;
         outcome
+    }
+
+    /// Releases the advisory locks that the last statement or the end of a transaction has given up.
+    async fn release_advisory_locks(&mut self) {
+        let unused = self.services.advisory_locks.lock().end_statement();
+        for lock in unused {
+            // The future is large, and most statements do not need it.
+            Box::pin(lock.release(&self.client)).await;
+        }
     }
 
     /// Inserts a batch of the rows of `COPY FROM STDIN`.
     pub async fn copy_rows(&mut self, copy: &CopyTarget, rows: Vec<Vec<Datum>>) -> SqlResult<()> {
-        self.run_statement(&copy.statement, Attempts::with(Vec::new(), rows), false).await.map(drop)
+        let outcome = self.run_statement(&copy.statement, Attempts::with(Vec::new(), rows), false).await;
+        self.release_advisory_locks().await;
+        outcome.map(drop)
     }
 
     /// Starts the clock of a statement, and begins an implicit transaction if there is none.

@@ -1,12 +1,13 @@
 //! Moves the task of a session to a compute thread for its long work, and back to a worker thread when it waits.
 //!
 //! The whole future moves, so long work can borrow whatever the session or its connection has. A session that waits for a
-//! lock or for its client occupies no thread.
+//! lock or for its client occupies no thread. Only a run that needs an answer in its middle waits on its thread.
 
 use std::{
     cell::RefCell,
     future::{Future, poll_fn},
     ops::ControlFlow,
+    pin::pin,
     task::{Context, Poll},
     time::Duration,
 };
@@ -16,6 +17,8 @@ use runtime::{
     compute::{self, ComputePermit},
     panics, task,
 };
+
+use sql_types::SqlResult;
 
 use crate::limits::{Canceller, CloseOnDrop};
 
@@ -33,6 +36,8 @@ struct Turn {
 
 thread_local! {
     static CURRENT: RefCell<Option<Turn>> = const { RefCell::new(None) };
+    /// The permit with which this compute thread runs a statement.
+    static PERMIT: RefCell<Option<ComputePermit>> = const { RefCell::new(None) };
 }
 
 /// Ends the turn of this thread when it is dropped, also after a panic.
@@ -41,6 +46,7 @@ struct TurnEnd;
 impl Drop for TurnEnd {
     fn drop(&mut self) {
         CURRENT.set(None);
+        PERMIT.set(None);
     }
 }
 
@@ -70,7 +76,8 @@ where
         };
         close.get_or_insert_with(|| CloseOnDrop(canceller));
         let job = compute::spawn(move || {
-            let _permit = permit;
+            PERMIT.set(Some(permit));
+            let _end = TurnEnd;
             panics::inject("postgresql statement thread");
             match future.as_mut().poll(&mut Context::from_waker(&waker)) {
                 Poll::Ready(output) => ControlFlow::Break(output),
@@ -93,6 +100,24 @@ pub(crate) async fn move_to_thread(permit: ComputePermit, canceller: Canceller) 
         }
     });
     task::yield_now().await;
+}
+
+/// Waits for `future` on this statement thread. Meanwhile another statement may use its permit, because the holder of an
+/// awaited lock may need one. `permit` waits for the next permit.
+pub(crate) fn wait_on_thread<T>(
+    future: impl Future<Output = SqlResult<T>>,
+    permit: impl Future<Output = SqlResult<ComputePermit>>,
+) -> SqlResult<T> {
+    let (mut future, mut has_waited) = (pin!(future), false);
+    let output = compute::block_on(poll_fn(|context| {
+        let poll = future.as_mut().poll(context);
+        has_waited |= poll.is_pending() && PERMIT.take().is_some();
+        poll
+    }));
+    if has_waited {
+        PERMIT.set(Some(compute::block_on(permit)?));
+    }
+    output
 }
 
 /// Returns true if the caller has had its worker thread for long enough.

@@ -1,11 +1,14 @@
 //! Tests of whole sessions, on a store in memory.
 
+mod advisory_locks;
 mod compatibility;
 mod concurrency;
+mod concurrent_schema_changes;
 mod consistency;
 mod enum_types;
 mod lesson;
 mod limits;
+mod locks;
 mod plans;
 mod privileges;
 mod schema_changes;

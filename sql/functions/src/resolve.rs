@@ -17,9 +17,8 @@ const MISSING_FUNCTIONS: &str = "\
     json_populate_record json_populate_recordset json_strip_nulls json_to_record json_to_recordset \
     jsonb_object jsonb_path_exists jsonb_path_match jsonb_path_query jsonb_path_query_array \
     jsonb_path_query_first jsonb_populate_record jsonb_populate_recordset jsonb_set_lax jsonb_to_record \
-    jsonb_to_recordset mode normalize parse_ident percentile_cont percentile_disc pg_advisory_lock \
-    pg_advisory_unlock pg_advisory_xact_lock pg_current_xact_id pg_notify pg_try_advisory_lock \
-    pg_try_advisory_xact_lock phraseto_tsquery plainto_tsquery regexp_instr row_to_json set_bit setseed \
+    jsonb_to_recordset mode normalize parse_ident percentile_cont percentile_disc \
+    pg_current_xact_id pg_notify phraseto_tsquery plainto_tsquery regexp_instr row_to_json set_bit setseed \
     timeofday to_ascii to_date to_number to_tsquery to_tsvector trim_array ts_rank txid_current unistr \
     websearch_to_tsquery";
 

@@ -72,7 +72,7 @@ def spark(servers):
     from pyspark.sql import SparkSession
 
     os.environ["SPARK_HOME"] = str(Path(sys.modules["pyspark"].__file__).parent)
-    session = SparkSession.builder.master("local[2]").config("spark.ui.enabled", False).getOrCreate()
+    session = SparkSession.builder.master("local[2]").config(map={"spark.ui.enabled": False, "spark.ui.showConsoleProgress": False}).getOrCreate()
     for round_ in range(1, ROUNDS + 1):
         for name, (uri, pids) in servers.items():
             began, before = time.monotonic(), cpu_s(pids)

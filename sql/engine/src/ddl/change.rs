@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use kv::RowLockMode;
+use kv::LockMode;
 use sql_syntax::ast::{QualifiedName, RelationKind};
 use sql_types::{SqlError, SqlResult, SqlState};
 
@@ -44,13 +44,19 @@ pub(super) struct Change<'a, 'e> {
     /// The session, with the schema before the statement.
     pub(super) state: &'e SessionState,
     pub(super) schema: DatabaseSchema,
+    /// The mode in which the statement locks the definitions that it changes.
+    pub(super) mode: LockMode,
+    /// The first OID that the statement may give to an object.
+    pub(super) first_oid: u32,
     created_storages: Vec<StorageId>,
 }
 
 impl<'a, 'e> Change<'a, 'e> {
-    pub(super) fn new(executor: &'a mut Executor<'e>) -> Self {
+    pub(super) fn new(executor: &'a mut Executor<'e>, mode: LockMode) -> Self {
         let state = executor.state;
-        Change { executor, state, schema: DatabaseSchema::clone(&state.schema), created_storages: Vec::new() }
+        let first_oid = state.schema.next_oid.saturating_add(executor.skipped_oids());
+        let schema = DatabaseSchema { next_oid: first_oid, ..DatabaseSchema::clone(&state.schema) };
+        Change { executor, state, schema, mode, first_oid, created_storages: Vec::new() }
     }
 
     pub(super) fn new_oid(&mut self) -> SqlResult<u32> {
@@ -163,6 +169,11 @@ impl<'a, 'e> Change<'a, 'e> {
                 return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
             }
             if let Some(relation) = self.schema.relation_in(namespace, &name.name) {
+                let definition = match relation {
+                    Relation::Table(table) | Relation::Index(table, _) => table.oid,
+                    Relation::Sequence(sequence) => sequence.oid,
+                };
+                self.executor.lock_after_failure(definition, self.mode);
                 return Ok(Some(match relation {
                     Relation::Table(table) => RelationId::Table(table.oid),
                     Relation::Index(table, index) => RelationId::Index { table: table.oid, index: index.oid },
@@ -205,16 +216,15 @@ impl<'a, 'e> Change<'a, 'e> {
         self.require(name).map(Some)
     }
 
-    /// Stores and locks the changed definitions, and drops the storage that no definition uses any more.
-    /// Returns the new schema, or `None` if nothing has changed.
-    pub(super) fn save(mut self) -> RunResult<Option<DatabaseSchema>> {
+    /// Stores the changed definitions, and drops the storage that no definition uses any more. Returns their OIDs.
+    pub(super) fn save(&mut self) -> RunResult<Vec<u32>> {
         let old = &*self.state.schema;
         if is_shared(&old.namespaces, &self.schema.namespaces)
             && is_shared(&old.tables, &self.schema.tables)
             && is_shared(&old.sequences, &self.schema.sequences)
             && is_shared(&old.enums, &self.schema.enums)
         {
-            return Ok(None);
+            return Ok(Vec::new());
         }
         for oid in tables_with_changed_references(old, &self.schema) {
             if let Some(table) = self.schema.tables.get_mut(&oid) {
@@ -222,14 +232,14 @@ impl<'a, 'e> Change<'a, 'e> {
             }
         }
         let kept: BTreeSet<StorageId> = storages(&self.schema).collect();
-        for storage in storages(old).chain(self.created_storages).filter(|storage| !kept.contains(storage)) {
+        for storage in storages(old)
+            .chain(std::mem::take(&mut self.created_storages))
+            .filter(|storage| !kept.contains(storage))
+        {
             self.executor.drop_storage(storage);
         }
-        self.schema.version = self.state.entropy.u64().max(1);
-        for key in save_schema(self.executor.transaction, old, &mut self.schema)? {
-            self.executor.lock(key, RowLockMode::Update);
-        }
-        Ok(Some(self.schema))
+        self.schema.version = self.state.entropy.u64();
+        save_schema(self.executor.transaction, old, &mut self.schema, self.executor.tier)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use kv::RowLockMode;
+use kv::LockMode;
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::change::{Change, storages};
@@ -25,14 +25,15 @@ pub(super) fn create_database(executor: &mut Executor<'_>, name: &str) -> RunRes
         let message = format!("database \"{name}\" already exists");
         return Err(SqlError::new(SqlState::DUPLICATE_DATABASE, message).into());
     }
-    executor.lock(NEXT_DATABASE_OID.to_vec(), RowLockMode::Update);
+    executor.lock(NEXT_DATABASE_OID.to_vec(), LockMode::Update);
     add_database(executor.transaction, name, executor.tier)
 }
 
 /// Drops a database even if other sessions use it. Their next statements fail.
 pub(super) fn drop_database(executor: &mut Executor<'_>, name: &str, if_exists: bool) -> RunResult<()> {
     let Some(database) = find_database(executor.transaction, name, executor.tier)? else {
-        return Ok(Change::new(executor).skip_or_fail(if_exists, undefined_database(name))?);
+        return Ok(Change::new(executor, LockMode::AccessExclusive)
+            .skip_or_fail(if_exists, undefined_database(name))?);
     };
     if database.oid == executor.state.schema.database.oid {
         return Err(SqlError::new(SqlState::OBJECT_IN_USE, "cannot drop the currently open database").into());
@@ -45,7 +46,7 @@ pub(super) fn drop_database(executor: &mut Executor<'_>, name: &str, if_exists: 
         executor.drop_storage(storage);
     }
     for key in remove_database(executor.transaction, &schema)? {
-        executor.lock(key, RowLockMode::Update);
+        executor.lock(key, LockMode::AccessExclusive);
     }
     Ok(())
 }

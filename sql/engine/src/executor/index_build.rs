@@ -3,7 +3,7 @@
 //! Each step is a small transaction that locks its rows. A step waits for a lock only if it has no other row, so it
 //! cannot cause a deadlock of clients.
 
-use kv::RowLockMode;
+use kv::LockMode;
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{Executor, ReadCheck, frame::Flow};
@@ -72,7 +72,7 @@ impl Executor<'_> {
         self.protect_definition(table.oid)?;
         let (mut rows, mut bytes) = (Vec::new(), 0);
         self.visit_rows(table, None, (from.clone(), end), &mut |key, stored| {
-            let is_locked = self.attempts.skipped.contains(&key[..]);
+            let is_locked = self.attempts.skipped.borrow().contains(&key[..]);
             if is_locked || rows.len() == if is_blocked { 1 } else { STEP_ROWS } || bytes >= STEP_BYTES {
                 stage = BuildStage::Fill { from: key.to_vec(), is_blocked: is_locked };
                 return Ok(Flow::Stop);
@@ -85,7 +85,7 @@ impl Executor<'_> {
             self.check(ReadCheck::Key(row.key.to_vec()))?;
             let effects = self.effects.get_mut();
             let locks = if is_blocked { &mut effects.locks } else { &mut effects.optional_locks };
-            locks.push((row.key.to_vec(), RowLockMode::Share));
+            locks.push((row.key.to_vec(), LockMode::Share));
             if !self.has_entry(&entry_key(table, index, &row.values, &row.key), &row)? {
                 self.store_entry(table, index, &row)?;
             }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use kv::RowLockMode;
+use kv::LockMode;
 use sql_types::{Datum, SqlError, SqlResult, SqlState};
 
 use super::{
@@ -81,8 +81,8 @@ impl Executor<'_> {
             let Some(key) = unique_key(table, index, row) else { continue };
             if let Some((row_key, stored)) = self.find_unique(table, index, key.clone())? {
                 match conflict.update {
-                    Some(_) => self.lock_in(table, &row_key, RowLockMode::NoKeyUpdate)?,
-                    None => self.lock_in(table, &key, RowLockMode::Presence)?,
+                    Some(_) => self.lock_in(table, &row_key, LockMode::NoKeyUpdate)?,
+                    None => self.lock_in(table, &key, LockMode::Presence)?,
                 }
                 return Ok(Some(StoredRow::decode(table, row_key, &stored)?));
             }

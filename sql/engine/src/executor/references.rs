@@ -6,7 +6,7 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use kv::RowLockMode;
+use kv::LockMode;
 use sql_types::{Datum, SqlError, SqlResult, SqlState};
 
 use super::{Executor, ReadCheck, frame::Flow, modify::rules_of};
@@ -146,7 +146,7 @@ impl Executor<'_> {
     fn add_reference(&mut self, task: &ReferenceTask<'_>, parent: &Table) -> RunResult<()> {
         let ReferenceTask { child, key, row, .. } = task;
         let referenced = parent_key(parent, key, &key.columns, &row.values)?;
-        if self.read_key(&referenced)?.is_none() {
+        let Some(entry) = self.read_key(&referenced)? else {
             // An action of another foreign key may have changed the row since.
             let current =
                 self.read_key(&row.key)?.map(|stored| StoredRow::decode(child, Bytes::new(), &stored));
@@ -157,12 +157,17 @@ impl Executor<'_> {
             } else {
                 Ok(())
             };
-        }
+        };
         let marker = reference_key(&referenced, &self.writer.id.to_be_bytes());
         if self.writer.created.contains(&parent.storage) {
             return Ok(());
         }
-        self.lock_in(parent, &referenced, RowLockMode::KeyShare)?;
+        // `FOR UPDATE` locks the key of the row, so that key is locked too. All writers lock it before the entry.
+        let row_prefix = storage_prefix(parent.storage);
+        if !referenced.starts_with(&row_prefix) {
+            self.lock_in(parent, &[&row_prefix, &entry[..]].concat(), LockMode::KeyShare)?;
+        }
+        self.lock_in(parent, &referenced, LockMode::KeyShare)?;
         self.check(ReadCheck::NotDeleted(referenced))?;
         self.write(marker, None)
     }
@@ -215,7 +220,7 @@ impl Executor<'_> {
         for old in self.children(task, only_checks)? {
             // The statement may fail because of this child, which another transaction may be changing.
             if only_checks {
-                self.lock_in(child, &old.key, RowLockMode::KeyShare)?;
+                self.lock_in(child, &old.key, LockMode::KeyShare)?;
                 return Err(self.still_referenced(task, parent).into());
             }
             let rules = rules_of(layout, child.oid)?;
@@ -223,7 +228,7 @@ impl Executor<'_> {
                 self.delete_row(rules, old, queue)?;
                 continue;
             }
-            self.lock_in(child, &old.key, RowLockMode::NoKeyUpdate)?;
+            self.lock_in(child, &old.key, LockMode::NoKeyUpdate)?;
             let mut new = old.values.clone();
             for (position, source) in key.columns.iter().zip(&key.parent_columns) {
                 new[*position] = match (action, event) {

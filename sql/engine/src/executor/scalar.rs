@@ -13,7 +13,7 @@ use super::{
     frame::{Flow, Frame},
 };
 use crate::{
-    interruption::RunResult,
+    interruption::{RunResult, Wait},
     plan::{Comparison, ElementTest, Layout, Quantified, Scalar, SpecialFunction, Subquery, SubqueryKind},
 };
 
@@ -267,10 +267,14 @@ impl Executor<'_> {
             SpecialFunction::Slice => Datum::array(slice(&values[0], &values[1], &values[2]).to_vec()),
             SpecialFunction::Sleep => {
                 let seconds = if let Datum::Float(seconds) = values[0] { seconds.min(1e8) } else { 0.0 };
-                let sleep = &mut self.effects.borrow_mut().sleep;
-                *sleep = sleep.saturating_add(Duration::try_from_secs_f64(seconds).unwrap_or_default());
+                self.effects.borrow_mut().sleep += Duration::try_from_secs_f64(seconds).unwrap_or_default();
+                let rest = self.effects.borrow().sleep.saturating_sub(self.attempts.slept.get());
+                if !rest.is_zero() {
+                    self.wait(Wait::Sleep(rest))?;
+                }
                 Datum::from("")
             }
+            SpecialFunction::Advisory(call) => self.call_advisory(call, &values)?,
             sequence_function => Datum::Int(self.call_sequence(sequence_function, &values)?),
         })
     }

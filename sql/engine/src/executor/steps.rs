@@ -6,18 +6,17 @@ use std::{
     rc::Rc,
 };
 
-use kv::RowLockMode;
 use sql_functions::FunctionBody;
-use sql_syntax::ast::{LockWait, SetOperator};
+use sql_syntax::ast::SetOperator;
 use sql_types::{Datum, SqlError, SqlState, count_long_work, sort_in_steps};
 
 use super::{
-    Executor, ReadCheck,
+    Executor,
     frame::{Consumer, Flow, Frame, RowBuffer, for_each},
 };
 use crate::{
     interruption::RunResult,
-    plan::{Combine, Expand, Node, Recursive, RowLock, Rows, Scalar, Sort, SortKey},
+    plan::{Combine, Expand, Node, Recursive, Rows, Scalar, Sort, SortKey, Subplan},
     schema_store::databases,
     system::{CatalogView, SystemRelation},
 };
@@ -52,9 +51,7 @@ impl Executor<'_> {
             Node::System { relation, first_slot } => {
                 self.produce(&self.system_rows(relation, frame)?.rows, *first_slot, frame, consume)
             }
-            Node::Common { subplan, first_slot } => {
-                self.produce(&self.common_rows(*subplan, frame)?.rows, *first_slot, frame, consume)
-            }
+            Node::Common { subplan, first_slot } => self.common(*subplan, *first_slot, frame, consume),
             Node::Working { marker, first_slot } => {
                 let working = frame.working_rows.get(marker).cloned();
                 self.produce(working.iter().flat_map(|working| &working.rows), *first_slot, frame, consume)
@@ -125,16 +122,29 @@ impl Executor<'_> {
         Ok(frame.system_rows.entry(relation.oid).or_insert(Rc::new(buffer)).clone())
     }
 
-    fn common_rows(&self, position: usize, frame: &mut Frame<'_>) -> RunResult<Rc<RowBuffer>> {
-        if let Some(rows) = frame.common_rows.get(&position) {
-            return Ok(rows.clone());
+    /// Produces the rows of a common table. If they are locked for one reader, only those that it takes are computed.
+    fn common<'p>(
+        &self,
+        position: usize,
+        first_slot: usize,
+        frame: &mut Frame<'p>,
+        consume: Consumer<'_, 'p>,
+    ) -> RunResult<Flow> {
+        if let Some(known) = frame.common_rows.get(&position).cloned() {
+            return self.produce(&known.rows, first_slot, frame, consume);
         }
-        let subplan = &frame.layout.subplans[position];
-        let rows = Rc::new(self.collect(&subplan.rows, frame)?);
-        if !subplan.is_correlated {
-            frame.common_rows.insert(position, rows.clone());
+        let Subplan { rows, is_correlated, readers } = &frame.layout.subplans[position];
+        let (is_lazy, mut buffer) =
+            (*readers == 1 && matches!(rows.node, Node::Lock { .. }), RowBuffer::new(&self.services.memory));
+        let flow = self.run(&rows.node, frame, &mut |frame| {
+            buffer.push(self.values(&rows.outputs, frame)?)?;
+            self.produce(buffer.rows.last().filter(|_| is_lazy), first_slot, frame, consume)
+        })?;
+        let buffer = Rc::new(buffer);
+        if !is_correlated && flow == Flow::Continue {
+            frame.common_rows.insert(position, buffer.clone());
         }
-        Ok(rows)
+        if is_lazy { Ok(flow) } else { self.produce(&buffer.rows, first_slot, frame, consume) }
     }
 
     fn expand<'p>(
@@ -228,29 +238,6 @@ impl Executor<'_> {
             seen.insert(key);
             consume(frame)
         })
-    }
-
-    /// Asks for the locks of the current row. Returns `false` if `SKIP LOCKED` leaves the row out.
-    fn lock_rows(&self, locks: &[RowLock], frame: &Frame<'_>) -> RunResult<bool> {
-        let is_skipped = |lock: &RowLock| {
-            lock.wait == LockWait::SkipLocked && self.attempts.skipped.contains(frame.row_key(&lock.target))
-        };
-        if locks.iter().any(is_skipped) {
-            return Ok(false);
-        }
-        for lock in locks {
-            let key = frame.row_key(&lock.target).to_vec();
-            let check =
-                if lock.mode == RowLockMode::KeyShare { ReadCheck::NotDeleted } else { ReadCheck::Key };
-            self.check(check(key.clone()))?;
-            let mut effects = self.effects.borrow_mut();
-            match lock.wait {
-                LockWait::Wait => effects.locks.push((key, lock.mode)),
-                LockWait::NoWait => effects.immediate_locks.push((key, lock.mode)),
-                LockWait::SkipLocked => effects.optional_locks.push((key, lock.mode)),
-            }
-        }
-        Ok(true)
     }
 
     fn limit<'p>(

@@ -5,7 +5,7 @@
 //! transaction that is removing the key.
 
 use bytes::Bytes;
-use kv::RowLockMode;
+use kv::LockMode;
 use sql_types::{Datum, SqlError, SqlState, quote_identifier, to_text};
 
 use super::{Executor, ReadCheck};
@@ -30,7 +30,7 @@ impl Executor<'_> {
     }
 
     /// Locks a key of a table or of one of its indexes, unless only this transaction can see the table.
-    pub(super) fn lock_in(&self, table: &Table, key: &[u8], mode: RowLockMode) -> RunResult<()> {
+    pub(super) fn lock_in(&self, table: &Table, key: &[u8], mode: LockMode) -> RunResult<()> {
         if !self.writer.created.contains(&table.storage) {
             self.memory.borrow_mut().add(64 + key.len())?;
             self.lock(key.to_vec(), mode);
@@ -74,7 +74,15 @@ impl Executor<'_> {
                 key
             }
             (_, Some(old)) => {
-                self.lock_in(table, &old.key, RowLockMode::NoKeyUpdate)?;
+                // A foreign key may refer to any unique key.
+                let mut unique =
+                    table.indexes.iter().filter(|index| index.is_unique()).flat_map(Index::positions);
+                let keeps_keys = unique.all(|position| old.values[position] == values[position]);
+                self.lock_in(
+                    table,
+                    &old.key,
+                    if keeps_keys { LockMode::NoKeyUpdate } else { LockMode::Update },
+                )?;
                 old.key.to_vec()
             }
             (_, None) => self.new_row_key(table),
@@ -121,7 +129,7 @@ impl Executor<'_> {
         // Until an index is complete, a row may lack its entry while a duplicate has that key.
         if index.is_building && !self.has_entry(&key, row)? {
             // The build may have added the entry since this snapshot.
-            self.lock_in(table, &key, RowLockMode::Update)?;
+            self.lock_in(table, &key, LockMode::Update)?;
             return Ok(self.check(ReadCheck::Key(key))?);
         }
         self.remove_key(table, key)
@@ -133,7 +141,7 @@ impl Executor<'_> {
     }
 
     fn remove_key(&mut self, table: &Table, key: Vec<u8>) -> RunResult<()> {
-        self.lock_in(table, &key, RowLockMode::Removal)?;
+        self.lock_in(table, &key, LockMode::Removal)?;
         self.write(key, None)
     }
 
@@ -141,9 +149,9 @@ impl Executor<'_> {
     fn claim_key(&self, table: &Table, index: &Index, key: &[u8], values: &[Datum]) -> RunResult<()> {
         if self.read_key(key)?.is_none() {
             let is_new_index = index.storage.is_some_and(|storage| self.writer.created.contains(&storage));
-            return if is_new_index { Ok(()) } else { self.lock_in(table, key, RowLockMode::Update) };
+            return if is_new_index { Ok(()) } else { self.lock_in(table, key, LockMode::Update) };
         }
-        self.lock_in(table, key, RowLockMode::Presence)?;
+        self.lock_in(table, key, LockMode::Presence)?;
         let message = format!("duplicate key value violates unique constraint \"{}\"", index.name);
         let detail = format!("{} already exists.", self.describe_key(table, index.positions(), values));
         Err(self

@@ -2,7 +2,7 @@
 
 use std::{ops::Range, sync::Arc};
 
-use kv::RowLockMode;
+use kv::LockMode;
 use sql_syntax::ast::{LockWait, SetOperator};
 
 use super::scalar::{Call, Scalar};
@@ -234,7 +234,7 @@ pub(crate) struct SortKey {
 #[derive(Debug)]
 pub(crate) struct RowLock {
     pub(crate) target: TableSlots,
-    pub(crate) mode: RowLockMode,
+    pub(crate) mode: LockMode,
     pub(crate) wait: LockWait,
 }
 

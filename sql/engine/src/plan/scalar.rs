@@ -126,6 +126,22 @@ pub(crate) enum SpecialFunction {
     CurrentValue,
     LastValue,
     SetValue,
+    Advisory(AdvisoryCall),
+}
+
+/// A function of advisory locks.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum AdvisoryCall {
+    /// Takes a lock until the end of the transaction, or else until the session unlocks it.
+    Lock {
+        is_shared: bool,
+        is_of_transaction: bool,
+        waits: bool,
+    },
+    Unlock {
+        is_shared: bool,
+    },
+    UnlockAll,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -287,12 +303,12 @@ impl Scalar {
 
     /// Returns whether two evaluations in one statement may differ, or have an effect.
     pub(crate) fn is_volatile(&self) -> bool {
-        use SpecialFunction::{CurrentValue, LastValue, NextValue, SetValue, Sleep};
+        use SpecialFunction::{Advisory, CurrentValue, LastValue, NextValue, SetValue, Sleep};
         self.any(&mut |part| match part {
             Scalar::Call(call) => call.function.is_volatile,
             Scalar::NextValue(_) => true,
             Scalar::Special(function, _) => {
-                matches!(function, Sleep | NextValue | CurrentValue | LastValue | SetValue)
+                matches!(function, Sleep | NextValue | CurrentValue | LastValue | SetValue | Advisory(_))
             }
             _ => false,
         })

@@ -13,7 +13,7 @@ use super::{
     window::{AGGREGATE_ARGUMENTS, is_window_call},
 };
 use crate::{
-    plan::{Aggregate, Call, CatalogFunction, Scalar, SortKey, SpecialFunction},
+    plan::{AdvisoryCall, Aggregate, Call, CatalogFunction, Scalar, SortKey, SpecialFunction},
     system::find_function,
 };
 
@@ -26,6 +26,22 @@ const SESSION_FUNCTIONS: [(&str, SpecialFunction, &[SqlType], SqlType); 6] = [
     ("setval", SpecialFunction::SetValue, &[SqlType::REGCLASS, SqlType::INT8, SqlType::BOOL], SqlType::INT8),
     ("pg_sleep", SpecialFunction::Sleep, &[SqlType::FLOAT8], SqlType::VOID),
 ];
+
+/// Returns the function of advisory locks with this name, the arguments that it can have, and its result.
+fn advisory_function(name: &str) -> Option<(AdvisoryCall, &'static [&'static [SqlType]], SqlType)> {
+    const KEYS: &[&[SqlType]] = &[&[SqlType::INT8], &[SqlType::INT4, SqlType::INT4]];
+    let (stem, is_shared) = name.strip_suffix("_shared").map_or((name, false), |stem| (stem, true));
+    let lock = |is_of_transaction, waits| AdvisoryCall::Lock { is_shared, is_of_transaction, waits };
+    Some(match stem {
+        "pg_advisory_lock" => (lock(false, true), KEYS, SqlType::VOID),
+        "pg_advisory_xact_lock" => (lock(true, true), KEYS, SqlType::VOID),
+        "pg_try_advisory_lock" => (lock(false, false), KEYS, SqlType::BOOL),
+        "pg_try_advisory_xact_lock" => (lock(true, false), KEYS, SqlType::BOOL),
+        "pg_advisory_unlock" => (AdvisoryCall::Unlock { is_shared }, KEYS, SqlType::BOOL),
+        "pg_advisory_unlock_all" if !is_shared => (AdvisoryCall::UnlockAll, &[&[]], SqlType::VOID),
+        _ => return None,
+    })
+}
 
 /// The functions that see the trailing spaces of a `char(n)`.
 const SEE_PADDING: [&str; 10] = [
@@ -98,6 +114,13 @@ impl Planner<'_> {
                 None => Scalar::Special(*function, arguments),
             };
             return Ok(Typed::new(scalar, *result, at));
+        }
+        if let Some((call, signatures, result)) = advisory_function(name)
+            && let Some(needed) = signatures.iter().find(|needed| accepts(needed))
+        {
+            let scalar =
+                Scalar::Special(SpecialFunction::Advisory(call), self.convert_all(arguments, needed)?);
+            return Ok(Typed::new(scalar, result, at));
         }
         if let Some(function) = find_function(name, &types) {
             let arguments = self.convert_all(arguments, function.arguments)?;

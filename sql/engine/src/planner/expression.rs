@@ -238,7 +238,7 @@ impl Planner<'_> {
     }
 
     pub(super) fn add_subquery(&mut self, rows: Rows, outer_slots: Vec<usize>, kind: SubqueryKind) -> Scalar {
-        self.layout.subplans.push(Subplan { rows, is_correlated: !outer_slots.is_empty() });
+        self.layout.subplans.push(Subplan { rows, is_correlated: !outer_slots.is_empty(), readers: 0 });
         Scalar::Subquery(Box::new(Subquery { subplan: self.layout.subplans.len() - 1, kind, outer_slots }))
     }
 

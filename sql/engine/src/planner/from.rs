@@ -93,7 +93,10 @@ impl Planner<'_> {
         if let Some(common) = self.common_table(&name.name).filter(|_| name.schema.is_none()) {
             let (columns, outer_slots) = (in_slots(&common.columns, first_slot), common.outer_slots.clone());
             let node = match common.source {
-                CommonSource::Subplan(subplan) => Node::Common { subplan, first_slot },
+                CommonSource::Subplan(subplan) => {
+                    self.layout.subplans[subplan].readers += 1;
+                    Node::Common { subplan, first_slot }
+                }
                 CommonSource::Working(marker) => Node::Working { marker, first_slot },
             };
             self.references.extend(outer_slots);

@@ -167,9 +167,11 @@ impl Planner<'_> {
             rename_columns(&mut bound.outputs, &table.name, &table.columns)?;
             let (columns, source) =
                 (in_slots(&bound.outputs, 0), CommonSource::Subplan(self.layout.subplans.len()));
-            self.layout
-                .subplans
-                .push(Subplan { rows: bound.into_rows(), is_correlated: !outer_slots.is_empty() });
+            self.layout.subplans.push(Subplan {
+                rows: bound.into_rows(),
+                is_correlated: !outer_slots.is_empty(),
+                readers: 0,
+            });
             self.level().common_tables.push(CommonTable {
                 name: table.name.clone(),
                 columns,

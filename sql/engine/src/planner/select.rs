@@ -1,7 +1,7 @@
 //! Plans `SELECT`. Its steps are, in this order: joins, groups, windows, set-returning functions, sorting,
 //! `DISTINCT`, locks.
 
-use kv::RowLockMode;
+use kv::LockMode;
 use sql_syntax::ast::{Distinct, Expr, ExprKind, LockStrength, Query, Select, SelectItem};
 use sql_types::{SqlError, SqlResult, SqlState};
 
@@ -183,10 +183,10 @@ impl Planner<'_> {
                 return Err(SqlError::new(SqlState::UNDEFINED_TABLE, message));
             }
             let mode = match clause.strength {
-                LockStrength::KeyShare => RowLockMode::KeyShare,
-                LockStrength::Share => RowLockMode::Share,
-                LockStrength::NoKeyUpdate => RowLockMode::NoKeyUpdate,
-                LockStrength::Update => RowLockMode::Update,
+                LockStrength::KeyShare => LockMode::KeyShare,
+                LockStrength::Share => LockMode::Share,
+                LockStrength::NoKeyUpdate => LockMode::NoKeyUpdate,
+                LockStrength::Update => LockMode::Update,
             };
             for relation in
                 relations.iter().filter(|r| clause.tables.is_empty() || clause.tables.contains(&r.name))
@@ -207,7 +207,7 @@ impl Planner<'_> {
         for lock in &locks {
             self.layout.is_used[lock.target.key_slot()] = true;
             self.layout.accesses.push((lock.target.table.clone(), Privilege::Update));
-            self.layout.locks_rows = true;
+            self.layout.locked_tables.insert(lock.target.table.oid);
         }
         Ok(locks)
     }

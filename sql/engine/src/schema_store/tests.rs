@@ -25,7 +25,10 @@ fn assert_stored_as<T: Serialize + DeserializeOwned + PartialEq + std::fmt::Debu
 #[test]
 fn databases_and_namespaces_keep_their_stored_form() {
     assert_stored_as(&Database { oid: 7, name: "d".into() }, "82a3 oid 07a4 name a1 d");
-    assert_stored_as(&Header { version: 1, next_oid: 2 }, "82a7 version 01a8 next_oid 02");
+    assert_stored_as(
+        &Header { version: 1, next_oid: 2, has_new_public: false },
+        "82a7 version 01a8 next_oid 02",
+    );
     let namespace = Namespace { oid: 7, name: "n".into(), comment: Some("c".into()) };
     assert_stored_as(
         &Definition::Namespace(Cow::Owned(namespace)),

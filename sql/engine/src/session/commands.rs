@@ -13,7 +13,7 @@ use super::{
 use crate::{
     ddl::must_run_alone,
     executor::{Attempts, Executor, read_only_error},
-    interruption::Interruption,
+    interruption::{Interruption, Wait},
     plan::explain,
     planner::{plan_arguments, resolve_type},
     privileges::Protected,
@@ -110,6 +110,7 @@ impl SqlSession {
                     (self.state.rights.principal.clone(), name.as_ref().unwrap_or(&self.state.user));
                 Ok(StatementOutcome::ChangeRole { principal, name: name.clone(), action: action.clone() })
             }
+            Statement::Lock { tables, mode, waits } => self.lock_tables(tables, *mode, *waits).await,
             Statement::Vacuum(tables) => {
                 self.require_alone("VACUUM")?;
                 self.check_tables(tables, "VACUUM").await
@@ -239,6 +240,7 @@ impl SqlSession {
     fn discard(&mut self, target: DiscardTarget) -> SqlResult<StatementOutcome> {
         if target == DiscardTarget::All {
             self.require_alone("DISCARD ALL")?;
+            self.services.advisory_locks.lock().unlock_all();
             self.cursors.clear();
             self.remove_all_prepared();
             self.state.variables.reset_all();
@@ -289,7 +291,9 @@ impl SqlSession {
             if scalars.iter().any(|scalar| scalar.is_volatile()) {
                 return Err(SqlError::unsupported("a volatile function as an argument of EXECUTE"));
             }
-            let executor = Executor::new(transaction, writer, state, services, &attempts, ReadTier::Disk);
+            let host = |_: &_, wait: &Wait| Err(Interruption::NeedsWait(wait.clone()));
+            let executor =
+                Executor::new(transaction, writer, state, services, &attempts, &host, ReadTier::Disk);
             scalars
                 .iter()
                 .map(|scalar| executor.evaluate(scalar, &[]).map_err(Interruption::into_error))

@@ -11,6 +11,7 @@ use super::{SqlSession, StatementOutcome, TransactionStatus};
 use crate::{
     executor::WriterState,
     interruption::sql_error,
+    schema_store::has_changed_schema,
     variables::{Isolation, Variables},
 };
 
@@ -45,6 +46,7 @@ struct Savepoint {
     name: String,
     /// `None` if the transaction had no snapshot yet.
     position: Option<KvSavepoint>,
+    advisory_position: usize,
     variables: Variables,
     _memory: MemoryReservation,
 }
@@ -86,7 +88,10 @@ impl SqlSession {
     /// 40001 after a conflict, 57P03 without a majority, and 08007 if the outcome is unknown.
     pub async fn sync(&mut self) -> SqlResult<()> {
         self.statements.last_text.clear();
-        if self.status() == TransactionStatus::Idle { self.commit_block().await } else { Ok(()) }
+        let outcome =
+            if self.status() == TransactionStatus::Idle { self.commit_block().await } else { Ok(()) };
+        self.release_advisory_locks().await;
+        outcome
     }
 
     /// Aborts the transaction after an error. Its locks are released at once, back to the last savepoint.
@@ -96,19 +101,42 @@ impl SqlSession {
                 block.is_failed = true;
                 match block.savepoints.len().checked_sub(1) {
                     Some(last) => self.return_to(last),
-                    None => block.open = None,
+                    None => {
+                        block.open = None;
+                        self.services.advisory_locks.lock().roll_back_to(0);
+                    }
                 }
             }
             _ => self.end_block(false),
         }
     }
 
+    /// Adds the new version of a changed schema to the transaction, and the check that its advisory locks are still held.
+    async fn prepare_commit(&mut self) -> SqlResult<()> {
+        let Some(open) = self.block.as_mut().and_then(|block| block.open.as_mut()) else { return Ok(()) };
+        let epochs = self.services.advisory_locks.lock().epochs();
+        if !epochs.is_empty() {
+            Box::pin(self.engine.advisory_locks.confirm(
+                &self.client,
+                self.node,
+                &epochs,
+                &mut open.transaction,
+            ))
+            .await?;
+        }
+        if has_changed_schema(&open.transaction, &self.state.schema.database) {
+            Box::pin(self.merge_schema_version()).await?;
+        }
+        Ok(())
+    }
+
     pub(super) async fn commit_block(&mut self) -> SqlResult<()> {
-        let open = self.block.as_mut().and_then(|block| block.open.take());
+        let prepared = self.prepare_commit().await;
+        let open = self.block.as_mut().and_then(|block| block.open.take()).filter(|_| prepared.is_ok());
         self.has_committed_changes = open.as_ref().is_some_and(|open| open.transaction.has_changes());
         let result = match open {
             Some(open) => open.transaction.commit().await.map_err(sql_error),
-            None => Ok(()),
+            None => prepared,
         };
         self.end_block(result.is_ok());
         result
@@ -119,6 +147,7 @@ impl SqlSession {
         if !has_committed {
             self.state.variables = block.variables_at_start;
         }
+        self.services.advisory_locks.lock().roll_back_to(0);
         self.state.variables.end_transaction();
         if self.variables_memory.bytes() > 0 {
             self.variables_memory.resize(VARIABLE_VERSIONS * self.state.variables.memory_bytes_beyond(None));
@@ -214,6 +243,7 @@ impl SqlSession {
 
     pub(super) fn add_savepoint(&mut self, name: &str) -> SqlResult<StatementOutcome> {
         let (variables, memory) = (self.state.variables.clone(), self.services.memory.clone());
+        let advisory_position = self.services.advisory_locks.lock().position();
         let block = self.require_explicit("SAVEPOINT")?;
         if block.savepoints.len() >= MAX_SAVEPOINTS {
             let message = format!("a transaction can have at most {MAX_SAVEPOINTS} savepoints");
@@ -223,7 +253,13 @@ impl SqlSession {
         let bytes = SAVEPOINT_BYTES + variables.memory_bytes_beyond(Some(earlier));
         let memory = memory.keep(bytes, block.savepoints.len())?;
         let position = block.open.as_mut().map(|open| open.transaction.savepoint());
-        block.savepoints.push(Savepoint { name: name.to_owned(), position, variables, _memory: memory });
+        block.savepoints.push(Savepoint {
+            name: name.to_owned(),
+            position,
+            advisory_position,
+            variables,
+            _memory: memory,
+        });
         Ok(StatementOutcome::done("SAVEPOINT"))
     }
 
@@ -265,6 +301,7 @@ impl SqlSession {
                 open.transaction.undo(position);
             }
         }
+        self.services.advisory_locks.lock().roll_back_to(savepoint.advisory_position);
         self.state.variables = savepoint.variables.clone();
     }
 }

@@ -12,23 +12,26 @@
 use std::sync::Arc;
 
 use core_types::ReadTier;
-use kv::{KvError, KvTransaction, RowLockMode};
+use kv::{KvError, KvTransaction, LockMode};
 use runtime::{compute::is_compute_thread, request_memory::unmeasured};
-use sql_syntax::ast::{SchemaStatement, Statement};
+use sql_syntax::ast::Statement;
 use sql_types::{SqlError, SqlResult, SqlState};
 
-use super::{PreparedSql, SqlSession, StatementOutcome, control::OpenTransaction};
+use super::{
+    PreparedSql, SqlSession, StatementOutcome, control::OpenTransaction, host::StatementHost,
+    locks::EarlierLocks,
+};
 use crate::{
     ddl::{self, SchemaChangeOutcome},
     executor::{
-        Attempts, BuildStage, Effects, Executor, IndexBuild, PlanOutput, Services, WriterState,
+        Attempts, BuildStage, Effects, Executor, Host, IndexBuild, PlanOutput, Services, WriterState,
         read_only_error,
     },
-    interruption::{Interruption, RunResult, sql_error},
+    interruption::{Interruption, RunResult, Wait, sql_error},
     keys::schema_key,
     plan::{Action, Plan},
     results::{CommandTag, Notice, ResultRows},
-    schema_store::{load_schema, schema_version},
+    schema_store::{load_schema, merge_header, schema_version},
     system::SessionState,
     variables::Isolation,
 };
@@ -53,10 +56,11 @@ fn run_once(
     state: &SessionState,
     services: &Services,
     attempts: &Attempts,
+    host: Host<'_>,
     tier: ReadTier,
 ) -> (RunResult<JobOutput>, Effects) {
     let mut executor =
-        Executor::new(&mut open.transaction, &mut open.writer, state, services, attempts, tier);
+        Executor::new(&mut open.transaction, &mut open.writer, state, services, attempts, host, tier);
     let output = match job {
         Job::Plan(plan) => executor.run_plan(plan).map(|output| JobOutput::Plan(plan.clone(), output)),
         Job::IndexBuild(build) => match build.stage {
@@ -129,29 +133,47 @@ impl SqlSession {
         if types.iter().any(|sql_type| sql_type.enum_oid().is_some()) {
             self.supervisor().run(|| attempts.resolve_labels(types, &self.state)).await?;
         }
-        let mut tier = ReadTier::Memory;
+        let (mut tier, mut has_waited) = (ReadTier::Memory, false);
         let fills_index =
             matches!(attempts.index_build, Some(IndexBuild { stage: BuildStage::Fill { .. }, .. }));
         if let Some(Statement::Schema(change)) = prepared.statement().filter(|_| !fills_index) {
-            self.lock_schema(change).await?;
+            if self.state.variables.is_read_only() {
+                return Err(read_only_error(ddl::command_name(change)));
+            }
+            // A client that may not change the schema must not take a thread.
+            ddl::authorize(&self.state, change)?;
             tier = ReadTier::Disk;
         }
-        let start = self.transaction()?.savepoint();
+        let mut earlier = EarlierLocks::new(self.transaction()?.savepoint());
+        let advisory_start = self.services.advisory_locks.lock().position();
         loop {
             let job = match attempts.index_build.clone() {
                 Some(step) => Job::IndexBuild(step),
                 None => self.job(prepared).await?,
             };
             self.state.deferred_settings.get_mut().clear();
+            self.services.advisory_locks.lock().undo_run(advisory_start);
             let is_plan = matches!(job, Job::Plan(_));
+            earlier.is_query = matches!(&job, Job::Plan(plan) if matches!(plan.action, Action::Select(_)));
             if tier == ReadTier::Disk {
                 self.supervisor().leave_worker().await?;
             }
             let (output, mut effects) = self.run_supervised(&job, attempts, tier)?;
             let has_failed = output.is_err();
+            if has_failed && matches!(job, Job::SchemaChange(_)) {
+                effects.locks = Vec::from_iter(std::mem::take(&mut effects.failure_locks));
+                effects.optional_locks.clear();
+            }
             let has_conflict = match output {
-                Err(Interruption::Error(error)) if !(is_plan && depends_on_rows(&error)) => {
+                Err(Interruption::Error(error)) if !may_depend_on_others(&error, &job) => {
                     return Err(self.state.schema.name_types(error));
+                }
+                Err(Interruption::NeedsWait(wait)) => {
+                    let is_granted = Box::pin(self.wait(&wait)).await?;
+                    attempts.record(wait, is_granted);
+                    // A statement that waits again gets a thread, so that it need not run once for each wait.
+                    tier = if std::mem::replace(&mut has_waited, true) { ReadTier::Disk } else { tier };
+                    false
                 }
                 Err(Interruption::NeedsThread) => {
                     tier = ReadTier::Disk;
@@ -161,23 +183,46 @@ impl SqlSession {
                     Box::pin(self.engine.sequences.reserve(&self.client, sequence, wanted)).await?;
                     false
                 }
-                _ if effects.needs_locks() && !self.take_locks(&effects, attempts).await? => false,
+                _ if effects.needs_locks() && !self.take_locks(&effects, attempts, &mut earlier).await? => {
+                    false
+                }
                 _ if effects.needs_locks()
-                    && !self.is_valid(std::mem::take(&mut effects.locks), has_failed).await? =>
+                    && !self.is_valid(&mut effects, has_failed, &mut earlier).await? =>
                 {
                     true
                 }
                 Ok(output) => return Ok((output, effects)),
                 Err(Interruption::Error(error)) => return Err(self.state.schema.name_types(error)),
             };
-            self.transaction()?.undo(start);
+            self.transaction()?.undo(earlier.start);
             self.supervisor().check_stop()?;
             if has_conflict {
                 if !self.may_refresh() {
                     return Err(sql_error(KvError::Conflict));
                 }
+                // `SKIP LOCKED` may take other rows now, and must not hide the earlier ones from others.
+                if is_plan && !effects.optional_locks.is_empty() {
+                    self.release_earlier(&mut earlier)?;
+                }
                 self.refresh().await?;
             }
+        }
+    }
+
+    /// Does a wait between two runs.
+    async fn wait(&mut self, wait: &Wait) -> SqlResult<bool> {
+        let open = self.block.as_ref().and_then(|block| block.open.as_ref()).ok_or_else(lost_error)?;
+        self.host().wait(&open.transaction, wait).await
+    }
+
+    fn host(&self) -> StatementHost<'_> {
+        StatementHost {
+            services: &self.services,
+            supervisor: self.supervisor(),
+            client: &self.client,
+            advisory_locks: &self.engine.advisory_locks,
+            node: self.node,
+            lock_timeout: self.state.variables.lock_timeout(),
         }
     }
 
@@ -188,7 +233,9 @@ impl SqlSession {
         let plan = self.plan(prepared).await?;
         match plan.action {
             _ if !self.state.variables.is_read_only() => Ok(Job::Plan(plan)),
-            Action::Select(_) if plan.layout.locks_rows => Err(read_only_error("SELECT FOR UPDATE")),
+            Action::Select(_) if !plan.layout.locked_tables.is_empty() => {
+                Err(read_only_error("SELECT FOR UPDATE"))
+            }
             Action::Select(_) => Ok(Job::Plan(plan)),
             _ => Err(read_only_error(plan.command())),
         }
@@ -202,14 +249,16 @@ impl SqlSession {
         tier: ReadTier,
     ) -> SqlResult<(RunResult<JobOutput>, Effects)> {
         let (supervisor, tier) = (self.supervisor(), if is_compute_thread() { ReadTier::Disk } else { tier });
-        let open = self.block.as_mut().and_then(|block| block.open.as_mut()).ok_or_else(lost_error)?;
-        let run = || run_once(job, open, &self.state, &self.services, attempts, tier);
-        Ok(supervisor
-            .attempt(tier == ReadTier::Memory, run)
-            .unwrap_or_else(|stop| (Err(stop.into()), Effects::default())))
+        let mut open = self.block().open.take().ok_or_else(lost_error)?;
+        let host =
+            |transaction: &KvTransaction, wait: &Wait| self.host().wait_in_run(transaction, wait, tier);
+        let run = || run_once(job, &mut open, &self.state, &self.services, attempts, &host, tier);
+        let outcome = supervisor.attempt(tier == ReadTier::Memory, run);
+        self.block().open = Some(open);
+        Ok(outcome.unwrap_or_else(|stop| (Err(stop.into()), Effects::default())))
     }
 
-    fn transaction(&mut self) -> SqlResult<&mut KvTransaction> {
+    pub(super) fn transaction(&mut self) -> SqlResult<&mut KvTransaction> {
         Ok(&mut self.block().open.as_mut().ok_or_else(lost_error)?.transaction)
     }
 
@@ -228,11 +277,11 @@ impl SqlSession {
         self.load_schema().await
     }
 
-    fn may_refresh(&mut self) -> bool {
+    pub(super) fn may_refresh(&mut self) -> bool {
         self.state.variables.isolation() != Isolation::RepeatableRead || !self.block().has_results
     }
 
-    async fn refresh(&mut self) -> SqlResult<()> {
+    pub(super) async fn refresh(&mut self) -> SqlResult<()> {
         self.transaction()?.refresh().await.map_err(sql_error)?;
         self.load_schema().await
     }
@@ -268,59 +317,28 @@ impl SqlSession {
         Ok(())
     }
 
-    /// Waits until no other transaction changes the schema of this database.
-    async fn lock_schema(&mut self, change: &SchemaStatement) -> SqlResult<()> {
-        if self.state.variables.is_read_only() {
-            return Err(read_only_error(ddl::command_name(change)));
+    /// Prepares the commit of a transaction that has changed the schema. Such commits take turns.
+    pub(super) async fn merge_schema_version(&mut self) -> SqlResult<()> {
+        let (database, supervisor) = (self.state.schema.database.clone(), self.supervisor());
+        let (transaction, turn) =
+            (self.transaction()?, [(schema_key(database.oid), LockMode::AccessExclusive)]);
+        // The wait is short, so `lock_timeout` does not apply.
+        supervisor.wait_for(transaction.lock(&turn, true), None).await?.map_err(sql_error)?;
+        transaction.refresh().await.map_err(sql_error)?;
+        match merge_header(transaction, &database, ReadTier::Memory) {
+            Err(Interruption::NeedsThread) => supervisor.leave_worker().await?,
+            merged => return merged.map_err(Interruption::into_error),
         }
-        // A client that may not change the schema must not make others wait.
-        ddl::authorize(&self.state, change)?;
-        self.lock(&[(schema_key(self.state.schema.database.oid), RowLockMode::Update)], true).await?;
-        if self.may_refresh() { self.refresh().await } else { Ok(()) }
-    }
-
-    async fn lock(&mut self, locks: &[(Vec<u8>, RowLockMode)], should_wait: bool) -> SqlResult<Vec<Vec<u8>>> {
-        if locks.is_empty() {
-            return Ok(Vec::new());
-        }
-        let (supervisor, timeout) =
-            (self.supervisor(), self.state.variables.lock_timeout().filter(|_| should_wait));
-        supervisor.wait_for(self.transaction()?.lock(locks, should_wait), timeout).await?.map_err(sql_error)
-    }
-
-    /// Takes the locks of a run. Returns `false` if the statement must run again, to skip rows that others have locked.
-    async fn take_locks(&mut self, effects: &Effects, attempts: &mut Attempts) -> SqlResult<bool> {
-        let taken_by_others = self.lock(&effects.optional_locks, false).await?;
-        if !taken_by_others.is_empty() {
-            attempts.skipped.extend(taken_by_others);
-            return Ok(false);
-        }
-        if !self.lock(&effects.immediate_locks, false).await?.is_empty() {
-            return Err(SqlError::new(SqlState::LOCK_NOT_AVAILABLE, "could not obtain lock on row"));
-        }
-        self.lock(&effects.locks, true).await.map(|_| true)
-    }
-
-    /// Returns whether the rows of a run are still as the run has found them.
-    async fn is_valid(
-        &mut self,
-        mut locks: Vec<(Vec<u8>, RowLockMode)>,
-        has_failed: bool,
-    ) -> SqlResult<bool> {
-        // A complete run has written or checked the keys of the other locks.
-        locks.retain(|(_, mode)| has_failed || *mode == RowLockMode::Presence);
-        let transaction = self.transaction()?;
-        match transaction.validate().await.and(transaction.validate_locked(&locks).await) {
-            Err(KvError::Conflict) => Ok(false),
-            other => other.map(|()| true).map_err(sql_error),
-        }
+        merge_header(transaction, &database, ReadTier::Disk).map_err(Interruption::into_error)
     }
 
     /// Applies the effects of a complete statement. Its locks are taken already.
     async fn apply(&mut self, effects: Effects) -> SqlResult<()> {
-        if self.state.variables.shows_notices() {
-            self.notices
-                .extend(effects.notices.into_iter().map(|error| Notice { severity: "NOTICE", error }));
+        for error in effects.notices {
+            let is_warning = error.code == SqlState::WARNING;
+            if is_warning || self.state.variables.shows_notices() {
+                self.notices.push(Notice { severity: if is_warning { "WARNING" } else { "NOTICE" }, error });
+            }
         }
         if let Some(values) = effects.sequence_values {
             self.sequence_values = Arc::new(values);
@@ -332,16 +350,20 @@ impl SqlSession {
         for (name, value, is_local) in settings {
             self.change_variables(|variables| variables.set_text(&name, Some(&value), is_local))?;
         }
-        if !effects.sleep.is_zero() {
-            self.supervisor().wait_for(runtime::time::sleep(effects.sleep), None).await?;
-        }
         Ok(())
     }
 }
 
-/// Returns whether an error is about a number of rows (class 21), a value (22) or a constraint (23).
-fn depends_on_rows(error: &SqlError) -> bool {
-    matches!(error.code.0, [b'2', b'1'..=b'3', ..])
+/// Returns whether an open transaction may be removing the cause of an error.
+///
+/// These errors are about a number of rows (class 21), a value (22) or a constraint (23). In a schema change, they may also be
+/// about dependent objects (2B) or definitions (42).
+fn may_depend_on_others(error: &SqlError, job: &Job) -> bool {
+    match (job, error.code.0) {
+        (Job::IndexBuild(_), _) => false,
+        (_, [b'2', b'1'..=b'3', ..]) | (Job::SchemaChange(_), [b'2', b'B', ..] | [b'4', b'2', ..]) => true,
+        _ => false,
+    }
 }
 
 pub(super) fn lost_error() -> SqlError {

@@ -68,8 +68,6 @@ pub(crate) static FUNCTIONS: &[SystemFunction] = functions! {
     pg_is_other_temp_schema(OID) -> BOOL = |_, _| Ok(false.into());
     pg_relation_is_publishable(REGCLASS) -> BOOL = |_, _| Ok(false.into());
     version() -> TEXT = version;
-    // Pools call this function. It has nothing to release, because advisory locks cannot be taken.
-    pg_advisory_unlock_all() -> VOID = |_, _| Ok("".into());
 
     current_setting(TEXT) -> TEXT = current_setting;
     current_setting(TEXT, BOOL) -> TEXT = current_setting;

@@ -8,7 +8,7 @@ use crate::{Settings, SqlSession};
 const LEVELS: [&str; 3] = ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"];
 
 /// Returns two sessions on a table `t` with the rows (1, 10) and (2, 20).
-async fn two_sessions() -> (TestEngine, SqlSession, SqlSession) {
+pub(super) async fn two_sessions() -> (TestEngine, SqlSession, SqlSession) {
     let engine = TestEngine::new(Settings::default());
     let (mut first, second) = (engine.session().await, engine.session().await);
     run(&mut first, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 10), (2, 20)")
@@ -17,12 +17,12 @@ async fn two_sessions() -> (TestEngine, SqlSession, SqlSession) {
 }
 
 /// Begins a transaction and lets it take its snapshot.
-async fn begin(session: &mut SqlSession, level: &str) {
+pub(super) async fn begin(session: &mut SqlSession, level: &str) {
     run(session, &format!("BEGIN ISOLATION LEVEL {level}; SELECT 1")).await;
 }
 
 /// Returns the answer to `text`, which must wait until `holder` has run `release`.
-async fn after_waiting(
+pub(super) async fn after_waiting(
     waiter: &mut SqlSession,
     text: &str,
     holder: &mut SqlSession,

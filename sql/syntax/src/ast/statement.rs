@@ -82,6 +82,12 @@ pub enum Statement {
     },
     /// `EXPLAIN` of a query, an `INSERT`, an `UPDATE` or a `DELETE`.
     Explain(Box<Statement>),
+    /// `LOCK TABLE`. Without `waits`, it has `NOWAIT`.
+    Lock {
+        tables: Vec<QualifiedName>,
+        mode: TableLockMode,
+        waits: bool,
+    },
     Vacuum(Vec<QualifiedName>),
     Analyze(Vec<QualifiedName>),
     /// `UNLISTEN *`, which connection pools send.
@@ -155,4 +161,17 @@ pub enum CopyFormat {
     Text,
     Csv,
     Binary,
+}
+
+/// The mode of `LOCK TABLE`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TableLockMode {
+    AccessShare,
+    RowShare,
+    RowExclusive,
+    ShareUpdateExclusive,
+    Share,
+    ShareRowExclusive,
+    Exclusive,
+    AccessExclusive,
 }

@@ -2,15 +2,27 @@
 
 use sql_types::SqlResult;
 
-use crate::ast::{QualifiedName, Statement};
+use crate::ast::{QualifiedName, Statement, TableLockMode};
 use crate::lexer::TokenKind;
 use crate::parser::Parser;
 
 /// Lists the first words of the unsupported statements.
 #[rustfmt::skip]
 const MISSING_STATEMENTS: &[&str] = &[
-    "call", "checkpoint", "cluster", "do", "import foreign schema", "listen", "load", "lock",
+    "call", "checkpoint", "cluster", "do", "import foreign schema", "listen", "load",
     "notify", "reassign owned", "refresh materialized view", "reindex", "security label",
+];
+
+/// The modes of `LOCK TABLE`. A phrase comes before those with which it begins.
+const LOCK_MODES: [(&str, TableLockMode); 8] = [
+    ("access share", TableLockMode::AccessShare),
+    ("row share", TableLockMode::RowShare),
+    ("row exclusive", TableLockMode::RowExclusive),
+    ("share update exclusive", TableLockMode::ShareUpdateExclusive),
+    ("share row exclusive", TableLockMode::ShareRowExclusive),
+    ("share", TableLockMode::Share),
+    ("exclusive", TableLockMode::Exclusive),
+    ("access exclusive", TableLockMode::AccessExclusive),
 ];
 
 impl Parser<'_> {
@@ -49,6 +61,7 @@ impl Parser<'_> {
             "fetch" | "move" => self.parse_fetch(),
             "copy" => self.parse_copy(),
             "explain" => self.parse_explain(),
+            "lock" => self.parse_lock(),
             "vacuum" | "analyze" | "analyse" => self.parse_maintenance(),
             "unlisten" if self.eat_phrase("unlisten *") => Ok(Statement::UnlistenAll),
             "unlisten" => Err(self.unsupported("UNLISTEN of one channel")),
@@ -141,6 +154,18 @@ impl Parser<'_> {
             return Err(self.unsupported("EXPLAIN with options"));
         }
         Ok(Statement::Explain(Box::new(self.parse_query_or_change()?)))
+    }
+
+    fn parse_lock(&mut self) -> SqlResult<Statement> {
+        self.expect("lock")?;
+        self.eat("table");
+        let (tables, mut mode) = (self.parse_list(Self::parse_table_name)?, TableLockMode::AccessExclusive);
+        if self.eat("in") {
+            let found = LOCK_MODES.into_iter().find(|(phrase, _)| self.eat_phrase(phrase));
+            (_, mode) = found.ok_or_else(|| self.syntax_error())?;
+            self.expect("mode")?;
+        }
+        Ok(Statement::Lock { tables, mode, waits: !self.eat("nowait") })
     }
 
     /// Parses `VACUUM` or `ANALYZE`. The accepted options only say how thoroughly PostgreSQL would work.

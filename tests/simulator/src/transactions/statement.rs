@@ -12,7 +12,7 @@ use std::{collections::BTreeMap, ops::Range, time::Duration};
 
 use api::ReadTier;
 use bytes::Bytes;
-use kv::{KvError, KvTransaction, RowLockMode};
+use kv::{KvError, KvTransaction, LockMode};
 
 use super::checker::{Accesses, Read, RowVersion, TransactionNumber, Write};
 
@@ -71,7 +71,7 @@ pub(super) struct Execution<'a> {
     /// The accesses of the whole transaction, including this run.
     pub(super) accesses: Accesses,
     /// The locks that the engine would take after this run.
-    pub(super) locks: Vec<(Vec<u8>, RowLockMode)>,
+    pub(super) locks: Vec<(Vec<u8>, LockMode)>,
 }
 
 fn row_key(row: u8) -> Vec<u8> {
@@ -152,14 +152,14 @@ impl Execution<'_> {
 
     fn get(&mut self, row: u8) -> Result<RowVersion, Failure> {
         self.transaction.check_key(&row_key(row));
-        self.locks.push((row_key(row), RowLockMode::Share));
+        self.locks.push((row_key(row), LockMode::Share));
         self.identify(row, self.transaction.get(&row_key(row), self.tier)?, false)
     }
 
     fn refer(&mut self, row: u8) -> Result<(), Failure> {
         let Some(value) = self.transaction.get(&row_key(row), self.tier)? else { return Ok(()) };
         self.transaction.check_not_deleted(&row_key(row));
-        self.locks.push((row_key(row), RowLockMode::KeyShare));
+        self.locks.push((row_key(row), LockMode::KeyShare));
         self.identify(row, Some(value), true).map(drop)
     }
 
@@ -194,10 +194,10 @@ impl Execution<'_> {
         let value = encode(RowVersion { writer: self.number, amount });
         self.transaction.put(vec![b's', row], value.clone())?;
         if amount == 0 {
-            self.locks.push((row_key(row), RowLockMode::Update));
+            self.locks.push((row_key(row), LockMode::Update));
             self.transaction.delete(row_key(row))?;
         } else {
-            self.locks.push((row_key(row), RowLockMode::NoKeyUpdate));
+            self.locks.push((row_key(row), LockMode::NoKeyUpdate));
             self.transaction.put(row_key(row), value)?;
         }
         Ok(old.amount)

@@ -1,0 +1,115 @@
+//! Keeps concurrent schema changes apart, although each locks only what it touches.
+//!
+//! | two transactions | what lets only one of them commit |
+//! |---|---|
+//! | change the same definition | both write its key |
+//! | take the same name or OID | both delete its [`claim_key`] |
+//! | one changes a definition that the other begins to use | the first writes the key that the second checks, and checks the `reference_key` that the second deletes |
+//!
+//! Each of these keys is also locked, so the second transaction waits and runs its statement again.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kv::LockMode;
+use sql_syntax::ast::SchemaStatement;
+use sql_types::SqlResult;
+
+use super::{
+    change::Change,
+    columns::find_sequence,
+    expressions::{enum_casts, nextval_argument, parse_stored, parts},
+};
+use crate::{
+    interruption::RunResult,
+    keys::{Claim, claim_key},
+    schema::{ColumnDefault, DatabaseSchema, Table},
+};
+
+/// Returns the mode in which a statement locks the definitions that it changes. Each mode keeps writers out.
+pub(super) fn mode_of(statement: &SchemaStatement) -> LockMode {
+    match statement {
+        SchemaStatement::CreateIndex(_)
+        | SchemaStatement::CreateTable(_)
+        | SchemaStatement::Grant(_)
+        | SchemaStatement::Comment { .. } => LockMode::ShareRowExclusive,
+        _ => LockMode::AccessExclusive,
+    }
+}
+
+/// Locks the definitions with the OIDs `changed`, those that they use, and their new names and OIDs.
+///
+/// All statements lock in the same order, so two of them alone cannot cause a deadlock.
+pub(super) fn lock_changes(change: &mut Change<'_, '_>, changed: &[u32]) -> RunResult<()> {
+    let (old, database) = (&*change.state.schema, change.schema.database.oid);
+    let (mut is_changed, mut claims) = (BTreeMap::new(), BTreeSet::new());
+    for &oid in changed {
+        for used in used_by(change, oid)? {
+            is_changed.entry(used).or_insert(false);
+        }
+        is_changed.insert(oid, true);
+        let (before, after) = (names_of(old, oid), names_of(&change.schema, oid));
+        let new_names = after.difference(&before);
+        claims.extend(new_names.map(|&(namespace, name)| claim_key(database, &Claim::Name(namespace, name))));
+    }
+    for (oid, is_changed) in is_changed {
+        // A new definition is the only one with its OID.
+        if oid < change.first_oid {
+            change.executor.lock_definition(oid, is_changed.then_some(change.mode))?;
+        }
+    }
+    for key in claims {
+        change.executor.claim(key, true)?;
+    }
+    for oid in change.first_oid..change.schema.next_oid {
+        change.executor.claim(claim_key(database, &Claim::Oid(oid)), false)?;
+    }
+    Ok(())
+}
+
+/// Returns the names that a definition takes, each with its namespace.
+fn names_of(schema: &DatabaseSchema, oid: u32) -> BTreeSet<(u32, &str)> {
+    let mut names = BTreeSet::new();
+    names.extend(schema.namespaces.get(&oid).map(|namespace| (0, &*namespace.name)));
+    names.extend(schema.sequences.get(&oid).map(|sequence| (sequence.namespace, &*sequence.name)));
+    names.extend(schema.enums.get(&oid).map(|enum_type| (enum_type.namespace, &*enum_type.name)));
+    if let Some(table) = schema.tables.get(&oid) {
+        let of_indexes = table.indexes.iter().map(|index| &*index.name);
+        names.extend(of_indexes.chain([&*table.name]).map(|name| (table.namespace, name)));
+    }
+    names
+}
+
+/// Returns the OIDs of the definitions that one of the new schema uses. Both tables of a foreign key count as changed.
+fn used_by(change: &Change<'_, '_>, oid: u32) -> SqlResult<Vec<u32>> {
+    let schema = &change.schema;
+    let mut used = Vec::from_iter(schema.enums.get(&oid).map(|enum_type| enum_type.namespace));
+    if let Some(sequence) = schema.sequences.get(&oid) {
+        used.extend([sequence.namespace].into_iter().chain(sequence.owner.map(|(table, _)| table)));
+    }
+    if let Some(table) = schema.tables.get(&oid) {
+        used.extend(used_by_table(change, table)?);
+    }
+    Ok(used)
+}
+
+fn used_by_table(change: &Change<'_, '_>, table: &Table) -> SqlResult<Vec<u32>> {
+    let (mut used, mut texts) =
+        (vec![table.namespace], Vec::from_iter(table.checks.iter().map(|it| &it.expression)));
+    for (_, column) in table.live_columns() {
+        used.extend(column.sql_type.enum_oid());
+        match &column.default {
+            ColumnDefault::Sequence(sequence) | ColumnDefault::Identity { sequence, .. } => {
+                used.push(*sequence)
+            }
+            ColumnDefault::Expression(text) | ColumnDefault::Generated(text) => texts.push(text),
+            ColumnDefault::Null => {}
+        }
+    }
+    for text in texts {
+        used.extend(enum_casts(change, text)?.iter().map(|(_, enum_type)| enum_type.oid));
+        let expression = parse_stored(text)?;
+        let sequences = parts(&expression).into_iter().filter_map(nextval_argument);
+        used.extend(sequences.filter_map(|(_, name)| find_sequence(change, name)));
+    }
+    Ok(used)
+}

@@ -1,0 +1,83 @@
+//! Does the waits that a run needs in its middle: for a lock that decides what it returns, or for `pg_sleep`.
+//!
+//! A run waits on its statement thread. If it has none, or too many wait already, it ends. The session then waits without a
+//! thread, and runs the statement again with the outcome.
+
+use std::{
+    pin::pin,
+    sync::Arc,
+    task::{Context, Poll, Waker},
+    time::Duration,
+};
+
+use api::ReadTier;
+use core_types::NodeId;
+use kv::{KvClient, KvTransaction};
+use runtime::compute::is_compute_thread;
+use sql_types::SqlResult;
+
+use super::Supervisor;
+use crate::{
+    advisory::AdvisoryLocks,
+    executor::Services,
+    interruption::{Interruption, RunResult, Wait, sql_error},
+    statement_threads::wait_on_thread,
+};
+
+/// Holds what the waits of one statement need.
+pub(super) struct StatementHost<'a> {
+    pub(super) services: &'a Services,
+    pub(super) supervisor: Supervisor,
+    pub(super) client: &'a KvClient,
+    pub(super) advisory_locks: &'a Arc<AdvisoryLocks>,
+    pub(super) node: NodeId,
+    pub(super) lock_timeout: Option<Duration>,
+}
+
+impl StatementHost<'_> {
+    /// Does a wait. Returns `false` if a lock is refused.
+    pub(super) async fn wait(&self, transaction: &KvTransaction, wait: &Wait) -> SqlResult<bool> {
+        match wait {
+            Wait::Sleep(time) => {
+                self.supervisor.wait_for(runtime::time::sleep(*time), None).await.map(|()| true)
+            }
+            Wait::RowLock(key, mode) => {
+                let refused =
+                    self.supervisor.wait_for(transaction.lock(&[(key.clone(), *mode)], false), None).await?;
+                Ok(refused.map_err(sql_error)?.is_empty())
+            }
+            Wait::Advisory(name, waits) => {
+                let place = (self.node, self.services.user.as_deref());
+                let acquire = self.advisory_locks.acquire(self.client, place, name, *waits);
+                let lock = self.supervisor.wait_for(acquire, self.lock_timeout.filter(|_| *waits)).await??;
+                Ok(lock.map(|lock| self.services.advisory_locks.lock().add(name.clone(), lock)).is_some())
+            }
+        }
+    }
+
+    /// Works like [`StatementHost::wait`], in the middle of a run that reads from `tier`.
+    pub(super) fn wait_in_run(
+        &self,
+        transaction: &KvTransaction,
+        wait: &Wait,
+        tier: ReadTier,
+    ) -> RunResult<bool> {
+        let Services { waiting_threads, threads, user, .. } = self.services;
+        if let Some(Ok(_place)) = is_compute_thread().then(|| waiting_threads.try_acquire()) {
+            let permit = self.supervisor.wait_for(threads.acquire(user.as_deref()), None);
+            return Ok(wait_on_thread(self.wait(transaction, wait), permit)?);
+        }
+        if matches!(wait, Wait::RowLock(..))
+            && transaction.has_local_locks()
+            && let Poll::Ready(outcome) =
+                pin!(self.wait(transaction, wait)).poll(&mut Context::from_waker(Waker::noop()))
+        {
+            return Ok(outcome?);
+        }
+        // Most statements take only one advisory lock, and may wait long for it. They need no thread.
+        Err(match wait {
+            Wait::Sleep(_) | Wait::RowLock(..) if tier == ReadTier::Memory => Interruption::NeedsThread,
+            _ => Interruption::NeedsWait(wait.clone()),
+        })
+    }
+}

@@ -1,0 +1,228 @@
+//! Takes the locks that a run has collected, and those of `LOCK TABLE`.
+//!
+//! Statements that lock in the same order must not deadlock. But a repeated statement has locks already, and may now need
+//! an earlier one. So it never waits for such a lock while it has later ones: it leaves the row out, or releases its locks first.
+
+use std::collections::BTreeSet;
+
+use kv::{KvError, KvSavepoint, LockMode};
+use sql_syntax::ast::{QualifiedName, TableLockMode};
+use sql_types::{SqlError, SqlResult, SqlState};
+
+use super::{SqlSession, StatementOutcome};
+use crate::{
+    executor::{Attempts, Effects},
+    interruption::sql_error,
+    keys::{Claim, claim_key, definition_key, prefix_range, storage_prefix},
+    privileges::Protected,
+    schema::{Privilege, Relation, undefined_relation},
+    system::find_relation,
+    variables::Isolation,
+};
+
+/// Number of times that a statement that changes data releases its locks. Then it keeps them, so that it ends on a busy table.
+const MAX_RELEASES: usize = 3;
+
+type Locks = [(Vec<u8>, LockMode)];
+
+/// Remembers the locks of the earlier runs of a statement.
+pub(super) struct EarlierLocks {
+    /// The position of the transaction before the statement.
+    pub(super) start: KvSavepoint,
+    /// The locks that the last run has waited for, in their order.
+    taken: Vec<(Vec<u8>, LockMode)>,
+    releases: usize,
+    /// `true` if the statement is a query, so that all its locks of rows come from clauses such as `FOR UPDATE`.
+    pub(super) is_query: bool,
+}
+
+impl EarlierLocks {
+    pub(super) fn new(start: KvSavepoint) -> EarlierLocks {
+        EarlierLocks { start, taken: Vec::new(), releases: 0, is_query: false }
+    }
+
+    fn may_release(&self) -> bool {
+        self.is_query || self.releases < MAX_RELEASES
+    }
+
+    /// Returns whether all `refused` rows are new in `wanted`, and come before a row that the statement has locked.
+    fn are_new_and_early(&self, refused: &BTreeSet<Vec<u8>>, wanted: &Locks) -> bool {
+        let taken: BTreeSet<&Vec<u8>> = self.taken.iter().map(|(key, _)| key).collect();
+        let last_taken = wanted.iter().rposition(|(key, _)| taken.contains(key)).unwrap_or(0);
+        wanted.iter().enumerate().filter(|(_, (key, _))| refused.contains(key)).all(
+            |(position, (key, mode))| position < last_taken && !mode.is_of_table() && !taken.contains(key),
+        )
+    }
+}
+
+impl SqlSession {
+    /// Takes locks. Without `waits`, returns the keys of those that are not free.
+    pub(super) async fn lock(&mut self, locks: &Locks, waits: bool) -> SqlResult<Vec<Vec<u8>>> {
+        if locks.is_empty() {
+            return Ok(Vec::new());
+        }
+        let (supervisor, timeout) =
+            (self.supervisor(), self.state.variables.lock_timeout().filter(|_| waits));
+        supervisor.wait_for(self.transaction()?.lock(locks, waits), timeout).await?.map_err(sql_error)
+    }
+
+    /// Releases the locks of the statement's earlier runs, unless it has done so too often.
+    pub(super) fn release_earlier(&mut self, earlier: &mut EarlierLocks) -> SqlResult<()> {
+        if earlier.may_release() {
+            self.transaction()?.release_locks(earlier.start);
+            earlier.taken.clear();
+            earlier.releases += 1;
+        }
+        Ok(())
+    }
+
+    /// Takes the locks of a run. Returns `false` if the statement must run again, without what others have locked.
+    pub(super) async fn take_locks(
+        &mut self,
+        effects: &Effects,
+        attempts: &mut Attempts,
+        earlier: &mut EarlierLocks,
+    ) -> SqlResult<bool> {
+        if !effects.locks.starts_with(&earlier.taken) && earlier.may_release() {
+            let refused = BTreeSet::from_iter(self.lock(&effects.locks, false).await?);
+            // PostgreSQL does not see these rows either, because it reads only its locked rows again.
+            let may_skip = earlier.is_query && self.state.variables.isolation() == Isolation::ReadCommitted;
+            if !refused.is_empty() && may_skip && earlier.are_new_and_early(&refused, &effects.locks) {
+                attempts.skipped.get_mut().extend(refused);
+                return Ok(false);
+            }
+            if !refused.is_empty() {
+                self.release_earlier(earlier)?;
+            }
+        }
+        if !(effects.optional_locks.is_empty() && effects.immediate_locks.is_empty()) {
+            let of_tables: Vec<_> =
+                effects.locks.iter().filter(|(_, mode)| mode.is_of_table()).cloned().collect();
+            self.lock(&of_tables, true).await?;
+        }
+        let before = self.transaction()?.savepoint();
+        let refused = self.lock(&effects.optional_locks, false).await?;
+        if !refused.is_empty() {
+            // The next run may take other rows. A step of an index build goes on with those before the first refusal.
+            if attempts.index_build.is_none() {
+                self.transaction()?.release_locks(before);
+            }
+            attempts.skipped.get_mut().extend(refused);
+            attempts.refusals += 1;
+            return Ok(false);
+        }
+        if !self.lock(&effects.immediate_locks, false).await?.is_empty() {
+            return Err(SqlError::new(SqlState::LOCK_NOT_AVAILABLE, "could not obtain lock on row"));
+        }
+        self.lock(&effects.locks, true).await.map(|_| true)
+    }
+
+    /// Returns whether the rows and definitions of a run are still as the run has found them.
+    pub(super) async fn is_valid(
+        &mut self,
+        effects: &mut Effects,
+        has_failed: bool,
+        earlier: &mut EarlierLocks,
+    ) -> SqlResult<bool> {
+        // A complete run has written or checked the keys of the other locks.
+        let is_unchecked = |mode| has_failed || matches!(mode, LockMode::Presence | LockMode::RowShare);
+        let mut unchecked: Vec<_> =
+            effects.locks.iter().filter(|(_, mode)| is_unchecked(*mode)).cloned().collect();
+        // Once the rows are locked, their keys cannot change again.
+        if earlier.taken.is_empty() && self.state.variables.isolation() == Isolation::ReadCommitted {
+            unchecked.extend(effects.key_shared_rows.drain(..).map(|key| (key, LockMode::Share)));
+        }
+        earlier.taken = std::mem::take(&mut effects.locks);
+        let transaction = self.transaction()?;
+        match transaction.validate().await.and(transaction.validate_locked(&unchecked).await) {
+            Err(KvError::Conflict) => Ok(false),
+            other => other.map(|()| true).map_err(sql_error),
+        }
+    }
+
+    /// Runs `LOCK TABLE`. It returns nothing about the data, so a later statement still takes the snapshot.
+    pub(super) async fn lock_tables(
+        &mut self,
+        names: &[QualifiedName],
+        mode: TableLockMode,
+        waits: bool,
+    ) -> SqlResult<StatementOutcome> {
+        if !self.block().has_statements {
+            self.require_explicit("LOCK TABLE")?;
+        }
+        self.take_snapshot().await?;
+        let (mode, database) = (lock_mode(mode), self.state.schema.database.oid);
+        for name in names {
+            // While the statement waits, another table may get the name.
+            while let Some(oid) = self.lockable_table(name, mode)? {
+                if !self.lock(&[(definition_key(database, oid), mode)], waits).await?.is_empty() {
+                    let message = format!("could not obtain lock on relation \"{}\"", name.name);
+                    return Err(SqlError::new(SqlState::LOCK_NOT_AVAILABLE, message));
+                }
+                if !self.may_refresh() {
+                    break;
+                }
+                self.refresh().await?;
+                if self.lockable_table(name, mode)? == Some(oid) {
+                    self.check_table_lock(oid, mode)?;
+                    break;
+                }
+            }
+        }
+        Ok(StatementOutcome::done("LOCK TABLE"))
+    }
+
+    /// Returns the OID of a table that the client may lock. Returns `None` for a system relation, which nobody changes.
+    fn lockable_table(&self, name: &QualifiedName, mode: LockMode) -> SqlResult<Option<u32>> {
+        let (schema, rights) = (&self.state.schema, &self.state.rights);
+        for namespace in schema.namespaces_for(name, self.state.search_path()) {
+            let table = match schema.relation_in(namespace, &name.name) {
+                Some(Relation::Table(table)) => table,
+                Some(_) => {
+                    let message = format!("cannot lock relation \"{}\"", name.name);
+                    return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
+                }
+                None if find_relation(namespace, &name.name).is_some() => return Ok(None),
+                None => continue,
+            };
+            let weaker = match mode {
+                LockMode::AccessShare => Privilege::Select,
+                LockMode::RowExclusive => Privilege::Insert,
+                _ => Privilege::Delete,
+            };
+            if ![weaker, Privilege::Delete].iter().any(|it| rights.has(schema, Protected::table(table), *it))
+            {
+                rights.require(schema, Protected::table(table), Privilege::Update)?;
+            }
+            return Ok(Some(table.oid));
+        }
+        Err(undefined_relation(name))
+    }
+
+    /// Lets the commit fail if a new leader has forgotten the lock of a table, and another transaction has then passed it.
+    fn check_table_lock(&mut self, oid: u32, mode: LockMode) -> SqlResult<()> {
+        let (schema, is_read_only) = (self.state.schema.clone(), self.state.variables.is_read_only());
+        let transaction = self.transaction()?;
+        if mode.conflicts_with(LockMode::RowExclusive) {
+            let (from, to) = prefix_range(storage_prefix(schema.table(oid)?.storage));
+            transaction.check_range(&from, &to);
+        }
+        if mode.conflicts_with(mode) && !is_read_only {
+            transaction.delete(claim_key(schema.database.oid, &Claim::TableLock(oid))).map_err(sql_error)?;
+        }
+        Ok(())
+    }
+}
+
+fn lock_mode(mode: TableLockMode) -> LockMode {
+    match mode {
+        TableLockMode::AccessShare => LockMode::AccessShare,
+        TableLockMode::RowShare => LockMode::RowShare,
+        TableLockMode::RowExclusive => LockMode::RowExclusive,
+        TableLockMode::ShareUpdateExclusive => LockMode::ShareUpdateExclusive,
+        TableLockMode::Share => LockMode::TableShare,
+        TableLockMode::ShareRowExclusive => LockMode::ShareRowExclusive,
+        TableLockMode::Exclusive => LockMode::Exclusive,
+        TableLockMode::AccessExclusive => LockMode::AccessExclusive,
+    }
+}

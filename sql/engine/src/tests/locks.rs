@@ -1,0 +1,163 @@
+//! Tests of the order of locks, of `SKIP LOCKED`, and of the locks of tables.
+
+use std::{pin::pin, time::Duration};
+
+use runtime::time::timeout;
+
+use super::{
+    ask,
+    concurrency::{after_waiting, begin, two_sessions},
+    run,
+};
+
+/// Polls a statement until it waits for a lock.
+pub(super) async fn until_it_waits(statement: &mut (impl Future<Output = String> + Unpin)) {
+    assert_eq!(timeout(Duration::from_millis(100), statement).await, None, "the statement does not wait");
+}
+
+#[tokio::test]
+async fn the_locks_of_a_parent_hold_for_each_unique_key() {
+    let (_engine, mut a, mut b) = two_sessions().await;
+    run(&mut a, "CREATE UNIQUE INDEX ON t (n); CREATE TABLE child (n int REFERENCES t (n))").await;
+    run(&mut a, "BEGIN; SELECT FROM t WHERE id = 1 FOR UPDATE").await;
+    assert_eq!(after_waiting(&mut b, "INSERT INTO child VALUES (10)", &mut a, "COMMIT").await, "INSERT 0 1");
+    let (shared, change) =
+        ("SELECT n FROM t WHERE id = 2 FOR KEY SHARE", "UPDATE t SET n = n + 1 WHERE id = 2");
+    run(&mut a, &format!("BEGIN; {shared}")).await;
+    assert_eq!(after_waiting(&mut b, change, &mut a, "COMMIT").await, "UPDATE 1");
+    run(&mut a, &format!("BEGIN; {change}")).await;
+    assert_eq!(after_waiting(&mut b, shared, &mut a, "COMMIT").await, "22");
+}
+
+#[tokio::test]
+async fn a_repeated_statement_does_not_lock_out_of_order() {
+    let query = "SELECT id FROM t WHERE n > 10 ORDER BY id FOR UPDATE";
+    let update = "UPDATE t SET n = n + 1 WHERE n > 10 RETURNING id";
+    for (text, is_skipping) in [(query, true), (update, false)] {
+        let (engine, mut a, mut b) = two_sessions().await;
+        let mut c = engine.session().await;
+        run(&mut a, "INSERT INTO t VALUES (3, 30)").await;
+        run(&mut a, "BEGIN; UPDATE t SET n = 31 WHERE id = 3").await;
+        let mut second = pin!(ask(&mut b, text));
+        until_it_waits(&mut second).await;
+        run(&mut c, "UPDATE t SET n = 11 WHERE id = 1").await;
+        let mut third = pin!(ask(&mut c, text));
+        until_it_waits(&mut third).await;
+        run(&mut a, "COMMIT").await;
+        let expected = if is_skipping { "2,3" } else { "1,2,3" };
+        assert_eq!(tokio::join!(second, third), (expected.into(), "1,2,3".into()), "{text}");
+    }
+}
+
+#[tokio::test]
+async fn skip_locked_runs_twice_and_locks_only_the_rows_that_are_taken() {
+    let (engine, mut a, mut b) = two_sessions().await;
+    let mut observer = engine.session().await;
+    run(&mut a, "INSERT INTO t SELECT x, x FROM generate_series(3, 30000) x").await;
+    run(&mut a, "BEGIN; SELECT FROM t WHERE id <= 29990 FOR UPDATE").await;
+    let free = "SELECT id FROM t ORDER BY id FOR UPDATE SKIP LOCKED";
+    for text in [
+        format!("{free} LIMIT 2"),
+        format!("SELECT * FROM ({free}) s LIMIT 2"),
+        format!("WITH s AS ({free}) TABLE s LIMIT 2"),
+    ] {
+        // One run for each locked row would take minutes.
+        run(&mut b, "BEGIN; SET LOCAL statement_timeout = '20s'").await;
+        assert_eq!(ask(&mut b, &text).await, "29991,29992", "{text}");
+        assert_eq!(ask(&mut observer, &format!("SELECT count(*) FROM ({free}) s")).await, "8", "{text}");
+        run(&mut b, "ROLLBACK").await;
+    }
+    let twice = format!("WITH s AS ({free}) SELECT count(*) FROM s x JOIN s y USING (id)");
+    assert_eq!(ask(&mut b, &twice).await, "10");
+}
+
+#[tokio::test]
+async fn new_writers_wait_behind_a_schema_change_but_earlier_ones_go_on() {
+    let (engine, mut a, mut b) = two_sessions().await;
+    let mut c = engine.session().await;
+    run(&mut a, "BEGIN; SELECT FROM t FOR UPDATE").await;
+    let mut change = pin!(ask(&mut b, "ALTER TABLE t ADD w int DEFAULT 7"));
+    until_it_waits(&mut change).await;
+    let mut late = pin!(ask(&mut c, "INSERT INTO t VALUES (4, 40) RETURNING *"));
+    until_it_waits(&mut late).await;
+    run(&mut a, "UPDATE t SET n = 0; COMMIT").await;
+    assert_eq!(tokio::join!(change, late), ("ALTER TABLE".into(), "4|40|7".into()));
+}
+
+#[tokio::test]
+async fn a_writer_overtakes_a_schema_change_rather_than_deadlock() {
+    let (engine, mut a, mut b) = two_sessions().await;
+    let mut c = engine.session().await;
+    run(&mut a, "CREATE TABLE u AS SELECT 1 AS n").await;
+    run(&mut a, "BEGIN; DELETE FROM t WHERE id = 1").await;
+    run(&mut b, "BEGIN; UPDATE u SET n = 2").await;
+    let mut change = pin!(ask(&mut c, "TRUNCATE t"));
+    until_it_waits(&mut change).await;
+    let mut queued = pin!(ask(&mut b, "DELETE FROM t WHERE id = 2; COMMIT"));
+    until_it_waits(&mut queued).await;
+    let answers = tokio::join!(ask(&mut a, "UPDATE u SET n = 3; COMMIT"), queued, change);
+    assert_eq!(answers, ("COMMIT".into(), "COMMIT".into(), "TRUNCATE TABLE".into()));
+}
+
+#[tokio::test]
+async fn writers_go_on_when_a_waiting_schema_change_gives_up() {
+    let (engine, mut a, mut b) = two_sessions().await;
+    let mut c = engine.session().await;
+    run(&mut a, "BEGIN; DELETE FROM t").await;
+    let answers = tokio::join!(
+        ask(&mut b, "SET lock_timeout = 200; TRUNCATE t"),
+        ask(&mut c, "INSERT INTO t VALUES (3, 0)")
+    );
+    assert_eq!(answers, ("55P03".into(), "INSERT 0 1".into()));
+}
+
+#[tokio::test]
+async fn lock_table_keeps_out_what_its_mode_says() {
+    let (_engine, mut a, mut b) = two_sessions().await;
+    assert_eq!(ask(&mut a, "LOCK t").await, "25P01");
+    run(&mut b, "SET lock_timeout = 20").await;
+    let others = [
+        "LOCK t IN ACCESS SHARE MODE NOWAIT",
+        "TABLE t FOR SHARE",
+        "DELETE FROM t",
+        "LOCK t IN SHARE MODE",
+        "LOCK t",
+    ];
+    for (mode, expected) in [
+        ("ACCESS SHARE", "++++-"),
+        ("ROW SHARE", "++++-"),
+        ("ROW EXCLUSIVE", "+++--"),
+        ("SHARE UPDATE EXCLUSIVE", "+++--"),
+        ("SHARE", "++-+-"),
+        ("SHARE ROW EXCLUSIVE", "++---"),
+        ("EXCLUSIVE", "+----"),
+        ("ACCESS EXCLUSIVE", "-----"),
+    ] {
+        run(&mut a, &format!("BEGIN; LOCK TABLE t, pg_class IN {mode} MODE")).await;
+        let mut outcomes = String::new();
+        for other in others {
+            outcomes.push(if ask(&mut b, &format!("BEGIN; {other}")).await == "55P03" { '-' } else { '+' });
+            run(&mut b, "ROLLBACK").await;
+        }
+        assert_eq!(outcomes, expected, "{mode}");
+        run(&mut a, "COMMIT").await;
+    }
+}
+
+#[tokio::test]
+async fn the_snapshot_comes_after_the_lock_of_a_table() {
+    let (_engine, mut a, mut b) = two_sessions().await;
+    begin(&mut a, "READ COMMITTED").await;
+    run(&mut a, "UPDATE t SET n = 1").await;
+    let text = "BEGIN ISOLATION LEVEL REPEATABLE READ; LOCK t; UPDATE t SET n = n + 1 RETURNING n";
+    assert_eq!(after_waiting(&mut b, text, &mut a, "COMMIT").await, "2,2");
+    run(&mut b, "DROP TABLE t").await;
+    assert_eq!(after_waiting(&mut a, "BEGIN; LOCK t", &mut b, "COMMIT").await, "42P01");
+}
+
+#[tokio::test]
+async fn pg_sleep_waits_in_the_middle_of_its_statement() {
+    let (_engine, mut session, _) = two_sessions().await;
+    let text = "SELECT clock_timestamp() - now() > '50 ms' FROM pg_sleep(0.1)";
+    assert_eq!(ask(&mut session, text).await, "t");
+}
