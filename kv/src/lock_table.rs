@@ -318,3 +318,54 @@ impl LockTable {
         self.grants * LOCK_BYTES + self.owners.len() * OWNER_BYTES
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use runtime::Entropy;
+
+    use super::*;
+
+    impl LockTable {
+        fn check(&self) {
+            for (&(key, id), held) in &self.holders {
+                let mut modes = LockMode::ALL
+                    .into_iter()
+                    .filter(|mode| *mode != LockMode::Presence && held.covers(*mode));
+                assert!(
+                    modes.all(|mode| self.holders_against(key, id, mode).next().is_none()),
+                    "two holders conflict"
+                );
+            }
+            for (&key, queue) in &self.queues {
+                for &(id, mode) in queue {
+                    let mut blockers =
+                        self.holders_against(key, id, mode).chain(self.waiters_against(key, id, mode));
+                    assert!(blockers.next().is_some(), "a transaction waits for nobody");
+                    assert_eq!(self.find_cycle(id, true), None, "a deadlock has remained");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn random_requests_leave_no_conflict_and_no_endless_wait() {
+        for seed in 0..300 {
+            let (entropy, mut table) = (Entropy::seeded(seed), LockTable::default());
+            let below = |limit: u64| entropy.u64() % limit;
+            for number in 0..200 {
+                let session = u128::from(below(6));
+                let transaction = session << SESSION_BITS | u128::from(below(2));
+                let is_waiting = table.owners_in(session).any(|(_, owner)| owner.wait.is_some());
+                if below(4) == 0 {
+                    table.release(transaction, below(2) * below(number + 1));
+                } else if !is_waiting {
+                    let (key, mode) = ([below(3) as u8], LockMode::ALL[below(14) as usize]);
+                    let request =
+                        LockRequest { transaction, number, waits: below(5) > 0, locks: vec![(&key, mode)] };
+                    table.acquire(&request, Duration::ZERO, None);
+                }
+                table.check();
+            }
+        }
+    }
+}

@@ -244,7 +244,7 @@ impl KvTransaction {
     }
 
     /// Fails if a commit since the snapshot has made a change that one of `locks` waits for. Unlike a check, this
-    /// demands nothing of later commits.
+    /// demands nothing of later commits. A lock of a table covers all keys that begin with its key.
     ///
     /// # Errors
     /// Those of [`KvTransaction::validate`].
@@ -256,6 +256,10 @@ impl KvTransaction {
         for part in locks.chunks(VALIDATED_KEYS) {
             let mut footprint = Footprint::default();
             for (key, mode) in part {
+                if mode.is_of_table() {
+                    footprint.checks.add_range(key, &core_types::key_encoding::after_prefix(key));
+                    continue;
+                }
                 let demand = if matches!(mode, LockMode::KeyShare | LockMode::Presence) {
                     Demand::NotDeleted
                 } else {

@@ -10,10 +10,10 @@ use std::{mem, sync::Arc, time::Duration};
 
 use core_types::{MemoryPool, MemoryReservation, MemoryShares, NodeId};
 use kv::{KvClient, KvError, KvTransaction, LockMode, TransactionId, session_of};
-use runtime::{Clock, Entropy, sync::Mutex, time::sleep};
+use runtime::{Clock, Entropy, sync::Mutex, task, time::sleep};
 use serde::{Deserialize, Serialize};
 use sql_types::{SqlError, SqlResult, SqlState};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, Semaphore};
 
 use self::heartbeat::Heartbeat;
 pub(crate) use self::session_locks::SessionLocks;
@@ -24,6 +24,9 @@ use crate::{
 
 /// Maximum number of locks that the sessions of a node hold or wait for. One user gets three quarters of them.
 const MAX_LOCKS: usize = 10_000;
+
+/// Number of abandoned locks that are released at the same time.
+const PARALLEL_RELEASES: usize = 16;
 
 /// Pause before a step is tried again.
 const PAUSE: Duration = Duration::from_millis(50);
@@ -171,20 +174,27 @@ impl AdvisoryLocks {
             let message = "terminating connection, because its node was silent for so long that its advisory locks were released";
             return Err(SqlError::new(SqlState::ADMIN_SHUTDOWN, message));
         }
-        transaction.check_not_deleted(&key);
+        current
+            .into_iter()
+            .for_each(|epoch| transaction.check_not_deleted(&heartbeat::epoch_key(&key, epoch)));
         Ok(())
     }
 
     /// Releases abandoned locks, keeps the others alive, and removes those of dead processes. It never returns.
     pub(crate) async fn run_background(&self, client: &KvClient, node: NodeId) {
+        let places = Arc::new(Semaphore::new(PARALLEL_RELEASES));
         let release = async {
             loop {
                 self.has_abandoned.notified().await;
                 let abandoned = mem::take(&mut *self.abandoned.lock());
                 for mut entry in abandoned {
-                    while entry.remove(client).await.is_err() {
-                        sleep(PAUSE).await;
-                    }
+                    let (client, place) = (client.clone(), places.clone().acquire_owned().await);
+                    task::spawn(async move {
+                        while entry.remove(&client).await.is_err() {
+                            sleep(PAUSE).await;
+                        }
+                        drop(place);
+                    });
                 }
             }
         };

@@ -8,8 +8,6 @@ use kv::{KvClient, KvStore};
 use replicated_state::GroupClient;
 use runtime::{Clock, Entropy, compute::ComputeQueue, sync::Mutex};
 
-use tokio::sync::Semaphore;
-
 use crate::{
     advisory::AdvisoryLocks, privileges::resource, schema::DatabaseSchema, schema_store::MAX_SCHEMA_BYTES,
     sequences::Sequences,
@@ -51,7 +49,7 @@ pub struct SqlEngine {
     pub(crate) memory: MemoryShares,
     pub(crate) sequences: Arc<Sequences>,
     pub(crate) threads: Arc<ComputeQueue>,
-    pub(crate) waiting_threads: Arc<Semaphore>,
+    pub(crate) waiting_threads: Arc<ComputeQueue>,
     pub(crate) advisory_locks: Arc<AdvisoryLocks>,
     /// The schema that was loaded last, by the OID of its database.
     schemas: Arc<Mutex<BTreeMap<u32, Arc<DatabaseSchema>>>>,
@@ -64,7 +62,7 @@ impl SqlEngine {
         SqlEngine {
             store: KvStore::new(clock.clone(), entropy.clone(), kv_settings),
             advisory_locks: Arc::new(AdvisoryLocks::new(clock.clone(), entropy.clone())),
-            waiting_threads: Arc::new(Semaphore::new(MAX_WAITING_THREADS)),
+            waiting_threads: Arc::new(ComputeQueue::new(MAX_WAITING_THREADS)),
             clock,
             entropy,
             memory: MemoryShares::new(MemoryPool::new(settings.query_memory_bytes)),

@@ -34,7 +34,6 @@ use sql_types::{
     BaseType, Datum, SqlError, SqlResult, SqlType, count_bytes, count_long_work, count_steps, pad,
     resolve_labels,
 };
-use tokio::sync::Semaphore;
 
 pub(crate) use self::index_build::{BuildStage, IndexBuild};
 use self::{
@@ -65,7 +64,7 @@ pub(crate) struct Services {
     pub(crate) clock: Clock,
     pub(crate) threads: Arc<ComputeQueue>,
     /// Limits the statements of all sessions that wait on their threads.
-    pub(crate) waiting_threads: Arc<Semaphore>,
+    pub(crate) waiting_threads: Arc<ComputeQueue>,
     pub(crate) advisory_locks: Mutex<SessionLocks>,
     /// The user whose share of `threads` the session takes. `None` without a login.
     pub(crate) user: Option<String>,
@@ -114,8 +113,8 @@ pub(crate) struct Attempts {
     pub(crate) index_build: Option<IndexBuild>,
     /// Rows that the statement leaves out, because other transactions have locked them.
     pub(crate) skipped: RefCell<BTreeSet<Vec<u8>>>,
-    /// Number of runs of which an optional lock was refused.
-    pub(crate) refusals: u32,
+    /// `true` once an optional lock was refused.
+    pub(crate) was_refused: bool,
     refused_advisory_locks: RefCell<BTreeSet<LockName>>,
     /// Time for which the runs have slept. A later run does not sleep for it again.
     slept: Cell<Duration>,

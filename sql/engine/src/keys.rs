@@ -4,6 +4,7 @@
 //! 0 name                               a database
 //! 1 database                           the version of its schema
 //! 1 database OID                       the definition of a namespace, table, sequence or enum type
+//! 1 database OID transaction           never has a value; deleted by a transaction that locks the table
 //! 2 storage  primary key or row id     a row: all its values
 //! 2 storage  values [row's key]        an index entry: the row's key without its prefix
 //! 2 storage                            the current number of a sequence

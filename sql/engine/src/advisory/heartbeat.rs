@@ -15,7 +15,7 @@ use sql_types::SqlResult;
 
 use super::{Holder, store_holders};
 use crate::{
-    interruption::{RunResult, read_with, sql_error},
+    interruption::{Interruption, RunResult, read_with, sql_error},
     keys::{ADVISORY_LOCKS, HEARTBEATS, prefix_range},
     schema_store::{decode, encode, read},
 };
@@ -49,6 +49,11 @@ async fn read_beat(transaction: KvTransaction, key: &[u8]) -> SqlResult<(KvTrans
     let key = key.to_vec();
     let (transaction, beat) = read_with(transaction, move |it, tier| read(it, &key, tier)).await?;
     Ok((transaction, beat?))
+}
+
+/// Returns the key that is deleted when an epoch ends. It never has a value.
+pub(super) fn epoch_key(heartbeat: &[u8], epoch: u64) -> Vec<u8> {
+    [heartbeat, &epoch.to_be_bytes()].concat()
 }
 
 /// Returns the epoch of a heartbeat in the local replica.
@@ -151,11 +156,11 @@ fn records(transaction: &KvTransaction, prefix: [u8; 1], tier: ReadTier) -> RunR
 
 /// Removes a heartbeat and all locks of its process, unless the heartbeat has another `value` by now.
 async fn remove_locks(client: &KvClient, heartbeat: Bytes, value: Bytes) -> SqlResult<()> {
-    let key = heartbeat.clone();
+    let (key, beat): (_, Beat) = (heartbeat.clone(), decode(&value)?);
     let find = move |it: &KvTransaction, tier| {
         // The locks of all nodes are too many for a worker thread.
         if tier == ReadTier::Memory {
-            return Err(crate::interruption::Interruption::NeedsThread);
+            return Err(Interruption::NeedsThread);
         }
         let mut changed = Vec::new();
         for (lock, stored) in records(it, ADVISORY_LOCKS, tier)? {
@@ -169,6 +174,8 @@ async fn remove_locks(client: &KvClient, heartbeat: Bytes, value: Bytes) -> SqlR
     let (mut transaction, changed) = read_with(client.begin().await.map_err(sql_error)?, find).await?;
     let Some(changed) = changed? else { return Ok(()) };
     changed.iter().try_for_each(|(lock, holders)| store_holders(&mut transaction, lock, holders))?;
-    transaction.delete(heartbeat.to_vec()).map_err(sql_error)?;
+    for key in [heartbeat.to_vec(), epoch_key(&heartbeat, beat.epoch)] {
+        transaction.delete(key).map_err(sql_error)?;
+    }
     transaction.commit().await.map_err(sql_error)
 }

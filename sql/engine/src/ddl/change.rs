@@ -12,6 +12,7 @@ use sql_types::{SqlError, SqlResult, SqlState};
 use crate::{
     executor::Executor,
     interruption::RunResult,
+    keys::{Claim, claim_key},
     schema::{
         Column, DatabaseSchema, INFORMATION_SCHEMA, Index, PG_CATALOG, Relation, Sequence, StorageId, Table,
         undefined_relation,
@@ -46,23 +47,28 @@ pub(super) struct Change<'a, 'e> {
     pub(super) schema: DatabaseSchema,
     /// The mode in which the statement locks the definitions that it changes.
     pub(super) mode: LockMode,
-    /// The first OID that the statement may give to an object.
-    pub(super) first_oid: u32,
     created_storages: Vec<StorageId>,
 }
 
 impl<'a, 'e> Change<'a, 'e> {
     pub(super) fn new(executor: &'a mut Executor<'e>, mode: LockMode) -> Self {
         let state = executor.state;
-        let first_oid = state.schema.next_oid.saturating_add(executor.skipped_oids());
-        let schema = DatabaseSchema { next_oid: first_oid, ..DatabaseSchema::clone(&state.schema) };
-        Change { executor, state, schema, mode, first_oid, created_storages: Vec::new() }
+        let schema = DatabaseSchema::clone(&state.schema);
+        Change { executor, state, schema, mode, created_storages: Vec::new() }
     }
 
-    pub(super) fn new_oid(&mut self) -> SqlResult<u32> {
-        let oid = self.schema.next_oid;
-        self.schema.next_oid = oid_after(oid)?;
-        Ok(oid)
+    /// Returns the next OID that no open transaction has taken.
+    pub(super) fn new_oid(&mut self) -> RunResult<u32> {
+        for refusals in 0.. {
+            let oid = self.schema.next_oid;
+            self.schema.next_oid = oid_after(oid)?;
+            if self.executor.try_claim(claim_key(self.schema.database.oid, &Claim::Oid(oid)))? {
+                break;
+            }
+            // Each try can be a message, so the steps grow. A transaction may have taken thousands of OIDs.
+            self.schema.next_oid = self.schema.next_oid.saturating_add(refusals / 8);
+        }
+        Ok(self.schema.next_oid - 1)
     }
 
     pub(super) fn new_storage(&mut self) -> StorageId {

@@ -103,7 +103,7 @@ pub(super) fn define_columns(
     change: &mut Change<'_, '_>,
     oid: u32,
     definitions: &[ColumnDefinition],
-) -> SqlResult<()> {
+) -> RunResult<()> {
     let mut table = Table::clone(&*change.table(oid)?);
     let first = table.columns.len();
     for definition in definitions {
@@ -111,7 +111,7 @@ pub(super) fn define_columns(
         let column_type = match serial_type(name) {
             Some(_) if name.is_array => {
                 let message = "array of serial is not implemented";
-                return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).at(name.position));
+                return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).at(name.position).into());
             }
             Some(sql_type) => (sql_type, sql_type.modifier(&name.modifiers)?),
             None => resolve_type(change.state, name)?,
@@ -121,7 +121,7 @@ pub(super) fn define_columns(
     // An expression may use a later column or its sequence, so expressions are planned after this loop.
     for (position, definition) in (first..).zip(definitions) {
         let default = match (&definition.default, serial_type(&definition.type_name)) {
-            (Some(clause), Some(_)) => return Err(second_default(&table, &definition.name, clause)),
+            (Some(clause), Some(_)) => return Err(second_default(&table, &definition.name, clause).into()),
             (None, Some(_)) => {
                 let options = SequenceOptions::default();
                 ColumnDefault::Sequence(create_owned_sequence(change, &table, position, &options)?)

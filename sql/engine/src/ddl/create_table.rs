@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use sql_syntax::ast::{CreateTable, CreateTableAs, QualifiedName};
-use sql_types::{SqlError, SqlResult, SqlState};
+use sql_types::{SqlError, SqlState};
 
 use super::{
     change::Change,
@@ -53,7 +53,7 @@ fn add_table(
     change: &mut Change<'_, '_>,
     name: &QualifiedName,
     if_not_exists: bool,
-) -> SqlResult<Option<u32>> {
+) -> RunResult<Option<u32>> {
     let namespace = change.creation_namespace(name)?;
     change.check_type_name(namespace, &name.name)?;
     if !change.is_name_free(namespace, &name.name, if_not_exists)? {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use kv::LockMode;
-use sql_types::{SqlError, SqlResult, SqlState};
+use sql_types::{SqlError, SqlState};
 
 use super::change::{Change, storages};
 use crate::{
@@ -55,14 +55,15 @@ pub(super) fn create_namespace(
     change: &mut Change<'_, '_>,
     name: &str,
     if_not_exists: bool,
-) -> SqlResult<()> {
+) -> RunResult<()> {
     if name.starts_with("pg_") {
         return Err(SqlError::new(SqlState::RESERVED_NAME, format!("unacceptable schema name \"{name}\""))
-            .with_detail("The prefix \"pg_\" is reserved for system schemas."));
+            .with_detail("The prefix \"pg_\" is reserved for system schemas.")
+            .into());
     }
     if change.schema.namespace_oid(name).is_some() {
         let error = SqlError::new(SqlState::DUPLICATE_SCHEMA, format!("schema \"{name}\" already exists"));
-        return change.skip_or_fail(if_not_exists, error);
+        return Ok(change.skip_or_fail(if_not_exists, error)?);
     }
     let oid = change.new_oid()?;
     change.schema.namespaces.insert(oid, Arc::new(Namespace { oid, name: name.into(), comment: None }));

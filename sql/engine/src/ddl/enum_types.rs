@@ -26,18 +26,21 @@ pub(super) fn create_enum(
     change: &mut Change<'_, '_>,
     name: &QualifiedName,
     texts: &[String],
-) -> SqlResult<()> {
+) -> RunResult<()> {
     let namespace = change.creation_namespace(name)?;
     check_name(change, namespace, &name.name)?;
-    if change.schema.next_oid % 2 == 1 {
-        change.new_oid()?;
+    // The type needs an even OID, and its array type the next one.
+    let mut oid = change.new_oid()?;
+    while let next = change.new_oid()?
+        && (oid % 2 == 1 || next != oid + 1)
+    {
+        oid = next;
     }
-    let (oid, _array_oid) = (change.new_oid()?, change.new_oid()?);
     let (mut labels, mut seen) = (Vec::new(), BTreeSet::new());
     for (text, number) in texts.iter().zip(0..) {
         check_label(text, labels.len())?;
         if !seen.insert(text) {
-            return Err(SqlError::new(SqlState::UNIQUE_VIOLATION, duplicate_label(text)));
+            return Err(SqlError::new(SqlState::UNIQUE_VIOLATION, duplicate_label(text)).into());
         }
         labels.push(EnumLabel { oid: change.new_oid()?, text: text.clone(), rank: number * RANK_STEP });
     }
@@ -53,13 +56,15 @@ pub(super) fn add_label(
     if_not_exists: bool,
     neighbor: Option<&str>,
     is_before: bool,
-) -> SqlResult<()> {
+) -> RunResult<()> {
     let mut enum_type = require(change, name)?.clone();
     let labels = &mut enum_type.labels;
     let find = |text: &str| labels.iter().position(|label| label.text == text);
     if find(text).is_some() {
-        return change
-            .skip_or_fail(if_not_exists, SqlError::new(SqlState::DUPLICATE_OBJECT, duplicate_label(text)));
+        return Ok(change.skip_or_fail(
+            if_not_exists,
+            SqlError::new(SqlState::DUPLICATE_OBJECT, duplicate_label(text)),
+        )?);
     }
     check_label(text, labels.len())?;
     let place = match neighbor {
@@ -76,7 +81,7 @@ pub(super) fn add_label(
         (Some(last), None) => last.rank + RANK_STEP,
         (None, Some(first)) => first.rank - RANK_STEP,
         (Some(lower), Some(upper)) if upper.rank - lower.rank > 1 => lower.rank.midpoint(upper.rank),
-        _ => return Err(SqlError::unsupported("adding so many enum labels at the same place")),
+        _ => return Err(SqlError::unsupported("adding so many enum labels at the same place").into()),
     };
     labels.insert(place, EnumLabel { oid: change.new_oid()?, text: text.into(), rank });
     change.schema.enums.insert(enum_type.oid, Arc::new(enum_type));

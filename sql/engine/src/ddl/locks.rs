@@ -36,7 +36,7 @@ pub(super) fn mode_of(statement: &SchemaStatement) -> LockMode {
     }
 }
 
-/// Locks the definitions with the OIDs `changed`, those that they use, and their new names and OIDs.
+/// Locks the definitions with the OIDs `changed`, those that they use, and their new names.
 ///
 /// All statements lock in the same order, so two of them alone cannot cause a deadlock.
 pub(super) fn lock_changes(change: &mut Change<'_, '_>, changed: &[u32]) -> RunResult<()> {
@@ -52,18 +52,9 @@ pub(super) fn lock_changes(change: &mut Change<'_, '_>, changed: &[u32]) -> RunR
         claims.extend(new_names.map(|&(namespace, name)| claim_key(database, &Claim::Name(namespace, name))));
     }
     for (oid, is_changed) in is_changed {
-        // A new definition is the only one with its OID.
-        if oid < change.first_oid {
-            change.executor.lock_definition(oid, is_changed.then_some(change.mode))?;
-        }
+        change.executor.lock_definition(oid, is_changed.then_some(change.mode))?;
     }
-    for key in claims {
-        change.executor.claim(key, true)?;
-    }
-    for oid in change.first_oid..change.schema.next_oid {
-        change.executor.claim(claim_key(database, &Claim::Oid(oid)), false)?;
-    }
-    Ok(())
+    claims.into_iter().try_for_each(|key| change.executor.claim(key))
 }
 
 /// Returns the names that a definition takes, each with its namespace.

@@ -21,7 +21,7 @@ pub(super) fn create_sequence(
     name: &QualifiedName,
     if_not_exists: bool,
     options: &SequenceOptions,
-) -> SqlResult<()> {
+) -> RunResult<()> {
     let namespace = change.creation_namespace(name)?;
     if change.is_name_free(namespace, &name.name, if_not_exists)? {
         let sql_type = requested_type(change, options)?.unwrap_or(SqlType::INT8);
@@ -37,10 +37,10 @@ pub(super) fn create_owned_sequence(
     table: &Table,
     position: usize,
     options: &SequenceOptions,
-) -> SqlResult<u32> {
+) -> RunResult<u32> {
     let column = &table.columns[position];
     if options.type_name.is_some() {
-        return Err(SqlError::new(SqlState::SYNTAX_ERROR, "conflicting or redundant options"));
+        return Err(SqlError::new(SqlState::SYNTAX_ERROR, "conflicting or redundant options").into());
     }
     check_identity_type(column.sql_type)?;
     let name = default_name(&change.schema, table, &[&column.name], NamedObject::Sequence);
@@ -55,7 +55,7 @@ fn add_sequence(
     name: String,
     sql_type: SqlType,
     options: &SequenceOptions,
-) -> SqlResult<u32> {
+) -> RunResult<u32> {
     let (lowest, highest) = type_range(sql_type)?;
     let increment = options.increment.unwrap_or(1);
     let min = options.min_value.flatten().unwrap_or(if increment < 0 { lowest } else { 1 });

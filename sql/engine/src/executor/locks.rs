@@ -11,9 +11,6 @@ use crate::{
     plan::{AdvisoryCall, RowLock},
 };
 
-/// Number of OIDs that a statement skips when it first finds that another transaction has taken its own.
-const OID_GAP: u32 = 32;
-
 impl Executor<'_> {
     /// Lets the session take a lock after this run.
     pub(crate) fn lock(&self, key: Vec<u8>, mode: LockMode) {
@@ -47,17 +44,24 @@ impl Executor<'_> {
         self.effects.borrow_mut().failure_locks.insert(self.definition_key(oid), mode);
     }
 
-    /// Makes a claim. If another transaction has it, the statement `waits`, or else runs again with a refusal more.
-    pub(crate) fn claim(&mut self, key: Vec<u8>, waits: bool) -> RunResult<()> {
-        let effects = self.effects.get_mut();
-        let locks = if waits { &mut effects.locks } else { &mut effects.optional_locks };
-        locks.push((key.clone(), LockMode::Update));
+    /// Makes a claim. If another transaction has it, the statement waits.
+    pub(crate) fn claim(&mut self, key: Vec<u8>) -> RunResult<()> {
+        self.lock(key.clone(), LockMode::Update);
         self.write(key, None)
     }
 
-    /// Returns how many OIDs a schema change skips, because open transactions have taken them.
-    pub(crate) fn skipped_oids(&self) -> u32 {
-        OID_GAP * ((1 << self.attempts.refusals.min(16)) - 1)
+    /// Makes a claim, unless an open transaction has it.
+    pub(crate) fn try_claim(&mut self, key: Vec<u8>) -> RunResult<bool> {
+        if self.attempts.skipped.borrow().contains(&key) || !self.try_lock(&key, LockMode::Update)? {
+            return Ok(false);
+        }
+        self.effects.get_mut().optional_locks.push((key.clone(), LockMode::Update));
+        self.write(key, None).map(|()| true)
+    }
+
+    /// Takes a lock at once. Returns `false` if it is not free.
+    fn try_lock(&self, key: &[u8], mode: LockMode) -> RunResult<bool> {
+        Ok(self.transaction.holds(key, mode) || self.wait(Wait::RowLock(key.to_vec(), mode))?)
     }
 
     /// Asks for the locks of the current row. Returns `false` if the row is left out, because others have locked it.
@@ -65,12 +69,8 @@ impl Executor<'_> {
         for RowLock { target, mode, wait } in locks {
             let key = frame.row_key(target);
             // The first run assumes that all rows are free. After a refusal, each row is tried when it is reached.
-            let is_tried = *wait == LockWait::SkipLocked && self.attempts.refusals > 0;
-            if self.attempts.skipped.borrow().contains(key)
-                || (is_tried
-                    && !self.transaction.holds(key, *mode)
-                    && !self.wait(Wait::RowLock(key.to_vec(), *mode))?)
-            {
+            let is_tried = *wait == LockWait::SkipLocked && self.attempts.was_refused;
+            if self.attempts.skipped.borrow().contains(key) || (is_tried && !self.try_lock(key, *mode)?) {
                 return Ok(false);
             }
         }

@@ -55,22 +55,26 @@ impl StatementHost<'_> {
         }
     }
 
-    /// Works like [`StatementHost::wait`], in the middle of a run that reads from `tier`.
+    /// Works like [`StatementHost::wait`], in the middle of a run that reads from `tier`. With `has_place`, the
+    /// statement is already one of those that may wait on their threads.
     pub(super) fn wait_in_run(
         &self,
         transaction: &KvTransaction,
         wait: &Wait,
         tier: ReadTier,
+        has_place: bool,
     ) -> RunResult<bool> {
         let Services { waiting_threads, threads, user, .. } = self.services;
-        if let Some(Ok(_place)) = is_compute_thread().then(|| waiting_threads.try_acquire()) {
+        let new_place = (is_compute_thread() && !has_place)
+            .then(|| at_once(waiting_threads.acquire(user.as_deref())))
+            .flatten();
+        if is_compute_thread() && (has_place || new_place.is_some()) {
             let permit = self.supervisor.wait_for(threads.acquire(user.as_deref()), None);
             return Ok(wait_on_thread(self.wait(transaction, wait), permit)?);
         }
         if matches!(wait, Wait::RowLock(..))
             && transaction.has_local_locks()
-            && let Poll::Ready(outcome) =
-                pin!(self.wait(transaction, wait)).poll(&mut Context::from_waker(Waker::noop()))
+            && let Some(outcome) = at_once(self.wait(transaction, wait))
         {
             return Ok(outcome?);
         }
@@ -79,5 +83,13 @@ impl StatementHost<'_> {
             Wait::Sleep(_) | Wait::RowLock(..) if tier == ReadTier::Memory => Interruption::NeedsThread,
             _ => Interruption::NeedsWait(wait.clone()),
         })
+    }
+}
+
+/// Returns the output of a future that need not wait.
+fn at_once<T>(future: impl Future<Output = T>) -> Option<T> {
+    match pin!(future).poll(&mut Context::from_waker(Waker::noop())) {
+        Poll::Ready(output) => Some(output),
+        Poll::Pending => None,
     }
 }

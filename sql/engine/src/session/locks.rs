@@ -108,7 +108,7 @@ impl SqlSession {
                 self.transaction()?.release_locks(before);
             }
             attempts.skipped.get_mut().extend(refused);
-            attempts.refusals += 1;
+            attempts.was_refused = true;
             return Ok(false);
         }
         if !self.lock(&effects.immediate_locks, false).await?.is_empty() {
@@ -125,7 +125,11 @@ impl SqlSession {
         earlier: &mut EarlierLocks,
     ) -> SqlResult<bool> {
         // A complete run has written or checked the keys of the other locks.
-        let is_unchecked = |mode| has_failed || matches!(mode, LockMode::Presence | LockMode::RowShare);
+        // PostgreSQL locks tables before it takes the snapshot, so the run must have seen what `LOCK TABLE` has protected.
+        let checks_tables = self.may_refresh() && earlier.taken.is_empty();
+        let is_unchecked = |mode: LockMode| {
+            has_failed || mode == LockMode::Presence || (checks_tables && mode.is_of_table())
+        };
         let mut unchecked: Vec<_> =
             effects.locks.iter().filter(|(_, mode)| is_unchecked(*mode)).cloned().collect();
         // Once the rows are locked, their keys cannot change again.
@@ -159,6 +163,7 @@ impl SqlSession {
                     let message = format!("could not obtain lock on relation \"{}\"", name.name);
                     return Err(SqlError::new(SqlState::LOCK_NOT_AVAILABLE, message));
                 }
+                self.announce_table_lock(oid, mode)?;
                 if !self.may_refresh() {
                     break;
                 }
@@ -197,6 +202,16 @@ impl SqlSession {
             return Ok(Some(table.oid));
         }
         Err(undefined_relation(name))
+    }
+
+    /// Lets writers that have begun before this transaction's commit see that they must run again.
+    fn announce_table_lock(&mut self, oid: u32, mode: LockMode) -> SqlResult<()> {
+        if mode.conflicts_with(LockMode::RowExclusive) && !self.state.variables.is_read_only() {
+            let key = definition_key(self.state.schema.database.oid, oid);
+            let transaction = self.transaction()?;
+            transaction.delete([&key[..], &transaction.id().to_be_bytes()].concat()).map_err(sql_error)?;
+        }
+        Ok(())
     }
 
     /// Lets the commit fail if a new leader has forgotten the lock of a table, and another transaction has then passed it.

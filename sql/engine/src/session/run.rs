@@ -9,7 +9,7 @@
 //!
 //! A run that fails because of the rows it has found takes the same steps. Its error counts only if step 3 confirms them.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use core_types::ReadTier;
 use kv::{KvError, KvTransaction, LockMode};
@@ -35,6 +35,9 @@ use crate::{
     system::SessionState,
     variables::Isolation,
 };
+
+/// Time for which a statement waits until it may wait on its thread. Those who may could be waiting for its locks.
+const PLACE_PATIENCE: Duration = Duration::from_millis(100);
 
 /// The work that one run executes.
 enum Job {
@@ -133,7 +136,7 @@ impl SqlSession {
         if types.iter().any(|sql_type| sql_type.enum_oid().is_some()) {
             self.supervisor().run(|| attempts.resolve_labels(types, &self.state)).await?;
         }
-        let (mut tier, mut has_waited) = (ReadTier::Memory, false);
+        let (mut tier, mut has_waited, mut place) = (ReadTier::Memory, false, None);
         let fills_index =
             matches!(attempts.index_build, Some(IndexBuild { stage: BuildStage::Fill { .. }, .. }));
         if let Some(Statement::Schema(change)) = prepared.statement().filter(|_| !fills_index) {
@@ -158,7 +161,7 @@ impl SqlSession {
             if tier == ReadTier::Disk {
                 self.supervisor().leave_worker().await?;
             }
-            let (output, mut effects) = self.run_supervised(&job, attempts, tier)?;
+            let (output, mut effects) = self.run_supervised(&job, attempts, tier, place.is_some())?;
             let has_failed = output.is_err();
             if has_failed && matches!(job, Job::SchemaChange(_)) {
                 effects.locks = Vec::from_iter(std::mem::take(&mut effects.failure_locks));
@@ -171,8 +174,12 @@ impl SqlSession {
                 Err(Interruption::NeedsWait(wait)) => {
                     let is_granted = Box::pin(self.wait(&wait)).await?;
                     attempts.record(wait, is_granted);
-                    // A statement that waits again gets a thread, so that it need not run once for each wait.
-                    tier = if std::mem::replace(&mut has_waited, true) { ReadTier::Disk } else { tier };
+                    // A statement that waits again gets a thread to wait on. Its runs may never ask for the same lock twice.
+                    if std::mem::replace(&mut has_waited, true) && place.is_none() {
+                        let free_place = self.services.waiting_threads.acquire(self.services.user.as_deref());
+                        place = Box::pin(runtime::time::timeout(PLACE_PATIENCE, free_place)).await;
+                        tier = ReadTier::Disk;
+                    }
                     false
                 }
                 Err(Interruption::NeedsThread) => {
@@ -247,11 +254,13 @@ impl SqlSession {
         job: &Job,
         attempts: &Attempts,
         tier: ReadTier,
+        has_place: bool,
     ) -> SqlResult<(RunResult<JobOutput>, Effects)> {
         let (supervisor, tier) = (self.supervisor(), if is_compute_thread() { ReadTier::Disk } else { tier });
         let mut open = self.block().open.take().ok_or_else(lost_error)?;
-        let host =
-            |transaction: &KvTransaction, wait: &Wait| self.host().wait_in_run(transaction, wait, tier);
+        let host = |transaction: &KvTransaction, wait: &Wait| {
+            self.host().wait_in_run(transaction, wait, tier, has_place)
+        };
         let run = || run_once(job, &mut open, &self.state, &self.services, attempts, &host, tier);
         let outcome = supervisor.attempt(tier == ReadTier::Memory, run);
         self.block().open = Some(open);

@@ -123,6 +123,16 @@ async fn a_lock_lasts_as_long_as_its_session() {
 }
 
 #[tokio::test]
+async fn the_end_of_an_idle_heartbeat_does_not_affect_a_later_lock() {
+    let (engine, mut a, mut b) = two_sessions().await;
+    let _background = run_background(&engine);
+    run(&mut b, "SELECT pg_advisory_xact_lock(1)").await;
+    run(&mut a, "BEGIN ISOLATION LEVEL REPEATABLE READ; DELETE FROM t").await;
+    sleep(Duration::from_secs(1)).await;
+    assert_eq!(ask(&mut a, "SELECT pg_advisory_xact_lock(1); COMMIT").await, "COMMIT");
+}
+
+#[tokio::test]
 async fn a_session_whose_node_was_silent_cannot_commit() {
     let (engine, mut a, _) = two_sessions().await;
     run(&mut a, "SELECT pg_advisory_lock(1); BEGIN; DELETE FROM t").await;

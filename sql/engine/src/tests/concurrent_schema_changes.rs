@@ -35,6 +35,23 @@ async fn changes_of_different_objects_do_not_wait_for_each_other() {
 }
 
 #[tokio::test]
+async fn many_open_transactions_use_few_oids() {
+    let (engine, mut sessions) = (TestEngine::new(Settings::default()), Vec::new());
+    for number in 0..40 {
+        let mut session = engine.session().await;
+        let text = format!(
+            "BEGIN; CREATE TYPE e{number} AS ENUM ('x'); CREATE TABLE t{number} (e e{number}[] UNIQUE)"
+        );
+        run(&mut session, &text).await;
+        sessions.push(session);
+    }
+    for session in &mut sessions {
+        run(session, "COMMIT").await;
+    }
+    assert_eq!(ask(&mut sessions[0], "SELECT max(oid)::int < 20000 FROM pg_class").await, "t");
+}
+
+#[tokio::test]
 async fn a_change_waits_for_one_that_it_depends_on_and_then_sees_it() {
     const OBJECTS: &str = "CREATE SCHEMA s; CREATE TYPE e AS ENUM ('x'); CREATE SEQUENCE q";
     for (first, second, expected) in [

@@ -156,6 +156,20 @@ async fn the_snapshot_comes_after_the_lock_of_a_table() {
 }
 
 #[tokio::test]
+async fn a_statement_that_has_waited_for_a_table_sees_the_rows_of_its_holder() {
+    let insert = "INSERT INTO t SELECT max(id) + 1, 0 FROM t RETURNING id";
+    for (mode, text, expected) in [
+        ("SHARE", "DELETE FROM t WHERE n = 50", "DELETE 1"),
+        ("SHARE ROW EXCLUSIVE", insert, "6"),
+        ("EXCLUSIVE", "SELECT id FROM t FOR UPDATE", "1,2,5"),
+    ] {
+        let (_engine, mut a, mut b) = two_sessions().await;
+        run(&mut a, &format!("BEGIN; LOCK t IN {mode} MODE; INSERT INTO t VALUES (5, 50)")).await;
+        assert_eq!(after_waiting(&mut b, text, &mut a, "COMMIT").await, expected, "{mode}");
+    }
+}
+
+#[tokio::test]
 async fn pg_sleep_waits_in_the_middle_of_its_statement() {
     let (_engine, mut session, _) = two_sessions().await;
     let text = "SELECT clock_timestamp() - now() > '50 ms' FROM pg_sleep(0.1)";

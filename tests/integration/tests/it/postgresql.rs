@@ -142,6 +142,26 @@ fn no_transfer_is_lost_while_each_of_three_nodes_is_killed() {
 }
 
 #[test]
+fn sessions_on_all_nodes_share_locks_and_advisory_ones_outlast_the_leader() {
+    need_python!();
+    let mut cluster = Cluster::start("postgresql-contention", &["a", "b", "c"]);
+    let leader = cluster.leader("sql");
+    let addresses = [0, 1, 2].map(|distance| cluster.nodes[(leader + distance) % 3].postgresql().to_string());
+    let addresses = addresses.each_ref().map(String::as_str);
+    let mut program = Program::start(&cluster.nodes[0], "postgresql_contention.py", &addresses);
+    program.expect("kill", 3 * LIMIT);
+    cluster.nodes[leader].kill();
+    program.tell("done");
+    program.expect("restart", 2 * LIMIT);
+    cluster.nodes[leader].restart();
+    let holder = &mut cluster.nodes[(leader + 2) % 3];
+    holder.kill();
+    holder.restart();
+    program.tell("done");
+    assert_eq!(program.finish().last().unwrap(), "done");
+}
+
+#[test]
 fn asyncpg_and_sqlalchemy_work_on_followers() {
     need_python!();
     let cluster = Cluster::start("postgresql-followers", &["a", "b", "c"]);

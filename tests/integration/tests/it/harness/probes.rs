@@ -15,10 +15,12 @@ pub(crate) const SMALL: usize = 100;
 pub(crate) fn client_protocols() -> Vec<String> {
     let list = source("server/src/protocols.rs", "pub static CLIENT_PROTOCOLS", ";");
     // `hdfs::WEB_PROTOCOL` has the name `webhdfs`.
-    let name = |(package, rest): (&str, &str)| {
-        Some(rest.split_once("PROTOCOL")?.0.trim_end_matches('_').to_lowercase() + package)
+    let name = |item: &str| {
+        let (package, rest) = item.split_once("::")?;
+        Some(rest.to_lowercase().split_once("protocol")?.0.trim_end_matches('_').to_owned() + package)
     };
-    list.split('&').filter_map(|item| name(item.split_once("::")?)).collect()
+    let items = list.split_once("&[\n").expect("the list has several lines").1.split('&').skip(1);
+    items.map(|item| name(item).unwrap_or_else(|| panic!("{item} names no protocol"))).collect()
 }
 
 /// Returns the protocols for the tests of the promises: all of them, unless `cargo xtask promises` has selected one.
