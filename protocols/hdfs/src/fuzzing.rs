@@ -35,7 +35,7 @@ fn connections() -> Vec<Vec<u8>> {
     let operation = WriteBlock {
         header,
         targets: vec![],
-        checksum: Checksum { kind: packet::CRC32C, bytes_per_checksum: 512 },
+        checksum: Checksum { kind: packet::CRC32C, bytes_per_checksum: packet::READ_CHECKED_BYTES as u32 },
     };
     let mut write = [&[7, 0, 28, WRITE_BLOCK][..], &operation.encode_length_delimited_to_vec()].concat();
     packet::put(&mut write, (0, 0), [&[1; 500], &[2; 20]]);
