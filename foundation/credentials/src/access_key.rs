@@ -49,7 +49,7 @@ mod tests {
     #[test]
     fn new_keys_are_valid_and_short_secrets_are_not() {
         let verifier = new_access_key([0xab; 29]);
-        let key = AccessKey::parse(&verifier).unwrap();
+        let key = AccessKey::parse(&verifier).expect("a new key is valid");
         assert_eq!((key.id, key.secret.len()), ("HFABABABABABABABABAB", 40));
         for verifier in ["id:short", ":0123456789abcdef", "a/b:0123456789abcdef", "0123456789abcdef"] {
             assert!(AccessKey::parse(verifier).is_none(), "{verifier}");
