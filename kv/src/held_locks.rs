@@ -29,7 +29,7 @@ const LOCK_BYTES: usize = 112;
 pub(crate) struct HeldLocks {
     link: Arc<GroupLink>,
     transaction: TransactionId,
-    /// A statement takes locks while it reads, so taking them must not need the whole transaction.
+    /// Has a mutex, so that a statement can take locks while its scans borrow the transaction.
     state: Mutex<State>,
     is_committed: bool,
 }

@@ -56,7 +56,7 @@ impl LockMode {
     }
 }
 
-/// The modes that the locks of one holder keep others from, as one bit for each code.
+/// Has one bit for each mode that conflicts with a holder's locks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Conflicts(u16);
 

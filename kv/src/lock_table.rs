@@ -90,13 +90,12 @@ impl LockTable {
             if self.holds(key, id, mode) {
                 continue;
             }
-            // A request that does not wait is in no cycle, but others may wait for the lock that its session has.
-            let overtakes =
+            // A request that does not wait ignores the queue if its session holds the key, because the queue may wait for it.
+            let ignores_queue =
                 !request.waits && self.holders_of(key).any(|(it, _)| session_of(it) == session_of(id));
-            let is_blocked = self.holders_against(key, id, mode).next().is_some()
-                || (!overtakes && self.waiters_against(key, id, mode).next().is_some());
+            let is_blocked = self.blockers(key, id, mode, !ignores_queue).next().is_some();
             if is_blocked && request.waits {
-                match self.wait(id, Wait { number, key, mode, overtakes, wakeup: wakeup.cloned() }) {
+                match self.wait(id, Wait { number, key, mode, overtakes: false, wakeup: wakeup.cloned() }) {
                     Some(answer) => return answer,
                     None => continue,
                 }
@@ -154,6 +153,18 @@ impl LockTable {
         let keeps_order =
             mode.is_of_table() && !self.wait_of(id).is_some_and(|wait| wait.overtakes && wait.key == key);
         keeps_order.then(|| self.waiters_before(key, id, mode)).into_iter().flatten()
+    }
+
+    /// Returns the transactions that keep a request from being granted: holders, and with `follows_queue` also earlier requests.
+    fn blockers(
+        &self,
+        key: KeyHash,
+        id: TransactionId,
+        mode: LockMode,
+        follows_queue: bool,
+    ) -> impl Iterator<Item = TransactionId> {
+        self.holders_against(key, id, mode)
+            .chain(self.waiters_against(key, id, mode).take_while(move |_| follows_queue))
     }
 
     fn wait_of(&self, id: TransactionId) -> Option<&Wait> {
@@ -289,12 +300,8 @@ impl LockTable {
     /// Grants the lock on `key` to the waiting transactions that nobody blocks, oldest first.
     fn serve_queue(&mut self, key: KeyHash) {
         while let Some(queue) = self.queues.get(&key)
-            && let Some(&(id, _)) = queue.iter().find(|(id, mode)| {
-                self.holders_against(key, *id, *mode)
-                    .chain(self.waiters_against(key, *id, *mode))
-                    .next()
-                    .is_none()
-            })
+            && let Some(&(id, _)) =
+                queue.iter().find(|(id, mode)| self.blockers(key, *id, *mode, true).next().is_none())
             && let Some(wait) = self.end_wait(id)
         {
             self.grant(id, wait.number, wait.key, wait.mode);
@@ -338,8 +345,7 @@ mod tests {
             }
             for (&key, queue) in &self.queues {
                 for &(id, mode) in queue {
-                    let mut blockers =
-                        self.holders_against(key, id, mode).chain(self.waiters_against(key, id, mode));
+                    let mut blockers = self.blockers(key, id, mode, true);
                     assert!(blockers.next().is_some(), "a transaction waits for nobody");
                     assert_eq!(self.find_cycle(id, true), None, "a deadlock has remained");
                 }

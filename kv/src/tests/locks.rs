@@ -33,9 +33,23 @@ fn table_bytes(cluster: &TestCluster) -> usize {
 #[tokio::test]
 async fn modes_conflict_as_in_postgresql() {
     let cluster = TestCluster::new();
-    for (held, row) in
-        LockMode::ALL.into_iter().zip(["...XX.", "..XXX.", ".XXXX.", "XXXXX.", "XXXXXX", "......"])
-    {
+    let rows: [&str; LockMode::ALL.len()] = [
+        "...XX.........",
+        "..XXX.........",
+        ".XXXX.........",
+        "XXXXX.........",
+        "XXXXXX........",
+        "..............",
+        ".............X",
+        "............XX",
+        "..........XXXX",
+        ".........XXXXX",
+        "........XX.XXX",
+        "........XXXXXX",
+        ".......XXXXXXX",
+        "......XXXXXXXX",
+    ];
+    for (held, row) in LockMode::ALL.into_iter().zip(rows) {
         let _holder = holder(&cluster, 1, "a", held).await;
         for (wanted, mark) in LockMode::ALL.into_iter().zip(row.chars()) {
             assert_eq!(is_free(&cluster, "a", wanted).await, mark == '.', "{held:?}, {wanted:?}");

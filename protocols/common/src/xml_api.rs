@@ -24,7 +24,7 @@ pub trait XmlApi: HttpService {
 pub enum XmlAssignment {
     /// [`HttpService::call`] of the [`XmlApi`] serves the request.
     XmlApi,
-    /// The request is a download or a deletion, or begins a resumable upload. The user is known if it has a signature.
+    /// The code of the JSON API serves a download, a deletion, or the start of a resumable upload. Has the user who has signed it.
     JsonApi(Option<Principal>),
     /// The signature is not valid. The client gets this response.
     Refused(HttpResponse),

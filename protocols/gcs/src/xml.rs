@@ -14,7 +14,7 @@ use crate::{
 };
 
 const PREFIX: &str = "x-goog-";
-/// The headers of Google that are obeyed, or that ask for nothing that could be left undone. So are those of metadata.
+/// Lists the accepted headers of Google, without their prefix. All that begin with `meta-` are accepted too.
 const KNOWN: &str = "algorithm api-client api-version content-length-range content-sha256 credential custom-time date expires \
     gcs-idempotency-token hash if-generation-match if-metageneration-match project-id request-reason resumable signature \
     signedheaders storage-class user-project";

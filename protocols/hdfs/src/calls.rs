@@ -22,7 +22,7 @@ use crate::{
 
 pub(crate) const VERSION: u8 = 9;
 pub(crate) const CLIENT_PROTOCOL: &str = "org.apache.hadoop.hdfs.protocol.ClientProtocol";
-/// The calls of a client to a DataNode. Only `getReplicaVisibleLength` is supported.
+/// Names Hadoop's RPC protocol from a client to a DataNode. Only `getReplicaVisibleLength` is supported.
 const DATANODE_PROTOCOL: &str = "org.apache.hadoop.hdfs.protocol.ClientDatanodeProtocol";
 
 /// Id of a call that only keeps the connection open.

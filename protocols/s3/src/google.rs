@@ -21,7 +21,7 @@ const CONTENT_HASH: &str = "x-amz-content-sha256";
 /// The headers that mean the same at Amazon, without their prefix. All that begin with `meta-` do so too.
 const EQUAL: &str = "acl content-sha256 copy-source copy-source-if-match copy-source-if-modified-since \
     copy-source-if-none-match copy-source-if-unmodified-since copy-source-range metadata-directive";
-/// The headers and fields that ask for nothing that Holdfast could leave undone.
+/// Lists the headers and form fields that need no action, without their prefix.
 const IGNORED: &str = "algorithm api-client api-version credential date expires gcs-idempotency-token project-id \
     request-reason signature signedheaders user-project";
 

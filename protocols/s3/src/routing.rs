@@ -26,7 +26,7 @@ const BUCKET_SETTINGS: [&str; 18] = [
     "versioning",
     "website",
 ];
-/// The further settings that the clients of Google can read.
+/// Lists the settings of a bucket that only Google's XML API has.
 pub(crate) const GOOGLE_SETTINGS: &str =
     "billing defaultObjectAcl encryptionConfig storageClass websiteConfig";
 

@@ -29,7 +29,7 @@ struct Dialect {
     algorithms: &'static [&'static str],
     /// First word of the header `Authorization` in version 2.
     scheme_v2: &'static str,
-    /// Parameter with the id of the key in version 2.
+    /// Names the parameter that has the id of the access key, in a URL with a signature of version 2.
     key_v2: &'static str,
 }
 

@@ -11,7 +11,7 @@ use std::{mem, sync::Arc, time::Duration};
 use core_types::{MemoryPool, MemoryReservation, MemoryShares, NodeId};
 use kv::{KvClient, KvError, KvTransaction, LockMode, TransactionId, session_of};
 use runtime::{Clock, Entropy, sync::Mutex, task, time::sleep};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use sql_types::{SqlError, SqlResult, SqlState};
 use tokio::sync::{Notify, Semaphore};
 
@@ -48,14 +48,14 @@ fn queue_mode(is_shared: bool) -> LockMode {
 /// The advisory locks of all sessions of a node.
 pub(crate) struct AdvisoryLocks {
     heartbeat: Heartbeat,
-    /// Has one byte for each lock.
+    /// Limits the number of locks of each user. A lock reserves one byte.
     quota: MemoryShares,
     /// The locks that were dropped before their release was confirmed.
     abandoned: Mutex<Vec<Entry>>,
     has_abandoned: Notify,
 }
 
-/// A lock that may be stored.
+/// Identifies a holder that may be in the stored list of a lock, and so must be removed from it.
 struct Entry {
     key: Vec<u8>,
     holder: TransactionId,
@@ -206,14 +206,23 @@ impl AdvisoryLocks {
     }
 }
 
-/// Locks the key of a lock for a short change, and returns its holders.
+/// Returns the holders of an advisory lock, and keeps other transactions from changing their list.
 async fn lock_holders(mut transaction: KvTransaction, key: &[u8]) -> SqlResult<(KvTransaction, Vec<Holder>)> {
     transaction.lock(&[(key.to_vec(), LockMode::Update)], true).await.map_err(sql_error)?;
     transaction.barrier().await.map_err(sql_error)?;
     transaction.refresh().await.map_err(sql_error)?;
+    let (transaction, holders) = read_value(transaction, key).await?;
+    Ok((transaction, holders.unwrap_or_default()))
+}
+
+/// Reads and decodes the value of a key, from the disk if necessary. Returns the transaction with it.
+async fn read_value<T: DeserializeOwned + Send + 'static>(
+    transaction: KvTransaction,
+    key: &[u8],
+) -> SqlResult<(KvTransaction, Option<T>)> {
     let key = key.to_vec();
-    let (transaction, holders) = read_with(transaction, move |it, tier| read(it, &key, tier)).await?;
-    Ok((transaction, holders?.unwrap_or_default()))
+    let (transaction, value) = read_with(transaction, move |it, tier| read(it, &key, tier)).await?;
+    Ok((transaction, value?))
 }
 
 fn store_holders(transaction: &mut KvTransaction, key: &[u8], holders: &[Holder]) -> SqlResult<()> {

@@ -95,12 +95,12 @@ fn decompressed(reader: Box<dyn ContentReader>, memory: MemoryReservation) -> Re
 
 fn describe(request: &Request, version: &ObjectVersion) -> HttpResponse {
     let attributes = &version.description.attributes;
-    let hashes = ["crc32c", "md5"].into_iter().zip(Hashes::of_object(&version.description).texts());
+    let stored = Hashes::of_object(&version.description);
+    let hashes = ["crc32c", "md5"].into_iter().zip(stored.texts());
     let hashes: Vec<String> = hashes.filter_map(|(name, text)| Some(format!("{name}={}", text?))).collect();
     // If this header says `identity`, the client for Node.js rejects a download that has no CRC-32C.
-    let has_crc = Hashes::of_object(&version.description).crc.is_some();
     let stored_encoding =
-        attributes.get(CONTENT_ENCODING).map(String::as_str).or(has_crc.then_some("identity"));
+        attributes.get(CONTENT_ENCODING).map(String::as_str).or(stored.crc.map(|_| "identity"));
     let is_xml_api = request.parameter("alt").is_none();
     let etag = if is_xml_api { format!("\"{}\"", version.description.etag) } else { resource::etag(version) };
     let mut response = HttpResponse::new(ResponseBody::empty())

@@ -154,7 +154,9 @@ pub(crate) async fn check_access(call: &Call<'_>, request: PathAndNumber) -> Out
     Ok(())
 }
 
-/// Returns the length of the last block of an open file. [`block_locations`] has told it exactly, but Go's client asks again.
+/// Returns the length of a block as the request states it, because [`block_locations`] gives exact lengths.
+///
+/// Go's client asks for the last block of an open file.
 pub(super) async fn visible_length(_: &Call<'_>, request: GetVisibleLength) -> Outcome<Number> {
     Ok(Number { value: request.block.size })
 }

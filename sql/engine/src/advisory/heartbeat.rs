@@ -13,11 +13,11 @@ use runtime::{Clock, Entropy, time::sleep};
 use serde::{Deserialize, Serialize};
 use sql_types::SqlResult;
 
-use super::{Holder, store_holders};
+use super::{Holder, read_value, store_holders};
 use crate::{
     interruption::{Interruption, RunResult, read_with, sql_error},
     keys::{ADVISORY_LOCKS, HEARTBEATS, prefix_range},
-    schema_store::{decode, encode, read},
+    schema_store::{decode, encode},
 };
 
 /// Time between two beats. The tests of this crate use a shorter one.
@@ -45,12 +45,6 @@ fn node_prefix(node: NodeId) -> Vec<u8> {
     [&HEARTBEATS[..], &node.0.to_be_bytes()].concat()
 }
 
-async fn read_beat(transaction: KvTransaction, key: &[u8]) -> SqlResult<(KvTransaction, Option<Beat>)> {
-    let key = key.to_vec();
-    let (transaction, beat) = read_with(transaction, move |it, tier| read(it, &key, tier)).await?;
-    Ok((transaction, beat?))
-}
-
 /// Returns the key that is deleted when an epoch ends. It never has a value.
 pub(super) fn epoch_key(heartbeat: &[u8], epoch: u64) -> Vec<u8> {
     [heartbeat, &epoch.to_be_bytes()].concat()
@@ -58,7 +52,7 @@ pub(super) fn epoch_key(heartbeat: &[u8], epoch: u64) -> Vec<u8> {
 
 /// Returns the epoch of a heartbeat in the local replica.
 pub(super) async fn epoch(client: &KvClient, key: &[u8]) -> SqlResult<Option<u64>> {
-    Ok(read_beat(client.begin_local(), key).await?.1.map(|beat| beat.epoch))
+    Ok(read_value::<Beat>(client.begin_local(), key).await?.1.map(|beat| beat.epoch))
 }
 
 impl Heartbeat {
@@ -89,7 +83,7 @@ impl Heartbeat {
         transaction: KvTransaction,
         key: &[u8],
     ) -> SqlResult<(KvTransaction, u64)> {
-        let (mut transaction, beat) = read_beat(transaction, key).await?;
+        let (mut transaction, beat) = read_value::<Beat>(transaction, key).await?;
         let epoch = beat.map_or_else(|| self.entropy.u64(), |beat| beat.epoch);
         if beat.is_some_and(|beat| self.now_ms() < beat.time_ms + INTERVAL.as_millis() as u64) {
             transaction.check_not_deleted(key);
@@ -99,7 +93,7 @@ impl Heartbeat {
         Ok((transaction, epoch))
     }
 
-    /// Beats while `has_locks`, and watches the other heartbeats. It never returns.
+    /// Writes the heartbeat while `has_locks` returns `true`, and watches those of all processes. It never returns.
     pub(super) async fn run(&self, client: &KvClient, node: NodeId, has_locks: impl Fn() -> bool) {
         let mut silent = BTreeMap::new();
         loop {
@@ -113,7 +107,8 @@ impl Heartbeat {
 
     async fn beat(&self, client: &KvClient, node: NodeId) -> SqlResult<()> {
         let key = self.key(node);
-        let (mut transaction, beat) = read_beat(client.begin().await.map_err(sql_error)?, &key).await?;
+        let (mut transaction, beat) =
+            read_value::<Beat>(client.begin().await.map_err(sql_error)?, &key).await?;
         beat.map_or(Ok(()), |beat| self.write(&mut transaction, &key, beat.epoch))?;
         transaction.commit().await.map_err(sql_error)
     }

@@ -65,7 +65,7 @@ impl<'a, 'e> Change<'a, 'e> {
             if self.executor.try_claim(claim_key(self.schema.database.oid, &Claim::Oid(oid)))? {
                 break;
             }
-            // Each try can be a message, so the steps grow. A transaction may have taken thousands of OIDs.
+            // The steps grow, because each try may ask the leader, and a transaction may have thousands of OIDs.
             self.schema.next_oid = self.schema.next_oid.saturating_add(refusals / 8);
         }
         Ok(self.schema.next_oid - 1)

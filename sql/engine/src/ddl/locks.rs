@@ -70,7 +70,7 @@ fn names_of(schema: &DatabaseSchema, oid: u32) -> BTreeSet<(u32, &str)> {
     names
 }
 
-/// Returns the OIDs of the definitions that one of the new schema uses. Both tables of a foreign key count as changed.
+/// Returns the OIDs of the definitions that the changed definition `oid` uses. Both tables of a foreign key count as changed.
 fn used_by(change: &Change<'_, '_>, oid: u32) -> SqlResult<Vec<u32>> {
     let schema = &change.schema;
     let mut used = Vec::from_iter(schema.enums.get(&oid).map(|enum_type| enum_type.namespace));

@@ -129,7 +129,7 @@ pub(crate) enum SpecialFunction {
     Advisory(AdvisoryCall),
 }
 
-/// A function of advisory locks.
+/// Says what a function such as `pg_advisory_lock` does.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum AdvisoryCall {
     /// Takes a lock until the end of the transaction, or else until the session unlocks it.

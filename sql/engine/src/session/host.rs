@@ -1,4 +1,4 @@
-//! Does the waits that a run needs in its middle: for a lock that decides what it returns, or for `pg_sleep`.
+//! Lets a running statement wait: for a lock that decides what it returns, or for `pg_sleep`.
 //!
 //! A run waits on its statement thread. If it has none, or too many wait already, it ends. The session then waits without a
 //! thread, and runs the statement again with the outcome.
@@ -35,7 +35,7 @@ pub(super) struct StatementHost<'a> {
 }
 
 impl StatementHost<'_> {
-    /// Does a wait. Returns `false` if a lock is refused.
+    /// Takes the lock or sleeps, as `wait` says. Returns `false` if a lock is refused.
     pub(super) async fn wait(&self, transaction: &KvTransaction, wait: &Wait) -> SqlResult<bool> {
         match wait {
             Wait::Sleep(time) => {

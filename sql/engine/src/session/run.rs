@@ -216,7 +216,7 @@ impl SqlSession {
         }
     }
 
-    /// Does a wait between two runs.
+    /// Waits without a thread, between two runs of a statement.
     async fn wait(&mut self, wait: &Wait) -> SqlResult<bool> {
         let open = self.block.as_ref().and_then(|block| block.open.as_ref()).ok_or_else(lost_error)?;
         self.host().wait(&open.transaction, wait).await
