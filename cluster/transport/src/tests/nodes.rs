@@ -59,7 +59,9 @@ fn a_restarted_node_is_reconnected_with_its_new_incarnation() {
         let mut nodes = cluster.nodes(2).await;
         let (second, first) = (nodes.pop().unwrap(), nodes.pop().unwrap());
         let address = second.address;
+        // Each node opens its own connection for rows, and only an established one is reported as lost.
         first.send(2, MessageClass::Rows, "a row").await;
+        second.send(1, MessageClass::Rows, "a row").await;
         second.stop().await;
         until(|| !first.owner.is_connected(2) && *first.owner.lost_rows.lock().unwrap() == [2, 2]).await;
         let send = || first.transport.send(NodeId(2), MessageClass::Control, Bytes::new());
