@@ -41,8 +41,8 @@ pub use catalog::{
     SchemaEvent, Table, TableAlteration, UserType, VersionRange,
 };
 pub use completion::{Completion, CompletionFuture, CompletionQueue, completion, on_completion};
-pub use core_types::ReadTier;
 pub use core_types::{Page, PagePosition, PartitionRows, Row, Selection, Slice, TableSize};
+pub use core_types::{ReadTier, ScanDirection};
 pub use files::{
     AttributeChange, CallId, DirectoryPage, FileAppender, FileAttributes, FileCaller, FileChange, FileClient,
     FileFault, FileLease, FilePath, FileStatus, FileSummary, NewFile, RenameMode,

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use core_types::{Encoder, Error, GroupId, NodeId, ReadTier};
+use core_types::{Encoder, Error, GroupId, NodeId, ReadTier, ScanDirection};
 
 use crate::{Completion, Permit};
 
@@ -107,7 +107,18 @@ pub trait StateStore: Send + Sync {
     /// Returns the keys with `from <= key < to` and their values, in ascending order. If `to` is `None`, the range has
     /// no end. The iterator sees the state at the time of the call; later writes do not affect it. After an error, the
     /// iterator ends.
-    fn scan(&self, from: &[u8], to: Option<&[u8]>, tier: ReadTier) -> Result<StateIterator, ReadError>;
+    fn scan(&self, from: &[u8], to: Option<&[u8]>, tier: ReadTier) -> Result<StateIterator, ReadError> {
+        self.scan_in(ScanDirection::Forward, from, to, tier)
+    }
+
+    /// Works like [`StateStore::scan`], in either direction.
+    fn scan_in(
+        &self,
+        direction: ScanDirection,
+        from: &[u8],
+        to: Option<&[u8]>,
+        tier: ReadTier,
+    ) -> Result<StateIterator, ReadError>;
 
     /// Returns a snapshot: a store that shows the state as it is now, whatever is written later. Reads of the snapshot
     /// fail once this replica has received a newer state from another replica.
@@ -129,7 +140,13 @@ impl StateStore for EmptyStateStore {
         Ok(None)
     }
 
-    fn scan(&self, _: &[u8], _: Option<&[u8]>, _: ReadTier) -> Result<StateIterator, ReadError> {
+    fn scan_in(
+        &self,
+        _: ScanDirection,
+        _: &[u8],
+        _: Option<&[u8]>,
+        _: ReadTier,
+    ) -> Result<StateIterator, ReadError> {
         Ok(Box::new(std::iter::empty()))
     }
 

@@ -7,6 +7,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use core_types::ScanDirection;
 use replicated_state::Merge;
 
 use crate::{
@@ -56,11 +57,12 @@ impl WriteMap {
 
     fn range<'a>(
         &'a self,
+        direction: ScanDirection,
         from: &[u8],
         to: &[u8],
     ) -> impl Iterator<Item = Result<(Bytes, Option<Bytes>), KvError>> + use<'a> {
         let range = self.values.range::<[u8], _>((Bound::Included(from), Bound::Excluded(to.max(from))));
-        range.map(|(key, value)| {
+        direction.arrange(range).map(|(key, value)| {
             Ok((Bytes::copy_from_slice(key), value.as_deref().map(Bytes::copy_from_slice)))
         })
     }
@@ -104,13 +106,18 @@ impl Changes {
         self.writes.values.get(key).map(Option::as_deref)
     }
 
-    /// Returns the changes with `from <= key < to`, in ascending order.
+    /// Returns the changes with `from <= key < to`.
     pub(crate) fn range<'a>(
         &'a self,
+        direction: ScanDirection,
         from: &[u8],
         to: &[u8],
     ) -> impl Iterator<Item = Result<(Bytes, Option<Bytes>), KvError>> + use<'a> {
-        Merge::new(self.new_keys.range(from, to), self.writes.range(from, to))
+        Merge::in_direction(
+            direction,
+            self.new_keys.range(direction, from, to),
+            self.writes.range(direction, from, to),
+        )
     }
 
     pub(crate) fn set(&mut self, key: &[u8], value: Value) -> Result<(), KvError> {

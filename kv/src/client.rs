@@ -47,7 +47,7 @@ impl KvStore {
         let replica = &self.node.replica;
         let snapshot =
             crate::snapshot::Snapshot { replica, timestamp: replica.newest(), tier: api::ReadTier::Disk };
-        Ok(snapshot.scan(from, to)?.next().transpose()?.is_some())
+        Ok(snapshot.scan(api::ScanDirection::Forward, from, to)?.next().transpose()?.is_some())
     }
 
     /// Returns a client of the group that runs the state machine. This costs one allocation.

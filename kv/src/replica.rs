@@ -14,7 +14,7 @@ use std::{
 
 use api::{EmptyStateStore, ReadError, ReadTier, StateChanges, StateIterator, StateStore};
 use bytes::Bytes;
-use core_types::{Error, is_injected};
+use core_types::{Error, ScanDirection, is_injected};
 use runtime::sync::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 use tokio::sync::Notify;
 
@@ -132,13 +132,24 @@ impl Replica {
 
     /// Returns the records with `from <= key < to`. After an error, the caller must not read on.
     pub(crate) fn scan(&self, from: &[u8], to: &[u8], tier: ReadTier) -> Result<StateIterator, ReadError> {
+        self.scan_in(ScanDirection::Forward, from, to, tier)
+    }
+
+    /// Works like [`Replica::scan`], in either direction.
+    pub(crate) fn scan_in(
+        &self,
+        direction: ScanDirection,
+        from: &[u8],
+        to: &[u8],
+        tier: ReadTier,
+    ) -> Result<StateIterator, ReadError> {
         if from >= to {
             return Ok(Box::new(std::iter::empty()));
         }
         let state = self.read();
-        let (unwritten, store) = (state.unwritten.range(from, to), state.store.clone());
+        let (unwritten, store) = (state.unwritten.range(direction, from, to), state.store.clone());
         drop(state);
-        let stored = store.scan(from, Some(to), tier)?;
+        let stored = store.scan_in(direction, from, Some(to), tier)?;
         Ok(match unwritten {
             Some(unwritten) => unwritten.over(stored),
             None => stored,

@@ -2,6 +2,7 @@
 
 use api::{ReadTier, StateIterator};
 use bytes::{Buf, Bytes};
+use core_types::ScanDirection;
 
 use crate::{
     error::KvError,
@@ -33,9 +34,14 @@ impl<'a> Snapshot<'a> {
 
     /// Returns the keys with `from <= key < to` and their values. After an error, the caller must not read
     /// on.
-    pub(crate) fn scan(self, from: &[u8], to: &[u8]) -> Result<SnapshotScan<'a>, KvError> {
+    pub(crate) fn scan(
+        self,
+        direction: ScanDirection,
+        from: &[u8],
+        to: &[u8],
+    ) -> Result<SnapshotScan<'a>, KvError> {
         let (from, to) = (current_key(shortened(from)), current_key(shortened(to)));
-        let current = self.replica.scan(&from, &to, self.tier)?;
+        let current = self.replica.scan_in(direction, &from, &to, self.tier)?;
         self.replica.confirm(self.timestamp)?;
         Ok(SnapshotScan { snapshot: self, current, skipped: 0 })
     }

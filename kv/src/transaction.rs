@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use api::ReadTier;
 use bytes::Bytes;
+use core_types::ScanDirection;
 use replicated_state::Merge;
 
 use crate::{
@@ -96,10 +97,22 @@ impl KvTransaction {
         to: &[u8],
         tier: ReadTier,
     ) -> Result<impl Iterator<Item = Result<(Bytes, Bytes), KvError>> + use<'a>, KvError> {
-        let stored = self.snapshot(tier).scan(from, to)?;
+        self.scan_in(ScanDirection::Forward, from, to, tier)
+    }
+
+    /// Works like [`KvTransaction::scan`], in either direction.
+    pub fn scan_in<'a>(
+        &'a self,
+        direction: ScanDirection,
+        from: &[u8],
+        to: &[u8],
+        tier: ReadTier,
+    ) -> Result<impl Iterator<Item = Result<(Bytes, Bytes), KvError>> + use<'a>, KvError> {
+        let stored = self.snapshot(tier).scan(direction, from, to)?;
         let stored = stored.map(|found| found.map(|(key, value)| (key, Some(value))));
-        let mut merged = Merge::new(self.footprint.changes.range(from, to), stored)
-            .filter_map(|found| found.map(|(key, value)| Some((key, value?))).transpose());
+        let mut merged =
+            Merge::in_direction(direction, self.footprint.changes.range(direction, from, to), stored)
+                .filter_map(|found| found.map(|(key, value)| Some((key, value?))).transpose());
         let mut has_failed = false;
         Ok(std::iter::from_fn(move || {
             let next = if has_failed { None } else { merged.next() }?;

@@ -8,6 +8,7 @@ use std::{collections::BTreeMap, mem, ops::Bound, sync::Arc};
 
 use api::{StateChanges, StateIterator};
 use bytes::Bytes;
+use core_types::ScanDirection;
 use replicated_state::Merge;
 
 /// Records by key. `None` stands for a removed record.
@@ -31,15 +32,17 @@ impl Unwritten {
     }
 
     /// Returns the changes with `from <= key < to`, if there are any. `from` must be less than `to`.
-    pub(crate) fn range(&self, from: &[u8], to: &[u8]) -> Option<UnwrittenRange> {
+    pub(crate) fn range(&self, direction: ScanDirection, from: &[u8], to: &[u8]) -> Option<UnwrittenRange> {
         let bounds = (Bound::Included(from), Bound::Excluded(to));
         let running: Vec<_> = self.running.range::<[u8], _>(bounds).map(cloned).collect();
-        let next = self.finished.range::<[u8], _>(bounds).next().map(cloned);
+        let next = direction.next_of(&mut self.finished.range::<[u8], _>(bounds)).map(cloned);
         (next.is_some() || !running.is_empty()).then(|| UnwrittenRange {
             running,
             finished: self.finished.clone(),
             next,
+            from: from.to_vec(),
             to: to.to_vec(),
+            direction,
         })
     }
 
@@ -79,23 +82,31 @@ fn cloned((key, value): (&Bytes, &Option<Bytes>)) -> (Bytes, Option<Bytes>) {
 pub(crate) struct UnwrittenRange {
     running: Vec<(Bytes, Option<Bytes>)>,
     finished: Arc<Batch>,
-    /// The first change of `finished` in the range.
+    /// The first change of `finished` that the scan reaches.
     next: Option<(Bytes, Option<Bytes>)>,
+    from: Vec<u8>,
     to: Vec<u8>,
+    direction: ScanDirection,
 }
 
 impl UnwrittenRange {
     /// Returns the records of `stored` with these changes.
     pub(crate) fn over(self, stored: StateIterator) -> StateIterator {
-        let UnwrittenRange { running, finished, next, to } = self;
+        let UnwrittenRange { running, finished, next, from, to, direction } = self;
         let finished = std::iter::successors(next, move |(last, _)| {
-            finished
-                .range::<[u8], _>((Bound::Excluded(&last[..]), Bound::Excluded(&to[..])))
-                .next()
-                .map(cloned)
+            let rest = match direction {
+                ScanDirection::Forward => (Bound::Excluded(&last[..]), Bound::Excluded(&to[..])),
+                ScanDirection::Backward => (Bound::Included(&from[..]), Bound::Excluded(&last[..])),
+            };
+            direction.next_of(&mut finished.range::<[u8], _>(rest)).map(cloned)
         });
-        let changes = Merge::new(running.into_iter().map(Ok), finished.map(Ok));
-        let merged = Merge::new(changes, stored.map(|record| record.map(|(key, value)| (key, Some(value)))));
+        let changes =
+            Merge::in_direction(direction, direction.arrange(running.into_iter()).map(Ok), finished.map(Ok));
+        let merged = Merge::in_direction(
+            direction,
+            changes,
+            stored.map(|record| record.map(|(key, value)| (key, Some(value)))),
+        );
         Box::new(merged.filter_map(|record| record.map(|(key, value)| Some((key, value?))).transpose()))
     }
 }

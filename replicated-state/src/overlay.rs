@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, iter::Peekable, mem, ops::Bound, sync::Arc};
 
 use api::{ReadError, ReadTier, StateChanges, StateIterator, StateStore};
 use bytes::Bytes;
+use core_types::ScanDirection;
 
 /// Maximum size of the records that [`Overlay::load`] keeps, in bytes.
 const MAX_LOADED_BYTES: usize = 1 << 20;
@@ -120,16 +121,22 @@ fn loaded_size(key: &[u8], value: &Option<Bytes>) -> usize {
     LOADED_RECORD_BYTES + key.len() + value.as_ref().map_or(0, Bytes::len)
 }
 
-/// Merges two ascending iterators. If both have an item with the same key, only that of the first one is returned.
+/// Merges two sorted iterators. If both have an item with the same key, only that of the first one is returned.
 pub struct Merge<A: Iterator, B: Iterator> {
     first: Peekable<A>,
     second: Peekable<B>,
+    direction: ScanDirection,
 }
 
 impl<A: Iterator, B: Iterator> Merge<A, B> {
-    /// Creates an iterator that merges two sorted iterators.
+    /// Creates an iterator that merges two ascending iterators.
     pub fn new(first: A, second: B) -> Merge<A, B> {
-        Merge { first: first.peekable(), second: second.peekable() }
+        Merge::in_direction(ScanDirection::Forward, first, second)
+    }
+
+    /// Creates an iterator that merges two iterators that are both sorted in `direction`.
+    pub fn in_direction(direction: ScanDirection, first: A, second: B) -> Merge<A, B> {
+        Merge { first: first.peekable(), second: second.peekable(), direction }
     }
 }
 
@@ -143,7 +150,11 @@ where
 
     fn next(&mut self) -> Option<Self::Item> {
         match (self.first.peek(), self.second.peek()) {
-            (Some(Ok((first, _))), Some(Ok((second, _)))) if first > second => self.second.next(),
+            (Some(Ok((first, _))), Some(Ok((second, _))))
+                if self.direction.compare(first, second).is_gt() =>
+            {
+                self.second.next()
+            }
             (Some(Ok((first, _))), Some(Ok((second, _)))) => {
                 if first == second {
                     self.second.next();

@@ -17,7 +17,7 @@ use std::sync::{
 
 use api::{BlockingTask, ReadError, ReadTier, StateChanges, StateIterator, StateStore};
 use bytes::Bytes;
-use core_types::{Decoder, Error, GroupId, Lsn, is_injected};
+use core_types::{Decoder, Error, GroupId, Lsn, ScanDirection, is_injected};
 use lsm::{
     TableStore,
     tree::{
@@ -203,12 +203,19 @@ impl StateStore for LsmStateStore {
         decode_overwrite(&value).map_err(|error| ReadError::Failed(error.into()))
     }
 
-    fn scan(&self, from: &[u8], to: Option<&[u8]>, tier: ReadTier) -> Result<StateIterator, ReadError> {
+    fn scan_in(
+        &self,
+        direction: ScanDirection,
+        from: &[u8],
+        to: Option<&[u8]>,
+        tier: ReadTier,
+    ) -> Result<StateIterator, ReadError> {
         let to = Some(to.map_or(Bytes::from_static(BEHIND_STATE), StateChanges::prefixed));
         let (from, tier) = (StateChanges::prefixed(from), lsm_read_tier(tier));
+        let is_backward = direction == ScanDirection::Backward;
         let scan = match &self.snapshot {
-            Some(snapshot) => snapshot.scan_with_tier(self.tree, from, to, false, tier),
-            None => self.lsm.scan_with_tier(self.tree, from, to, false, tier),
+            Some(snapshot) => snapshot.scan_with_tier(self.tree, from, to, is_backward, tier),
+            None => self.lsm.scan_with_tier(self.tree, from, to, is_backward, tier),
         };
         let scan = scan.map_err(|error| read_error(&self.damaged, error))?;
         // From here on, the scan stays valid even if the tree is dropped.

@@ -19,6 +19,7 @@ mod mutation;
 mod page_codec;
 mod read_tier;
 mod rows;
+mod scan_direction;
 mod token;
 
 pub use cell::{Cell, CellView, Element, MIN_TIMESTAMP};
@@ -32,4 +33,5 @@ pub use memory_shares::MemoryShares;
 pub use mutation::{MAX_CLUSTERING_KEY_BYTES, MAX_PARTITION_KEY_BYTES, Mutation, PartitionChange, RangeEnd};
 pub use read_tier::ReadTier;
 pub use rows::{Page, PagePosition, PartitionRows, Row, Selection, Slice, TableSize};
+pub use scan_direction::ScanDirection;
 pub use token::{MAX_TOKEN, MIN_TOKEN, Token, token_of};

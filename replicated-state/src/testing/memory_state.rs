@@ -7,7 +7,7 @@ use std::{
 
 use api::{BlockingTask, ReadError, ReadTier, StateChanges, StateIterator, StateStore};
 use bytes::Bytes;
-use core_types::Error;
+use core_types::{Error, ScanDirection};
 use runtime::{
     Entropy,
     sync::{Mutex, MutexGuard},
@@ -157,13 +157,20 @@ impl StateStore for MemoryState {
         Ok(inner.records.get(key).cloned())
     }
 
-    fn scan(&self, from: &[u8], to: Option<&[u8]>, tier: ReadTier) -> Result<StateIterator, ReadError> {
+    fn scan_in(
+        &self,
+        direction: ScanDirection,
+        from: &[u8],
+        to: Option<&[u8]>,
+        tier: ReadTier,
+    ) -> Result<StateIterator, ReadError> {
         let mut inner = self.lock();
         inner.reads.1 += 1;
         inner.check(from, tier)?;
         let within =
             inner.records.iter().filter(|(key, _)| ***key >= *from && to.is_none_or(|to| &***key < to));
-        let mut found: Vec<_> = within.map(|(key, value)| Ok((key.clone(), value.clone()))).collect();
+        let mut found: Vec<_> =
+            direction.arrange(within).map(|(key, value)| Ok((key.clone(), value.clone()))).collect();
         if matches!(inner.cache, Cache::Random(..))
             && let Err(error) = inner.check(from, tier)
         {
@@ -195,7 +202,13 @@ impl StateStore for UnreadableState {
         Err(ReadError::Failed(Error::corrupt("a bad block")))
     }
 
-    fn scan(&self, _: &[u8], _: Option<&[u8]>, _: ReadTier) -> Result<StateIterator, ReadError> {
+    fn scan_in(
+        &self,
+        _: ScanDirection,
+        _: &[u8],
+        _: Option<&[u8]>,
+        _: ReadTier,
+    ) -> Result<StateIterator, ReadError> {
         Err(ReadError::Failed(Error::corrupt("a bad block")))
     }
 

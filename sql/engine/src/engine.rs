@@ -10,7 +10,7 @@ use runtime::{Clock, Entropy, compute::ComputeQueue, sync::Mutex};
 
 use crate::{
     advisory::AdvisoryLocks, privileges::resource, schema::DatabaseSchema, schema_store::MAX_SCHEMA_BYTES,
-    sequences::Sequences,
+    sequences::Sequences, statistics::Statistics,
 };
 
 /// Number of statements that may run on threads of their own at the same time. Further ones wait.
@@ -48,6 +48,7 @@ pub struct SqlEngine {
     pub(crate) entropy: Entropy,
     pub(crate) memory: MemoryShares,
     pub(crate) sequences: Arc<Sequences>,
+    pub(crate) statistics: Arc<Statistics>,
     pub(crate) threads: Arc<ComputeQueue>,
     pub(crate) waiting_threads: Arc<ComputeQueue>,
     pub(crate) advisory_locks: Arc<AdvisoryLocks>,
@@ -62,6 +63,7 @@ impl SqlEngine {
         SqlEngine {
             store: KvStore::new(clock.clone(), entropy.clone(), kv_settings),
             advisory_locks: Arc::new(AdvisoryLocks::new(clock.clone(), entropy.clone())),
+            statistics: Arc::new(Statistics::new(clock.clone())),
             waiting_threads: Arc::new(ComputeQueue::new(MAX_WAITING_THREADS)),
             clock,
             entropy,
@@ -77,12 +79,13 @@ impl SqlEngine {
         self.store.state_machine()
     }
 
-    /// Renews locks and removes old versions of rows, until `is_stopped` returns `true`. Every node must run it.
+    /// Renews locks and statistics, and removes old versions of rows, until `is_stopped` returns `true`. Every node must run it.
     pub async fn run_background(&self, store: &Store, group: GroupId, is_stopped: impl Fn() -> bool + Send) {
         let (client, node) = (self.client(store, group), store.catalog.cluster().local);
         runtime::select! {
             () = client.run_background(is_stopped) => {}
             () = self.advisory_locks.run_background(&client, node) => {}
+            () = self.statistics.run_background(&client, &self.threads, &self.entropy) => {}
         }
     }
 

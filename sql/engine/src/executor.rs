@@ -4,10 +4,14 @@
 //! causes, such as locks, is only collected as [`Effects`], because the session may run the statement again. A run waits only
 //! through its [`Host`], for things that its result depends on.
 
+mod facts;
 mod frame;
 mod group;
+mod hash_table;
 mod index_build;
 mod join;
+mod key_ranges;
+mod key_set;
 mod large_values;
 mod locks;
 mod modify;
@@ -15,6 +19,7 @@ mod references;
 mod scalar;
 mod scan;
 mod sequence_calls;
+mod sort;
 mod steps;
 mod store;
 mod window;
@@ -37,7 +42,8 @@ use sql_types::{
 
 pub(crate) use self::index_build::{BuildStage, IndexBuild};
 use self::{
-    frame::{Frame, RowBuffer},
+    frame::{Flow, Frame, RowBuffer},
+    key_set::KeySet,
     large_values::{LARGE_BYTES, LargeValues},
 };
 pub(crate) use self::{references::referenced_key, sequence_calls::read_only_error};
@@ -45,11 +51,12 @@ use crate::{
     advisory::SessionLocks,
     interruption::{LockName, RunResult, Wait},
     limits::{Canceller, QueryMemory, Reservation, StackLimit},
-    plan::{Action, Layout, Plan, PlannedQuery, Scalar},
+    plan::{Action, Layout, Measurements, Plan, Scalar},
     privileges::Protected,
     rows::StoredRow,
     schema::{Sequence, StorageId},
     sequences::Sequences,
+    statistics::{RowChanges, Statistics},
     system::SessionState,
 };
 
@@ -60,6 +67,7 @@ const ROW_STEPS: usize = 32;
 pub(crate) struct Services {
     pub(crate) memory: QueryMemory,
     pub(crate) sequences: Arc<Sequences>,
+    pub(crate) statistics: Arc<Statistics>,
     pub(crate) canceller: Canceller,
     pub(crate) clock: Clock,
     pub(crate) threads: Arc<ComputeQueue>,
@@ -81,6 +89,8 @@ pub(crate) struct WriterState {
     next_row_id: u64,
     /// The storage that this transaction has created. Nobody else can see its rows, so they need no locks.
     created: BTreeSet<StorageId>,
+    /// Counts the changed rows of each table for the statistics, also those of runs that were undone.
+    pub(crate) row_changes: BTreeMap<StorageId, RowChanges>,
     /// Accounts for the transaction's changes.
     memory: Reservation,
 }
@@ -91,6 +101,7 @@ impl WriterState {
             id: state.entropy.u64(),
             next_row_id: 0,
             created: BTreeSet::new(),
+            row_changes: BTreeMap::new(),
             memory: memory.reservation(),
         }
     }
@@ -115,6 +126,8 @@ pub(crate) struct Attempts {
     pub(crate) skipped: RefCell<BTreeSet<Vec<u8>>>,
     /// `true` once an optional lock was refused.
     pub(crate) was_refused: bool,
+    /// `true` for `EXPLAIN ANALYZE`, which measures each step and keeps no rows.
+    pub(crate) is_measured: bool,
     refused_advisory_locks: RefCell<BTreeSet<LockName>>,
     /// Time for which the runs have slept. A later run does not sleep for it again.
     slept: Cell<Duration>,
@@ -191,6 +204,7 @@ pub(crate) struct PlanOutput {
     pub(crate) memory: Reservation,
     /// Number of rows that were inserted, updated or deleted.
     pub(crate) changed: u64,
+    pub(crate) measurements: Option<Measurements>,
 }
 
 /// One run of one statement.
@@ -206,6 +220,7 @@ pub(crate) struct Executor<'a> {
     /// Accounts for the effects, and for the rows that a schema change holds.
     memory: RefCell<Reservation>,
     large_values: RefCell<LargeValues>,
+    measurements: Option<RefCell<Measurements>>,
     stack: StackLimit,
 }
 
@@ -231,6 +246,7 @@ impl<'a> Executor<'a> {
             effects,
             memory,
             large_values: RefCell::new(LargeValues::new(&services.memory)),
+            measurements: attempts.is_measured.then(RefCell::default),
             stack: StackLimit::here(),
         }
     }
@@ -252,7 +268,14 @@ impl<'a> Executor<'a> {
     pub(crate) fn run_plan(&mut self, plan: &Plan) -> RunResult<PlanOutput> {
         self.begin_accesses(&plan.layout)?;
         let frame = &mut Frame::new(&plan.layout);
+        let began = self.measurements.as_ref().map(|_| self.services.clock.time_since_boot());
         let (RowBuffer { mut rows, mut memory }, changed) = match &plan.action {
+            Action::Select(rows) if began.is_some() => {
+                self.run(&rows.node, frame, &mut |frame| {
+                    self.values(&rows.outputs, frame).map(|_| Flow::Continue)
+                })?;
+                (RowBuffer::new(&self.services.memory), 0)
+            }
             Action::Select(rows) => (self.collect(rows, frame)?, 0),
             Action::Insert(insert) => self.insert(insert, frame)?,
             Action::Change(change) => self.change(change, frame)?,
@@ -268,13 +291,20 @@ impl<'a> Executor<'a> {
                 *value = pad(std::mem::take(value), column.modifier);
             }
         }
-        Ok(PlanOutput { rows, memory, changed })
+        let mut measurements = self.measurements.take().map(RefCell::into_inner);
+        if let Some((measurements, began)) = measurements.as_mut().zip(began) {
+            measurements.time = self.services.clock.time_since_boot().saturating_sub(began);
+        }
+        Ok(PlanOutput { rows, memory, changed, measurements })
     }
 
     /// Returns the rows of a query that is part of a schema change.
-    pub(crate) fn query_rows(&self, query: &PlannedQuery) -> RunResult<Vec<Vec<Datum>>> {
-        self.begin_accesses(&query.layout)?;
-        let rows = self.collect(&query.rows, &mut Frame::new(&query.layout))?.rows;
+    pub(crate) fn query_rows(&self, plan: &Plan) -> RunResult<Vec<Vec<Datum>>> {
+        let Action::Select(query) = &plan.action else {
+            return Err(SqlError::internal("the plan is no query").into());
+        };
+        self.begin_accesses(&plan.layout)?;
+        let rows = self.collect(query, &mut Frame::new(&plan.layout))?.rows;
         rows.iter().try_for_each(|row| self.memory.borrow_mut().add_row(row))?;
         Ok(rows)
     }
@@ -307,6 +337,10 @@ impl<'a> Executor<'a> {
         self.memory.borrow_mut().add(128 + 2 * key.len())?;
         self.effects.borrow_mut().checks.push(check);
         Ok(())
+    }
+
+    fn key_set(&self) -> KeySet {
+        KeySet::new(self.writer.id, &self.services.memory)
     }
 
     fn is_serializable(&self) -> bool {

@@ -14,11 +14,12 @@
 //! 6 node process                       the heartbeat of a process that has advisory locks
 //! 7 database transaction               what the transaction adds to the version; only that transaction has the value
 //! 8 database kind what                 never has a value; see `claim_key`
+//! 9 storage                            the summary of a table's rows, for the optimizer
 //! ```
 
 use core_types::key_encoding::after_prefix;
 use kv::{MAX_KEY_BYTES, TransactionId};
-use sql_types::{Datum, write_key};
+use sql_types::{Datum, SqlResult, read_key, write_key};
 
 use crate::schema::{Index, StorageId, Table};
 
@@ -33,6 +34,7 @@ pub(crate) const ADVISORY_LOCKS: [u8; 1] = [5];
 pub(crate) const HEARTBEATS: [u8; 1] = [6];
 const UNCOMMITTED_HEADER: u8 = 7;
 const CLAIM: u8 = 8;
+const SUMMARY: u8 = 9;
 
 /// Length of a [`storage_prefix`].
 pub(crate) const STORAGE_PREFIX_BYTES: usize = 9;
@@ -55,6 +57,10 @@ pub(crate) fn storage_prefix(storage: StorageId) -> Vec<u8> {
     key.push(STORAGE);
     key.extend_from_slice(&storage.0.to_be_bytes());
     key
+}
+
+pub(crate) fn summary_key(storage: StorageId) -> Vec<u8> {
+    [&[SUMMARY][..], &storage.0.to_be_bytes()].concat()
 }
 
 /// Returns the first key with this prefix, and the first key after all of them.
@@ -99,6 +105,24 @@ pub(crate) fn entry_key(table: &Table, index: &Index, row: &[Datum], row_key: &[
         key.extend_from_slice(&row_key[STORAGE_PREFIX_BYTES..]);
         key
     })
+}
+
+/// Takes the needed columns of a row from the key and the value of its entry in a secondary index.
+pub(crate) fn decode_entry(
+    table: &Table,
+    index: &Index,
+    (key, value): (&[u8], &[u8]),
+    row: &mut [Datum],
+    is_needed: &[bool],
+) -> SqlResult<()> {
+    let mut decode = |index: &Index, mut bytes: &[u8]| {
+        index.positions().try_for_each(|position| read_key(&mut bytes).map(|value| row[position] = value))
+    };
+    if index.positions().any(|position| is_needed[position]) {
+        decode(index, &key[STORAGE_PREFIX_BYTES..])?;
+    }
+    let is_missing = |position: usize| is_needed[position] && index.positions().all(|own| own != position);
+    table.primary_key().filter(|key| key.positions().any(is_missing)).map_or(Ok(()), |key| decode(key, value))
 }
 
 /// Returns the key that the transaction `writer` deletes when one of its rows begins to refer to the unique key `parent`.

@@ -2,7 +2,8 @@
 //!
 //! A statement passes through these stages:
 //! 1. `session` parses it, and takes a snapshot.
-//! 2. `planner` resolves its names and types against the `schema` of that snapshot, and chooses indexes and joins.
+//! 2. `binder` resolves its names and types against the `schema` of that snapshot. `rewrite` simplifies the plan, and
+//!    `optimizer` chooses indexes and joins by the `statistics`.
 //! 3. `executor` runs the `plan` without waiting for anybody. Its changes stay in the transaction's memory.
 //! 4. `session` locks the rows that the statement has changed. If one of them has a newer version by then, the session
 //!    undoes the statement and repeats it on a newer snapshot (ADR 38).
@@ -14,6 +15,7 @@
 #![cfg_attr(test, allow(clippy::disallowed_methods, clippy::disallowed_types, clippy::unwrap_used))]
 
 mod advisory;
+mod binder;
 mod consistency;
 mod ddl;
 mod engine;
@@ -24,16 +26,20 @@ pub mod fuzzing;
 mod interruption;
 mod keys;
 mod limits;
+mod optimizer;
 mod plan;
 mod planner;
 mod privileges;
 mod results;
+mod rewrite;
 mod rows;
 mod schema;
 mod schema_store;
 mod sequences;
 mod session;
 mod statement_threads;
+mod statistics;
+mod switches;
 mod system;
 #[cfg(any(test, feature = "fuzzing"))]
 mod testing;

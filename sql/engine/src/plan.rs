@@ -1,12 +1,15 @@
-//! Plans: statements whose names and types are resolved, and whose indexes and joins are chosen.
+//! Plans: statements whose names and types are resolved. The binder, the rewrite rules and the optimizer share this form.
 //!
 //! A running statement has one array of values, its *slots*. Every column that it reads or computes has a slot of its
 //! own. A step of the plan produces a row by filling its slots. An expression therefore means the same wherever it is
 //! evaluated, and a subquery reads the columns of the outer query like its own.
 
+mod access_path;
 mod explain;
 mod node;
 mod scalar;
+mod slots;
+mod walk;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,9 +17,15 @@ use std::{
     sync::Arc,
 };
 
-use sql_types::SqlType;
+use sql_types::{SqlResult, SqlType};
 
-pub(crate) use self::{explain::explain, node::*, scalar::*};
+pub(crate) use self::{
+    access_path::*,
+    explain::{Measurement, Measurements, explain},
+    node::*,
+    scalar::*,
+    slots::Slots,
+};
 use crate::{
     results::ResultColumn,
     schema::{Privilege, Table},
@@ -34,19 +43,10 @@ pub(crate) struct Plan {
     pub(crate) expanded_bytes: usize,
 }
 
-/// The plan of a query that is part of a schema change.
-#[derive(Debug)]
-pub(crate) struct PlannedQuery {
-    pub(crate) rows: Rows,
-    pub(crate) layout: Layout,
-    pub(crate) columns: Vec<ResultColumn>,
-}
-
 /// Describes the slots, subplans and tables that all steps of a plan share.
 #[derive(Debug, Default)]
 pub(crate) struct Layout {
-    /// For each slot, whether anything reads it. Scans do not decode the other columns.
-    pub(crate) is_used: Vec<bool>,
+    pub(crate) slot_count: usize,
     /// Subqueries and common tables. Expressions and steps name them by position.
     pub(crate) subplans: Vec<Subplan>,
     /// The tables that the statement names, each with a privilege that it needs.
@@ -57,11 +57,15 @@ pub(crate) struct Layout {
     pub(crate) locked_tables: BTreeSet<u32>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Subplan {
     pub(crate) rows: Rows,
     /// `true` if the rows depend on an outer query. Otherwise they are computed only once.
     pub(crate) is_correlated: bool,
+    /// `true` if the rows must be computed as they are written: with volatile functions, locks or `MATERIALIZED`.
+    pub(crate) is_fixed: bool,
+    /// `true` if only the first row matters, as for `EXISTS`.
+    pub(crate) needs_one_row: bool,
     /// Number of steps that read the rows as a common table.
     pub(crate) readers: usize,
 }
@@ -121,7 +125,67 @@ pub(crate) struct ChangePlan {
     pub(crate) returning: Option<Vec<Scalar>>,
 }
 
+/// The expressions outside the steps of a tree: the outputs of a query, assignments or `RETURNING`.
+type Outputs<'a> = Vec<&'a mut Scalar>;
+
+impl Action {
+    /// Returns the step that produces the statement's rows, and the expressions that are evaluated for each of them.
+    fn root(&mut self) -> (&mut Node, Outputs<'_>) {
+        fn assigned(assignments: &mut [(usize, Scalar)]) -> impl Iterator<Item = &mut Scalar> {
+            assignments.iter_mut().map(|(_, value)| value)
+        }
+        match self {
+            Action::Select(rows) => rows.root(),
+            Action::Insert(InsertPlan { source, on_conflict, returning, .. }) => {
+                let (node, mut outputs) = source.root();
+                for update in on_conflict.iter_mut().flat_map(|conflict| &mut conflict.update) {
+                    outputs.extend(assigned(&mut update.assignments).chain(&mut update.condition));
+                }
+                outputs.extend(returning.iter_mut().flatten());
+                (node, outputs)
+            }
+            Action::Change(ChangePlan { source, assignments, returning, .. }) => {
+                let values = assignments.iter_mut().flat_map(|list| assigned(list));
+                (source, values.chain(returning.iter_mut().flatten()).collect())
+            }
+        }
+    }
+}
+
+impl Rows {
+    fn root(&mut self) -> (&mut Node, Outputs<'_>) {
+        (&mut self.node, self.outputs.iter_mut().collect())
+    }
+}
+
 impl Plan {
+    /// Returns the number of trees. Each subplan has one, and the last one belongs to the statement itself. A tree
+    /// refers only to earlier ones.
+    pub(crate) fn tree_count(&self) -> usize {
+        self.layout.subplans.len() + 1
+    }
+
+    /// Returns the last step of a tree, and the expressions that are evaluated for each of its rows.
+    pub(crate) fn tree(&mut self, position: usize) -> (&mut Node, Outputs<'_>) {
+        match self.layout.subplans.get_mut(position) {
+            Some(subplan) => subplan.rows.root(),
+            None => self.action.root(),
+        }
+    }
+
+    /// Replaces each tree with what `change` makes of it, from the first to the last. `change` also gets the tree's
+    /// position and the other subplans.
+    pub(crate) fn replace_trees(
+        &mut self,
+        mut change: impl FnMut(Node, usize, &mut [Subplan]) -> SqlResult<Node>,
+    ) -> SqlResult<()> {
+        for position in 0..self.tree_count() {
+            let node = std::mem::take(self.tree(position).0);
+            *self.tree(position).0 = change(node, position, &mut self.layout.subplans)?;
+        }
+        Ok(())
+    }
+
     /// Returns the command's keyword, such as `UPDATE`.
     pub(crate) fn command(&self) -> &'static str {
         match &self.action {

@@ -4,6 +4,7 @@
 //! change data, and `commands` answers the others. `locks` takes the locks of a run, and `host` does its waits.
 //! `supervisor` applies the limits of time and memory.
 
+mod analysis;
 mod commands;
 mod control;
 mod host;
@@ -167,6 +168,7 @@ impl SqlEngine {
         let services = Services {
             memory: QueryMemory::new(self.memory.of(principal.user_name())),
             sequences: self.sequences.clone(),
+            statistics: self.statistics.clone(),
             canceller: Canceller::default(),
             clock: self.clock.clone(),
             threads: self.threads.clone(),

@@ -17,6 +17,7 @@ pub(crate) use self::{
     definitions::{Definition, Domain},
     parsing::split_identifiers,
 };
+use crate::switches::Switches;
 
 /// Limits the variables with a dot in their name, which clients may invent.
 const MAX_CUSTOM_VARIABLES: usize = 256;
@@ -45,6 +46,7 @@ struct Values {
     time_zone: SessionZone,
     search_path: Arc<[String]>,
     shows_notices: bool,
+    switches: Switches,
 }
 
 impl Values {
@@ -85,7 +87,7 @@ impl Values {
                     names.map(|name| if name == "$user" { user.to_owned() } else { name }).collect();
             }
             "client_min_messages" => self.shows_notices = !matches!(value, "warning" | "error"),
-            _ => {}
+            _ => self.switches.apply(name, value),
         }
         self.texts.insert(name.into(), value.into());
     }
@@ -114,6 +116,7 @@ impl Variables {
             time_zone: SessionZone::utc(),
             search_path: Arc::new([user.to_owned(), "public".to_owned()]),
             shows_notices: true,
+            switches: Switches::default(),
         };
         values.store("session_authorization", user);
         values.store("is_superuser", if is_superuser { "on" } else { "off" });
@@ -298,6 +301,10 @@ impl Variables {
     /// Returns the names in `search_path`, with the user's name in place of `$user`.
     pub(crate) fn search_path(&self) -> &Arc<[String]> {
         &self.current.search_path
+    }
+
+    pub(crate) fn switches(&self) -> Switches {
+        self.current.switches
     }
 
     pub(crate) fn shows_notices(&self) -> bool {

@@ -181,23 +181,35 @@ impl Datum {
     /// Keys on disk begin with this number.
     pub(crate) fn rank(&self) -> u8 {
         match self {
-            Self::Bool(_) => 0x08,
+            Self::Bool(_) => rank::BOOL,
             Self::Int(_) => 0x20,
             Self::Float(_) => 0x30,
             Self::Numeric(_) => 0x38,
-            Self::Text(_) => 0x40,
-            Self::Bytes(_) => 0x48,
-            Self::Date(_) => 0x50,
-            Self::Time(_) => 0x58,
-            Self::Timestamp(_) => 0x60,
+            Self::Text(_) => rank::TEXT,
+            Self::Bytes(_) => rank::BYTES,
+            Self::Date(_) => rank::DATE,
+            Self::Time(_) => rank::TIME,
+            Self::Timestamp(_) => rank::TIMESTAMP,
             Self::Interval(_) => 0x68,
-            Self::Uuid(_) => 0x70,
+            Self::Uuid(_) => rank::UUID,
             Self::Jsonb(_) => 0x78,
             Self::Array(_) => 0x80,
             Self::Enum(_) => 0x88,
-            Self::Null => 0xf0,
+            Self::Null => rank::NULL,
         }
     }
+}
+
+/// The ranks of the variants that can be read from keys.
+pub(crate) mod rank {
+    pub(crate) const BOOL: u8 = 0x08;
+    pub(crate) const TEXT: u8 = 0x40;
+    pub(crate) const BYTES: u8 = 0x48;
+    pub(crate) const DATE: u8 = 0x50;
+    pub(crate) const TIME: u8 = 0x58;
+    pub(crate) const TIMESTAMP: u8 = 0x60;
+    pub(crate) const UUID: u8 = 0x70;
+    pub(crate) const NULL: u8 = 0xf0;
 }
 
 impl Ord for Datum {

@@ -2,11 +2,14 @@
 //!
 //! A key begins with the rank of its datum's variant, so its first byte is never 0x00 or 0xff.
 
-use core_types::key_encoding::{invert, put_escaped};
+use core_types::key_encoding::{invert, put_escaped, take_escaped};
 
-use crate::datum::Datum;
+use crate::datum::{Datum, rank};
+use crate::error::{SqlError, SqlResult};
 use crate::json::Jsonb;
 use crate::numeric::Numeric;
+use crate::sql_state::SqlState;
+use crate::sql_type::{BaseType, SqlType};
 
 /// The first byte of the integer zero. Other integers add or subtract their number of bytes.
 const ZERO: u8 = 0x20;
@@ -47,6 +50,55 @@ fn write_integer(integer: i64, out: &mut Vec<u8>) {
     let length = 8 - (sign_bits / 8) as u8;
     out.push(if integer < 0 { ZERO - 1 - length } else { ZERO + length });
     out.extend_from_slice(&integer.to_be_bytes()[usize::from(8 - length)..]);
+}
+
+/// Returns whether [`read_key`] can restore the values of this type. The keys of other types leave out details, such as the
+/// scale of a number.
+pub fn is_key_readable(sql_type: SqlType) -> bool {
+    use BaseType::*;
+    let is_scalar = matches!(
+        sql_type.base,
+        Bool | Int2 | Int4 | Int8 | Oid | Date | Time | Timestamp | TimestampTz | Uuid
+    );
+    !sql_type.is_array && (is_scalar || matches!(sql_type.base, Text | Varchar | Bpchar | Name | Bytea))
+}
+
+/// Reads a value that [`write_key`] has written, and moves the slice past it. Its type must be [readable](is_key_readable).
+pub fn read_key(key: &mut &[u8]) -> SqlResult<Datum> {
+    read_value(key).ok_or_else(|| SqlError::new(SqlState::DATA_CORRUPTED, "a stored key is damaged"))
+}
+
+fn read_value(key: &mut &[u8]) -> Option<Datum> {
+    if (ZERO - 9..=ZERO + 8).contains(key.first()?) {
+        return read_integer(key).map(Datum::Int);
+    }
+    let rank = *key.split_off_first()?;
+    let mut escaped = || {
+        let bytes;
+        (bytes, *key) = take_escaped(key).ok()?;
+        Some(bytes)
+    };
+    Some(match rank {
+        rank::NULL => Datum::Null,
+        rank::TEXT => String::from_utf8(escaped()?).ok()?.into(),
+        rank::BYTES => Datum::bytes(escaped()?),
+        rank::BOOL => Datum::Bool(*key.split_off_first()? != 0),
+        rank::DATE => Datum::Date(read_integer(key)?.try_into().ok()?),
+        rank::TIME => Datum::Time(read_integer(key)?),
+        rank::TIMESTAMP => Datum::Timestamp(read_integer(key)?),
+        rank::UUID => Datum::Uuid(key.split_off(..16)?.try_into().ok()?),
+        _ => return None,
+    })
+}
+
+fn read_integer(key: &mut &[u8]) -> Option<i64> {
+    let first = *key.split_off_first()?;
+    let (sign, length) = if first < ZERO { (-1, ZERO - 1 - first) } else { (0, first - ZERO) };
+    Some(
+        key.split_off(..usize::from(length))?
+            .iter()
+            .fold(sign, |number, byte| number << 8 | i64::from(*byte)),
+    )
 }
 
 fn ordered_bits(float: f64) -> u64 {

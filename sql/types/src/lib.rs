@@ -30,7 +30,7 @@ pub use datum::{Datum, EnumValue, SqlArray};
 pub use environment::Environment;
 pub use error::{ErrorFields, MAX_VALUE_BYTES, SqlError, SqlResult};
 pub use json::{JsonText, Jsonb, JsonbObject, MAX_JSON_DEPTH, validate_json, write_json_string};
-pub use key::write_key;
+pub use key::{is_key_readable, read_key, write_key};
 pub use keywords::{WordClass, classify_word};
 pub use modifier::{apply_modifier, pad};
 pub use numeric::Numeric;

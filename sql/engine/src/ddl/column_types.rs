@@ -16,9 +16,9 @@ use super::{
     table_rows::{read_rows, rewrite},
 };
 use crate::{
+    binder::resolve_type,
     interruption::RunResult,
     plan::Scalar,
-    planner::resolve_type,
     schema::{Column, ColumnDefault, Table},
 };
 

@@ -18,9 +18,9 @@ use super::{
     table_rows::{check_no_nulls, read_rows, rewrite},
 };
 use crate::{
+    binder::resolve_type,
     interruption::RunResult,
     plan::Scalar,
-    planner::resolve_type,
     schema::{Column, ColumnDefault, Table},
 };
 

@@ -10,7 +10,7 @@ use super::{
     columns::{define_columns, push_column},
     constraints::add_constraints,
 };
-use crate::{interruption::RunResult, planner::plan_query, schema::Table};
+use crate::{binder::bind_query, interruption::RunResult, planner::complete_plan, schema::Table};
 
 pub(super) fn create_table(change: &mut Change<'_, '_>, create: &CreateTable) -> RunResult<()> {
     let Some(oid) = add_table(change, &create.name, create.if_not_exists)? else { return Ok(()) };
@@ -23,13 +23,14 @@ pub(super) fn create_table_as(
     change: &mut Change<'_, '_>,
     create: &CreateTableAs,
 ) -> RunResult<Option<usize>> {
-    let query = plan_query(change.state, &create.query)?;
+    let mut query = bind_query(change.state, &create.query)?;
+    let columns = query.columns.clone().unwrap_or_default();
     let Some(oid) = add_table(change, &create.name, create.if_not_exists)? else { return Ok(None) };
-    if create.columns.len() > query.columns.len() {
+    if create.columns.len() > columns.len() {
         return Err(SqlError::new(SqlState::SYNTAX_ERROR, "too many column names were specified").into());
     }
     let table = change.table_mut(oid)?;
-    for (position, column) in query.columns.iter().enumerate() {
+    for (position, column) in columns.iter().enumerate() {
         push_column(
             table,
             create.columns.get(position).unwrap_or(&column.name),
@@ -40,6 +41,7 @@ pub(super) fn create_table_as(
         return Ok(None);
     }
     let table = change.table(oid)?;
+    complete_plan(&mut query, change.state.variables.switches(), change.executor)?;
     let rows = change.executor.query_rows(&query)?;
     let count = rows.len();
     for row in rows {

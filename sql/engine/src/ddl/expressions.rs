@@ -10,8 +10,8 @@ use sql_types::{SqlError, SqlResult, SqlState, SqlType, quote_identifier};
 
 use super::change::{Change, without_position};
 use crate::{
+    binder::bind_row_expression,
     plan::Scalar,
-    planner::plan_row_expression,
     schema::{EnumType, Table},
 };
 
@@ -33,7 +33,7 @@ pub(super) fn plan_expression(
     clause: &'static str,
     mismatch: impl FnOnce(&str) -> SqlError,
 ) -> SqlResult<Scalar> {
-    plan_row_expression(change.state, table, expression, target, clause).map_err(|mut error| {
+    bind_row_expression(change.state, table, expression, target, clause).map_err(|mut error| {
         let prefix = format!("the value is of type {} but expression is of type ", target.0);
         if let Some(found) = error.message.strip_prefix(&prefix) {
             return mismatch(found);

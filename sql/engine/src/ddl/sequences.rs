@@ -10,9 +10,9 @@ use super::{
     names::{NamedObject, default_name},
 };
 use crate::{
+    binder::resolve_type,
     interruption::RunResult,
     keys::storage_prefix,
-    planner::resolve_type,
     schema::{ColumnDefault, DatabaseSchema, Sequence, Table},
 };
 

@@ -1,9 +1,10 @@
 //! The values of a running statement: its slots, and the results of subqueries that are computed only once.
 
-use std::{collections::BTreeMap, ops::Range, rc::Rc};
+use std::{collections::BTreeMap, rc::Rc};
 
 use sql_types::{Datum, SqlResult};
 
+use super::hash_table::HashState;
 use crate::{
     interruption::RunResult,
     limits::{QueryMemory, Reservation},
@@ -25,6 +26,12 @@ pub(super) struct Frame<'p> {
     pub(super) slots: Vec<Datum>,
     /// The value of [`Scalar::Operand`](crate::plan::Scalar::Operand).
     pub(super) operand: Datum,
+    /// The values of [`Scalar::Once`](crate::plan::Scalar::Once) so far, by their numbers.
+    pub(super) constants: Vec<Option<Datum>>,
+    /// The tables of hash steps, by the address of the step.
+    pub(super) hash_tables: BTreeMap<usize, HashState>,
+    /// Room for a key that is looked up, which saves an allocation for each row.
+    pub(super) key: Vec<u8>,
     /// The values of subqueries that are not correlated, by subplan.
     pub(super) values: BTreeMap<usize, (Datum, Reservation)>,
     /// The rows of common tables that are not correlated, by subplan.
@@ -39,8 +46,11 @@ impl<'p> Frame<'p> {
     pub(super) fn new(layout: &'p Layout) -> Frame<'p> {
         Frame {
             layout,
-            slots: vec![Datum::Null; layout.is_used.len()],
+            slots: vec![Datum::Null; layout.slot_count],
             operand: Datum::Null,
+            constants: Vec::new(),
+            hash_tables: BTreeMap::new(),
+            key: Vec::new(),
             values: BTreeMap::new(),
             common_rows: BTreeMap::new(),
             working_rows: BTreeMap::new(),
@@ -48,22 +58,19 @@ impl<'p> Frame<'p> {
         }
     }
 
-    /// Returns the values of those `slots` that are used.
-    pub(super) fn save(&self, slots: &Range<usize>) -> Vec<Datum> {
-        slots.clone().filter(|slot| self.layout.is_used[*slot]).map(|slot| self.slots[slot].clone()).collect()
+    pub(super) fn save(&self, slots: &[usize]) -> impl Iterator<Item = Datum> {
+        slots.iter().map(|slot| self.slots[*slot].clone())
     }
 
     /// Puts back what [`Frame::save`] has returned.
-    pub(super) fn restore(&mut self, slots: &Range<usize>, saved: &[Datum]) {
-        for (slot, value) in slots.clone().filter(|slot| self.layout.is_used[*slot]).zip(saved) {
-            self.slots[slot] = value.clone();
+    pub(super) fn restore(&mut self, slots: &[usize], saved: &[Datum]) {
+        for (slot, value) in slots.iter().zip(saved) {
+            self.slots[*slot] = value.clone();
         }
     }
 
     pub(super) fn set_row(&mut self, first_slot: usize, row: &[Datum]) {
-        for (slot, value) in (first_slot..).zip(row).filter(|(slot, _)| self.layout.is_used[*slot]) {
-            self.slots[slot] = value.clone();
-        }
+        self.slots[first_slot..][..row.len()].clone_from_slice(row);
     }
 
     /// Returns the key of the current row of a table.
@@ -71,8 +78,8 @@ impl<'p> Frame<'p> {
         if let Datum::Bytes(key) = &self.slots[target.key_slot()] { key } else { &[] }
     }
 
-    pub(super) fn set_null(&mut self, slots: &Range<usize>) {
-        self.slots[slots.clone()].fill(Datum::Null);
+    pub(super) fn set_null(&mut self, slots: impl Iterator<Item = usize>) {
+        slots.for_each(|slot| self.slots[slot] = Datum::Null);
     }
 }
 

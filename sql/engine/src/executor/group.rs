@@ -1,14 +1,12 @@
 //! Forms groups of rows, and computes their aggregates.
 
-use std::collections::{BTreeMap, btree_map::Entry};
-
 use sql_functions::{Accumulator, FunctionBody};
 use sql_types::{Datum, SqlError, SqlResult, sort_in_steps};
 
 use super::{
     Executor,
     frame::{Consumer, Flow, Frame, for_each},
-    steps::compare_keys,
+    sort::compare_keys,
 };
 use crate::{
     interruption::RunResult,
@@ -49,29 +47,35 @@ impl Executor<'_> {
         frame: &mut Frame<'p>,
         consume: Consumer<'_, 'p>,
     ) -> RunResult<Flow> {
-        let (mut groups, mut memory) = (BTreeMap::new(), self.services.memory.reservation());
+        let (mut keys, mut key, mut memory) =
+            (self.key_set(), Vec::new(), self.services.memory.reservation());
+        let mut groups = Vec::new();
         self.run(&group.input, frame, &mut |frame| {
-            let state = match groups.entry(self.values(&group.keys, frame)?) {
-                Entry::Occupied(known) => known.into_mut(),
-                Entry::Vacant(new) => {
-                    let first_row = frame.save(&group.input_slots);
-                    memory.add_row(new.key())?;
-                    memory.add_row(&first_row)?;
-                    memory.add(128 * group.aggregates.len())?;
-                    new.insert(GroupState::new(group, first_row)?)
-                }
+            let (number, is_new) = if group.keys.is_empty() {
+                (0, groups.is_empty())
+            } else {
+                self.write_key(&group.keys, frame, &mut key)?;
+                keys.insert(&key)?
             };
-            for (aggregate, state) in group.aggregates.iter().zip(&mut state.aggregates) {
+            if is_new {
+                let first_row: Vec<Datum> = frame.save(&group.kept).collect();
+                memory.add_row(&first_row)?;
+                memory.add(128 * group.aggregates.len())?;
+                groups.push((number, GroupState::new(group, first_row)?));
+            }
+            for (aggregate, state) in group.aggregates.iter().zip(&mut groups[number].1.aggregates) {
                 self.add_row(aggregate, state, &mut memory, frame)?;
             }
             Ok(Flow::Continue)
         })?;
         if groups.is_empty() && group.keys.is_empty() {
-            groups.insert(Vec::new(), GroupState::new(group, Vec::new())?);
+            groups.push((0, GroupState::new(group, Vec::new())?));
         }
-        for_each(groups.into_values(), |state| {
+        // SQL promises no order, but programs and their tests often rely on that of the keys.
+        sort_in_steps(&mut groups, |one, other| keys.key(one.0).cmp(keys.key(other.0)))?;
+        for_each(groups, |(_, state)| {
             self.count_row()?;
-            frame.restore(&group.input_slots, &state.first_row);
+            frame.restore(&group.kept, &state.first_row);
             for (aggregate, state) in group.aggregates.iter().zip(state.aggregates) {
                 frame.slots[aggregate.slot] = self.finish_aggregate(aggregate, state, &mut memory)?;
             }
@@ -89,16 +93,26 @@ impl Executor<'_> {
         if !self.holds(aggregate.filter.as_slice(), frame)? {
             return Ok(());
         }
-        let mut arguments = self.values(&aggregate.call.arguments, frame)?;
+        let (one, several);
+        let arguments = match &aggregate.call.arguments[..] {
+            [argument] => {
+                one = [self.value(argument, frame)?];
+                &one[..]
+            }
+            list => {
+                several = self.values(list, frame)?;
+                &several
+            }
+        };
         if aggregate.call.function.is_strict && arguments.iter().any(Datum::is_null) {
             return Ok(());
         }
         if !aggregate.is_distinct && aggregate.order.is_empty() {
-            return Ok(self.accumulate(&aggregate.call, &mut *state.accumulator, &arguments, memory)?);
+            return Ok(self.accumulate(&aggregate.call, &mut *state.accumulator, arguments, memory)?);
         }
         let mut row: Vec<_> =
             aggregate.order.iter().map(|key| self.value(&key.value, frame)).collect::<RunResult<_>>()?;
-        row.append(&mut arguments);
+        row.extend_from_slice(arguments);
         memory.add_row(&row)?;
         state.waiting.push(row);
         Ok(())

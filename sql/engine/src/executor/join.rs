@@ -1,120 +1,167 @@
-//! Runs joins: as a loop over the right side for each left row, or with the right side in memory.
+//! Runs joins, and the hash tables in which they look up the rows of their right side.
 
-use std::{collections::BTreeMap, ops::Range};
+use std::rc::Rc;
 
-use sql_types::Datum;
+use sql_types::SqlError;
 
 use super::{
     Executor,
-    frame::{Consumer, Flow, Frame, RowBuffer, for_each},
+    frame::{Consumer, Flow, Frame, for_each},
+    hash_table::{HashState, HashedRows},
 };
 use crate::{
     interruption::RunResult,
-    plan::{Match, Node},
+    plan::{Hash, Join, JoinKind, NodeKind},
 };
 
-/// The rows of a join's right side.
-struct RightSide {
-    buffer: RowBuffer,
-    /// Positions of the rows, by their keys. Keys with a NULL match nothing, and are left out.
-    by_key: BTreeMap<Vec<Datum>, Vec<usize>>,
-    is_matched: Vec<bool>,
+/// Identifies the table of a step within a run.
+fn address(hash: &Hash) -> usize {
+    std::ptr::from_ref(hash).addr()
 }
 
 impl Executor<'_> {
-    pub(super) fn loop_join<'p>(
+    pub(super) fn join<'p>(
         &self,
-        left: &Node,
-        right: &Node,
-        null_slots: Option<&Range<usize>>,
+        join: &Join,
         frame: &mut Frame<'p>,
         consume: Consumer<'_, 'p>,
     ) -> RunResult<Flow> {
-        self.run(left, frame, &mut |frame| {
+        if join.kind == JoinKind::Full {
+            return self.full_join(join, frame, consume);
+        }
+        let needs_one_match = matches!(join.kind, JoinKind::Semi | JoinKind::Anti);
+        let flow = self.run(&join.left, frame, &mut |frame| {
             let mut has_match = false;
-            let flow = self.run(right, frame, &mut |frame| {
+            let flow = self.run(&join.right, frame, &mut |frame| {
+                if !self.holds(&join.conditions, frame)? {
+                    return Ok(Flow::Continue);
+                }
                 has_match = true;
-                consume(frame)
+                if needs_one_match { Ok(Flow::Stop) } else { consume(frame) }
             })?;
-            match null_slots {
-                Some(slots) if !has_match => {
-                    frame.set_null(slots);
+            match (join.kind, has_match) {
+                (JoinKind::Left | JoinKind::Anti, false) | (JoinKind::Semi, true) => {
+                    frame.set_null(join.kept[1].iter().copied());
                     consume(frame)
                 }
-                _ => Ok(flow),
+                _ => Ok(if needs_one_match { Flow::Continue } else { flow }),
             }
-        })
+        });
+        if let NodeKind::Hash(hash) = &join.right.kind
+            && !hash.is_shared
+        {
+            frame.hash_tables.remove(&address(hash));
+        }
+        flow
     }
 
-    pub(super) fn match_join<'p>(
+    fn full_join<'p>(
         &self,
-        join: &Match,
+        join: &Join,
         frame: &mut Frame<'p>,
         consume: Consumer<'_, 'p>,
     ) -> RunResult<Flow> {
-        // The right side is read only when it is needed.
-        let mut loaded = None;
-        let flow = self.run(&join.left, frame, &mut |frame| {
-            let right = match &mut loaded {
-                Some(right) => right,
-                None => loaded.insert(self.right_side(join, frame)?),
-            };
-            self.match_row(join, right, frame, consume)
-        })?;
-        let Some(left_slots) = join.keeps_right.as_ref().filter(|_| flow == Flow::Continue) else {
-            return Ok(flow);
+        let NodeKind::Hash(hash) = &join.right.kind else {
+            return Err(SqlError::internal("a full join has no hash table").into());
         };
-        let right = loaded.map_or_else(|| self.right_side(join, frame), Ok)?;
-        let unmatched =
-            right.buffer.rows.iter().zip(&right.is_matched).filter(|(_, is_matched)| !**is_matched);
-        for_each(unmatched, |(row, _)| {
-            frame.set_null(left_slots);
-            frame.restore(&join.right_slots, row);
-            consume(frame)
-        })
-    }
-
-    fn join_key(&self, join: &Match, side: usize, frame: &mut Frame<'_>) -> RunResult<Vec<Datum>> {
-        join.keys.iter().map(|pair| self.value(&pair[side], frame)).collect()
-    }
-
-    fn right_side(&self, join: &Match, frame: &mut Frame<'_>) -> RunResult<RightSide> {
-        let mut buffer = RowBuffer::new(&self.services.memory);
-        let mut by_key: BTreeMap<_, Vec<usize>> = BTreeMap::new();
-        self.run(&join.right, frame, &mut |frame| {
-            let key = self.join_key(join, 1, frame)?;
-            if !key.iter().any(Datum::is_null) {
-                buffer.memory.add_row(&key)?;
-                by_key.entry(key).or_default().push(buffer.rows.len());
+        let table = self.build_table(hash, true, frame)?;
+        let mut is_matched = vec![false; table.len()];
+        let flow = self.run(&join.left, frame, &mut |frame| {
+            let mut has_match = false;
+            let flow = for_each(self.matching_rows(hash, &table, frame)?, |row| {
+                self.count_row()?;
+                frame.restore(&hash.kept, table.row(row));
+                if !self.holds(&join.conditions, frame)? {
+                    return Ok(Flow::Continue);
+                }
+                (has_match, is_matched[row]) = (true, true);
+                consume(frame)
+            })?;
+            if has_match {
+                return Ok(flow);
             }
-            buffer.push(frame.save(&join.right_slots))?;
-            Ok(Flow::Continue)
-        })?;
-        Ok(RightSide { is_matched: vec![false; buffer.rows.len()], buffer, by_key })
-    }
-
-    fn match_row<'p>(
-        &self,
-        join: &Match,
-        right: &mut RightSide,
-        frame: &mut Frame<'p>,
-        consume: Consumer<'_, 'p>,
-    ) -> RunResult<Flow> {
-        let mut has_match = false;
-        let candidates = right.by_key.get(&self.join_key(join, 0, frame)?);
-        let flow = for_each(candidates.into_iter().flatten(), |position| {
-            self.count_row()?;
-            frame.restore(&join.right_slots, &right.buffer.rows[*position]);
-            if !self.holds(&join.conditions, frame)? {
-                return Ok(Flow::Continue);
-            }
-            (has_match, right.is_matched[*position]) = (true, true);
+            frame.set_null(join.kept[1].iter().copied());
             consume(frame)
         })?;
-        if has_match || !join.keeps_left {
+        if flow == Flow::Stop {
             return Ok(flow);
         }
-        frame.set_null(&join.right_slots);
-        consume(frame)
+        for_each((0..table.len()).filter(|row| !is_matched[*row]), |row| {
+            self.count_row()?;
+            frame.set_null(join.kept[0].iter().copied());
+            frame.restore(&hash.kept, table.row(row));
+            consume(frame)
+        })
+    }
+
+    /// Produces the rows of the input whose keys have the current values.
+    pub(super) fn look_up<'p>(
+        &self,
+        hash: &Hash,
+        frame: &mut Frame<'p>,
+        consume: Consumer<'_, 'p>,
+    ) -> RunResult<Flow> {
+        let table = match frame.hash_tables.entry(address(hash)).or_insert(HashState::Unbuilt { runs: 0 }) {
+            HashState::Built(table) => table.clone(),
+            HashState::Unbuilt { runs } if *runs < hash.direct_runs => {
+                *runs += 1;
+                return self.search_input(hash, frame, consume);
+            }
+            HashState::Unbuilt { .. } => {
+                let table = Rc::new(self.build_table(hash, false, frame)?);
+                frame.hash_tables.insert(address(hash), HashState::Built(table.clone()));
+                table
+            }
+        };
+        for_each(self.matching_rows(hash, &table, frame)?, |row| {
+            self.count_row()?;
+            frame.restore(&hash.kept, table.row(row));
+            consume(frame)
+        })
+    }
+
+    fn search_input<'p>(
+        &self,
+        hash: &Hash,
+        frame: &mut Frame<'p>,
+        consume: Consumer<'_, 'p>,
+    ) -> RunResult<Flow> {
+        self.run(&hash.input, frame, &mut |frame| {
+            for [wanted, key] in &hash.keys {
+                let key = self.value(key, frame)?;
+                if key.is_null() || key != self.value(wanted, frame)? {
+                    return Ok(Flow::Continue);
+                }
+            }
+            consume(frame)
+        })
+    }
+
+    /// Reads the input. A key with a NULL matches nothing, so its row is kept only with `keeps_all`.
+    fn build_table(&self, hash: &Hash, keeps_all: bool, frame: &mut Frame<'_>) -> RunResult<HashedRows> {
+        let (mut table, mut key) =
+            (HashedRows::new(self.key_set(), hash.kept.len(), &self.services.memory), Vec::new());
+        self.run(&hash.input, frame, &mut |frame| {
+            let is_known = self.write_key(hash.keys.iter().map(|[_, key]| key), frame, &mut key)?;
+            if is_known || keeps_all {
+                table.push(&key, frame.save(&hash.kept))?;
+            }
+            Ok(Flow::Continue)
+        })?;
+        Ok(table)
+    }
+
+    fn matching_rows<'t>(
+        &self,
+        hash: &Hash,
+        table: &'t HashedRows,
+        frame: &mut Frame<'_>,
+    ) -> RunResult<impl Iterator<Item = usize> + use<'t>> {
+        let mut key = std::mem::take(&mut frame.key);
+        let is_known =
+            table.len() > 0 && self.write_key(hash.keys.iter().map(|[wanted, _]| wanted), frame, &mut key)?;
+        let rows = table.rows_of(is_known.then_some(&key));
+        frame.key = key;
+        Ok(rows)
     }
 }

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use sql_functions::{FunctionBody, FunctionCall, ResolvedFunction};
 use sql_types::{
-    Datum, SqlError, SqlState, apply_modifier, cast, check_value_size, count_long_work, count_steps,
-    sort_in_steps,
+    Datum, SqlError, SqlState, apply_modifier, cast, check_value_size, count_bytes, count_long_work,
+    count_steps, sort_in_steps, write_key,
 };
 
 use super::{
@@ -47,7 +47,20 @@ impl Executor<'_> {
             Scalar::Compare(comparison, pair) => {
                 Ok(compare(*comparison, &self.value(&pair[0], frame)?, &self.value(&pair[1], frame)?).into())
             }
-            Scalar::Call(call) => self.call(&call.function, &self.values(&call.arguments, frame)?),
+            Scalar::Call(call) => match &call.arguments[..] {
+                [left, right] => {
+                    self.call(&call.function, &[self.value(left, frame)?, self.value(right, frame)?])
+                }
+                arguments => self.call(&call.function, &self.values(arguments, frame)?),
+            },
+            Scalar::Once(number, inner) => {
+                if let Some(value) = self.stored(scalar, frame) {
+                    return Ok(value.clone());
+                }
+                let value = self.value(inner, frame)?;
+                frame.constants.resize(frame.constants.len().max(number + 1), None);
+                Ok(frame.constants[*number].insert(value).clone())
+            }
             _ => {
                 self.stack.check()?;
                 let value = self.composite_value(scalar, frame)?;
@@ -109,7 +122,48 @@ impl Executor<'_> {
         Ok(values)
     }
 
+    /// Replaces the content of `key` with the values of `scalars`. Returns `false` if one of them is NULL.
+    pub(super) fn write_key<'s>(
+        &self,
+        scalars: impl IntoIterator<Item = &'s Scalar>,
+        frame: &mut Frame<'_>,
+        key: &mut Vec<u8>,
+    ) -> RunResult<bool> {
+        key.clear();
+        let mut is_known = true;
+        for scalar in scalars {
+            let mut add = |value: &Datum| {
+                is_known &= !value.is_null();
+                write_key(value, key);
+            };
+            match self.stored(scalar, frame) {
+                Some(value) => add(value),
+                None => add(&self.value(scalar, frame)?),
+            }
+            count_bytes(key.len())?;
+        }
+        Ok(is_known)
+    }
+
+    /// Returns the value of an expression without a copy, if it is stored somewhere.
+    #[inline]
+    pub(super) fn stored<'v>(&'v self, scalar: &'v Scalar, frame: &'v Frame<'_>) -> Option<&'v Datum> {
+        match scalar {
+            Scalar::Slot(slot) => Some(&frame.slots[*slot]),
+            Scalar::Constant(value) => Some(value),
+            Scalar::Parameter(number) => self.attempts.parameters.get(*number),
+            Scalar::Once(number, _) => frame.constants.get(*number)?.as_ref(),
+            _ => None,
+        }
+    }
+
     fn truth(&self, condition: &Scalar, frame: &mut Frame<'_>) -> RunResult<Option<bool>> {
+        if let Scalar::Compare(comparison, pair) = condition
+            && let (Some(left), Some(right)) = (self.stored(&pair[0], frame), self.stored(&pair[1], frame))
+        {
+            count_steps(1)?;
+            return Ok(compare(*comparison, left, right));
+        }
         Ok(self.value(condition, frame)?.as_bool())
     }
 
@@ -212,16 +266,18 @@ impl Executor<'_> {
             SubqueryKind::Exists => {
                 (self.run(&rows.node, frame, &mut |_| Ok(Flow::Stop))? == Flow::Stop).into()
             }
-            SubqueryKind::Any(condition) => {
+            SubqueryKind::Any(values) => {
+                for (slot, value) in values {
+                    frame.slots[*slot] = self.value(value, frame)?;
+                }
                 let mut result = Some(false);
                 self.run(&rows.node, frame, &mut |frame| {
                     result = self
-                        .truth(condition, frame)?
+                        .truth(&rows.outputs[0], frame)?
                         .and_then(|is_true| if is_true { Some(true) } else { result });
                     Ok(if result == Some(true) { Flow::Stop } else { Flow::Continue })
                 })?;
-                // The condition reads the outer row, so the result is not kept.
-                return Ok(result.into());
+                result.into()
             }
             kind => {
                 let mut elements = Vec::new();
@@ -261,6 +317,10 @@ impl Executor<'_> {
                 Datum::array(values)
             }
             _ if values.iter().any(Datum::is_null) => Datum::Null,
+            SpecialFunction::Sort => {
+                let mut elements = values[0].as_array().unwrap_or_default().to_vec();
+                sort_in_steps(&mut elements, Datum::cmp).map(|()| Datum::array(elements))?
+            }
             SpecialFunction::Subscript => {
                 slice(&values[0], &values[1], &values[1]).first().cloned().unwrap_or_default()
             }

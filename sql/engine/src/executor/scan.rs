@@ -1,18 +1,19 @@
 //! Reads rows of a table, directly or through an index. A serializable transaction remembers what it has read.
 
 use bytes::Bytes;
-use core_types::key_encoding::after_prefix;
-use sql_types::{Datum, SqlError, SqlState, count_bytes, sort_in_steps, write_key};
+use core_types::ScanDirection;
+use sql_types::{Datum, SqlError, SqlState, count_bytes, sort_in_steps};
 
 use super::{
     Executor, ReadCheck,
     frame::{Consumer, Flow, Frame, for_each},
+    key_ranges::PathValues,
     large_values::LARGE_BYTES,
 };
 use crate::{
     interruption::RunResult,
-    keys::{index_prefix, prefix_range, storage_prefix},
-    plan::{Scalar, Scan},
+    keys::{STORAGE_PREFIX_BYTES, decode_entry, index_prefix, prefix_range, storage_prefix},
+    plan::{AccessPath, KeyBound, KeyValue, Scan},
     rows::{StoredRow, decode_into},
     schema::{Index, Table},
 };
@@ -30,21 +31,30 @@ impl Executor<'_> {
     }
 
     /// Visits the keys with `from <= key < to`.
-    fn read_range(&self, (from, mut to): (Vec<u8>, Vec<u8>), visit: RowVisitor<'_>) -> RunResult<Flow> {
+    fn read_range(
+        &self,
+        (mut from, mut to): (Vec<u8>, Vec<u8>),
+        direction: ScanDirection,
+        visit: RowVisitor<'_>,
+    ) -> RunResult<Flow> {
         self.count_row()?;
         if from >= to {
             return Ok(Flow::Continue);
         }
-        let mut last = Bytes::new();
-        let result = for_each(self.transaction.scan(&from, &to, self.tier)?, |found| {
+        let (is_serializable, mut last) = (self.is_serializable(), Bytes::new());
+        let result = for_each(self.transaction.scan_in(direction, &from, &to, self.tier)?, |found| {
             self.count_row()?;
             let (key, value) = found?;
-            last = key.clone();
+            if is_serializable {
+                last = key.clone();
+            }
             visit(key, value)
         });
-        if self.is_serializable() {
-            if matches!(result, Ok(Flow::Stop)) {
-                to = [&last[..], &[0]].concat();
+        if is_serializable {
+            match (&result, direction) {
+                (Ok(Flow::Stop), ScanDirection::Forward) => to = [&last[..], &[0]].concat(),
+                (Ok(Flow::Stop), ScanDirection::Backward) => from = last.to_vec(),
+                _ => {}
             }
             self.check(ReadCheck::Range(from, to))?;
         }
@@ -89,8 +99,8 @@ impl Executor<'_> {
         range: (Vec<u8>, Vec<u8>),
         visit: RowVisitor<'_>,
     ) -> RunResult<Flow> {
-        let Some(index) = index else { return self.read_range(range, visit) };
-        self.read_range(range, &mut |key, value| {
+        let Some(index) = index else { return self.read_range(range, ScanDirection::Forward, visit) };
+        self.read_range(range, ScanDirection::Forward, &mut |key, value| {
             let (key, stored) = self.row_of_entry(table, index, key, value)?;
             visit(key, stored)
         })
@@ -101,7 +111,7 @@ impl Executor<'_> {
         let (from, to) = prefix_range(storage_prefix(table.storage));
         self.check(ReadCheck::Range(from.clone(), to.clone()))?;
         let mut rows = Vec::new();
-        self.read_range((from, to), &mut |key, stored| {
+        self.read_range((from, to), ScanDirection::Forward, &mut |key, stored| {
             let row = StoredRow::decode(table, key, &stored)?;
             self.keep(&row)?;
             rows.push(row);
@@ -116,69 +126,108 @@ impl Executor<'_> {
         frame: &mut Frame<'p>,
         consume: Consumer<'_, 'p>,
     ) -> RunResult<Flow> {
-        let (target, path, table) = (&scan.target, &scan.path, &*scan.target.table);
-        let mut values: Vec<_> =
-            path.equal.iter().map(|equal| self.value(&equal.value, frame)).collect::<RunResult<_>>()?;
-        let mut bound = |bound: &Option<(Scalar, bool)>| {
-            bound
-                .as_ref()
-                .map(|(value, is_inclusive)| Ok((self.value(value, frame)?, *is_inclusive)))
-                .transpose()
+        if !self.holds(&scan.preconditions, frame)? {
+            return Ok(Flow::Continue);
+        }
+        let (target, table) = (&scan.target, &*scan.target.table);
+        let mut seen = (scan.paths.len() > 1).then(|| self.key_set());
+        // Columns after the last needed one are not even skipped.
+        let is_needed = &scan.is_needed[..table.columns.len()];
+        let decoded = target.first_slot
+            ..target.first_slot + is_needed.iter().rposition(|is| *is).map_or(0, |last| last + 1);
+        for_each(&scan.paths, |path| {
+            let index = path.index.map(|position| &table.indexes[position]);
+            let values = self.path_values(path, frame)?;
+            self.visit_path(table, path, values, &mut |key, value| {
+                let secondary = index.filter(|index| index.storage.is_some());
+                let row_id = if secondary.is_some() { &value[..] } else { &key[STORAGE_PREFIX_BYTES..] };
+                if seen
+                    .as_mut()
+                    .map(|seen| seen.insert(row_id))
+                    .transpose()?
+                    .is_some_and(|(_, is_new)| !is_new)
+                {
+                    return Ok(Flow::Continue);
+                }
+                let (key, stored) = match secondary {
+                    Some(index) if path.is_index_only => {
+                        decode_entry(
+                            table,
+                            index,
+                            (&key, &value),
+                            &mut frame.slots[target.columns()],
+                            is_needed,
+                        )?;
+                        return consume(frame);
+                    }
+                    Some(index) => self.row_of_entry(table, index, key, value)?,
+                    None => (key, value),
+                };
+                decode_into(table, &stored, &mut frame.slots[decoded.clone()], |position| {
+                    is_needed[position]
+                })?;
+                if stored.len() >= LARGE_BYTES {
+                    frame.slots[decoded.clone()].iter().try_for_each(|value| self.count_value(value))?;
+                }
+                if scan.is_needed[table.columns.len()] {
+                    frame.slots[target.key_slot()] = Datum::Bytes(key[..].into());
+                }
+                consume(frame)
+            })
+        })
+    }
+
+    fn path_values(&self, path: &AccessPath, frame: &mut Frame<'_>) -> RunResult<PathValues> {
+        let mut equal = Vec::with_capacity(path.equal.len());
+        for value in &path.equal {
+            equal.push(match value {
+                KeyValue::One(value) | KeyValue::List(value) => self.value(value, frame)?,
+                KeyValue::Null => Datum::Null,
+            });
+        }
+        let mut bound = |bound: &Option<KeyBound>| {
+            bound.as_ref().map(|bound| self.values(&bound.values, frame)).transpose()
         };
-        let bounds: [RunResult<Option<(Datum, bool)>>; 2] = [bound(&path.lower), bound(&path.upper)];
-        let [lower, upper] = bounds;
-        let (lower, upper) = (lower?, upper?);
-        let is_used = &frame.layout.is_used;
-        let visit = &mut |key: Bytes, stored: Bytes| {
-            let is_needed = |position| is_used[target.first_slot + position];
-            decode_into(table, &stored, &mut frame.slots[target.columns()], is_needed)?;
-            if stored.len() >= LARGE_BYTES {
-                frame.slots[target.columns()].iter().try_for_each(|value| self.count_value(value))?;
-            }
-            if is_used[target.key_slot()] {
-                frame.slots[target.key_slot()] = Datum::Bytes(key[..].into());
-            }
-            consume(frame)
-        };
+        let (lower, upper) = (bound(&path.lower)?, bound(&path.upper)?);
+        let pattern = path.pattern.as_ref().map(|pattern| self.value(pattern, frame)).transpose()?;
+        Ok(PathValues { equal, lower, upper, pattern })
+    }
+
+    /// Visits the keys of a path: the entries of its index, or else the rows.
+    fn visit_path(
+        &self,
+        table: &Table,
+        path: &AccessPath,
+        mut values: PathValues,
+        visit: RowVisitor<'_>,
+    ) -> RunResult<Flow> {
         let Some(index) = path.index.map(|position| &table.indexes[position]) else {
-            return self.read_range(prefix_range(storage_prefix(table.storage)), visit);
+            return self.read_range(prefix_range(storage_prefix(table.storage)), path.direction, visit);
         };
-        let mut look_up = |values: &[Datum]| {
-            if values.iter().chain(lower.iter().chain(&upper).map(|(value, _)| value)).any(Datum::is_null) {
+        let is_lookup = path.is_lookup(index);
+        let mut look_up = |values: &PathValues| {
+            if !values.can_match(path) {
                 return Ok(Flow::Continue);
             }
-            let bounds = lower.iter().chain(&upper).map(|(value, _)| value);
-            count_bytes(values.iter().chain(bounds).map(Datum::memory_bytes).sum())?;
-            let prefix = index_prefix(table, index, values);
-            if index.is_unique() && values.len() == index.columns.len() {
-                return for_each(self.find_unique(table, index, prefix)?, |(key, stored)| visit(key, stored));
+            count_bytes(values.memory_bytes())?;
+            let prefix = index_prefix(table, index, &values.equal);
+            if is_lookup {
+                return self
+                    .read_key(&prefix)?
+                    .map_or(Ok(Flow::Continue), |value| visit(prefix.into(), value));
             }
-            self.visit_rows(table, Some(index), bounded_range(prefix, lower.as_ref(), upper.as_ref()), visit)
+            self.read_range(values.range(path, prefix), path.direction, visit)
         };
-        let Some(list_position) = path.equal.iter().position(|equal| equal.is_list) else {
+        let Some(list_position) = path.equal.iter().position(|equal| matches!(equal, KeyValue::List(_)))
+        else {
             return look_up(&values);
         };
-        let mut list = values[list_position].as_array().unwrap_or_default().to_vec();
+        let mut list = values.equal[list_position].as_array().unwrap_or_default().to_vec();
         sort_in_steps(&mut list, Datum::cmp)?;
         list.dedup();
-        for_each(list, |element| {
-            values[list_position] = element;
+        for_each(path.direction.arrange(list.into_iter()), |element| {
+            values.equal[list_position] = element;
             look_up(&values)
         })
     }
-}
-
-/// Returns the range of keys that begin with `prefix` and continue with a value within the bounds.
-fn bounded_range(
-    prefix: Vec<u8>,
-    lower: Option<&(Datum, bool)>,
-    upper: Option<&(Datum, bool)>,
-) -> (Vec<u8>, Vec<u8>) {
-    let key = |value: &Datum, is_after: bool| {
-        let mut key = prefix.clone();
-        write_key(value, &mut key);
-        if is_after { after_prefix(&key) } else { key }
-    };
-    let from = lower.map_or_else(|| prefix.clone(), |(value, is_inclusive)| key(value, !is_inclusive));
-    (from, upper.map_or_else(|| after_prefix(&prefix), |(value, is_inclusive)| key(value, *is_inclusive)))
 }

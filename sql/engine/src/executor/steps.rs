@@ -1,14 +1,10 @@
-//! Runs the steps of a plan. Scans, joins, groups and windows have files of their own.
+//! Runs the steps of a plan. Scans, joins, sorts, groups and windows have files of their own.
 
-use std::{
-    cmp::Ordering,
-    collections::{BTreeMap, BTreeSet},
-    rc::Rc,
-};
+use std::{collections::BTreeSet, rc::Rc, time::Duration};
 
 use sql_functions::FunctionBody;
 use sql_syntax::ast::SetOperator;
-use sql_types::{Datum, SqlError, SqlState, count_long_work, sort_in_steps};
+use sql_types::{Datum, SqlError, SqlState, count_long_work};
 
 use super::{
     Executor,
@@ -16,20 +12,10 @@ use super::{
 };
 use crate::{
     interruption::RunResult,
-    plan::{Combine, Expand, Node, Recursive, Rows, Scalar, Sort, SortKey, Subplan},
+    plan::{Combine, Expand, Measurement, Node, NodeKind, Recursive, Rows, Scalar, Subplan},
     schema_store::databases,
     system::{CatalogView, SystemRelation},
 };
-
-/// Compares the values of sort keys.
-pub(super) fn compare_keys(keys: &[SortKey], left: &[Datum], right: &[Datum]) -> Ordering {
-    let mut each = keys.iter().zip(left.iter().zip(right)).map(|(key, (left, right))| {
-        // NULL is the largest value.
-        let is_reversed = if left.is_null() || right.is_null() { key.nulls_first } else { key.is_descending };
-        if is_reversed { right.cmp(left) } else { left.cmp(right) }
-    });
-    each.find(|ordering| ordering.is_ne()).unwrap_or(Ordering::Equal)
-}
 
 impl Executor<'_> {
     /// Passes each row of `node` to `consume`. Returns `Stop` if the consumer has asked for that.
@@ -39,51 +25,79 @@ impl Executor<'_> {
         frame: &mut Frame<'p>,
         consume: Consumer<'_, 'p>,
     ) -> RunResult<Flow> {
+        self.measured(node, frame, consume, |frame, consume| self.run_step(node, frame, consume))
+    }
+
+    /// Runs `body` for a step. For `EXPLAIN ANALYZE`, it also counts the rows and the time.
+    #[inline]
+    fn measured<'p>(
+        &self,
+        node: &Node,
+        frame: &mut Frame<'p>,
+        consume: Consumer<'_, 'p>,
+        body: impl FnOnce(&mut Frame<'p>, Consumer<'_, 'p>) -> RunResult<Flow>,
+    ) -> RunResult<Flow> {
+        let Some(measurements) = &self.measurements else { return body(frame, consume) };
+        let now = || self.services.clock.time_since_boot();
+        let (mut rows, mut time, mut began) = (0, Duration::ZERO, now());
+        let flow = body(frame, &mut |frame| {
+            (rows, time) = (rows + 1, time + now().saturating_sub(began));
+            consume(frame).inspect(|_| began = now())
+        });
+        let mut measurements = measurements.borrow_mut();
+        let all = measurements.of(node);
+        *all = Measurement {
+            runs: all.runs + 1,
+            rows: all.rows + rows,
+            time: all.time + time + now().saturating_sub(began),
+        };
+        flow
+    }
+
+    fn run_step<'p>(&self, node: &Node, frame: &mut Frame<'p>, consume: Consumer<'_, 'p>) -> RunResult<Flow> {
         self.stack.check()?;
-        match node {
-            Node::OneRow => consume(frame),
-            Node::Values { rows, first_slot } => for_each(rows, |row| {
+        match &node.kind {
+            NodeKind::OneRow => consume(frame),
+            NodeKind::Values { rows, slots } => for_each(rows, |row| {
                 let values = self.values(row, frame)?;
-                self.produce([&values], *first_slot, frame, consume)
+                self.produce([&values], slots.start, frame, consume)
             }),
-            Node::Input { first_slot } => self.produce(&self.attempts.input, *first_slot, frame, consume),
-            Node::Scan(scan) => self.scan(scan, frame, consume),
-            Node::System { relation, first_slot } => {
-                self.produce(&self.system_rows(relation, frame)?.rows, *first_slot, frame, consume)
+            NodeKind::Input { slots } => self.produce(&self.attempts.input, slots.start, frame, consume),
+            NodeKind::Scan(scan) => self.scan(scan, frame, consume),
+            NodeKind::System { relation, slots } => {
+                self.produce(&self.system_rows(relation, frame)?.rows, slots.start, frame, consume)
             }
-            Node::Common { subplan, first_slot } => self.common(*subplan, *first_slot, frame, consume),
-            Node::Working { marker, first_slot } => {
+            NodeKind::Common { subplan, slots, .. } => self.common(*subplan, slots.start, frame, consume),
+            NodeKind::Working { marker, slots } => {
                 let working = frame.working_rows.get(marker).cloned();
-                self.produce(working.iter().flat_map(|working| &working.rows), *first_slot, frame, consume)
+                self.produce(working.iter().flat_map(|working| &working.rows), slots.start, frame, consume)
             }
-            Node::Filter { input, conditions } => self.run(input, frame, &mut |frame| {
+            NodeKind::Filter { input, conditions } => self.run(input, frame, &mut |frame| {
                 if self.holds(conditions, frame)? { consume(frame) } else { Ok(Flow::Continue) }
             }),
-            Node::Compute { input, values } => self.run(input, frame, &mut |frame| {
+            NodeKind::Compute { input, values } => self.run(input, frame, &mut |frame| {
                 for (slot, scalar) in values {
                     frame.slots[*slot] = self.value(scalar, frame)?;
                 }
                 consume(frame)
             }),
-            Node::Expand(expand) => {
+            NodeKind::Expand(expand) => {
                 self.run(&expand.input, frame, &mut |frame| self.expand(expand, frame, consume))
             }
-            Node::Loop { left, right, null_slots } => {
-                self.loop_join(left, right, null_slots.as_ref(), frame, consume)
-            }
-            Node::Match(join) => self.match_join(join, frame, consume),
-            Node::Group(group) => self.group(group, frame, consume),
-            Node::Window(window) => self.window(window, frame, consume),
-            Node::Sort(sort) => self.sort(sort, usize::MAX, frame, consume),
-            Node::Distinct { input, keys } => self.distinct(input, keys, frame, consume),
-            Node::Lock { input, locks } => self.run(input, frame, &mut |frame| {
+            NodeKind::Join(join) => self.join(join, frame, consume),
+            NodeKind::Hash(hash) => self.look_up(hash, frame, consume),
+            NodeKind::Group(group) => self.group(group, frame, consume),
+            NodeKind::Window(window) => self.window(window, frame, consume),
+            NodeKind::Sort(sort) => self.sort(sort, usize::MAX, frame, consume),
+            NodeKind::Distinct { input, keys } => self.distinct(input, keys, frame, consume),
+            NodeKind::Lock { input, locks } => self.run(input, frame, &mut |frame| {
                 if self.lock_rows(locks, frame)? { consume(frame) } else { Ok(Flow::Continue) }
             }),
-            Node::Limit { input, offset, count } => {
+            NodeKind::Limit { input, offset, count } => {
                 self.limit(input, offset.as_ref(), count.as_ref(), frame, consume)
             }
-            Node::Combine(combine) => self.combine(combine, frame, consume),
-            Node::Recursive(recursive) => self.recursive(recursive, frame, consume),
+            NodeKind::Combine(combine) => self.combine(combine, frame, consume),
+            NodeKind::Recursive(recursive) => self.recursive(recursive, frame, consume),
         }
     }
 
@@ -122,7 +136,7 @@ impl Executor<'_> {
         Ok(frame.system_rows.entry(relation.oid).or_insert(Rc::new(buffer)).clone())
     }
 
-    /// Produces the rows of a common table. If they are locked for one reader, only those that it takes are computed.
+    /// Produces the rows of a common table. If they are locked or recursive, their only reader computes those that it takes.
     fn common<'p>(
         &self,
         position: usize,
@@ -133,9 +147,11 @@ impl Executor<'_> {
         if let Some(known) = frame.common_rows.get(&position).cloned() {
             return self.produce(&known.rows, first_slot, frame, consume);
         }
-        let Subplan { rows, is_correlated, readers } = &frame.layout.subplans[position];
-        let (is_lazy, mut buffer) =
-            (*readers == 1 && matches!(rows.node, Node::Lock { .. }), RowBuffer::new(&self.services.memory));
+        let Subplan { rows, is_correlated, readers, .. } = &frame.layout.subplans[position];
+        let (is_lazy, mut buffer) = (
+            *readers == 1 && matches!(rows.node.kind, NodeKind::Lock { .. } | NodeKind::Recursive(_)),
+            RowBuffer::new(&self.services.memory),
+        );
         let flow = self.run(&rows.node, frame, &mut |frame| {
             buffer.push(self.values(&rows.outputs, frame)?)?;
             self.produce(buffer.rows.last().filter(|_| is_lazy), first_slot, frame, consume)
@@ -167,7 +183,7 @@ impl Executor<'_> {
         for number in 1.. {
             let mut has_row = false;
             for (rows, slots) in &mut sets {
-                frame.set_null(slots);
+                frame.set_null(slots.clone());
                 if let Some(row) = rows.next() {
                     row.iter().try_for_each(|value| self.count_value(value))?;
                     frame.set_row(slots.start, &row);
@@ -188,39 +204,6 @@ impl Executor<'_> {
         Ok(Flow::Continue)
     }
 
-    /// Produces the first `needed` rows in order. It keeps at most about twice as many in memory.
-    fn sort<'p>(
-        &self,
-        sort: &Sort,
-        needed: usize,
-        frame: &mut Frame<'p>,
-        consume: Consumer<'_, 'p>,
-    ) -> RunResult<Flow> {
-        let mut buffer = RowBuffer::new(&self.services.memory);
-        let shorten = |rows: &mut Vec<Vec<Datum>>| {
-            sort_in_steps(rows, |left, right| compare_keys(&sort.keys, left, right))
-                .map(|()| rows.truncate(needed))
-        };
-        self.run(&sort.input, frame, &mut |frame| {
-            let mut row: Vec<_> =
-                sort.keys.iter().map(|key| self.value(&key.value, frame)).collect::<RunResult<_>>()?;
-            row.append(&mut frame.save(&sort.slots));
-            buffer.push(row)?;
-            if buffer.rows.len() > needed.saturating_mul(2).saturating_add(256) {
-                shorten(&mut buffer.rows)?;
-                buffer.memory.clear();
-                buffer.rows.iter().try_for_each(|row| buffer.memory.add_row(row))?;
-            }
-            Ok(Flow::Continue)
-        })?;
-        shorten(&mut buffer.rows)?;
-        for_each(buffer.rows, |row| {
-            self.count_row()?;
-            frame.restore(&sort.slots, &row[sort.keys.len()..]);
-            consume(frame)
-        })
-    }
-
     fn distinct<'p>(
         &self,
         input: &Node,
@@ -228,15 +211,10 @@ impl Executor<'_> {
         frame: &mut Frame<'p>,
         consume: Consumer<'_, 'p>,
     ) -> RunResult<Flow> {
-        let (mut seen, mut memory) = (BTreeSet::new(), self.services.memory.reservation());
+        let (mut seen, mut key) = (self.key_set(), Vec::new());
         self.run(input, frame, &mut |frame| {
-            let key = self.values(keys, frame)?;
-            if seen.contains(&key) {
-                return Ok(Flow::Continue);
-            }
-            memory.add_row(&key)?;
-            seen.insert(key);
-            consume(frame)
+            self.write_key(keys, frame, &mut key)?;
+            if seen.insert(&key)?.1 { consume(frame) } else { Ok(Flow::Continue) }
         })
     }
 
@@ -266,9 +244,11 @@ impl Executor<'_> {
             }
             Ok(if seen == end { Flow::Stop } else { flow })
         };
-        match input {
+        match &input.kind {
             _ if count == 0 => Flow::Continue,
-            Node::Sort(sort) => self.sort(sort, end, frame, take)?,
+            NodeKind::Sort(sort) => {
+                self.measured(input, frame, take, |frame, take| self.sort(sort, end, frame, take))?
+            }
             _ => self.run(input, frame, take)?,
         };
         Ok(flow)
@@ -280,31 +260,41 @@ impl Executor<'_> {
         frame: &mut Frame<'p>,
         consume: Consumer<'_, 'p>,
     ) -> RunResult<Flow> {
-        let Combine { operator, is_all, left, right, first_slot } = combine;
-        let is_union = *operator == SetOperator::Union;
-        let RowBuffer { rows, mut memory } =
-            if is_union { RowBuffer::new(&self.services.memory) } else { self.collect(right, frame)? };
-        let mut unmatched: BTreeMap<Vec<Datum>, usize> = BTreeMap::new();
-        for row in rows {
-            self.count_row()?;
-            *unmatched.entry(row).or_default() += 1;
+        let Combine { operator, is_all, sides, slots } = combine;
+        let (sides, subtracted) =
+            sides.split_at(if *operator == SetOperator::Union { sides.len() } else { 1 });
+        // Counts how often each row of the right side of `INTERSECT` or `EXCEPT` can still match.
+        let (mut right_rows, mut unmatched, mut key) = (self.key_set(), Vec::new(), Vec::new());
+        for right in subtracted {
+            self.run(&right.node, frame, &mut |frame| {
+                self.write_key(&right.outputs, frame, &mut key)?;
+                let (number, _) = right_rows.insert(&key)?;
+                unmatched.resize(right_rows.len(), 0usize);
+                unmatched[number] += 1;
+                Ok(Flow::Continue)
+            })?;
         }
-        let mut seen = BTreeSet::new();
-        for_each([left].into_iter().chain(is_union.then_some(right)), |side| {
+        let (mut seen, results) = (self.key_set(), Vec::from_iter(slots.clone().map(Scalar::Slot)));
+        for_each(sides, |side| {
             self.run(&side.node, frame, &mut |frame| {
-                let row = self.values(&side.outputs, frame)?;
-                if !is_all {
-                    if !seen.insert(row.clone()) {
-                        return Ok(Flow::Continue);
-                    }
-                    memory.add_row(&row)?;
+                self.count_row()?;
+                for (slot, output) in slots.clone().zip(&side.outputs) {
+                    frame.slots[slot] = self.value(output, frame)?;
                 }
-                let has_match =
-                    unmatched.get_mut(&row).filter(|count| **count > 0).map(|count| *count -= 1).is_some();
-                if has_match != (*operator == SetOperator::Intersect) {
+                if *is_all && subtracted.is_empty() {
+                    return consume(frame);
+                }
+                self.write_key(&results, frame, &mut key)?;
+                if !is_all && !seen.insert(&key)?.1 {
                     return Ok(Flow::Continue);
                 }
-                self.produce([&row], *first_slot, frame, consume)
+                let count = right_rows.find(&key).map(|number| &mut unmatched[number]);
+                let has_match = count.filter(|count| **count > 0).map(|count| *count -= 1).is_some();
+                if has_match == (*operator == SetOperator::Intersect) {
+                    consume(frame)
+                } else {
+                    Ok(Flow::Continue)
+                }
             })
         })
     }
@@ -322,7 +312,7 @@ impl Executor<'_> {
                 round.rows.retain(|row| self.count_row().is_ok() && seen.insert(row.clone()));
                 round.rows.iter().try_for_each(|row| memory.add_row(row))?;
             }
-            let flow = self.produce(&round.rows, recursive.first_slot, frame, consume)?;
+            let flow = self.produce(&round.rows, recursive.slots.start, frame, consume)?;
             if flow == Flow::Stop || round.rows.is_empty() {
                 return Ok(flow);
             }

@@ -11,7 +11,7 @@ use sql_types::{Datum, SqlError, SqlState, quote_identifier, to_text};
 use super::{Executor, ReadCheck};
 use crate::{
     interruption::RunResult,
-    keys::{STORAGE_PREFIX_BYTES, entry_key, has_unique_key, storage_prefix, unique_key},
+    keys::{STORAGE_PREFIX_BYTES, entry_key, has_unique_key, storage_prefix, summary_key, unique_key},
     privileges::Protected,
     rows::{StoredRow, encode},
     schema::{Index, Privilege, StorageId, Table},
@@ -27,6 +27,7 @@ impl Executor<'_> {
 
     pub(crate) fn drop_storage(&mut self, storage: StorageId) {
         self.transaction.drop_prefix(storage_prefix(storage));
+        self.transaction.drop_prefix(summary_key(storage));
     }
 
     /// Locks a key of a table or of one of its indexes, unless only this transaction can see the table.
@@ -99,10 +100,17 @@ impl Executor<'_> {
             self.add_entry(table, index, values, &key)?;
         }
         self.write(key.clone(), Some(encode(values)?))?;
+        self.count_change(table, old.is_none().into());
         Ok(key.into())
     }
 
+    fn count_change(&mut self, table: &Table, growth: i64) {
+        let changes = self.writer.row_changes.entry(table.storage).or_default();
+        (changes.changed, changes.growth) = (changes.changed + 1, changes.growth + growth);
+    }
+
     pub(super) fn remove_row(&mut self, table: &Table, row: &StoredRow) -> RunResult<()> {
+        self.count_change(table, -1);
         self.remove_key(table, row.key.to_vec())?;
         let mut secondary = table.indexes.iter().filter(|index| index.storage.is_some());
         secondary.try_for_each(|index| self.remove_entry(table, index, row))

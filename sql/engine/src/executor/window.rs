@@ -10,7 +10,7 @@ use sql_types::{Datum, SqlError, SqlResult, SqlState, count_bytes, sort_in_steps
 use super::{
     Executor,
     frame::{Consumer, Flow, Frame, RowBuffer, for_each},
-    steps::compare_keys,
+    sort::compare_keys,
 };
 use crate::{
     interruption::RunResult,
@@ -55,7 +55,7 @@ impl Executor<'_> {
                 row.push(value);
             }
             drop(memory);
-            row.append(&mut frame.save(&window.slots));
+            row.extend(frame.save(&window.kept));
             buffer.push(row)?;
             Ok(Flow::Continue)
         })?;
@@ -94,7 +94,7 @@ impl Executor<'_> {
             }
             for_each(peers.clone(), |row| {
                 self.count_row()?;
-                frame.restore(&window.slots, &partition[row][first_saved..]);
+                frame.restore(&window.kept, &partition[row][first_saved..]);
                 let place = Place { partition, row, peers: peers.clone(), peer_group };
                 for ((call, slot), state) in window.calls.iter().zip(&states) {
                     frame.slots[*slot] = match call {

@@ -1,59 +1,204 @@
-//! Describes a plan as the lines of `EXPLAIN`.
+//! Describes a plan for `EXPLAIN`, as lines of text or as JSON. Steps have PostgreSQL's names where they do the same.
 
-use super::{Action, Node, Plan, Scan};
+use std::{collections::BTreeMap, fmt::Write, time::Duration};
 
-/// Returns one line for each step, indented below the step that consumes its rows.
-pub(crate) fn explain(plan: &Plan) -> Vec<String> {
-    let mut lines = Vec::new();
-    let (target, root) = match &plan.action {
+use core_types::ScanDirection;
+use sql_syntax::ast::ExplainOptions;
+use sql_types::write_json_string;
+
+use super::{AccessPath, Action, Estimate, JoinKind, Node, NodeKind, Plan, Scan};
+
+/// What the runs of a step have produced.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Measurement {
+    pub(crate) runs: u64,
+    pub(crate) rows: u64,
+    /// The time of all runs, including the inputs but not the consumers.
+    pub(crate) time: Duration,
+}
+
+/// The measurements of one run of a plan.
+#[derive(Debug, Default)]
+pub(crate) struct Measurements {
+    /// By the address of the step.
+    by_step: BTreeMap<usize, Measurement>,
+    pub(crate) time: Duration,
+}
+
+impl Measurements {
+    pub(crate) fn of(&mut self, node: &Node) -> &mut Measurement {
+        self.by_step.entry(std::ptr::from_ref(node).addr()).or_default()
+    }
+}
+
+/// A line of the description, with the lines below it.
+struct Entry {
+    title: String,
+    estimate: Estimate,
+    measurement: Option<Measurement>,
+    inputs: Vec<Entry>,
+}
+
+/// Returns the rows of `EXPLAIN`. Only `EXPLAIN ANALYZE` has `measurements`.
+pub(crate) fn explain(
+    plan: &Plan,
+    options: ExplainOptions,
+    mut measurements: Option<Measurements>,
+) -> Vec<String> {
+    let (target, node) = match &plan.action {
         Action::Select(rows) => (None, &rows.node),
         Action::Insert(insert) => (Some(&insert.target), &insert.source.node),
         Action::Change(change) => (Some(&change.target), &change.source),
     };
-    lines.extend(target.map(|target| format!("{} on {}", plan.command(), target.table.name)));
-    add_lines(root, lines.len(), &mut lines);
-    for (number, subplan) in plan.layout.subplans.iter().enumerate() {
-        lines.push(format!(
-            "Subplan {number}, run {}",
-            if subplan.is_correlated { "for each row" } else { "once" }
-        ));
-        add_lines(&subplan.rows.node, 1, &mut lines);
+    let above = |title, entry: Entry| Entry {
+        title,
+        estimate: entry.estimate,
+        measurement: entry.measurement,
+        inputs: vec![entry],
+    };
+    let mut root = entry(node, &mut measurements);
+    if let Some(target) = target {
+        let (first, rest) = plan.command().split_at(1);
+        root = above(format!("{first}{} on {}", rest.to_lowercase(), target.table.name), root);
     }
+    for (number, subplan) in plan.layout.subplans.iter().enumerate() {
+        // A rule that merges a subplan into its reader leaves an empty one.
+        if !matches!(subplan.rows.node.kind, NodeKind::OneRow) {
+            let title =
+                format!("{} {}", if subplan.is_correlated { "SubPlan" } else { "InitPlan" }, number + 1);
+            root.inputs.push(above(title, entry(&subplan.rows.node, &mut measurements)));
+        }
+    }
+    let time = measurements.filter(|_| options.shows_summary).map(|all| milliseconds(all.time));
+    if options.is_json {
+        let mut json = r#"[{"Plan": "#.to_owned();
+        root.write_json(options, &mut json);
+        json.extend(time.map(|time| format!(r#", "Execution Time": {time:.3}"#)));
+        return vec![json + "}]"];
+    }
+    let mut lines = Vec::new();
+    root.add_lines(options, 0, &mut lines);
+    lines.extend(time.map(|time| format!("Execution Time: {time:.3} ms")));
     lines
 }
 
-fn add_lines(node: &Node, depth: usize, lines: &mut Vec<String>) {
-    let (text, inputs): (String, Vec<&Node>) = match node {
-        Node::Compute { input, .. } => return add_lines(input, depth, lines),
-        Node::OneRow => ("Result".into(), vec![]),
-        Node::Values { .. } | Node::Input { .. } => ("Values".into(), vec![]),
-        Node::Scan(scan) => (describe_scan(scan), vec![]),
-        Node::System { relation, .. } => (format!("Seq Scan on {}", relation.name), vec![]),
-        Node::Common { subplan, .. } => (format!("Rows of Subplan {subplan}"), vec![]),
-        Node::Working { .. } => ("Rows of the Last Round".into(), vec![]),
-        Node::Filter { input, .. } => ("Filter".into(), vec![input]),
-        Node::Expand(expand) => ("Function Scan".into(), vec![&expand.input]),
-        Node::Loop { left, right, .. } => ("Nested Loop".into(), vec![left, right]),
-        Node::Match(join) => ("Join in Memory".into(), vec![&join.left, &join.right]),
-        Node::Group(group) => ("Aggregate".into(), vec![&group.input]),
-        Node::Window(window) => ("WindowAgg".into(), vec![&window.input]),
-        Node::Sort(sort) => ("Sort".into(), vec![&sort.input]),
-        Node::Distinct { input, .. } => ("Unique".into(), vec![input]),
-        Node::Lock { input, .. } => ("Lock Rows".into(), vec![input]),
-        Node::Limit { input, .. } => ("Limit".into(), vec![input]),
-        Node::Combine(both) => (format!("{:?}", both.operator), vec![&both.left.node, &both.right.node]),
-        Node::Recursive(both) => ("Recursive Union".into(), vec![&both.initial.node, &both.step.node]),
+fn milliseconds(time: Duration) -> f64 {
+    time.as_secs_f64() * 1000.0
+}
+
+fn entry(node: &Node, measurements: &mut Option<Measurements>) -> Entry {
+    let title = match &node.kind {
+        NodeKind::Compute { input, .. } => return entry(input, measurements),
+        NodeKind::OneRow => "Result".into(),
+        NodeKind::Values { .. } | NodeKind::Input { .. } => "Values Scan".into(),
+        NodeKind::Scan(scan) => scan_title(scan),
+        NodeKind::System { relation, .. } => format!("Seq Scan on {}", relation.name),
+        NodeKind::Common { subplan, .. } => format!("CTE Scan on plan {}", subplan + 1),
+        NodeKind::Working { .. } => "WorkTable Scan".into(),
+        NodeKind::Filter { .. } => "Filter".into(),
+        NodeKind::Expand(_) => "Function Scan".into(),
+        NodeKind::Join(join) => match (matches!(join.right.kind, NodeKind::Hash(_)), join.kind) {
+            (true, JoinKind::Inner) => "Hash Join".into(),
+            (false, JoinKind::Inner) => "Nested Loop".into(),
+            (true, kind) => format!("Hash {kind:?} Join"),
+            (false, kind) => format!("Nested Loop {kind:?} Join"),
+        },
+        NodeKind::Hash(_) => "Hash".into(),
+        NodeKind::Group(group) if group.keys.is_empty() => "Aggregate".into(),
+        NodeKind::Group(_) => "HashAggregate".into(),
+        NodeKind::Window(_) => "WindowAgg".into(),
+        NodeKind::Sort(sort) if sort.presorted_keys > 0 => "Incremental Sort".into(),
+        NodeKind::Sort(_) => "Sort".into(),
+        NodeKind::Distinct { .. } => "Unique".into(),
+        NodeKind::Lock { .. } => "LockRows".into(),
+        NodeKind::Limit { .. } => "Limit".into(),
+        NodeKind::Combine(combine) => format!("{:?}", combine.operator),
+        NodeKind::Recursive(_) => "Recursive Union".into(),
     };
-    lines.push(format!("{}{text}", "  ".repeat(depth)));
-    for input in inputs {
-        add_lines(input, depth + 1, lines);
+    let measurement = measurements.as_mut().map(|all| *all.of(node));
+    let inputs = node.inputs().into_iter().map(|input| entry(input, measurements)).collect();
+    Entry { title, estimate: node.estimate, measurement, inputs }
+}
+
+fn scan_title(scan: &Scan) -> String {
+    let table = &scan.target.table;
+    let index_of = |path: &AccessPath| path.index.map(|index| table.indexes[index].name.as_str());
+    let mut names: Vec<&str> = scan.paths.iter().filter_map(index_of).collect();
+    names.sort_unstable();
+    names.dedup();
+    let method = match &scan.paths[..] {
+        _ if names.is_empty() => return format!("Seq Scan on {}", table.name),
+        [path] => {
+            let only = if path.is_index_only { " Only" } else { "" };
+            format!(
+                "Index{only} Scan{}",
+                if path.direction == ScanDirection::Backward { " Backward" } else { "" }
+            )
+        }
+        _ => "Index Union".into(),
+    };
+    format!("{method} using {} on {}", names.join(", "), table.name)
+}
+
+impl Measurement {
+    /// Returns the milliseconds and the rows of an average run.
+    fn averages(&self) -> (f64, f64) {
+        let runs = self.runs.max(1) as f64;
+        (milliseconds(self.time) / runs, self.rows as f64 / runs)
     }
 }
 
-fn describe_scan(scan: &Scan) -> String {
-    let table = &scan.target.table;
-    match scan.path.index {
-        Some(index) => format!("Index Scan using {} on {}", table.indexes[index].name, table.name),
-        None => format!("Seq Scan on {}", table.name),
+impl Entry {
+    fn add_lines(&self, options: ExplainOptions, depth: usize, lines: &mut Vec<String>) {
+        let arrow = if depth == 0 { String::new() } else { format!("{}->  ", " ".repeat(6 * depth - 4)) };
+        let (mut line, Estimate { rows, startup_cost, total_cost }) = (arrow + &self.title, self.estimate);
+        if options.shows_costs {
+            let _ = write!(line, "  (cost={startup_cost:.2}..{total_cost:.2} rows={:.0})", rows.max(1.0));
+        }
+        match self.measurement {
+            Some(Measurement { runs: 0, .. }) => line.push_str(" (never executed)"),
+            Some(measurement) => {
+                let (time, rows) = measurement.averages();
+                let time = if options.shows_times { format!(" time={time:.3}") } else { String::new() };
+                let _ = write!(line, " (actual{time} rows={rows:.0} loops={})", measurement.runs);
+            }
+            None => {}
+        }
+        lines.push(line);
+        self.inputs.iter().for_each(|input| input.add_lines(options, depth + 1, lines));
+    }
+
+    fn write_json(&self, options: ExplainOptions, out: &mut String) {
+        let (rest, relation) =
+            self.title.split_once(" on ").map_or((&*self.title, None), |(a, b)| (a, Some(b)));
+        let (kind, index) = rest.split_once(" using ").map_or((rest, None), |(a, b)| (a, Some(b)));
+        out.push_str(r#"{"Node Type": "#);
+        write_json_string(kind, out);
+        for (name, text) in [("Index Name", index), ("Relation Name", relation)] {
+            if let Some(text) = text {
+                let _ = write!(out, r#", "{name}": "#);
+                write_json_string(text, out);
+            }
+        }
+        let mut number =
+            |name: &str, decimals: usize, value: f64| _ = write!(out, r#", "{name}": {value:.decimals$}"#);
+        if options.shows_costs {
+            number("Startup Cost", 2, self.estimate.startup_cost);
+            number("Total Cost", 2, self.estimate.total_cost);
+            number("Plan Rows", 0, self.estimate.rows.max(1.0));
+        }
+        if let Some(measurement) = self.measurement {
+            let (time, rows) = measurement.averages();
+            if options.shows_times {
+                number("Actual Total Time", 3, time);
+            }
+            number("Actual Rows", 0, rows);
+            number("Actual Loops", 0, measurement.runs as f64);
+        }
+        for (position, input) in self.inputs.iter().enumerate() {
+            out.push_str(if position == 0 { r#", "Plans": ["# } else { ", " });
+            input.write_json(options, out);
+        }
+        out.push_str(if self.inputs.is_empty() { "}" } else { "]}" });
     }
 }

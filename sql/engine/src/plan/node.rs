@@ -5,43 +5,68 @@ use std::{ops::Range, sync::Arc};
 use kv::LockMode;
 use sql_syntax::ast::{LockWait, SetOperator};
 
-use super::scalar::{Call, Scalar};
+use super::{
+    access_path::AccessPath,
+    scalar::{Call, Scalar},
+};
 use crate::{schema::Table, system::SystemRelation};
 
 /// A query: a step, and the values that each of its rows yields.
-#[derive(Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Rows {
     pub(crate) node: Node,
     pub(crate) outputs: Vec<Scalar>,
 }
 
-/// A step of a plan. A `first_slot` is the first of the consecutive slots that the step fills.
-#[derive(Debug)]
-pub(crate) enum Node {
+/// A step of a plan.
+///
+/// The binder writes scans of whole tables and joins as loops. The optimizer chooses access paths, adds [`Hash`] steps
+/// and sets the estimates. The lists called `kept` are filled last, with the slots that later steps read.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Node {
+    pub(crate) kind: NodeKind,
+    pub(crate) estimate: Estimate,
+}
+
+/// What the optimizer expects of one run of a step, including its inputs. Reading one row of a table costs 1.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Estimate {
+    pub(crate) rows: f64,
+    /// The cost before the first row.
+    pub(crate) startup_cost: f64,
+    pub(crate) total_cost: f64,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) enum NodeKind {
     /// One row without columns.
+    #[default]
     OneRow,
     Values {
         rows: Vec<Vec<Scalar>>,
-        first_slot: usize,
+        slots: Range<usize>,
     },
     /// The rows that `COPY` has received.
     Input {
-        first_slot: usize,
+        slots: Range<usize>,
     },
     Scan(Box<Scan>),
     System {
         relation: &'static SystemRelation,
-        first_slot: usize,
+        slots: Range<usize>,
     },
     /// The rows of a common table (`WITH`), which is a subplan.
     Common {
         subplan: usize,
-        first_slot: usize,
+        slots: Range<usize>,
+        /// The slots of outer queries that the subplan reads.
+        outer_slots: Vec<usize>,
+        is_volatile: bool,
     },
     /// The rows that the last round of the recursive query with this `marker` has added.
     Working {
         marker: usize,
-        first_slot: usize,
+        slots: Range<usize>,
     },
     Filter {
         input: Box<Node>,
@@ -53,13 +78,8 @@ pub(crate) enum Node {
         values: Vec<(usize, Scalar)>,
     },
     Expand(Box<Expand>),
-    /// Runs `right` again for each row of `left`. With `null_slots`, a row without a match is kept (`LEFT JOIN`).
-    Loop {
-        left: Box<Node>,
-        right: Box<Node>,
-        null_slots: Option<Range<usize>>,
-    },
-    Match(Box<Match>),
+    Join(Box<Join>),
+    Hash(Box<Hash>),
     Group(Box<Group>),
     Window(Box<Window>),
     Sort(Box<Sort>),
@@ -93,38 +113,29 @@ impl TableSlots {
         self.first_slot..self.key_slot()
     }
 
+    pub(crate) fn all(&self) -> Range<usize> {
+        self.first_slot..self.key_slot() + 1
+    }
+
     pub(crate) fn key_slot(&self) -> usize {
         self.first_slot + self.table.columns.len()
     }
 }
 
-/// Reads rows of a table in the order of an index. It may produce rows that the statement's conditions exclude.
-#[derive(Debug)]
+/// Reads rows of a table.
+#[derive(Clone, Debug)]
 pub(crate) struct Scan {
     pub(crate) target: TableSlots,
-    pub(crate) path: AccessPath,
-}
-
-#[derive(Debug, Default)]
-pub(crate) struct AccessPath {
-    /// Position of the index in its table. Without one, all rows are read in the order of their keys.
-    pub(crate) index: Option<usize>,
-    /// Values of the index's first columns. At most one of them is a list.
-    pub(crate) equal: Vec<KeyValue>,
-    /// Bounds of the next column, each with `true` if it is inclusive.
-    pub(crate) lower: Option<(Scalar, bool)>,
-    pub(crate) upper: Option<(Scalar, bool)>,
-}
-
-#[derive(Debug)]
-pub(crate) struct KeyValue {
-    pub(crate) value: Scalar,
-    /// `true` if the value is an array, and each of its elements is looked up.
-    pub(crate) is_list: bool,
+    /// For each slot of the table, whether a later step reads it. The other columns are not decoded.
+    pub(crate) is_needed: Vec<bool>,
+    /// Conditions that do not depend on the row. Unless all hold, nothing is read.
+    pub(crate) preconditions: Vec<Scalar>,
+    /// The ranges that are read. A row that is in several of them is produced once.
+    pub(crate) paths: Vec<AccessPath>,
 }
 
 /// Calls set-returning functions for each input row. The n-th result has the n-th row of each function, or NULLs.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Expand {
     pub(crate) input: Node,
     pub(crate) calls: Vec<(Call, Range<usize>)>,
@@ -132,32 +143,55 @@ pub(crate) struct Expand {
     pub(crate) ordinality: Option<usize>,
 }
 
-/// Reads `right` once into a map by its keys, and looks up each row of `left` in the map.
-#[derive(Debug)]
-pub(crate) struct Match {
+/// Runs `right` for each row of `left`. Two rows match if all conditions hold.
+#[derive(Clone, Debug)]
+pub(crate) struct Join {
+    pub(crate) kind: JoinKind,
     pub(crate) left: Node,
+    /// The optimizer makes this a [`Hash`] for each full join.
     pub(crate) right: Node,
-    pub(crate) right_slots: Range<usize>,
-    /// Pairs of a left and a right expression that must be equal.
-    pub(crate) keys: Vec<[Scalar; 2]>,
     pub(crate) conditions: Vec<Scalar>,
-    /// `true` if left rows without a match are kept.
-    pub(crate) keeps_left: bool,
-    /// The left slots, if right rows without a match are kept too (`FULL JOIN`).
-    pub(crate) keeps_right: Option<Range<usize>>,
+    /// The slots of the left side and of the right side that become NULL beside a row without a match.
+    pub(crate) kept: [Vec<usize>; 2],
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum JoinKind {
+    Inner,
+    /// Also produces the left rows without a match.
+    Left,
+    /// Also produces the rows of both sides without a match.
+    Full,
+    /// Produces each left row that has a match once.
+    Semi,
+    /// Produces only the left rows without a match.
+    Anti,
+}
+
+/// Reads its input once into a hash table. Each run produces the rows whose keys have the current values.
+#[derive(Clone, Debug)]
+pub(crate) struct Hash {
+    pub(crate) input: Node,
+    /// Pairs of expressions that must be equal: the value that is looked up, and the key of the input's row.
+    pub(crate) keys: Vec<[Scalar; 2]>,
+    /// `true` if the table stays until the statement ends. Otherwise it ends with the join whose right side it is.
+    pub(crate) is_shared: bool,
+    /// Number of runs that search the input itself before the table is built, because no more runs may follow.
+    pub(crate) direct_runs: usize,
+    pub(crate) kept: Vec<usize>,
 }
 
 /// Produces the first row of each group, together with the aggregates of the group.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Group {
     pub(crate) input: Node,
-    pub(crate) input_slots: Range<usize>,
+    pub(crate) kept: Vec<usize>,
     /// Without keys there is exactly one group.
     pub(crate) keys: Vec<Scalar>,
     pub(crate) aggregates: Vec<Aggregate>,
 }
 
-#[derive(Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Aggregate {
     pub(crate) call: Call,
     pub(crate) is_distinct: bool,
@@ -167,17 +201,17 @@ pub(crate) struct Aggregate {
 }
 
 /// Sorts the rows of its input, and computes the window functions that share this order.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Window {
     pub(crate) input: Node,
-    pub(crate) slots: Range<usize>,
+    pub(crate) kept: Vec<usize>,
     pub(crate) order: WindowOrder,
     /// Each call with the slot for its result.
     pub(crate) calls: Vec<(WindowCall, usize)>,
 }
 
 /// The content of `OVER (..)`. Rows are *peers* if all their keys are equal.
-#[derive(Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) struct WindowOrder {
     /// The keys of `PARTITION BY`, and then those of `ORDER BY`.
     pub(crate) keys: Vec<SortKey>,
@@ -185,7 +219,7 @@ pub(crate) struct WindowOrder {
 }
 
 /// A call with the default frame, which reaches from the partition's first row to the current row's last peer.
-#[derive(Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) enum WindowCall {
     Function(WindowFunction, Vec<Scalar>),
     Aggregate { call: Call, filter: Option<Scalar> },
@@ -217,21 +251,23 @@ impl WindowCall {
     }
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Sort {
     pub(crate) input: Node,
-    pub(crate) slots: Range<usize>,
+    pub(crate) kept: Vec<usize>,
     pub(crate) keys: Vec<SortKey>,
+    /// Number of leading keys by which the input is sorted already.
+    pub(crate) presorted_keys: usize,
 }
 
-#[derive(Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) struct SortKey {
     pub(crate) value: Scalar,
     pub(crate) is_descending: bool,
     pub(crate) nulls_first: bool,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct RowLock {
     pub(crate) target: TableSlots,
     pub(crate) mode: LockMode,
@@ -239,32 +275,63 @@ pub(crate) struct RowLock {
 }
 
 /// `UNION`, `INTERSECT` or `EXCEPT`.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Combine {
     pub(crate) operator: SetOperator,
     pub(crate) is_all: bool,
-    pub(crate) left: Rows,
-    pub(crate) right: Rows,
-    pub(crate) first_slot: usize,
+    /// Only `UNION` can have more than two.
+    pub(crate) sides: Vec<Rows>,
+    pub(crate) slots: Range<usize>,
 }
 
 /// Produces the rows of `initial`, and then those of `step` until a round adds none.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Recursive {
     /// A slot that stands for the rows of the last round, so that what reads them counts as correlated.
     pub(crate) marker: usize,
     pub(crate) initial: Rows,
     pub(crate) step: Rows,
     pub(crate) is_all: bool,
-    pub(crate) first_slot: usize,
+    pub(crate) slots: Range<usize>,
 }
 
+impl From<NodeKind> for Node {
+    fn from(kind: NodeKind) -> Node {
+        Node { kind, estimate: Estimate::default() }
+    }
+}
+
+/// Builds steps without estimates.
 impl Node {
-    pub(crate) fn filtered(self, conditions: Vec<Scalar>) -> Node {
-        if conditions.is_empty() { self } else { Node::Filter { input: Box::new(self), conditions } }
+    pub(crate) fn scan(target: TableSlots) -> Node {
+        let (is_needed, paths) = (vec![true; target.all().len()], vec![AccessPath::default()]);
+        NodeKind::Scan(Box::new(Scan { target, is_needed, preconditions: Vec::new(), paths })).into()
+    }
+
+    /// Adds conditions. They join those of the last step if that is a filter.
+    pub(crate) fn filtered(mut self, mut conditions: Vec<Scalar>) -> Node {
+        match &mut self.kind {
+            NodeKind::Filter { conditions: own, .. } => own.append(&mut conditions),
+            _ if conditions.is_empty() => {}
+            _ => return NodeKind::Filter { input: Box::new(self), conditions }.into(),
+        }
+        self
     }
 
     pub(crate) fn computing(self, values: Vec<(usize, Scalar)>) -> Node {
-        if values.is_empty() { self } else { Node::Compute { input: Box::new(self), values } }
+        if values.is_empty() { self } else { NodeKind::Compute { input: Box::new(self), values }.into() }
+    }
+
+    pub(crate) fn joined(self, kind: JoinKind, right: Node, conditions: Vec<Scalar>) -> Node {
+        NodeKind::Join(Box::new(Join { kind, left: self, right, conditions, kept: Default::default() }))
+            .into()
+    }
+
+    pub(crate) fn sorted(self, keys: Vec<SortKey>) -> Node {
+        NodeKind::Sort(Box::new(Sort { input: self, kept: Vec::new(), keys, presorted_keys: 0 })).into()
+    }
+
+    pub(crate) fn grouped(self, keys: Vec<Scalar>, aggregates: Vec<Aggregate>) -> Node {
+        NodeKind::Group(Box::new(Group { input: self, kept: Vec::new(), keys, aggregates })).into()
     }
 }

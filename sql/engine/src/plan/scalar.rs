@@ -1,10 +1,11 @@
 //! Expressions whose names and types are resolved.
 
-use std::{cmp::Ordering, mem::discriminant, ops::Range, sync::Arc};
+use std::{cmp::Ordering, mem::discriminant, sync::Arc};
 
 use sql_functions::ResolvedFunction;
 use sql_types::{BaseType, Datum, SqlType, count_bytes, write_stored};
 
+use super::slots::Slots;
 use crate::{schema::Sequence, system::SystemFunction};
 
 /// Estimated memory of an expression without its operands.
@@ -20,6 +21,8 @@ pub(crate) enum Scalar {
     /// Evaluates the first expression once, and then the second, which reads that value as [`Scalar::Operand`].
     Let(Box<[Scalar; 2]>),
     Operand,
+    /// An expression whose value is the same for all rows, with a number of its own. It is evaluated when it is first needed.
+    Once(usize, Box<Scalar>),
     Call(Box<Call>),
     System(CatalogFunction, Vec<Scalar>),
     Special(SpecialFunction, Vec<Scalar>),
@@ -119,6 +122,8 @@ pub(crate) enum SpecialFunction {
     Greatest,
     Least,
     Array,
+    /// Sorts the elements of an array.
+    Sort,
     Subscript,
     Slice,
     Sleep,
@@ -179,6 +184,8 @@ pub(crate) struct Subquery {
     pub(crate) kind: SubqueryKind,
     /// The slots of outer queries that the subquery reads.
     pub(crate) outer_slots: Vec<usize>,
+    /// `true` if the subquery runs for each outer row, and two runs may differ or have an effect.
+    pub(crate) is_volatile: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -187,8 +194,15 @@ pub(crate) enum SubqueryKind {
     Exists,
     Array,
     SortedArray,
-    /// Tests whether the condition holds for any row.
-    Any(Scalar),
+    /// Stores each value in its slot, and tests whether the subquery's only output is true for any row.
+    Any(Vec<(usize, Scalar)>),
+}
+
+impl Quantified {
+    /// Returns whether this is `= ANY` or `IN`.
+    pub(crate) fn is_equal_to_any(&self) -> bool {
+        !self.is_all && matches!(self.test, ElementTest::Search | ElementTest::Compare(Comparison::Equal))
+    }
 }
 
 impl Comparison {
@@ -227,6 +241,31 @@ impl Comparison {
     }
 }
 
+/// Defines the method that lists the parts of an expression, once for shared and once for mutable references.
+macro_rules! children {
+    ($name:ident, $iter:ident $(, $mut:tt)?) => {
+        /// Returns the expressions directly inside this one.
+        pub(crate) fn $name(&$($mut)? self) -> Vec<&$($mut)? Scalar> {
+            use Scalar::*;
+            match self {
+                Constant(_) | Slot(_) | Parameter(_) | Operand | NextValue(_) => Vec::new(),
+                Let(pair) | Compare(_, pair) | IsDistinct(pair) => pair.$iter().collect(),
+                Call(call) => call.arguments.$iter().collect(),
+                System(_, list) | Special(_, list) | And(list) | Or(list) | Coalesce(list) => list.$iter().collect(),
+                Cast { operand, .. } | Fit { operand, .. } => vec![operand],
+                IsNull(operand) | Not(operand) | Once(_, operand) => vec![operand],
+                CompareRows(_, pairs) => pairs.$iter().flatten().collect(),
+                Case(branches, otherwise) => branches.$iter().flatten().chain([&$($mut)? **otherwise]).collect(),
+                Quantified(quantified) => vec![&$($mut)? quantified.left, &$($mut)? quantified.array],
+                Subquery(subquery) => match &$($mut)? subquery.kind {
+                    SubqueryKind::Any(values) => values.$iter().map(|(_, value)| value).collect(),
+                    _ => Vec::new(),
+                },
+            }
+        }
+    };
+}
+
 impl Scalar {
     pub(crate) const NULL: Scalar = Scalar::Constant(Datum::Null);
 
@@ -239,26 +278,8 @@ impl Scalar {
         matches!(self, Scalar::Constant(_) | Scalar::Slot(_) | Scalar::Parameter(_))
     }
 
-    /// Returns the expressions directly inside this one.
-    pub(crate) fn children(&self) -> Vec<&Scalar> {
-        match self {
-            Scalar::Constant(_) | Scalar::Slot(_) | Scalar::Parameter(_) => Vec::new(),
-            Scalar::Operand | Scalar::NextValue(_) => Vec::new(),
-            Scalar::Let(pair) | Scalar::Compare(_, pair) | Scalar::IsDistinct(pair) => pair.iter().collect(),
-            Scalar::Call(call) => call.arguments.iter().collect(),
-            Scalar::System(_, list) | Scalar::Special(_, list) => list.iter().collect(),
-            Scalar::And(list) | Scalar::Or(list) | Scalar::Coalesce(list) => list.iter().collect(),
-            Scalar::Cast { operand, .. } | Scalar::Fit { operand, .. } => vec![operand],
-            Scalar::IsNull(operand) | Scalar::Not(operand) => vec![operand],
-            Scalar::CompareRows(_, pairs) => pairs.iter().flatten().collect(),
-            Scalar::Case(branches, otherwise) => branches.iter().flatten().chain([&**otherwise]).collect(),
-            Scalar::Quantified(quantified) => vec![&quantified.left, &quantified.array],
-            Scalar::Subquery(subquery) => match &subquery.kind {
-                SubqueryKind::Any(condition) => vec![condition],
-                _ => Vec::new(),
-            },
-        }
-    }
+    children!(children, iter);
+    children!(children_mut, iter_mut, mut);
 
     /// Returns the slots that this expression reads without its children.
     pub(crate) fn own_slots(&self) -> &[usize] {
@@ -269,7 +290,8 @@ impl Scalar {
         }
     }
 
-    fn any(&self, test: &mut impl FnMut(&Scalar) -> bool) -> bool {
+    /// Returns whether `test` holds for this expression or for one inside it.
+    pub(crate) fn any(&self, test: &mut impl FnMut(&Scalar) -> bool) -> bool {
         test(self) || self.children().into_iter().any(|child| child.any(test))
     }
 
@@ -285,20 +307,75 @@ impl Scalar {
     }
 
     /// Returns whether the expression reads any of these slots.
-    pub(crate) fn reads(&self, slots: &Range<usize>) -> bool {
-        self.any(&mut |part| part.own_slots().iter().any(|slot| slots.contains(slot)))
+    pub(crate) fn reads(&self, slots: &Slots) -> bool {
+        self.any(&mut |part| part.own_slots().iter().any(|slot| slots.contains(*slot)))
     }
 
-    /// Returns the slots that the expression reads, in ascending order.
-    pub(crate) fn columns(&self) -> Vec<usize> {
-        let mut slots = Vec::new();
+    /// Returns whether the expression reads any slot.
+    pub(crate) fn reads_slots(&self) -> bool {
+        self.any(&mut |part| !part.own_slots().is_empty())
+    }
+
+    /// Calls `visit` for each reference to a slot.
+    pub(crate) fn for_each_slot(&self, visit: &mut impl FnMut(usize)) {
         self.any(&mut |part| {
-            slots.extend_from_slice(part.own_slots());
+            part.own_slots().iter().for_each(|slot| visit(*slot));
             false
         });
-        slots.sort_unstable();
-        slots.dedup();
-        slots
+    }
+
+    /// Returns a slot that passes `test`, and that the expression reads outside of all `keys`.
+    pub(crate) fn slot_outside(&self, keys: &[Scalar], test: &impl Fn(usize) -> bool) -> Option<usize> {
+        if keys.contains(self) {
+            return None;
+        }
+        let own = self.own_slots().iter().copied().find(|slot| test(*slot));
+        own.or_else(|| self.children().into_iter().find_map(|child| child.slot_outside(keys, test)))
+    }
+
+    /// Replaces each slot for which `value_of` has an expression. Where a subquery reads the slot, that must be a slot too.
+    pub(crate) fn substitute<'a>(&mut self, value_of: &impl Fn(usize) -> Option<&'a Scalar>) {
+        match self {
+            Scalar::Slot(slot) => {
+                if let Some(value) = value_of(*slot) {
+                    *self = value.clone();
+                }
+                return;
+            }
+            Scalar::Subquery(subquery) => rename_slots(&mut subquery.outer_slots, value_of),
+            _ => {}
+        }
+        self.children_mut().into_iter().for_each(|child| child.substitute(value_of));
+    }
+
+    pub(crate) fn has_subquery(&self) -> bool {
+        self.any(&mut |part| matches!(part, Scalar::Subquery(_)))
+    }
+
+    /// Returns the condition that holds if all `conditions` do.
+    pub(crate) fn all_of(mut conditions: Vec<Scalar>) -> Scalar {
+        if conditions.len() == 1 { conditions.remove(0) } else { Scalar::And(conditions) }
+    }
+
+    /// Splits a condition into the conditions that must all hold.
+    pub(crate) fn into_conjuncts(self) -> Vec<Scalar> {
+        match self {
+            Scalar::And(list) => list.into_iter().flat_map(Scalar::into_conjuncts).collect(),
+            other => vec![other],
+        }
+    }
+
+    /// Works like [`Scalar::into_conjuncts`], on references.
+    pub(crate) fn conjuncts(&self) -> Vec<&Scalar> {
+        match self {
+            Scalar::And(list) => list.iter().flat_map(Scalar::conjuncts).collect(),
+            other => vec![other],
+        }
+    }
+
+    /// Returns both sides if the expression tests two values for equality.
+    pub(crate) fn as_equality(&self) -> Option<&[Scalar; 2]> {
+        if let Scalar::Compare(Comparison::Equal, pair) = self { Some(pair) } else { None }
     }
 
     /// Returns whether two evaluations in one statement may differ, or have an effect.
@@ -307,6 +384,8 @@ impl Scalar {
         self.any(&mut |part| match part {
             Scalar::Call(call) => call.function.is_volatile,
             Scalar::NextValue(_) => true,
+            Scalar::System(function, _) => function.0.name == "set_config",
+            Scalar::Subquery(subquery) => subquery.is_volatile,
             Scalar::Special(function, _) => {
                 matches!(function, Sleep | NextValue | CurrentValue | LastValue | SetValue | Advisory(_))
             }
@@ -324,5 +403,14 @@ impl Scalar {
                 Scalar::System(..) | Scalar::Subquery(_) | Scalar::Parameter(_) => true,
                 _ => false,
             })
+    }
+}
+
+/// Replaces each of `slots` for which `value_of` has another slot.
+pub(crate) fn rename_slots<'a>(slots: &mut [usize], value_of: &impl Fn(usize) -> Option<&'a Scalar>) {
+    for slot in slots {
+        if let Some(Scalar::Slot(other)) = value_of(*slot) {
+            *slot = *other;
+        }
     }
 }

@@ -2,23 +2,18 @@
 
 use std::sync::Arc;
 
-use core_types::ReadTier;
-use sql_syntax::ast::{DiscardTarget, Expr, QualifiedName, SchemaStatement, Statement, TypeName};
-use sql_types::{Datum, SqlError, SqlResult, SqlState};
+use sql_syntax::ast::{DiscardTarget, Expr, SchemaStatement, Statement, TypeName};
+use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
     CopyTarget, Cursor, ParsedStatement, PreparedSql, SqlSession, StatementOutcome, TransactionStatus,
-    control::OpenTransaction, run::lost_error,
 };
 use crate::{
+    binder::{bind_arguments, resolve_type},
     ddl::must_run_alone,
     executor::{Attempts, Executor, read_only_error},
-    interruption::{Interruption, Wait},
-    plan::explain,
-    planner::{plan_arguments, resolve_type},
-    privileges::Protected,
+    interruption::Interruption,
     results::{CommandTag, ResultColumn, ResultRows},
-    schema::undefined_relation,
 };
 
 /// Maximum number of open cursors of a session.
@@ -90,15 +85,13 @@ impl SqlSession {
                 statement.columns = Some(columns.clone());
                 Ok(StatementOutcome::CopyIn(CopyTarget { columns, options: options.clone(), statement }))
             }
-            Statement::Explain(_) => {
-                self.take_snapshot().await?;
-                let plan = self.plan(prepared).await?;
-                for (table, privilege) in &plan.layout.accesses {
-                    self.state.rights.require(&self.state.schema, Protected::table(table), *privilege)?;
-                }
-                self.supervisor().leave_worker().await?;
-                let lines = explain(&plan).into_iter().map(|line| vec![line.into()]);
-                self.text_rows(statement, lines.collect(), "EXPLAIN")
+            Statement::Explain(_, options) => {
+                let lines = self.explain(prepared, *options, attempts).await?;
+                self.text_rows(
+                    statement,
+                    lines.into_iter().map(|line| vec![line.into()]).collect(),
+                    "EXPLAIN",
+                )
             }
             Statement::Role { name, action } => {
                 // Roles belong to the store, so no rollback could undo their changes.
@@ -111,11 +104,14 @@ impl SqlSession {
                 Ok(StatementOutcome::ChangeRole { principal, name: name.clone(), action: action.clone() })
             }
             Statement::Lock { tables, mode, waits } => self.lock_tables(tables, *mode, *waits).await,
-            Statement::Vacuum(tables) => {
+            Statement::Vacuum { tables, analyzes } => {
                 self.require_alone("VACUUM")?;
-                self.check_tables(tables, "VACUUM").await
+                // Old versions of rows are removed anyway.
+                self.analyze(tables, *analyzes).await.map(|()| StatementOutcome::done("VACUUM"))
             }
-            Statement::Analyze(tables) => self.check_tables(tables, "ANALYZE").await,
+            Statement::Analyze(tables) => {
+                self.analyze(tables, true).await.map(|()| StatementOutcome::done("ANALYZE"))
+            }
             _ => {
                 prepared.check_columns(self.command_columns(statement)?.as_deref())?;
                 self.run_local_command(statement)
@@ -200,7 +196,10 @@ impl SqlSession {
         Ok(match statement {
             Statement::Show(Some(name)) => texts(&[&self.state.variables.show(name)?.0]),
             Statement::Show(None) => texts(&["name", "setting", "description"]),
-            Statement::Explain(_) => texts(&["QUERY PLAN"]),
+            Statement::Explain(_, options) => {
+                let sql_type = if options.is_json { SqlType::JSON } else { SqlType::TEXT };
+                Some([ResultColumn { sql_type, ..ResultColumn::text("QUERY PLAN") }].into())
+            }
             Statement::Execute { name, .. } => self.prepared(name)?.columns.clone(),
             Statement::Fetch { cursor, is_move: false, .. } => {
                 Some(self.cursor_columns(cursor).ok_or_else(|| undefined_cursor(cursor))?)
@@ -282,24 +281,17 @@ impl SqlSession {
             return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
         }
         self.take_snapshot().await?;
-        let (supervisor, state, services) = (self.supervisor(), &self.state, &*self.services);
-        let OpenTransaction { transaction, writer, .. } =
-            self.block.as_mut().and_then(|block| block.open.as_mut()).ok_or_else(lost_error)?;
-        let evaluate = || {
-            let (scalars, attempts) =
-                (plan_arguments(state, arguments, prepared.parameter_types())?, Attempts::default());
+        let evaluate = |executor: &Executor<'_>| {
+            let scalars = bind_arguments(executor.state, arguments, prepared.parameter_types())?;
             if scalars.iter().any(|scalar| scalar.is_volatile()) {
                 return Err(SqlError::unsupported("a volatile function as an argument of EXECUTE"));
             }
-            let host = |_: &_, wait: &Wait| Err(Interruption::NeedsWait(wait.clone()));
-            let executor =
-                Executor::new(transaction, writer, state, services, &attempts, &host, ReadTier::Disk);
             scalars
                 .iter()
                 .map(|scalar| executor.evaluate(scalar, &[]).map_err(Interruption::into_error))
                 .collect()
         };
-        supervisor.run(evaluate).await
+        self.with_executor(&mut Attempts::default(), evaluate).await
     }
 
     async fn declare(
@@ -326,15 +318,5 @@ impl SqlSession {
         let memory = self.services.memory.keep(rows.unreserved_bytes(), self.cursors.len())?;
         self.cursors.insert(name.to_owned(), Cursor { rows, is_committed: false, is_held, _memory: memory });
         Ok(StatementOutcome::done("DECLARE CURSOR"))
-    }
-
-    /// Answers `VACUUM` or `ANALYZE`. They have no work: old versions are removed anyway, and plans use no statistics.
-    async fn check_tables(&mut self, tables: &[QualifiedName], tag: &str) -> SqlResult<StatementOutcome> {
-        self.take_snapshot().await?;
-        match tables.iter().find(|name| self.state.schema.relation(name, self.state.search_path()).is_none())
-        {
-            Some(name) => Err(undefined_relation(name)),
-            None => Ok(StatementOutcome::done(tag)),
-        }
     }
 }

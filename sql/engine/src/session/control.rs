@@ -135,7 +135,13 @@ impl SqlSession {
         let open = self.block.as_mut().and_then(|block| block.open.take()).filter(|_| prepared.is_ok());
         self.has_committed_changes = open.as_ref().is_some_and(|open| open.transaction.has_changes());
         let result = match open {
-            Some(open) => open.transaction.commit().await.map_err(sql_error),
+            Some(OpenTransaction { transaction, mut writer, .. }) => {
+                let count = |()| {
+                    let changes = std::mem::take(&mut writer.row_changes);
+                    self.services.statistics.add_changes(&self.state.schema.database, changes);
+                };
+                transaction.commit().await.map(count).map_err(sql_error)
+            }
             None => prepared,
         };
         self.end_block(result.is_ok());

@@ -1,19 +1,26 @@
-//! Parses and prepares statements, and keeps their plans until the schema changes.
+//! Parses and prepares statements, and keeps their plans until the schema or the statistics change.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use core_types::MemoryReservation;
+use core_types::ReadTier;
 use runtime::sync::ConnectionMutex;
 use sql_syntax::{STEPS_PER_TEXT_BYTE, ast::Statement};
 use sql_types::{SqlError, SqlResult, SqlState, SqlType, count_steps};
 
-use super::SqlSession;
+use super::{SqlSession, control::OpenTransaction, run::lost_error};
 use crate::{
+    binder::bind_statement,
+    executor::{Attempts, Executor},
+    interruption::{Interruption, Wait},
     limits::{QueryMemory, Reservation},
+    optimizer::Assumptions,
     plan::Plan,
-    planner::plan_statement,
+    planner::complete_plan,
     results::ResultColumn,
     schema::FIRST_USER_OID,
+    statistics::RECHECK_TIME,
+    switches::Switches,
 };
 
 /// Total length of the texts whose statements and plans a session remembers, for clients that name no statements.
@@ -39,7 +46,11 @@ struct Parsed {
 #[derive(Debug)]
 struct CachedPlan {
     plan: Arc<Plan>,
-    schema_version: u64,
+    /// The schema's version, the generation of the statistics, and the session's switches.
+    versions: (u64, u64, Switches),
+    /// The time since boot at which the plan was made.
+    made_at: Duration,
+    assumptions: Arc<Assumptions>,
     search_path: Arc<[String]>,
     declared_types: Option<Vec<Option<SqlType>>>,
     /// Accounts for the parts of the plan that the estimate for its text does not cover.
@@ -145,7 +156,7 @@ fn has_plan(statement: &Statement) -> bool {
     use Statement::{CopyTo, Declare, Delete, Explain, Insert, Query, Update};
     matches!(
         statement,
-        Query(_) | Insert(_) | Update(_) | Delete(_) | Declare { .. } | CopyTo { .. } | Explain(_)
+        Query(_) | Insert(_) | Update(_) | Delete(_) | Declare { .. } | CopyTo { .. } | Explain(..)
     )
 }
 
@@ -213,11 +224,11 @@ impl SqlSession {
                     format!("type with OID {oid} does not exist"),
                 ));
             }
-            let plan = self.cached_plan(&prepared).await?;
+            let plan = self.cached_plan(&prepared, &mut Attempts::default()).await?;
             prepared.parameter_types.clone_from(&plan.parameter_types);
             if !matches!(
                 statement,
-                Statement::Declare { .. } | Statement::CopyTo { .. } | Statement::Explain(_)
+                Statement::Declare { .. } | Statement::CopyTo { .. } | Statement::Explain(..)
             ) {
                 prepared.columns.clone_from(&plan.columns);
             }
@@ -226,37 +237,56 @@ impl SqlSession {
     }
 
     /// Returns the plan for the schema of the current snapshot, with the types that the client was told.
-    pub(super) async fn plan(&self, prepared: &PreparedSql) -> SqlResult<Arc<Plan>> {
-        let mut plan = self.cached_plan(prepared).await?;
+    pub(super) async fn plan(
+        &mut self,
+        prepared: &PreparedSql,
+        attempts: &mut Attempts,
+    ) -> SqlResult<Arc<Plan>> {
+        let mut plan = self.cached_plan(prepared, attempts).await?;
         if plan.parameter_types != prepared.parameter_types {
             let declared_types = Some(prepared.parameter_types.iter().copied().map(Some).collect());
-            plan = self.cached_plan(&PreparedSql { declared_types, ..prepared.clone() }).await?;
+            plan = self.cached_plan(&PreparedSql { declared_types, ..prepared.clone() }, attempts).await?;
         }
-        if !matches!(prepared.statement(), Some(Statement::Explain(_))) {
+        if !matches!(prepared.statement(), Some(Statement::Explain(..))) {
             prepared.check_columns(plan.columns.as_deref())?;
         }
         Ok(plan)
     }
 
-    async fn cached_plan(&self, prepared: &PreparedSql) -> SqlResult<Arc<Plan>> {
+    async fn cached_plan(&mut self, prepared: &PreparedSql, attempts: &mut Attempts) -> SqlResult<Arc<Plan>> {
         let parsed =
             prepared.parsed.0.as_ref().ok_or_else(|| SqlError::internal("an empty statement has no plan"))?;
-        let (schema_version, search_path) = (self.state.schema.version, self.state.variables.search_path());
-        let key = (schema_version, search_path, &prepared.declared_types);
-        if let Some(known) = parsed
+        let (variables, now) = (&self.state.variables, self.services.clock.time_since_boot());
+        let versions =
+            (self.state.schema.version, self.services.statistics.generation(), variables.switches());
+        let key = (versions, variables.search_path(), &prepared.declared_types);
+        let is_current = |known: &&CachedPlan| {
+            (known.versions, &known.search_path, &known.declared_types) == key
+                && now < known.made_at + RECHECK_TIME
+        };
+        let known = parsed
             .plan
             .lock()
             .as_ref()
-            .filter(|c| (c.schema_version, &c.search_path, &c.declared_types) == key)
-        {
-            return Ok(known.plan.clone());
+            .filter(is_current)
+            .map(|known| (known.plan.clone(), known.assumptions.clone()));
+        if let Some((plan, assumptions)) = known {
+            // Without parameters, the statement is only described.
+            let is_checked = !assumptions.is_empty() && !attempts.parameters.is_empty();
+            if !is_checked || self.with_executor(attempts, |executor| Ok(assumptions.hold(executor))).await? {
+                return Ok(plan);
+            }
         }
-        let plan = || {
+        let plan = |executor: &Executor<'_>| {
             count_steps(STEPS_PER_TEXT_BYTE * parsed.text_bytes)?;
-            plan_statement(&self.state, &parsed.statement, prepared.declared_types.as_deref())
+            let mut plan =
+                bind_statement(executor.state, &parsed.statement, prepared.declared_types.as_deref())?;
+            let assumptions = complete_plan(&mut plan, versions.2, executor)?;
+            Ok((Arc::new(plan), Arc::new(assumptions)))
         };
-        let plan =
-            Arc::new(self.supervisor().run(plan).await.map_err(|error| self.state.schema.name_types(error))?);
+        let planned = self.with_executor(attempts, plan).await;
+        let (plan, assumptions) = planned.map_err(|error| self.state.schema.name_types(error))?;
+        let search_path = self.state.variables.search_path();
         let covered_bytes = estimated_memory(parsed.text_bytes) / 2;
         let path_bytes: usize = search_path.iter().map(|name| size_of::<String>() + name.len()).sum();
         let memory =
@@ -264,12 +294,30 @@ impl SqlSession {
         let (search_path, declared_types) = (search_path.clone(), prepared.declared_types.clone());
         *parsed.plan.lock() = Some(CachedPlan {
             plan: plan.clone(),
-            schema_version,
+            versions,
+            made_at: now,
+            assumptions,
             search_path,
             declared_types,
             _memory: memory,
         });
         Ok(plan)
+    }
+
+    /// Runs `work` with an executor that can evaluate expressions and read, but cannot wait.
+    pub(super) async fn with_executor<T>(
+        &mut self,
+        attempts: &mut Attempts,
+        mut work: impl FnMut(&Executor<'_>) -> SqlResult<T>,
+    ) -> SqlResult<T> {
+        let (supervisor, state, services) = (self.supervisor(), &self.state, &*self.services);
+        let OpenTransaction { transaction, writer, .. } =
+            self.block.as_mut().and_then(|block| block.open.as_mut()).ok_or_else(lost_error)?;
+        let run = move || {
+            let host = |_: &_, wait: &Wait| Err(Interruption::NeedsWait(wait.clone()));
+            work(&Executor::new(transaction, writer, state, services, attempts, &host, ReadTier::Disk))
+        };
+        supervisor.run(run).await
     }
 
     /// Remembers a statement under a name. The statement with the empty name is replaced.

@@ -152,7 +152,7 @@ impl SqlSession {
         loop {
             let job = match attempts.index_build.clone() {
                 Some(step) => Job::IndexBuild(step),
-                None => self.job(prepared).await?,
+                None => self.job(prepared, attempts).await?,
             };
             self.state.deferred_settings.get_mut().clear();
             self.services.advisory_locks.lock().undo_run(advisory_start);
@@ -233,11 +233,11 @@ impl SqlSession {
         }
     }
 
-    async fn job(&self, prepared: &PreparedSql) -> SqlResult<Job> {
+    async fn job(&mut self, prepared: &PreparedSql, attempts: &mut Attempts) -> SqlResult<Job> {
         if matches!(prepared.statement(), Some(Statement::Schema(_))) {
             return Ok(Job::SchemaChange(prepared.clone()));
         }
-        let plan = self.plan(prepared).await?;
+        let plan = self.plan(prepared, attempts).await?;
         match plan.action {
             _ if !self.state.variables.is_read_only() => Ok(Job::Plan(plan)),
             Action::Select(_) if !plan.layout.locked_tables.is_empty() => {
@@ -380,7 +380,7 @@ pub(super) fn lost_error() -> SqlError {
 }
 
 fn plan_outcome(plan: &Plan, output: PlanOutput, has_committed: bool) -> StatementOutcome {
-    let PlanOutput { rows, memory, changed } = output;
+    let PlanOutput { rows, memory, changed, .. } = output;
     let tag = match plan.action {
         Action::Select(_) => CommandTag::Counted("SELECT"),
         Action::Insert(_) => CommandTag::Fixed(format!("INSERT 0 {changed}")),

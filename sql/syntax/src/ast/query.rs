@@ -188,12 +188,16 @@ pub enum QueryBody {
     Select(Box<Select>),
     /// Has at least one row. The rows may differ in length.
     Values(Vec<Vec<Expr>>),
-    SetOperation {
-        operator: SetOperator,
-        is_all: bool,
-        left: Box<Query>,
-        right: Box<Query>,
-    },
+    /// A chain of set operations, which apply from left to right. `rest` is not empty.
+    SetOperations { first: Box<Query>, rest: Vec<SetOperation> },
+}
+
+/// Combines the rows so far with those of `right`.
+#[derive(Clone, Debug, PartialEq)]
+pub struct SetOperation {
+    pub operator: SetOperator,
+    pub is_all: bool,
+    pub right: Box<Query>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -215,6 +219,8 @@ pub struct CommonTable {
     pub name: String,
     pub columns: Vec<String>,
     pub query: Box<Query>,
+    /// `true` after `AS MATERIALIZED`, which forbids merging the query with its reader.
+    pub is_materialized: bool,
     pub position: usize,
 }
 

@@ -81,14 +81,17 @@ pub enum Statement {
         is_whole_table: bool,
     },
     /// `EXPLAIN` of a query, an `INSERT`, an `UPDATE` or a `DELETE`.
-    Explain(Box<Statement>),
+    Explain(Box<Statement>, ExplainOptions),
     /// `LOCK TABLE`. Without `waits`, it has `NOWAIT`.
     Lock {
         tables: Vec<QualifiedName>,
         mode: TableLockMode,
         waits: bool,
     },
-    Vacuum(Vec<QualifiedName>),
+    Vacuum {
+        tables: Vec<QualifiedName>,
+        analyzes: bool,
+    },
     Analyze(Vec<QualifiedName>),
     /// `UNLISTEN *`, which connection pools send.
     UnlistenAll,
@@ -174,4 +177,16 @@ pub enum TableLockMode {
     ShareRowExclusive,
     Exclusive,
     AccessExclusive,
+}
+
+/// The options of `EXPLAIN`.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct ExplainOptions {
+    /// `true` if the statement runs, and its rows are counted.
+    pub analyzes: bool,
+    pub shows_costs: bool,
+    pub shows_times: bool,
+    /// `true` if the time of the whole run is shown.
+    pub shows_summary: bool,
+    pub is_json: bool,
 }

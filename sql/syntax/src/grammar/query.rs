@@ -5,13 +5,13 @@ use sql_types::{SqlError, SqlResult};
 use super::build::{build_literal, build_query, build_table_query};
 use crate::ast::{
     CommonTable, Distinct, Expr, ExprKind, Literal, LockStrength, LockWait, LockingClause, OrderItem, Query,
-    QueryBody, Select, SelectItem, SetOperator, WithClause,
+    QueryBody, Select, SelectItem, SetOperation, SetOperator, WithClause,
 };
 use crate::keywords::needs_as;
 use crate::lexer::TokenKind;
 use crate::parser::{Parser, QUERY_LEVELS, invalid};
 
-/// A set operation counts this much towards `MAX_DEPTH`.
+/// A chain of set operations counts this much towards `MAX_DEPTH`.
 const SET_OPERATION_LEVELS: usize = 2;
 
 /// Returns true for the words that can follow a query in parentheses inside a larger query.
@@ -109,30 +109,30 @@ impl Parser<'_> {
         let name = self.parse_name()?;
         let columns = self.parse_optional_names()?;
         self.expect("as")?;
-        // `MATERIALIZED` is a hint for PostgreSQL's planner.
-        if !self.eat_clause("not", "materialized")? {
-            self.eat("materialized");
-        }
+        let is_materialized = !self.eat_clause("not", "materialized")? && self.eat("materialized");
         self.expect("(")?;
         self.refuse_any("WITH containing ", &["insert", "update", "delete", "merge"])?;
         let query = self.parse_query()?;
         self.expect(")")?;
         self.refuse_any("WITH with ", &["search", "cycle"])?;
-        Ok(CommonTable { name, columns, query, position })
+        Ok(CommonTable { name, columns, query, is_materialized, position })
     }
 
     /// Parses a chain of set operations, or with `is_intersection` only of the stronger `INTERSECT`.
     fn parse_set_operations(&mut self, levels: usize, is_intersection: bool) -> SqlResult<Box<Query>> {
         self.nest(levels, |parser| {
-            let mut left = parser.parse_simple_query()?;
+            let (first, mut rest) = (parser.parse_simple_query()?, Vec::new());
             loop {
                 let operator = match parser.peek() {
                     "intersect" => SetOperator::Intersect,
                     "union" if !is_intersection => SetOperator::Union,
                     "except" if !is_intersection => SetOperator::Except,
-                    _ => return Ok(left),
+                    _ if rest.is_empty() => return Ok(first),
+                    _ => return Ok(build_query(QueryBody::SetOperations { first, rest })),
                 };
-                parser.push_down(SET_OPERATION_LEVELS)?;
+                if rest.is_empty() {
+                    parser.push_down(SET_OPERATION_LEVELS)?;
+                }
                 parser.skip(1);
                 let is_all = !parser.eat("distinct") && parser.eat("all");
                 let right = if operator == SetOperator::Intersect {
@@ -140,7 +140,7 @@ impl Parser<'_> {
                 } else {
                     parser.parse_set_operations(SET_OPERATION_LEVELS, true)?
                 };
-                left = build_query(QueryBody::SetOperation { operator, is_all, left, right });
+                rest.push(SetOperation { operator, is_all, right });
             }
         })
     }

@@ -1,8 +1,8 @@
 //! Chooses the rule for a statement by its first word, and parses the statements that wrap or name others.
 
-use sql_types::SqlResult;
+use sql_types::{SqlError, SqlResult, SqlState};
 
-use crate::ast::{QualifiedName, Statement, TableLockMode};
+use crate::ast::{ExplainOptions, QualifiedName, Statement, TableLockMode};
 use crate::lexer::TokenKind;
 use crate::parser::Parser;
 
@@ -148,12 +148,51 @@ impl Parser<'_> {
 
     fn parse_explain(&mut self) -> SqlResult<Statement> {
         self.expect("explain")?;
-        let missing = ["analyze", "analyse", "verbose", "create", "declare", "execute", "refresh"];
-        self.refuse_any("EXPLAIN ", &missing)?;
+        let mut options = ExplainOptions {
+            analyzes: false,
+            shows_costs: true,
+            shows_times: true,
+            shows_summary: true,
+            is_json: false,
+        };
         if self.peek() == "(" && self.peek_at(1) != "(" && !self.is_query_keyword_at(1) {
-            return Err(self.unsupported("EXPLAIN with options"));
+            self.parse_enclosed_list(|parser| parser.parse_explain_option(&mut options))?;
+        } else {
+            options.analyzes = self.eat("analyze") || self.eat("analyse");
+            self.eat("verbose");
         }
-        Ok(Statement::Explain(Box::new(self.parse_query_or_change()?)))
+        self.refuse_any("EXPLAIN ", &["create", "declare", "execute", "refresh"])?;
+        Ok(Statement::Explain(Box::new(self.parse_query_or_change()?), options))
+    }
+
+    fn parse_explain_option(&mut self, options: &mut ExplainOptions) -> SqlResult<()> {
+        let (position, name) = (self.position(), self.parse_label()?);
+        let value = if matches!(self.peek(), "," | ")") { "on".into() } else { self.parse_option_value()? };
+        let error = |code, message: String| Err(SqlError::new(code, message).at(position));
+        let flag = match (name.as_str(), value.as_str()) {
+            ("analyze" | "analyse", _) => &mut options.analyzes,
+            ("costs", _) => &mut options.shows_costs,
+            ("timing", _) => &mut options.shows_times,
+            ("summary", _) => &mut options.shows_summary,
+            // These only ask for further details, which no plan has.
+            ("verbose" | "buffers" | "settings" | "wal", _) => &mut false,
+            ("format", "text" | "json") => {
+                options.is_json = value == "json";
+                return Ok(());
+            }
+            ("format", "xml" | "yaml") => return Err(self.unsupported("EXPLAIN in XML or YAML")),
+            ("format", _) => {
+                let message = format!("unrecognized value for EXPLAIN option \"format\": \"{value}\"");
+                return error(SqlState::INVALID_PARAMETER_VALUE, message);
+            }
+            _ => return error(SqlState::SYNTAX_ERROR, format!("unrecognized EXPLAIN option \"{name}\"")),
+        };
+        *flag = match value.to_ascii_lowercase().as_str() {
+            "on" | "true" | "1" => true,
+            "off" | "false" | "0" => false,
+            _ => return error(SqlState::SYNTAX_ERROR, format!("{name} requires a Boolean value")),
+        };
+        Ok(())
     }
 
     fn parse_lock(&mut self) -> SqlResult<Statement> {
@@ -172,13 +211,14 @@ impl Parser<'_> {
     fn parse_maintenance(&mut self) -> SqlResult<Statement> {
         let is_vacuum = self.advance() == "vacuum";
         let prefix = if is_vacuum { "VACUUM " } else { "ANALYZE " };
+        let mut analyzes = false;
         if self.peek() == "(" {
             self.parse_enclosed_list(|parser| {
                 if !(is_vacuum && matches!(parser.peek(), "full" | "freeze" | "analyze" | "analyse")) {
                     let option = parser.parse_label()?.to_ascii_uppercase();
                     return Err(parser.unsupported(format_args!("{prefix}{option}")));
                 }
-                parser.skip(1);
+                analyzes |= parser.advance().starts_with("analy");
                 if !matches!(parser.peek(), "," | ")") {
                     parser.parse_option_value()?;
                 }
@@ -190,16 +230,14 @@ impl Parser<'_> {
                 self.eat("freeze");
             }
             self.refuse_any(prefix, &["verbose"])?;
-            if is_vacuum && !self.eat("analyze") {
-                self.eat("analyse");
-            }
+            analyzes = is_vacuum && (self.eat("analyze") || self.eat("analyse"));
         }
         let tables = if self.is_at_statement_end() {
             Vec::new()
         } else {
             self.parse_list(Self::parse_maintained_table)?
         };
-        Ok(if is_vacuum { Statement::Vacuum(tables) } else { Statement::Analyze(tables) })
+        Ok(if is_vacuum { Statement::Vacuum { tables, analyzes } } else { Statement::Analyze(tables) })
     }
 
     fn parse_maintained_table(&mut self) -> SqlResult<QualifiedName> {

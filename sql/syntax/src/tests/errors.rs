@@ -60,7 +60,7 @@ fn a_missing_feature_is_refused_by_name() {
         ("select a collate \"de_DE\"", "collation \"de_DE\""),
         ("select interval '1.5' day", "an interval type with fields"),
         ("with w as (delete from t) select 1", "WITH containing DELETE"),
-        ("explain analyze select 1", "EXPLAIN ANALYZE"),
+        ("explain (format xml) select 1", "EXPLAIN in XML or YAML"),
         ("fetch prior from c", "FETCH PRIOR"),
         ("copy t from '/file'", "COPY with a file or a program on the server"),
     ] {

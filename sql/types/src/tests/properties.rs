@@ -110,6 +110,15 @@ proptest! {
     }
 
     #[test]
+    fn readable_keys_are_read_back((sql_type, values) in typed_values()) {
+        let all: Vec<u8> = values.iter().flat_map(key).collect();
+        let mut rest = &all[..];
+        for datum in values.iter().filter(|_| crate::is_key_readable(sql_type)) {
+            prop_assert_eq!(format!("{:?}", crate::read_key(&mut rest).unwrap()), format!("{datum:?}"));
+        }
+    }
+
+    #[test]
     fn all_formats_are_read_back((sql_type, values) in typed_values()) {
         let session = TestSession::new();
         let text = |datum: &Datum| to_text(datum, sql_type, &session);

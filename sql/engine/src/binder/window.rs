@@ -1,10 +1,10 @@
-//! Plans calls of window functions, and of aggregates with `OVER`.
+//! Binds calls of window functions, and of aggregates with `OVER`.
 
 use sql_functions::{is_aggregate, resolve_function};
 use sql_syntax::ast::{CallExpr, WindowSpec};
 use sql_types::{CastContext, SqlError, SqlResult, SqlState, SqlType};
 
-use super::{Planner, Typed, coercion::is_allowed, error_at, types_of};
+use super::{Binder, Typed, coercion::is_allowed, error_at, types_of};
 use crate::plan::{Node, Scalar, SortKey, Window, WindowCall, WindowFunction, WindowOrder};
 
 /// The name of the clause in which a window function is a grouping error.
@@ -35,7 +35,7 @@ pub(super) fn is_window_call(call: &CallExpr) -> bool {
     call.over.is_some() || window_function(&call.name.name).is_some()
 }
 
-impl Planner<'_> {
+impl Binder<'_> {
     pub(super) fn window_call(&mut self, call: &CallExpr, at: usize) -> SqlResult<Typed> {
         let Some(spec) = &call.over else {
             let message = format!("window function {} requires an OVER clause", call.name.name);
@@ -53,7 +53,7 @@ impl Planner<'_> {
         let (bound, result) = self.bind_window_call(call, at)?;
         let order = self.window_order(spec)?;
         let place = windows.iter().position(|window| window.order == order).unwrap_or_else(|| {
-            windows.push(Window { input: Node::OneRow, slots: 0..0, order, calls: Vec::new() });
+            windows.push(Window { input: Node::default(), kept: Vec::new(), order, calls: Vec::new() });
             windows.len() - 1
         });
         if place >= MAX_WINDOWS {
@@ -73,13 +73,6 @@ impl Planner<'_> {
         (level.clause, level.set_calls) = outer;
         level.windows = Some(windows);
         Ok(Typed::new(Scalar::Slot(slot), result, at))
-    }
-
-    /// Puts the steps of `windows`, which have no input yet, on top of `input`.
-    pub(super) fn add_windows(&mut self, input: Node, windows: Vec<Window>) -> Node {
-        let slots = self.level().first_slot..self.next_slot();
-        let add = |input, window| Node::Window(Box::new(Window { input, slots: slots.clone(), ..window }));
-        windows.into_iter().fold(input, add)
     }
 
     fn window_order(&mut self, spec: &WindowSpec) -> SqlResult<WindowOrder> {

@@ -1,4 +1,4 @@
-//! Plans calls of functions, aggregates and set-returning functions.
+//! Binds calls of functions, aggregates and set-returning functions.
 
 use sql_functions::{
     FunctionBody, ResolvedFunction, comparison_type, is_aggregate, is_set_returning, resolve_function,
@@ -7,7 +7,7 @@ use sql_syntax::ast::CallExpr;
 use sql_types::{BaseType, CastContext, Datum, Environment, SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
-    Planner, Typed,
+    Binder, Typed,
     coercion::{is_allowed, require_comparable},
     error_at, types_of,
     window::{AGGREGATE_ARGUMENTS, is_window_call},
@@ -57,7 +57,7 @@ const SEE_PADDING: [&str; 10] = [
     "jsonb_build_object",
 ];
 
-impl Planner<'_> {
+impl Binder<'_> {
     pub(super) fn call(&mut self, call: &CallExpr, at: usize) -> SqlResult<Typed> {
         let name = call.name.name.as_str();
         check_form(call, at)?;
@@ -131,7 +131,7 @@ impl Planner<'_> {
         Ok(Typed::new(Scalar::Call(Box::new(self.bind_arguments(function, arguments)?)), result, at))
     }
 
-    /// Plans `enum_range`, `enum_first` or `enum_last`, which depend only on the type of their argument.
+    /// Binds `enum_range`, `enum_first` or `enum_last`, which depend only on the type of their argument.
     fn enum_labels(&self, name: &str, sql_type: SqlType, at: usize) -> SqlResult<Typed> {
         let labels = self.state.schema.enum_of(sql_type).into_iter().flat_map(|found| &found.labels);
         self.count_work(labels.clone().count())?;
@@ -170,7 +170,7 @@ impl Planner<'_> {
         Ok(Call { arguments: self.convert_all(values, &function.arguments)?, function })
     }
 
-    /// Plans a call of a function of the crate `sql-functions`.
+    /// Binds a call of a function of the crate `sql-functions`.
     pub(super) fn resolve_call(&mut self, call: &CallExpr, at: usize) -> SqlResult<Call> {
         let arguments = self.expressions(&call.arguments)?;
         let function =
@@ -178,7 +178,7 @@ impl Planner<'_> {
         self.bind_arguments(function, arguments)
     }
 
-    /// Plans `COALESCE`, `GREATEST` or `LEAST`.
+    /// Binds `COALESCE`, `GREATEST` or `LEAST`.
     fn choice(&mut self, name: &str, arguments: Vec<Typed>, at: usize) -> SqlResult<Typed> {
         if name != "coalesce" {
             arguments.iter().try_for_each(require_comparable)?;
@@ -206,8 +206,8 @@ impl Planner<'_> {
             first = self.cast(first, (compared, -1), at)?;
         }
         let (sql_type, modifier) = (first.sql_type, first.modifier);
-        let scalar = self.sharing(first, |planner, first| {
-            let equal = planner.compare("=", first.clone(), second, at)?;
+        let scalar = self.sharing(first, |binder, first| {
+            let equal = binder.compare("=", first.clone(), second, at)?;
             Ok(Scalar::Case(vec![[equal, Scalar::NULL]], Box::new(first.scalar.clone())))
         })?;
         Ok(Typed { scalar, sql_type, modifier, position: at })
@@ -221,7 +221,7 @@ impl Planner<'_> {
         };
         let outer = (std::mem::replace(&mut level.clause, AGGREGATE_ARGUMENTS), level.set_calls.take());
         let windows = level.windows.take();
-        let (mut aggregate, slots) = self.with_outer_slots(|planner| planner.aggregate_parts(call, at))?;
+        let (mut aggregate, slots) = self.with_outer_slots(|binder| binder.aggregate_parts(call, at))?;
         if slots.last().is_some_and(|slot| *slot < self.level().first_slot) {
             return Err(SqlError::unsupported("an aggregate of only an outer query's columns").at(at));
         }
@@ -246,7 +246,7 @@ impl Planner<'_> {
         Ok(Typed::new(Scalar::Slot(slot), result, at))
     }
 
-    /// Plans an aggregate, except for its slot.
+    /// Binds an aggregate, except for its slot.
     fn aggregate_parts(&mut self, call: &CallExpr, at: usize) -> SqlResult<Aggregate> {
         let bound = self.resolve_call(call, at)?;
         if call.is_distinct {

@@ -1,12 +1,12 @@
-//! Plans expressions. Comparisons and calls have files of their own.
+//! Binds expressions. Comparisons and calls have files of their own.
 
 use sql_syntax::ast::{Expr, ExprKind, IsTest, Literal, Query, QueryBody, TypeName};
 use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType, count_steps, parse_text};
 
-use super::{Output, Planner, Typed, error_at, query::BoundQuery, resolve_type};
+use super::{Binder, Output, Typed, error_at, query::BoundQuery, resolve_type};
 use crate::plan::{Rows, Scalar, SpecialFunction, Subplan, Subquery, SubqueryKind};
 
-impl Planner<'_> {
+impl Binder<'_> {
     pub(super) fn expression(&mut self, expr: &Expr) -> SqlResult<Typed> {
         self.stack.check()?;
         count_steps(32)?;
@@ -38,7 +38,7 @@ impl Planner<'_> {
         }
     }
 
-    /// Plans the kinds of expressions whose type is always `boolean`.
+    /// Binds the kinds of expressions whose type is always `boolean`.
     fn predicate(&mut self, expr: &Expr) -> SqlResult<Scalar> {
         let at = expr.position;
         let (scalar, is_negated) = match &expr.kind {
@@ -69,7 +69,7 @@ impl Planner<'_> {
         list.iter().map(|expr| self.expression(expr)).collect()
     }
 
-    /// Plans an expression that must be a boolean. `construct` names its place in errors.
+    /// Binds an expression that must be a boolean. `construct` names its place in errors.
     pub(super) fn condition(&mut self, construct: &str, expr: &Expr) -> SqlResult<Scalar> {
         let value = self.expression(expr)?;
         self.argument_of(construct, value, SqlType::BOOL)
@@ -148,20 +148,20 @@ impl Planner<'_> {
         }
         let (mut results, (sql_type, modifier)) = self.unify(results, "CASE")?;
         let otherwise = Box::new(results.remove(0));
-        let build = |planner: &mut Self, operand: Option<&Typed>| {
+        let build = |binder: &mut Self, operand: Option<&Typed>| {
             let branch = |((when, _), result): (&(Expr, Expr), Scalar)| {
                 let Some(operand) = operand else {
-                    return Ok([planner.condition("CASE/WHEN", when)?, result]);
+                    return Ok([binder.condition("CASE/WHEN", when)?, result]);
                 };
-                let value = planner.expression(when)?;
-                Ok([planner.compare("=", operand.clone(), value, when.position)?, result])
+                let value = binder.expression(when)?;
+                Ok([binder.compare("=", operand.clone(), value, when.position)?, result])
             };
             Ok(Scalar::Case(branches.iter().zip(results).map(branch).collect::<SqlResult<_>>()?, otherwise))
         };
         let scalar = match operand {
             Some(operand) => {
                 let operand = self.expression(operand).and_then(|value| self.known(value))?;
-                self.sharing(operand, |planner, operand| build(planner, Some(operand)))?
+                self.sharing(operand, |binder, operand| build(binder, Some(operand)))?
             }
             None => build(self, None)?,
         };
@@ -177,7 +177,7 @@ impl Planner<'_> {
         self.cast(value, target, at)
     }
 
-    /// Plans `ARRAY[..]`. `element_type` is that of a cast around it.
+    /// Binds `ARRAY[..]`. `element_type` is that of a cast around it.
     fn array(&mut self, elements: &[Expr], element_type: Option<SqlType>, at: usize) -> SqlResult<Typed> {
         let mut values = self.expressions(elements)?;
         if let Some(to) = element_type {
@@ -198,7 +198,7 @@ impl Planner<'_> {
         Ok(Typed::new(Scalar::Special(SpecialFunction::Array, elements), array_of(element_type, at)?, at))
     }
 
-    /// Plans a subscript if there is one bound, and a slice if there are two.
+    /// Binds a subscript if there is one bound, and a slice if there are two.
     fn subscript(&mut self, array: &Expr, bounds: &[Option<&Expr>], at: usize) -> SqlResult<Typed> {
         let Typed { scalar, sql_type, modifier, .. } = self.expression(array)?;
         let Some(element) = sql_type.element() else {
@@ -225,7 +225,7 @@ impl Planner<'_> {
         Ok(Typed { scalar: Scalar::Special(function, arguments), sql_type, modifier, position: at })
     }
 
-    /// Plans a query inside an expression, and returns the outer slots that it reads.
+    /// Binds a query inside an expression, and returns the outer slots that it reads.
     pub(super) fn inner_query(&mut self, query: &Query, at: usize) -> SqlResult<(BoundQuery, Vec<usize>)> {
         if let Some(clause) = self.without_subqueries {
             return Err(error_at(
@@ -234,12 +234,20 @@ impl Planner<'_> {
                 at,
             ));
         }
-        self.with_outer_slots(|planner| planner.query(query))
+        self.with_outer_slots(|binder| binder.query(query))
     }
 
     pub(super) fn add_subquery(&mut self, rows: Rows, outer_slots: Vec<usize>, kind: SubqueryKind) -> Scalar {
-        self.layout.subplans.push(Subplan { rows, is_correlated: !outer_slots.is_empty(), readers: 0 });
-        Scalar::Subquery(Box::new(Subquery { subplan: self.layout.subplans.len() - 1, kind, outer_slots }))
+        let is_any = matches!(kind, SubqueryKind::Any(_));
+        let (is_correlated, is_fixed) = (is_any || !outer_slots.is_empty(), rows.is_volatile());
+        let (subplan, needs_one_row) = (self.layout.subplans.len(), kind == SubqueryKind::Exists);
+        self.layout.subplans.push(Subplan { rows, is_correlated, is_fixed, needs_one_row, readers: 0 });
+        Scalar::Subquery(Box::new(Subquery {
+            subplan,
+            kind,
+            outer_slots,
+            is_volatile: is_correlated && is_fixed,
+        }))
     }
 
     fn exists(&mut self, query: &Query, at: usize) -> SqlResult<Scalar> {
@@ -298,6 +306,6 @@ fn first_column_name(query: &Query) -> Option<&str> {
             select.items.first().map(|item| item.alias.as_deref().unwrap_or_else(|| column_name(&item.expr)))
         }
         QueryBody::Values(_) => Some("column1"),
-        QueryBody::SetOperation { left, .. } => first_column_name(left),
+        QueryBody::SetOperations { first, .. } => first_column_name(first),
     }
 }

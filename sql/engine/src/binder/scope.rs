@@ -4,14 +4,14 @@ use std::ops::Range;
 
 use sql_types::{SqlError, SqlResult, SqlState};
 
-use super::{Output, Planner, Typed, error_at};
+use super::{Binder, Output, Typed, error_at};
 use crate::{
     plan::{Aggregate, Call, Scalar, TableSlots, Window},
     schema::Table,
     system::SessionState,
 };
 
-/// Maximum number of relations in one `FROM` clause. The time for choosing their order grows with the third power.
+/// Maximum number of relations in one `FROM` clause.
 const MAX_RELATIONS: usize = 128;
 
 /// The names and the collected calls of one query.
@@ -21,7 +21,7 @@ pub(super) struct Level {
     pub(super) common_tables: Vec<CommonTable>,
     /// The first slot of this query. Earlier slots belong to outer queries.
     pub(super) first_slot: usize,
-    /// The clause that is being planned, for errors.
+    /// The clause that is being bound, for errors.
     pub(super) clause: &'static str,
     /// The aggregates so far. `None` in clauses that cannot have any.
     pub(super) aggregates: Option<Vec<Aggregate>>,
@@ -62,7 +62,7 @@ pub(super) struct CommonTable {
 #[derive(Clone, Copy)]
 pub(super) enum CommonSource {
     Subplan(usize),
-    /// The last round of the recursive query that is being planned, with its marker.
+    /// The last round of the recursive query that is being bound, with its marker.
     Working(usize),
 }
 
@@ -96,7 +96,7 @@ pub(super) fn table_relation(
     NamedRelation { namespace, ..NamedRelation::new(alias, columns.collect()) }
 }
 
-impl Planner<'_> {
+impl Binder<'_> {
     pub(super) fn push_level(&mut self, clause: &'static str) {
         self.levels.push(Level { first_slot: self.next_slot(), clause, ..Level::default() });
     }
@@ -192,10 +192,7 @@ impl Planner<'_> {
     /// Notes that the statement reads a column.
     pub(super) fn refer_to(&mut self, mut column: Output, position: usize) -> SqlResult<Output> {
         self.count_work(column.value.scalar.size())?;
-        for slot in column.value.scalar.columns() {
-            self.layout.is_used[slot] = true;
-            self.references.push(slot);
-        }
+        column.value.scalar.for_each_slot(&mut |slot| self.references.push(slot));
         column.value.position = position;
         Ok(column)
     }

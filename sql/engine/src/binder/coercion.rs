@@ -4,7 +4,7 @@ use sql_types::{
     BaseType, CastContext, SqlResult, SqlState, SqlType, cast, cast_context, cast_keeps_value, common_type,
 };
 
-use super::{Planner, Typed, error_at, types_of};
+use super::{Binder, Typed, error_at, types_of};
 use crate::plan::Scalar;
 
 /// Returns whether a conversion to this type may depend on the session, the time or the schema.
@@ -16,7 +16,7 @@ fn depends_on_session(sql_type: SqlType) -> bool {
     )
 }
 
-impl Planner<'_> {
+impl Binder<'_> {
     /// Converts a value with a cast that the caller knows to be allowed. A parameter without a type gets this type.
     pub(super) fn convert(&mut self, value: Typed, to: SqlType) -> SqlResult<Scalar> {
         let Typed { scalar, sql_type: mut from, position, .. } = value;

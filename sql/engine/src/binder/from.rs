@@ -7,15 +7,14 @@ use sql_syntax::ast::{CallExpr, FromItem, Join, JoinCondition, JoinKind, Qualifi
 use sql_types::{SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
-    Output, Planner, Typed,
+    Binder, Output, Typed,
     call::check_form,
     error_at,
-    joins::{Source, SourceKind, conjuncts},
     query::BoundQuery,
     scope::{CommonSource, NamedRelation, find_column, in_slots, rename_columns, table_relation},
 };
 use crate::{
-    plan::{Expand, Node, Scalar, TableSlots},
+    plan::{self, Expand, Node, NodeKind, Scalar, TableSlots},
     schema::{Privilege, Relation, Table, undefined_relation},
     system::{SystemRelation, find_relation},
 };
@@ -30,21 +29,32 @@ fn column_in_slot(name: &str, sql_type: SqlType, slot: usize) -> Output {
     Output { name: name.to_owned(), value: Typed::new(Scalar::Slot(slot), sql_type, 0), origin: (0, 0) }
 }
 
-impl Planner<'_> {
-    pub(super) fn source(&mut self, item: &FromItem) -> SqlResult<Source> {
+impl Binder<'_> {
+    /// Binds the items of a `FROM` clause, and joins them to `first`.
+    pub(super) fn sources(&mut self, first: Option<Node>, items: &[FromItem]) -> SqlResult<Node> {
+        let mut joined = first;
+        for item in items {
+            let right = self.source(item)?;
+            joined = Some(match joined {
+                Some(left) => left.joined(plan::JoinKind::Inner, right, Vec::new()),
+                None => right,
+            });
+        }
+        Ok(joined.unwrap_or_default())
+    }
+
+    fn source(&mut self, item: &FromItem) -> SqlResult<Node> {
         self.stack.check()?;
-        let first_slot = self.next_slot();
-        let (kind, outer_slots) = self.with_outer_slots(|planner| match item {
-            FromItem::Table { name, alias } => planner.named_source(name, alias.as_ref()),
+        match item {
+            FromItem::Table { name, alias } => self.named_source(name, alias.as_ref()),
             FromItem::Subquery { query, alias, is_lateral } => {
-                planner.subquery_source(query, alias, *is_lateral)
+                self.subquery_source(query, alias, *is_lateral)
             }
             FromItem::Function { call, alias, with_ordinality } => {
-                planner.function_source(call, alias.as_ref(), *with_ordinality)
+                self.function_source(call, alias.as_ref(), *with_ordinality)
             }
-            FromItem::Join(join) => planner.join_source(join),
-        })?;
-        Ok(Source { kind, slots: first_slot..self.next_slot(), outer_slots })
+            FromItem::Join(join) => self.join_source(join),
+        }
     }
 
     pub(super) fn readable(&self, name: &QualifiedName) -> SqlResult<Readable> {
@@ -74,7 +84,7 @@ impl Planner<'_> {
         table: Arc<Table>,
         alias: &str,
     ) -> SqlResult<(TableSlots, NamedRelation)> {
-        let first_slot = self.allocate_unused(table.columns.len() + 1)?.start;
+        let first_slot = self.allocate(table.columns.len() + 1)?.start;
         let relation = table_relation(self.state, &table, alias, first_slot);
         let target = TableSlots { table, first_slot };
         Ok((target.clone(), NamedRelation { table: Some(target), ..relation }))
@@ -88,48 +98,49 @@ impl Planner<'_> {
         self.add_relation(relation)
     }
 
-    fn named_source(&mut self, name: &QualifiedName, alias: Option<&TableAlias>) -> SqlResult<SourceKind> {
+    fn named_source(&mut self, name: &QualifiedName, alias: Option<&TableAlias>) -> SqlResult<Node> {
         let first_slot = self.next_slot();
         if let Some(common) = self.common_table(&name.name).filter(|_| name.schema.is_none()) {
             let (columns, outer_slots) = (in_slots(&common.columns, first_slot), common.outer_slots.clone());
-            let node = match common.source {
+            let (source, slots) = (common.source, self.allocate(columns.len())?);
+            self.references.extend(&outer_slots);
+            let kind = match source {
                 CommonSource::Subplan(subplan) => {
-                    self.layout.subplans[subplan].readers += 1;
-                    Node::Common { subplan, first_slot }
+                    let read = &mut self.layout.subplans[subplan];
+                    read.readers += 1;
+                    NodeKind::Common {
+                        subplan,
+                        slots,
+                        outer_slots,
+                        is_volatile: read.is_correlated && read.is_fixed,
+                    }
                 }
-                CommonSource::Working(marker) => Node::Working { marker, first_slot },
+                CommonSource::Working(marker) => NodeKind::Working { marker, slots },
             };
-            self.references.extend(outer_slots);
-            self.allocate(columns.len())?;
             self.add_aliased(NamedRelation::new(&name.name, columns), alias)?;
-            return Ok(SourceKind::Planned(node));
+            return Ok(kind.into());
         }
-        let (kind, relation) = match self.readable(name)? {
+        let (node, relation) = match self.readable(name)? {
             Readable::Table(table) => {
                 self.layout.accesses.push((table.clone(), Privilege::Select));
                 self.read_tables.push(table.oid);
                 let (target, relation) = self.table_slots(table, &name.name)?;
-                (SourceKind::Table(target), relation)
+                (Node::scan(target), relation)
             }
             Readable::System(relation) => {
-                let slots = self.allocate_unused(relation.columns.len())?;
-                let columns = relation.columns.iter().zip(slots);
+                let slots = self.allocate(relation.columns.len())?;
+                let columns = relation.columns.iter().zip(slots.clone());
                 let columns = columns.map(|((name, sql_type), slot)| column_in_slot(name, *sql_type, slot));
                 let namespace = Some(self.state.schema.namespace_name(relation.namespace).to_owned());
                 let named = NamedRelation { namespace, ..NamedRelation::new(&name.name, columns.collect()) };
-                (SourceKind::Planned(Node::System { relation, first_slot }), named)
+                (NodeKind::System { relation, slots }.into(), named)
             }
         };
         self.add_aliased(relation, alias)?;
-        Ok(kind)
+        Ok(node)
     }
 
-    fn subquery_source(
-        &mut self,
-        query: &Query,
-        alias: &TableAlias,
-        is_lateral: bool,
-    ) -> SqlResult<SourceKind> {
+    fn subquery_source(&mut self, query: &Query, alias: &TableAlias, is_lateral: bool) -> SqlResult<Node> {
         self.level().is_hidden = !is_lateral;
         let BoundQuery { node, outputs } =
             self.query(query).and_then(|bound| self.with_known_types(bound))?;
@@ -137,7 +148,7 @@ impl Planner<'_> {
         let slots = self.allocate(outputs.len())?;
         self.add_aliased(NamedRelation::new(&alias.name, in_slots(&outputs, slots.start)), Some(alias))?;
         let values = slots.zip(outputs.into_iter().map(|output| output.value.scalar));
-        Ok(SourceKind::Planned(node.computing(values.collect())))
+        Ok(node.computing(values.collect()))
     }
 
     fn function_source(
@@ -145,10 +156,10 @@ impl Planner<'_> {
         call: &CallExpr,
         alias: Option<&TableAlias>,
         has_ordinality: bool,
-    ) -> SqlResult<SourceKind> {
+    ) -> SqlResult<Node> {
         let (name, at) = (alias.map_or(&call.name.name, |alias| &alias.name), call.name.position);
         self.level().clause = "functions in FROM";
-        let (mut columns, node) = if is_set_returning(&call.name.name) {
+        let (mut columns, kind) = if is_set_returning(&call.name.name) {
             check_form(call, at)?;
             if call.over.is_some() {
                 let message = "window functions are not allowed in functions in FROM";
@@ -165,7 +176,7 @@ impl Planner<'_> {
             let calls: Vec<_> =
                 parts.iter().map(|part| self.resolve_call(part, at)).collect::<SqlResult<_>>()?;
             let (mut columns, mut expand) =
-                (Vec::new(), Expand { input: Node::OneRow, calls: Vec::new(), ordinality: None });
+                (Vec::new(), Expand { input: Node::default(), calls: Vec::new(), ordinality: None });
             for call in calls {
                 let mut described: Vec<(&str, SqlType)> = call.function.columns.clone();
                 if described.is_empty() {
@@ -177,7 +188,7 @@ impl Planner<'_> {
                 expand.calls.push((call, slots));
             }
             expand.ordinality = has_ordinality.then_some(self.next_slot());
-            (columns, Node::Expand(Box::new(expand)))
+            (columns, NodeKind::Expand(Box::new(expand)))
         } else {
             let value = self.call(call, at)?;
             let first_slot = self.allocate(1)?.start;
@@ -185,30 +196,33 @@ impl Planner<'_> {
                 [value.scalar].into_iter().chain(has_ordinality.then_some(Scalar::Constant(1i64.into())));
             (
                 vec![column_in_slot(name, value.sql_type, first_slot)],
-                Node::Values { rows: vec![row.collect()], first_slot },
+                NodeKind::Values {
+                    rows: vec![row.collect()],
+                    slots: first_slot..first_slot + 1 + usize::from(has_ordinality),
+                },
             )
         };
         if has_ordinality {
             columns.push(column_in_slot("ordinality", SqlType::INT8, self.allocate(1)?.start));
         }
         self.add_aliased(NamedRelation::new(name, columns), alias)?;
-        Ok(SourceKind::Planned(node))
+        Ok(kind.into())
     }
 
-    fn join_source(&mut self, join: &Join) -> SqlResult<SourceKind> {
+    fn join_source(&mut self, join: &Join) -> SqlResult<Node> {
         let counts =
-            |planner: &mut Self| (planner.level().names.relations.len(), planner.level().names.columns.len());
+            |binder: &mut Self| (binder.level().names.relations.len(), binder.level().names.columns.len());
         let before = counts(self);
-        let left = self.source(&join.left)?;
+        let (first_slot, left) = (self.next_slot(), self.source(&join.left)?);
         let middle = counts(self);
-        let right = self.source(&join.right)?;
+        let (right, outer_slots) = self.with_outer_slots(|binder| binder.source(&join.right))?;
         let (keeps_left, keeps_right) = match join.kind {
             JoinKind::Inner => (false, false),
             JoinKind::Left => (true, false),
             JoinKind::Right => (false, true),
             JoinKind::Full => (true, true),
         };
-        if keeps_right && right.outer_slots.iter().any(|slot| left.slots.contains(slot)) {
+        if keeps_right && outer_slots.iter().any(|slot| *slot >= first_slot) {
             let message = "the combining JOIN type must be INNER or LEFT for a LATERAL reference";
             return Err(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message));
         }
@@ -223,7 +237,7 @@ impl Planner<'_> {
         let left_count = middle.1 - before.1;
         let conditions = match &join.condition {
             JoinCondition::Cross => Vec::new(),
-            JoinCondition::On(condition) => conjuncts(self.condition("JOIN/ON", condition)?),
+            JoinCondition::On(condition) => self.condition("JOIN/ON", condition)?.into_conjuncts(),
             JoinCondition::Using(names) => self.merge_columns(names, left_count, join.kind)?,
             JoinCondition::Natural => {
                 let (left, right) = self.level().names.columns.split_at(left_count);
@@ -235,7 +249,12 @@ impl Planner<'_> {
         let names = &mut self.level().names;
         names.relations.splice(..0, earlier.0);
         names.columns.splice(..0, earlier.1);
-        Ok(SourceKind::Join { kind: join.kind, sides: Box::new([left, right]), conditions })
+        Ok(match join.kind {
+            JoinKind::Inner => left.joined(plan::JoinKind::Inner, right, conditions),
+            JoinKind::Left => left.joined(plan::JoinKind::Left, right, conditions),
+            JoinKind::Right => right.joined(plan::JoinKind::Left, left, conditions),
+            JoinKind::Full => left.joined(plan::JoinKind::Full, right, conditions),
+        })
     }
 
     /// Replaces each pair of columns of `USING` with one column, and returns the conditions of the join.

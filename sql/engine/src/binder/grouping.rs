@@ -1,15 +1,15 @@
-//! Plans `GROUP BY`, and checks that a grouped query uses only values that are the same in each group.
+//! Binds `GROUP BY`, and checks that a grouped query uses only values that are the same in each group.
 
 use std::ops::Range;
 
 use sql_syntax::ast::{Expr, ExprKind};
 use sql_types::{SqlError, SqlResult, SqlState};
 
-use super::{Output, Planner, error_at, query::output_position, select::Clauses};
+use super::{Binder, Output, error_at, query::output_position, select::Clauses};
 use crate::plan::{Call, Scalar, Window};
 
-impl Planner<'_> {
-    /// Plans the keys of `GROUP BY`. The slots from `first_computed` on hold aggregates, windows and sets.
+impl Binder<'_> {
+    /// Binds the keys of `GROUP BY`. The slots from `first_computed` on hold aggregates, windows and sets.
     pub(super) fn group_keys(
         &mut self,
         list: &[Expr],
@@ -24,7 +24,9 @@ impl Planner<'_> {
             let is_input =
                 matches!(&expr.kind, ExprKind::Column(path) if inputs.iter().any(|c| c.name == path[0]));
             let value = match if is_input { None } else { output_position(outputs, expr, "GROUP BY")? } {
-                Some(position) if outputs[position].value.scalar.reads(&(first_computed..usize::MAX)) => {
+                Some(position)
+                    if outputs[position].value.scalar.reads(&(first_computed..usize::MAX).into()) =>
+                {
                     let message = "aggregate and window functions are not allowed in GROUP BY";
                     return Err(error_at(SqlState::GROUPING_ERROR, message, expr.position));
                 }
@@ -71,7 +73,7 @@ impl Planner<'_> {
             .chain(windows.iter().flat_map(|window| &window.order.keys).map(|key| &key.value))
             .chain(windows.iter().flat_map(|window| &window.calls).flat_map(|(call, _)| call.inputs()))
             .chain(set_calls.iter().flat_map(|(call, _)| &call.arguments));
-        let Some(slot) = used.find_map(|scalar| varying_slot(scalar, keys, &varies)) else { return Ok(()) };
+        let Some(slot) = used.find_map(|scalar| scalar.slot_outside(keys, &varies)) else { return Ok(()) };
         let name = relations.iter().find_map(|relation| {
             let column = relation.columns.iter().find(|column| column.value.scalar == Scalar::Slot(slot))?;
             Some(format!("{}.{}", relation.name, column.name))
@@ -82,13 +84,4 @@ impl Planner<'_> {
         );
         Err(SqlError::new(SqlState::GROUPING_ERROR, message))
     }
-}
-
-/// Returns a slot that `scalar` reads outside of all keys and that varies within a group.
-fn varying_slot(scalar: &Scalar, keys: &[Scalar], varies: &impl Fn(usize) -> bool) -> Option<usize> {
-    if keys.contains(scalar) {
-        return None;
-    }
-    let own = scalar.own_slots().iter().copied().find(|slot| varies(*slot));
-    own.or_else(|| scalar.children().into_iter().find_map(|child| varying_slot(child, keys, varies)))
 }

@@ -1,10 +1,10 @@
-//! Plans operators and the constructs that compare: `BETWEEN`, `IN`, `ANY`, `ALL` and `IS DISTINCT FROM`.
+//! Binds operators and the constructs that compare: `BETWEEN`, `IN`, `ANY`, `ALL` and `IS DISTINCT FROM`.
 
 use sql_functions::{comparison_type, resolve_operator};
 use sql_syntax::ast::{Expr, ExprKind, Quantifier, Query};
 use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType, common_type};
 
-use super::{Planner, Typed, error_at, query::BoundQuery};
+use super::{Binder, Typed, error_at, query::BoundQuery};
 use crate::plan::{Call, Comparison, ElementTest, Quantified, Rows, Scalar, SpecialFunction, SubqueryKind};
 
 /// Returns the values of a row constructor, or else the expression alone.
@@ -20,7 +20,7 @@ fn comparison(symbol: &str, at: usize) -> SqlResult<Comparison> {
     Comparison::from_symbol(symbol).ok_or_else(unsupported)
 }
 
-impl Planner<'_> {
+impl Binder<'_> {
     pub(super) fn operator(
         &mut self,
         symbol: &str,
@@ -119,12 +119,11 @@ impl Planner<'_> {
     ) -> SqlResult<Scalar> {
         let operand = self.expression(operand)?;
         let (low, high) = (self.expression(bounds[0])?, self.expression(bounds[1])?);
-        self.sharing(operand, |planner, operand| {
-            let exchanged =
-                if is_symmetric { Some((planner.copy(&high)?, planner.copy(&low)?)) } else { None };
+        self.sharing(operand, |binder, operand| {
+            let exchanged = if is_symmetric { Some((binder.copy(&high)?, binder.copy(&low)?)) } else { None };
             let mut within = |(low, high)| -> SqlResult<Scalar> {
-                let above = planner.compare(">=", operand.clone(), low, at)?;
-                Ok(Scalar::And(vec![above, planner.compare("<=", operand.clone(), high, at)?]))
+                let above = binder.compare(">=", operand.clone(), low, at)?;
+                Ok(Scalar::And(vec![above, binder.compare("<=", operand.clone(), high, at)?]))
             };
             match exchanged {
                 Some(bounds) => Ok(Scalar::Or(vec![within((low, high))?, within(bounds)?])),
@@ -141,8 +140,8 @@ impl Planner<'_> {
         let types: Vec<SqlType> = [&left].into_iter().chain(&values).map(|value| value.sql_type).collect();
         let common = common_type(&types, "IN").and_then(|common| comparison_type("=", left.sql_type, common));
         let Some(to) = common.ok().filter(|_| values.len() > 1) else {
-            return self.sharing(left, |planner, left| {
-                let each = values.into_iter().map(|value| planner.compare("=", left.clone(), value, at));
+            return self.sharing(left, |binder, left| {
+                let each = values.into_iter().map(|value| binder.compare("=", left.clone(), value, at));
                 let mut each = each.collect::<SqlResult<Vec<_>>>()?;
                 Ok(if each.len() == 1 { each.remove(0) } else { Scalar::Or(each) })
             });
@@ -248,9 +247,16 @@ impl Planner<'_> {
         let mut right: Vec<_> =
             outputs.into_iter().map(|output| self.known(output.value)).collect::<SqlResult<_>>()?;
         if left.len() != 1 {
-            let test = self.compare_rows(symbol, left, right, at)?;
-            let kind = SubqueryKind::Any(if is_all { test.negated() } else { test });
-            let any = self.add_subquery(Rows { node, outputs: Vec::new() }, outer_slots, kind);
+            let (mut values, mut stored) = (Vec::new(), Vec::new());
+            for ((value, other), slot) in left.into_iter().zip(&right).zip(self.allocate(right.len())?) {
+                let to =
+                    comparison_type(symbol, value.sql_type, other.sql_type).map_err(|error| error.at(at))?;
+                stored.push(Typed::new(Scalar::Slot(slot), to, at));
+                values.push((slot, self.convert(value, to)?));
+            }
+            let test = self.compare_rows(symbol, stored, right, at)?;
+            let rows = Rows { node, outputs: vec![if is_all { test.negated() } else { test }] };
+            let any = self.add_subquery(rows, outer_slots, SubqueryKind::Any(values));
             return Ok(if is_all { any.negated() } else { any });
         }
         let (left, right) = (left.remove(0), right.remove(0));

@@ -1,4 +1,4 @@
-//! Plans `INSERT`, `UPDATE`, `DELETE` and `COPY FROM`.
+//! Binds `INSERT`, `UPDATE`, `DELETE` and `COPY FROM`.
 
 use std::sync::Arc;
 
@@ -9,14 +9,16 @@ use sql_syntax::ast::{
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{
-    Planner, Typed, error_at,
+    Binder, Typed, error_at,
     from::Readable,
-    joins::{Source, join_plan},
     query::{BoundQuery, values_width},
     scope::table_relation,
 };
 use crate::{
-    plan::{Action, ChangePlan, ConflictPlan, ConflictUpdate, InsertPlan, Node, Rows, Scalar, TableSlots},
+    plan::{
+        Action, ChangePlan, ConflictPlan, ConflictUpdate, InsertPlan, Node, NodeKind, Rows, Scalar,
+        TableSlots,
+    },
     results::ResultColumn,
     schema::{ColumnDefault, Index, IndexKind, Privilege, Table},
 };
@@ -27,7 +29,7 @@ type Returning = (Option<Vec<Scalar>>, Option<Vec<ResultColumn>>);
 /// A statement's action, and the columns of its result if it has one.
 type Planned = (Action, Option<Vec<ResultColumn>>);
 
-impl Planner<'_> {
+impl Binder<'_> {
     fn writable(&mut self, name: &QualifiedName, privileges: &[Privilege]) -> SqlResult<Arc<Table>> {
         let Readable::Table(table) = self.readable(name)? else {
             let message = format!("permission denied: \"{}\" is a system catalog", name.name);
@@ -45,17 +47,13 @@ impl Planner<'_> {
         Ok(target)
     }
 
-    /// Plans `RETURNING`, which is the last clause. From now on, scans decode the whole row of the target.
+    /// Binds `RETURNING`, which is the last clause.
     fn returning(&mut self, items: &[SelectItem], target: &TableSlots) -> SqlResult<Returning> {
         self.level().clause = "RETURNING";
         let outputs = self.outputs(items)?;
-        if self.layout.is_used[target.columns()].contains(&true) {
+        if self.references.iter().any(|slot| target.columns().contains(slot)) {
             self.layout.accesses.push((target.table.clone(), Privilege::Select));
         }
-        for (position, _) in target.table.live_columns() {
-            self.layout.is_used[target.first_slot + position] = true;
-        }
-        self.layout.is_used[target.key_slot()] = true;
         Ok(Some(self.result_columns(outputs)?).filter(|_| !items.is_empty()).unzip())
     }
 
@@ -79,7 +77,7 @@ impl Planner<'_> {
         let mut outputs: Vec<Scalar> =
             (0..table.columns.len()).map(|at| self.default_of(&table, at)).collect();
         let node = match insert.source.as_deref() {
-            None => Node::OneRow,
+            None => Node::default(),
             Some(Query {
                 with: None,
                 body: QueryBody::Values(rows),
@@ -90,13 +88,12 @@ impl Planner<'_> {
             }) if order_by.is_empty() && locking.is_empty() => {
                 fit_positions(&mut positions, values_width(rows)?, insert)?;
                 let slots = self.allocate(positions.len())?;
-                let first_slot = slots.start;
                 positions
                     .iter()
-                    .zip(slots)
+                    .zip(slots.clone())
                     .for_each(|(position, slot)| outputs[*position] = Scalar::Slot(slot));
                 let row = |row: &Vec<Expr>| self.inserted_row(&table, &positions, row, insert.overriding);
-                Node::Values { rows: rows.iter().map(row).collect::<SqlResult<_>>()?, first_slot }
+                NodeKind::Values { rows: rows.iter().map(row).collect::<SqlResult<_>>()?, slots }.into()
             }
             Some(query) => {
                 let BoundQuery { node, outputs: given } = self.query(query)?;
@@ -180,7 +177,7 @@ impl Planner<'_> {
         Ok(assignments)
     }
 
-    /// Plans the step that finds the rows of an `UPDATE` or a `DELETE`.
+    /// Binds the step that finds the rows of an `UPDATE` or a `DELETE`.
     fn changed_rows(
         &mut self,
         name: &QualifiedName,
@@ -191,11 +188,8 @@ impl Planner<'_> {
     ) -> SqlResult<(TableSlots, Node)> {
         let table = self.writable(name, &[privilege])?;
         let target = self.add_target(table, alias)?;
-        let mut sources = vec![Source::table(target.clone())];
-        for item in others {
-            sources.push(self.source(item)?);
-        }
-        Ok((target, join_plan(sources, self.where_clause(filter)?)))
+        let sources = self.sources(Some(Node::scan(target.clone())), others)?;
+        Ok((target, sources.filtered(self.where_clause(filter)?)))
     }
 
     pub(super) fn update(&mut self, update: &Update) -> SqlResult<Planned> {
@@ -227,7 +221,7 @@ impl Planner<'_> {
         Ok((Action::Change(ChangePlan { target, source, assignments: None, returning }), columns))
     }
 
-    /// Plans `COPY FROM` as an `INSERT`. The plan's columns are those that the client sends.
+    /// Binds `COPY FROM` as an `INSERT`. The plan's columns are those that the client sends.
     pub(super) fn copy_from(&mut self, name: &QualifiedName, columns: &[String]) -> SqlResult<Planned> {
         self.push_level("COPY");
         let table = self.writable(name, &[Privilege::Insert])?;
@@ -252,7 +246,7 @@ impl Planner<'_> {
             let (sql_type, modifier) = (column.sql_type, column.modifier);
             described.push(ResultColumn { sql_type, modifier, ..ResultColumn::text(&column.name) });
         }
-        let source = Rows { node: Node::Input { first_slot: slots.start }, outputs };
+        let source = Rows { node: NodeKind::Input { slots }.into(), outputs };
         let target = self.add_target(table, None)?;
         Ok((
             Action::Insert(InsertPlan {

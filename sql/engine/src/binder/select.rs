@@ -1,4 +1,4 @@
-//! Plans `SELECT`. Its steps are, in this order: joins, groups, windows, set-returning functions, sorting,
+//! Binds `SELECT`. Its steps are, in this order: joins, groups, windows, set-returning functions, sorting,
 //! `DISTINCT`, locks.
 
 use kv::LockMode;
@@ -6,23 +6,21 @@ use sql_syntax::ast::{Distinct, Expr, ExprKind, LockStrength, Query, Select, Sel
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{
-    Output, Planner,
-    access_path::provides_order,
+    Binder, Output,
     coercion::require_comparable,
     error_at,
     expression::column_name,
-    joins::{conjuncts, join_plan},
     query::{BoundQuery, output_position},
 };
 use crate::{
-    plan::{Expand, Group, Node, RowLock, Scalar, Sort, SortKey},
+    plan::{Expand, Node, NodeKind, RowLock, Scalar, Slots, SortKey, Window},
     schema::Privilege,
 };
 
 /// Maximum number of columns of a result, as in PostgreSQL.
 const MAX_OUTPUTS: usize = 1664;
 
-/// The planned clauses of a `SELECT` after `WHERE`.
+/// The bound clauses of a `SELECT` after `WHERE`.
 pub(super) struct Clauses {
     pub(super) outputs: Vec<Output>,
     pub(super) order: Vec<SortKey>,
@@ -31,12 +29,12 @@ pub(super) struct Clauses {
     pub(super) having: Option<Scalar>,
 }
 
-impl Planner<'_> {
+impl Binder<'_> {
     pub(super) fn select(&mut self, select: &Select, query: &Query) -> SqlResult<BoundQuery> {
         let first_slot = self.next_slot();
-        let sources = select.from.iter().map(|item| self.source(item)).collect::<SqlResult<_>>()?;
+        let sources = self.sources(None, &select.from)?;
         let input_slots = first_slot..self.next_slot();
-        let mut node = join_plan(sources, self.where_clause(select.filter.as_ref())?);
+        let mut node = sources.filtered(self.where_clause(select.filter.as_ref())?);
 
         let level = self.level();
         (level.aggregates, level.set_calls) = (Some(Vec::new()), Some(Vec::new()));
@@ -52,19 +50,29 @@ impl Planner<'_> {
         if is_grouped {
             let keys = self.group_keys(&select.group_by, &clauses.outputs, input_slots.end)?;
             self.check_grouping(&keys, &input_slots, &clauses, &calls, &windows)?;
-            node = Node::Group(Box::new(Group { input: node, input_slots, keys, aggregates }));
-            node = node.filtered(clauses.having.take().into_iter().collect());
+            node = node.grouped(keys, aggregates);
+            node = node.filtered(clauses.having.take().map_or(Vec::new(), Scalar::into_conjuncts));
         }
         let is_plain =
             !is_grouped && windows.is_empty() && calls.is_empty() && select.distinct == Distinct::No;
-        node = self.add_windows(node, windows);
-        if !calls.is_empty() {
-            node = Node::Expand(Box::new(Expand { input: node, calls, ordinality: None }));
+        for window in windows {
+            node = NodeKind::Window(Box::new(Window { input: node, ..window })).into();
         }
+        // `DISTINCT ON` chooses its rows before they are expanded, unless a key needs the expanded rows.
+        let expanded: Slots = calls.iter().map(|(_, slots)| slots.clone()).collect();
+        let mut keys = clauses.order.iter().map(|key| &key.value).chain(&clauses.distinct_on);
+        let is_late = !clauses.distinct_on.is_empty() && !keys.any(|key| key.reads(&expanded));
+        let (early_calls, late_calls) = if is_late { (Vec::new(), calls) } else { (calls, Vec::new()) };
+        let expand = |input, calls: Vec<_>| match calls.is_empty() {
+            true => input,
+            false => NodeKind::Expand(Box::new(Expand { input, calls, ordinality: None })).into(),
+        };
         let locks = self.row_locks(query, is_plain)?;
-        let mut bound = self.sort_and_distinct(node, clauses, select.distinct == Distinct::Rows)?;
+        let mut bound =
+            self.sort_and_distinct(expand(node, early_calls), clauses, select.distinct == Distinct::Rows)?;
+        bound.node = expand(bound.node, late_calls);
         if !locks.is_empty() {
-            bound.node = Node::Lock { input: Box::new(bound.node), locks };
+            bound.node = NodeKind::Lock { input: Box::new(bound.node), locks }.into();
         }
         Ok(bound)
     }
@@ -72,10 +80,13 @@ impl Planner<'_> {
     /// Returns the conditions of a `WHERE` clause, all of which must hold.
     pub(super) fn where_clause(&mut self, filter: Option<&Expr>) -> SqlResult<Vec<Scalar>> {
         self.level().clause = "WHERE";
-        Ok(filter.map(|filter| self.condition("WHERE", filter)).transpose()?.map_or(Vec::new(), conjuncts))
+        Ok(filter
+            .map(|filter| self.condition("WHERE", filter))
+            .transpose()?
+            .map_or(Vec::new(), Scalar::into_conjuncts))
     }
 
-    /// Plans the items of a select list or of `RETURNING`.
+    /// Binds the items of a select list or of `RETURNING`.
     pub(super) fn outputs(&mut self, items: &[SelectItem]) -> SqlResult<Vec<Output>> {
         let mut outputs = Vec::with_capacity(items.len());
         for SelectItem { expr, alias } in items {
@@ -141,9 +152,6 @@ impl Planner<'_> {
             outputs.iter().try_for_each(|output| require_comparable(&output.value))?;
             keys = outputs.iter().map(|output| output.value.scalar.clone()).collect();
         }
-        if provides_order(&node, &order) {
-            order.clear();
-        }
         // An output that is also a key is computed once, because it may be volatile.
         let mut values = Vec::new();
         for output in outputs.iter_mut().filter(|output| !output.value.scalar.is_simple()) {
@@ -157,11 +165,10 @@ impl Planner<'_> {
         }
         node = node.computing(values);
         if !order.is_empty() {
-            let slots = self.level().first_slot..self.next_slot();
-            node = Node::Sort(Box::new(Sort { input: node, slots, keys: order }));
+            node = node.sorted(order);
         }
         if is_distinct || !keys.is_empty() {
-            node = Node::Distinct { input: Box::new(node), keys };
+            node = NodeKind::Distinct { input: Box::new(node), keys }.into();
         }
         Ok(BoundQuery { node, outputs })
     }
@@ -205,7 +212,6 @@ impl Planner<'_> {
             }
         }
         for lock in &locks {
-            self.layout.is_used[lock.target.key_slot()] = true;
             self.layout.accesses.push((lock.target.table.clone(), Privilege::Update));
             self.layout.locked_tables.insert(lock.target.table.oid);
         }

@@ -1,15 +1,17 @@
-//! Plans queries: `WITH`, `VALUES`, set operations, `ORDER BY` and `LIMIT`.
+//! Binds queries: `WITH`, `VALUES`, set operations, `ORDER BY` and `LIMIT`.
 
-use sql_syntax::ast::{self, Expr, ExprKind, Literal, Query, QueryBody, SetOperator, WithClause};
+use sql_syntax::ast::{
+    self, Expr, ExprKind, Literal, Query, QueryBody, SetOperation, SetOperator, WithClause,
+};
 use sql_types::{SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
-    Output, Planner, Typed,
+    Binder, Output, Typed, check_height,
     coercion::require_comparable,
     error_at,
     scope::{CommonSource, CommonTable, in_slots, rename_columns},
 };
-use crate::plan::{Combine, Node, Recursive, Rows, Scalar, Sort, SortKey, Subplan};
+use crate::plan::{Combine, Node, NodeKind, Recursive, Rows, Scalar, SortKey, Subplan};
 
 /// A query whose outputs may still have the type `unknown`, so that the context can decide their types.
 pub(super) struct BoundQuery {
@@ -26,7 +28,7 @@ impl BoundQuery {
     }
 }
 
-impl Planner<'_> {
+impl Binder<'_> {
     pub(super) fn query(&mut self, query: &Query) -> SqlResult<BoundQuery> {
         self.stack.check()?;
         self.push_level("FROM");
@@ -36,14 +38,14 @@ impl Planner<'_> {
             QueryBody::Values(rows) => {
                 self.values(rows).and_then(|bound| self.order_outputs(bound, query))?
             }
-            QueryBody::SetOperation { operator, is_all, left, right } => {
-                let bound = self.set_operation(*operator, *is_all, left, right)?;
+            QueryBody::SetOperations { first, rest } => {
+                let bound = self.set_operations(first, rest)?;
                 self.order_outputs(bound, query)?
             }
         };
         let bound = self.limit(bound, query)?;
         self.levels.pop();
-        Ok(bound)
+        check_height(&bound.node).map(|()| bound)
     }
 
     fn limit(&mut self, bound: BoundQuery, query: &Query) -> SqlResult<BoundQuery> {
@@ -57,7 +59,10 @@ impl Planner<'_> {
         };
         let offset = query.offset.as_ref().map(|expr| number("OFFSET", expr)).transpose()?;
         let count = query.limit.as_ref().map(|expr| number("LIMIT", expr)).transpose()?;
-        Ok(BoundQuery { node: Node::Limit { input: Box::new(bound.node), offset, count }, ..bound })
+        Ok(BoundQuery {
+            node: NodeKind::Limit { input: Box::new(bound.node), offset, count }.into(),
+            ..bound
+        })
     }
 
     /// Sorts the result of `VALUES` or of a set operation.
@@ -78,14 +83,13 @@ impl Planner<'_> {
             let value = self.comparable(value)?;
             keys.push(SortKey { value, is_descending: item.is_descending, nulls_first: item.nulls_first });
         }
-        let slots = self.level().first_slot..self.next_slot();
-        Ok(BoundQuery { node: Node::Sort(Box::new(Sort { input: bound.node, slots, keys })), ..bound })
+        Ok(BoundQuery { node: bound.node.sorted(keys), ..bound })
     }
 
     fn values(&mut self, rows: &[Vec<Expr>]) -> SqlResult<BoundQuery> {
         self.level().clause = "VALUES";
         let width = values_width(rows)?;
-        let first_slot = self.allocate(width)?.start;
+        let slots = self.allocate(width)?;
         let mut planned: Vec<Vec<Scalar>> = rows.iter().map(|_| Vec::with_capacity(width)).collect();
         let mut outputs = Vec::new();
         for column in 0..width {
@@ -93,21 +97,22 @@ impl Planner<'_> {
             let (values, (sql_type, modifier)) = self.unify(values, "VALUES")?;
             planned.iter_mut().zip(values).for_each(|(row, value)| row.push(value));
             let position = rows[0][column].position;
-            let value = Typed { scalar: Scalar::Slot(first_slot + column), sql_type, modifier, position };
+            let value = Typed { scalar: Scalar::Slot(slots.start + column), sql_type, modifier, position };
             outputs.push(Output { name: format!("column{}", column + 1), value, origin: (0, 0) });
         }
-        Ok(BoundQuery { node: Node::Values { rows: planned, first_slot }, outputs })
+        Ok(BoundQuery { node: NodeKind::Values { rows: planned, slots }.into(), outputs })
     }
 
-    fn set_operation(
-        &mut self,
-        operator: SetOperator,
-        is_all: bool,
-        left: &Query,
-        right: &Query,
-    ) -> SqlResult<BoundQuery> {
-        let (left, right) = (self.query(left)?, self.query(right)?);
-        self.combine(operator, is_all, left, right)
+    fn set_operations(&mut self, first: &Query, rest: &[SetOperation]) -> SqlResult<BoundQuery> {
+        let mut left = self.query(first)?;
+        for SetOperation { operator, is_all, right } in rest {
+            let right = self.query(right)?;
+            left = self.combine(*operator, *is_all, left, right)?;
+            if !extend_union(&mut left.node) {
+                check_height(&left.node)?;
+            }
+        }
+        Ok(left)
     }
 
     fn combine(
@@ -122,10 +127,10 @@ impl Planner<'_> {
             let message = format!("each {construct} query must have the same number of columns");
             return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
         }
-        let first_slot = self.allocate(left.outputs.len())?.start;
+        let slots = self.allocate(left.outputs.len())?;
         let mut sides = [left.node, right.node].map(|node| Rows { node, outputs: Vec::new() });
         let mut outputs = Vec::new();
-        for ((left, right), slot) in left.outputs.into_iter().zip(right.outputs).zip(first_slot..) {
+        for ((left, right), slot) in left.outputs.into_iter().zip(right.outputs).zip(slots.clone()) {
             let position = left.value.position;
             let (values, (sql_type, modifier)) = self.unify(vec![left.value, right.value], &construct)?;
             sides.iter_mut().zip(values).for_each(|(side, value)| side.outputs.push(value));
@@ -135,11 +140,8 @@ impl Planner<'_> {
             }
             outputs.push(Output { name: left.name, value, origin: (0, 0) });
         }
-        let [left, right] = sides;
-        Ok(BoundQuery {
-            node: Node::Combine(Box::new(Combine { operator, is_all, left, right, first_slot })),
-            outputs,
-        })
+        let combine = Combine { operator, is_all, sides: sides.into(), slots };
+        Ok(BoundQuery { node: NodeKind::Combine(Box::new(combine)).into(), outputs })
     }
 
     /// Gives the outputs without a type the type `text`.
@@ -156,22 +158,18 @@ impl Planner<'_> {
                 let message = format!("WITH query name \"{}\" specified more than once", table.name);
                 return Err(error_at(SqlState::DUPLICATE_ALIAS, message, table.position));
             }
-            let (mut bound, outer_slots) = self.with_outer_slots(|planner| {
-                let bound = if with.is_recursive {
-                    planner.recursive(table)?
-                } else {
-                    planner.query(&table.query)?
-                };
-                planner.with_known_types(bound)
+            let (mut bound, outer_slots) = self.with_outer_slots(|binder| {
+                let bound =
+                    if with.is_recursive { binder.recursive(table)? } else { binder.query(&table.query)? };
+                binder.with_known_types(bound)
             })?;
             rename_columns(&mut bound.outputs, &table.name, &table.columns)?;
             let (columns, source) =
                 (in_slots(&bound.outputs, 0), CommonSource::Subplan(self.layout.subplans.len()));
-            self.layout.subplans.push(Subplan {
-                rows: bound.into_rows(),
-                is_correlated: !outer_slots.is_empty(),
-                readers: 0,
-            });
+            let rows = bound.into_rows();
+            let (is_correlated, is_fixed) =
+                (!outer_slots.is_empty(), table.is_materialized || rows.is_volatile());
+            self.layout.subplans.push(Subplan { rows, is_correlated, is_fixed, ..Subplan::default() });
             self.level().common_tables.push(CommonTable {
                 name: table.name.clone(),
                 columns,
@@ -182,37 +180,64 @@ impl Planner<'_> {
         Ok(())
     }
 
-    /// Plans a table of `WITH RECURSIVE`, which may refer to itself after `UNION`.
+    /// Binds a table of `WITH RECURSIVE`, which may refer to itself after `UNION`.
     fn recursive(&mut self, table: &ast::CommonTable) -> SqlResult<BoundQuery> {
         let query = &*table.query;
         let has_clauses = !query.order_by.is_empty() || query.limit.is_some() || query.offset.is_some();
-        let (QueryBody::SetOperation { operator: SetOperator::Union, is_all, left, right }, false, true) =
-            (&query.body, has_clauses, query.locking.is_empty())
+        let QueryBody::SetOperations { first, rest } = &query.body else { return self.query(query) };
+        let (Some((SetOperation { operator: SetOperator::Union, is_all, right }, rest)), false, true) =
+            (rest.split_last(), has_clauses, query.locking.is_empty())
         else {
             return self.query(query);
         };
         self.push_level("FROM");
         self.with_clause(query.with.as_ref())?;
-        let mut initial = self.query(left).and_then(|bound| self.with_known_types(bound))?;
+        let mut initial = self.set_operations(first, rest).and_then(|bound| self.with_known_types(bound))?;
         rename_columns(&mut initial.outputs, &table.name, &table.columns)?;
         let (marker, columns) = (self.allocate(1)?.start, in_slots(&initial.outputs, 0));
         let (name, source) = (table.name.clone(), CommonSource::Working(marker));
         self.level().common_tables.push(CommonTable { name, columns, source, outer_slots: vec![marker] });
-        let (step, slots) = self.with_outer_slots(|planner| planner.query(right))?;
+        let (step, slots) = self.with_outer_slots(|binder| binder.query(right))?;
         self.levels.pop();
         let initial_types: Vec<SqlType> =
             initial.outputs.iter().map(|output| output.value.sql_type).collect();
         let BoundQuery { node, outputs } = self.combine(SetOperator::Union, *is_all, initial, step)?;
-        let node = match node {
-            Node::Combine(union) if slots.contains(&marker) => {
+        let node = match node.kind {
+            NodeKind::Combine(mut union) if slots.contains(&marker) => {
                 check_recursive_types(table, &initial_types, &outputs)?;
-                let Combine { left: initial, right: step, is_all, first_slot, .. } = *union;
-                Node::Recursive(Box::new(Recursive { marker, initial, step, is_all, first_slot }))
+                let (step, initial) = (union.sides.remove(1), union.sides.remove(0));
+                NodeKind::Recursive(Box::new(Recursive {
+                    marker,
+                    initial,
+                    step,
+                    is_all: *is_all,
+                    slots: union.slots,
+                }))
             }
             not_recursive => not_recursive,
         };
+        let node = node.into();
         Ok(BoundQuery { node, outputs })
     }
+}
+
+/// Merges a union with the union on its left, if that gives the same rows. A long chain thus becomes one step.
+fn extend_union(node: &mut Node) -> bool {
+    let NodeKind::Combine(outer) = &mut node.kind else { return false };
+    let Rows { node: Node { kind: NodeKind::Combine(inner), .. }, outputs } = &mut outer.sides[0] else {
+        return false;
+    };
+    let are_unions =
+        [outer.operator, inner.operator] == [SetOperator::Union; 2] && (inner.is_all || !outer.is_all);
+    if !are_unions
+        || !outputs.iter().zip(inner.slots.clone()).all(|(output, slot)| *output == Scalar::Slot(slot))
+    {
+        return false;
+    }
+    let mut sides = std::mem::take(&mut inner.sides);
+    sides.extend(outer.sides.drain(1..));
+    outer.sides = sides;
+    true
 }
 
 fn check_recursive_types(table: &ast::CommonTable, initial: &[SqlType], outputs: &[Output]) -> SqlResult<()> {

@@ -1,18 +1,18 @@
-//! Plans the defaults, generated columns and checks of the tables that a statement may change.
+//! Binds the defaults, generated columns and checks of the tables that a statement may change.
 
 use std::sync::Arc;
 
 use sql_syntax::parse_expression;
 use sql_types::{SqlError, SqlResult, SqlType};
 
-use super::{Planner, plan_row_expression};
+use super::{Binder, bind_row_expression};
 use crate::{
     plan::{Scalar, TableRules},
     schema::{Column, ColumnDefault, Table},
     system::SessionState,
 };
 
-impl Planner<'_> {
+impl Binder<'_> {
     /// Adds the rules of `table`. With `changes_rows`, also adds those of the tables that its foreign keys may change.
     pub(super) fn add_rules(&mut self, table: &Arc<Table>, changes_rows: bool) -> SqlResult<()> {
         let mut pending = vec![table.clone()];
@@ -40,7 +40,7 @@ impl Planner<'_> {
 
 fn table_rules(state: &SessionState, table: Arc<Table>) -> SqlResult<TableRules> {
     let stored = |text: &str, target| {
-        plan_row_expression(
+        bind_row_expression(
             state,
             Some(&table),
             &parse_expression(text)?,
@@ -79,5 +79,5 @@ fn next_value(state: &SessionState, oid: u32, column: &Column) -> SqlResult<Scal
     let missing = || SqlError::internal(format!("the schema lacks sequence {oid}"));
     let next = Scalar::NextValue(state.schema.sequences.get(&oid).ok_or_else(missing)?.clone());
     let value = super::Typed::new(next, SqlType::INT8, 0);
-    Planner::new(state).assign(value, (column.sql_type, column.modifier), "the column")
+    Binder::new(state).assign(value, (column.sql_type, column.modifier), "the column")
 }

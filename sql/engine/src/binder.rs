@@ -1,0 +1,313 @@
+//! Turns the tree of a statement into its first [`Plan`]: resolves names and types, and keeps the written order of steps.
+
+mod call;
+mod coercion;
+mod comparison;
+mod expression;
+mod from;
+mod grouping;
+mod modify;
+mod query;
+mod rules;
+mod scope;
+mod select;
+mod window;
+
+use std::{cell::Cell, ops::Range};
+
+use sql_syntax::ast::{self, Statement};
+use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType, count_steps};
+
+use self::scope::Level;
+use crate::{
+    limits::StackLimit,
+    plan::{Action, EXPRESSION_BYTES, Layout, Node, Plan, Rows, Scalar},
+    results::ResultColumn,
+    schema::{ColumnDefault, Table},
+    system::SessionState,
+};
+
+/// Maximum number of columns that a statement reads and computes.
+const MAX_SLOTS: usize = 100_000;
+
+/// Maximum number of steps that depend on each other in a chain. Copying and dropping a plan need stack for each.
+const MAX_HEIGHT: usize = 400;
+/// Maximum number of expressions that the binder copies or compares. A short text can otherwise cause very many.
+const MAX_WORK: usize = 2_000_000;
+
+/// Holds what is known while one statement is bound.
+struct Binder<'a> {
+    state: &'a SessionState,
+    layout: Layout,
+    /// The type of each parameter, once it is known. `None` if the statement cannot have parameters.
+    parameters: Option<Vec<Option<SqlType>>>,
+    /// The queries around the expression that is being bound, innermost last.
+    levels: Vec<Level>,
+    /// The slot of each reference to a column so far. It shows which outer columns a subquery reads.
+    references: Vec<usize>,
+    /// The OID of each table in a `FROM` clause so far.
+    read_tables: Vec<u32>,
+    /// The name of the clause, if it is one that cannot have subqueries.
+    without_subqueries: Option<&'static str>,
+    /// The part of [`MAX_WORK`] that is used.
+    work: Cell<usize>,
+    stack: StackLimit,
+}
+
+/// An expression with its type.
+#[derive(Clone, Debug)]
+struct Typed {
+    scalar: Scalar,
+    sql_type: SqlType,
+    modifier: i32,
+    /// Byte offset in the statement, for errors.
+    position: usize,
+}
+
+impl Typed {
+    fn new(scalar: Scalar, sql_type: SqlType, position: usize) -> Typed {
+        Typed { scalar, sql_type, modifier: -1, position }
+    }
+}
+
+fn types_of(values: &[Typed]) -> Vec<SqlType> {
+    values.iter().map(|value| value.sql_type).collect()
+}
+
+/// A named column of a relation or a result.
+#[derive(Clone, Debug)]
+struct Output {
+    name: String,
+    value: Typed,
+    /// The table's OID and the column's number, if the values are those of a table's column.
+    origin: (u32, i16),
+}
+
+/// Binds a query, an `INSERT`, an `UPDATE`, a `DELETE` or a `COPY`. Types of parameters that are `None` in `declared`
+/// follow from their use. With `declared` of `None`, the statement cannot have parameters.
+pub(crate) fn bind_statement(
+    state: &SessionState,
+    statement: &Statement,
+    declared: Option<&[Option<SqlType>]>,
+) -> SqlResult<Plan> {
+    let mut binder = Binder::new(state);
+    binder.parameters = declared.map(<[_]>::to_vec);
+    let (action, columns) = match statement {
+        Statement::Query(query) | Statement::Declare { query, .. } | Statement::CopyTo { query, .. } => {
+            binder.result(query, matches!(statement, Statement::CopyTo { is_whole_table: true, .. }))?
+        }
+        Statement::Insert(insert) => binder.insert(insert)?,
+        Statement::Update(update) => binder.update(update)?,
+        Statement::Delete(delete) => binder.delete(delete)?,
+        Statement::CopyFrom { table, columns, .. } => binder.copy_from(table, columns)?,
+        Statement::Explain(explained, _) => return bind_statement(state, explained, declared),
+        _ => return Err(SqlError::internal("the statement has no plan")),
+    };
+    Ok(binder.into_plan(action, columns))
+}
+
+fn is_generated(state: &SessionState, output: &Output) -> bool {
+    let (oid, number) = output.origin;
+    let column =
+        state.schema.tables.get(&oid).and_then(|table| table.columns.get(usize::try_from(number - 1).ok()?));
+    column.is_some_and(|column| matches!(column.default, ColumnDefault::Generated(_)))
+}
+
+/// Binds a query without parameters.
+pub(crate) fn bind_query(state: &SessionState, query: &ast::Query) -> SqlResult<Plan> {
+    let mut binder = Binder::new(state);
+    let (action, columns) = binder.result(query, false)?;
+    Ok(binder.into_plan(action, columns))
+}
+
+/// Binds the arguments of `EXECUTE`.
+pub(crate) fn bind_arguments(
+    state: &SessionState,
+    arguments: &[ast::Expr],
+    types: &[SqlType],
+) -> SqlResult<Vec<Scalar>> {
+    let plan = |(argument, to): (_, &SqlType)| {
+        bind_row_expression(state, None, argument, (*to, -1), "EXECUTE parameters")
+    };
+    arguments.iter().zip(types).map(plan).collect()
+}
+
+/// Binds an expression of a definition, and converts it to the type and modifier `target`. Its slots are the positions
+/// of the table's columns. `clause` names the kind of expression in errors.
+pub(crate) fn bind_row_expression(
+    state: &SessionState,
+    table: Option<&Table>,
+    expression: &ast::Expr,
+    target: (SqlType, i32),
+    clause: &'static str,
+) -> SqlResult<Scalar> {
+    let mut binder = Binder::new(state);
+    binder.without_subqueries = Some(clause);
+    binder.push_level(clause);
+    if let Some(table) = table {
+        let first_slot = binder.allocate(table.columns.len())?.start;
+        binder.add_relation(scope::table_relation(state, table, &table.name, first_slot))?;
+    }
+    let value = binder.expression(expression)?;
+    binder.assign(value, target, "the value")
+}
+
+/// Returns the type and the modifier that a name stands for.
+pub(crate) fn resolve_type(state: &SessionState, name: &ast::TypeName) -> SqlResult<(SqlType, i32)> {
+    let base = state
+        .schema
+        .find_type(&name.name, state.search_path())
+        .filter(|found| found.base != BaseType::Unknown)
+        .ok_or_else(|| {
+            const MISSING: [&str; 22] = [
+                "bit",
+                "varbit",
+                "box",
+                "cidr",
+                "circle",
+                "daterange",
+                "inet",
+                "int4range",
+                "int8range",
+                "line",
+                "macaddr",
+                "money",
+                "numrange",
+                "point",
+                "polygon",
+                "record",
+                "timetz",
+                "tsquery",
+                "tsrange",
+                "tstzrange",
+                "tsvector",
+                "xml",
+            ];
+            match MISSING.contains(&name.name.as_str()) {
+                true => SqlError::unsupported(format_args!("the type {}", name.name)),
+                false => SqlError::new(
+                    SqlState::UNDEFINED_OBJECT,
+                    format!("type \"{}\" does not exist", name.name),
+                ),
+            }
+            .at(name.position)
+        })?;
+    let modifier = base.modifier(&name.modifiers).map_err(|error| error.at(name.position))?;
+    Ok((if name.is_array { base.array() } else { base }, modifier))
+}
+
+impl<'a> Binder<'a> {
+    fn new(state: &'a SessionState) -> Binder<'a> {
+        Binder {
+            state,
+            layout: Layout::default(),
+            parameters: None,
+            levels: Vec::new(),
+            references: Vec::new(),
+            read_tables: Vec::new(),
+            without_subqueries: None,
+            work: Cell::new(0),
+            stack: StackLimit::here(),
+        }
+    }
+
+    /// Binds a query whose rows are the statement's result. `COPY` of a whole table leaves out generated columns.
+    fn result(
+        &mut self,
+        query: &ast::Query,
+        skips_generated: bool,
+    ) -> SqlResult<(Action, Option<Vec<ResultColumn>>)> {
+        let mut bound = self.query(query)?;
+        bound.outputs.retain(|output| !(skips_generated && is_generated(self.state, output)));
+        let (outputs, columns) = self.result_columns(bound.outputs)?;
+        Ok((Action::Select(Rows { node: bound.node, outputs }), Some(columns)))
+    }
+
+    fn into_plan(self, action: Action, columns: Option<Vec<ResultColumn>>) -> Plan {
+        let expanded_bytes = self.expanded_bytes();
+        let parameters = self.parameters.into_iter().flatten();
+        let parameter_types = parameters.map(|known| known.unwrap_or(SqlType::TEXT)).collect();
+        Plan {
+            action,
+            layout: self.layout,
+            parameter_types,
+            columns: columns.map(Into::into),
+            expanded_bytes,
+        }
+    }
+
+    /// Splits outputs into their expressions and their descriptions.
+    fn result_columns(&mut self, outputs: Vec<Output>) -> SqlResult<(Vec<Scalar>, Vec<ResultColumn>)> {
+        let describe = |Output { name, value, origin: (table_oid, column_number) }| {
+            let Typed { scalar, sql_type, modifier, .. } = self.known(value)?;
+            Ok((scalar, ResultColumn { name, sql_type, modifier, table_oid, column_number }))
+        };
+        outputs.into_iter().map(describe).collect()
+    }
+
+    /// Counts expressions that are copied or compared.
+    fn count_work(&self, expressions: usize) -> SqlResult<()> {
+        self.work.set(self.work.get().saturating_add(expressions));
+        if self.work.get() > MAX_WORK {
+            return Err(SqlError::new(
+                SqlState::STATEMENT_TOO_COMPLEX,
+                "the statement is too complex to plan",
+            ));
+        }
+        count_steps(4 * expressions)
+    }
+
+    fn expanded_bytes(&self) -> usize {
+        let of_rules = self.layout.rules.values().flat_map(|rules| {
+            let (generated, checks) = (rules.generated.iter(), rules.checks.iter());
+            rules.defaults.iter().chain(generated.map(|pair| &pair.1)).chain(checks.map(|pair| &pair.1))
+        });
+        EXPRESSION_BYTES * (self.work.get() + self.next_slot())
+            + of_rules.map(Scalar::memory_bytes).sum::<usize>()
+    }
+
+    fn copy(&self, value: &Typed) -> SqlResult<Typed> {
+        self.count_work(value.scalar.size()).map(|()| value.clone())
+    }
+
+    fn next_slot(&self) -> usize {
+        self.layout.slot_count
+    }
+
+    fn allocate(&mut self, count: usize) -> SqlResult<Range<usize>> {
+        let slots = self.next_slot()..self.next_slot() + count;
+        if slots.end > MAX_SLOTS {
+            let message = format!("a statement can use at most {MAX_SLOTS} columns");
+            return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
+        }
+        count_steps(16 * count)?;
+        self.layout.slot_count = slots.end;
+        Ok(slots)
+    }
+
+    /// Runs `plan`, and also returns the earlier slots that it has referred to.
+    fn with_outer_slots<T>(
+        &mut self,
+        plan: impl FnOnce(&mut Self) -> SqlResult<T>,
+    ) -> SqlResult<(T, Vec<usize>)> {
+        let (first_slot, first_reference) = (self.next_slot(), self.references.len());
+        let planned = plan(self)?;
+        let mut slots = self.references[first_reference..].to_vec();
+        slots.retain(|slot| *slot < first_slot);
+        slots.sort_unstable();
+        slots.dedup();
+        Ok((planned, slots))
+    }
+}
+
+fn error_at(code: SqlState, message: impl Into<String>, position: usize) -> SqlError {
+    SqlError::new(code, message).at(position)
+}
+
+fn check_height(node: &Node) -> SqlResult<()> {
+    if node.height() > MAX_HEIGHT {
+        let error = SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "statement is nested too deeply");
+        return Err(error.with_detail(format!("A plan may have a chain of at most {MAX_HEIGHT} steps.")));
+    }
+    Ok(())
+}

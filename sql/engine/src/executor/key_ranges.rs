@@ -1,0 +1,66 @@
+//! Turns the values of an access path into a range of keys.
+
+use core_types::key_encoding::after_prefix;
+use sql_types::{Datum, write_key};
+
+use crate::plan::{AccessPath, KeyBound, KeyValue, pattern_prefix};
+
+/// Number of bytes that end a text in a key.
+const TEXT_END_BYTES: usize = 2;
+
+/// The values of the expressions of an [`AccessPath`].
+pub(super) struct PathValues {
+    pub(super) equal: Vec<Datum>,
+    pub(super) lower: Option<Vec<Datum>>,
+    pub(super) upper: Option<Vec<Datum>>,
+    pub(super) pattern: Option<Datum>,
+}
+
+impl PathValues {
+    fn bounds(&self) -> impl Iterator<Item = &Vec<Datum>> {
+        self.lower.iter().chain(&self.upper)
+    }
+
+    pub(super) fn memory_bytes(&self) -> usize {
+        self.equal.iter().chain(self.bounds().flatten()).chain(&self.pattern).map(Datum::memory_bytes).sum()
+    }
+
+    /// Returns `false` if the path compares a column with NULL.
+    pub(super) fn can_match(&self, path: &AccessPath) -> bool {
+        let compared = self.equal.iter().zip(&path.equal).filter(|(_, kind)| !matches!(kind, KeyValue::Null));
+        let first_values = self.bounds().filter_map(|values| values.first());
+        !compared.map(|(value, _)| value).chain(first_values).chain(&self.pattern).any(Datum::is_null)
+    }
+
+    /// Returns the keys that begin with `prefix`, and continue with values within the bounds.
+    pub(super) fn range(&self, path: &AccessPath, prefix: Vec<u8>) -> (Vec<u8>, Vec<u8>) {
+        let key_of = |values: &[Datum]| {
+            let mut key = prefix.clone();
+            values.iter().for_each(|value| write_key(value, &mut key));
+            key
+        };
+        // In a comparison of rows, only the values before a NULL can decide.
+        let bound = |values: &[Datum], bound: &KeyBound, is_lower: bool| {
+            let known = values.split(Datum::is_null).next().unwrap_or_default();
+            let is_inclusive = bound.is_inclusive || known.len() < values.len();
+            if is_inclusive == is_lower { key_of(known) } else { after_prefix(&key_of(known)) }
+        };
+        let mut from = self
+            .lower
+            .as_ref()
+            .zip(path.lower.as_ref())
+            .map_or_else(|| prefix.clone(), |(values, of)| bound(values, of, true));
+        let mut to = match self.upper.as_ref().zip(path.upper.as_ref()) {
+            Some((values, of)) => bound(values, of, false),
+            None if path.skips_nulls => key_of(&[Datum::Null]),
+            None => after_prefix(&prefix),
+        };
+        if let Some(pattern) = self.pattern.as_ref().and_then(Datum::as_str) {
+            let mut start = key_of(&[pattern_prefix(pattern).into()]);
+            start.truncate(start.len() - TEXT_END_BYTES);
+            // No text has the byte that follows the prefix here.
+            (to, from) = (to.min(after_prefix(&start)), from.max(start));
+        }
+        (from, to)
+    }
+}

@@ -1,0 +1,79 @@
+//! Finds the slots that later steps read. Scans decode only those, other steps keep only those, and the rest is not computed.
+
+use sql_types::SqlResult;
+
+use crate::plan::{Action, JoinKind, Node, NodeKind, Plan, Scalar};
+
+/// What the steps that were visited so far read.
+struct Needs {
+    slots: Vec<bool>,
+    subplans: Vec<bool>,
+}
+
+/// Visits each step after all steps that can read its slots. Also empties the subplans that nothing refers to.
+pub(super) fn mark(plan: &mut Plan) -> SqlResult<()> {
+    let mut needs = Needs {
+        slots: vec![false; plan.layout.slot_count],
+        subplans: vec![false; plan.layout.subplans.len()],
+    };
+    if let Action::Change(change) = &plan.action {
+        let columns =
+            change.target.table.live_columns().map(|(position, _)| change.target.first_slot + position);
+        columns.chain([change.target.key_slot()]).for_each(|slot| needs.slots[slot] = true);
+    }
+    for position in (0..plan.tree_count()).rev() {
+        if needs.subplans.get(position) == Some(&false) {
+            plan.layout.subplans[position].rows = Default::default();
+        }
+        let (tree, outputs) = plan.tree(position);
+        outputs.into_iter().for_each(|output| needs.add(output));
+        tree.change_steps(|step| {
+            needs.narrow(step);
+            needs.add_step(step);
+            Ok(())
+        })?;
+    }
+    Ok(())
+}
+
+impl Needs {
+    fn add(&mut self, scalar: &Scalar) {
+        scalar.any(&mut |part| {
+            part.own_slots().iter().for_each(|slot| self.slots[*slot] = true);
+            if let Scalar::Subquery(subquery) = part {
+                self.subplans[subquery.subplan] = true;
+            }
+            false
+        });
+    }
+
+    fn add_step(&mut self, step: &Node) {
+        if let NodeKind::Common { subplan, .. } = step.kind {
+            self.subplans[subplan] = true;
+        }
+        let scalars = step.scalars();
+        if scalars.is_empty() {
+            step.for_each_read(&mut |slot| self.slots[slot] = true);
+        }
+        scalars.into_iter().for_each(|scalar| self.add(scalar));
+    }
+
+    fn narrow(&self, step: &mut Node) {
+        let of = |input: &Node| input.slots().iter().filter(|slot| self.slots[*slot]).collect();
+        match &mut step.kind {
+            NodeKind::Scan(scan) => scan.is_needed.copy_from_slice(&self.slots[scan.target.all()]),
+            NodeKind::Compute { values, .. } => {
+                values.retain(|(slot, value)| self.slots[*slot] || value.is_volatile())
+            }
+            NodeKind::Join(join) if join.kind == JoinKind::Left => join.kept[1] = of(&join.right),
+            NodeKind::Join(join) if join.kind == JoinKind::Full => {
+                join.kept = [of(&join.left), of(&join.right)]
+            }
+            NodeKind::Hash(hash) => hash.kept = of(&hash.input),
+            NodeKind::Group(group) => group.kept = of(&group.input),
+            NodeKind::Window(window) => window.kept = of(&window.input),
+            NodeKind::Sort(sort) => sort.kept = of(&sort.input),
+            _ => {}
+        }
+    }
+}

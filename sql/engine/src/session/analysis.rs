@@ -1,0 +1,72 @@
+//! Answers `EXPLAIN` and `ANALYZE`.
+
+use sql_syntax::ast::{ExplainOptions, QualifiedName};
+use sql_types::{SqlError, SqlResult, count_long_work};
+
+use super::{PreparedSql, SqlSession, run::JobOutput};
+use crate::{
+    executor::{Attempts, Executor},
+    interruption::Interruption,
+    plan::explain,
+    privileges::Protected,
+    schema::{Privilege, Relation, undefined_relation},
+    statistics::TableSummary,
+};
+
+impl SqlSession {
+    /// Returns the rows of `EXPLAIN`. With `ANALYZE`, the statement runs with all its effects.
+    pub(super) async fn explain(
+        &mut self,
+        prepared: &PreparedSql,
+        options: ExplainOptions,
+        mut attempts: Attempts,
+    ) -> SqlResult<Vec<String>> {
+        attempts.is_measured = options.analyzes;
+        let (plan, measurements) = if options.analyzes {
+            let JobOutput::Plan(plan, output) = self.run_job(prepared, attempts, false).await? else {
+                return Err(SqlError::internal("the statement has no plan"));
+            };
+            (plan, output.measurements)
+        } else {
+            self.take_snapshot().await?;
+            let plan = self.plan(prepared, &mut attempts).await?;
+            for (table, privilege) in &plan.layout.accesses {
+                self.state.rights.require(&self.state.schema, Protected::table(table), *privilege)?;
+            }
+            (plan, None)
+        };
+        self.supervisor().leave_worker().await?;
+        Ok(explain(&plan, options, measurements))
+    }
+
+    /// Checks that the relations exist. With `gathers`, renews the summaries of those tables that the user may read, or of
+    /// all such tables if none is named.
+    pub(super) async fn analyze(&mut self, names: &[QualifiedName], gathers: bool) -> SqlResult<()> {
+        self.take_snapshot().await?;
+        let schema = self.state.schema.clone();
+        let mut tables = if names.is_empty() { schema.tables.values().collect() } else { Vec::new() };
+        for name in names {
+            let relation =
+                schema.relation(name, self.state.search_path()).ok_or_else(|| undefined_relation(name))?;
+            tables.extend(if let Relation::Table(table) = relation { Some(table) } else { None });
+        }
+        tables.retain(|table| {
+            gathers && self.state.rights.has(&schema, Protected::table(table), Privilege::Select)
+        });
+        for table in tables {
+            let gather = |executor: &Executor<'_>| {
+                count_long_work()?;
+                let (entropy, now_us) = (&executor.state.entropy, executor.state.clock.wall_micros());
+                TableSummary::gather(executor.transaction, table, entropy, now_us)
+                    .map_err(Interruption::into_error)
+            };
+            let summary = self.with_executor(&mut Attempts::default(), gather).await?;
+            self.services.statistics.add_summary(&schema.database, table.storage, summary);
+            // The summary has the transaction's own changes already.
+            if let Some(open) = &mut self.block().open {
+                open.writer.row_changes.remove(&table.storage);
+            }
+        }
+        Ok(())
+    }
+}

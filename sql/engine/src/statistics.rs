@@ -1,0 +1,189 @@
+//! Keeps the summaries of tables that this node plans with, and notes which of them are outdated.
+//!
+//! A summary is stored outside the schema's version, so a new one disturbs no transaction. Each node counts the changes
+//! that its own sessions commit, and renews a summary in the background once they reach a tenth of the rows.
+
+mod background;
+mod summary;
+
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use core_types::ReadTier;
+use kv::{KvError, KvTransaction};
+use runtime::{Clock, sync::Mutex};
+use tokio::sync::Notify;
+
+pub(crate) use self::summary::{ColumnSummary, TableSummary};
+use crate::{
+    keys::summary_key,
+    schema::{Database, StorageId},
+};
+
+/// Time after which a node looks whether another one has stored a newer summary, and after which plans are made again.
+pub(crate) const RECHECK_TIME: Duration = Duration::from_secs(10);
+/// Time before which updates alone do not renew a summary, in microseconds.
+const MIN_AGE_US: u64 = 60_000_000;
+/// Number of changed rows that never renews a summary. Smaller tables are quickly read, so their summaries are not stored.
+const FEW_ROWS: f64 = 50.0;
+/// Memory from which a node forgets all summaries, in bytes.
+const MAX_BYTES: usize = 64 << 20;
+/// Memory of an entry without its summary, in bytes.
+const ENTRY_BYTES: usize = 256;
+
+/// Approximate counts of the changes of one table.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct RowChanges {
+    /// Number of rows that were inserted, updated or deleted.
+    pub(crate) changed: u64,
+    /// Number of inserted rows minus that of deleted ones.
+    pub(crate) growth: i64,
+}
+
+/// A summary, with the number of rows that the table probably has by now.
+#[derive(Clone, Debug)]
+pub(crate) struct TableStatistics {
+    pub(crate) rows: f64,
+    /// `None` for a user who may not read the table.
+    pub(crate) summary: Option<Arc<TableSummary>>,
+}
+
+#[derive(Default)]
+struct Entry {
+    summary: Option<Arc<TableSummary>>,
+    /// The time since boot at which the stored summary was last read.
+    read_at: Option<Duration>,
+    /// The changes since the summary.
+    changes: RowChanges,
+    /// `true` if `ANALYZE` has made the summary, and it is not stored yet.
+    is_unstored: bool,
+}
+
+impl Entry {
+    fn is_outdated(&self, now_us: u64) -> bool {
+        let Some(summary) = &self.summary else { return true };
+        let is_old = now_us.saturating_sub(summary.time_us) >= MIN_AGE_US;
+        let count = if is_old { self.changes.changed } else { self.changes.growth.unsigned_abs() };
+        count as f64 >= FEW_ROWS + summary.rows / 10.0
+    }
+}
+
+#[derive(Default)]
+struct Tables {
+    entries: BTreeMap<StorageId, Entry>,
+    /// Grows with each entry and each summary, until all are forgotten.
+    bytes: usize,
+    /// The tables that the background task must look at.
+    due: BTreeMap<StorageId, Database>,
+}
+
+impl Tables {
+    fn entry(&mut self, storage: StorageId) -> &mut Entry {
+        if self.bytes > MAX_BYTES {
+            *self = Tables::default();
+        }
+        self.entries.entry(storage).or_insert_with(|| {
+            self.bytes += ENTRY_BYTES;
+            Entry::default()
+        })
+    }
+}
+
+/// The statistics of one node.
+pub(crate) struct Statistics {
+    clock: Clock,
+    tables: Mutex<Tables>,
+    generation: AtomicU64,
+    has_due: Notify,
+}
+
+impl Statistics {
+    pub(crate) fn new(clock: Clock) -> Statistics {
+        Statistics { clock, tables: Mutex::default(), generation: AtomicU64::new(0), has_due: Notify::new() }
+    }
+
+    /// Returns a number that changes with each new summary.
+    pub(crate) fn generation(&self) -> u64 {
+        self.generation.load(Ordering::Relaxed)
+    }
+
+    /// Returns the statistics of the table with this storage, unless it has no summary yet.
+    pub(crate) fn of(
+        &self,
+        transaction: &KvTransaction,
+        (database, storage): (&Database, StorageId),
+        tier: ReadTier,
+    ) -> Result<Option<TableStatistics>, KvError> {
+        let now = self.clock.time_since_boot();
+        if self.tables.lock().entry(storage).read_at.is_none_or(|read_at| now >= read_at + RECHECK_TIME) {
+            self.load(transaction, storage, tier)?;
+            self.update(database, storage, |entry| entry.read_at = Some(now));
+        }
+        let mut tables = self.tables.lock();
+        let Entry { summary, changes, .. } = tables.entry(storage);
+        Ok(summary
+            .clone()
+            .map(|known| TableStatistics { rows: known.rows + changes.growth as f64, summary: Some(known) }))
+    }
+
+    /// Counts the changes of a commit.
+    pub(crate) fn add_changes(&self, database: &Database, changes: BTreeMap<StorageId, RowChanges>) {
+        for (storage, RowChanges { changed, growth }) in changes {
+            self.update(database, storage, |entry| {
+                entry.changes.changed += changed;
+                entry.changes.growth += growth;
+            });
+        }
+    }
+
+    /// Uses a summary that `ANALYZE` has made from now on. The background task stores it.
+    pub(crate) fn add_summary(&self, database: &Database, storage: StorageId, summary: TableSummary) {
+        self.keep_if_newer(storage, summary.into());
+        self.update(database, storage, |entry| {
+            (entry.is_unstored, entry.changes) = (true, RowChanges::default())
+        });
+    }
+
+    /// Changes an entry, and passes its table to the background task if that has work for it.
+    fn update(&self, database: &Database, storage: StorageId, change: impl FnOnce(&mut Entry)) {
+        let mut tables = self.tables.lock();
+        let entry = tables.entry(storage);
+        change(entry);
+        if (entry.is_unstored || entry.is_outdated(self.clock.wall_micros()))
+            && !tables.due.contains_key(&storage)
+        {
+            tables.due.insert(storage, database.clone());
+            self.has_due.notify_one();
+        }
+    }
+
+    fn load(&self, transaction: &KvTransaction, storage: StorageId, tier: ReadTier) -> Result<(), KvError> {
+        if let Some(stored) =
+            transaction.get(&summary_key(storage), tier)?.and_then(|bytes| TableSummary::decode(&bytes))
+        {
+            self.keep_if_newer(storage, stored.into());
+        }
+        Ok(())
+    }
+
+    fn keep_if_newer(&self, storage: StorageId, summary: Arc<TableSummary>) {
+        let (mut tables, bytes) = (self.tables.lock(), summary.memory_bytes());
+        let entry = tables.entry(storage);
+        if entry.summary.as_ref().is_none_or(|known| known.time_us < summary.time_us) {
+            let replaced = entry.summary.replace(summary);
+            // The changes before the first read of a stored summary are newer than that summary.
+            if replaced.is_some() {
+                entry.changes = RowChanges::default();
+            }
+            tables.bytes =
+                (tables.bytes + bytes).saturating_sub(replaced.map_or(0, |old| old.memory_bytes()));
+            self.generation.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+}
