@@ -5,25 +5,33 @@ use sql_types::{Datum, SqlError, SqlResult, SqlState, count_steps};
 use crate::call::FunctionCall;
 use crate::limits::checked_text;
 use crate::signature::{BOOL, BYTEA, Signatures, TEXT};
+use crate::strings::lower;
 
 pub(crate) fn declare(table: &mut Signatures) {
-    table.scalar("~~", &[TEXT, TEXT], BOOL, |call| Ok(like_text(call, u8::eq)?.into()));
-    table.scalar("!~~", &[TEXT, TEXT], BOOL, |call| Ok((!like_text(call, u8::eq)?).into()));
-    table.scalar("~~*", &[TEXT, TEXT], BOOL, |call| Ok(like_text(call, u8::eq_ignore_ascii_case)?.into()));
-    table.scalar(
-        "!~~*",
-        &[TEXT, TEXT],
-        BOOL,
-        |call| Ok((!like_text(call, u8::eq_ignore_ascii_case)?).into()),
-    );
+    table.scalar("~~", &[TEXT, TEXT], BOOL, |call| {
+        Ok(like_text(call.text(0)?, call.text(1)?, u8::eq)?.into())
+    });
+    table.scalar("!~~", &[TEXT, TEXT], BOOL, |call| {
+        Ok((!like_text(call.text(0)?, call.text(1)?, u8::eq)?).into())
+    });
+    table.scalar("~~*", &[TEXT, TEXT], BOOL, |call| Ok(like_without_case(call)?.into()));
+    table.scalar("!~~*", &[TEXT, TEXT], BOOL, |call| Ok((!like_without_case(call)?).into()));
     table.scalar("~~", &[BYTEA, BYTEA], BOOL, |call| Ok(like_bytes(call)?.into()));
     table.scalar("!~~", &[BYTEA, BYTEA], BOOL, |call| Ok((!like_bytes(call)?).into()));
     table.scalar("like_escape", &[TEXT, TEXT], TEXT, replace_escape);
 }
 
-fn like_text(call: &FunctionCall<'_>, is_equal: impl Fn(&u8, &u8) -> bool) -> SqlResult<bool> {
+fn like_text(text: &str, pattern: &str, is_equal: impl Fn(&u8, &u8) -> bool) -> SqlResult<bool> {
     let character_bytes = |first: u8| first.leading_ones().max(1) as usize;
-    like(call.text(0)?.as_bytes(), call.text(1)?.as_bytes(), is_equal, character_bytes)
+    like(text.as_bytes(), pattern.as_bytes(), is_equal, character_bytes)
+}
+
+fn like_without_case(call: &FunctionCall<'_>) -> SqlResult<bool> {
+    let (text, pattern) = (call.text(0)?, call.text(1)?);
+    if text.is_ascii() && pattern.is_ascii() {
+        return like_text(text, pattern, u8::eq_ignore_ascii_case);
+    }
+    like_text(&lower(text)?, &lower(pattern)?, u8::eq)
 }
 
 fn like_bytes(call: &FunctionCall<'_>) -> SqlResult<bool> {

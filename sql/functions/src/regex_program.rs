@@ -7,7 +7,8 @@ use std::rc::Rc;
 
 use sql_types::{SqlResult, count_steps};
 
-use crate::regex_syntax::{Assertion, Node, Pattern, is_word_byte, too_complex};
+use crate::characters::CharacterClass;
+use crate::regex_syntax::{Assertion, Node, Pattern, too_complex};
 
 const MAX_INSTRUCTIONS: usize = 1 << 15;
 
@@ -42,7 +43,7 @@ impl Neighbor {
         match character {
             None => Neighbor::Missing,
             Some('\n') => Neighbor::Newline,
-            Some(other) if u8::try_from(other).is_ok_and(|byte| is_word_byte(&byte)) => Neighbor::Word,
+            Some(other) if CharacterClass::Word.contains(other) => Neighbor::Word,
             Some(_) => Neighbor::Other,
         }
     }

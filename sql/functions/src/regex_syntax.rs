@@ -1,11 +1,12 @@
 //! Parses PostgreSQL's regular expressions into trees.
 //!
-//! Back references and lookaround are refused, because an automaton cannot match them. Only ASCII characters have a
-//! case or belong to a class, as in the locale "C".
+//! Back references and lookaround are refused, because an automaton cannot match them.
 
 use sql_types::{SqlError, SqlResult, SqlState};
 
+use crate::characters::CharacterClass;
 use crate::errors::invalid_parameter;
+use crate::regex_set::{CharacterSet, ClassItem};
 
 const MAX_REPETITIONS: u32 = 255;
 /// Parentheses nest at most this deep, because the code that walks a tree is recursive.
@@ -87,79 +88,9 @@ pub(crate) enum Assertion {
     NoWordBoundary,
 }
 
-/// A set of characters.
-#[derive(Default)]
-pub(crate) struct CharacterSet {
-    /// One bit for each ASCII character.
-    ascii: u128,
-    /// The first and last characters of the ranges beyond ASCII. In a complete set, both ascend.
-    ranges: Vec<(char, char)>,
-    is_negated: bool,
-}
-
-impl CharacterSet {
-    pub(crate) fn contains(&self, character: char) -> bool {
-        let is_listed = if character.is_ascii() {
-            self.ascii >> u32::from(character) & 1 == 1
-        } else {
-            let begun = self.ranges.partition_point(|range| range.0 <= character);
-            self.ranges[..begun].last().is_some_and(|range| character <= range.1)
-        };
-        is_listed != self.is_negated
-    }
-
-    fn add_range(&mut self, first: char, last: char) {
-        (first..=last.min('\x7f')).for_each(|character| self.ascii |= 1 << u32::from(character));
-        self.ranges.extend((!last.is_ascii()).then_some((first, last)));
-    }
-
-    fn add_class(&mut self, Class { contains, is_negated }: Class) {
-        (0..0x80).filter(|byte| contains(byte) != is_negated).for_each(|byte| self.ascii |= 1 << byte);
-        self.ranges.extend(is_negated.then_some(('\u{80}', char::MAX)));
-    }
-
-    fn complete(&mut self, ignores_case: bool) {
-        if ignores_case {
-            let letters = (self.ascii >> b'A' | self.ascii >> b'a') & ((1 << 26) - 1);
-            self.ascii |= letters << b'A' | letters << b'a';
-        }
-        self.ranges.sort_unstable();
-        for index in 1..self.ranges.len() {
-            self.ranges[index].1 = self.ranges[index].1.max(self.ranges[index - 1].1);
-        }
-    }
-}
-
-/// A class of ASCII characters, or all characters outside of it.
-#[derive(Clone, Copy)]
-struct Class {
-    contains: fn(&u8) -> bool,
-    is_negated: bool,
-}
-
-pub(crate) fn is_word_byte(byte: &u8) -> bool {
-    byte.is_ascii_alphanumeric() || *byte == b'_'
-}
-
 fn class(name: &str, is_negated: bool) -> SqlResult<Item> {
-    let contains: fn(&u8) -> bool = match name {
-        "alnum" => u8::is_ascii_alphanumeric,
-        "alpha" => u8::is_ascii_alphabetic,
-        "ascii" => u8::is_ascii,
-        "blank" => |byte| matches!(byte, b' ' | b'\t'),
-        "cntrl" => u8::is_ascii_control,
-        "digit" => u8::is_ascii_digit,
-        "graph" => u8::is_ascii_graphic,
-        "lower" => u8::is_ascii_lowercase,
-        "print" => |byte| matches!(byte, b' '..=b'~'),
-        "punct" => u8::is_ascii_punctuation,
-        "space" => |byte| matches!(byte, b' ' | b'\t'..=b'\r'),
-        "upper" => u8::is_ascii_uppercase,
-        "word" => is_word_byte,
-        "xdigit" => u8::is_ascii_hexdigit,
-        _ => return Err(invalid_pattern("invalid character class")),
-    };
-    Ok(Item::Class(Class { contains, is_negated }))
+    let class = CharacterClass::from_name(name).ok_or_else(|| invalid_pattern("invalid character class"))?;
+    Ok(Item::Class(ClassItem { class, is_negated }))
 }
 
 /// The facts about a pattern that its tree does not show at once.
@@ -186,7 +117,7 @@ pub(crate) fn parse(pattern: &str, flags: Flags, captures: bool) -> SqlResult<(N
 
 enum Item {
     Character(char),
-    Class(Class),
+    Class(ClassItem),
     Assertion(Assertion),
 }
 
@@ -298,7 +229,7 @@ impl<'a> Parser<'a> {
         let item = match first {
             '^' => Item::Assertion(if is_multiline { Assertion::LineStart } else { Assertion::TextStart }),
             '$' => Item::Assertion(if is_multiline { Assertion::LineEnd } else { Assertion::TextEnd }),
-            '.' => return Ok(self.add_set(self.all_characters())),
+            '.' => return Ok(self.add_set(CharacterSet::all(self.flags.stops_at_newline))),
             '[' if self.skip("[:<:]]") => Item::Assertion(Assertion::WordStart),
             '[' if self.skip("[:>:]]") => Item::Assertion(Assertion::WordEnd),
             '[' => return self.brackets(),
@@ -306,12 +237,6 @@ impl<'a> Parser<'a> {
             _ => Item::Character(first),
         };
         Ok(self.node(item))
-    }
-
-    /// Returns the negated set that `.` stands for.
-    fn all_characters(&self) -> CharacterSet {
-        let ascii = u128::from(self.flags.stops_at_newline) << b'\n';
-        CharacterSet { ascii, ranges: Vec::new(), is_negated: true }
     }
 
     fn node(&mut self, item: Item) -> Node {
@@ -396,7 +321,11 @@ impl<'a> Parser<'a> {
     }
 
     fn brackets(&mut self) -> SqlResult<Node> {
-        let mut set = if self.skip("^") { self.all_characters() } else { CharacterSet::default() };
+        let mut set = if self.skip("^") {
+            CharacterSet::all(self.flags.stops_at_newline)
+        } else {
+            CharacterSet::default()
+        };
         loop {
             let first = self.bracket_item()?;
             let is_range = !self.rest.starts_with("-]") && self.skip("-");

@@ -1,6 +1,4 @@
 //! Functions that measure, cut, search and rearrange text.
-//!
-//! Only ASCII letters have a case, as in the locale "C".
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -8,9 +6,10 @@ use std::ops::Range;
 use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType, cast, check_value_size, count_steps};
 
 use crate::call::FunctionCall;
+use crate::characters::{CharacterClass, to_lower, to_upper};
 use crate::errors::invalid_parameter;
 use crate::integers::fit;
-use crate::limits::append;
+use crate::limits::{append, checked_text};
 use crate::signature::Declared::AnyNonArray;
 use crate::signature::{BOOL, INT4, Signatures, TEXT};
 
@@ -23,8 +22,11 @@ pub(crate) fn declare(table: &mut Signatures) {
     }
     table.scalar("octet_length", &[TEXT], INT4, |call| Ok(Datum::Int(call.text(0)?.len() as i64)));
     table.scalar("bit_length", &[TEXT], INT4, |call| fit(Some(call.text(0)?.len() as i64 * 8), call.result));
-    table.scalar("lower", &[TEXT], TEXT, |call| Ok(call.text(0)?.to_ascii_lowercase().into()));
-    table.scalar("upper", &[TEXT], TEXT, |call| Ok(call.text(0)?.to_ascii_uppercase().into()));
+    table.scalar("lower", &[TEXT], TEXT, |call| checked_text(lower(call.text(0)?)?));
+    table.scalar("upper", &[TEXT], TEXT, |call| {
+        let text = call.text(0)?;
+        checked_text(if text.is_ascii() { text.to_ascii_uppercase() } else { change_case(text, to_upper)? })
+    });
     table.scalar("initcap", &[TEXT], TEXT, capitalize_words);
     for parameters in [&[TEXT, INT4][..], &[TEXT, INT4, INT4]] {
         table.scalar("substring", parameters, TEXT, substring);
@@ -98,14 +100,22 @@ fn concatenate_casts(call: &FunctionCall<'_>) -> SqlResult<Datum> {
     join(&[text(0)?.as_str().unwrap_or_default(), text(1)?.as_str().unwrap_or_default()])
 }
 
+fn change_case(text: &str, mut change: impl FnMut(char) -> char) -> SqlResult<String> {
+    text.chars().map(|character| count_steps(2).map(|()| change(character))).collect()
+}
+
+pub(crate) fn lower(text: &str) -> SqlResult<String> {
+    if text.is_ascii() { Ok(text.to_ascii_lowercase()) } else { change_case(text, to_lower) }
+}
+
 fn capitalize_words(call: &FunctionCall<'_>) -> SqlResult<Datum> {
     let mut is_in_word = false;
     let convert = |letter: char| {
-        let converted = if is_in_word { letter.to_ascii_lowercase() } else { letter.to_ascii_uppercase() };
-        is_in_word = letter.is_ascii_alphanumeric();
+        let converted = if is_in_word { to_lower(letter) } else { to_upper(letter) };
+        is_in_word = CharacterClass::Alnum.contains(letter);
         converted
     };
-    Ok(call.text(0)?.chars().map(convert).collect::<String>().into())
+    checked_text(change_case(call.text(0)?, convert)?)
 }
 
 fn negative_length() -> SqlError {

@@ -112,7 +112,7 @@ impl Parser<'_> {
             match (option.as_str(), self.parse_option_value()?.as_str()) {
                 ("encoding", encoding) => Self::check_encoding(encoding, position)?,
                 ("template", "template0" | "template1")
-                | ("locale" | "lc_collate" | "lc_ctype", "C" | "POSIX") => {}
+                | ("locale" | "lc_collate" | "lc_ctype", "C" | "POSIX" | "C.UTF-8" | "C.utf8") => {}
                 (option, value) => {
                     let feature = format!("CREATE DATABASE with {} {value}", option.to_ascii_uppercase());
                     return Err(SqlError::unsupported(feature).at(position));

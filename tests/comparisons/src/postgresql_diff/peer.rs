@@ -27,7 +27,14 @@ impl Peer {
         let peer = Peer { address, data };
         peer.run(
             "initdb",
-            &["--locale=C", "--encoding=UTF8", "--username=postgres", "--auth=trust", "--no-sync"],
+            &[
+                "--locale=C",
+                "--lc-ctype=C.UTF-8",
+                "--encoding=UTF8",
+                "--username=postgres",
+                "--auth=trust",
+                "--no-sync",
+            ],
         )?;
         if fs::read_to_string(peer.data.join("PG_VERSION"))?.trim() != "15" {
             return Err("the comparison needs version 15 of PostgreSQL".into());
