@@ -91,7 +91,7 @@ impl Automaton {
         }
         let (paths, mut survivors) = (addresses.iter().copied().chain([0]).map(Path::at), Vec::new());
         let target =
-            match (program.advance(paths, Position { offset: 0, before, next }, &mut survivors)?, next) {
+            match (program.advance(paths, Position { before, next }, program.end(), &mut survivors)?, next) {
                 (Some(_), _) => MATCH,
                 (None, None) => NO_MATCH,
                 (None, Some(_)) => {

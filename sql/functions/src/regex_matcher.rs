@@ -4,17 +4,19 @@ use std::cell::RefCell;
 use std::ops::Range;
 use std::rc::Rc;
 
-use sql_types::{SqlError, SqlResult, count_steps};
+use sql_types::{SqlResult, count_steps};
 
 use crate::regex_automaton::Automaton;
+use crate::regex_compiler::{Piece, compile};
+use crate::regex_groups::find_groups;
 use crate::regex_program::Program;
 use crate::regex_syntax::{Flags, parse, too_complex};
 
 const CACHED_PATTERNS: usize = 8;
-/// Maximum [size](Program::size) of the programs that a thread keeps in addition to the latest one.
+/// Maximum [size](Matcher::size) of the patterns that a thread keeps in addition to the latest one.
 const MAX_CACHED_SIZE: usize = 1 << 12;
 const MAX_PATTERN_BYTES: usize = 32 << 10;
-/// A search needs memory in proportion to the size of the program times the number of groups.
+/// Limits the passes over a match, of which each group needs a few.
 const MAX_GROUPS: usize = 32;
 
 thread_local! {
@@ -35,6 +37,9 @@ pub(crate) struct Matcher {
     flags: Flags,
     purpose: Purpose,
     program: RefCell<Program>,
+    whole: Piece,
+    /// Counts the instructions, sets and pieces, to which the memory is proportional.
+    size: usize,
     automaton: RefCell<Automaton>,
 }
 
@@ -54,7 +59,7 @@ impl Matcher {
                 None => Rc::new(Self::compile(pattern, flags, purpose)?),
             };
             cache.truncate(CACHED_PATTERNS - 1);
-            while cache.iter().map(|old| old.program.borrow().size()).sum::<usize>() > MAX_CACHED_SIZE {
+            while cache.iter().map(|old| old.size).sum::<usize>() > MAX_CACHED_SIZE {
                 cache.pop();
             }
             cache.insert(0, Rc::clone(&matcher));
@@ -71,14 +76,18 @@ impl Matcher {
         if pattern.groups > MAX_GROUPS {
             return Err(too_complex());
         }
-        // PostgreSQL makes a whole pattern greedy or lazy, and a program decides for each quantifier.
-        if purpose == Purpose::Locate && pattern.has_lazy && (pattern.has_greedy || pattern.has_choice) {
-            let feature =
-                "a regular expression that mixes non-greedy quantifiers with greedy ones or with \"|\"";
-            return Err(SqlError::unsupported(feature));
-        }
-        let program = RefCell::new(Program::compile(&tree, pattern)?);
-        Ok(Self { pattern: text.to_owned(), flags, purpose, program, automaton: RefCell::default() })
+        let (instructions, whole) = compile(&tree)?;
+        let size = instructions.len() + pattern.sets.len() + whole.count();
+        let program = RefCell::new(Program::new(instructions, pattern));
+        Ok(Self {
+            pattern: text.to_owned(),
+            flags,
+            purpose,
+            program,
+            whole,
+            size,
+            automaton: RefCell::default(),
+        })
     }
 
     pub(crate) fn is_match(&self, text: &str) -> SqlResult<bool> {
@@ -89,9 +98,9 @@ impl Matcher {
     fn find_at<'a>(&self, text: &'a str, from: usize) -> Option<Match<'a>> {
         let program = &mut *self.program.borrow_mut();
         let earliest = self.automaton.borrow_mut().search(program, text, from).ok()??;
-        let (path, end) = program.locate(text, earliest).ok()??;
-        let groups = (0..program.pattern.groups).map(|number| text.get(path.group(number)?)).collect();
-        Some(Match { range: path.start..end, text: &text[path.start..end], groups })
+        let range = program.locate(&self.whole, text, earliest).ok()??;
+        let groups = find_groups(program, &self.whole, text, range.clone()).ok()?;
+        Some(Match { text: &text[range.clone()], range, groups })
     }
 
     /// Finds the matches from a byte offset on. An empty match may directly follow another match.

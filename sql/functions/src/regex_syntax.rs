@@ -71,8 +71,16 @@ pub(crate) enum Node {
         node: Box<Node>,
         least: u32,
         most: Option<u32>,
-        is_greedy: bool,
+        /// A fixed count has none.
+        preference: Option<Preference>,
     },
+}
+
+/// Tells which of its possible matches a part of a pattern takes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Preference {
+    Longest,
+    Shortest,
 }
 
 /// A condition on the characters before and after a position.
@@ -98,9 +106,6 @@ fn class(name: &str, is_negated: bool) -> SqlResult<Item> {
 pub(crate) struct Pattern {
     pub(crate) sets: Vec<CharacterSet>,
     pub(crate) groups: usize,
-    pub(crate) has_choice: bool,
-    pub(crate) has_greedy: bool,
-    pub(crate) has_lazy: bool,
 }
 
 /// Parses a pattern. Without `captures`, no group gets a number.
@@ -178,7 +183,6 @@ impl<'a> Parser<'a> {
                 (None, 0) | (Some(')'), 1..) => break,
                 (None | Some(')'), _) => return Err(invalid_pattern("parentheses () not balanced")),
                 (Some('|'), _) => {
-                    self.result.has_choice = true;
                     alternatives.push(std::mem::take(&mut sequence));
                     continue;
                 }
@@ -262,11 +266,13 @@ impl<'a> Parser<'a> {
             '?' => (0, Some(1), false),
             _ => self.bounds()?,
         };
-        let is_greedy = !self.skip("?");
-        // A fixed count is neither greedy nor lazy.
-        self.result.has_greedy |= is_greedy && !is_fixed;
-        self.result.has_lazy |= !is_greedy && !is_fixed;
-        Ok(Node::Repetition { node: Box::new(node), least, most, is_greedy })
+        let preference = if self.skip("?") { Preference::Shortest } else { Preference::Longest };
+        Ok(Node::Repetition {
+            node: Box::new(node),
+            least,
+            most,
+            preference: (!is_fixed).then_some(preference),
+        })
     }
 
     /// Reads the counts between braces. Also returns true if there is no comma.

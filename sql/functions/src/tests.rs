@@ -169,6 +169,11 @@ fn strings_match_postgresql() {
 }
 
 #[test]
+fn groups_of_regular_expressions_match_postgresql() {
+    check(include_str!("cases/regex_groups.txt"));
+}
+
+#[test]
 fn arrays_match_postgresql() {
     check(include_str!("cases/arrays.txt"));
 }
@@ -246,6 +251,14 @@ fn nested_counts_take_few_steps_for_each_character() {
             Ok(Ok(vec![vec![expected.into()]]))
         );
     }
+}
+
+#[test]
+fn groups_take_few_steps_for_each_character() {
+    let limit = |steps| if steps < 3_000_000 { Ok(()) } else { Err(WorkStop::NeedsThread) };
+    let case = format!("regexp_match('{}c', '(a|b)*(.+?)$')", "ab".repeat(10_000));
+    let result = supervise(limit, || evaluate(&case, &tokenizer(), &Session::new()));
+    assert_eq!(result, Ok(Ok("text[] [{b,c}]".to_owned())));
 }
 
 #[test]
