@@ -76,19 +76,33 @@ fn elements<'a>(call: &FunctionCall<'a>, index: usize) -> impl Iterator<Item = D
     call.value(index).as_array().unwrap_or_default().iter().cloned()
 }
 
+/// Builds an array with the first subscript of an argument.
+fn collect_like(
+    call: &FunctionCall<'_>,
+    index: usize,
+    values: impl Iterator<Item = Datum>,
+) -> SqlResult<Datum> {
+    collect_values(values).map(if call.value(index).lower_bound() == 0 {
+        Datum::vector
+    } else {
+        Datum::array
+    })
+}
+
 fn concatenate(call: &FunctionCall<'_>) -> SqlResult<Datum> {
     if call.values.iter().all(Datum::is_null) {
         return Ok(Datum::Null);
     }
-    collect_array(elements(call, 0).chain(elements(call, 1)))
+    let leading = usize::from(elements(call, 0).next().is_none());
+    collect_like(call, leading, elements(call, 0).chain(elements(call, 1)))
 }
 
 fn append(call: &FunctionCall<'_>) -> SqlResult<Datum> {
-    collect_array(elements(call, 0).chain(once(call.value(1).clone())))
+    collect_like(call, 0, elements(call, 0).chain(once(call.value(1).clone())))
 }
 
 fn prepend(call: &FunctionCall<'_>) -> SqlResult<Datum> {
-    collect_array(once(call.value(0).clone()).chain(elements(call, 1)))
+    collect_like(call, 1, once(call.value(0).clone()).chain(elements(call, 1)))
 }
 
 fn check_comparable(call: &FunctionCall<'_>) -> SqlResult<()> {
@@ -130,7 +144,7 @@ fn replace(call: &FunctionCall<'_>) -> SqlResult<Datum> {
     check_comparable(call)?;
     let replace =
         |element| if element == *call.value(1) { call.values.get(2).cloned() } else { Some(element) };
-    collect_array(elements(call, 0).filter_map(replace))
+    collect_like(call, 0, elements(call, 0).filter_map(replace))
 }
 
 fn positions<'a>(call: &FunctionCall<'a>) -> SqlResult<impl Iterator<Item = i64> + 'a> {
