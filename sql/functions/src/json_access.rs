@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use sql_types::{Datum, JsonText, Jsonb, SqlResult, SqlType};
+use sql_types::{Datum, JsonText, Jsonb, SqlResult, SqlType, validate_json_escapes};
 
 use crate::call::{FunctionCall, Rows, single_column};
 use crate::errors::invalid_parameter;
@@ -108,6 +108,12 @@ impl<'a> Node<'a> {
         }
     }
 
+    /// Returns the root for the functions that decode all strings in PostgreSQL, also those outside of their result.
+    fn decodable_root(call: &FunctionCall<'a>) -> SqlResult<Self> {
+        call.optional_text(0).map_or(Ok(()), validate_json_escapes)?;
+        Self::root(call)
+    }
+
     fn child(self, step: Step<'_>) -> SqlResult<Option<Self>> {
         Ok(match self {
             Self::Tree(Jsonb::Object(members)) => {
@@ -161,7 +167,7 @@ impl<'a> Node<'a> {
 }
 
 fn follow<'a>(call: &FunctionCall<'_>, steps: impl IntoIterator<Item = Step<'a>>) -> SqlResult<Datum> {
-    let mut node = Node::root(call)?;
+    let mut node = Node::decodable_root(call)?;
     for step in steps {
         let Some(child) = node.child(step)? else { return Ok(Datum::Null) };
         node = child;
@@ -208,7 +214,7 @@ fn text_suffix(call: &FunctionCall<'_>) -> &'static str {
 }
 
 fn keys(call: &FunctionCall<'_>) -> SqlResult<Rows> {
-    let found = match Node::root(call)?.level()? {
+    let found = match Node::decodable_root(call)?.level()? {
         Level::Object(members) => {
             let keys: Vec<Datum> = members.into_iter().map(|(key, _)| Datum::Text(key)).collect();
             return Ok(single_column(keys.into_iter()));
@@ -220,7 +226,7 @@ fn keys(call: &FunctionCall<'_>) -> SqlResult<Rows> {
 }
 
 fn elements(call: &FunctionCall<'_>) -> SqlResult<Rows> {
-    let root = Node::root(call)?;
+    let root = if call.result == SqlType::TEXT { Node::decodable_root(call)? } else { Node::root(call)? };
     Err(invalid_parameter(match (root.level()?, root) {
         (Level::Array(elements), _) => {
             let values = elements.into_iter().map(|element| element.to_datum(call.result));
@@ -236,7 +242,7 @@ fn elements(call: &FunctionCall<'_>) -> SqlResult<Rows> {
 }
 
 fn members(call: &FunctionCall<'_>) -> SqlResult<Rows> {
-    let root = Node::root(call)?;
+    let root = Node::decodable_root(call)?;
     Err(invalid_parameter(match (root.level()?, root) {
         (Level::Object(members), _) => {
             let rows = members

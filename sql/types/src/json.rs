@@ -3,5 +3,5 @@
 mod parser;
 mod tree;
 
-pub use parser::{JsonText, validate_json};
+pub use parser::{JsonText, validate_json, validate_json_escapes};
 pub use tree::{Jsonb, JsonbObject, MAX_JSON_DEPTH, write_json_string};

@@ -29,7 +29,9 @@ pub use coercion::{CastContext, cast_context, cast_keeps_value, common_type};
 pub use datum::{Datum, EnumValue, SqlArray};
 pub use environment::Environment;
 pub use error::{ErrorFields, MAX_VALUE_BYTES, SqlError, SqlResult};
-pub use json::{JsonText, Jsonb, JsonbObject, MAX_JSON_DEPTH, validate_json, write_json_string};
+pub use json::{
+    JsonText, Jsonb, JsonbObject, MAX_JSON_DEPTH, validate_json, validate_json_escapes, write_json_string,
+};
 pub use key::{is_key_readable, read_key, write_key};
 pub use keywords::{WordClass, classify_word};
 pub use modifier::{apply_modifier, pad};

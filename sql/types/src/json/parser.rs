@@ -25,6 +25,18 @@ pub fn validate_json(text: &str) -> SqlResult<()> {
     parser.end()
 }
 
+/// Checks that all strings in a valid document can be decoded. The type `json` stores any escape that has four digits.
+pub fn validate_json_escapes(text: &str) -> SqlResult<()> {
+    let mut parser = Parser::new(if text.contains("\\u") { text } else { "" });
+    loop {
+        match parser.token()? {
+            "" => return Ok(()),
+            token if token.starts_with('"') => drop(unescape(token)?),
+            _ => {}
+        }
+    }
+}
+
 /// The outermost level of a `json` value. Nested values keep their spelling, their order and duplicate keys.
 #[derive(Debug, PartialEq, Eq)]
 pub enum JsonText<'a> {
