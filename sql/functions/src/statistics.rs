@@ -159,19 +159,22 @@ impl<T: Sum, const IS_AVERAGE: bool> Accumulator for Total<T, IS_AVERAGE> {
 /// Calculates the variance of integers or decimal numbers, or its square root.
 struct ExactSpread<const IS_SAMPLE: bool, const IS_ROOT: bool> {
     count: i64,
+    /// The first value. The sums are of the distances from it, whose squares overflow later than those of the values.
+    origin: Option<Numeric>,
     sum: Numeric,
     sum_of_squares: Numeric,
 }
 
 impl<const IS_SAMPLE: bool, const IS_ROOT: bool> Default for ExactSpread<IS_SAMPLE, IS_ROOT> {
     fn default() -> Self {
-        Self { count: 0, sum: Numeric::ZERO, sum_of_squares: Numeric::ZERO }
+        Self { count: 0, origin: None, sum: Numeric::ZERO, sum_of_squares: Numeric::ZERO }
     }
 }
 
 impl<const IS_SAMPLE: bool, const IS_ROOT: bool> Accumulator for ExactSpread<IS_SAMPLE, IS_ROOT> {
     fn add(&mut self, call: &FunctionCall<'_>) -> SqlResult<()> {
         let value = call.optional_int(0).map_or_else(|| call.numeric(0).cloned(), |int| Ok(int.into()))?;
+        let value = value.subtract(self.origin.get_or_insert_with(|| value.clone()))?;
         self.count += 1;
         self.sum = self.sum.add(&value)?;
         self.sum_of_squares = self.sum_of_squares.add(&value.multiply(&value)?)?;
@@ -193,7 +196,12 @@ impl<const IS_SAMPLE: bool, const IS_ROOT: bool> Accumulator for ExactSpread<IS_
     }
 
     fn memory_bytes(&self) -> usize {
-        size_of::<Self>() + self.sum.memory_bytes() + self.sum_of_squares.memory_bytes()
+        size_of::<Self>()
+            + [&self.sum, &self.sum_of_squares]
+                .into_iter()
+                .chain(&self.origin)
+                .map(Numeric::memory_bytes)
+                .sum::<usize>()
     }
 }
 
