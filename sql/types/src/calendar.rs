@@ -3,11 +3,13 @@
 //! A date counts days since 2000-01-01, a time microseconds since midnight, and a timestamp microseconds
 //! since 2000-01-01 00:00. The least and the greatest integer stand for the infinite dates and timestamps.
 
+mod abbreviations;
 mod arithmetic;
 mod civil;
 mod interval;
 mod zone;
 
+pub(crate) use abbreviations::{Meaning, find_abbreviation};
 pub use arithmetic::{add_days, add_interval, add_to_time, subtract_dates, subtract_timestamps};
 pub use civil::{
     CivilDate, JULIAN_DAY_OF_2000, MICROS_PER_DAY, MICROS_PER_HOUR, MICROS_PER_MINUTE, MICROS_PER_SECOND,

@@ -5,23 +5,12 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use jiff::tz::{AmbiguousOffset, Offset, TimeZone};
 
+use super::abbreviations::{Meaning, find_abbreviation};
 use super::civil::{DAYS_PER_CYCLE, MICROS_PER_SECOND, UNIX_EPOCH, check_timestamp, is_finite_timestamp};
 use crate::error::{SqlError, SqlResult};
 use crate::scan::{split_sign, take_while};
 use crate::sql_state::SqlState;
 
-/// Common abbreviations, with their minutes east of UTC.
-#[rustfmt::skip]
-const ABBREVIATIONS: &[(&str, i32)] = &[
-    ("acdt", 630), ("acst", 570), ("adt", -180), ("aedt", 660), ("aest", 600), ("akdt", -480), ("akst", -540),
-    ("ast", -240), ("awst", 480), ("brst", -120), ("brt", -180), ("bst", 60), ("cdt", -300), ("cest", 120),
-    ("cet", 60), ("cst", -360), ("eat", 180), ("edt", -240), ("eest", 180), ("eet", 120), ("est", -300),
-    ("gmt", 0), ("hkt", 480), ("hst", -600), ("idt", 180), ("ist", 120), ("jst", 540), ("kst", 540),
-    ("mdt", -360), ("mest", 120), ("mesz", 120), ("met", 60), ("mez", 60), ("msk", 180), ("mst", -420),
-    ("ndt", -150), ("nst", -210), ("nzdt", 780), ("nzst", 720), ("pdt", -420), ("pht", 480), ("pkt", 300),
-    ("pst", -480), ("sast", 120), ("sgt", 480), ("uct", 0), ("ut", 0), ("utc", 0), ("wat", 60), ("wet", 0),
-    ("z", 0), ("zulu", 0),
-];
 const MAX_NAME_BYTES: usize = 255;
 
 /// A time zone gives each instant its offset from UTC.
@@ -29,11 +18,17 @@ const MAX_NAME_BYTES: usize = 255;
 pub struct SessionZone {
     name: Arc<str>,
     rules: TimeZone,
+    /// Replaces the offset at the times at which the abbreviation in the rules differs from `name`.
+    fallback_seconds: Option<i32>,
 }
 
 impl SessionZone {
     pub fn utc() -> Self {
-        Self { name: "UTC".into(), rules: TimeZone::UTC }
+        Self::new("UTC", TimeZone::UTC)
+    }
+
+    fn new(name: &str, rules: TimeZone) -> Self {
+        Self { name: name.into(), rules, fallback_seconds: None }
     }
 
     /// Builds a zone with a constant offset east of UTC.
@@ -42,8 +37,7 @@ impl SessionZone {
             SqlError::new(SqlState::INVALID_PARAMETER_VALUE, "UTC timezone offset is out of range")
         })?;
         let name = format!("<{}>{}", format_offset(offset_seconds), format_offset(-offset_seconds));
-        let name = if offset_seconds == 0 { "<+00>-00".into() } else { name.into() };
-        Ok(Self { name, rules: TimeZone::fixed(offset) })
+        Ok(Self::new(if offset_seconds == 0 { "<+00>-00" } else { &name }, TimeZone::fixed(offset)))
     }
 
     /// Reads a value of the setting `TimeZone`: hours east of UTC, a zone's name, or a POSIX rule.
@@ -59,15 +53,20 @@ impl SessionZone {
 
     /// Finds the zone of `AT TIME ZONE` or of a literal: an abbreviation, a zone's name, or a POSIX rule.
     pub fn lookup(text: &str) -> SqlResult<Self> {
-        match ABBREVIATIONS.iter().find(|(name, _)| name.eq_ignore_ascii_case(text)) {
-            Some((_, minutes)) => Self::fixed(minutes * 60),
-            None => Self::from_name(text).ok_or_else(|| {
-                SqlError::new(
-                    SqlState::INVALID_PARAMETER_VALUE,
-                    format!("time zone \"{text}\" not recognized"),
-                )
+        let name = text.to_ascii_uppercase();
+        let zone = match find_abbreviation(&name) {
+            Some(Meaning::Fixed(minutes)) => return Self::fixed(minutes * 60),
+            Some(Meaning::Zone(zone)) => Self::from_name(zone),
+            Some(Meaning::ZoneOrFixed(zone, minutes)) => Self::from_name(zone).map(|zone| Self {
+                name: name.into(),
+                fallback_seconds: Some(minutes * 60),
+                ..zone
             }),
-        }
+            None => Self::from_name(text),
+        };
+        zone.ok_or_else(|| {
+            SqlError::new(SqlState::INVALID_PARAMETER_VALUE, format!("time zone \"{text}\" not recognized"))
+        })
     }
 
     fn from_name(text: &str) -> Option<Self> {
@@ -75,11 +74,11 @@ impl SessionZone {
             return None;
         }
         if let Some(rules) = TimeZone::get(text).ok().filter(|rules| !rules.is_unknown()) {
-            return Some(Self { name: rules.iana_name().unwrap_or(text).into(), rules });
+            return Some(Self::new(rules.iana_name().unwrap_or(text), rules.clone()));
         }
         let name = text.to_ascii_uppercase();
         let rules = posix_offset(&name).map(TimeZone::fixed).or_else(|| TimeZone::posix(&name).ok())?;
-        Some(Self { name: name.into(), rules })
+        Some(Self::new(&name, rules))
     }
 
     pub fn name(&self) -> &str {
@@ -88,7 +87,8 @@ impl SessionZone {
 
     /// Returns the seconds east of UTC at an instant.
     pub fn offset_seconds(&self, utc: i64) -> i32 {
-        self.rules.to_offset(equivalent_instant(utc)).seconds()
+        let fallback = self.fallback_seconds.filter(|_| self.abbreviation(utc) != *self.name);
+        fallback.unwrap_or_else(|| self.rules.to_offset(equivalent_instant(utc)).seconds())
     }
 
     /// Returns the zone's abbreviation at an instant, such as `CEST`.
@@ -109,11 +109,13 @@ impl SessionZone {
     /// Returns the offset for a local time. A time that is skipped or repeated gives the later instant.
     pub(crate) fn local_offset_seconds(&self, local: i64) -> i32 {
         let civil = Offset::UTC.to_datetime(equivalent_instant(local));
-        match self.rules.to_ambiguous_timestamp(civil).offset() {
+        let seconds = match self.rules.to_ambiguous_timestamp(civil).offset() {
             AmbiguousOffset::Unambiguous { offset, .. }
             | AmbiguousOffset::Gap { before: offset, .. }
             | AmbiguousOffset::Fold { after: offset, .. } => offset.seconds(),
-        }
+        };
+        let utc = local.saturating_sub(i64::from(seconds) * MICROS_PER_SECOND);
+        if self.fallback_seconds.is_some() { self.offset_seconds(utc) } else { seconds }
     }
 }
 

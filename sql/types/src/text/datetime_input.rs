@@ -2,12 +2,12 @@
 //!
 //! The text is a list of fields in almost any order. Each field sets a part, and no part may be set twice.
 
-use super::clock::{MAX_TEXT_BYTES, Problem, number, parse_clock};
+use super::clock::{MAX_TEXT_BYTES, Problem, fraction, number, parse_clock};
 use super::scalar::is_digits;
 use crate::calendar::{
-    CivilDate, JULIAN_DAY_OF_2000, MICROS_PER_DAY, MICROS_PER_HOUR, MICROS_PER_SECOND, MONTH_NAMES,
+    CivilDate, JULIAN_DAY_OF_2000, MICROS_PER_DAY, MICROS_PER_HOUR, MICROS_PER_SECOND, MONTH_NAMES, Meaning,
     SessionZone, TIMESTAMP_INFINITY, TIMESTAMP_NEGATIVE_INFINITY, UNIX_EPOCH, WEEKDAY_NAMES, check_date,
-    check_timestamp, split_timestamp, timestamp_to_date,
+    check_timestamp, find_abbreviation, split_timestamp, timestamp_to_date,
 };
 use crate::datum::Datum;
 use crate::environment::Environment;
@@ -37,7 +37,7 @@ pub(super) fn parse(base: BaseType, text: &str, environment: &dyn Environment) -
             let zone = parts.zone.as_ref().unwrap_or(environment.time_zone());
             let offset_seconds =
                 parts.offset_seconds.unwrap_or_else(|| zone.local_offset_seconds(micros as i64).into());
-            micros -= i128::from(offset_seconds * MICROS_PER_SECOND);
+            micros -= i128::from((offset_seconds + parts.daylight_seconds.unwrap_or(0)) * MICROS_PER_SECOND);
         }
         _ => {}
     }
@@ -112,6 +112,8 @@ struct Parts<'a> {
     is_afternoon: Option<bool>,
     offset_seconds: Option<i64>,
     zone: Option<SessionZone>,
+    /// The word `DST` adds these seconds to a fixed offset.
+    daylight_seconds: Option<i64>,
 }
 
 fn set<T>(part: &mut Option<T>, value: T) -> Result<(), Problem> {
@@ -136,6 +138,7 @@ impl<'a> Parts<'a> {
         }
         if (self.is_time_only && self.time.is_none())
             || (self.zone.is_some() && self.offset_seconds.is_some())
+            || (self.daylight_seconds.is_some() && self.offset_seconds.is_none())
         {
             return Err(Problem::Syntax);
         }
@@ -204,7 +207,19 @@ impl<'a> Parts<'a> {
                 None => return Err(Problem::Syntax),
             }
         }
-        Ok(())
+        // A field with separators must complete the date.
+        let has_day_of_year = matches!(self.numbers[..], [year, day] if year.len() > 2 && day.len() == 3);
+        if self.date_part_count() >= 3 || has_day_of_year { Ok(()) } else { Err(Problem::Syntax) }
+    }
+
+    /// Reads the number of a Julian day. Its fraction is the time.
+    fn read_julian_day(&mut self, rest: &mut &'a str) -> Result<(), Problem> {
+        *rest = rest.trim_start_matches(is_space);
+        let day = i32::try_from(number(take_while(rest, is_digit))?).map_err(|_| Problem::FieldOverflow)?;
+        if take_prefix(rest, ".") {
+            set(&mut self.time, (fraction(take_while(rest, is_digit))? * MICROS_PER_DAY as f64) as i64)?;
+        }
+        set(&mut self.days, i64::from(day) - JULIAN_DAY_OF_2000)
     }
 
     fn read_word(&mut self, rest: &mut &'a str, environment: &dyn Environment) -> Result<(), Problem> {
@@ -224,7 +239,8 @@ impl<'a> Parts<'a> {
             ("t", _) if rest.starts_with(is_digit) && (self.is_time_only || self.date_part_count() >= 3) => {
                 Ok(())
             }
-            ("j", _) => set(&mut self.days, number(take_while(rest, is_digit))? - JULIAN_DAY_OF_2000),
+            ("j" | "jd" | "julian", _) => self.read_julian_day(rest),
+            ("dst", _) => set(&mut self.daylight_seconds, 3600),
             ("at" | "on", _) => Ok(()),
             ("am" | "pm", _) => set(&mut self.is_afternoon, word == "pm"),
             ("ad" | "bc", _) => set(&mut self.is_before_christ, word == "bc"),
@@ -238,6 +254,9 @@ impl<'a> Parts<'a> {
                 // A name with punctuation counts as a zone only after the date.
                 let (name, is_after_date) =
                     (take_field(rest), self.is_time_only || self.date_part_count() >= 2);
+                if let Some(Meaning::Fixed(minutes)) = find_abbreviation(&name.to_ascii_uppercase()) {
+                    return set(&mut self.offset_seconds, i64::from(minutes) * 60);
+                }
                 match SessionZone::lookup(name) {
                     Ok(zone) if name == word || is_after_date => set(&mut self.zone, zone),
                     Err(_) if name != word && is_after_date => Err(Problem::UnknownZone(name.into())),

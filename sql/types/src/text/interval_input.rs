@@ -21,11 +21,10 @@ const DAY: Unit = Unit::Days(1);
 const YEAR: Unit = Unit::Years(1);
 
 fn unit_named(word: &str) -> Result<Unit, Problem> {
-    Ok(match word {
-        "us" | "usec" | "usecs" | "usecond" | "useconds" | "microsecond" | "microseconds" => Unit::Micros(1),
-        "ms" | "msec" | "msecs" | "msecond" | "mseconds" | "millisecond" | "milliseconds" => {
-            Unit::Micros(1000)
-        }
+    // PostgreSQL looks only at the first ten letters.
+    Ok(match word.get(..10).unwrap_or(word) {
+        "us" | "usec" | "usecs" | "usecond" | "useconds" | "microsecon" => Unit::Micros(1),
+        "ms" | "msec" | "msecs" | "msecond" | "mseconds" | "millisecon" => Unit::Micros(1000),
         "s" | "sec" | "secs" | "second" | "seconds" => SECOND,
         "m" | "min" | "mins" | "minute" | "minutes" => MINUTE,
         "h" | "hr" | "hrs" | "hour" | "hours" => HOUR,
@@ -95,7 +94,7 @@ impl Sum {
                 self.mark_used(&[Unit::Month])?;
                 unit = Unit::Month;
             } else {
-                self.add(is_negative, field, unit)?;
+                self.add_decimal(is_negative, field, unit)?;
                 self.mark_used(&[unit])?;
                 unit = if unit == HOUR { DAY } else { unit };
             }
@@ -139,23 +138,30 @@ impl Sum {
                 end if is_compact => vec![&rest[..end - 4], &rest[end - 4..end - 2], &rest[end - 2..]],
                 _ => rest.splitn(3, separator).collect(),
             };
-            return numbers
-                .iter()
-                .zip(units)
-                .try_for_each(|(number, (_, unit))| self.add(false, number, *unit));
+            return numbers.iter().zip(units).try_for_each(|(number, (_, unit))| self.add_iso(number, *unit));
         }
         while !rest.is_empty() {
             let amount = take_while(&mut rest, |character| !character.is_ascii_uppercase());
             let (_, unit) =
                 units.iter().find(|(letter, _)| rest.starts_with(*letter)).ok_or(Problem::Syntax)?;
-            self.add(amount.starts_with('-'), amount.strip_prefix('-').unwrap_or(amount), *unit)?;
+            self.add_iso(amount, *unit)?;
             rest = &rest[1..];
         }
         Ok(())
     }
 
-    /// Adds a decimal number of a unit. Its fraction goes to the next smaller part.
-    fn add(&mut self, is_negative: bool, amount: &str, unit: Unit) -> Result<(), Problem> {
+    /// Adds a number of ISO 8601, which PostgreSQL reads with the precision of a `float8`.
+    fn add_iso(&mut self, amount: &str, unit: Unit) -> Result<(), Problem> {
+        let is_number = amount.starts_with(|first: char| matches!(first, '0'..='9' | '-' | '.'));
+        let amount: f64 = amount.parse().ok().filter(|_| is_number).ok_or(Problem::Syntax)?;
+        if !(-1e15..=1e15).contains(&amount) {
+            return Err(Problem::FieldOverflow);
+        }
+        self.add(amount as i128, amount.fract(), unit);
+        Ok(())
+    }
+
+    fn add_decimal(&mut self, is_negative: bool, amount: &str, unit: Unit) -> Result<(), Problem> {
         let (whole, fraction) = match amount.split_once('.') {
             Some(("", digits)) => (0, fraction(digits)?),
             Some((whole, digits)) => (number(whole)?, fraction(digits)?),
@@ -163,6 +169,12 @@ impl Sum {
         };
         let (whole, fraction) =
             if is_negative { (-i128::from(whole), -fraction) } else { (whole.into(), fraction) };
+        self.add(whole, fraction, unit);
+        Ok(())
+    }
+
+    /// Adds a number of a unit. Its fraction goes to the next smaller part.
+    fn add(&mut self, whole: i128, fraction: f64, unit: Unit) {
         match unit {
             Unit::Micros(micros) => {
                 self.micros += whole * i128::from(micros);
@@ -181,7 +193,6 @@ impl Sum {
                 self.months += (fraction * years as f64 * 12.0).round_ties_even() as i128;
             }
         }
-        Ok(())
     }
 
     fn add_days(&mut self, days: f64) {
