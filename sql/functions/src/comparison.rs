@@ -1,7 +1,9 @@
-//! Chooses the type in which two values are compared.
+//! Chooses the type in which two values are compared, and converts dates to it.
 
-use sql_types::{BaseType, SqlResult, SqlType};
+use sql_types::calendar::{TIMESTAMP_INFINITY, TIMESTAMP_NEGATIVE_INFINITY};
+use sql_types::{BaseType, Datum, SqlResult, SqlState, SqlType, cast};
 
+use crate::call::{FunctionBody, FunctionCall, ResolvedFunction};
 use crate::resolve::undefined_operator;
 
 /// Returns the type to which the engine casts both sides of `=`, `<>`, `<`, `<=`, `>` or `>=`.
@@ -13,6 +15,40 @@ pub fn comparison_type(symbol: &str, left: SqlType, right: SqlType) -> SqlResult
         _ => mixed_type(left.base, right.base).or_else(|| mixed_type(right.base, left.base)),
     };
     found.filter(|found| found.is_comparable()).ok_or_else(|| undefined_operator(symbol, Some(left), right))
+}
+
+/// Returns a function that replaces the cast of one side of a comparison, if that cast can overflow.
+pub fn comparison_cast(from: SqlType, to: SqlType) -> Option<ResolvedFunction> {
+    let can_overflow = matches!(
+        (from, to),
+        (SqlType::DATE, SqlType::TIMESTAMP) | (SqlType::DATE | SqlType::TIMESTAMP, SqlType::TIMESTAMPTZ)
+    );
+    can_overflow.then(|| ResolvedFunction {
+        name: to.name(),
+        arguments: vec![from],
+        result: to,
+        is_strict: true,
+        is_volatile: false,
+        is_immutable: to == SqlType::TIMESTAMP,
+        is_cheap: true,
+        columns: Vec::new(),
+        body: FunctionBody::Scalar(to_comparable_timestamp),
+    })
+}
+
+/// Places a value that no timestamp can hold between the finite timestamps and an infinity.
+fn to_comparable_timestamp(call: &FunctionCall<'_>) -> SqlResult<Datum> {
+    match cast(call.value(0).clone(), call.argument_type(0)?, call.result, call.environment) {
+        Err(error) if error.code == SqlState::DATETIME_FIELD_OVERFLOW => {
+            let is_early = matches!(call.value(0), Datum::Date(..0) | Datum::Timestamp(..0));
+            Ok(Datum::Timestamp(if is_early {
+                TIMESTAMP_NEGATIVE_INFINITY + 1
+            } else {
+                TIMESTAMP_INFINITY - 1
+            }))
+        }
+        result => result,
+    }
 }
 
 /// Replaces a type that has no comparisons of its own in PostgreSQL.

@@ -43,7 +43,7 @@ mod strings;
 mod tests;
 
 pub use call::{Accumulator, FunctionBody, FunctionCall, ResolvedFunction};
-pub use comparison::comparison_type;
+pub use comparison::{comparison_cast, comparison_type};
 pub use resolve::{
     function_names, is_aggregate, is_set_returning, operator_symbols, resolve_function, resolve_operator,
 };

@@ -1,6 +1,6 @@
 //! Binds operators and the constructs that compare: `BETWEEN`, `IN`, `ANY`, `ALL` and `IS DISTINCT FROM`.
 
-use sql_functions::{comparison_type, resolve_operator};
+use sql_functions::{comparison_cast, comparison_type, resolve_operator};
 use sql_syntax::ast::{Expr, ExprKind, Quantifier, Query};
 use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType, common_type};
 
@@ -57,7 +57,11 @@ impl Binder<'_> {
         at: usize,
     ) -> SqlResult<[Scalar; 2]> {
         let to = comparison_type(symbol, left.sql_type, right.sql_type).map_err(|error| error.at(at))?;
-        Ok([self.convert(left, to)?, self.convert(right, to)?])
+        let mut convert = |value: Typed| match comparison_cast(value.sql_type, to) {
+            Some(function) => Ok(Scalar::Call(Box::new(Call { function, arguments: vec![value.scalar] }))),
+            None => self.convert(value, to),
+        };
+        Ok([convert(left)?, convert(right)?])
     }
 
     pub(super) fn compare(
