@@ -7,7 +7,7 @@ mod tests;
 
 use std::{borrow::Cow, collections::BTreeMap, sync::Arc, time::Duration};
 
-use sql_types::{SessionZone, SqlError, SqlResult, SqlState, quote_identifier};
+use sql_types::{IntervalStyle, SessionZone, SqlError, SqlResult, SqlState, quote_identifier};
 
 use self::{
     definitions::{DEFINITIONS, PER_TRANSACTION, REPORTED, find_definition},
@@ -44,6 +44,7 @@ struct Values {
     lock_timeout: Option<Duration>,
     idle_in_transaction_timeout: Option<Duration>,
     time_zone: SessionZone,
+    interval_style: IntervalStyle,
     search_path: Arc<[String]>,
     shows_notices: bool,
     switches: Switches,
@@ -80,6 +81,7 @@ impl Values {
             "lock_timeout" => self.lock_timeout = timeout(),
             "idle_in_transaction_session_timeout" => self.idle_in_transaction_timeout = timeout(),
             "TimeZone" => self.time_zone = SessionZone::parse(value).unwrap_or_else(|_| SessionZone::utc()),
+            "IntervalStyle" => self.interval_style = IntervalStyle::from_name(value).unwrap_or_default(),
             "search_path" => {
                 let user = self.text("session_authorization");
                 let names = split_identifiers(value, ',').into_iter().flatten();
@@ -114,6 +116,7 @@ impl Variables {
             lock_timeout: None,
             idle_in_transaction_timeout: None,
             time_zone: SessionZone::utc(),
+            interval_style: IntervalStyle::default(),
             search_path: Arc::new([user.to_owned(), "public".to_owned()]),
             shows_notices: true,
             switches: Switches::default(),
@@ -296,6 +299,10 @@ impl Variables {
 
     pub(crate) fn time_zone(&self) -> &SessionZone {
         &self.current.time_zone
+    }
+
+    pub(crate) fn interval_style(&self) -> IntervalStyle {
+        self.current.interval_style
     }
 
     /// Returns the names in `search_path`, with the user's name in place of `$user`.

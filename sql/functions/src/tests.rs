@@ -7,8 +7,8 @@
 
 use regex_lite::Regex;
 use sql_types::{
-    BaseType, Datum, Environment, SessionZone, SqlError, SqlResult, SqlState, SqlType, WorkStop, cast,
-    parse_text, supervise, to_text,
+    BaseType, Datum, Environment, IntervalStyle, SessionZone, SqlError, SqlResult, SqlState, SqlType,
+    WorkStop, cast, parse_text, supervise, to_text,
 };
 
 use crate::call::{FunctionBody, FunctionCall, ResolvedFunction};
@@ -29,6 +29,10 @@ impl Session {
 impl Environment for Session {
     fn time_zone(&self) -> &SessionZone {
         &self.0
+    }
+
+    fn interval_style(&self) -> IntervalStyle {
+        IntervalStyle::Postgres
     }
 
     fn transaction_time(&self) -> i64 {

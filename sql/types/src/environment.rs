@@ -5,12 +5,14 @@ use crate::datum::Datum;
 use crate::error::{SqlError, SqlResult};
 use crate::sql_state::SqlState;
 use crate::sql_type::BaseType;
+use crate::text::IntervalStyle;
 
-/// Gives conversions and functions the session's zone, time, random numbers and names of objects.
+/// Gives conversions and functions the session's settings, time, random numbers and names of objects.
 ///
 /// Times are microseconds since 2000-01-01 in UTC.
 pub trait Environment: Send + Sync {
     fn time_zone(&self) -> &SessionZone;
+    fn interval_style(&self) -> IntervalStyle;
     fn transaction_time(&self) -> i64;
     fn statement_time(&self) -> i64;
     fn current_time(&self) -> i64;

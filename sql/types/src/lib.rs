@@ -45,4 +45,4 @@ pub use supervision::{
     LONG_WORK_STEPS, WorkStop, check_value_size, count_bytes, count_long_work, count_steps,
     out_of_query_memory, sort_in_steps, supervise,
 };
-pub use text::{MAX_NAME_BYTES, parse_text, to_text, write_text};
+pub use text::{IntervalStyle, MAX_NAME_BYTES, parse_text, parse_zone_interval, to_text, write_text};

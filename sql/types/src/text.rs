@@ -1,4 +1,4 @@
-//! The text format of values, as in PostgreSQL with `DateStyle = ISO, MDY` and `IntervalStyle = postgres`.
+//! The text format of values, as in PostgreSQL with `DateStyle = ISO, MDY`.
 
 mod array;
 mod clock;
@@ -6,11 +6,14 @@ mod datetime_input;
 mod datetime_output;
 mod float;
 mod interval_input;
+mod interval_output;
 mod scalar;
 
 use core_types::hex_digits;
 
 pub(crate) use self::float::parse_float;
+pub use self::interval_input::parse_zone_interval;
+pub use self::interval_output::IntervalStyle;
 pub(crate) use self::scalar::{byte_to_char, char_to_byte};
 use crate::datum::Datum;
 use crate::environment::Environment;
@@ -52,7 +55,7 @@ fn parse_checked(sql_type: SqlType, text: &str, environment: &dyn Environment) -
         BaseType::Date | BaseType::Time | BaseType::Timestamp | BaseType::TimestampTz => {
             datetime_input::parse(base, text, environment)?
         }
-        BaseType::Interval => Datum::Interval(interval_input::parse(text)?),
+        BaseType::Interval => Datum::Interval(interval_input::parse(text, environment.interval_style())?),
         BaseType::Uuid => Datum::Uuid(scalar::parse_uuid(text)?),
         BaseType::Json => validate_json(text).map(|()| Datum::text(text))?,
         BaseType::Jsonb => Datum::Jsonb(Jsonb::parse(text)?.into()),
@@ -115,7 +118,7 @@ pub fn write_text(datum: &Datum, sql_type: SqlType, environment: &dyn Environmen
             let zone = (base == BaseType::TimestampTz).then(|| environment.time_zone());
             datetime_output::write_timestamp(*timestamp, zone, out);
         }
-        Datum::Interval(interval) => datetime_output::write_interval(*interval, out),
+        Datum::Interval(interval) => interval_output::write(*interval, environment.interval_style(), out),
         Datum::Uuid(uuid) => scalar::write_uuid(uuid, out),
         Datum::Jsonb(tree) => append(out, tree),
         Datum::Array(elements) => {

@@ -36,7 +36,9 @@ impl Binder<'_> {
             let converted = cast(constant.clone(), from, to, self.state);
             match converted {
                 // The plan may be cached, so only conversions that always give the same value are done now.
-                Ok(value) if value.is_null() || !depends_on_session(to) => {
+                Ok(value)
+                    if value.is_null() || !(depends_on_session(to) || from.base == BaseType::Interval) =>
+                {
                     return Ok(Scalar::Constant(value));
                 }
                 Err(error) if from == SqlType::UNKNOWN => return Err(error.at(position)),

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use runtime::{Clock, Entropy, sync::ConnectionMutex};
-use sql_types::{BaseType, Datum, Environment, SessionZone, SqlError, SqlResult, SqlState, SqlType};
+use sql_types::{
+    BaseType, Datum, Environment, IntervalStyle, SessionZone, SqlError, SqlResult, SqlState, SqlType,
+};
 
 use super::names::Names;
 use crate::{privileges::Rights, schema::DatabaseSchema, variables::Variables};
@@ -70,6 +72,10 @@ impl SessionState {
 impl Environment for SessionState {
     fn time_zone(&self) -> &SessionZone {
         self.variables.time_zone()
+    }
+
+    fn interval_style(&self) -> IntervalStyle {
+        self.variables.interval_style()
     }
 
     fn transaction_time(&self) -> i64 {

@@ -64,7 +64,7 @@ const SEVERITY: Domain = Domain::Words(
 const COMMIT_LEVEL: Domain = Domain::Words(&["local", "remote_write", "remote_apply", "on", "off"], &[]);
 const PLAN_CACHE: Domain = Domain::Words(&["auto", "force_generic_plan", "force_custom_plan"], &[]);
 const INTERVAL_STYLE: Domain =
-    Domain::Words(&["postgres"], &["postgres_verbose", "sql_standard", "iso_8601"]);
+    Domain::Words(&["postgres", "postgres_verbose", "sql_standard", "iso_8601"], &[]);
 
 /// Describes the variables that only tune PostgreSQL, and never change a result.
 const NO_EFFECT: &str = "Has no effect.";

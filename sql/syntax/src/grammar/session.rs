@@ -1,6 +1,7 @@
 //! Parses the statements that control transactions and settings.
 
-use sql_types::SqlResult;
+use sql_types::calendar::{MICROS_PER_HOUR, MICROS_PER_MINUTE, MICROS_PER_SECOND};
+use sql_types::{SqlResult, parse_zone_interval};
 
 use crate::ast::{DiscardTarget, IsolationLevel, Statement, TransactionModes};
 use crate::parser::Parser;
@@ -123,9 +124,8 @@ impl Parser<'_> {
     /// Parses a setting that has its own syntax. Returns its name, and its value unless that is the default.
     fn parse_special_setting(&mut self) -> SqlResult<Option<(&'static str, Option<String>)>> {
         Ok(Some(if self.eat_clause("time", "zone")? {
-            self.refuse("interval", "an interval as the time zone")?;
             let is_default = self.eat("default") || self.eat("local");
-            ("timezone", if is_default { None } else { Some(self.parse_option_value()?) })
+            ("timezone", if is_default { None } else { Some(self.parse_zone()?) })
         } else if self.eat("names") {
             let is_default = self.eat("default") || self.is_at_statement_end();
             ("client_encoding", if is_default { None } else { Some(self.parse_string()?) })
@@ -139,6 +139,25 @@ impl Parser<'_> {
         } else {
             return Ok(None);
         }))
+    }
+
+    /// Parses the value of `SET TIME ZONE`. An interval becomes the name of the zone with this offset.
+    fn parse_zone(&mut self) -> SqlResult<String> {
+        if !self.eat("interval") {
+            return self.parse_option_value();
+        }
+        let has_precision = !self.parse_precision()?.is_empty();
+        let text = self.parse_string()?;
+        let unit_micros = if has_precision {
+            MICROS_PER_SECOND
+        } else if self.eat_phrase("hour to minute") || self.eat("minute") {
+            MICROS_PER_MINUTE
+        } else if self.eat("hour") {
+            MICROS_PER_HOUR
+        } else {
+            MICROS_PER_SECOND
+        };
+        Ok(parse_zone_interval(&text, unit_micros)?.name().to_owned())
     }
 
     fn parse_setting_name(&mut self) -> SqlResult<String> {

@@ -53,6 +53,14 @@ fn dates_and_times_are_read_and_written() {
 }
 
 #[test]
+fn intervals_are_read_and_written_in_each_style() {
+    check(include_str!("cases/interval_styles.txt"), |style, arguments| {
+        let session = TestSession::with_style(IntervalStyle::from_name(style).unwrap());
+        Ok(to_text(&parse_text(SqlType::INTERVAL, arguments[0], &session)?, SqlType::INTERVAL, &session))
+    });
+}
+
+#[test]
 fn values_are_cast() {
     check(include_str!("cases/casts.txt"), convert);
 }

@@ -1,19 +1,30 @@
 //! A session for tests, and short ways to name types and values.
 
-use crate::{BaseType, Datum, Environment, SessionZone, SqlError, SqlResult, SqlState, SqlType, parse_text};
+use crate::{
+    BaseType, Datum, Environment, IntervalStyle, SessionZone, SqlError, SqlResult, SqlState, SqlType,
+    parse_text,
+};
 
 /// A session in New York at 2020-01-01 03:00 UTC, which knows one object: `thing` with the OID 7.
-pub(super) struct TestSession(SessionZone);
+pub(super) struct TestSession(SessionZone, IntervalStyle);
 
 impl TestSession {
     pub(super) fn new() -> Self {
-        Self(SessionZone::parse("America/New_York").unwrap())
+        Self::with_style(IntervalStyle::Postgres)
+    }
+
+    pub(super) fn with_style(style: IntervalStyle) -> Self {
+        Self(SessionZone::parse("America/New_York").unwrap(), style)
     }
 }
 
 impl Environment for TestSession {
     fn time_zone(&self) -> &SessionZone {
         &self.0
+    }
+
+    fn interval_style(&self) -> IntervalStyle {
+        self.1
     }
 
     fn transaction_time(&self) -> i64 {

@@ -1,7 +1,7 @@
-//! Writes dates, times, timestamps and intervals as text.
+//! Writes dates, times and timestamps as text.
 
 use crate::calendar::{
-    CivilDate, Interval, MICROS_PER_SECOND, SessionZone, format_offset, is_finite_date, is_finite_timestamp,
+    CivilDate, MICROS_PER_SECOND, SessionZone, format_offset, is_finite_date, is_finite_timestamp,
     split_timestamp,
 };
 use crate::scan::append;
@@ -39,28 +39,16 @@ fn write_with_era(date: i32, out: &mut Vec<u8>, write_middle: impl FnOnce(&mut V
 }
 
 pub(super) fn write_time(micros: u64, out: &mut Vec<u8>) {
-    let (seconds, fraction) = (micros / MICROS_PER_SECOND as u64, micros % MICROS_PER_SECOND as u64);
+    let seconds = micros / MICROS_PER_SECOND as u64;
     append(out, format_args!("{:02}:{:02}:{:02}", seconds / 3600, seconds / 60 % 60, seconds % 60));
+    write_fraction(micros, out);
+}
+
+/// Writes the fraction of a second, if there is one.
+pub(super) fn write_fraction(micros: u64, out: &mut Vec<u8>) {
+    let fraction = micros % MICROS_PER_SECOND as u64;
     if fraction != 0 {
         append(out, format_args!(".{fraction:06}"));
         while out.pop_if(|digit| *digit == b'0').is_some() {}
-    }
-}
-
-/// Writes the parts that are not zero. A positive part after a negative part gets a plus sign.
-pub(super) fn write_interval(interval: Interval, out: &mut Vec<u8>) {
-    let (mut separator, mut plus) = ("", "");
-    for (count, unit) in
-        [(interval.months / 12, "year"), (interval.months % 12, "mon"), (interval.days, "day")]
-    {
-        if count != 0 {
-            let (sign, plural) = (if count > 0 { plus } else { "" }, if count == 1 { "" } else { "s" });
-            append(out, format_args!("{separator}{sign}{count} {unit}{plural}"));
-            (separator, plus) = (" ", if count < 0 { "+" } else { "" });
-        }
-    }
-    if interval.micros != 0 || separator.is_empty() {
-        append(out, format_args!("{separator}{}", if interval.micros < 0 { "-" } else { plus }));
-        write_time(interval.micros.unsigned_abs(), out);
     }
 }

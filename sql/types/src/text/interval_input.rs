@@ -1,7 +1,10 @@
 //! Reads intervals from text: `1 day 02:03:04`, `@ 2 hours ago`, `1-2` or ISO 8601's `P1DT2H`.
 
 use super::clock::{MAX_TEXT_BYTES, Problem, fraction, number, parse_clock};
-use crate::calendar::{Interval, MICROS_PER_DAY, MICROS_PER_HOUR, MICROS_PER_MINUTE, MICROS_PER_SECOND};
+use super::interval_output::IntervalStyle;
+use crate::calendar::{
+    Interval, MICROS_PER_DAY, MICROS_PER_HOUR, MICROS_PER_MINUTE, MICROS_PER_SECOND, SessionZone,
+};
 use crate::error::{SqlError, SqlResult};
 use crate::scan::{is_space, split_sign, take_while, trim_space};
 use crate::sql_state::SqlState;
@@ -39,12 +42,29 @@ fn unit_named(word: &str) -> Result<Unit, Problem> {
     })
 }
 
-pub(super) fn parse(text: &str) -> SqlResult<Interval> {
+pub(super) fn parse(text: &str, style: IntervalStyle) -> SqlResult<Interval> {
+    parse_with_unit(text, style, SECOND)
+}
+
+/// Reads the text of `SET TIME ZONE INTERVAL`. A number without a unit counts `unit_micros`, and smaller parts are dropped.
+pub fn parse_zone_interval(text: &str, unit_micros: i64) -> SqlResult<SessionZone> {
+    let offset = parse_with_unit(text, IntervalStyle::Postgres, Unit::Micros(unit_micros))?;
+    if offset.months != 0 || offset.days != 0 {
+        let message = format!("invalid value for parameter \"TimeZone\": \"INTERVAL '{text}'\"");
+        return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
+            .with_detail("Cannot specify months or days in time zone interval."));
+    }
+    let seconds = (offset.micros - offset.micros % unit_micros) / MICROS_PER_SECOND;
+    SessionZone::fixed(seconds.try_into().unwrap_or(i32::MAX))
+}
+
+/// Reads an interval whose last number has `last_unit`, unless the text names another one.
+fn parse_with_unit(text: &str, style: IntervalStyle, last_unit: Unit) -> SqlResult<Interval> {
     let mut sum = Sum::default();
     let result = match text.strip_prefix('P') {
         _ if trim_space(text).len() > MAX_TEXT_BYTES => Err(Problem::Syntax),
         Some(designators) => sum.read_iso(designators),
-        None => sum.read_fields(&trim_space(text).to_ascii_lowercase()),
+        None => sum.read_fields(&trim_space(text).to_ascii_lowercase(), style, last_unit),
     };
     if result == Err(Problem::Syntax) {
         let message = format!("invalid input syntax for type interval: \"{text}\"");
@@ -74,9 +94,13 @@ struct Sum {
 
 impl Sum {
     /// Reads the fields from right to left, so that a unit is known before its number.
-    fn read_fields(&mut self, text: &str) -> Result<(), Problem> {
-        let (mut unit, mut is_ago) = (SECOND, false);
-        for (is_negative, field) in split_fields(text)?.into_iter().rev() {
+    fn read_fields(&mut self, text: &str, style: IntervalStyle, last_unit: Unit) -> Result<(), Problem> {
+        let (mut unit, mut is_ago) = (last_unit, false);
+        let fields = split_fields(text)?;
+        let is_all_negative = style == IntervalStyle::SqlStandard
+            && matches!(&fields[..], [(Some('-'), _), others @ ..] if others.iter().all(|(sign, _)| sign.is_none()));
+        for (sign, field) in fields.into_iter().rev() {
+            let is_negative = is_all_negative || sign == Some('-');
             let sign = if is_negative { -1 } else { 1 };
             if field == "ago" {
                 is_ago = true;
@@ -206,20 +230,19 @@ impl Sum {
     }
 }
 
-/// Splits the text into words and numbers, and returns true with each number that has a minus sign.
-fn split_fields(mut rest: &str) -> Result<Vec<(bool, &str)>, Problem> {
+/// Splits the text into words and numbers, and returns each with its sign.
+fn split_fields(mut rest: &str) -> Result<Vec<(Option<char>, &str)>, Problem> {
     let mut fields = Vec::new();
     while let Some(first) = rest.chars().next() {
         match first {
             'a'..='z' => {
-                fields.push((false, take_while(&mut rest, |character| character.is_ascii_lowercase())))
+                fields.push((None, take_while(&mut rest, |character| character.is_ascii_lowercase())))
             }
             '0'..='9' | '.' | '+' | '-' => {
-                let (is_negative, unsigned) = split_sign(rest);
-                rest = unsigned.trim_start_matches(is_space);
+                rest = split_sign(rest).1.trim_start_matches(is_space);
                 let field =
                     take_while(&mut rest, |character| matches!(character, '0'..='9' | '.' | ':' | '-'));
-                fields.push((is_negative, field));
+                fields.push((matches!(first, '+' | '-').then_some(first), field));
             }
             _ if is_space(first) || first.is_ascii_punctuation() => rest = &rest[1..],
             _ => return Err(Problem::Syntax),
