@@ -44,6 +44,11 @@ pub async fn start_on(data: PathBuf, settings: &[String]) -> BenchResult<Server>
     start_with(ServerKind::Holdfast, binary(), data, &settings.collect::<Vec<_>>()).await
 }
 
+/// Starts another binary of the server with all listeners on the existing folder `data`.
+pub async fn start_binary_on(binary: PathBuf, data: PathBuf) -> BenchResult<Server> {
+    start_with(ServerKind::Holdfast, binary, data, &[]).await
+}
+
 /// Returns the path of the server's binary. Its build profile is that of this program.
 pub fn binary() -> PathBuf {
     paths::program("holdfast")

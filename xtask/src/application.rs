@@ -12,6 +12,7 @@ mod patroni;
 mod s3_tools;
 mod several_protocols;
 mod spark;
+mod sql_speed;
 mod zipkin;
 
 use std::{
@@ -75,6 +76,7 @@ pub(crate) fn run(root: &Path, args: &[&str]) -> ExitCode {
         ["hbase", "--binary", binary] => return exit_code(hbase::run(root, Some(binary))),
         ["spark"] => return exit_code(spark::run(root, None)),
         ["spark", "--binary", binary] => return exit_code(spark::run(root, Some(binary))),
+        ["sql-speed", rest @ ..] => return exit_code(sql_speed::run(root, rest)),
         _ => {}
     }
     let application = |name: &str| APPLICATIONS.iter().find(|known| known.name == name);

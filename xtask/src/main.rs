@@ -35,7 +35,7 @@ const USAGE: &str = "usage: cargo xtask test [--long | --record | fmt | clippy |
        cargo xtask diff zookeeper [--three] [--operations N] [--seed N] [--record]
        cargo xtask diff cql [--record FOLDER] [FILES]
        cargo xtask diff etcd [--operations N] [--seed N] [--record]
-       cargo xtask diff postgresql [--seeds N] [--seed N] [--record]
+       cargo xtask diff postgresql [--seeds N] [--seed N] [--binary FILE] [--record]
        cargo xtask suite cqlengine|python-driver|cqlsh|python-etcd3|etcd-client|etcd-auth|vitess|kafka-python
                          |sqlalchemy|tokio-postgres|moto|minio-py|minio-go|object-store|gcs-retry|python-hdfs|opendal
                          [--source FOLDER] [--record]
@@ -45,6 +45,7 @@ const USAGE: &str = "usage: cargo xtask test [--long | --record | fmt | clippy |
        cargo xtask application s3-tools [--nodes 3 | --s3 HOST:PORT]
        cargo xtask application hbase|spark [--binary FILE]
        cargo xtask application gcs-go|hdfs-differential|hdfs-spark|hdfs-speed [--nodes 3]
+       cargo xtask application sql-speed [plans|orders|tpch|copy|keys] [--binary FILE] [--only NAMES] [--help]
        cargo xtask sim [--seeds N | --hours N | --seed N [--explain] | --table]
        cargo xtask sim --servers [--objects | --files] [--seeds N | --hours N | --seed N]
 
@@ -70,7 +71,7 @@ suite   runs the public tests of a client of Cassandra, etcd, Kafka, PostgreSQL,
 application
         runs Kubernetes' API server or Patroni with Holdfast instead of etcd, or Zipkin with Holdfast instead of
         Cassandra, or MirrorMaker 2 from Kafka to Holdfast, or eight tools for S3, on one node or three; --etcd, --cql,
-        --kafka and --s3 use another server
+        --kafka and --s3 use another server; sql-speed measures the CPU time of statements next to PostgreSQL 15
 sim     runs whole nodes under random faults; --table searches seeds for each injected bug and writes docs/sim.md;
         --servers runs whole servers with simulated sockets";
 
@@ -106,7 +107,8 @@ fn main() -> ExitCode {
             let mut cargo = run::cargo(&root());
             cargo.args(["run", "--quiet", "--package", "comparisons", "--"]);
             cargo.args(&args[1..]);
-            let succeeds = run::succeeds(&mut server) && run::succeeds(&mut cargo);
+            let has_server = args.contains(&"--binary") || run::succeeds(&mut server);
+            let succeeds = has_server && run::succeeds(&mut cargo);
             if succeeds { ExitCode::SUCCESS } else { ExitCode::FAILURE }
         }
         ["suite", rest @ ..] => suite::run(&root(), rest),

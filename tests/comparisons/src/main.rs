@@ -10,14 +10,14 @@ mod zookeeper_diff;
 
 use std::process::ExitCode;
 
-use bench::{BenchResult, paths};
+use bench::{BenchResult, holdfast, paths};
 
 use crate::{cql_diff::CqlDiffOptions, postgresql_diff::PostgresqlDiffOptions, zookeeper_diff::DiffOptions};
 
 const USAGE: &str = "usage: cargo xtask diff zookeeper [--operations N] [--seed N] [--no-shrink] [--three] [--record]
        cargo xtask diff cql [--record FOLDER] [FILES]
        cargo xtask diff etcd [--operations N] [--seed N] [--no-shrink] [--record]
-       cargo xtask diff postgresql [--seeds N] [--seed N] [--record]
+       cargo xtask diff postgresql [--seeds N] [--seed N] [--binary FILE] [--record]
 
 diff zookeeper sends random requests to Holdfast and to Apache ZooKeeper until N of them (default 100000) are compared,
 and prints the differences.
@@ -39,11 +39,13 @@ the differences. Go builds etcd, unless the environment variable HOLDFAST_ETCD c
   --record     write etcd's answers to 6000 operations to a file in protocols/etcd/tests/golden, which the tests
                replay
 
-diff postgresql executes N random programs (default 50) of about 200 statements on Holdfast and on the PostgreSQL 15 of
-this machine, and prints the differences.
+diff postgresql executes N random programs (default 50) of about 500 statements on Holdfast and on the PostgreSQL 15 of
+this machine, and prints the differences. Holdfast also executes each query and change with other settings of its
+planner, and with parameters.
 
+  --binary     start this binary of Holdfast, and do not build the server
   --record     write PostgreSQL's answers into the scripts in sql/engine/tests/golden, which the tests replay; the
-               script random.sql gets the first programs";
+               script random.sql gets the first programs, without their statements for the optimizer";
 
 const ZOOKEEPER_RECORDING: &str = "protocols/zookeeper/tests/golden/zookeeper-3.9.5.peer.zst";
 const ETCD_RECORDING: &str = "protocols/etcd/tests/golden/etcd-3.7.3.json.zst";
@@ -131,12 +133,14 @@ fn parse_cql(mut args: impl Iterator<Item = String>) -> BenchResult<Comparison> 
 }
 
 fn parse_postgresql(mut args: impl Iterator<Item = String>) -> BenchResult<Comparison> {
-    let (mut options, mut records) = (PostgresqlDiffOptions { first_seed: 1, seeds: 50 }, false);
+    let (mut options, mut records) =
+        (PostgresqlDiffOptions { first_seed: 1, seeds: 50, binary: holdfast::binary() }, false);
     while let Some(arg) = args.next() {
         let mut number = || args.next().and_then(|word| word.parse::<u64>().ok()).ok_or(USAGE);
         match arg.as_str() {
             "--seed" => options.first_seed = number()?,
             "--seeds" => options.seeds = number()? as usize,
+            "--binary" => options.binary = args.next().ok_or(USAGE)?.into(),
             "--record" => records = true,
             _ => return Err(USAGE.into()),
         }
@@ -162,7 +166,7 @@ async fn act(comparison: Comparison) -> BenchResult<bool> {
         }
         Comparison::Postgresql { options, records: false } => Ok(postgresql_diff::run(options).await? == 0),
         Comparison::Postgresql { options, records: true } => {
-            postgresql_diff::record(options.first_seed).await.map(|()| true)
+            postgresql_diff::record(options).await.map(|()| true)
         }
     }
 }

@@ -4,6 +4,9 @@
 //! in a new database. Their answers must be equal: names and types of the columns, rows, command tags and SQLSTATEs.
 //! Each other answer is printed, unless [`known_reason`] explains it.
 //!
+//! Holdfast also executes each query and each change with other settings of its planner, and both servers execute it
+//! with parameters ([`variant`]).
+//!
 //! SQL leaves some answers open, so the programs avoid the following.
 //!
 //! - Expressions that fail for some rows, because a server need not evaluate them for every row.
@@ -17,36 +20,47 @@
 mod catalog;
 mod connection;
 mod expression;
+mod optimizer;
+mod parameters;
 mod peer;
 mod program;
 mod query;
 mod script;
+mod variant;
 
-use std::{collections::BTreeMap, fmt::Write, fs, net::SocketAddr};
+use std::{collections::BTreeMap, fmt::Write, fs, net::SocketAddr, path::PathBuf};
 
-use bench::{BenchResult, holdfast, measured_server::Server, paths};
+use bench::{BenchResult, holdfast, load::Random, measured_server::Server, paths};
 
 use self::{
     connection::{Answer, Connection},
     peer::Peer,
+    program::Mix,
+    variant::Variant,
 };
 
 /// Folder with the scripts that the tests of the SQL engine replay.
 const SCRIPTS: &str = "sql/engine/tests/golden";
 /// Number of programs in the script `random.sql`.
 const RECORDED_PROGRAMS: usize = 2;
+/// Ends the rare joins that multiply their rows too often.
+const SET_TIMEOUT: &str = "SET statement_timeout = '20s'";
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct PostgresqlDiffOptions {
     pub(crate) first_seed: u64,
     /// Number of programs.
     pub(crate) seeds: usize,
+    /// The binary of the server.
+    pub(crate) binary: PathBuf,
 }
 
 /// Counts of the compared statements.
 #[derive(Default)]
 struct Counts {
     compared: usize,
+    /// Number of further executions on Holdfast, with other settings or with parameters.
+    variants: usize,
     /// Number of statements that fail on both servers with the same SQLSTATE.
     failed: usize,
     /// Number of statements for which both servers return the same rows, and at least one.
@@ -61,13 +75,20 @@ struct Counts {
 /// # Errors
 /// Fails if a server cannot be started or does not respond.
 pub(crate) async fn run(options: PostgresqlDiffOptions) -> BenchResult<usize> {
-    let (peer, _server, address) = start().await?;
+    let (peer, _server, address) = start(options.binary).await?;
     let mut counts = Counts::default();
     for seed in (options.first_seed..).take(options.seeds) {
-        compare(seed, address, peer.address, &mut counts).await?;
+        // A panic closes only its connection, so the next program can run.
+        if let Err(error) = compare(seed, Mix::WithOptimizer, address, peer.address, &mut counts).await {
+            println!("{error}\n");
+            counts.new += 1;
+            Connection::open(address, "postgres").await?;
+        }
     }
-    let Counts { compared, failed, with_rows, known, new } = counts;
-    println!("{compared} statements ({with_rows} return rows, {failed} fail): {new} new differences");
+    let Counts { compared, variants, failed, with_rows, known, new } = counts;
+    println!(
+        "{compared} statements ({with_rows} return rows, {failed} fail), {variants} variants: {new} new differences"
+    );
     for (reason, count) in known {
         println!("{count:6}  {reason}");
     }
@@ -79,15 +100,16 @@ pub(crate) async fn run(options: PostgresqlDiffOptions) -> BenchResult<usize> {
 ///
 /// # Errors
 /// Fails if a server cannot be started, or if a program shows a new difference.
-pub(crate) async fn record(first_seed: u64) -> BenchResult<()> {
-    let (peer, _server, address) = start().await?;
+pub(crate) async fn record(options: PostgresqlDiffOptions) -> BenchResult<()> {
+    let PostgresqlDiffOptions { first_seed, binary, .. } = options;
+    let (peer, _server, address) = start(binary).await?;
     let mut sample = format!(
         "-- Random statements, written by `cargo xtask diff postgresql --record --seed {first_seed}`.\n"
     );
     let mut counts = Counts::default();
     for seed in (first_seed..).take(RECORDED_PROGRAMS) {
         writeln!(sample, "\nCREATE SCHEMA seed_{seed};\nSET search_path = seed_{seed};")?;
-        for statement in compare(seed, address, peer.address, &mut counts).await? {
+        for statement in compare(seed, Mix::Basic, address, peer.address, &mut counts).await? {
             writeln!(sample, "{statement};")?;
         }
     }
@@ -113,12 +135,12 @@ pub(crate) async fn record(first_seed: u64) -> BenchResult<()> {
 }
 
 /// Starts PostgreSQL and Holdfast. Also returns the address of Holdfast's listener.
-async fn start() -> BenchResult<(Peer, Server, SocketAddr)> {
+async fn start(binary: PathBuf) -> BenchResult<(Peer, Server, SocketAddr)> {
     let data = paths::data(&format!("postgresql-diff-holdfast-{}", std::process::id()));
     paths::emptied(&data)?;
     // One after the other, because our server takes any free ports, also the one that was chosen for PostgreSQL.
     let peer = Peer::start()?;
-    let server = holdfast::start_on(data, &[]).await?;
+    let server = holdfast::start_binary_on(binary, data).await?;
     let address = server.addresses.postgresql.ok_or("the server has no listener for PostgreSQL")?;
     Ok((peer, server, address))
 }
@@ -126,6 +148,7 @@ async fn start() -> BenchResult<(Peer, Server, SocketAddr)> {
 /// Executes a program on both servers, until their tables may differ. Returns the statements that a test can replay.
 async fn compare(
     seed: u64,
+    mix: Mix,
     ours: SocketAddr,
     theirs: SocketAddr,
     counts: &mut Counts,
@@ -134,12 +157,29 @@ async fn compare(
     let mut our_connection = Connection::to_new_database(ours, &database).await?;
     let mut their_connection = Connection::to_new_database(theirs, &database).await?;
     let (mut equal, mut changes) = (Vec::new(), String::new());
-    for (number, statement) in program::statements(seed).into_iter().enumerate() {
-        let place = format!("seed {seed}, statement {number}: {statement};");
-        let (our_answer, their_answer) =
-            tokio::try_join!(our_connection.execute(&statement), their_connection.execute(&statement))
-                .map_err(|error| format!("{place}\n{error}"))?;
+    let mut random = Random::new(!seed);
+    tokio::try_join!(our_connection.require(SET_TIMEOUT), their_connection.require(SET_TIMEOUT))?;
+    for (number, statement) in program::statements(seed, mix).into_iter().enumerate() {
+        let report = |details: &str| -> BenchResult<String> {
+            let file = paths::log(&format!("postgresql-diff-{seed}-{number}")).with_extension("sql");
+            fs::write(&file, &changes)?;
+            Ok(format!(
+                "seed {seed}, statement {number}: {statement};\n{details}  earlier changes: {}",
+                file.display()
+            ))
+        };
+        let answers = match execute(&statement, &mut our_connection, &mut their_connection, &mut random).await
+        {
+            Ok(answers) => answers,
+            Err(error) => return Err(report(&format!("  {error}\n"))?.into()),
+        };
+        if let Some(details) = answers.new_difference(&statement)? {
+            counts.new += 1;
+            println!("{}\n", report(&details)?);
+        }
+        let Answers { ours: our_answer, theirs: their_answer, variants, .. } = answers;
         counts.compared += 1;
+        counts.variants += variants.len();
         let is_query = program::is_query(&statement);
         let fails = [&our_answer, &their_answer].map(|answer| answer.state().is_some());
         // An error also aborts the transaction, so both servers must agree on it.
@@ -161,12 +201,6 @@ async fn compare(
             if is_in_transaction {
                 equal.push("SELECT 1 / 0".to_owned());
             }
-        } else {
-            counts.new += 1;
-            let file = paths::log(&format!("postgresql-diff-{seed}-{number}")).with_extension("sql");
-            fs::write(&file, &changes)?;
-            println!("{place}\n  Holdfast:   {our_answer}\n  PostgreSQL: {their_answer}");
-            println!("  earlier changes: {}\n", file.display());
         }
         if diverges {
             break;
@@ -174,6 +208,62 @@ async fn compare(
     }
     their_connection.drop_database().await?;
     Ok(equal)
+}
+
+/// The answers of both servers to one statement.
+struct Answers {
+    ours: Answer,
+    theirs: Answer,
+    /// Holdfast's answers to the variants.
+    variants: Vec<(Variant, Answer)>,
+    /// PostgreSQL's answer to the statement with parameters.
+    theirs_extended: Answer,
+}
+
+impl Answers {
+    /// Describes the answers that differ without a known reason, and names the variants that agree with PostgreSQL.
+    fn new_difference(&self, statement: &str) -> BenchResult<Option<String>> {
+        let differs = |ours: &Answer, theirs: &Answer| {
+            ours.lines != theirs.lines && known_reason(ours, theirs).is_none()
+        };
+        let mut first = differs(&self.ours, &self.theirs).then_some((&self.ours, &self.theirs, false));
+        let mut list = format!("  {} default settings\n", if first.is_some() { "wrong:" } else { "right:" });
+        for (variant, ours) in &self.variants {
+            let theirs = if variant.is_extended { &self.theirs_extended } else { &self.theirs };
+            let is_wrong = differs(ours, theirs);
+            writeln!(list, "  {} {variant}", if is_wrong { "wrong:" } else { "right:" })?;
+            first = first.or(is_wrong.then_some((ours, theirs, variant.is_extended)));
+        }
+        let Some((ours, theirs, is_extended)) = first else { return Ok(None) };
+        if is_extended {
+            let (text, parameters) = parameters::extract(statement);
+            let values: Vec<_> = parameters.iter().map(|parameter| &parameter.value).collect();
+            writeln!(list, "  with parameters: {text}; {values:?}")?;
+        }
+        Ok(Some(format!("  Holdfast:   {ours}\n  PostgreSQL: {theirs}\n{list}")))
+    }
+}
+
+/// Executes a statement on both servers. Its variants go first, because they must see the same rows.
+async fn execute(
+    statement: &str,
+    ours: &mut Connection,
+    theirs: &mut Connection,
+    random: &mut Random,
+) -> BenchResult<Answers> {
+    let (mut variants, mut theirs_extended) = (Vec::new(), Answer::default());
+    if (program::is_query(statement) || program::is_change(statement)) && !ours.is_in_failed_transaction() {
+        theirs_extended = Variant::extended().execute(theirs, statement).await?;
+        for variant in Variant::choose(random) {
+            let answer = variant
+                .execute(ours, statement)
+                .await
+                .map_err(|error| format!("{error}, after: {variant}"))?;
+            variants.push((variant, answer));
+        }
+    }
+    let (ours, theirs) = tokio::try_join!(ours.execute(statement), theirs.execute(statement))?;
+    Ok(Answers { ours, theirs, variants, theirs_extended })
 }
 
 /// Returns the reason why two answers may differ.
@@ -186,6 +276,7 @@ fn known_reason(ours: &Answer, theirs: &Answer) -> Option<&'static str> {
         (None, Some("0A000")) if theirs.message.starts_with("FULL JOIN") => {
             Some("PostgreSQL refuses a FULL JOIN if it finds no equality between the sides")
         }
+        (_, Some("57014")) => Some("PostgreSQL does not answer in time"),
         _ => None,
     }
 }

@@ -1,18 +1,22 @@
-//! Sends simple queries of PostgreSQL's protocol, and returns the answers in the form that scripts have.
+//! Sends statements through PostgreSQL's protocol, and returns the answers in the form that scripts have.
 //!
 //! The driver `tokio-postgres` cannot do this: for a simple query, it hides the command tag and the column types.
 
 use std::{collections::BTreeMap, fmt, net::SocketAddr, time::Duration};
 
 use bench::BenchResult;
-use bytes::{Buf, Bytes};
+use bytes::{Buf, BufMut, Bytes};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt, BufReader},
     net::TcpStream,
 };
 
+use super::parameters::Parameter;
+
 /// Maximum time for an answer.
 const TIMEOUT: Duration = Duration::from_secs(60);
+/// Maximum number of lines of an answer that are printed.
+const SHOWN_LINES: usize = 60;
 
 /// A server's answer to the last statement of a query.
 #[derive(Default)]
@@ -32,7 +36,8 @@ impl Answer {
 
 impl fmt::Display for Answer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:?} {}", self.lines, self.message)
+        write!(f, "{:?} {}", &self.lines[..self.lines.len().min(SHOWN_LINES)], self.message)?;
+        if self.lines.len() > SHOWN_LINES { write!(f, "({} lines)", self.lines.len()) } else { Ok(()) }
     }
 }
 
@@ -41,7 +46,8 @@ pub(super) struct Connection {
     database: String,
     /// Names of the built-in types, by their OID. Scripts call all other types `enum`.
     type_names: BTreeMap<u32, String>,
-    is_in_transaction: bool,
+    /// The status in the last `ReadyForQuery`.
+    transaction_status: u8,
 }
 
 impl Connection {
@@ -64,12 +70,12 @@ impl Connection {
         other.require(&format!("DROP DATABASE {} WITH (FORCE)", self.database)).await.map(drop)
     }
 
-    async fn open(address: SocketAddr, database: &str) -> BenchResult<Connection> {
+    pub(super) async fn open(address: SocketAddr, database: &str) -> BenchResult<Connection> {
         let stream = TcpStream::connect(address).await?;
         stream.set_nodelay(true)?;
         let (stream, type_names) = (BufReader::new(stream), BTreeMap::new());
         let mut connection =
-            Connection { stream, database: database.to_owned(), type_names, is_in_transaction: false };
+            Connection { stream, database: database.to_owned(), type_names, transaction_status: b'I' };
         // The first four bytes are the version of the protocol, 3.0.
         connection.send(b"", &format!("\0\x03\0\0user\0postgres\0database\0{database}\0")).await?;
         connection.answer(true).await?;
@@ -77,24 +83,62 @@ impl Connection {
     }
 
     pub(super) fn is_in_transaction(&self) -> bool {
-        self.is_in_transaction
+        self.transaction_status != b'I'
+    }
+
+    pub(super) fn is_in_failed_transaction(&self) -> bool {
+        self.transaction_status == b'E'
     }
 
     /// Returns the answer to a query. Its rows are sorted unless the query contains `ORDER BY`.
     pub(super) async fn execute(&mut self, query: &str) -> BenchResult<Answer> {
         self.send(b"Q", query).await?;
+        self.answer_to(query).await
+    }
+
+    /// Returns the answer to a statement of the extended protocol. If `repeats`, an execution with other values precedes.
+    pub(super) async fn execute_extended(
+        &mut self,
+        statement: &str,
+        parameters: &[Parameter],
+        repeats: bool,
+    ) -> BenchResult<Answer> {
+        let count = u16::try_from(parameters.len())?;
+        let mut parse = format!("\0{statement}\0").into_bytes();
+        parse.put_u16(count);
+        parameters.iter().for_each(|parameter| parse.put_u32(parameter.type_oid));
+        let mut messages = message(b"P", &parse)?;
+        for is_earlier in [true, false].into_iter().skip(usize::from(!repeats)) {
+            // The portal and the statement have no names. No formats are listed, so all values are texts.
+            let mut bind = vec![0; 4];
+            bind.put_u16(count);
+            for Parameter { value, earlier_value, .. } in parameters {
+                let value = if is_earlier { earlier_value } else { value };
+                bind.put_u32(u32::try_from(value.len())?);
+                bind.put_slice(value.as_bytes());
+            }
+            bind.put_u16(0);
+            messages
+                .extend([message(b"B", &bind)?, message(b"D", b"P\0")?, message(b"E", &[0; 5])?].concat());
+        }
+        messages.extend(message(b"S", &[])?);
+        self.stream.write_all(&messages).await?;
+        self.answer_to(statement).await
+    }
+
+    async fn answer_to(&mut self, query: &str) -> BenchResult<Answer> {
         tokio::time::timeout(TIMEOUT, self.answer(query.to_uppercase().contains("ORDER BY"))).await?
     }
 
     /// Executes a query that must succeed.
-    async fn require(&mut self, query: &str) -> BenchResult<Answer> {
+    pub(super) async fn require(&mut self, query: &str) -> BenchResult<Answer> {
         let answer = self.execute(query).await?;
         if answer.state().is_some() { Err(format!("{query}: {answer}").into()) } else { Ok(answer) }
     }
 
     async fn send(&mut self, kind: &[u8], text: &str) -> BenchResult<()> {
-        let length = u32::try_from(text.len() + 5)?.to_be_bytes();
-        Ok(self.stream.write_all(&[kind, &length, text.as_bytes(), &[0]].concat()).await?)
+        let message = message(kind, &[text.as_bytes(), &[0]].concat())?;
+        Ok(self.stream.write_all(&message).await?)
     }
 
     /// Reads messages until the server is ready for the next query.
@@ -127,7 +171,7 @@ impl Connection {
                     }
                 }
                 b'Z' => {
-                    self.is_in_transaction = body.try_get_u8()? != b'I';
+                    self.transaction_status = body.try_get_u8()?;
                     return Ok(answer);
                 }
                 _ => {}
@@ -146,6 +190,10 @@ impl Connection {
         }
         Ok(format!("[{}]", columns.join(", ")))
     }
+}
+
+fn message(kind: &[u8], body: &[u8]) -> BenchResult<Vec<u8>> {
+    Ok([kind, &u32::try_from(body.len() + 4)?.to_be_bytes(), body].concat())
 }
 
 /// Returns the values in a `DataRow`, with `|` between them.

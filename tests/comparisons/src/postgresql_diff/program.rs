@@ -2,10 +2,14 @@
 
 use bench::load::Random;
 
-use super::catalog::{Column, Generator, Kind, Table, names};
+use super::{
+    catalog::{Column, Generator, Kind, Table, names},
+    optimizer::{INDEXED_TABLE, PATTERN_TEXTS},
+};
 
 /// Number of steps after the tables are filled. A step has one statement or a few.
 const STEPS: usize = 90;
+const INDEXED_ROWS: usize = 24;
 const ACTIONS: [&str; 7] =
     ["NO ACTION", "RESTRICT", "CASCADE", "CASCADE", "CASCADE", "SET NULL", "SET DEFAULT"];
 
@@ -15,15 +19,29 @@ struct ForeignKey {
     referenced: Vec<Column>,
 }
 
-/// Returns the statements of a program. They depend only on the seed.
-pub(super) fn statements(seed: u64) -> Vec<String> {
+/// Selects the statements of a program.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Mix {
+    /// Leaves out the statements for the optimizer. The script `random.sql` has such programs.
+    Basic,
+    WithOptimizer,
+}
+
+/// Returns the statements of a program. They depend only on the arguments.
+pub(super) fn statements(seed: u64, mix: Mix) -> Vec<String> {
     let mut generator =
         Generator { random: Random::new(seed), tables: Vec::new(), sources_left: 0, aliases: 0 };
     let mut statements = Vec::new();
     for number in 1..=3 + generator.random.below(2) {
         statements.extend(generator.create_table(format!("t{number}")));
     }
+    if mix == Mix::WithOptimizer {
+        statements.extend(generator.create_indexed_table());
+    }
     for _ in 0..STEPS {
+        if mix == Mix::WithOptimizer {
+            statements.extend(generator.optimizer_step());
+        }
         match generator.random.below(30) {
             0 => statements.extend(generator.transaction()),
             1 => statements.push(generator.alter_table()),
@@ -39,6 +57,11 @@ pub(super) fn statements(seed: u64) -> Vec<String> {
 /// Returns whether a statement of a program only reads.
 pub(super) fn is_query(statement: &str) -> bool {
     ["SELECT", "WITH", "("].iter().any(|start| statement.starts_with(start))
+}
+
+/// Returns whether a statement of a program changes rows.
+pub(super) fn is_change(statement: &str) -> bool {
+    ["INSERT", "UPDATE", "DELETE"].iter().any(|start| statement.starts_with(start))
 }
 
 impl Generator {
@@ -159,6 +182,62 @@ impl Generator {
         statements.extend((0..self.random.below(3)).map(|_| self.create_index(&mut table)));
         statements.extend((0..12).map(|_| self.first_rows(&table, foreign_key.as_ref())));
         self.tables.push(table);
+        statements
+    }
+
+    /// Returns the statements that create and fill the table with many indexes.
+    fn create_indexed_table(&mut self) -> Vec<String> {
+        let mut table = Table { name: INDEXED_TABLE.to_owned(), ..Table::default() };
+        let kinds = [Kind::Int, Kind::Int, Kind::Text, self.kind(), self.kind()];
+        let columns = kinds.map(|kind| self.add_column(&mut table, kind)).join(", ");
+        let mut statements = vec![format!("CREATE TABLE {INDEXED_TABLE} ({columns}, PRIMARY KEY (int_1))")];
+        table.keys.push(table.columns[..1].to_vec());
+        table.indexes.push(table.columns[..1].to_vec());
+        for index in [&[2][..], &[1, 2], &[3, 1]] {
+            let index: Vec<_> = index.iter().map(|position| table.columns[*position].clone()).collect();
+            statements.push(format!("CREATE INDEX ON {INDEXED_TABLE} ({})", names(&index)));
+            table.indexes.push(index);
+        }
+        let rows: Vec<_> = (0..INDEXED_ROWS).map(|key| self.indexed_row(&table, key)).collect();
+        statements.push(format!("INSERT INTO {INDEXED_TABLE} VALUES {}", rows.join(", ")));
+        statements.extend((0..2).map(|_| self.create_index(&mut table)));
+        self.tables.push(table);
+        statements
+    }
+
+    fn indexed_row(&mut self, table: &Table, key: usize) -> String {
+        let value = |column: &Column| match column.kind {
+            Kind::Text if self.random.rarely(2) => self.pick(&PATTERN_TEXTS).to_owned(),
+            kind => self.literal(kind),
+        };
+        format!("({key}, {})", table.columns[1..].iter().map(value).collect::<Vec<_>>().join(", "))
+    }
+
+    /// Returns queries for the optimizer, sometimes after `ANALYZE` or after changes that are not committed.
+    fn optimizer_step(&mut self) -> Vec<String> {
+        let mut statements = Vec::new();
+        let indexed = self.tables[self.tables.len() - 1].clone();
+        match self.random.below(40) {
+            0 => statements.push("ANALYZE".to_owned()),
+            1 => statements.push(format!("ANALYZE {}", self.table().name)),
+            2..=5 => {
+                statements.push("BEGIN".to_owned());
+                let rows = self.list(6, |generator| {
+                    let key = generator.random.below(INDEXED_ROWS + 6);
+                    generator.indexed_row(&indexed, key)
+                });
+                let columns = names(&indexed.columns);
+                statements.push(format!(
+                    "INSERT INTO {INDEXED_TABLE} ({columns}) VALUES {rows} ON CONFLICT DO NOTHING"
+                ));
+                statements.extend((0..2).map(|_| self.optimizer_change(&indexed)));
+                statements.extend((0..5).map(|_| self.optimizer_query()));
+                statements.push(format!("SELECT * FROM {INDEXED_TABLE}"));
+                statements.push(self.pick(&["ROLLBACK", "ROLLBACK", "ROLLBACK", "COMMIT"]).to_owned());
+            }
+            _ => {}
+        }
+        statements.extend((0..2).map(|_| self.optimizer_query()));
         statements
     }
 

@@ -14,13 +14,13 @@ pub(super) struct Source {
 }
 
 /// Returns a table with the columns that queries with these kinds have.
-fn result_table(name: &str, kinds: &[Kind]) -> Table {
+pub(super) fn result_table(name: &str, kinds: &[Kind]) -> Table {
     let columns =
         kinds.iter().zip(1..).map(|(kind, number)| Column { name: format!("c{number}"), kind: *kind });
     Table { name: name.to_owned(), columns: columns.collect(), ..Table::default() }
 }
 
-fn select_list(outputs: &[String]) -> String {
+pub(super) fn select_list(outputs: &[String]) -> String {
     outputs
         .iter()
         .zip(1..)
@@ -91,7 +91,7 @@ impl Generator {
         format!(" ORDER BY {}", keys.collect::<Vec<_>>().join(", "))
     }
 
-    fn limit(&mut self) -> &'static str {
+    pub(super) fn limit(&mut self) -> &'static str {
         self.pick(&[
             "",
             " LIMIT 1",
@@ -222,7 +222,7 @@ impl Generator {
         source
     }
 
-    fn join_kind(&mut self) -> &'static str {
+    pub(super) fn join_kind(&mut self) -> &'static str {
         self.pick(&["JOIN", "JOIN", "LEFT JOIN", "LEFT JOIN", "LEFT JOIN", "RIGHT JOIN", "FULL JOIN"])
     }
 
