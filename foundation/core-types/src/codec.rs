@@ -52,12 +52,14 @@ impl<'a> Decoder<'a> {
 
     /// Reads the next `len` bytes. If the input is too short, the error contains `what`, the name of the field. The
     /// other methods of the decoder use `what` in the same way.
+    #[inline]
     pub fn take(&mut self, len: usize, what: &'static str) -> Result<&'a [u8], DecodeError> {
         let (head, rest) = self.rest.split_at_checked(len).ok_or(DecodeError(what))?;
         self.rest = rest;
         Ok(head)
     }
 
+    #[inline]
     fn array<const N: usize>(&mut self, what: &'static str) -> Result<[u8; N], DecodeError> {
         let (head, rest) = self.rest.split_first_chunk::<N>().ok_or(DecodeError(what))?;
         self.rest = rest;
@@ -65,16 +67,19 @@ impl<'a> Decoder<'a> {
     }
 
     /// Reads one byte.
+    #[inline]
     pub fn u8(&mut self, what: &'static str) -> Result<u8, DecodeError> {
         Ok(self.array::<1>(what)?[0])
     }
 
     /// Reads a little-endian u32.
+    #[inline]
     pub fn u32(&mut self, what: &'static str) -> Result<u32, DecodeError> {
         Ok(u32::from_le_bytes(self.array(what)?))
     }
 
     /// Reads a little-endian u64.
+    #[inline]
     pub fn u64(&mut self, what: &'static str) -> Result<u64, DecodeError> {
         Ok(u64::from_le_bytes(self.array(what)?))
     }
@@ -90,6 +95,7 @@ impl<'a> Decoder<'a> {
     }
 
     /// Reads a LEB128 varint of at most 10 bytes.
+    #[inline]
     pub fn varint(&mut self, what: &'static str) -> Result<u64, DecodeError> {
         let mut value = 0u64;
         for shift in (0..64).step_by(7) {
@@ -107,6 +113,7 @@ impl<'a> Decoder<'a> {
     }
 
     /// Reads a varint length and that many bytes.
+    #[inline]
     pub fn bytes(&mut self, what: &'static str) -> Result<&'a [u8], DecodeError> {
         let len = self.varint(what)?;
         self.take(usize::try_from(len).map_err(|_| DecodeError(what))?, what)

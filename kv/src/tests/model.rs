@@ -93,10 +93,13 @@ impl Run {
     fn read(&mut self, open: &mut Open) -> bool {
         let (from, is_range) = (self.key(), self.below(3) == 0);
         let to = if is_range { self.key() } else { [&from[..], &[0]].concat() };
+        let direction =
+            if self.below(2) == 0 { api::ScanDirection::Forward } else { api::ScanDirection::Backward };
         let read = |tier| -> Result<Vec<(Key, Vec<u8>)>, KvError> {
             if is_range {
-                let found = open.transaction.scan(&from, &to, tier)?;
-                found.map(|found| found.map(|(key, value)| (key.into(), value.into()))).collect()
+                let found = open.transaction.scan_in(direction, &from, &to, tier)?;
+                let found = found.map(|found| found.map(|(key, value)| (key.into(), value.into())));
+                Ok(direction.arrange(found.collect::<Result<Vec<_>, _>>()?.into_iter()).collect())
             } else {
                 Ok(Vec::from_iter(
                     open.transaction.get(&from, tier)?.map(|value| (from.clone(), value.into())),

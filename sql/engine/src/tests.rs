@@ -13,6 +13,7 @@ mod plans;
 mod privileges;
 mod schema_changes;
 mod scripts;
+mod statistics;
 mod threads;
 
 use sql_types::to_text;

@@ -148,11 +148,13 @@ fn write_jsonb(tree: &Jsonb, out: &mut Vec<u8>) {
 }
 
 /// Reads a value, and moves the slice past it.
+#[inline]
 pub fn read_stored(bytes: &mut &[u8]) -> SqlResult<Datum> {
     advance(bytes, |decoder| read_datum(decoder, 0))
 }
 
 /// Moves the slice past a value.
+#[inline]
 pub fn skip_stored(bytes: &mut &[u8]) -> SqlResult<()> {
     advance(bytes, |decoder| match decoder.u8(WHAT)? >> 4 {
         varints @ 0..=3 => (0..varints).try_for_each(|_| decoder.varint(WHAT).map(drop)),
@@ -163,15 +165,20 @@ pub fn skip_stored(bytes: &mut &[u8]) -> SqlResult<()> {
     })
 }
 
+#[inline]
 fn advance<T>(
     bytes: &mut &[u8],
     read: impl FnOnce(&mut Decoder<'_>) -> Result<T, DecodeError>,
 ) -> SqlResult<T> {
     let mut decoder = Decoder::new(bytes);
-    let result =
-        read(&mut decoder).map_err(|error| SqlError::new(SqlState::DATA_CORRUPTED, error.to_string()))?;
+    let result = read(&mut decoder).map_err(damaged)?;
     *bytes = decoder.rest();
     Ok(result)
+}
+
+#[cold]
+fn damaged(error: DecodeError) -> SqlError {
+    SqlError::new(SqlState::DATA_CORRUPTED, error.to_string())
 }
 
 fn read_datum(decoder: &mut Decoder<'_>, depth: usize) -> Result<Datum, DecodeError> {

@@ -58,10 +58,12 @@ impl Binder<'_> {
         for window in windows {
             node = NodeKind::Window(Box::new(Window { input: node, ..window })).into();
         }
-        // `DISTINCT ON` chooses its rows before they are expanded, unless a key needs the expanded rows.
+        // As in PostgreSQL, a sorted `DISTINCT ON` chooses its rows before they are expanded, unless a key needs those rows.
         let expanded: Slots = calls.iter().map(|(_, slots)| slots.clone()).collect();
         let mut keys = clauses.order.iter().map(|key| &key.value).chain(&clauses.distinct_on);
-        let is_late = !clauses.distinct_on.is_empty() && !keys.any(|key| key.reads(&expanded));
+        let is_late = !clauses.distinct_on.is_empty()
+            && !clauses.order.is_empty()
+            && !keys.any(|key| key.reads(&expanded));
         let (early_calls, late_calls) = if is_late { (Vec::new(), calls) } else { (calls, Vec::new()) };
         let expand = |input, calls: Vec<_>| match calls.is_empty() {
             true => input,

@@ -2,13 +2,13 @@
 
 use super::{Optimizer, limit_rows};
 use crate::{
-    plan::{Estimate, Node, NodeKind, Scalar},
+    plan::{Call, Estimate, Node, NodeKind, Scalar},
     switches::Switch,
 };
 
 /// Cost of reading one key, and of beginning to read a range of keys.
-pub(super) const LOOKUP: f64 = 6.0;
-pub(super) const RANGE: f64 = 12.0;
+pub(super) const LOOKUP: f64 = 5.0;
+pub(super) const RANGE: f64 = 8.0;
 /// Cost of reading one entry of an index.
 pub(super) const ENTRY: f64 = 0.7;
 /// Cost of one comparison or call.
@@ -57,6 +57,16 @@ pub(super) fn shared_lookup(table: Estimate, rows: f64) -> Estimate {
     Estimate { rows, startup_cost, total_cost: startup_cost + rows * PASS }
 }
 
+/// Returns the number of rows of `generate_series` between two integer constants.
+fn series_length(call: &Call) -> Option<f64> {
+    let ("generate_series", [Scalar::Constant(first), Scalar::Constant(last)]) =
+        (call.function.name, &call.arguments[..])
+    else {
+        return None;
+    };
+    Some((last.as_int()? as f64 - first.as_int()? as f64 + 1.0).max(0.0))
+}
+
 impl Optimizer<'_> {
     /// Returns the cost of evaluating an expression once.
     pub(super) fn cost(&self, scalar: &Scalar) -> f64 {
@@ -92,7 +102,15 @@ impl Optimizer<'_> {
                 input.streamed(cost(), input.rows * self.estimator.selectivity(&Vec::from_iter(conditions)))
             }
             NodeKind::Compute { .. } | NodeKind::Lock { .. } => input.streamed(cost(), input.rows),
-            NodeKind::Expand(_) => input.streamed(UNKNOWN_ROWS * PASS, input.rows * UNKNOWN_ROWS),
+            NodeKind::Expand(expand) => {
+                let rows = expand
+                    .calls
+                    .iter()
+                    .filter_map(|(call, _)| series_length(call))
+                    .reduce(f64::max)
+                    .unwrap_or(UNKNOWN_ROWS);
+                input.streamed(rows * PASS, input.rows * rows)
+            }
             NodeKind::Hash(_) => input.collected(KEEP, input.rows),
             NodeKind::Group(group) => {
                 input.collected(PASS + cost(), self.estimator.groups(&group.keys, input.rows))

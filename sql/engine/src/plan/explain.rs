@@ -126,18 +126,14 @@ fn scan_title(scan: &Scan) -> String {
     let mut names: Vec<&str> = scan.paths.iter().filter_map(index_of).collect();
     names.sort_unstable();
     names.dedup();
+    let direction = if scan.paths[0].direction == ScanDirection::Backward { " Backward" } else { "" };
     let method = match &scan.paths[..] {
-        _ if names.is_empty() => return format!("Seq Scan on {}", table.name),
-        [path] => {
-            let only = if path.is_index_only { " Only" } else { "" };
-            format!(
-                "Index{only} Scan{}",
-                if path.direction == ScanDirection::Backward { " Backward" } else { "" }
-            )
-        }
-        _ => "Index Union".into(),
+        _ if names.is_empty() => return format!("Seq Scan{direction} on {}", table.name),
+        [path] if path.is_index_only => "Index Only Scan",
+        [_] => "Index Scan",
+        _ => "Index Union",
     };
-    format!("{method} using {} on {}", names.join(", "), table.name)
+    format!("{method}{direction} using {} on {}", names.join(", "), table.name)
 }
 
 impl Measurement {

@@ -326,3 +326,14 @@ async fn a_writer_with_an_older_snapshot_leaves_no_entry_of_a_concurrent_build()
     let expected = if tokio::join!(build, deleted).1 == "COMMIT" { "" } else { "2" };
     assert_eq!(ask(&mut last, "SELECT id FROM t WHERE n = 20").await, expected);
 }
+
+#[tokio::test]
+async fn a_serializable_read_of_the_last_row_conflicts_only_with_later_keys() {
+    for (id, expected) in [(0, "COMMIT"), (3, "40001")] {
+        let (_engine, mut a, mut b) = two_sessions().await;
+        begin(&mut a, "SERIALIZABLE").await;
+        run(&mut a, "INSERT INTO t SELECT -5, max(id) FROM t").await;
+        run(&mut b, &format!("INSERT INTO t VALUES ({id}, 0)")).await;
+        assert_eq!(ask(&mut a, "COMMIT").await, expected, "{id}");
+    }
+}

@@ -14,7 +14,7 @@ async fn a_statement_that_needs_too_much_memory_fails_and_returns_what_it_took()
         "SELECT count(*) FROM (SELECT DISTINCT x FROM many) s",
         "SELECT count(*) FROM (SELECT x FROM many GROUP BY x) s",
         "SELECT length(string_agg(repeat('a', 100), '')) FROM many",
-        "SELECT count(*) FROM (VALUES (1)) one (x) LEFT JOIN many USING (x)",
+        "SELECT count(*) FROM (VALUES (1)) one (x) FULL JOIN many USING (x)",
         "SELECT 0 IN (SELECT x FROM many)",
         "WITH RECURSIVE r (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM r) SELECT count(*) FROM r",
         "INSERT INTO t SELECT 'a' FROM many",
@@ -175,4 +175,51 @@ async fn work_that_changes_threads_leaves_no_incomplete_value() {
     run(&mut session, "PREPARE p (numeric) AS SELECT length(n::text), right(n::text, 2) FROM t WHERE n = $1")
         .await;
     assert_eq!(ask(&mut session, "EXECUTE p (1e9000 + 1)").await, "9001|01");
+}
+
+#[tokio::test]
+async fn flat_chains_work_and_plans_that_are_too_high_are_refused() {
+    let engine = TestEngine::new(Settings::default());
+    let mut session = engine.session().await;
+    run(&mut session, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 1), (2, 1)")
+        .await;
+    let list = |count: usize, item: &dyn Fn(usize) -> String| (1..=count).map(item).collect::<String>();
+    let nested = |inner: String, _| {
+        format!("SELECT a.id FROM t a JOIN ({inner}) b ON b.id = a.id ORDER BY a.id LIMIT 5")
+    };
+    for (statement, expected) in [
+        (
+            format!(
+                "SELECT count(*) FROM (SELECT 0 x{}) s WHERE x > 0",
+                list(1000, &|n| format!(" UNION ALL SELECT {n}"))
+            ),
+            "1000",
+        ),
+        (format!("SELECT 1{}", " UNION SELECT 1".repeat(1000)), "1"),
+        (format!("SELECT 1{}", " UNION SELECT 1 EXCEPT SELECT 2".repeat(1000)), "54001"),
+        (
+            format!(
+                "SELECT count(*) FROM t t0{}",
+                list(40, &|n| format!(" JOIN t t{n} ON t{n}.id = t{}.id", n / 2))
+            ),
+            "2",
+        ),
+        (
+            format!(
+                "SELECT count(*) FROM t WHERE true{}",
+                list(200, &|_| " AND EXISTS (SELECT FROM t u WHERE u.n = t.id)".into())
+            ),
+            "1",
+        ),
+        (
+            format!(
+                "WITH w0 AS (TABLE t){} SELECT count(*) FROM w100",
+                list(100, &|n| format!(", w{n} AS (SELECT id + 1 id FROM w{})", n - 1))
+            ),
+            "2",
+        ),
+        ((0..12).fold("SELECT id FROM t".to_owned(), nested), "1,2"),
+    ] {
+        assert_eq!(ask(&mut session, &statement).await, expected, "{}", &statement[..80]);
+    }
 }

@@ -61,16 +61,34 @@ async fn answer(session: &mut SqlSession, statement: &str) -> (Vec<String>, Stri
 
 #[tokio::test]
 async fn scripts_get_the_answers_of_postgresql() {
-    let only = std::env::var("HOLDFAST_SCRIPT").unwrap_or_default();
+    run_scripts(&std::env::var("HOLDFAST_SCRIPT").unwrap_or_default(), "SELECT").await;
+}
+
+#[tokio::test]
+async fn answers_do_not_depend_on_rules_and_methods() {
+    for settings in [
+        "SET holdfast.disabled_rules = 'inline_common_tables,merge_subqueries,subqueries_to_joins,factor_or,\
+         simplify_outer_joins,push_filters,min_max,evaluate_once'",
+        "SET enable_seqscan = off; SET enable_sort = off; SET enable_hashjoin = off",
+        "SET enable_indexscan = off; SET enable_nestloop = off",
+    ] {
+        run_scripts("optimizer", settings).await;
+        run_scripts("random", settings).await;
+    }
+}
+
+/// Runs the scripts whose names begin with `only`, each in a new database and after the statements `settings`.
+async fn run_scripts(only: &str, settings: &str) {
     let (mut differences, mut count) = (String::new(), 0);
     for entry in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden")).unwrap() {
         let path = entry.unwrap().path();
         let name = path.file_name().unwrap().to_string_lossy();
-        if !name.ends_with(".sql") || !name.starts_with(&only) {
+        if !name.ends_with(".sql") || !name.starts_with(only) {
             continue;
         }
         let engine = TestEngine::new(Settings::default());
         let mut session = engine.session().await;
+        super::run(&mut session, settings).await;
         for Case { line, statement, recorded, replaced } in cases(&std::fs::read_to_string(&path).unwrap()) {
             let expected = if replaced.is_empty() { recorded } else { replaced };
             let (lines, message) = answer(&mut session, &statement).await;
@@ -84,5 +102,5 @@ async fn scripts_get_the_answers_of_postgresql() {
             count += 1;
         }
     }
-    assert!(count > 0 && differences.is_empty(), "{count} statements\n{differences}");
+    assert!(count > 0 && differences.is_empty(), "{count} statements after {settings}\n{differences}");
 }

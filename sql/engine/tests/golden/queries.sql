@@ -429,3 +429,9 @@ SELECT e.id FROM emp e LEFT JOIN dept d ON d.id = e.dept FOR UPDATE;
 > ERROR 0A000
 SELECT count(*) FROM emp FOR UPDATE;
 > ERROR 0A000
+
+-- A condition is tested before the outputs of its subquery are computed.
+WITH event (kind, v) AS (VALUES ('number', '7'), ('word', 'x'))
+SELECT n FROM (SELECT kind, v::int n FROM event) z WHERE kind = 'number';
+> [n int4]
+> 7

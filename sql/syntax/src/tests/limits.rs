@@ -36,7 +36,7 @@ const SHAPES: &[[&str; 4]] = &[
     ["select ", "(select ", "1", ")"],
     ["select ", "exists (select where ", "1", ")"],
     ["", "(", "select", ")"],
-    ["", "", "select", " union select"],
+    ["", "(", "select", " union select)"],
     ["", "select intersect (", "select", ")"],
     ["", "with w as (", "select", ") select"],
     ["select from ", "(select from ", "t", ") t"],
@@ -71,7 +71,7 @@ fn the_heights_of_chains_add_up() {
         format!("select (1{chain}){chain}"),
         format!("select f(1{chain}, 1){chain}"),
         format!("select (select from t where 1{chain}){chain}"),
-        format!("select 1{chain}{}", " union select".repeat(MAX_DEPTH / 3)),
+        format!("{}select 1{chain}{}", "(".repeat(MAX_DEPTH / 5), " union select)".repeat(MAX_DEPTH / 5)),
     ] {
         assert_eq!(parse_error(&text).code, SqlState::STATEMENT_TOO_COMPLEX);
     }
@@ -80,6 +80,7 @@ fn the_heights_of_chains_add_up() {
 #[test]
 fn flat_lists_are_limited_only_by_the_number_of_tokens() {
     parse_one(&format!("select where a{}", " or a = 1 and b".repeat(5000)));
+    parse_one(&format!("select{}", " union all select".repeat(5000)));
     parse_one(&format!("insert into t values (1){}", ", (1)".repeat(5000)));
     assert_eq!(parse_error(&";".repeat(MAX_TOKENS + 1)).code, SqlState::PROGRAM_LIMIT_EXCEEDED);
     // The lexer must not read the run again for each sign.

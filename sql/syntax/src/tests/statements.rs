@@ -61,7 +61,10 @@ fn what_clients_send_is_accepted() {
 fn joins_and_set_operations_nest_as_in_postgresql() {
     assert_same(&[
         ("table a union table b intersect table c", "table a union (table b intersect table c)"),
-        ("table a except table b union table c limit 1", "((table a except table b) union table c) limit 1"),
+        (
+            "table a except table b union table c limit 1",
+            "((table a) except (table b) union table c) limit 1",
+        ),
         ("(select 1 order by 1) limit 2", "select 1 order by 1 asc nulls last fetch next 2 rows only"),
         ("select from a join b on x join c on y", "select from (a join b on x) inner join c on y"),
         ("select from a join b join c on x on y", "select from a join (b join c on x) on y"),

@@ -1,0 +1,101 @@
+//! Tests of the summaries of tables: when they are made, where they are kept, and how they change plans.
+
+use std::time::Duration;
+
+use core_types::{GroupId, ReadTier};
+use sql_types::Datum;
+
+use super::{TestEngine, ask, plans::plan_words, row_texts, run};
+use crate::{Settings, SqlSession, StatementOutcome, statistics::Statistics};
+
+/// Has one rare value of `state` among 3,000 rows.
+const JOBS: &str = "
+    CREATE TABLE jobs (id int PRIMARY KEY, state text, due int, note text);
+    CREATE INDEX ON jobs (state);
+    CREATE INDEX ON jobs (due);
+    INSERT INTO jobs SELECT n, CASE WHEN n = 7 THEN 'new' ELSE 'done' END, n, 'x' FROM generate_series(1, 3000) n";
+
+async fn words(session: &mut SqlSession, condition: &str) -> String {
+    plan_words(session, &format!("SELECT * FROM jobs WHERE {condition}")).await
+}
+
+#[tokio::test]
+async fn an_index_is_used_only_for_a_small_part_of_an_analyzed_table() {
+    let engine = TestEngine::new(Settings::default());
+    let mut session = engine.session().await;
+    run(&mut session, JOBS).await;
+    assert_eq!(words(&mut session, "due > 100").await, "jobs_due_idx");
+    run(&mut session, "ANALYZE jobs").await;
+    for (condition, expected) in [
+        ("due > 100", "Seq"),
+        ("due > 2950", "jobs_due_idx"),
+        ("due BETWEEN 1000 AND 1010", "jobs_due_idx"),
+        ("state = 'done'", "Seq"),
+        ("state = 'new'", "jobs_state_idx"),
+    ] {
+        assert_eq!(words(&mut session, condition).await, expected, "{condition}");
+    }
+}
+
+#[tokio::test]
+async fn a_prepared_statement_is_planned_again_for_very_different_parameters() {
+    let engine = TestEngine::new(Settings::default());
+    let mut session = engine.session().await;
+    run(&mut session, &format!("{JOBS}; ANALYZE")).await;
+    for (condition, common, rare) in [
+        ("due > $1", Datum::Int(5), Datum::Int(2990)),
+        ("state = $1", "done".into(), "new".into()),
+        ("state LIKE $1", "%ew".into(), "ne%".into()),
+    ] {
+        let parsed =
+            session.parse(&format!("EXPLAIN SELECT * FROM jobs WHERE {condition}")).await.unwrap().remove(0);
+        let prepared = session.prepare(parsed, &[]).await.unwrap();
+        for (value, is_indexed) in [(&common, false), (&rare, true), (&common, false)] {
+            let Ok(StatementOutcome::Rows(rows)) =
+                session.execute(&prepared, vec![value.clone()], true).await
+            else {
+                panic!("{condition} has no plan");
+            };
+            assert_eq!(
+                row_texts(&session, rows).concat().contains("Index"),
+                is_indexed,
+                "{condition} {value:?}"
+            );
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_summary_is_made_after_many_changes_and_stored_for_other_nodes() {
+    let test = TestEngine::new(Settings::default());
+    let (engine, mut session) = (&test.engine, test.session().await);
+    let client = engine.client(&test.store, GroupId(9));
+    let check = async {
+        run(&mut session, JOBS).await;
+        let transaction = client.begin().await.unwrap();
+        let database = crate::schema_store::databases(&transaction, ReadTier::Disk).unwrap().remove(0);
+        let schema = crate::schema_store::load_schema(&transaction, &database, ReadTier::Disk).unwrap();
+        let table = (&database, schema.tables.values().next().unwrap().storage);
+        for (change, rows) in [("SELECT", 3000.0), ("DELETE FROM jobs WHERE id > 1000", 1000.0)] {
+            run(&mut session, change).await;
+            loop {
+                let (other_node, transaction) =
+                    (Statistics::new(engine.clock.clone()), client.begin().await.unwrap());
+                if other_node
+                    .of(&transaction, table, ReadTier::Disk)
+                    .unwrap()
+                    .is_some_and(|found| found.rows == rows)
+                {
+                    break;
+                }
+                runtime::time::sleep(Duration::from_millis(50)).await;
+            }
+        }
+        assert_eq!(words(&mut session, "due > 100").await, "Seq");
+        assert_eq!(ask(&mut session, "DROP TABLE jobs").await, "DROP TABLE");
+    };
+    runtime::select! {
+        done = runtime::time::timeout(Duration::from_secs(60), check) => assert!(done.is_some()),
+        () = engine.statistics.run_background(&client, &engine.threads, &engine.entropy) => {}
+    }
+}
