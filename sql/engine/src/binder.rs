@@ -3,27 +3,33 @@
 mod call;
 mod coercion;
 mod comparison;
+mod definitions;
 mod expression;
 mod from;
 mod grouping;
 mod modify;
+mod printer;
 mod query;
 mod rules;
 mod scope;
 mod select;
 mod window;
 
-use std::{cell::Cell, ops::Range};
+use std::{cell::Cell, collections::BTreeMap, ops::Range};
 
 use sql_syntax::ast::{self, Statement};
 use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType, count_steps};
 
 use self::scope::Level;
+pub(crate) use self::{
+    definitions::{bind_index, bind_row_expression, bind_stored, store_expression},
+    expression::column_name,
+};
 use crate::{
     limits::StackLimit,
     plan::{Action, EXPRESSION_BYTES, Layout, Node, Plan, Rows, Scalar},
     results::ResultColumn,
-    schema::{ColumnDefault, Table},
+    schema::ColumnDefault,
     system::SessionState,
 };
 
@@ -49,6 +55,10 @@ struct Binder<'a> {
     read_tables: Vec<u32>,
     /// The name of the clause, if it is one that cannot have subqueries.
     without_subqueries: Option<&'static str>,
+    /// The values of a stored expression, whose text has parameters in their places.
+    constants: Vec<Typed>,
+    /// The types between which the value at each position was converted. Only a new definition needs them.
+    conversions: Option<BTreeMap<usize, Vec<(SqlType, SqlType)>>>,
     /// The part of [`MAX_WORK`] that is used.
     work: Cell<usize>,
     stack: StackLimit,
@@ -127,29 +137,10 @@ pub(crate) fn bind_arguments(
     types: &[SqlType],
 ) -> SqlResult<Vec<Scalar>> {
     let plan = |(argument, to): (_, &SqlType)| {
-        bind_row_expression(state, None, argument, (*to, -1), "EXECUTE parameters")
+        bind_row_expression(state, None, argument, Some((*to, -1)), "EXECUTE parameters")
+            .map(|(scalar, _)| scalar)
     };
     arguments.iter().zip(types).map(plan).collect()
-}
-
-/// Binds an expression of a definition, and converts it to the type and modifier `target`. Its slots are the positions
-/// of the table's columns. `clause` names the kind of expression in errors.
-pub(crate) fn bind_row_expression(
-    state: &SessionState,
-    table: Option<&Table>,
-    expression: &ast::Expr,
-    target: (SqlType, i32),
-    clause: &'static str,
-) -> SqlResult<Scalar> {
-    let mut binder = Binder::new(state);
-    binder.without_subqueries = Some(clause);
-    binder.push_level(clause);
-    if let Some(table) = table {
-        let first_slot = binder.allocate(table.columns.len())?.start;
-        binder.add_relation(scope::table_relation(state, table, &table.name, first_slot))?;
-    }
-    let value = binder.expression(expression)?;
-    binder.assign(value, target, "the value")
 }
 
 /// Returns the type and the modifier that a name stands for.
@@ -206,6 +197,8 @@ impl<'a> Binder<'a> {
             references: Vec::new(),
             read_tables: Vec::new(),
             without_subqueries: None,
+            constants: Vec::new(),
+            conversions: None,
             work: Cell::new(0),
             stack: StackLimit::here(),
         }

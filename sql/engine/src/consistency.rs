@@ -2,6 +2,8 @@
 //!
 //! The check reads all databases at one snapshot of this node's replica. It holds one row at a time, and locks nothing.
 
+use std::sync::Arc;
+
 use api::{KeyInterval, Permission, Principal, Store};
 use bytes::Bytes;
 use core_types::{Error, GroupId, ReadTier};
@@ -10,14 +12,17 @@ use sql_types::{SqlError, SqlState};
 
 use crate::{
     engine::SqlEngine,
-    executor::referenced_key,
+    executor::{Attempts, Executor, Services, WriterState, referenced_key, refuse_waits},
+    index_entries::{split_value, unique_key},
     interruption::{Interruption, RunResult, sql_error},
-    keys::{STORAGE_PREFIX_BYTES, entry_key, prefix_range, storage_prefix, unique_key},
+    keys::{STORAGE_PREFIX_BYTES, prefix_range, storage_prefix},
     limits::{Canceller, CloseOnDrop},
     privileges::resource,
     rows::StoredRow,
-    schema::{DatabaseSchema, Index, StorageId, Table},
+    schema::{Database, DatabaseSchema, Index, StorageId, Table},
     schema_store::{databases, load_schema},
+    system::SessionState,
+    variables::Variables,
 };
 
 /// Maximum number of faults that are described for each table.
@@ -54,11 +59,16 @@ impl SqlEngine {
         principal: &Principal,
     ) -> Result<Vec<CheckedSqlTable>, Error> {
         store.authorizer.check(principal, Permission::Read, &resource(KeyInterval::all()))?;
-        let transaction = self.client(store, group).begin().await.map_err(sql_error).map_err(incomplete)?;
-        let guard = CloseOnDrop(Canceller::default());
-        let snapshot = Snapshot { transaction, canceller: guard.0.clone() };
-        let checked =
-            self.threads.run(None, move || snapshot.check_all().map_err(Interruption::into_error)).await;
+        let mut transaction =
+            self.client(store, group).begin().await.map_err(sql_error).map_err(incomplete)?;
+        let (variables, database) =
+            (Variables::new("", false, &[]).map_err(incomplete)?, Database { oid: 0, name: String::new() });
+        let (services, mut state) =
+            self.session_parts(store, principal.clone(), Default::default(), variables, database);
+        let _guard = CloseOnDrop(services.canceller.clone());
+        let check =
+            move || check_all(&mut transaction, &mut state, &services).map_err(Interruption::into_error);
+        let checked = self.threads.run(None, check).await;
         checked.unwrap_or_else(|| Err(SqlError::internal("its thread has ended"))).map_err(incomplete)
     }
 }
@@ -83,25 +93,41 @@ impl CheckedSqlTable {
     }
 }
 
-struct Snapshot {
-    transaction: KvTransaction,
-    canceller: Canceller,
+fn check_all(
+    transaction: &mut KvTransaction,
+    state: &mut SessionState,
+    services: &Services,
+) -> RunResult<Vec<CheckedSqlTable>> {
+    let mut checked = Vec::new();
+    for database in databases(transaction, ReadTier::Disk)? {
+        state.schema = Arc::new(load_schema(transaction, &database, ReadTier::Disk)?);
+        let (mut writer, attempts) = (WriterState::new(state, &services.memory), Attempts::default());
+        let executor = Executor::new(
+            transaction,
+            &mut writer,
+            state,
+            services,
+            &attempts,
+            &refuse_waits,
+            ReadTier::Disk,
+        );
+        let snapshot = Snapshot { executor, canceller: &services.canceller };
+        for table in state.schema.tables.values() {
+            checked.push(snapshot.check_table(&state.schema, table)?);
+        }
+    }
+    Ok(checked)
 }
 
-impl Snapshot {
-    fn check_all(&self) -> RunResult<Vec<CheckedSqlTable>> {
-        let mut checked = Vec::new();
-        for database in databases(&self.transaction, ReadTier::Disk)? {
-            let schema = load_schema(&self.transaction, &database, ReadTier::Disk)?;
-            for table in schema.tables.values() {
-                checked.push(self.check_table(&schema, table)?);
-            }
-        }
-        Ok(checked)
-    }
+/// Reads one database. Its executor evaluates the expressions of indexes.
+struct Snapshot<'a> {
+    executor: Executor<'a>,
+    canceller: &'a Canceller,
+}
 
+impl Snapshot<'_> {
     fn get(&self, key: &[u8]) -> RunResult<Option<Bytes>> {
-        Ok(self.transaction.get(key, ReadTier::Disk)?)
+        Ok(self.executor.transaction.get(key, ReadTier::Disk)?)
     }
 
     /// Visits all keys of a table or an index, and returns their number.
@@ -112,7 +138,7 @@ impl Snapshot {
     ) -> RunResult<u64> {
         let (from, to) = prefix_range(storage_prefix(storage));
         let mut count = 0;
-        for found in self.transaction.scan(&from, &to, ReadTier::Disk)? {
+        for found in self.executor.transaction.scan(&from, &to, ReadTier::Disk)? {
             self.canceller.check()?;
             let (key, value) = found?;
             visit(key, value)?;
@@ -134,8 +160,8 @@ impl Snapshot {
                 return Ok(());
             };
             for (index, _, found) in &mut indexes {
-                let entry = self.get(&entry_key(table, index, &row.values, &key))?;
-                if entry.is_some_and(|entry| entry == key[STORAGE_PREFIX_BYTES..]) {
+                let Some(entry) = self.executor.entry_of(table, index, &row.values, &key)? else { continue };
+                if self.get(&entry.key)?.is_some_and(|value| value == entry.value) {
                     *found += 1;
                 } else if !index.is_building {
                     checked.add_fault("row", &key, format_args!("has no entry in the index {}", index.name));
@@ -189,9 +215,11 @@ impl Snapshot {
         value: &[u8],
         checked: &mut CheckedSqlTable,
     ) -> RunResult<()> {
-        let row_key = Bytes::from([&storage_prefix(table.storage), value].concat());
+        let row_key = Bytes::from([&storage_prefix(table.storage), split_value(index, value).0].concat());
         let row = self.get(&row_key)?.and_then(|stored| StoredRow::decode(table, row_key, &stored).ok());
-        if row.is_none_or(|row| entry_key(table, index, &row.values, &row.key) != key) {
+        let entry =
+            row.map(|row| self.executor.entry_of(table, index, &row.values, &row.key)).transpose()?.flatten();
+        if entry.is_none_or(|entry| entry.key != key) {
             checked.add_fault("entry", key, format_args!("of the index {} belongs to no row", index.name));
         }
         Ok(())

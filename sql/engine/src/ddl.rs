@@ -113,7 +113,6 @@ pub(crate) fn run(
         SchemaStatement::Grant(grant) => grants::grant(&mut change, grant)?,
         SchemaStatement::Comment { target, text } => comments::comment(&mut change, target, text.as_deref())?,
     }
-    enum_types::qualify_stored_types(&mut change)?;
     Ok(SchemaChangeOutcome { tag, schema: finish(change)? })
 }
 

@@ -27,6 +27,7 @@ mod window;
 use std::{
     cell::{Cell, RefCell},
     collections::{BTreeMap, BTreeSet},
+    rc::Rc,
     sync::Arc,
     time::Duration,
 };
@@ -49,14 +50,14 @@ use self::{
 pub(crate) use self::{references::referenced_key, sequence_calls::read_only_error};
 use crate::{
     advisory::SessionLocks,
-    interruption::{LockName, RunResult, Wait},
+    interruption::{Interruption, LockName, RunResult, Wait},
     limits::{Canceller, QueryMemory, Reservation, StackLimit},
-    plan::{Action, Layout, Measurements, Plan, Scalar},
+    plan::{Action, BoundIndex, Layout, Measurements, Plan, Scalar},
     privileges::Protected,
     rows::StoredRow,
     schema::{Sequence, StorageId},
     sequences::Sequences,
-    statistics::{RowChanges, Statistics},
+    statistics::{RowChanges, Statistics, TableSummary},
     system::SessionState,
 };
 
@@ -78,9 +79,14 @@ pub(crate) struct Services {
     pub(crate) user: Option<String>,
 }
 
-/// Lets a run wait, and returns `false` if a lock is refused. Returns an [`Interruption`](crate::interruption::Interruption)
+/// Lets a run wait, and returns `false` if a lock is refused. Returns an [`Interruption`]
 /// instead if this thread cannot wait.
 pub(crate) type Host<'a> = &'a dyn Fn(&KvTransaction, &Wait) -> RunResult<bool>;
+
+/// A [`Host`] for work that never needs to wait.
+pub(crate) fn refuse_waits(_: &KvTransaction, wait: &Wait) -> RunResult<bool> {
+    Err(Interruption::NeedsWait(wait.clone()))
+}
 
 /// Holds the state that the writes of one transaction share.
 pub(crate) struct WriterState {
@@ -91,6 +97,8 @@ pub(crate) struct WriterState {
     created: BTreeSet<StorageId>,
     /// Counts the changed rows of each table for the statistics, also those of runs that were undone.
     pub(crate) row_changes: BTreeMap<StorageId, RowChanges>,
+    /// The summaries that `ANALYZE` has made. Others get them after the commit.
+    pub(crate) summaries: BTreeMap<StorageId, Arc<TableSummary>>,
     /// Accounts for the transaction's changes.
     memory: Reservation,
 }
@@ -102,6 +110,7 @@ impl WriterState {
             next_row_id: 0,
             created: BTreeSet::new(),
             row_changes: BTreeMap::new(),
+            summaries: BTreeMap::new(),
             memory: memory.reservation(),
         }
     }
@@ -220,6 +229,8 @@ pub(crate) struct Executor<'a> {
     /// Accounts for the effects, and for the rows that a schema change holds.
     memory: RefCell<Reservation>,
     large_values: RefCell<LargeValues>,
+    /// The expressions of the indexes that the run has needed so far.
+    bound_indexes: RefCell<BTreeMap<StorageId, Rc<BoundIndex>>>,
     measurements: Option<RefCell<Measurements>>,
     stack: StackLimit,
 }
@@ -246,6 +257,7 @@ impl<'a> Executor<'a> {
             effects,
             memory,
             large_values: RefCell::new(LargeValues::new(&services.memory)),
+            bound_indexes: RefCell::default(),
             measurements: attempts.is_measured.then(RefCell::default),
             stack: StackLimit::here(),
         }

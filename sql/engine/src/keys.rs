@@ -4,11 +4,11 @@
 //! 0 name                               a database
 //! 1 database                           the version of its schema
 //! 1 database OID                       the definition of a namespace, table, sequence or enum type
-//! 1 database OID transaction           never has a value; deleted by a transaction that locks the table
 //! 2 storage  primary key or row id     a row: all its values
-//! 2 storage  values [row's key]        an index entry: the row's key without its prefix
+//! 2 storage  values [row's key]        an index entry; see `index_entries.rs`
 //! 2 storage                            the current number of a sequence
-//! 3 referenced key, writer             never has a value; see `reference_key`
+//! 2 database table 0xff.. key writer   never has a value; see `reference_key`
+//! 3 key of a definition, transaction   never has a value; deleted by a transaction that begins to use the definition
 //! 4                                    the OID of the next database
 //! 5 database key                       the holders of an advisory lock
 //! 6 node process                       the heartbeat of a process that has advisory locks
@@ -16,18 +16,19 @@
 //! 8 database kind what                 never has a value; see `claim_key`
 //! 9 storage                            the summary of a table's rows, for the optimizer
 //! ```
+//!
+//! A storage is the OIDs of a database and a table, and a number. So all keys that a change of one row writes are neighbors.
 
 use core_types::key_encoding::after_prefix;
-use kv::{MAX_KEY_BYTES, TransactionId};
-use sql_types::{Datum, SqlResult, read_key, write_key};
+use kv::TransactionId;
 
-use crate::schema::{Index, StorageId, Table};
+use crate::schema::StorageId;
 
 /// Prefix of the keys of all databases.
 pub(crate) const DATABASES: [u8; 1] = [0];
 const SCHEMA: u8 = 1;
 const STORAGE: u8 = 2;
-const REFERENCE: u8 = 3;
+const USE: u8 = 3;
 pub(crate) const NEXT_DATABASE_OID: [u8; 1] = [4];
 
 pub(crate) const ADVISORY_LOCKS: [u8; 1] = [5];
@@ -37,7 +38,8 @@ const CLAIM: u8 = 8;
 const SUMMARY: u8 = 9;
 
 /// Length of a [`storage_prefix`].
-pub(crate) const STORAGE_PREFIX_BYTES: usize = 9;
+pub(crate) const STORAGE_PREFIX_BYTES: usize = TABLE_PREFIX_BYTES + 8;
+const TABLE_PREFIX_BYTES: usize = 9;
 
 pub(crate) fn database_key(name: &str) -> Vec<u8> {
     [&DATABASES, name.as_bytes()].concat()
@@ -53,14 +55,16 @@ pub(crate) fn definition_key(database: u32, oid: u32) -> Vec<u8> {
 }
 
 pub(crate) fn storage_prefix(storage: StorageId) -> Vec<u8> {
-    let mut key = Vec::with_capacity(32);
+    let mut key = Vec::with_capacity(48);
     key.push(STORAGE);
-    key.extend_from_slice(&storage.0.to_be_bytes());
+    key.extend_from_slice(&storage.database.to_be_bytes());
+    key.extend_from_slice(&storage.owner.to_be_bytes());
+    key.extend_from_slice(&storage.number.to_be_bytes());
     key
 }
 
 pub(crate) fn summary_key(storage: StorageId) -> Vec<u8> {
-    [&[SUMMARY][..], &storage.0.to_be_bytes()].concat()
+    [&[SUMMARY][..], &storage_prefix(storage)[1..]].concat()
 }
 
 /// Returns the first key with this prefix, and the first key after all of them.
@@ -69,68 +73,18 @@ pub(crate) fn prefix_range(prefix: Vec<u8>) -> (Vec<u8>, Vec<u8>) {
     (prefix, end)
 }
 
-/// Returns the prefix of the entries of `index` that begin with `values`. With all values of a unique index, it is the
-/// entry's key. The entries of a primary key are the rows.
-pub(crate) fn index_prefix<'a>(
-    table: &Table,
-    index: &Index,
-    values: impl IntoIterator<Item = &'a Datum>,
-) -> Vec<u8> {
-    let mut key = storage_prefix(index.storage.unwrap_or(table.storage));
-    for value in values {
-        write_key(value, &mut key);
-        // No key is so long. The columns may share one large value.
-        if key.len() > 2 * MAX_KEY_BYTES {
-            break;
-        }
-    }
-    key
-}
-
-/// Returns whether `index` is unique, and the row has no NULL among its indexed values.
-pub(crate) fn has_unique_key(index: &Index, row: &[Datum]) -> bool {
-    index.is_unique() && index.positions().all(|position| !row[position].is_null())
-}
-
-/// Returns the key that only one row may have in `index`, if the row [has such a key](has_unique_key).
-pub(crate) fn unique_key(table: &Table, index: &Index, row: &[Datum]) -> Option<Vec<u8>> {
-    let values = index.positions().map(|position| &row[position]);
-    has_unique_key(index, row).then(|| index_prefix(table, index, values))
-}
-
-/// Returns the key of a row's entry in a secondary index.
-pub(crate) fn entry_key(table: &Table, index: &Index, row: &[Datum], row_key: &[u8]) -> Vec<u8> {
-    unique_key(table, index, row).unwrap_or_else(|| {
-        let mut key = index_prefix(table, index, index.positions().map(|position| &row[position]));
-        key.extend_from_slice(&row_key[STORAGE_PREFIX_BYTES..]);
-        key
-    })
-}
-
-/// Takes the needed columns of a row from the key and the value of its entry in a secondary index.
-pub(crate) fn decode_entry(
-    table: &Table,
-    index: &Index,
-    (key, value): (&[u8], &[u8]),
-    row: &mut [Datum],
-    is_needed: &[bool],
-) -> SqlResult<()> {
-    let mut decode = |index: &Index, mut bytes: &[u8]| {
-        index.positions().try_for_each(|position| read_key(&mut bytes).map(|value| row[position] = value))
-    };
-    if index.positions().any(|position| is_needed[position]) {
-        decode(index, &key[STORAGE_PREFIX_BYTES..])?;
-    }
-    let is_missing = |position: usize| is_needed[position] && index.positions().all(|own| own != position);
-    table.primary_key().filter(|key| key.positions().any(is_missing)).map_or(Ok(()), |key| decode(key, value))
-}
-
 /// Returns the key that the transaction `writer` deletes when one of its rows begins to refer to the unique key `parent`.
 ///
 /// A transaction that removes `parent` checks all these keys, so that only one of the two commits. Checking the child's
 /// table instead would conflict with every change of that table, unless it has an index for the foreign key.
 pub(crate) fn reference_key(parent: &[u8], writer: &[u8]) -> Vec<u8> {
-    [&[REFERENCE], parent, writer].concat()
+    let (table, rest) = parent.split_at(TABLE_PREFIX_BYTES);
+    [table, &u64::MAX.to_be_bytes(), rest, writer].concat()
+}
+
+/// Works like [`reference_key`], for a transaction that begins to use the definition with the key `used`.
+pub(crate) fn use_key(used: &[u8], writer: &[u8]) -> Vec<u8> {
+    [&[USE], used, writer].concat()
 }
 
 /// Returns the key of an advisory lock with one number of 64 bits, or with two of 32 bits. These are different locks.

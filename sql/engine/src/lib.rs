@@ -23,6 +23,7 @@ mod executor;
 #[cfg(any(test, feature = "fuzzing"))]
 #[doc(hidden)]
 pub mod fuzzing;
+mod index_entries;
 mod interruption;
 mod keys;
 mod limits;
@@ -39,6 +40,7 @@ mod sequences;
 mod session;
 mod statement_threads;
 mod statistics;
+mod stored_expression;
 mod switches;
 mod system;
 #[cfg(any(test, feature = "fuzzing"))]

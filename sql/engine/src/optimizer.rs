@@ -15,7 +15,7 @@ use std::cell::Cell;
 
 use sql_types::{Datum, SqlResult, count_steps};
 
-pub(crate) use self::selectivity::Assumptions;
+pub(crate) use self::selectivity::{Assumptions, DEFAULT_ROWS};
 use self::{
     costs::{DISABLED, UNKNOWN_LIMIT},
     join_graph::JoinGraph,
@@ -34,6 +34,9 @@ use crate::{
 const MAX_WORK: usize = 300_000;
 /// Number of runs in which a correlated subquery reads its table before it builds a hash table of it.
 const DIRECT_RUNS: usize = 3;
+
+/// The wanted rows may come this many times later than expected, because conditions are often related to the order.
+const LATE_ROWS: f64 = 4.0;
 
 /// Tells the optimizer about the data and about the statement's parameters.
 pub(crate) trait Facts {
@@ -104,7 +107,15 @@ impl Optimizer<'_> {
             NodeKind::Sort(sort) => {
                 return self.sort(std::mem::take(&mut sort.input), std::mem::take(&mut sort.keys), goal);
             }
-            NodeKind::Compute { .. } | NodeKind::Lock { .. } => goal,
+            NodeKind::Group(group)
+                if goal.order.first().is_some_and(|key| group.keys.contains(&key.value)) =>
+            {
+                let (first, input) = (&goal.order[..1], std::mem::take(&mut group.input));
+                group.input = self.best(input, Goal { order: first, ..goal })?;
+                group.sorted_by = (ordered_keys(&group.input, first) > 0).then(|| first[0].clone());
+                return Ok(self.estimated(node));
+            }
+            NodeKind::Compute { .. } | NodeKind::Lock { .. } | NodeKind::Renew { .. } => goal,
             NodeKind::Distinct { .. } | NodeKind::Combine(_) => {
                 Goal { rows: 2.0 * goal.rows, ..goal.all_rows() }
             }
@@ -134,11 +145,8 @@ impl Optimizer<'_> {
 
     /// Chooses between sorting the cheapest input, and an input that has the order.
     fn sort(&self, input: Node, keys: Vec<SortKey>, goal: Goal<'_>) -> SqlResult<Node> {
-        let copy = if matches!(keys[0].value, Scalar::Slot(_)) && self.affords(&input)? {
-            Some(input.clone())
-        } else {
-            None
-        };
+        let copy =
+            if !keys[0].value.is_volatile() && self.affords(&input)? { Some(input.clone()) } else { None };
         let sorted = |input: Node| match ordered_keys(&input, &keys) {
             all if all == keys.len() => input,
             presorted_keys => {
@@ -147,11 +155,14 @@ impl Optimizer<'_> {
             }
         };
         let cheapest = sorted(self.best(input, goal.all_rows())?);
-        let Some(input) = copy.filter(|_| matches!(cheapest.kind, NodeKind::Sort(_))) else {
+        let Some(input) =
+            copy.filter(|_| matches!(cheapest.kind, NodeKind::Sort(_)) || goal.rows < cheapest.estimate.rows)
+        else {
             return Ok(cheapest);
         };
         let ordered = sorted(self.best(input, Goal { order: &keys, ..goal })?);
-        Ok(if ordered.estimate.cost_of(goal.rows) < cheapest.estimate.cost_of(goal.rows) {
+        let wanted = goal.rows * LATE_ROWS;
+        Ok(if ordered.estimate.cost_of(wanted) < cheapest.estimate.cost_of(wanted) {
             ordered
         } else {
             cheapest
@@ -165,8 +176,8 @@ impl Optimizer<'_> {
             let (left, right) = (join.left.estimate, join.right.estimate);
             let matches =
                 left.rows * right.rows * self.estimator.selectivity(&Vec::from_iter(&join.conditions));
-            let keys = take_keys(&mut join.conditions, &join.left.slots(), &join.right.slots());
-            join.right = self.hashed(std::mem::take(&mut join.right), keys, false, 0);
+            let hash = hashed(std::mem::take(&mut join.right), &mut join.conditions, &join.left.slots());
+            join.right = self.estimated(NodeKind::Hash(hash).into());
             node.estimate = costs::hash_join(left, right, matches.max(left.rows).max(right.rows), 1.0);
         }
         Ok(node)
@@ -197,8 +208,10 @@ impl Optimizer<'_> {
             _ if conditions.is_empty() => self.best(node, goal),
             _ => Ok(self.filter(self.best(node, Goal { order: goal.order, ..goal.all_rows() })?, conditions)),
         };
-        let is_candidate =
-            goal.is_repeated && self.switches.is_on(Switch::HashJoin) && !conditions.is_empty();
+        let is_candidate = goal.is_repeated
+            && goal.order.is_empty()
+            && self.switches.is_on(Switch::HashJoin)
+            && !conditions.is_empty();
         if !is_candidate || !node.outer_slots().is_empty() || node.is_volatile() || !self.affords(&node)? {
             return plan(node, conditions, goal);
         }
@@ -207,23 +220,16 @@ impl Optimizer<'_> {
         conditions.iter().for_each(|condition| condition.for_each_slot(&mut |slot| outer.push(slot)));
         let outer: Slots = outer.into_iter().filter(|slot| !own.contains(*slot)).collect();
         let fixed = conditions.extract_if(.., |condition| !condition.reads(&outer)).collect();
-        let keys = take_keys(&mut conditions, &outer, &own);
-        if keys.is_empty() {
-            return Ok(direct);
-        }
         let all = plan(node, fixed, Goal { is_repeated: false, ..goal.all_rows() })?;
-        if all.estimate.total_cost > 1.5 * direct.estimate.total_cost {
+        let is_cheap = all.estimate.total_cost <= 1.5 * direct.estimate.total_cost;
+        let mut hash = hashed(all, &mut conditions, &outer);
+        if !is_cheap || hash.keys.is_empty() {
             return Ok(direct);
         }
-        let mut lookup = self.hashed(all, keys, true, DIRECT_RUNS);
+        (hash.is_shared, hash.direct_runs) = (true, DIRECT_RUNS);
+        let mut lookup = self.estimated(NodeKind::Hash(hash).into());
         lookup.estimate = costs::shared_lookup(lookup.estimate, direct.estimate.rows);
         Ok(self.filter(lookup, conditions))
-    }
-
-    fn hashed(&self, input: Node, keys: Vec<[Scalar; 2]>, is_shared: bool, direct_runs: usize) -> Node {
-        self.estimated(
-            NodeKind::Hash(Box::new(Hash { input, keys, is_shared, direct_runs, kept: Vec::new() })).into(),
-        )
     }
 
     /// Adds a filter that tests the cheap conditions first.
@@ -246,18 +252,21 @@ fn limit_rows(offset: &Option<Scalar>, count: &Option<Scalar>) -> (f64, f64) {
     (number(offset, 0.0), number(offset, 0.0) + number(count, f64::INFINITY))
 }
 
-/// Takes the equalities out of `conditions` that compare a value of the `probing` slots with one of the `hashed` slots.
-fn take_keys(conditions: &mut Vec<Scalar>, probing: &Slots, hashed: &Slots) -> Vec<[Scalar; 2]> {
-    let is_key =
-        |probe: &Scalar, key: &Scalar| !probe.reads(hashed) && !key.reads(probing) && key.reads(hashed);
+/// Returns a hash table of `input`, which takes the `conditions` that it can test. Its lookups read the `probing` slots.
+fn hashed(input: Node, conditions: &mut Vec<Scalar>, probing: &Slots) -> Box<Hash> {
+    let own = input.slots();
+    let preconditions =
+        conditions.extract_if(.., |condition| !condition.reads(&own) && !condition.is_volatile()).collect();
+    let key_of = |condition: &Scalar| {
+        let [one, other] = condition.as_equality().filter(|_| !condition.is_volatile())?;
+        let is_key = |[probe, key]: &[&Scalar; 2]| !probe.reads(&own) && !key.reads(probing);
+        [[one, other], [other, one]].into_iter().find(is_key).map(|pair| pair.map(Scalar::clone))
+    };
+    // A computed key may fail on rows that another key excludes. So it is tested afterwards if there is a plain one.
+    let has_plain = conditions.iter().filter_map(key_of).any(|[_, key]| key.is_simple());
     let mut keys = Vec::new();
     conditions.retain(|condition| {
-        let pair = condition.as_equality().filter(|_| !condition.is_volatile());
-        let mut orders = pair.into_iter().flat_map(|[one, other]| [[one, other], [other, one]]);
-        orders
-            .find(|[probe, key]| is_key(probe, key))
-            .map(|pair| keys.push(pair.map(Scalar::clone)))
-            .is_none()
+        key_of(condition).filter(|[_, key]| key.is_simple() || !has_plain).map(|key| keys.push(key)).is_none()
     });
-    keys
+    Box::new(Hash { input, preconditions, keys, is_shared: false, direct_runs: 0, kept: Vec::new() })
 }

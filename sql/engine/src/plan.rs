@@ -5,6 +5,7 @@
 //! evaluated, and a subquery reads the columns of the outer query like its own.
 
 mod access_path;
+mod bound_index;
 mod explain;
 mod node;
 mod scalar;
@@ -21,6 +22,7 @@ use sql_types::{SqlResult, SqlType};
 
 pub(crate) use self::{
     access_path::*,
+    bound_index::BoundIndex,
     explain::{Measurement, Measurements, explain},
     node::*,
     scalar::*,
@@ -66,6 +68,10 @@ pub(crate) struct Subplan {
     pub(crate) is_fixed: bool,
     /// `true` if only the first row matters, as for `EXISTS`.
     pub(crate) needs_one_row: bool,
+    /// `true` if a common table may be computed only as far as its one reader takes rows, and again for the next run.
+    pub(crate) is_lazy: bool,
+    /// `true` if a [`NodeKind::Renew`] says when the rows of a correlated common table are outdated.
+    pub(crate) is_renewed: bool,
     /// Number of steps that read the rows as a common table.
     pub(crate) readers: usize,
 }

@@ -39,12 +39,12 @@ pub(crate) fn before_choice(plan: &mut Plan, switches: Switches) -> SqlResult<()
     for (_, rule) in RULES.into_iter().filter(|(switch, _)| switches.is_on(*switch)) {
         rule(plan, stack)?;
     }
-    needed_slots::mark(plan)
+    needed_slots::mark(plan, false)
 }
 
 pub(crate) fn after_choice(plan: &mut Plan, switches: Switches) -> SqlResult<()> {
     if switches.is_on(Switch::EvaluateOnce) {
         constants::evaluate_once(plan)?;
     }
-    needed_slots::mark(plan)
+    needed_slots::mark(plan, true)
 }

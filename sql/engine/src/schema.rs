@@ -13,6 +13,8 @@ use serde::{Deserialize, Serialize};
 use sql_syntax::ast::QualifiedName;
 use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType};
 
+use crate::stored_expression::StoredExpression;
+
 /// OID of the namespace `pg_catalog`, as in PostgreSQL.
 pub(crate) const PG_CATALOG: u32 = 11;
 /// OID of the namespace `information_schema`.
@@ -22,10 +24,15 @@ pub(crate) const PUBLIC: u32 = 2200;
 /// First OID of objects that users create, as in PostgreSQL.
 pub(crate) const FIRST_USER_OID: u32 = 16_384;
 
-/// Identifies the keys of one table, index or sequence. It is a random number, so that it is never used again, even
-/// after a rollback. Truncating or rewriting a table gives it a new one.
+/// Identifies the keys of one table, index or sequence. Truncating or rewriting a table gives it a new one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct StorageId(pub(crate) u64);
+pub(crate) struct StorageId {
+    pub(crate) database: u32,
+    /// The OID of the table or the sequence. An index has that of its table, so that their keys are neighbors.
+    pub(crate) owner: u32,
+    /// A random number, so that the id is never used again, even after a rollback.
+    pub(crate) number: u64,
+}
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Database {
@@ -77,8 +84,7 @@ pub(crate) struct Column {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum ColumnDefault {
     Null,
-    /// The text of an expression.
-    Expression(String),
+    Expression(StoredExpression),
     /// The next number of the sequence with this OID: a serial column, or `DEFAULT nextval('name')`.
     Sequence(u32),
     /// The next number of a sequence. With `is_always`, statements must not give a value.
@@ -86,8 +92,8 @@ pub(crate) enum ColumnDefault {
         sequence: u32,
         is_always: bool,
     },
-    /// The text of an expression that computes the value from the other columns.
-    Generated(String),
+    /// Computes the value from the other columns.
+    Generated(StoredExpression),
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -97,6 +103,12 @@ pub(crate) struct Index {
     pub(crate) name: String,
     pub(crate) kind: IndexKind,
     pub(crate) columns: Vec<IndexedColumn>,
+    /// Positions of the columns whose values the entries have besides their keys (`INCLUDE`).
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) included: Vec<usize>,
+    /// The condition of a partial index. Only the rows for which it is true have an entry.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) predicate: Option<StoredExpression>,
     /// `None` for the primary key, whose values are the keys of the rows themselves.
     pub(crate) storage: Option<StorageId>,
     /// `true` while `CREATE INDEX CONCURRENTLY` adds the entries of older rows. Writers keep such an index current, but
@@ -116,10 +128,19 @@ pub(crate) enum IndexKind {
     PrimaryKey(u32),
 }
 
-/// A column of an index. The catalog shows the order that was asked for, but entries are always stored ascending.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+/// What a column of an index holds.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) enum IndexValue {
+    /// The table's column at this position.
+    Column(usize),
+    /// An immutable expression, with the type of its result.
+    Expression(StoredExpression, SqlType),
+}
+
+/// A column of an index, with the order in which its values are stored.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct IndexedColumn {
-    pub(crate) position: usize,
+    pub(crate) value: IndexValue,
     pub(crate) is_descending: bool,
     pub(crate) nulls_first: bool,
 }
@@ -128,10 +149,7 @@ pub(crate) struct IndexedColumn {
 pub(crate) struct Check {
     pub(crate) oid: u32,
     pub(crate) name: String,
-    /// The text of the condition.
-    pub(crate) expression: String,
-    /// Positions of the columns that the condition uses.
-    pub(crate) columns: Vec<usize>,
+    pub(crate) expression: StoredExpression,
     pub(crate) comment: Option<String>,
 }
 
@@ -265,8 +283,61 @@ impl Index {
         self.kind != IndexKind::Plain
     }
 
+    /// Returns the positions of the table's columns among the keys. It leaves out expressions.
     pub(crate) fn positions(&self) -> impl Iterator<Item = usize> + Clone {
-        self.columns.iter().map(|column| column.position)
+        self.columns.iter().filter_map(IndexedColumn::position)
+    }
+
+    /// Returns whether the index has an entry for each row, and only columns as keys.
+    pub(crate) fn is_plain(&self) -> bool {
+        self.expressions().next().is_none()
+    }
+
+    /// Returns the expressions among the keys, and the predicate.
+    pub(crate) fn expressions(&self) -> impl Iterator<Item = &StoredExpression> {
+        let keys = self.columns.iter().filter_map(|column| match &column.value {
+            IndexValue::Expression(expression, _) => Some(expression),
+            IndexValue::Column(_) => None,
+        });
+        keys.chain(&self.predicate)
+    }
+
+    /// Returns whether the entry of a row depends on this column.
+    pub(crate) fn uses(&self, position: usize) -> bool {
+        let mut used = self.positions().chain(self.included.iter().copied());
+        used.any(|own| own == position)
+            || self.expressions().any(|expression| expression.columns().contains(&position))
+    }
+}
+
+impl IndexedColumn {
+    pub(crate) fn sql_type(&self, table: &Table) -> SqlType {
+        match self.value {
+            IndexValue::Column(position) => table.columns[position].sql_type,
+            IndexValue::Expression(_, sql_type) => sql_type,
+        }
+    }
+
+    pub(crate) fn position(&self) -> Option<usize> {
+        if let IndexValue::Column(position) = self.value { Some(position) } else { None }
+    }
+}
+
+impl ColumnDefault {
+    pub(crate) fn expression(&self) -> Option<&StoredExpression> {
+        if let ColumnDefault::Expression(stored) | ColumnDefault::Generated(stored) = self {
+            Some(stored)
+        } else {
+            None
+        }
+    }
+
+    /// Returns the OIDs of the sequences and the enum types that the default names.
+    pub(crate) fn objects(&self) -> Vec<u32> {
+        match self {
+            ColumnDefault::Sequence(sequence) | ColumnDefault::Identity { sequence, .. } => vec![*sequence],
+            _ => self.expression().into_iter().flat_map(StoredExpression::objects).collect(),
+        }
     }
 }
 

@@ -34,7 +34,7 @@ use crate::{
     limits::{Canceller, QueryMemory},
     privileges::Rights,
     results::{Notice, ResultColumn, ResultRows},
-    schema::DatabaseSchema,
+    schema::{Database, DatabaseSchema},
     schema_store::{find_database, undefined_database},
     system::SessionState,
     variables::Variables,
@@ -148,23 +148,15 @@ pub struct SqlSession {
 }
 
 impl SqlEngine {
-    /// Opens a session.
-    ///
-    /// # Errors
-    /// 3D000 if the database does not exist, 57P03 without a majority, and the errors of `SET` for the parameters.
-    pub async fn open_session(
+    /// Returns what an executor needs of a session.
+    pub(crate) fn session_parts(
         &self,
         store: &Store,
-        group: GroupId,
-        start: SessionStart,
-    ) -> SqlResult<SqlSession> {
-        let SessionStart { principal, user, database: name, parameters, process_id } = start;
-        let variables = Variables::new(&user, store.authorizer.is_superuser(&principal), &parameters)?;
-        let client = self.client(store, group).for_session();
-        let find = move |transaction: &_, tier| {
-            find_database(transaction, &name, tier)?.ok_or_else(|| undefined_database(&name).into())
-        };
-        let database = read_with(client.begin().await.map_err(sql_error)?, find).await?.1?;
+        principal: Principal,
+        (user, process_id): (String, i32),
+        variables: Variables,
+        database: Database,
+    ) -> (Services, SessionState) {
         let services = Services {
             memory: QueryMemory::new(self.memory.of(principal.user_name())),
             sequences: self.sequences.clone(),
@@ -188,6 +180,27 @@ impl SqlEngine {
             entropy: self.entropy.clone(),
             deferred_settings: Default::default(),
         };
+        (services, state)
+    }
+
+    /// Opens a session.
+    ///
+    /// # Errors
+    /// 3D000 if the database does not exist, 57P03 without a majority, and the errors of `SET` for the parameters.
+    pub async fn open_session(
+        &self,
+        store: &Store,
+        group: GroupId,
+        start: SessionStart,
+    ) -> SqlResult<SqlSession> {
+        let SessionStart { principal, user, database: name, parameters, process_id } = start;
+        let variables = Variables::new(&user, store.authorizer.is_superuser(&principal), &parameters)?;
+        let client = self.client(store, group).for_session();
+        let find = move |transaction: &_, tier| {
+            find_database(transaction, &name, tier)?.ok_or_else(|| undefined_database(&name).into())
+        };
+        let database = read_with(client.begin().await.map_err(sql_error)?, find).await?.1?;
+        let (services, state) = self.session_parts(store, principal, (user, process_id), variables, database);
         Ok(SqlSession {
             engine: self.clone(),
             client,

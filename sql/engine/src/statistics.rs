@@ -32,6 +32,8 @@ pub(crate) const RECHECK_TIME: Duration = Duration::from_secs(10);
 const MIN_AGE_US: u64 = 60_000_000;
 /// Number of changed rows that never renews a summary. Smaller tables are quickly read, so their summaries are not stored.
 const FEW_ROWS: f64 = 50.0;
+/// Number of rows below which a table is read again after a restart.
+const CHEAP_ROWS: f64 = 10_000.0;
 /// Memory from which a node forgets all summaries, in bytes.
 const MAX_BYTES: usize = 64 << 20;
 /// Memory of an entry without its summary, in bytes.
@@ -50,7 +52,7 @@ pub(crate) struct RowChanges {
 #[derive(Clone, Debug)]
 pub(crate) struct TableStatistics {
     pub(crate) rows: f64,
-    /// `None` for a user who may not read the table.
+    /// `None` if it is far outdated, or if the user may not read the table.
     pub(crate) summary: Option<Arc<TableSummary>>,
 }
 
@@ -66,8 +68,12 @@ struct Entry {
 }
 
 impl Entry {
-    fn is_outdated(&self, now_us: u64) -> bool {
+    /// A node that started at `started_us` has forgotten its earlier counts. So it distrusts older summaries of small tables.
+    fn is_outdated(&self, now_us: u64, started_us: u64) -> bool {
         let Some(summary) = &self.summary else { return true };
+        if summary.time_us < started_us && summary.rows < CHEAP_ROWS {
+            return true;
+        }
         let is_old = now_us.saturating_sub(summary.time_us) >= MIN_AGE_US;
         let count = if is_old { self.changes.changed } else { self.changes.growth.unsigned_abs() };
         count as f64 >= FEW_ROWS + summary.rows / 10.0
@@ -98,6 +104,7 @@ impl Tables {
 /// The statistics of one node.
 pub(crate) struct Statistics {
     clock: Clock,
+    started_us: u64,
     tables: Mutex<Tables>,
     generation: AtomicU64,
     has_due: Notify,
@@ -105,7 +112,13 @@ pub(crate) struct Statistics {
 
 impl Statistics {
     pub(crate) fn new(clock: Clock) -> Statistics {
-        Statistics { clock, tables: Mutex::default(), generation: AtomicU64::new(0), has_due: Notify::new() }
+        Statistics {
+            started_us: clock.wall_micros(),
+            clock,
+            tables: Mutex::default(),
+            generation: AtomicU64::new(0),
+            has_due: Notify::new(),
+        }
     }
 
     /// Returns a number that changes with each new summary.
@@ -132,8 +145,19 @@ impl Statistics {
             .map(|known| TableStatistics { rows: known.rows + changes.growth as f64, summary: Some(known) }))
     }
 
-    /// Counts the changes of a commit.
-    pub(crate) fn add_changes(&self, database: &Database, changes: BTreeMap<StorageId, RowChanges>) {
+    /// Takes the summaries that a transaction has made, and counts its changes after them. The background task stores the summaries.
+    pub(crate) fn add_commit(
+        &self,
+        database: &Database,
+        summaries: BTreeMap<StorageId, Arc<TableSummary>>,
+        changes: BTreeMap<StorageId, RowChanges>,
+    ) {
+        for (storage, summary) in summaries {
+            self.keep_if_newer(storage, summary);
+            self.update(database, storage, |entry| {
+                (entry.is_unstored, entry.changes) = (true, RowChanges::default())
+            });
+        }
         for (storage, RowChanges { changed, growth }) in changes {
             self.update(database, storage, |entry| {
                 entry.changes.changed += changed;
@@ -142,12 +166,9 @@ impl Statistics {
         }
     }
 
-    /// Uses a summary that `ANALYZE` has made from now on. The background task stores it.
-    pub(crate) fn add_summary(&self, database: &Database, storage: StorageId, summary: TableSummary) {
-        self.keep_if_newer(storage, summary.into());
-        self.update(database, storage, |entry| {
-            (entry.is_unstored, entry.changes) = (true, RowChanges::default())
-        });
+    /// Lets all sessions make their plans again.
+    pub(crate) fn outdate_plans(&self) {
+        self.generation.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Changes an entry, and passes its table to the background task if that has work for it.
@@ -155,7 +176,7 @@ impl Statistics {
         let mut tables = self.tables.lock();
         let entry = tables.entry(storage);
         change(entry);
-        if (entry.is_unstored || entry.is_outdated(self.clock.wall_micros()))
+        if (entry.is_unstored || entry.is_outdated(self.clock.wall_micros(), self.started_us))
             && !tables.due.contains_key(&storage)
         {
             tables.due.insert(storage, database.clone());
@@ -183,7 +204,7 @@ impl Statistics {
             }
             tables.bytes =
                 (tables.bytes + bytes).saturating_sub(replaced.map_or(0, |old| old.memory_bytes()));
-            self.generation.fetch_add(1, Ordering::Relaxed);
+            self.outdate_plans();
         }
     }
 }

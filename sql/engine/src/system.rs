@@ -4,6 +4,7 @@
 
 mod comments;
 mod definitions;
+mod expression_text;
 mod functions;
 mod information_schema;
 mod layouts;

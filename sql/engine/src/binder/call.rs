@@ -4,7 +4,7 @@ use sql_functions::{
     FunctionBody, ResolvedFunction, comparison_type, is_aggregate, is_set_returning, resolve_function,
 };
 use sql_syntax::ast::CallExpr;
-use sql_types::{BaseType, CastContext, Datum, Environment, SqlError, SqlResult, SqlState, SqlType};
+use sql_types::{CastContext, Datum, SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
     Binder, Typed,
@@ -109,10 +109,7 @@ impl Binder<'_> {
             SESSION_FUNCTIONS.iter().find(|f| f.0 == name && accepts(f.2))
         {
             let arguments = self.convert_all(arguments, needed)?;
-            let scalar = match self.named_sequence(*function, &arguments) {
-                Some(next_value) => next_value,
-                None => Scalar::Special(*function, arguments),
-            };
+            let scalar = Scalar::Special(*function, arguments);
             return Ok(Typed::new(scalar, *result, at));
         }
         if let Some((call, signatures, result)) = advisory_function(name)
@@ -145,17 +142,6 @@ impl Binder<'_> {
         let value =
             value.ok_or_else(|| SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message))?;
         Ok(Typed::new(Scalar::Constant(value), result, at))
-    }
-
-    /// Resolves the sequence of `nextval('name')` in a definition, which must not depend on later search paths.
-    fn named_sequence(&self, function: SpecialFunction, arguments: &[Scalar]) -> Option<Scalar> {
-        self.without_subqueries?;
-        let (SpecialFunction::NextValue, [Scalar::Cast { operand, .. }]) = (function, arguments) else {
-            return None;
-        };
-        let Scalar::Constant(Datum::Text(name)) = &**operand else { return None };
-        let oid = self.state.object_oid(BaseType::RegClass, name).ok()?;
-        self.state.schema.sequences.get(&oid).cloned().map(Scalar::NextValue)
     }
 
     pub(super) fn convert_all(&mut self, values: Vec<Typed>, types: &[SqlType]) -> SqlResult<Vec<Scalar>> {

@@ -20,6 +20,31 @@ fn comparison(symbol: &str, at: usize) -> SqlResult<Comparison> {
     Comparison::from_symbol(symbol).ok_or_else(unsupported)
 }
 
+/// Lets a test for equality search a sorted array, if the elements are constants. `IN` and `= ANY` thus get the same form.
+fn searching(test: Quantified) -> Scalar {
+    let constant = |element: &Scalar| match element {
+        Scalar::Constant(value) => Some(value.clone()),
+        _ => None,
+    };
+    let wanted = if test.is_all { Comparison::NotEqual } else { Comparison::Equal };
+    let constants: Option<Vec<Datum>> = match &test.array {
+        Scalar::Special(SpecialFunction::Array, elements) if test.test == ElementTest::Compare(wanted) => {
+            elements.iter().map(constant).collect()
+        }
+        _ => None,
+    };
+    let Some(mut constants) = constants else { return Scalar::Quantified(Box::new(test)) };
+    constants.sort();
+    let array = Scalar::Constant(Datum::array(constants));
+    let any = Scalar::Quantified(Box::new(Quantified {
+        left: test.left,
+        test: ElementTest::Search,
+        array,
+        is_all: false,
+    }));
+    if test.is_all { any.negated() } else { any }
+}
+
 impl Binder<'_> {
     pub(super) fn operator(
         &mut self,
@@ -152,23 +177,9 @@ impl Binder<'_> {
         };
         let elements: Vec<_> =
             values.into_iter().map(|value| self.convert(value, to)).collect::<SqlResult<_>>()?;
-        let constant =
-            |element: &Scalar| if let Scalar::Constant(value) = element { Some(value.clone()) } else { None };
-        let (test, array) = match elements.iter().map(constant).collect::<Option<Vec<Datum>>>() {
-            Some(mut constants) => {
-                constants.sort();
-                (ElementTest::Search, Scalar::Constant(Datum::array(constants)))
-            }
-            None => {
-                (ElementTest::Compare(Comparison::Equal), Scalar::Special(SpecialFunction::Array, elements))
-            }
-        };
-        Ok(Scalar::Quantified(Box::new(Quantified {
-            left: self.convert(left, to)?,
-            test,
-            array,
-            is_all: false,
-        })))
+        let (test, array) =
+            (ElementTest::Compare(Comparison::Equal), Scalar::Special(SpecialFunction::Array, elements));
+        Ok(searching(Quantified { left: self.convert(left, to)?, test, array, is_all: false }))
     }
 
     fn row_in_list(&mut self, values: &[Expr], list: &[Expr], at: usize) -> SqlResult<Scalar> {
@@ -230,7 +241,7 @@ impl Binder<'_> {
         let sql_type = if element == SqlType::UNKNOWN { element } else { element.array() };
         let array = self.convert(Typed { sql_type, ..array }, element_type.array())?;
         let (left, is_all) = (self.convert(left, left_type)?, quantifier == Quantifier::All);
-        Ok(Scalar::Quantified(Box::new(Quantified { left, test, array, is_all })))
+        Ok(searching(Quantified { left, test, array, is_all }))
     }
 
     pub(super) fn quantified_query(

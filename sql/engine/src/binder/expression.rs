@@ -79,7 +79,7 @@ impl Binder<'_> {
         list.iter().map(|expr| self.condition(construct, expr)).collect()
     }
 
-    fn literal(&self, literal: &Literal, at: usize) -> SqlResult<Typed> {
+    pub(super) fn literal(&self, literal: &Literal, at: usize) -> SqlResult<Typed> {
         let numeric = |text| parse_text(SqlType::NUMERIC, text, self.state).map_err(|error| error.at(at));
         let (value, sql_type) = match literal {
             Literal::Null => (Datum::Null, SqlType::UNKNOWN),
@@ -96,6 +96,9 @@ impl Binder<'_> {
     }
 
     fn parameter(&mut self, number: usize, at: usize) -> SqlResult<Typed> {
+        if let Some(constant) = self.constants.get(number.wrapping_sub(1)) {
+            return Ok(constant.clone());
+        }
         let Some(types) = self.parameters.as_mut().filter(|_| number > 0) else {
             return Err(error_at(
                 SqlState::UNDEFINED_PARAMETER,
@@ -241,7 +244,13 @@ impl Binder<'_> {
         let is_any = matches!(kind, SubqueryKind::Any(_));
         let (is_correlated, is_fixed) = (is_any || !outer_slots.is_empty(), rows.is_volatile());
         let (subplan, needs_one_row) = (self.layout.subplans.len(), kind == SubqueryKind::Exists);
-        self.layout.subplans.push(Subplan { rows, is_correlated, is_fixed, needs_one_row, readers: 0 });
+        self.layout.subplans.push(Subplan {
+            rows,
+            is_correlated,
+            is_fixed,
+            needs_one_row,
+            ..Subplan::default()
+        });
         Scalar::Subquery(Box::new(Subquery {
             subplan,
             kind,
@@ -275,7 +284,7 @@ fn array_of(element: SqlType, at: usize) -> SqlResult<SqlType> {
 }
 
 /// Returns the name that PostgreSQL gives to a result column without an alias.
-pub(super) fn column_name(expr: &Expr) -> &str {
+pub(crate) fn column_name(expr: &Expr) -> &str {
     own_name(expr).unwrap_or_else(|| match &expr.kind {
         ExprKind::Cast { type_name, .. } => type_name.name.rsplit('.').next().unwrap_or_default(),
         ExprKind::Case { .. } => "case",

@@ -7,14 +7,14 @@ use sql_syntax::ast::{CallExpr, FromItem, Join, JoinCondition, JoinKind, Qualifi
 use sql_types::{SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
-    Binder, Output, Typed,
+    Binder, Output, Typed, bind_index,
     call::check_form,
     error_at,
     query::BoundQuery,
     scope::{CommonSource, NamedRelation, find_column, in_slots, rename_columns, table_relation},
 };
 use crate::{
-    plan::{self, Expand, Node, NodeKind, Scalar, TableSlots},
+    plan::{self, BoundIndex, Expand, Node, NodeKind, Scalar, TableSlots},
     schema::{Privilege, Relation, Table, undefined_relation},
     system::{SystemRelation, find_relation},
 };
@@ -90,6 +90,24 @@ impl Binder<'_> {
         Ok((target.clone(), NamedRelation { table: Some(target), ..relation }))
     }
 
+    /// Returns a scan of a whole table, which knows the expressions of the table's indexes.
+    pub(super) fn scan(&self, target: TableSlots) -> SqlResult<Node> {
+        let indexes = target
+            .table
+            .indexes
+            .iter()
+            .map(|index| bind_index(self.state, &target.table, index, target.first_slot));
+        let indexes: Arc<[BoundIndex]> = indexes.collect::<SqlResult<_>>()?;
+        self.count_work(
+            indexes
+                .iter()
+                .flat_map(|index| index.keys.iter().chain(&index.predicate))
+                .map(Scalar::size)
+                .sum(),
+        )?;
+        Ok(Node::scan(target, indexes))
+    }
+
     fn add_aliased(&mut self, mut relation: NamedRelation, alias: Option<&TableAlias>) -> SqlResult<()> {
         if let Some(alias) = alias {
             rename_columns(&mut relation.columns, &alias.name, &alias.columns)?;
@@ -125,7 +143,7 @@ impl Binder<'_> {
                 self.layout.accesses.push((table.clone(), Privilege::Select));
                 self.read_tables.push(table.oid);
                 let (target, relation) = self.table_slots(table, &name.name)?;
-                (Node::scan(target), relation)
+                (self.scan(target)?, relation)
             }
             Readable::System(relation) => {
                 let slots = self.allocate(relation.columns.len())?;

@@ -6,10 +6,10 @@ use sql_syntax::ast::{
     Assignment, ColumnName, ConflictAction, ConflictTarget, Delete, Expr, ExprKind, FromItem, Insert,
     OnConflict, Overriding, QualifiedName, Query, QueryBody, SelectItem, Update,
 };
-use sql_types::{SqlError, SqlResult, SqlState};
+use sql_types::{SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
-    Binder, Typed, error_at,
+    Binder, Typed, bind_index, bind_row_expression, error_at,
     from::Readable,
     query::{BoundQuery, values_width},
     scope::table_relation,
@@ -21,6 +21,7 @@ use crate::{
     },
     results::ResultColumn,
     schema::{ColumnDefault, Index, IndexKind, Privilege, Table},
+    system::SessionState,
 };
 
 /// The values and the columns of `RETURNING`, if the statement has this clause.
@@ -137,7 +138,7 @@ impl Binder<'_> {
 
     fn on_conflict(&mut self, clause: &OnConflict, target: &TableSlots) -> SqlResult<ConflictPlan> {
         let table = &target.table;
-        let indexes = conflict_indexes(table, clause.target.as_ref())?;
+        let indexes = conflict_indexes(self.state, table, clause.target.as_ref())?;
         let ConflictAction::Update { assignments, filter } = &clause.action else {
             return Ok(ConflictPlan { indexes, update: None });
         };
@@ -188,7 +189,7 @@ impl Binder<'_> {
     ) -> SqlResult<(TableSlots, Node)> {
         let table = self.writable(name, &[privilege])?;
         let target = self.add_target(table, alias)?;
-        let sources = self.sources(Some(Node::scan(target.clone())), others)?;
+        let sources = self.sources(Some(self.scan(target.clone())?), others)?;
         Ok((target, sources.filtered(self.where_clause(filter)?)))
     }
 
@@ -308,7 +309,11 @@ fn accepts_value(table: &Table, position: usize, overriding: Option<Overriding>)
 }
 
 /// Returns the positions of the unique indexes that `ON CONFLICT` names.
-fn conflict_indexes(table: &Table, target: Option<&ConflictTarget>) -> SqlResult<Vec<usize>> {
+fn conflict_indexes(
+    state: &SessionState,
+    table: &Table,
+    target: Option<&ConflictTarget>,
+) -> SqlResult<Vec<usize>> {
     let is_usable = |index: &Index| index.is_unique() && !index.is_building;
     let matching = |test: &dyn Fn(&Index) -> bool| -> Vec<usize> {
         (0..table.indexes.len())
@@ -322,12 +327,21 @@ fn conflict_indexes(table: &Table, target: Option<&ConflictTarget>) -> SqlResult
             SqlState::UNDEFINED_OBJECT,
             format!("constraint \"{name}\" for table \"{}\" does not exist", table.name),
         ),
-        Some(ConflictTarget::Columns(names)) => {
-            let columns: Vec<usize> =
-                names.iter().map(|column| table.column(&column.name)).collect::<SqlResult<_>>()?;
+        Some(ConflictTarget::Index { keys, predicate }) => {
+            let bind = |expr, target| {
+                bind_row_expression(state, Some(table), expr, target, "index expressions")
+                    .map(|bound| bound.0)
+            };
+            let keys: Vec<Scalar> = keys.iter().map(|key| bind(key, None)).collect::<SqlResult<_>>()?;
+            let predicate =
+                predicate.as_ref().map(|predicate| bind(predicate, Some((SqlType::BOOL, -1)))).transpose()?;
+            let conditions = predicate.as_ref().map_or(Vec::new(), Scalar::conjuncts);
             let has_columns = |index: &Index| {
-                index.positions().all(|position| columns.contains(&position))
-                    && columns.iter().all(|column| index.positions().any(|position| position == *column))
+                bind_index(state, table, index, 0).is_ok_and(|own| {
+                    own.keys.iter().all(|key| keys.contains(key))
+                        && keys.iter().all(|key| own.keys.contains(key))
+                        && own.has_all_rows_of(&conditions)
+                })
             };
             let message = "there is no unique or exclusion constraint matching the ON CONFLICT specification";
             (matching(&has_columns), SqlState::INVALID_COLUMN_REFERENCE, message.to_owned())

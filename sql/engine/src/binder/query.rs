@@ -43,9 +43,26 @@ impl Binder<'_> {
                 self.order_outputs(bound, query)?
             }
         };
-        let bound = self.limit(bound, query)?;
+        let mut bound = self.limit(bound, query)?;
+        let subplans = self.renewed_tables();
+        if !subplans.is_empty() {
+            bound.node = NodeKind::Renew { input: Box::new(bound.node), subplans }.into();
+        }
         self.levels.pop();
         check_height(&bound.node).map(|()| bound)
+    }
+
+    /// Returns the correlated common tables of the innermost query whose readers must all get the same rows.
+    fn renewed_tables(&mut self) -> Vec<usize> {
+        let sources: Vec<CommonSource> =
+            self.level().common_tables.iter().map(|table| table.source).collect();
+        let renew = |source| {
+            let CommonSource::Subplan(position) = source else { return None };
+            let table = &mut self.layout.subplans[position];
+            table.is_renewed = table.is_correlated && (table.is_fixed || table.readers > 1);
+            table.is_renewed.then_some(position)
+        };
+        sources.into_iter().filter_map(renew).collect()
     }
 
     fn limit(&mut self, bound: BoundQuery, query: &Query) -> SqlResult<BoundQuery> {
@@ -169,7 +186,15 @@ impl Binder<'_> {
             let rows = bound.into_rows();
             let (is_correlated, is_fixed) =
                 (!outer_slots.is_empty(), table.is_materialized || rows.is_volatile());
-            self.layout.subplans.push(Subplan { rows, is_correlated, is_fixed, ..Subplan::default() });
+            let is_lazy = matches!(rows.node.kind, NodeKind::Lock { .. } | NodeKind::Recursive(_))
+                && !rows.node.steps().flat_map(Node::scalars).chain(&rows.outputs).any(Scalar::is_volatile);
+            self.layout.subplans.push(Subplan {
+                rows,
+                is_correlated,
+                is_fixed,
+                is_lazy,
+                ..Subplan::default()
+            });
             self.level().common_tables.push(CommonTable {
                 name: table.name.clone(),
                 columns,

@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
-use sql_syntax::parse_expression;
 use sql_types::{SqlError, SqlResult, SqlType};
 
-use super::{Binder, bind_row_expression};
+use super::{Binder, bind_stored};
 use crate::{
     plan::{Scalar, TableRules},
     schema::{Column, ColumnDefault, Table},
@@ -39,18 +38,12 @@ impl Binder<'_> {
 }
 
 fn table_rules(state: &SessionState, table: Arc<Table>) -> SqlResult<TableRules> {
-    let stored = |text: &str, target| {
-        bind_row_expression(
-            state,
-            Some(&table),
-            &parse_expression(text)?,
-            target,
-            "the definition of a table",
-        )
+    let stored = |expression: &_, target| {
+        bind_stored(state, &table, expression, Some(target)).map(|(scalar, _)| scalar)
     };
     let default = |column: &Column| match &column.default {
         ColumnDefault::Null | ColumnDefault::Generated(_) => Ok(Scalar::NULL),
-        ColumnDefault::Expression(text) => stored(text, (column.sql_type, column.modifier)),
+        ColumnDefault::Expression(expression) => stored(expression, (column.sql_type, column.modifier)),
         ColumnDefault::Sequence(oid) | ColumnDefault::Identity { sequence: oid, .. } => {
             next_value(state, *oid, column)
         }
@@ -58,8 +51,8 @@ fn table_rules(state: &SessionState, table: Arc<Table>) -> SqlResult<TableRules>
     let defaults = table.columns.iter().map(default).collect::<SqlResult<_>>()?;
     let mut generated = Vec::new();
     for (position, column) in table.live_columns() {
-        if let ColumnDefault::Generated(text) = &column.default {
-            generated.push((position, stored(text, (column.sql_type, column.modifier))?));
+        if let ColumnDefault::Generated(expression) = &column.default {
+            generated.push((position, stored(expression, (column.sql_type, column.modifier))?));
         }
     }
     let mut checks = Vec::new();

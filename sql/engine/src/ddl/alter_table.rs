@@ -1,6 +1,6 @@
 //! Runs the actions of `ALTER TABLE` in the order in which PostgreSQL runs them.
 
-use sql_syntax::ast::{AlterTableAction, QualifiedName, RelationKind, SourcedExpr};
+use sql_syntax::ast::{AlterTableAction, Expr, QualifiedName, RelationKind};
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{
@@ -114,19 +114,14 @@ fn wrong_column(table: &Table, name: &str, kind: &str) -> SqlError {
     SqlError::new(SqlState::SYNTAX_ERROR, message)
 }
 
-fn set_default(
-    change: &mut Change<'_, '_>,
-    oid: u32,
-    name: &str,
-    source: Option<&SourcedExpr>,
-) -> SqlResult<()> {
+fn set_default(change: &mut Change<'_, '_>, oid: u32, name: &str, source: Option<&Expr>) -> SqlResult<()> {
     let table = change.table(oid)?;
     let position = table.column(name)?;
     let column = &table.columns[position];
     let default = match (&column.default, source) {
         (ColumnDefault::Identity { .. }, _) => return Err(wrong_column(&table, name, "an identity")),
         (ColumnDefault::Generated(_), _) => return Err(wrong_column(&table, name, "a generated")),
-        (_, Some(source)) => column_default(change, column, source)?,
+        (_, Some(source)) => column_default(change, &table, column, source)?,
         (_, None) => ColumnDefault::Null,
     };
     change.column_mut(oid, position)?.default = default;

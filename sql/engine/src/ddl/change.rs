@@ -71,8 +71,8 @@ impl<'a, 'e> Change<'a, 'e> {
         Ok(self.schema.next_oid - 1)
     }
 
-    pub(super) fn new_storage(&mut self) -> StorageId {
-        let storage = self.executor.create_storage();
+    pub(super) fn new_storage(&mut self, owner: u32) -> StorageId {
+        let storage = self.executor.create_storage(owner);
         self.created_storages.push(storage);
         storage
     }

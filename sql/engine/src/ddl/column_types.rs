@@ -2,21 +2,21 @@
 
 use std::collections::BTreeMap;
 
-use sql_syntax::ast::{Expr, ExprKind, Literal, TypeName};
+use sql_syntax::ast::{Expr, ExprKind, TypeName};
 use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType, cast_keeps_value, quote_identifier};
 
 use super::{
     change::Change,
-    columns::{check_column_type, column_collation, is_assignable, plan_default, plan_generated},
+    columns::{bind_generated, bind_value, check_column_type, column_collation, is_assignable},
     constraints::validate_check,
-    expressions::{parse_stored, plan_expression, uses_column},
+    expressions::reworded,
     foreign_keys::{check_parents_exist, check_types},
-    indexes::check_key_type,
+    indexes::check_indexes,
     sequences::set_identity_type,
     table_rows::{read_rows, rewrite},
 };
 use crate::{
-    binder::resolve_type,
+    binder::{bind_row_expression, resolve_type},
     interruption::RunResult,
     plan::Scalar,
     schema::{Column, ColumnDefault, Table},
@@ -52,10 +52,11 @@ pub(super) fn set_types(change: &mut Change<'_, '_>, oid: u32, changes: &[TypeCh
             let message = format!("cannot alter type of column \"{}\" twice", column.name);
             return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).into());
         }
-        let default = converted_default(change, &old, position, &column)?;
-        check_users(&old, position, sql_type)?;
-        *change.column_mut(oid, position)? = Column { default, ..column };
+        check_default(change, &old, &column)?;
+        check_users(&old, position)?;
+        *change.column_mut(oid, position)? = column;
     }
+    check_indexes(change, oid)?;
     let computed: Vec<_> =
         conversions.iter().filter_map(|(position, scalar)| Some((*position, scalar.as_ref()?))).collect();
     if !computed.is_empty() {
@@ -90,7 +91,9 @@ fn conversion(
         SqlError::new(SqlState::DATATYPE_MISMATCH, message).with_hint(hint)
     };
     let target = (new.sql_type, new.modifier);
-    plan_expression(change, Some(table), expression, target, "transform expressions", mismatch).map(Some)
+    let clause = "transform expressions";
+    let bound = bind_row_expression(change.state, Some(table), expression, Some(target), clause);
+    bound.map(|(scalar, _)| Some(scalar)).map_err(|error| reworded(error, new.sql_type, clause, mismatch))
 }
 
 /// Returns true if every stored value of the old column is the right value of the new column too.
@@ -104,38 +107,17 @@ fn keeps_values(old: &Column, new: &Column) -> bool {
     new.modifier == -1 || new.modifier == old.modifier || is_longer
 }
 
-/// Returns the default for the column's new type. `USING` does not apply to defaults.
-fn converted_default(
-    change: &mut Change<'_, '_>,
-    table: &Table,
-    position: usize,
-    new: &Column,
-) -> RunResult<ColumnDefault> {
-    let old_type = table.columns[position].sql_type;
-    let mut default = new.default.clone();
-    let (is_valid, source) = match &mut default {
-        ColumnDefault::Null => return Ok(default),
+/// Fails if the default does not fit the column's new type. `USING` does not apply to defaults.
+fn check_default(change: &mut Change<'_, '_>, table: &Table, new: &Column) -> RunResult<()> {
+    let (is_valid, source) = match &new.default {
+        ColumnDefault::Null => return Ok(()),
         ColumnDefault::Identity { sequence, .. } => {
-            set_identity_type(change, *sequence, new.sql_type)?;
-            return Ok(default);
+            return set_identity_type(change, *sequence, new.sql_type);
         }
         ColumnDefault::Sequence(_) => (is_assignable(SqlType::INT8, new.sql_type), "default"),
-        ColumnDefault::Expression(text) => {
-            // A string without a cast took its type from the column, and keeps that type.
-            if old_type != new.sql_type
-                && matches!(parse_stored(text)?.kind, ExprKind::Literal(Literal::String(_)))
-            {
-                let old_type = if old_type.base == BaseType::Bpchar {
-                    old_type.name().into()
-                } else {
-                    change.state.type_name(old_type)
-                };
-                *text = format!("{text}::{old_type}");
-            }
-            (plan_default(change, new, &parse_stored(text)?).is_ok(), "default")
-        }
-        ColumnDefault::Generated(text) => {
-            (plan_generated(change, table, new, &parse_stored(text)?).is_ok(), "generation expression")
+        ColumnDefault::Expression(stored) => (bind_value(change, table, new, stored).is_ok(), "default"),
+        ColumnDefault::Generated(stored) => {
+            (bind_generated(change, table, new, stored).is_ok(), "generation expression")
         }
     };
     if !is_valid {
@@ -145,23 +127,20 @@ fn converted_default(
         );
         return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message).into());
     }
-    Ok(default)
+    Ok(())
 }
 
-/// Fails if a generated column uses the column, or if an index of the column cannot hold the new type.
-fn check_users(table: &Table, position: usize, sql_type: SqlType) -> SqlResult<()> {
+/// Fails if a generated column uses the column.
+fn check_users(table: &Table, position: usize) -> SqlResult<()> {
     let name = &table.columns[position].name;
     for (_, column) in table.live_columns() {
-        if let ColumnDefault::Generated(text) = &column.default
-            && uses_column(text, name)?
+        if let ColumnDefault::Generated(stored) = &column.default
+            && stored.columns().contains(&position)
         {
             let message = "cannot alter type of a column used by a generated column";
             let detail = format!("Column \"{name}\" is used by generated column \"{}\".", column.name);
             return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).with_detail(detail));
         }
-    }
-    if table.indexes.iter().any(|index| index.positions().any(|other| other == position)) {
-        check_key_type(sql_type)?;
     }
     Ok(())
 }
@@ -170,7 +149,7 @@ fn check_users(table: &Table, position: usize, sql_type: SqlType) -> SqlResult<(
 fn validate_constraints(change: &mut Change<'_, '_>, oid: u32, conversions: &Conversions) -> RunResult<()> {
     let table = change.table(oid)?;
     for check in &table.checks {
-        if check.columns.iter().any(|position| conversions.contains_key(position)) {
+        if check.expression.columns().iter().any(|position| conversions.contains_key(position)) {
             validate_check(change, &table, check)?;
         }
     }

@@ -1,27 +1,26 @@
 //! Defines columns and their defaults, and fills a new column in the rows that exist.
 
 use sql_syntax::{
-    ast::{ColumnDefinition, DefaultClause, Expr, ExprKind, Literal, SequenceOptions, SourcedExpr, TypeName},
+    ast::{ColumnDefinition, DefaultClause, Expr, ExprKind, Literal, SequenceOptions, TypeName},
     parse_object_name,
 };
 use sql_types::{
     CastContext, Datum, SqlError, SqlResult, SqlState, SqlType, apply_modifier, cast, cast_context,
-    quote_identifier, quote_literal, write_stored,
+    write_stored,
 };
 
 use super::{
-    change::{Change, RelationId, without_position},
-    expressions::{
-        column_references, nextval_argument, parse_stored, plan_expression, replace_parts, unqualify_columns,
-    },
+    change::{Change, RelationId},
+    expressions::{nextval_argument, reworded},
     sequences::{create_owned_sequence, take_first_numbers},
     table_rows::{check_no_nulls, read_rows, rewrite},
 };
 use crate::{
-    binder::resolve_type,
+    binder::{bind_stored, resolve_type, store_expression},
     interruption::RunResult,
     plan::Scalar,
     schema::{Column, ColumnDefault, Table},
+    stored_expression::StoredExpression,
 };
 
 /// A table has at most this many columns, dropped ones included.
@@ -130,8 +129,8 @@ pub(super) fn define_columns(
                 let sequence = create_owned_sequence(change, &table, position, options)?;
                 ColumnDefault::Identity { sequence, is_always: *is_always }
             }
-            (Some(DefaultClause::Generated(source)), None) => {
-                ColumnDefault::Generated(unqualify_columns(&source.text)?)
+            (Some(DefaultClause::Generated(_)), None) => {
+                ColumnDefault::Generated(StoredExpression::default())
             }
             (Some(DefaultClause::Expression(_)) | None, None) => ColumnDefault::Null,
         };
@@ -144,10 +143,14 @@ pub(super) fn define_columns(
     for (position, definition) in (first..).zip(definitions) {
         match &definition.default {
             Some(DefaultClause::Expression(source)) => {
-                table.columns[position].default = column_default(change, &table.columns[position], source)?;
+                table.columns[position].default =
+                    column_default(change, &table, &table.columns[position], source)?;
             }
             Some(DefaultClause::Generated(source)) => {
-                plan_generated(change, &table, &table.columns[position], &source.expr)?;
+                let column = &table.columns[position];
+                let stored = store_value(change, &table, column, source, "column generation expressions")?;
+                bind_generated(change, &table, column, &stored)?;
+                table.columns[position].default = ColumnDefault::Generated(stored);
             }
             Some(DefaultClause::Identity { .. }) | None => {}
         }
@@ -170,36 +173,39 @@ fn second_default(table: &Table, column: &str, clause: &DefaultClause) -> SqlErr
 /// Validates the expression of a `DEFAULT` clause, and returns the form in which the column stores it.
 pub(super) fn column_default(
     change: &Change<'_, '_>,
+    table: &Table,
     column: &Column,
-    source: &SourcedExpr,
+    source: &Expr,
 ) -> SqlResult<ColumnDefault> {
-    if source.expr.kind == ExprKind::Literal(Literal::Null) {
+    if source.kind == ExprKind::Literal(Literal::Null) {
         return Ok(ColumnDefault::Null);
     }
-    if let Some((_, name)) = nextval_argument(&source.expr)
+    if let Some(name) = nextval_argument(source)
         && let Some(sequence) = find_sequence(change, name)
         && is_assignable(SqlType::INT8, column.sql_type)
     {
         return Ok(ColumnDefault::Sequence(sequence));
     }
-    plan_default(change, column, &source.expr)?;
-    // The default must find its sequences with any search path.
-    let text = replace_parts(&source.text, |part| {
-        let (argument, name) = nextval_argument(part)?;
-        let sequence = change.schema.sequences.get(&find_sequence(change, name)?)?;
-        Some((argument, qualified_literal(change, sequence.namespace, &sequence.name)))
+    let reference = || {
+        SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, "cannot use column reference in DEFAULT expression")
+    };
+    let stored = store_value(change, table, column, source, "DEFAULT expressions").map_err(|error| {
+        if matches!(error.code, SqlState::UNDEFINED_COLUMN | SqlState::UNDEFINED_TABLE)
+            && !error.message.starts_with("relation")
+        {
+            reference()
+        } else {
+            error
+        }
     })?;
-    Ok(ColumnDefault::Expression(text))
-}
-
-/// Spells the name of a sequence with its namespace as an argument of `nextval`.
-pub(super) fn qualified_literal(change: &Change<'_, '_>, namespace: u32, name: &str) -> String {
-    let namespace = quote_identifier(change.schema.namespace_name(namespace));
-    quote_literal(&format!("{namespace}.{}", quote_identifier(name)))
+    if !stored.columns().is_empty() {
+        return Err(reference());
+    }
+    bind_value(change, table, column, &stored).map(|_| ColumnDefault::Expression(stored))
 }
 
 /// Returns the OID of the sequence that an argument of `nextval` names.
-pub(super) fn find_sequence(change: &Change<'_, '_>, name: &str) -> Option<u32> {
+fn find_sequence(change: &Change<'_, '_>, name: &str) -> Option<u32> {
     match change.find(&parse_object_name(name).ok()?) {
         Ok(Some(RelationId::Sequence(oid))) => Some(oid),
         _ => None,
@@ -210,43 +216,48 @@ pub(super) fn is_assignable(from: SqlType, to: SqlType) -> bool {
     from == to || cast_context(from, to).is_some_and(|context| context <= CastContext::Assignment)
 }
 
-pub(super) fn plan_default(change: &Change<'_, '_>, column: &Column, expression: &Expr) -> SqlResult<Scalar> {
-    if let Some(&(position, _)) = column_references(expression).first() {
-        let message = "cannot use column reference in DEFAULT expression";
-        return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).at(position));
-    }
-    plan_value(change, None, column, expression, "DEFAULT expressions")
-}
-
-fn plan_value(
-    change: &Change<'_, '_>,
-    table: Option<&Table>,
-    column: &Column,
-    expression: &Expr,
-    clause: &'static str,
-) -> SqlResult<Scalar> {
-    let Column { name, sql_type, modifier, .. } = column;
-    plan_expression(change, table, expression, (*sql_type, *modifier), clause, |found| {
-        let message =
-            format!("column \"{name}\" is of type {sql_type} but default expression is of type {found}");
-        SqlError::new(SqlState::DATATYPE_MISMATCH, message)
-            .with_hint("You will need to rewrite or cast the expression.")
-    })
-}
-
-pub(super) fn plan_generated(
+fn store_value(
     change: &Change<'_, '_>,
     table: &Table,
     column: &Column,
     expression: &Expr,
+    clause: &'static str,
+) -> SqlResult<StoredExpression> {
+    let Column { name, sql_type, modifier, .. } = column;
+    let mismatch = |found: &str| {
+        let message =
+            format!("column \"{name}\" is of type {sql_type} but default expression is of type {found}");
+        SqlError::new(SqlState::DATATYPE_MISMATCH, message)
+            .with_hint("You will need to rewrite or cast the expression.")
+    };
+    store_expression(change.state, table, expression, Some((*sql_type, *modifier)), clause)
+        .map_err(|error| reworded(error, *sql_type, clause, mismatch))
+}
+
+/// Binds the default or the generation expression of a column.
+pub(super) fn bind_value(
+    change: &Change<'_, '_>,
+    table: &Table,
+    column: &Column,
+    stored: &StoredExpression,
 ) -> SqlResult<Scalar> {
-    let scalar = plan_value(change, Some(table), column, expression, "column generation expressions")?;
-    for (position, name) in column_references(expression) {
-        if matches!(table.columns[table.column(name)?].default, ColumnDefault::Generated(_)) {
+    bind_stored(change.state, table, stored, Some((column.sql_type, column.modifier)))
+        .map(|(scalar, _)| scalar)
+}
+
+pub(super) fn bind_generated(
+    change: &Change<'_, '_>,
+    table: &Table,
+    column: &Column,
+    stored: &StoredExpression,
+) -> SqlResult<Scalar> {
+    let scalar = bind_value(change, table, column, stored)?;
+    for Column { name, default, .. } in stored.columns().into_iter().map(|position| &table.columns[position])
+    {
+        if matches!(default, ColumnDefault::Generated(_)) {
             let message = format!("cannot use generated column \"{name}\" in column generation expression");
             return Err(SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, message)
-                .with_detail("A generated column cannot reference another generated column.")
-                .at(position));
+                .with_detail("A generated column cannot reference another generated column."));
         }
     }
     if !scalar.is_immutable() {
@@ -268,13 +279,13 @@ pub(super) fn add_column(
     let column = &table.columns[position];
     let scalar = match &column.default {
         ColumnDefault::Null => return set_missing_value(change, &table, position, &Datum::Null),
-        ColumnDefault::Expression(text) => plan_default(change, column, &parse_stored(text)?),
-        ColumnDefault::Generated(text) => plan_generated(change, &table, column, &parse_stored(text)?),
+        ColumnDefault::Expression(stored) | ColumnDefault::Generated(stored) => {
+            bind_value(change, &table, column, stored)?
+        }
         ColumnDefault::Sequence(sequence) | ColumnDefault::Identity { sequence, .. } => {
             return number_rows(change, &table, position, *sequence);
         }
     };
-    let scalar = scalar.map_err(without_position)?;
     if matches!(column.default, ColumnDefault::Expression(_)) && !scalar.is_volatile() {
         let value = change.executor.evaluate(&scalar, &[])?;
         return set_missing_value(change, &table, position, &value);

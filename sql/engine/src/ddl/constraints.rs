@@ -1,21 +1,23 @@
 //! Adds the constraints of a statement in PostgreSQL's order, and validates check constraints.
 
-use sql_syntax::ast::{Expr, SourcedExpr, TableConstraint, TableConstraintKind};
-use sql_types::{SqlError, SqlResult, SqlState, SqlType};
+use sql_syntax::ast::{Expr, TableConstraint, TableConstraintKind};
+use sql_types::{SqlError, SqlState};
 
 use super::{
-    change::{Change, without_position},
-    expressions::{column_references, parse_stored, plan_expression, unqualify_columns},
+    change::Change,
+    expressions::{CONDITION, condition_error},
     foreign_keys::add_foreign_key,
     indexes::add_key,
     names::{NamedObject, check_constraint_name, default_name},
     table_rows::read_rows,
 };
 use crate::{
+    binder::{bind_stored, store_expression},
     interruption::RunResult,
-    plan::Scalar,
     schema::{Check, Table},
 };
+
+const CLAUSE: &str = "check constraints";
 
 /// Adds checks, then keys, then foreign keys, so that a foreign key can refer to a key of the same statement.
 pub(super) fn add_constraints(
@@ -67,20 +69,11 @@ fn keys<'a>(constraints: &[&'a TableConstraint], merges: bool) -> Vec<Key<'a>> {
     keys
 }
 
-fn add_check(
-    change: &mut Change<'_, '_>,
-    oid: u32,
-    name: Option<&str>,
-    source: &SourcedExpr,
-) -> RunResult<()> {
+fn add_check(change: &mut Change<'_, '_>, oid: u32, name: Option<&str>, source: &Expr) -> RunResult<()> {
     let table = change.table(oid)?;
-    plan_check(change, &table, &source.expr)?;
-    // The plan may lack a column that the text names, because planning simplifies conditions.
-    let references = column_references(&source.expr).into_iter().map(|(_, name)| table.column(name));
-    let mut columns = references.collect::<SqlResult<Vec<usize>>>()?;
-    columns.sort_unstable();
-    columns.dedup();
-    let name = match (name, &columns[..]) {
+    let expression = store_expression(change.state, &table, source, CONDITION, CLAUSE)
+        .map_err(|error| condition_error(error, "CHECK", CLAUSE))?;
+    let name = match (name, &expression.columns()[..]) {
         (Some(name), _) => name.to_owned(),
         (None, &[only]) => {
             default_name(&change.schema, &table, &[&table.columns[only].name], NamedObject::Check)
@@ -93,34 +86,16 @@ fn add_check(
         }
         error
     })?;
-    let expression = unqualify_columns(without_outer_parentheses(&source.text))?;
-    let check = Check { oid: change.new_oid()?, name, expression, columns, comment: None };
+    let check = Check { oid: change.new_oid()?, name, expression, comment: None };
     validate_check(change, &table, &check)?;
     change.table_mut(oid)?.checks.push(check);
     Ok(())
 }
 
-/// Removes the parentheses around a whole condition, so that a copy of a constraint has the original's text.
-fn without_outer_parentheses(mut text: &str) -> &str {
-    while let Some(inner) = text.strip_prefix('(').and_then(|rest| rest.strip_suffix(')'))
-        && parse_stored(inner).is_ok()
-    {
-        // A line break stays, because it may end a comment.
-        text = inner.trim_matches(' ');
-    }
-    text
-}
-
-fn plan_check(change: &Change<'_, '_>, table: &Table, condition: &Expr) -> SqlResult<Scalar> {
-    plan_expression(change, Some(table), condition, (SqlType::BOOL, -1), "check constraints", |found| {
-        let message = format!("argument of CHECK must be type boolean, not type {found}");
-        SqlError::new(SqlState::DATATYPE_MISMATCH, message).at(condition.position)
-    })
-}
-
 /// Fails if the condition does not fit the table's columns, or is false for a row.
 pub(super) fn validate_check(change: &Change<'_, '_>, table: &Table, check: &Check) -> RunResult<()> {
-    let condition = plan_check(change, table, &parse_stored(&check.expression)?).map_err(without_position)?;
+    let (condition, _) = bind_stored(change.state, table, &check.expression, CONDITION)
+        .map_err(|error| condition_error(error, "CHECK", CLAUSE))?;
     for row in read_rows(change, table)? {
         if change.executor.evaluate(&condition, &row.values)?.as_bool() == Some(false) {
             let message = format!(

@@ -66,7 +66,7 @@ fn add_table(
         oid,
         namespace,
         name: name.name.clone(),
-        storage: change.new_storage(),
+        storage: change.new_storage(oid),
         columns: Vec::new(),
         indexes: Vec::new(),
         checks: Vec::new(),

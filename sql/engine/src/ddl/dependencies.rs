@@ -5,12 +5,11 @@ use std::collections::BTreeSet;
 use sql_syntax::ast::QualifiedName;
 use sql_types::{BaseType, SqlError, SqlResult, SqlState, quote_identifier};
 
-use super::{
-    change::{Change, RelationId},
-    columns::find_sequence,
-    expressions::{enum_casts, nextval_argument, parse_stored, parts, uses_column},
+use super::change::{Change, RelationId};
+use crate::{
+    schema::{ColumnDefault, ForeignKey, Table},
+    stored_expression::StoredExpression,
 };
-use crate::schema::{ColumnDefault, ForeignKey, Table};
 
 /// A message lists at most this many dependent objects.
 const MAX_LISTED_OBJECTS: usize = 100;
@@ -125,37 +124,37 @@ fn dependents(change: &Change<'_, '_>, object: Object) -> SqlResult<Dependents> 
             found.parts = table.live_columns().map(|(position, _)| Object::Column(oid, position)).collect();
             found.owned.extend((0..table.columns.len()).map(|position| Object::Default(oid, position)));
             found.owned.extend(table.foreign_keys.iter().map(|key| Object::Constraint(oid, key.oid)));
+            found.owned.extend(
+                table
+                    .indexes
+                    .iter()
+                    .filter(|index| !index.is_plain())
+                    .map(|index| Object::Index(oid, index.oid)),
+            );
             found.users = references(oid, &|_| true);
+            found.users.extend(expressions_with(change, oid));
         }
         Object::Column(oid, position) => {
             let table = schema.table(oid)?;
             found.owned = owned_sequences(change, |owner| owner == (oid, position));
             found.owned.extend(parts_with_column(table, position));
             for (other, column) in table.live_columns() {
-                if let ColumnDefault::Generated(text) = &column.default
-                    && uses_column(text, &table.columns[position].name)?
+                if let ColumnDefault::Generated(stored) = &column.default
+                    && stored.columns().contains(&position)
                 {
                     found.users.push(Object::Column(oid, other));
                 }
             }
             found.users.extend(references(oid, &|key| key.parent_columns.contains(&position)));
         }
-        Object::Sequence(oid) => {
-            for table in schema.tables.values() {
-                for (position, column) in table.live_columns() {
-                    if uses_sequence(change, &column.default, oid)? {
-                        found.users.push(Object::Default(table.oid, position));
-                    }
-                }
-            }
-        }
+        Object::Sequence(oid) => found.users = expressions_with(change, oid),
         Object::Type(oid) => {
             for table in schema.tables.values() {
                 let columns =
                     table.live_columns().filter(|(_, column)| column.sql_type.enum_oid() == Some(oid));
                 found.users.extend(columns.map(|(position, _)| Object::Column(table.oid, position)));
             }
-            found.users.extend(expressions_with_type(change, oid)?);
+            found.users.extend(expressions_with(change, oid));
         }
         Object::Constraint(table, oid) => {
             found.owned.extend(schema.table(table)?.index(oid).map(|_| Object::Index(table, oid)));
@@ -166,24 +165,27 @@ fn dependents(change: &Change<'_, '_>, object: Object) -> SqlResult<Dependents> 
     Ok(found)
 }
 
-/// Lists the defaults, generated columns and checks that cast to an enum type.
-pub(super) fn expressions_with_type(change: &Change<'_, '_>, oid: u32) -> SqlResult<Vec<Object>> {
+/// Lists the defaults, generated columns, checks and indexes that name an enum type or a relation.
+fn expressions_with(change: &Change<'_, '_>, oid: u32) -> Vec<Object> {
+    let names_it = |stored: &StoredExpression| stored.objects().any(|object| object == oid);
     let mut users = Vec::new();
     for table in change.schema.tables.values() {
-        let defaults = table.live_columns().filter_map(|(position, column)| match &column.default {
-            ColumnDefault::Expression(text) => Some((text, Object::Default(table.oid, position))),
-            ColumnDefault::Generated(text) => Some((text, Object::Column(table.oid, position))),
-            _ => None,
-        });
-        let checks =
-            table.checks.iter().map(|check| (&check.expression, Object::Constraint(table.oid, check.oid)));
-        for (text, user) in defaults.chain(checks) {
-            if enum_casts(change, text)?.iter().any(|(_, found)| found.oid == oid) {
-                users.push(user);
-            }
+        for (position, column) in
+            table.live_columns().filter(|(_, column)| column.default.objects().contains(&oid))
+        {
+            let is_generated = matches!(column.default, ColumnDefault::Generated(_));
+            users.push(if is_generated {
+                Object::Column(table.oid, position)
+            } else {
+                Object::Default(table.oid, position)
+            });
         }
+        let checks = table.checks.iter().filter(|check| names_it(&check.expression));
+        users.extend(checks.map(|check| Object::Constraint(table.oid, check.oid)));
+        let indexes = table.indexes.iter().filter(|index| index.expressions().any(names_it));
+        users.extend(indexes.map(|index| Object::Index(table.oid, index.oid)));
     }
-    Ok(users)
+    users
 }
 
 fn owned_sequences(change: &Change<'_, '_>, is_owner: impl Fn((u32, usize)) -> bool) -> Vec<Object> {
@@ -193,25 +195,14 @@ fn owned_sequences(change: &Change<'_, '_>, is_owner: impl Fn((u32, usize)) -> b
 
 /// Lists the default, the indexes and the constraints of a table that involve the column.
 fn parts_with_column(table: &Table, position: usize) -> impl Iterator<Item = Object> {
-    let indexes = table.indexes.iter().filter(move |index| index.positions().any(|other| other == position));
-    let checks = table.checks.iter().filter(move |check| check.columns.contains(&position));
+    let indexes = table.indexes.iter().filter(move |index| index.uses(position));
+    let checks = table.checks.iter().filter(move |check| check.expression.columns().contains(&position));
     let keys = table.foreign_keys.iter().filter(move |key| key.columns.contains(&position));
     let constraints = checks.map(|check| check.oid).chain(keys.map(|key| key.oid));
     indexes
         .map(|index| Object::Index(table.oid, index.oid))
         .chain(constraints.map(|oid| Object::Constraint(table.oid, oid)))
         .chain([Object::Default(table.oid, position)])
-}
-
-pub(super) fn uses_sequence(change: &Change<'_, '_>, default: &ColumnDefault, oid: u32) -> SqlResult<bool> {
-    Ok(match default {
-        ColumnDefault::Sequence(sequence) | ColumnDefault::Identity { sequence, .. } => *sequence == oid,
-        ColumnDefault::Expression(text) => parts(&parse_stored(text)?)
-            .into_iter()
-            .filter_map(nextval_argument)
-            .any(|(_, name)| find_sequence(change, name) == Some(oid)),
-        ColumnDefault::Null | ColumnDefault::Generated(_) => false,
-    })
 }
 
 /// Names an object as PostgreSQL's messages do, such as "column a of table t".

@@ -3,17 +3,16 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use sql_syntax::ast::QualifiedName;
-use sql_types::{SqlError, SqlResult, SqlState, SqlType, quote_identifier};
+use sql_types::{SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
     change::{Change, duplicate_type},
-    dependencies::{Object, describe, expressions_with_type},
+    dependencies::Object,
     drop::drop_objects,
-    expressions::enum_casts,
 };
 use crate::{
     interruption::RunResult,
-    schema::{ColumnDefault, EnumLabel, EnumType, Relation, Table},
+    schema::{EnumLabel, EnumType, Relation},
 };
 
 const MAX_LABEL_BYTES: usize = 63;
@@ -95,10 +94,6 @@ pub(super) fn rename_type(
 ) -> SqlResult<()> {
     let renamed = EnumType { name: new_name.into(), ..require(change, name)?.clone() };
     check_name(change, renamed.namespace, new_name)?;
-    if let Some(user) = expressions_with_type(change, renamed.oid)?.first() {
-        let detail = format!("The {} has a cast to the type.", describe(change, *user)?);
-        return Err(SqlError::unsupported("renaming a type that an expression names").with_detail(detail));
-    }
     change.schema.enums.insert(renamed.oid, Arc::new(renamed));
     Ok(())
 }
@@ -119,33 +114,6 @@ pub(super) fn drop_types(
         }
     }
     drop_objects(change, &targets, cascade)
-}
-
-/// Adds the namespace to each enum type that the expressions of the changed tables name. These expressions are
-/// stored as text, and must find their types with any search path.
-pub(super) fn qualify_stored_types(change: &mut Change<'_, '_>) -> SqlResult<()> {
-    if change.schema.enums.is_empty() {
-        return Ok(());
-    }
-    let old = &change.state.schema.tables;
-    let is_changed = |table: &&Arc<Table>| !old.get(&table.oid).is_some_and(|old| Arc::ptr_eq(old, table));
-    let changed: Vec<_> = change.schema.tables.values().filter(is_changed).cloned().collect();
-    for mut table in changed.into_iter().map(Arc::unwrap_or_clone) {
-        let defaults = table.columns.iter_mut().filter_map(|column| match &mut column.default {
-            ColumnDefault::Expression(text) | ColumnDefault::Generated(text) => Some(text),
-            _ => None,
-        });
-        for text in defaults.chain(table.checks.iter_mut().map(|check| &mut check.expression)) {
-            for (name, found) in enum_casts(change, text)?.into_iter().rev() {
-                if name.name == found.name {
-                    let namespace = quote_identifier(change.schema.namespace_name(found.namespace));
-                    text.insert_str(name.position, &format!("{namespace}."));
-                }
-            }
-        }
-        change.schema.tables.insert(table.oid, Arc::new(table));
-    }
-    Ok(())
 }
 
 fn require<'a>(change: &'a Change<'_, '_>, name: &QualifiedName) -> SqlResult<&'a EnumType> {

@@ -100,6 +100,7 @@ fn referenced_key(parent: &Table, names: &[String]) -> SqlResult<(u32, Vec<usize
     let matches = |index: &&Index| {
         index.is_unique()
             && !index.is_building
+            && index.is_plain()
             && index.columns.len() == columns.len()
             && columns.iter().all(|column| index.positions().any(|position| position == *column))
     };

@@ -1,17 +1,20 @@
 //! Creates indexes, also those of primary keys and unique constraints, and builds them from the table's rows.
 
-use sql_syntax::ast::CreateIndex;
+use sql_syntax::ast::{self, CreateIndex, Expr};
 use sql_types::{SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
     change::{Change, RelationId},
+    expressions::{CONDITION, condition_error},
     names::{NamedObject, check_constraint_name, default_name},
     table_rows::{as_failed_build, read_rows, rewrite},
 };
 use crate::{
+    binder::{bind_stored, column_name, store_expression},
     executor::IndexBuild,
     interruption::RunResult,
-    schema::{Index, IndexKind, IndexedColumn, Table},
+    schema::{Index, IndexKind, IndexValue, IndexedColumn, Table},
+    stored_expression::{Piece, StoredExpression},
 };
 
 /// An index or a foreign key has at most this many columns.
@@ -23,28 +26,81 @@ pub(super) fn create_index(change: &mut Change<'_, '_>, create: &CreateIndex) ->
         return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message).into());
     };
     let table = change.table(oid)?;
-    check_column_count(create.columns.len())?;
+    check_column_count(create.columns.len() + create.included.len())?;
     let mut columns = Vec::new();
-    for column in &create.columns {
-        let position = table.column(&column.name).map_err(|error| {
-            SqlError::new(error.code, format!("column \"{}\" does not exist", column.name))
-        })?;
-        check_key_type(table.columns[position].sql_type)?;
-        let (is_descending, nulls_first) = (column.is_descending, column.nulls_first);
-        columns.push(IndexedColumn { position, is_descending, nulls_first });
+    for ast::IndexedColumn { value, is_descending, nulls_first } in &create.columns {
+        let value = index_value(change, &table, value)?;
+        columns.push(IndexedColumn { value, is_descending: *is_descending, nulls_first: *nulls_first });
     }
+    let included = create.included.iter().map(|name| position_of(&table, name)).collect::<SqlResult<_>>()?;
+    let store = |predicate| store_expression(change.state, &table, predicate, CONDITION, "index predicates");
+    let predicate = create.predicate.as_deref().map(store).transpose();
+    let predicate = predicate.map_err(|error| condition_error(error, "WHERE", "index predicates"))?;
     let name = create.name.clone().unwrap_or_else(|| {
-        let names: Vec<&str> = create.columns.iter().map(|column| &*column.name).collect();
+        let keys = create.columns.iter().map(|column| column_name(&column.value));
+        let keys = keys.map(|name| if name == "?column?" { "expr" } else { name });
+        let names: Vec<&str> = keys.chain(create.included.iter().map(String::as_str)).collect();
         default_name(&change.schema, &table, &names, NamedObject::Index)
     });
     if !change.is_name_free(table.namespace, &name, create.if_not_exists)? {
         return Ok(());
     }
     let kind = if create.is_unique { IndexKind::Unique } else { IndexKind::Plain };
-    let is_building = create.is_concurrent;
-    let index =
-        Index { oid: change.new_oid()?, name, kind, columns, storage: None, is_building, comment: None };
+    let (is_building, storage, comment) = (create.is_concurrent, None, None);
+    let mut index = Index {
+        oid: change.new_oid()?,
+        name,
+        kind,
+        columns,
+        included,
+        predicate,
+        storage,
+        is_building,
+        comment,
+    };
+    check_expressions(change, &table, &mut index)?;
     add_secondary_index(change, oid, index)
+}
+
+fn position_of(table: &Table, name: &str) -> SqlResult<usize> {
+    table.column(name).map_err(|error| SqlError::new(error.code, format!("column \"{name}\" does not exist")))
+}
+
+/// Returns what a column of a new index holds. [`check_expressions`] finds the type of an expression.
+fn index_value(change: &Change<'_, '_>, table: &Table, value: &Expr) -> SqlResult<IndexValue> {
+    let stored = store_expression(change.state, table, value, None, "index expressions")?;
+    Ok(match stored.0[..] {
+        [Piece::Column(position)] => IndexValue::Column(position),
+        _ => IndexValue::Expression(stored, SqlType::UNKNOWN),
+    })
+}
+
+/// Checks the keys and the predicate of an index against the types of the table's columns, and sets the types of the keys.
+fn check_expressions(change: &Change<'_, '_>, table: &Table, index: &mut Index) -> SqlResult<()> {
+    let type_of = |stored: &StoredExpression, target, kind: &str| {
+        let (scalar, sql_type) = bind_stored(change.state, table, stored, target)?;
+        let message = format!("functions in index {kind} must be marked IMMUTABLE");
+        scalar
+            .is_immutable()
+            .then_some(sql_type)
+            .ok_or_else(|| SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, message))
+    };
+    for column in &mut index.columns {
+        if let IndexValue::Expression(stored, sql_type) = &mut column.value {
+            *sql_type = type_of(stored, None, "expression")?;
+        }
+        check_key_type(column.sql_type(table))?;
+    }
+    index.predicate.iter().try_for_each(|predicate| type_of(predicate, CONDITION, "predicate").map(drop))
+}
+
+/// Checks the indexes of a table whose columns have new types.
+pub(super) fn check_indexes(change: &mut Change<'_, '_>, oid: u32) -> SqlResult<()> {
+    let table = change.table(oid)?;
+    let mut indexes = table.indexes.clone();
+    indexes.iter_mut().try_for_each(|index| check_expressions(change, &table, index))?;
+    change.table_mut(oid)?.indexes = indexes;
+    Ok(())
 }
 
 /// Ends `CREATE INDEX CONCURRENTLY`: lets readers use the index if it is complete, and otherwise removes it.
@@ -85,8 +141,17 @@ pub(super) fn add_key(
     let (index_oid, constraint) = (change.new_oid()?, change.new_oid()?);
     let kind =
         if is_primary { IndexKind::PrimaryKey(constraint) } else { IndexKind::UniqueConstraint(constraint) };
-    let index =
-        Index { oid: index_oid, name, kind, columns, storage: None, is_building: false, comment: None };
+    let index = Index {
+        oid: index_oid,
+        name,
+        kind,
+        columns,
+        included: Vec::new(),
+        predicate: None,
+        storage: None,
+        is_building: false,
+        comment: None,
+    };
     if !is_primary {
         return add_secondary_index(change, oid, index);
     }
@@ -113,19 +178,23 @@ fn key_columns(
             }
             SqlError::new(error.code, format!("column \"{name}\" named in key does not exist"))
         })?;
-        if columns.iter().any(|column| column.position == position) {
+        if columns.iter().any(|column| column.position() == Some(position)) {
             let kind = if is_primary { "primary key" } else { "unique" };
             let message = format!("column \"{name}\" appears twice in {kind} constraint");
             return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, message));
         }
         check_key_type(table.columns[position].sql_type)?;
-        columns.push(IndexedColumn { position, is_descending: false, nulls_first: false });
+        columns.push(IndexedColumn {
+            value: IndexValue::Column(position),
+            is_descending: false,
+            nulls_first: false,
+        });
     }
     Ok(columns)
 }
 
 fn add_secondary_index(change: &mut Change<'_, '_>, oid: u32, index: Index) -> RunResult<()> {
-    let index = Index { storage: Some(change.new_storage()), ..index };
+    let index = Index { storage: Some(change.new_storage(oid)), ..index };
     change.table_mut(oid)?.indexes.push(index.clone());
     if index.is_building {
         return Ok(());
@@ -145,7 +214,7 @@ fn check_column_count(count: usize) -> SqlResult<()> {
     Ok(())
 }
 
-pub(super) fn check_key_type(sql_type: SqlType) -> SqlResult<()> {
+fn check_key_type(sql_type: SqlType) -> SqlResult<()> {
     if !sql_type.is_comparable() {
         let message =
             format!("data type {sql_type} has no default operator class for access method \"btree\"");

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | change the same definition | both write its key |
 //! | take the same name or OID | both delete its [`claim_key`] |
-//! | one changes a definition that the other begins to use | the first writes the key that the second checks, and checks the `reference_key` that the second deletes |
+//! | one changes a definition that the other begins to use | the first writes the key that the second checks, and checks the `use_key` that the second deletes |
 //!
 //! Each of these keys is also locked, so the second transaction waits and runs its statement again.
 
@@ -12,17 +12,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kv::LockMode;
 use sql_syntax::ast::SchemaStatement;
-use sql_types::SqlResult;
 
-use super::{
-    change::Change,
-    columns::find_sequence,
-    expressions::{enum_casts, nextval_argument, parse_stored, parts},
-};
+use super::change::Change;
 use crate::{
     interruption::RunResult,
     keys::{Claim, claim_key},
-    schema::{ColumnDefault, DatabaseSchema, Table},
+    schema::{DatabaseSchema, Index, Table},
+    stored_expression::StoredExpression,
 };
 
 /// Returns the mode in which a statement locks the definitions that it changes. Each mode keeps writers out.
@@ -43,7 +39,7 @@ pub(super) fn lock_changes(change: &mut Change<'_, '_>, changed: &[u32]) -> RunR
     let (old, database) = (&*change.state.schema, change.schema.database.oid);
     let (mut is_changed, mut claims) = (BTreeMap::new(), BTreeSet::new());
     for &oid in changed {
-        for used in used_by(change, oid)? {
+        for used in used_by(&change.schema, oid) {
             is_changed.entry(used).or_insert(false);
         }
         is_changed.insert(oid, true);
@@ -71,36 +67,32 @@ fn names_of(schema: &DatabaseSchema, oid: u32) -> BTreeSet<(u32, &str)> {
 }
 
 /// Returns the OIDs of the definitions that the changed definition `oid` uses. Both tables of a foreign key count as changed.
-fn used_by(change: &Change<'_, '_>, oid: u32) -> SqlResult<Vec<u32>> {
-    let schema = &change.schema;
+fn used_by(schema: &DatabaseSchema, oid: u32) -> Vec<u32> {
     let mut used = Vec::from_iter(schema.enums.get(&oid).map(|enum_type| enum_type.namespace));
     if let Some(sequence) = schema.sequences.get(&oid) {
         used.extend([sequence.namespace].into_iter().chain(sequence.owner.map(|(table, _)| table)));
     }
     if let Some(table) = schema.tables.get(&oid) {
-        used.extend(used_by_table(change, table)?);
+        used.extend(used_by_table(schema, table));
     }
-    Ok(used)
+    used
 }
 
-fn used_by_table(change: &Change<'_, '_>, table: &Table) -> SqlResult<Vec<u32>> {
-    let (mut used, mut texts) =
-        (vec![table.namespace], Vec::from_iter(table.checks.iter().map(|it| &it.expression)));
+fn used_by_table(schema: &DatabaseSchema, table: &Table) -> Vec<u32> {
+    let mut used = Vec::new();
     for (_, column) in table.live_columns() {
-        used.extend(column.sql_type.enum_oid());
-        match &column.default {
-            ColumnDefault::Sequence(sequence) | ColumnDefault::Identity { sequence, .. } => {
-                used.push(*sequence)
-            }
-            ColumnDefault::Expression(text) | ColumnDefault::Generated(text) => texts.push(text),
-            ColumnDefault::Null => {}
-        }
+        used.extend(column.default.objects().into_iter().chain(column.sql_type.enum_oid()));
     }
-    for text in texts {
-        used.extend(enum_casts(change, text)?.iter().map(|(_, enum_type)| enum_type.oid));
-        let expression = parse_stored(text)?;
-        let sequences = parts(&expression).into_iter().filter_map(nextval_argument);
-        used.extend(sequences.filter_map(|(_, name)| find_sequence(change, name)));
-    }
-    Ok(used)
+    let checks = table.checks.iter().map(|check| &check.expression);
+    used.extend(
+        checks.chain(table.indexes.iter().flat_map(Index::expressions)).flat_map(StoredExpression::objects),
+    );
+    // An expression may also name a system relation or an index, which have no definitions of their own.
+    used.retain(|oid| {
+        schema.enums.contains_key(oid)
+            || schema.sequences.contains_key(oid)
+            || schema.tables.contains_key(oid)
+    });
+    used.push(table.namespace);
+    used
 }

@@ -1,16 +1,14 @@
-//! Renames relations, columns and constraints, also in the stored expressions that name them.
+//! Renames relations, columns and constraints.
 
 use sql_syntax::ast::{QualifiedName, RelationKind};
 use sql_types::{SqlError, SqlResult};
 
 use super::{
     change::{Change, RelationId, wrong_kind},
-    columns::{check_column_name, duplicate_column, find_sequence, qualified_literal},
-    dependencies::uses_sequence,
-    expressions::{self, nextval_argument, replace_parts},
+    columns::{check_column_name, duplicate_column},
     names::{ConstraintPlace, check_constraint_name, require_constraint},
 };
-use crate::schema::{ColumnDefault, IndexKind};
+use crate::schema::IndexKind;
 
 /// Renames a relation. As in PostgreSQL, `ALTER TABLE` and `ALTER INDEX` rename relations of any kind.
 pub(super) fn rename_relation(
@@ -48,24 +46,6 @@ fn rename_index(change: &mut Change<'_, '_>, oid: u32, index: u32, new_name: &st
 fn rename_sequence(change: &mut Change<'_, '_>, oid: u32, new_name: &str) -> SqlResult<()> {
     let namespace = change.sequence(oid)?.namespace;
     change.is_name_free(namespace, new_name, false)?;
-    let literal = qualified_literal(change, namespace, new_name);
-    let mut edits = Vec::new();
-    for table in change.schema.tables.values() {
-        for (position, column) in table.live_columns() {
-            if let ColumnDefault::Expression(text) = &column.default
-                && uses_sequence(change, &column.default, oid)?
-            {
-                let edited = replace_parts(text, |part| {
-                    let (argument, name) = nextval_argument(part)?;
-                    (find_sequence(change, name) == Some(oid)).then(|| (argument, literal.clone()))
-                })?;
-                edits.push((table.oid, position, edited));
-            }
-        }
-    }
-    for (table, position, text) in edits {
-        change.column_mut(table, position)?.default = ColumnDefault::Expression(text);
-    }
     change.sequence_mut(oid)?.name = new_name.into();
     Ok(())
 }
@@ -85,14 +65,6 @@ pub(super) fn rename_column(
         return Err(duplicate_column(table, new_name));
     }
     table.columns[position].name = new_name.into();
-    for check in table.checks.iter_mut().filter(|check| check.columns.contains(&position)) {
-        check.expression = expressions::rename_column(&check.expression, name, new_name)?;
-    }
-    for column in &mut table.columns {
-        if let ColumnDefault::Generated(text) = &mut column.default {
-            *text = expressions::rename_column(text, name, new_name)?;
-        }
-    }
     Ok(())
 }
 

@@ -66,7 +66,7 @@ fn add_sequence(
         oid,
         namespace,
         name,
-        storage: change.new_storage(),
+        storage: change.new_storage(oid),
         sql_type,
         start,
         first: options.restart.flatten().unwrap_or(start),
@@ -132,7 +132,7 @@ pub(super) fn set_identity_type(change: &mut Change<'_, '_>, oid: u32, sql_type:
 
 /// Lets a sequence continue at `first`. The new storage makes the restart part of the transaction.
 pub(super) fn restart(change: &mut Change<'_, '_>, oid: u32, first: Option<i64>) -> SqlResult<()> {
-    let storage = change.new_storage();
+    let storage = change.new_storage(oid);
     let sequence = change.sequence_mut(oid)?;
     sequence.storage = storage;
     sequence.first = first.unwrap_or(sequence.start);

@@ -18,9 +18,9 @@ pub(super) fn read_rows(change: &Change<'_, '_>, table: &Table) -> RunResult<Vec
 /// Gives a table and its indexes new storage without any rows.
 pub(super) fn replace_storage(change: &mut Change<'_, '_>, oid: u32) -> SqlResult<()> {
     let mut table = Table::clone(&*change.table(oid)?);
-    table.storage = change.new_storage();
+    table.storage = change.new_storage(oid);
     for storage in table.indexes.iter_mut().filter_map(|index| index.storage.as_mut()) {
-        *storage = change.new_storage();
+        *storage = change.new_storage(oid);
     }
     for column in &mut table.columns {
         column.missing_value = None;

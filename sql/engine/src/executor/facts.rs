@@ -7,12 +7,15 @@ use sql_types::{Datum, SqlResult, count_long_work};
 use super::Executor;
 use crate::{
     interruption::sql_error,
-    optimizer::Facts,
+    optimizer::{DEFAULT_ROWS, Facts},
     plan::Scalar,
     privileges::Protected,
     schema::{Privilege, Table},
     statistics::TableStatistics,
 };
+
+/// Factor of growth beyond which a summary says nothing about its table.
+const MAX_GROWTH: f64 = 20.0;
 
 impl Facts for Executor<'_> {
     fn statistics(&self, table: &Table) -> SqlResult<Option<TableStatistics>> {
@@ -23,11 +26,22 @@ impl Facts for Executor<'_> {
             Err(KvError::WouldBlock) => count_long_work().map(|()| read(ReadTier::Disk))?,
             found => found,
         };
+        let own = self
+            .writer
+            .summaries
+            .get(&table.storage)
+            .map(|own| TableStatistics { rows: own.rows, summary: Some(own.clone()) });
+        let known = own.or(found.map_err(sql_error)?).unwrap_or(TableStatistics { rows: 0.0, summary: None });
+        let rows = known.rows
+            + self.writer.row_changes.get(&table.storage).map_or(0.0, |changes| changes.growth as f64);
+        let Some(summary) =
+            known.summary.filter(|summary| summary.rows > 0.0 && rows <= MAX_GROWTH * summary.rows)
+        else {
+            return Ok((rows > DEFAULT_ROWS).then_some(TableStatistics { rows, summary: None }));
+        };
         // The optimizer tests conditions on the values of a summary, and the time for that could reveal them.
-        let may_read = || self.state.rights.has(schema, Protected::table(table), Privilege::Select);
-        let restricted =
-            |all: TableStatistics| TableStatistics { summary: all.summary.filter(|_| may_read()), ..all };
-        Ok(found.map_err(sql_error)?.map(restricted))
+        let may_read = self.state.rights.has(schema, Protected::table(table), Privilege::Select);
+        Ok(Some(TableStatistics { rows, summary: may_read.then_some(summary) }))
     }
 
     fn value(&self, scalar: &Scalar, row: &[Datum]) -> Option<Datum> {

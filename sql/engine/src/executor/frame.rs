@@ -34,7 +34,7 @@ pub(super) struct Frame<'p> {
     pub(super) key: Vec<u8>,
     /// The values of subqueries that are not correlated, by subplan.
     pub(super) values: BTreeMap<usize, (Datum, Reservation)>,
-    /// The rows of common tables that are not correlated, by subplan.
+    /// The rows of common tables that are still current, by subplan.
     pub(super) common_rows: BTreeMap<usize, Rc<RowBuffer>>,
     /// The rows of the last round of each recursive query, by marker.
     pub(super) working_rows: BTreeMap<usize, Rc<RowBuffer>>,

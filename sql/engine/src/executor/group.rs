@@ -6,6 +6,7 @@ use sql_types::{Datum, SqlError, SqlResult, sort_in_steps};
 use super::{
     Executor,
     frame::{Consumer, Flow, Frame, for_each},
+    key_set::KeySet,
     sort::compare_keys,
 };
 use crate::{
@@ -13,6 +14,13 @@ use crate::{
     limits::Reservation,
     plan::{Aggregate, Call, Group},
 };
+
+/// The groups so far, each with the number of its key.
+struct Groups {
+    keys: KeySet,
+    states: Vec<(usize, GroupState)>,
+    memory: Reservation,
+}
 
 struct GroupState {
     first_row: Vec<Datum>,
@@ -47,12 +55,32 @@ impl Executor<'_> {
         frame: &mut Frame<'p>,
         consume: Consumer<'_, 'p>,
     ) -> RunResult<Flow> {
-        let (mut keys, mut key, mut memory) =
-            (self.key_set(), Vec::new(), self.services.memory.reservation());
-        let mut groups = Vec::new();
-        self.run(&group.input, frame, &mut |frame| {
+        let new_groups = || Groups {
+            keys: self.key_set(),
+            states: Vec::new(),
+            memory: self.services.memory.reservation(),
+        };
+        let (mut groups, mut key, mut part) = (new_groups(), Vec::new(), None);
+        let flow = self.run(&group.input, frame, &mut |frame| {
+            if let Some(sorted_by) = &group.sorted_by {
+                let value = self.value(&sorted_by.value, frame)?;
+                if part.replace(value.clone()).is_some_and(|earlier| earlier != value) {
+                    let row: Vec<Datum> = frame.save(&group.kept).collect();
+                    if self.produce_groups(
+                        group,
+                        std::mem::replace(&mut groups, new_groups()),
+                        frame,
+                        consume,
+                    )? == Flow::Stop
+                    {
+                        return Ok(Flow::Stop);
+                    }
+                    frame.restore(&group.kept, &row);
+                }
+            }
+            let Groups { keys, states, memory } = &mut groups;
             let (number, is_new) = if group.keys.is_empty() {
-                (0, groups.is_empty())
+                (0, states.is_empty())
             } else {
                 self.write_key(&group.keys, frame, &mut key)?;
                 keys.insert(&key)?
@@ -61,19 +89,30 @@ impl Executor<'_> {
                 let first_row: Vec<Datum> = frame.save(&group.kept).collect();
                 memory.add_row(&first_row)?;
                 memory.add(128 * group.aggregates.len())?;
-                groups.push((number, GroupState::new(group, first_row)?));
+                states.push((number, GroupState::new(group, first_row)?));
             }
-            for (aggregate, state) in group.aggregates.iter().zip(&mut groups[number].1.aggregates) {
-                self.add_row(aggregate, state, &mut memory, frame)?;
+            for (aggregate, state) in group.aggregates.iter().zip(&mut states[number].1.aggregates) {
+                self.add_row(aggregate, state, memory, frame)?;
             }
             Ok(Flow::Continue)
         })?;
-        if groups.is_empty() && group.keys.is_empty() {
-            groups.push((0, GroupState::new(group, Vec::new())?));
+        if groups.states.is_empty() && group.keys.is_empty() {
+            groups.states.push((0, GroupState::new(group, Vec::new())?));
         }
+        if flow == Flow::Stop { Ok(flow) } else { self.produce_groups(group, groups, frame, consume) }
+    }
+
+    fn produce_groups<'p>(
+        &self,
+        group: &Group,
+        groups: Groups,
+        frame: &mut Frame<'p>,
+        consume: Consumer<'_, 'p>,
+    ) -> RunResult<Flow> {
+        let Groups { keys, mut states, mut memory } = groups;
         // SQL promises no order, but programs and their tests often rely on that of the keys.
-        sort_in_steps(&mut groups, |one, other| keys.key(one.0).cmp(keys.key(other.0)))?;
-        for_each(groups, |(_, state)| {
+        sort_in_steps(&mut states, |one, other| keys.key(one.0).cmp(keys.key(other.0)))?;
+        for_each(states, |(_, state)| {
             self.count_row()?;
             frame.restore(&group.kept, &state.first_row);
             for (aggregate, state) in group.aggregates.iter().zip(state.aggregates) {

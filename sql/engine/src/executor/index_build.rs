@@ -9,7 +9,7 @@ use sql_types::{SqlError, SqlResult, SqlState};
 use super::{Executor, ReadCheck, frame::Flow};
 use crate::{
     interruption::RunResult,
-    keys::{entry_key, prefix_range, storage_prefix},
+    keys::{prefix_range, storage_prefix},
     rows::StoredRow,
     schema::{DatabaseSchema, Index, Table},
 };
@@ -86,8 +86,10 @@ impl Executor<'_> {
             let effects = self.effects.get_mut();
             let locks = if is_blocked { &mut effects.locks } else { &mut effects.optional_locks };
             locks.push((row.key.to_vec(), LockMode::Share));
-            if !self.has_entry(&entry_key(table, index, &row.values, &row.key), &row)? {
-                self.store_entry(table, index, &row)?;
+            if let Some(entry) = self.entry_of(table, index, &row.values, &row.key)?
+                && !self.has_entry(index, &entry)?
+            {
+                self.add_entry(table, index, entry)?;
             }
         }
         Ok(IndexBuild { stage, ..*build })

@@ -68,7 +68,11 @@ impl Executor<'_> {
         let mut is_matched = vec![false; table.len()];
         let flow = self.run(&join.left, frame, &mut |frame| {
             let mut has_match = false;
-            let flow = for_each(self.matching_rows(hash, &table, frame)?, |row| {
+            let rows = self
+                .holds(&hash.preconditions, frame)?
+                .then(|| self.matching_rows(hash, &table, frame))
+                .transpose()?;
+            let flow = for_each(rows.into_iter().flatten(), |row| {
                 self.count_row()?;
                 frame.restore(&hash.kept, table.row(row));
                 if !self.holds(&join.conditions, frame)? {
@@ -101,6 +105,9 @@ impl Executor<'_> {
         frame: &mut Frame<'p>,
         consume: Consumer<'_, 'p>,
     ) -> RunResult<Flow> {
+        if !self.holds(&hash.preconditions, frame)? {
+            return Ok(Flow::Continue);
+        }
         let table = match frame.hash_tables.entry(address(hash)).or_insert(HashState::Unbuilt { runs: 0 }) {
             HashState::Built(table) => table.clone(),
             HashState::Unbuilt { runs } if *runs < hash.direct_runs => {

@@ -1,9 +1,13 @@
 //! Turns the values of an access path into a range of keys.
 
 use core_types::key_encoding::after_prefix;
-use sql_types::{Datum, write_key};
+use sql_types::Datum;
 
-use crate::plan::{AccessPath, KeyBound, KeyValue, pattern_prefix};
+use crate::{
+    index_entries::{index_prefix, order_at},
+    plan::{AccessPath, KeyValue, pattern_prefix},
+    schema::{Index, Table},
+};
 
 /// Number of bytes that end a text in a key.
 const TEXT_END_BYTES: usize = 2;
@@ -32,29 +36,28 @@ impl PathValues {
         !compared.map(|(value, _)| value).chain(first_values).chain(&self.pattern).any(Datum::is_null)
     }
 
-    /// Returns the keys that begin with `prefix`, and continue with values within the bounds.
-    pub(super) fn range(&self, path: &AccessPath, prefix: Vec<u8>) -> (Vec<u8>, Vec<u8>) {
-        let key_of = |values: &[Datum]| {
-            let mut key = prefix.clone();
-            values.iter().for_each(|value| write_key(value, &mut key));
-            key
+    /// Returns the keys that begin with the equal values, and continue with values within the bounds.
+    pub(super) fn range(&self, table: &Table, index: &Index, path: &AccessPath) -> (Vec<u8>, Vec<u8>) {
+        let key_of = |values: &[Datum]| index_prefix(table, index, self.equal.iter().chain(values));
+        let (is_descending, nulls_first) = order_at(index, self.equal.len());
+        let mut ends =
+            [self.lower.as_ref().zip(path.lower.as_ref()), self.upper.as_ref().zip(path.upper.as_ref())];
+        if is_descending {
+            ends.reverse();
+        }
+        let end = |is_start: bool| {
+            let (values, is_inclusive) = match ends[usize::from(!is_start)] {
+                // In a comparison of rows, only the values before a NULL can decide.
+                Some((values, bound)) => {
+                    let known = values.split(Datum::is_null).next().unwrap_or_default();
+                    (known, bound.is_inclusive || known.len() < values.len())
+                }
+                None if path.skips_nulls && nulls_first == is_start => (&[Datum::Null][..], false),
+                None => (&[][..], true),
+            };
+            if is_inclusive == is_start { key_of(values) } else { after_prefix(&key_of(values)) }
         };
-        // In a comparison of rows, only the values before a NULL can decide.
-        let bound = |values: &[Datum], bound: &KeyBound, is_lower: bool| {
-            let known = values.split(Datum::is_null).next().unwrap_or_default();
-            let is_inclusive = bound.is_inclusive || known.len() < values.len();
-            if is_inclusive == is_lower { key_of(known) } else { after_prefix(&key_of(known)) }
-        };
-        let mut from = self
-            .lower
-            .as_ref()
-            .zip(path.lower.as_ref())
-            .map_or_else(|| prefix.clone(), |(values, of)| bound(values, of, true));
-        let mut to = match self.upper.as_ref().zip(path.upper.as_ref()) {
-            Some((values, of)) => bound(values, of, false),
-            None if path.skips_nulls => key_of(&[Datum::Null]),
-            None => after_prefix(&prefix),
-        };
+        let (mut from, mut to) = (end(true), end(false));
         if let Some(pattern) = self.pattern.as_ref().and_then(Datum::as_str) {
             let mut start = key_of(&[pattern_prefix(pattern).into()]);
             start.truncate(start.len() - TEXT_END_BYTES);

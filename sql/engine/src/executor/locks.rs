@@ -7,7 +7,7 @@ use sql_types::{Datum, SqlError, SqlResult, SqlState};
 use super::{Executor, ReadCheck, frame::Frame};
 use crate::{
     interruption::{LockName, RunResult, Wait},
-    keys::{advisory_key, definition_key, prefix_range, reference_key},
+    keys::{advisory_key, definition_key, prefix_range, use_key},
     plan::{AdvisoryCall, RowLock},
 };
 
@@ -32,9 +32,9 @@ impl Executor<'_> {
         let key = self.definition_key(oid);
         let Some(mode) = mode else {
             self.protect_definition(oid)?;
-            return self.write(reference_key(&key, &self.writer.id.to_be_bytes()), None);
+            return self.write(use_key(&key, &self.writer.id.to_be_bytes()), None);
         };
-        let (from, to) = prefix_range(reference_key(&key, &[]));
+        let (from, to) = prefix_range(use_key(&key, &[]));
         self.lock(key, mode);
         Ok(self.check(ReadCheck::Range(from, to))?)
     }

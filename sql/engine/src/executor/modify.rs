@@ -12,8 +12,8 @@ use super::{
     references::ReferenceQueue,
 };
 use crate::{
+    index_entries::index_prefix,
     interruption::RunResult,
-    keys::unique_key,
     plan::{ChangePlan, ConflictPlan, ConflictUpdate, InsertPlan, Layout, Scalar, TableRules, TableSlots},
     rows::StoredRow,
     schema::Table,
@@ -78,7 +78,9 @@ impl Executor<'_> {
         row: &[Datum],
     ) -> RunResult<Option<StoredRow>> {
         for index in conflict.indexes.iter().map(|position| &table.indexes[*position]) {
-            let Some(key) = unique_key(table, index, row) else { continue };
+            let values =
+                self.index_values(table, index, row)?.filter(|values| !values.iter().any(Datum::is_null));
+            let Some(key) = values.map(|values| index_prefix(table, index, &values)) else { continue };
             if let Some((row_key, stored)) = self.find_unique(table, index, key.clone())? {
                 match conflict.update {
                     Some(_) => self.lock_in(table, &row_key, LockMode::NoKeyUpdate)?,

@@ -11,8 +11,9 @@ use sql_types::{Datum, SqlError, SqlResult, SqlState};
 
 use super::{Executor, ReadCheck, frame::Flow, modify::rules_of};
 use crate::{
+    index_entries::index_prefix,
     interruption::RunResult,
-    keys::{index_prefix, prefix_range, reference_key, storage_prefix},
+    keys::{prefix_range, reference_key, storage_prefix},
     plan::{Layout, TableRules},
     rows::StoredRow,
     schema::{ForeignKey, ForeignKeyAction, Index, Table},
@@ -48,7 +49,7 @@ fn has_null(columns: &[usize], row: &[Datum]) -> bool {
 fn key_for(table: &Table, index: &Index, own: &[usize], other: &[usize], row: &[Datum]) -> Option<Vec<u8>> {
     let value = |column| own.iter().position(|position| *position == column).map(|at| &row[other[at]]);
     let values: Vec<&Datum> = index.positions().take(own.len()).map(value).collect::<Option<_>>()?;
-    (values.len() == own.len()).then(|| index_prefix(table, index, values))
+    (values.len() == own.len() && index.is_plain()).then(|| index_prefix(table, index, values))
 }
 
 /// Returns the parent's unique key that has the values of `columns` in `row`.

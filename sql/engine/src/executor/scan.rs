@@ -11,8 +11,9 @@ use super::{
     large_values::LARGE_BYTES,
 };
 use crate::{
+    index_entries::{decode_entry, index_prefix, order_at, split_value},
     interruption::RunResult,
-    keys::{STORAGE_PREFIX_BYTES, decode_entry, index_prefix, prefix_range, storage_prefix},
+    keys::{STORAGE_PREFIX_BYTES, prefix_range, storage_prefix},
     plan::{AccessPath, KeyBound, KeyValue, Scan},
     rows::{StoredRow, decode_into},
     schema::{Index, Table},
@@ -73,7 +74,7 @@ impl Executor<'_> {
             return Ok((key, value));
         }
         let mut row_key = storage_prefix(table.storage);
-        row_key.extend_from_slice(&value);
+        row_key.extend_from_slice(split_value(index, &value).0);
         let missing = || {
             SqlError::new(SqlState::DATA_CORRUPTED, format!("index \"{}\" names a missing row", index.name))
         };
@@ -136,11 +137,15 @@ impl Executor<'_> {
         let decoded = target.first_slot
             ..target.first_slot + is_needed.iter().rposition(|is| *is).map_or(0, |last| last + 1);
         for_each(&scan.paths, |path| {
+            if !self.holds(path.precondition.as_slice(), frame)? {
+                return Ok(Flow::Continue);
+            }
             let index = path.index.map(|position| &table.indexes[position]);
             let values = self.path_values(path, frame)?;
             self.visit_path(table, path, values, &mut |key, value| {
                 let secondary = index.filter(|index| index.storage.is_some());
-                let row_id = if secondary.is_some() { &value[..] } else { &key[STORAGE_PREFIX_BYTES..] };
+                let row_id =
+                    secondary.map_or(&key[STORAGE_PREFIX_BYTES..], |index| split_value(index, &value).0);
                 if seen
                     .as_mut()
                     .map(|seen| seen.insert(row_id))
@@ -210,13 +215,13 @@ impl Executor<'_> {
                 return Ok(Flow::Continue);
             }
             count_bytes(values.memory_bytes())?;
-            let prefix = index_prefix(table, index, &values.equal);
             if is_lookup {
+                let prefix = index_prefix(table, index, &values.equal);
                 return self
                     .read_key(&prefix)?
                     .map_or(Ok(Flow::Continue), |value| visit(prefix.into(), value));
             }
-            self.read_range(values.range(path, prefix), path.direction, visit)
+            self.read_range(values.range(table, index, path), path.direction, visit)
         };
         let Some(list_position) = path.equal.iter().position(|equal| matches!(equal, KeyValue::List(_)))
         else {
@@ -225,6 +230,9 @@ impl Executor<'_> {
         let mut list = values.equal[list_position].as_array().unwrap_or_default().to_vec();
         sort_in_steps(&mut list, Datum::cmp)?;
         list.dedup();
+        if order_at(index, list_position).0 {
+            list.reverse();
+        }
         for_each(path.direction.arrange(list.into_iter()), |element| {
             values.equal[list_position] = element;
             look_up(&values)

@@ -96,6 +96,10 @@ impl Executor<'_> {
             NodeKind::Limit { input, offset, count } => {
                 self.limit(input, offset.as_ref(), count.as_ref(), frame, consume)
             }
+            NodeKind::Renew { input, subplans } => {
+                frame.common_rows.retain(|subplan, _| !subplans.contains(subplan));
+                self.run(input, frame, consume)
+            }
             NodeKind::Combine(combine) => self.combine(combine, frame, consume),
             NodeKind::Recursive(recursive) => self.recursive(recursive, frame, consume),
         }
@@ -147,17 +151,15 @@ impl Executor<'_> {
         if let Some(known) = frame.common_rows.get(&position).cloned() {
             return self.produce(&known.rows, first_slot, frame, consume);
         }
-        let Subplan { rows, is_correlated, readers, .. } = &frame.layout.subplans[position];
-        let (is_lazy, mut buffer) = (
-            *readers == 1 && matches!(rows.node.kind, NodeKind::Lock { .. } | NodeKind::Recursive(_)),
-            RowBuffer::new(&self.services.memory),
-        );
+        let Subplan { rows, is_correlated, is_lazy, is_renewed, readers, .. } =
+            &frame.layout.subplans[position];
+        let (is_lazy, mut buffer) = (*readers == 1 && *is_lazy, RowBuffer::new(&self.services.memory));
         let flow = self.run(&rows.node, frame, &mut |frame| {
             buffer.push(self.values(&rows.outputs, frame)?)?;
             self.produce(buffer.rows.last().filter(|_| is_lazy), first_slot, frame, consume)
         })?;
         let buffer = Rc::new(buffer);
-        if !is_correlated && flow == Flow::Continue {
+        if (!is_correlated || *is_renewed) && flow == Flow::Continue {
             frame.common_rows.insert(position, buffer.clone());
         }
         if is_lazy { Ok(flow) } else { self.produce(&buffer.rows, first_slot, frame, consume) }

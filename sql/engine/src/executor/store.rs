@@ -4,22 +4,28 @@
 //! transactions cannot both add one, even if locks were lost. A statement that finds a key in use waits for a
 //! transaction that is removing the key.
 
+use std::{collections::btree_map::Entry, rc::Rc};
+
 use bytes::Bytes;
 use kv::LockMode;
-use sql_types::{Datum, SqlError, SqlState, quote_identifier, to_text};
+use sql_types::{Datum, SqlError, SqlState, SqlType, quote_identifier, to_text};
 
 use super::{Executor, ReadCheck};
 use crate::{
+    binder::bind_index,
+    index_entries::{IndexEntry, split_value, unique_key},
     interruption::RunResult,
-    keys::{STORAGE_PREFIX_BYTES, entry_key, has_unique_key, storage_prefix, summary_key, unique_key},
+    keys::{storage_prefix, summary_key},
     privileges::Protected,
     rows::{StoredRow, encode},
     schema::{Index, Privilege, StorageId, Table},
 };
 
 impl Executor<'_> {
-    pub(crate) fn create_storage(&mut self) -> StorageId {
-        let storage = StorageId(self.state.entropy.u64());
+    pub(crate) fn create_storage(&mut self, owner: u32) -> StorageId {
+        // The highest number belongs to the keys of references.
+        let number = self.state.entropy.u64().min(u64::MAX - 1);
+        let storage = StorageId { database: self.state.schema.database.oid, owner, number };
         self.transaction.create_prefix(storage_prefix(storage));
         self.writer.created.insert(storage);
         storage
@@ -71,13 +77,17 @@ impl Executor<'_> {
         let key = match (primary, old) {
             (Some((index, key)), _) if old.is_none_or(|old| old.key != key) => {
                 old.map(|old| self.remove_key(table, old.key.to_vec())).transpose()?;
-                self.claim_key(table, index, &key, values)?;
+                let own: Vec<Datum> = index.positions().map(|position| values[position].clone()).collect();
+                self.claim_key(table, index, &key, &own)?;
                 key
             }
             (_, Some(old)) => {
                 // A foreign key may refer to any unique key.
-                let mut unique =
-                    table.indexes.iter().filter(|index| index.is_unique()).flat_map(Index::positions);
+                let mut unique = table
+                    .indexes
+                    .iter()
+                    .filter(|index| index.is_unique() && index.is_plain())
+                    .flat_map(Index::positions);
                 let keeps_keys = unique.all(|position| old.values[position] == values[position]);
                 self.lock_in(
                     table,
@@ -89,15 +99,24 @@ impl Executor<'_> {
             (_, None) => self.new_row_key(table),
         };
         for index in table.indexes.iter().filter(|index| index.storage.is_some()) {
-            if let Some(old) = old {
-                if old.key == key
-                    && index.positions().all(|position| old.values[position] == values[position])
+            let is_same =
+                |old: &StoredRow| old.key == key && index.positions().all(|at| old.values[at] == values[at]);
+            if index.is_plain() && index.included.is_empty() && old.is_some_and(is_same) {
+                continue;
+            }
+            let after = self.entry_of(table, index, values, &key)?;
+            if let Some(old) = old
+                && let Some(before) = self.entry_of(table, index, &old.values, &old.key)?
+            {
+                if after
+                    .as_ref()
+                    .is_some_and(|after| (&after.key, &after.value) == (&before.key, &before.value))
                 {
                     continue;
                 }
-                self.remove_entry(table, index, old)?;
+                self.remove_entry(table, index, before)?;
             }
-            self.add_entry(table, index, values, &key)?;
+            after.map(|entry| self.add_entry(table, index, entry)).transpose()?;
         }
         self.write(key.clone(), Some(encode(values)?))?;
         self.count_change(table, old.is_none().into());
@@ -112,40 +131,79 @@ impl Executor<'_> {
     pub(super) fn remove_row(&mut self, table: &Table, row: &StoredRow) -> RunResult<()> {
         self.count_change(table, -1);
         self.remove_key(table, row.key.to_vec())?;
-        let mut secondary = table.indexes.iter().filter(|index| index.storage.is_some());
-        secondary.try_for_each(|index| self.remove_entry(table, index, row))
+        for index in table.indexes.iter().filter(|index| index.storage.is_some()) {
+            if let Some(entry) = self.entry_of(table, index, &row.values, &row.key)? {
+                self.remove_entry(table, index, entry)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the values of the columns of an index for a row, or `None` if its predicate leaves the row out.
+    pub(super) fn index_values(
+        &self,
+        table: &Table,
+        index: &Index,
+        row: &[Datum],
+    ) -> RunResult<Option<Vec<Datum>>> {
+        let Some(storage) = index.storage.filter(|_| !index.is_plain()) else {
+            return Ok(Some(index.positions().map(|position| row[position].clone()).collect()));
+        };
+        let bound = match self.bound_indexes.borrow_mut().entry(storage) {
+            Entry::Occupied(known) => known.get().clone(),
+            Entry::Vacant(place) => place.insert(Rc::new(bind_index(self.state, table, index, 0)?)).clone(),
+        };
+        let mut row = row.to_vec();
+        for condition in &bound.predicate {
+            if self.value_for_row(condition, &mut row)?.as_bool() != Some(true) {
+                return Ok(None);
+            }
+        }
+        bound.keys.iter().map(|key| self.value_for_row(key, &mut row)).collect::<RunResult<_>>().map(Some)
+    }
+
+    /// Returns the entry that a row has in a secondary index, if it has one.
+    pub(crate) fn entry_of(
+        &self,
+        table: &Table,
+        index: &Index,
+        row: &[Datum],
+        row_key: &[u8],
+    ) -> RunResult<Option<IndexEntry>> {
+        let values = self.index_values(table, index, row)?;
+        Ok(values.map(|values| IndexEntry::new(table, index, values, row, row_key)).transpose()?)
     }
 
     /// Writes a row's entry of a new secondary index.
     pub(crate) fn store_entry(&mut self, table: &Table, index: &Index, row: &StoredRow) -> RunResult<()> {
-        self.add_entry(table, index, &row.values, &row.key)
+        self.entry_of(table, index, &row.values, &row.key)?
+            .map_or(Ok(()), |entry| self.add_entry(table, index, entry))
     }
 
-    fn add_entry(&mut self, table: &Table, index: &Index, values: &[Datum], row_key: &[u8]) -> RunResult<()> {
-        let key = entry_key(table, index, values, row_key);
-        if has_unique_key(index, values) {
-            self.claim_key(table, index, &key, values)?;
+    pub(super) fn add_entry(&mut self, table: &Table, index: &Index, entry: IndexEntry) -> RunResult<()> {
+        if entry.is_unique {
+            self.claim_key(table, index, &entry.key, &entry.values)?;
         }
-        self.write(key, Some(row_key[STORAGE_PREFIX_BYTES..].to_vec()))
+        self.write(entry.key, Some(entry.value))
     }
 
-    fn remove_entry(&mut self, table: &Table, index: &Index, row: &StoredRow) -> RunResult<()> {
-        let key = entry_key(table, index, &row.values, &row.key);
-        if !has_unique_key(index, &row.values) {
-            return self.write(key, None);
+    fn remove_entry(&mut self, table: &Table, index: &Index, entry: IndexEntry) -> RunResult<()> {
+        if !entry.is_unique {
+            return self.write(entry.key, None);
         }
         // Until an index is complete, a row may lack its entry while a duplicate has that key.
-        if index.is_building && !self.has_entry(&key, row)? {
+        if index.is_building && !self.has_entry(index, &entry)? {
             // The build may have added the entry since this snapshot.
-            self.lock_in(table, &key, LockMode::Update)?;
-            return Ok(self.check(ReadCheck::Key(key))?);
+            self.lock_in(table, &entry.key, LockMode::Update)?;
+            return Ok(self.check(ReadCheck::Key(entry.key))?);
         }
-        self.remove_key(table, key)
+        self.remove_key(table, entry.key)
     }
 
-    /// Returns whether the index entry `key` exists and belongs to `row`.
-    pub(super) fn has_entry(&self, key: &[u8], row: &StoredRow) -> RunResult<bool> {
-        Ok(self.read_key(key)?.is_some_and(|owner| owner == row.key[STORAGE_PREFIX_BYTES..]))
+    /// Returns whether the key of an entry exists and belongs to the same row.
+    pub(super) fn has_entry(&self, index: &Index, entry: &IndexEntry) -> RunResult<bool> {
+        let id = split_value(index, &entry.value).0;
+        Ok(self.read_key(&entry.key)?.is_some_and(|stored| split_value(index, &stored).0 == id))
     }
 
     fn remove_key(&mut self, table: &Table, key: Vec<u8>) -> RunResult<()> {
@@ -153,7 +211,7 @@ impl Executor<'_> {
         self.write(key, None)
     }
 
-    /// Locks a unique key, and fails if a row has it.
+    /// Locks the unique key of the index's `values`, and fails if a row has it.
     fn claim_key(&self, table: &Table, index: &Index, key: &[u8], values: &[Datum]) -> RunResult<()> {
         if self.read_key(key)?.is_none() {
             let is_new_index = index.storage.is_some_and(|storage| self.writer.created.contains(&storage));
@@ -161,7 +219,11 @@ impl Executor<'_> {
         }
         self.lock_in(table, key, LockMode::Presence)?;
         let message = format!("duplicate key value violates unique constraint \"{}\"", index.name);
-        let detail = format!("{} already exists.", self.describe_key(table, index.positions(), values));
+        let names = index.columns.iter().map(|column| self.state.index_column_text(table, column, true));
+        let types = index.columns.iter().map(|column| column.sql_type(table));
+        let (names, values) =
+            (Vec::from_iter(names).join(", "), self.describe_typed(table, values.iter().zip(types)));
+        let detail = format!("Key ({names})={values} already exists.");
         Err(self
             .violation(SqlState::UNIQUE_VIOLATION, message, table)
             .with_detail(detail)
@@ -192,12 +254,23 @@ impl Executor<'_> {
         positions: impl Iterator<Item = usize>,
         row: &[Datum],
     ) -> String {
+        self.describe_typed(
+            table,
+            positions.map(|position| (&row[position], table.columns[position].sql_type)),
+        )
+    }
+
+    fn describe_typed<'v>(
+        &self,
+        table: &Table,
+        values: impl Iterator<Item = (&'v Datum, SqlType)>,
+    ) -> String {
         let may_read = self.state.rights.has(&self.state.schema, Protected::table(table), Privilege::Select);
-        let describe = |position: usize| match &row[position] {
+        let describe = |(value, sql_type): (&Datum, SqlType)| match value {
             _ if !may_read => "?".to_owned(),
             Datum::Null => "null".to_owned(),
-            value => to_text(value, table.columns[position].sql_type, self.state).chars().take(256).collect(),
+            value => to_text(value, sql_type, self.state).chars().take(256).collect(),
         };
-        format!("({})", positions.map(describe).collect::<Vec<_>>().join(", "))
+        format!("({})", values.map(describe).collect::<Vec<_>>().join(", "))
     }
 }

@@ -10,8 +10,7 @@ use super::{
 };
 use crate::{
     plan::{
-        AccessPath, Comparison, Estimate, KeyBound, KeyValue, Node, NodeKind, Scalar, Scan, Slots,
-        key_columns,
+        AccessPath, Comparison, Estimate, KeyBound, KeyValue, Node, NodeKind, Scalar, Scan, Slots, SortKey,
     },
     schema::Index,
     switches::Switch,
@@ -22,6 +21,8 @@ use crate::{
 const MIN_TABLE_ROWS: f64 = 200.0;
 /// Maximum product of the branches of an `OR` and the other conditions, up to which each branch also uses those.
 const MAX_COMBINATIONS: usize = 1_000;
+/// Maximum number of restrictions of one column among which the narrowest is chosen.
+const MAX_COMPARED: usize = 4;
 
 /// A way to read a table.
 struct Candidate<'a> {
@@ -50,9 +51,9 @@ impl Optimizer<'_> {
             Estimate { rows: table_rows, startup_cost: RANGE + self.penalty(Switch::SeqScan), total_cost };
         let mut candidates =
             vec![Candidate { paths: vec![AccessPath::default()], satisfied: Vec::new(), estimate }];
-        candidates.extend(self.index_ranges(&scan, &restrictions, !goal.order.is_empty())?);
+        candidates.extend(self.index_ranges(&scan, &all, &restrictions, !goal.order.is_empty())?);
         for condition in &conditions {
-            candidates.extend(self.union(&scan, condition, &restrictions, &slots)?);
+            candidates.extend(self.union(&scan, condition, &all, &restrictions, &slots)?);
         }
         // An index that finds at most one row knows better than the statistics.
         let rows = candidates.iter().map(|candidate| candidate.estimate.rows).fold(f64::INFINITY, f64::min);
@@ -60,7 +61,7 @@ impl Optimizer<'_> {
             if rows <= 1.0 { 1.0 } else { rows.min(table_rows * self.estimator.selectivity(&all)).max(1.0) };
         let ranks = candidates.iter_mut().map(|Candidate { paths, estimate, .. }| {
             let keys = match &mut paths[..] {
-                [path] if !goal.order.is_empty() => best_direction(&scan.target, path, goal.order),
+                [path] if !goal.order.is_empty() => best_direction(&scan, path, goal.order),
                 _ => 0,
             };
             let sort_cost = if keys < goal.order.len() { KEEP * rows.min(goal.rows) } else { 0.0 };
@@ -84,46 +85,60 @@ impl Optimizer<'_> {
         Ok(node)
     }
 
-    /// Returns the range of each index that the restrictions narrow. With `wants_order`, also returns whole indexes.
+    /// Returns the range of each index that has all rows for the `conditions`, if the restrictions or its predicate narrow
+    /// it. With `wants_order`, also returns whole indexes.
     fn index_ranges<'a>(
         &self,
         scan: &Scan,
+        conditions: &[&'a Scalar],
         restrictions: &[Restriction<'a>],
         wants_order: bool,
     ) -> SqlResult<Vec<Candidate<'a>>> {
         let mut candidates = Vec::new();
-        for (position, index) in
-            scan.target.table.indexes.iter().enumerate().filter(|(_, index)| !index.is_building)
-        {
+        for (position, (index, bound)) in scan.target.table.indexes.iter().zip(&*scan.indexes).enumerate() {
             count_steps(16 + restrictions.len())?;
-            let (mut path, used) = self.range_of(scan, index, restrictions);
-            if used.is_empty() && !(wants_order && index.storage.is_some()) {
+            if index.is_building || !bound.has_all_rows_of(conditions) {
+                continue;
+            }
+            let mut columns = scan.entry_order(position);
+            if index.is_unique() {
+                columns.truncate(index.columns.len());
+            }
+            let (mut path, used) = self.range_of(&columns, restrictions);
+            if used.is_empty() && bound.predicate.is_empty() && !(wants_order && index.storage.is_some()) {
                 continue;
             }
             path.index = Some(position);
             path.is_index_only = self.switches.is_on(Switch::IndexOnlyScan) && has_needed_values(scan, index);
-            let estimate = self.estimate_path(scan, index, &path, &used);
+            let mut narrowing: Vec<&Scalar> = used.iter().map(|found| found.condition).collect();
+            let is_new = |part: &&Scalar| used.iter().all(|found| found.condition != *part);
+            narrowing.extend(bound.predicate.iter().filter(is_new));
+            let estimate = self.estimate_path(scan, index, &path, &narrowing);
             let is_exact =
                 |found: &&Restriction| !matches!(found.test, Test::Like(_) | Test::CompareRows(..));
-            let satisfied = used.iter().filter(is_exact).map(|found| found.condition).collect();
+            let of_predicate =
+                conditions.iter().copied().filter(|condition| bound.predicate.contains(condition));
+            let satisfied =
+                used.iter().filter(is_exact).map(|found| found.condition).chain(of_predicate).collect();
             candidates.push(Candidate { paths: vec![path], satisfied, estimate });
         }
         Ok(candidates)
     }
 
-    /// Returns the narrowest range of an index, and the restrictions that it uses.
+    /// Returns the narrowest range of an index with these `columns`, and the restrictions that it uses.
     fn range_of<'a>(
         &self,
-        scan: &Scan,
-        index: &Index,
+        columns: &[SortKey],
         restrictions: &[Restriction<'a>],
     ) -> (AccessPath, Vec<Restriction<'a>>) {
-        let slots =
-            key_columns(&scan.target.table, index).into_iter().map(|column| scan.target.first_slot + column);
-        let (slots, mut path, mut used) = (Vec::from_iter(slots), AccessPath::default(), Vec::new());
-        for (at, slot) in slots.iter().enumerate() {
+        let (mut path, mut used) = (AccessPath::default(), Vec::new());
+        for (at, column) in columns.iter().enumerate() {
             let mut find = |test: &dyn Fn(Test<'a>) -> bool| {
-                let found = restrictions.iter().find(|found| found.slot == *slot && test(found.test))?;
+                let fitting =
+                    restrictions.iter().filter(|found| *found.subject == column.value && test(found.test));
+                let share = |found: &Restriction| self.estimator.selectivity(&[found.condition]);
+                let found =
+                    fitting.take(MAX_COMPARED).min_by(|one, other| share(one).total_cmp(&share(other)))?;
                 used.push(*found);
                 Some(found.test)
             };
@@ -140,11 +155,12 @@ impl Optimizer<'_> {
             }
             let mut bound = |is_lower| {
                 find(&|test| test.as_bound().is_some_and(|bound| bound.0 == is_lower))
-                    .map(|test| key_bound(test, &slots[at..]))
+                    .map(|test| key_bound(test, &columns[at..]))
             };
             (path.lower, path.upper) = (bound(true), bound(false));
-            let like =
-                find(&|test| matches!(test, Test::Like(pattern) if self.estimator.has_prefix(pattern)));
+            let like = find(
+                &|test| matches!(test, Test::Like(pattern) if !column.is_descending && self.estimator.has_prefix(pattern)),
+            );
             path.pattern = if let Some(Test::Like(pattern)) = like { Some(pattern.clone()) } else { None };
             let is_bounded = path.lower.is_some() || path.upper.is_some() || path.pattern.is_some();
             path.skips_nulls = find(&|test| matches!(test, Test::IsNotNull)).is_some() || is_bounded;
@@ -158,7 +174,7 @@ impl Optimizer<'_> {
         scan: &Scan,
         index: &Index,
         path: &AccessPath,
-        used: &[Restriction<'_>],
+        conditions: &[&Scalar],
     ) -> Estimate {
         let list = path
             .equal
@@ -173,9 +189,8 @@ impl Optimizer<'_> {
         let (rows, start) = if path.is_lookup(index) {
             (ranges, LOOKUP)
         } else {
-            let conditions: Vec<&Scalar> = used.iter().map(|found| found.condition).collect();
             (
-                (self.estimator.table_rows(&scan.target) * self.estimator.selectivity(&conditions)).max(1.0),
+                (self.estimator.table_rows(&scan.target) * self.estimator.selectivity(conditions)).max(1.0),
                 RANGE,
             )
         };
@@ -192,18 +207,32 @@ impl Optimizer<'_> {
         &self,
         scan: &Scan,
         condition: &'a Scalar,
+        all: &[&'a Scalar],
         others: &[Restriction<'a>],
         slots: &Slots,
     ) -> SqlResult<Option<Candidate<'a>>> {
         let Scalar::Or(branches) = condition else { return Ok(None) };
-        let others = if branches.len() * others.len() <= MAX_COMBINATIONS { others } else { &[] };
+        let (all, others) =
+            if branches.len() * all.len() <= MAX_COMBINATIONS { (all, others) } else { (&[][..], &[][..]) };
         let mut union =
             Candidate { paths: Vec::new(), satisfied: vec![condition], estimate: Estimate::default() };
         for branch in branches {
+            // A branch such as `$1 IS NULL` wants all rows or none.
+            if !branch.reads(slots) {
+                if branch.reads_slots() || self.estimator.is_true(branch) {
+                    return Ok(None);
+                }
+                union.paths.push(AccessPath { precondition: Some(branch.clone()), ..AccessPath::default() });
+                continue;
+            }
             let parts = branch.conjuncts();
             let own = parts.iter().filter_map(|part| restriction(part, slots));
-            let ranges =
-                self.index_ranges(scan, &own.chain(others.iter().copied()).collect::<Vec<_>>(), false)?;
+            let ranges = self.index_ranges(
+                scan,
+                &[&parts, all].concat(),
+                &own.chain(others.iter().copied()).collect::<Vec<_>>(),
+                false,
+            )?;
             let cheapest = ranges
                 .into_iter()
                 .min_by(|one, other| one.estimate.total_cost.total_cmp(&other.estimate.total_cost));
@@ -225,13 +254,15 @@ fn contains(list: &[&Scalar], condition: &Scalar) -> bool {
     list.iter().any(|other| std::ptr::eq(*other, condition))
 }
 
-/// Returns the bound of a comparison. A comparison of rows bounds as many of the index's next `slots` as it has in order.
-fn key_bound(test: Test<'_>, slots: &[usize]) -> KeyBound {
+/// Returns the bound of a comparison. A comparison of rows bounds as many of the index's next `columns` as it has in order,
+/// up to one with another direction.
+fn key_bound(test: Test<'_>, columns: &[SortKey]) -> KeyBound {
     let is_inclusive = test.as_bound().is_some_and(|(_, is_inclusive)| is_inclusive);
     match test {
         Test::CompareRows(_, pairs, side) => {
-            let matching =
-                pairs.iter().zip(slots).take_while(|(pair, slot)| pair[side] == Scalar::Slot(**slot));
+            let matching = pairs.iter().zip(columns).take_while(|(pair, column)| {
+                pair[side] == column.value && column.is_descending == columns[0].is_descending
+            });
             let values: Vec<Scalar> = matching.map(|(pair, _)| pair[1 - side].clone()).collect();
             KeyBound { is_inclusive: is_inclusive || values.len() < pairs.len(), values }
         }
@@ -240,7 +271,7 @@ fn key_bound(test: Test<'_>, slots: &[usize]) -> KeyBound {
     }
 }
 
-/// Returns whether the entries of a secondary index give all needed values, from their own columns or the primary key.
+/// Returns whether the entries of a secondary index give all needed values, from their keys, `INCLUDE` or the primary key.
 fn has_needed_values(scan: &Scan, index: &Index) -> bool {
     let table = &scan.target.table;
     let has = |index: &Index, needed: usize| {
@@ -248,7 +279,8 @@ fn has_needed_values(scan: &Scan, index: &Index) -> bool {
             && index.positions().all(|column| is_key_readable(table.columns[column].sql_type))
     };
     let is_given = |needed: usize| match index.positions().any(|column| column == needed) {
-        true => has(index, needed),
+        _ if index.included.contains(&needed) => true,
+        true => index.positions().count() == index.columns.len() && has(index, needed),
         false => table.primary_key().is_some_and(|key| has(key, needed)),
     };
     index.storage.is_some()

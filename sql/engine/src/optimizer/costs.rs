@@ -101,7 +101,9 @@ impl Optimizer<'_> {
             NodeKind::Filter { conditions, .. } => {
                 input.streamed(cost(), input.rows * self.estimator.selectivity(&Vec::from_iter(conditions)))
             }
-            NodeKind::Compute { .. } | NodeKind::Lock { .. } => input.streamed(cost(), input.rows),
+            NodeKind::Compute { .. } | NodeKind::Lock { .. } | NodeKind::Renew { .. } => {
+                input.streamed(cost(), input.rows)
+            }
             NodeKind::Expand(expand) => {
                 let rows = expand
                     .calls
@@ -113,7 +115,8 @@ impl Optimizer<'_> {
             }
             NodeKind::Hash(_) => input.collected(KEEP, input.rows),
             NodeKind::Group(group) => {
-                input.collected(PASS + cost(), self.estimator.groups(&group.keys, input.rows))
+                let step = if group.sorted_by.is_some() { Estimate::streamed } else { Estimate::collected };
+                step(input, PASS + cost(), self.estimator.groups(&group.keys, input.rows))
             }
             NodeKind::Distinct { keys, .. } => input.streamed(KEEP, self.estimator.groups(keys, input.rows)),
             NodeKind::Window(_) => input.collected(comparisons(input.rows), input.rows),

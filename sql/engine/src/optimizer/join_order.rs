@@ -10,9 +10,9 @@ use sql_types::{SqlError, SqlResult, count_steps};
 use super::{
     Goal, Optimizer,
     costs::{KEEP, MAX_ROWS, REPEATS, hash_join},
+    hashed,
     join_graph::{JoinGraph, Members},
     order::ordered_keys,
-    take_keys,
 };
 use crate::{
     plan::{Estimate, JoinKind, Node, NodeKind, Scalar},
@@ -330,13 +330,15 @@ impl Search<'_> {
                 std::mem::swap(&mut joined, &mut right);
             }
             if matches!(method, Method::HashMember | Method::HashEarlier) {
-                let (keys, own) =
-                    (take_keys(&mut conditions, &joined.slots(), &right.slots()), right.slots());
+                let mut hash = hashed(right, &mut conditions, &joined.slots());
+                let own = hash.input.slots();
                 let is_own =
                     |[_, key]: &[Scalar; 2]| key.slot_outside(&[], &|slot| !own.contains(slot)).is_none();
-                let is_same =
-                    right.outer_slots().is_empty() && !right.is_volatile() && keys.iter().all(is_own);
-                right = optimizer.hashed(right, keys, self.goal.is_repeated && is_same, 0);
+                let is_same = hash.input.outer_slots().is_empty()
+                    && !hash.input.is_volatile()
+                    && hash.keys.iter().all(is_own);
+                hash.is_shared = self.goal.is_repeated && is_same;
+                right = optimizer.estimated(NodeKind::Hash(hash).into());
             }
             joined = Node { estimate, ..joined.joined(extension.kind, right, conditions) };
             joined = Node { estimate, ..optimizer.filter(joined, self.scalars(&extension.later)) };

@@ -2,10 +2,7 @@
 
 use core_types::ScanDirection;
 
-use crate::{
-    plan::{AccessPath, JoinKind, KeyValue, Node, NodeKind, Scalar, SortKey, TableSlots},
-    schema::Index,
-};
+use crate::plan::{AccessPath, JoinKind, KeyValue, Node, NodeKind, Scalar, Scan, SortKey};
 
 /// Returns the number of leading keys of `order` by which the rows of `node` are sorted.
 pub(super) fn ordered_keys(mut node: &Node, order: &[SortKey]) -> usize {
@@ -19,8 +16,11 @@ pub(super) fn ordered_keys(mut node: &Node, order: &[SortKey]) -> usize {
             NodeKind::Sort(sort) => {
                 return order.iter().zip(&sort.keys).take_while(|(one, other)| one == other).count();
             }
+            NodeKind::Group(group) => {
+                return usize::from(group.sorted_by.is_some() && group.sorted_by.as_ref() == order.first());
+            }
             NodeKind::Scan(scan) if scan.paths.len() == 1 => {
-                return keys_of_path(&scan.target, &scan.paths[0], order);
+                return keys_of_path(scan, &scan.paths[0], order);
             }
             _ => return 0,
         };
@@ -28,46 +28,44 @@ pub(super) fn ordered_keys(mut node: &Node, order: &[SortKey]) -> usize {
 }
 
 /// Gives `path` the direction in which it provides more keys of `order`, and returns their number.
-pub(super) fn best_direction(target: &TableSlots, path: &mut AccessPath, order: &[SortKey]) -> usize {
+pub(super) fn best_direction(scan: &Scan, path: &mut AccessPath, order: &[SortKey]) -> usize {
     path.direction = ScanDirection::Backward;
-    let backward = keys_of_path(target, path, order);
+    let backward = keys_of_path(scan, path, order);
     path.direction = ScanDirection::Forward;
-    let forward = keys_of_path(target, path, order);
+    let forward = keys_of_path(scan, path, order);
     if backward > forward {
         path.direction = ScanDirection::Backward;
     }
     backward.max(forward)
 }
 
-fn keys_of_path(target: &TableSlots, path: &AccessPath, order: &[SortKey]) -> usize {
-    let (table, is_backward) = (&target.table, path.direction == ScanDirection::Backward);
-    let Some(index) = path.index.map(|position| &table.indexes[position]).or(table.primary_key()) else {
+fn keys_of_path(scan: &Scan, path: &AccessPath, order: &[SortKey]) -> usize {
+    let (table, is_backward) = (&scan.target.table, path.direction == ScanDirection::Backward);
+    let Some(index) = path.index.or(table.indexes.iter().position(|index| index.storage.is_none())) else {
         return 0;
     };
-    // Entries with equal values are in the order of their rows.
-    let columns: Vec<usize> =
-        index.positions().chain(table.primary_key().into_iter().flat_map(Index::positions)).collect();
-    let is_fixed = |at: usize| matches!(path.equal.get(at), Some(KeyValue::One(_) | KeyValue::Null));
-    // A column is settled if all rows that the earlier keys do not tell apart have the same value in it.
-    let mut settled: Vec<usize> =
-        (0..columns.len()).filter(|at| is_fixed(*at)).map(|at| columns[at]).collect();
+    let columns = scan.entry_order(index);
+    let column_of = |value: &Scalar| match value {
+        Scalar::Slot(slot) => table.columns.get(slot.checked_sub(scan.target.first_slot)?),
+        _ => None,
+    };
+    let fixed = columns.iter().zip(&path.equal).filter(|(_, equal)| !matches!(equal, KeyValue::List(_)));
+    // A value is settled if it is the same in all rows that the earlier keys do not tell apart.
+    let mut settled: Vec<&Scalar> = fixed.map(|(column, _)| &column.value).collect();
     let is_provided = |key: &&SortKey| {
-        let Scalar::Slot(slot) = key.value else { return false };
-        let Some(column) = target.columns().contains(&slot).then(|| slot - target.first_slot) else {
-            return false;
-        };
-        let Some(next) = columns.iter().position(|column| !settled.contains(column)) else {
-            return settled.contains(&column) || table.primary_key().is_some();
-        };
-        if settled.contains(&column) {
+        if settled.contains(&&key.value) {
             return true;
         }
-        settled.push(column);
-        let has_no_nulls =
-            table.columns[column].is_not_null || next < path.equal.len() + usize::from(path.skips_nulls);
-        columns[next] == column
-            && key.is_descending == is_backward
-            && (has_no_nulls || key.nulls_first == is_backward)
+        let Some(place) = columns.iter().position(|column| !settled.contains(&&column.value)) else {
+            return column_of(&key.value).is_some() && table.primary_key().is_some();
+        };
+        let next = &columns[place];
+        settled.push(&next.value);
+        let has_no_nulls = column_of(&next.value).is_some_and(|column| column.is_not_null)
+            || place < path.equal.len() + usize::from(path.skips_nulls);
+        next.value == key.value
+            && (key.is_descending != next.is_descending) == is_backward
+            && (has_no_nulls || (key.nulls_first != next.nulls_first) == is_backward)
     };
     order.iter().take_while(is_provided).count()
 }

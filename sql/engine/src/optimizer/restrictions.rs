@@ -1,4 +1,4 @@
-//! Recognizes the conditions that restrict one column, which indexes and statistics can use.
+//! Recognizes the conditions that restrict one column or expression, which indexes and statistics can use.
 
 use sql_types::{Datum, SqlType};
 
@@ -7,10 +7,10 @@ use crate::plan::{Comparison, Scalar, Slots};
 static TRUE: Scalar = Scalar::Constant(Datum::Bool(true));
 static FALSE: Scalar = Scalar::Constant(Datum::Bool(false));
 
-/// A condition that tests a slot against values that are known before the slot's row is read.
+/// A condition that tests a value of a row against values that are known before the row is read.
 #[derive(Clone, Copy)]
 pub(super) struct Restriction<'a> {
-    pub(super) slot: usize,
+    pub(super) subject: &'a Scalar,
     pub(super) test: Test<'a>,
     pub(super) condition: &'a Scalar,
 }
@@ -19,22 +19,20 @@ pub(super) struct Restriction<'a> {
 pub(super) enum Test<'a> {
     /// Any comparison except `<>`.
     Compare(Comparison, &'a Scalar),
-    /// The slot is the first value on one side of a comparison of rows. The number says on which side.
+    /// The subject is the first value on one side of a comparison of rows. The number says on which side.
     CompareRows(Comparison, &'a [[Scalar; 2]], usize),
-    /// The slot equals an element of the array.
+    /// The subject equals an element of the array.
     AnyOf(&'a Scalar),
     Like(&'a Scalar),
     IsNull,
     IsNotNull,
 }
 
-/// Returns what a condition says about one of `slots`.
+/// Returns what a condition says about a value that depends on `slots`.
 pub(super) fn restriction<'a>(condition: &'a Scalar, slots: &Slots) -> Option<Restriction<'a>> {
     let is_known = |value: &Scalar| !value.reads(slots) && !value.is_volatile();
-    let of = |column: &Scalar, test| match column {
-        Scalar::Slot(slot) if slots.contains(*slot) => Some(Restriction { slot: *slot, test, condition }),
-        _ => None,
-    };
+    let of =
+        |subject: &'a Scalar, test| subject.reads(slots).then_some(Restriction { subject, test, condition });
     let oriented =
         |comparison: &Comparison, side: usize| if side == 0 { *comparison } else { comparison.mirrored() };
     match condition {
@@ -56,6 +54,10 @@ pub(super) fn restriction<'a>(condition: &'a Scalar, slots: &Slots) -> Option<Re
         Scalar::IsNull(column) => of(column, Test::IsNull),
         Scalar::Not(operand) => match &**operand {
             Scalar::IsNull(column) => of(column, Test::IsNotNull),
+            // `IS TRUE` and `IS FALSE` are of this form.
+            Scalar::IsDistinct(pair) if matches!(&pair[1], Scalar::Constant(value) if !value.is_null()) => {
+                of(&pair[0], Test::Compare(Comparison::Equal, &pair[1]))
+            }
             column => of(column, Test::Compare(Comparison::Equal, &FALSE)),
         },
         column => of(column, Test::Compare(Comparison::Equal, &TRUE)),
@@ -63,7 +65,7 @@ pub(super) fn restriction<'a>(condition: &'a Scalar, slots: &Slots) -> Option<Re
 }
 
 impl Test<'_> {
-    /// Returns whether the test bounds the slot from below and whether it includes the bound, if it is a bound.
+    /// Returns whether the test bounds its subject from below and whether it includes the bound, if it is a bound.
     pub(super) fn as_bound(self) -> Option<(bool, bool)> {
         let (Test::Compare(comparison, _) | Test::CompareRows(comparison, ..)) = self else { return None };
         let is_lower = matches!(comparison, Comparison::Greater | Comparison::GreaterOrEqual);

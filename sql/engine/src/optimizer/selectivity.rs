@@ -20,7 +20,7 @@ use crate::{
 };
 
 // These values stand in where statistics are missing. They let an index win wherever one fits.
-const DEFAULT_ROWS: f64 = 1000.0;
+pub(crate) const DEFAULT_ROWS: f64 = 1000.0;
 const DEFAULT_DISTINCT: f64 = 200.0;
 const DEFAULT_LIST_LENGTH: f64 = 10.0;
 const DEFAULT_BOUND: f64 = 0.1;
@@ -41,6 +41,7 @@ enum Assumption {
     Selectivity(Vec<Scalar>, f64),
     /// Says whether a pattern begins with a fixed text.
     Prefix(Scalar, bool),
+    Truth(Scalar, bool),
 }
 
 /// The estimates of a plan that depend on its parameters.
@@ -65,6 +66,7 @@ impl Assumptions {
                     [estimator.combined(&Vec::from_iter(conditions)), *assumed].map(|share| share.max(1e-4));
                 now.max(assumed) <= TOLERANCE * now.min(assumed)
             }
+            Assumption::Truth(condition, assumed) => estimator.is_true(condition) == *assumed,
             Assumption::Prefix(pattern, assumed) => estimator.has_prefix(pattern) == *assumed,
         })
     }
@@ -147,7 +149,7 @@ impl<'a> Estimator<'a> {
         let (position, rows) = (slot - target.first_slot, self.table_rows(target));
         let whole = statistics.as_ref().and_then(|statistics| statistics.summary.as_deref());
         let summary = whole.and_then(|whole| whole.columns.get(position));
-        let mut keys = target.table.indexes.iter().filter(|index| index.is_unique());
+        let mut keys = target.table.indexes.iter().filter(|index| index.is_unique() && index.is_plain());
         let distinct = match (whole, summary) {
             _ if keys.any(|index| index.positions().eq([position])) => Some(rows),
             // A column with many different values gets more of them as the table grows.
@@ -206,6 +208,12 @@ impl<'a> Estimator<'a> {
         self.recorded(estimate, |has_prefix| Assumption::Prefix(pattern.clone(), has_prefix))
     }
 
+    /// Returns whether a condition without slots is known to be true.
+    pub(super) fn is_true(&self, condition: &Scalar) -> bool {
+        let estimate = || self.value(condition, &[]).is_some_and(|value| value.as_bool() == Some(true));
+        self.recorded(estimate, |is_true| Assumption::Truth(condition.clone(), is_true))
+    }
+
     fn prefix(&self, pattern: &Scalar) -> Option<String> {
         self.value(pattern, &[])?.as_str().map(pattern_prefix)
     }
@@ -232,16 +240,17 @@ impl<'a> Estimator<'a> {
     fn combined(&self, conditions: &[&Scalar]) -> f64 {
         let (mut share, mut ranges) = (1.0, BTreeMap::<usize, [Option<Option<f64>>; 2]>::new());
         for condition in conditions {
-            let Some(found) = first_restriction(condition) else {
+            let Some((slot, found)) = first_restriction(condition) else {
                 share *= self.unrestricted(condition);
                 continue;
             };
             match found.test.as_bound() {
                 Some((is_lower, is_inclusive)) => {
-                    ranges.entry(found.slot).or_default()[usize::from(!is_lower)] =
-                        Some(self.below(found, is_lower != is_inclusive));
+                    let known = &mut ranges.entry(slot).or_default()[usize::from(!is_lower)];
+                    let both = known.flatten().into_iter().chain(self.below(found, is_lower != is_inclusive));
+                    *known = Some(both.reduce(if is_lower { f64::max } else { f64::min }));
                 }
-                None => share *= self.restricted(found),
+                None => share *= self.restricted(slot, found),
             }
         }
         for (slot, bounds) in ranges {
@@ -256,7 +265,7 @@ impl<'a> Estimator<'a> {
 
     /// Returns the share of a column's values that are less than the value of a bound, or with `with_equal` not greater.
     fn below(&self, bound: Restriction<'_>, with_equal: bool) -> Option<f64> {
-        let column = self.column(&Scalar::Slot(bound.slot));
+        let column = self.column(bound.subject);
         let (quantiles @ [_, _, ..], test) = (column.quantiles(), bound.test) else { return None };
         let value = match test {
             Test::Compare(_, value) => self.value(value, &[])?,
@@ -276,8 +285,8 @@ impl<'a> Estimator<'a> {
         Some((count as f64 - 1.0 + within) / (quantiles.len() - 1) as f64)
     }
 
-    fn restricted(&self, found: Restriction<'_>) -> f64 {
-        let column = self.column(&Scalar::Slot(found.slot));
+    fn restricted(&self, slot: usize, found: Restriction<'_>) -> f64 {
+        let column = self.column(found.subject);
         let null_share = column.summary.map_or(1.0 / DEFAULT_DISTINCT, |summary| summary.null_share);
         match found.test {
             Test::IsNull => null_share,
@@ -294,7 +303,7 @@ impl<'a> Estimator<'a> {
             }
             Test::AnyOf(array) => {
                 let length = self
-                    .table_of(found.slot)
+                    .table_of(slot)
                     .map_or(DEFAULT_LIST_LENGTH, |table| self.array_length(array, &table.0));
                 (length / column.distinct.unwrap_or(DEFAULT_DISTINCT)).min(1.0)
             }
@@ -317,7 +326,8 @@ impl<'a> Estimator<'a> {
             Some(value) => {
                 common().find(|run| run[0] == value).map(|run| share(run.len())).unwrap_or_else(|| {
                     let rest = (1.0 - share(common().map(<[_]>::len).sum())).max(RARE);
-                    rest / (distinct - common().count() as f64).max(1.0)
+                    let share = rest / (distinct - common().count() as f64).max(1.0);
+                    if quantiles.contains(&value) { share } else { share.min(RARE) }
                 })
             }
         };
@@ -362,7 +372,7 @@ impl<'a> Estimator<'a> {
 }
 
 /// Returns what a condition says about the first slot that it can restrict.
-fn first_restriction(condition: &Scalar) -> Option<Restriction<'_>> {
+fn first_restriction(condition: &Scalar) -> Option<(usize, Restriction<'_>)> {
     let (direct, inner) = match condition {
         Scalar::And(_) | Scalar::Or(_) => return None,
         Scalar::Not(operand) => (vec![&**operand], operand.children()),
@@ -370,7 +380,10 @@ fn first_restriction(condition: &Scalar) -> Option<Restriction<'_>> {
     };
     let slots =
         direct.into_iter().chain(inner.into_iter().take(2)).filter(|part| matches!(part, Scalar::Slot(_)));
-    slots.flat_map(Scalar::own_slots).find_map(|slot| restriction(condition, &Slots::from(*slot..slot + 1)))
+    slots.flat_map(Scalar::own_slots).find_map(|slot| {
+        let found = restriction(condition, &Slots::from(*slot..slot + 1))?;
+        (*found.subject == Scalar::Slot(*slot)).then_some((*slot, found))
+    })
 }
 
 /// Returns the place of a value on a line, for the types whose values have distances.

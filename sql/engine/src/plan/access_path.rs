@@ -3,14 +3,17 @@
 use core_types::ScanDirection;
 
 use super::scalar::Scalar;
-use crate::schema::{Index, Table};
+use crate::schema::Index;
 
 /// A range of an index. The default is the whole table, in the order of its keys.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct AccessPath {
+    /// A condition that does not depend on the row. Unless it holds, the path is not read.
+    pub(crate) precondition: Option<Scalar>,
     /// Position of the index in its table.
     pub(crate) index: Option<usize>,
-    /// Values of the first [key columns](key_columns). At most one of them is a list.
+    /// Values of the index's first columns. The primary key continues those of an index that is not unique.
+    /// At most one of them is a list.
     pub(crate) equal: Vec<KeyValue>,
     /// Bounds that begin at the next column.
     pub(crate) lower: Option<KeyBound>,
@@ -46,13 +49,6 @@ impl AccessPath {
             && self.equal.len() == index.columns.len()
             && !self.equal.iter().any(|equal| matches!(equal, KeyValue::Null))
     }
-}
-
-/// Returns the positions of the columns by which the entries of `index` are sorted. The entries of a secondary index end
-/// with the primary key, unless they are unique.
-pub(crate) fn key_columns(table: &Table, index: &Index) -> Vec<usize> {
-    let primary_key = table.primary_key().filter(|_| !index.is_unique());
-    index.positions().chain(primary_key.into_iter().flat_map(Index::positions)).collect()
 }
 
 /// Returns the text with which all values begin that match a pattern of `LIKE`.

@@ -88,7 +88,7 @@ fn milliseconds(time: Duration) -> f64 {
 
 fn entry(node: &Node, measurements: &mut Option<Measurements>) -> Entry {
     let title = match &node.kind {
-        NodeKind::Compute { input, .. } => return entry(input, measurements),
+        NodeKind::Compute { input, .. } | NodeKind::Renew { input, .. } => return entry(input, measurements),
         NodeKind::OneRow => "Result".into(),
         NodeKind::Values { .. } | NodeKind::Input { .. } => "Values Scan".into(),
         NodeKind::Scan(scan) => scan_title(scan),
@@ -105,6 +105,7 @@ fn entry(node: &Node, measurements: &mut Option<Measurements>) -> Entry {
         },
         NodeKind::Hash(_) => "Hash".into(),
         NodeKind::Group(group) if group.keys.is_empty() => "Aggregate".into(),
+        NodeKind::Group(group) if group.sorted_by.is_some() => "GroupAggregate".into(),
         NodeKind::Group(_) => "HashAggregate".into(),
         NodeKind::Window(_) => "WindowAgg".into(),
         NodeKind::Sort(sort) if sort.presorted_keys > 0 => "Incremental Sort".into(),

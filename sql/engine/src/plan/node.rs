@@ -7,6 +7,7 @@ use sql_syntax::ast::{LockWait, SetOperator};
 
 use super::{
     access_path::AccessPath,
+    bound_index::BoundIndex,
     scalar::{Call, Scalar},
 };
 use crate::{schema::Table, system::SystemRelation};
@@ -97,6 +98,11 @@ pub(crate) enum NodeKind {
         offset: Option<Scalar>,
         count: Option<Scalar>,
     },
+    /// Forgets the rows of these common tables before each run, because they depend on an outer query.
+    Renew {
+        input: Box<Node>,
+        subplans: Vec<usize>,
+    },
     Combine(Box<Combine>),
     Recursive(Box<Recursive>),
 }
@@ -126,6 +132,8 @@ impl TableSlots {
 #[derive(Clone, Debug)]
 pub(crate) struct Scan {
     pub(crate) target: TableSlots,
+    /// The keys and the predicate of each index of the table.
+    pub(crate) indexes: Arc<[BoundIndex]>,
     /// For each slot of the table, whether a later step reads it. The other columns are not decoded.
     pub(crate) is_needed: Vec<bool>,
     /// Conditions that do not depend on the row. Unless all hold, nothing is read.
@@ -172,6 +180,8 @@ pub(crate) enum JoinKind {
 #[derive(Clone, Debug)]
 pub(crate) struct Hash {
     pub(crate) input: Node,
+    /// Conditions that do not depend on the input. Unless all hold, nothing is looked up.
+    pub(crate) preconditions: Vec<Scalar>,
     /// Pairs of expressions that must be equal: the value that is looked up, and the key of the input's row.
     pub(crate) keys: Vec<[Scalar; 2]>,
     /// `true` if the table stays until the statement ends. Otherwise it ends with the join whose right side it is.
@@ -189,6 +199,8 @@ pub(crate) struct Group {
     /// Without keys there is exactly one group.
     pub(crate) keys: Vec<Scalar>,
     pub(crate) aggregates: Vec<Aggregate>,
+    /// A key by which the input is sorted. The groups so far are complete whenever its value changes.
+    pub(crate) sorted_by: Option<SortKey>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -295,6 +307,29 @@ pub(crate) struct Recursive {
     pub(crate) slots: Range<usize>,
 }
 
+impl Scan {
+    /// Returns the order of the entries of an index. Those with equal values are in the order of the primary key.
+    pub(crate) fn entry_order(&self, position: usize) -> Vec<SortKey> {
+        let (table, index) = (&self.target.table, &self.target.table.indexes[position]);
+        let own = self.indexes[position].keys.iter().zip(&index.columns).map(|(value, column)| SortKey {
+            value: value.clone(),
+            is_descending: column.is_descending,
+            nulls_first: column.nulls_first,
+        });
+        let of_row = table
+            .primary_key()
+            .filter(|_| index.storage.is_some())
+            .into_iter()
+            .flat_map(|key| key.positions());
+        let ascending = |column| SortKey {
+            value: Scalar::Slot(self.target.first_slot + column),
+            is_descending: false,
+            nulls_first: false,
+        };
+        own.chain(of_row.map(ascending)).collect()
+    }
+}
+
 impl From<NodeKind> for Node {
     fn from(kind: NodeKind) -> Node {
         Node { kind, estimate: Estimate::default() }
@@ -303,9 +338,9 @@ impl From<NodeKind> for Node {
 
 /// Builds steps without estimates.
 impl Node {
-    pub(crate) fn scan(target: TableSlots) -> Node {
+    pub(crate) fn scan(target: TableSlots, indexes: Arc<[BoundIndex]>) -> Node {
         let (is_needed, paths) = (vec![true; target.all().len()], vec![AccessPath::default()]);
-        NodeKind::Scan(Box::new(Scan { target, is_needed, preconditions: Vec::new(), paths })).into()
+        NodeKind::Scan(Box::new(Scan { target, indexes, is_needed, preconditions: Vec::new(), paths })).into()
     }
 
     /// Adds conditions. They join those of the last step if that is a filter.
@@ -332,6 +367,7 @@ impl Node {
     }
 
     pub(crate) fn grouped(self, keys: Vec<Scalar>, aggregates: Vec<Aggregate>) -> Node {
-        NodeKind::Group(Box::new(Group { input: self, kept: Vec::new(), keys, aggregates })).into()
+        NodeKind::Group(Box::new(Group { input: self, kept: Vec::new(), keys, aggregates, sorted_by: None }))
+            .into()
     }
 }

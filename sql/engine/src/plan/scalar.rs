@@ -395,11 +395,21 @@ impl Scalar {
 
     /// Returns whether the value depends only on the slots, and not on the time, the schema or the session.
     pub(crate) fn is_immutable(&self) -> bool {
-        let has_zone = |sql_type: &SqlType| sql_type.base == BaseType::TimestampTz;
+        use BaseType::{
+            Date, Interval, RegClass, RegNamespace, RegProc, RegType, Time, Timestamp, TimestampTz,
+        };
+        // The texts of these types depend on the session, the time or the schema.
+        let varies = |one: &SqlType, other: &SqlType| {
+            let has_text = matches!(
+                one.base,
+                Date | Time | Timestamp | Interval | RegClass | RegNamespace | RegProc | RegType
+            );
+            one.base == TimestampTz || (has_text && other.base.is_string())
+        };
         !self.is_volatile()
             && !self.any(&mut |part| match part {
                 Scalar::Call(call) => !call.function.is_immutable,
-                Scalar::Cast { from, to, .. } => has_zone(from) || has_zone(to),
+                Scalar::Cast { from, to, .. } => varies(from, to) || varies(to, from),
                 Scalar::System(..) | Scalar::Subquery(_) | Scalar::Parameter(_) => true,
                 _ => false,
             })

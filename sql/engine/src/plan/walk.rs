@@ -24,7 +24,7 @@ macro_rules! parts {
                 OneRow | Values { .. } | Input { .. } | Scan(_) => Vec::new(),
                 System { .. } | Common { .. } | Working { .. } => Vec::new(),
                 Filter { input, .. } | Compute { input, .. } | Distinct { input, .. } => vec![input],
-                Lock { input, .. } | Limit { input, .. } => vec![input],
+                Lock { input, .. } | Limit { input, .. } | Renew { input, .. } => vec![input],
                 Expand(expand) => vec![&$($mut)? expand.input],
                 Join(join) => vec![&$($mut)? join.left, &$($mut)? join.right],
                 Hash(hash) => vec![&$($mut)? hash.input],
@@ -41,7 +41,8 @@ macro_rules! parts {
             use NodeKind::*;
             let mut all = Vec::new();
             match &$($mut)? self.kind {
-                OneRow | Input { .. } | System { .. } | Common { .. } | Working { .. } | Lock { .. } => {}
+                OneRow | Input { .. } | System { .. } | Common { .. } | Working { .. } => {}
+                Lock { .. } | Renew { .. } => {}
                 Values { rows, .. } => all.extend(rows.$iter().flatten()),
                 Scan(scan) => {
                     all.extend(&$($mut)? scan.preconditions);
@@ -52,15 +53,16 @@ macro_rules! parts {
                         }));
                         let bounds = path.lower.$iter().chain(&$($mut)? path.upper);
                         all.extend(bounds.flat_map(|bound| &$($mut)? bound.values).chain(&$($mut)? path.pattern));
+                        all.extend(&$($mut)? path.precondition);
                     }
                 }
                 Filter { conditions: list, .. } | Distinct { keys: list, .. } => all.extend(list),
                 Compute { values, .. } => all.extend(values.$iter().map(|(_, value)| value)),
                 Expand(expand) => all.extend(expand.calls.$iter().flat_map(|(call, _)| &$($mut)? call.arguments)),
                 Join(join) => all.extend(&$($mut)? join.conditions),
-                Hash(hash) => all.extend(hash.keys.$iter().flatten()),
+                Hash(hash) => all.extend(hash.keys.$iter().flatten().chain(&$($mut)? hash.preconditions)),
                 Group(group) => {
-                    all.extend(&$($mut)? group.keys);
+                    all.extend(group.keys.$iter().chain(group.sorted_by.$iter().map(|key| &$($mut)? key.value)));
                     for aggregate in &$($mut)? group.aggregates {
                         all.extend(aggregate.call.arguments.$iter().chain(&$($mut)? aggregate.filter));
                         all.extend(aggregate.order.$iter().map(|key| &$($mut)? key.value));
@@ -159,7 +161,7 @@ impl Node {
         let one = |slot: usize| slot..slot + 1;
         match &self.kind {
             OneRow | Filter { .. } | Join(_) | Hash(_) | Sort(_) => Vec::new(),
-            Distinct { .. } | Lock { .. } | Limit { .. } => Vec::new(),
+            Distinct { .. } | Lock { .. } | Limit { .. } | Renew { .. } => Vec::new(),
             Values { slots, .. } | Input { slots } | System { slots, .. } => vec![slots.clone()],
             Common { slots, .. } | Working { slots, .. } => vec![slots.clone()],
             Scan(scan) => vec![scan.target.all()],

@@ -9,8 +9,9 @@ use crate::{
 
 /// Maximum number of expressions of a condition after it has got the computed values in place of their slots.
 const MAX_SUBSTITUTED_SIZE: usize = 96;
-/// Maximum number of expressions that the copies of one condition for all sides of a set operation have.
-const MAX_COPIED_SIZE: usize = 20_000;
+/// Number of expressions that a set operation may copy for each of its sides, and in addition for all together.
+const COPIES_PER_SIDE: usize = 32;
+const EXTRA_COPIES: usize = 1_024;
 
 pub(super) fn push_down(plan: &mut Plan, stack: StackLimit) -> SqlResult<()> {
     plan.replace_trees(|tree, _, _| push_filters(tree, Vec::new(), stack))
@@ -41,10 +42,12 @@ pub(crate) fn push_filters(
             let (count, slots) = (combine.sides.len(), combine.slots.clone());
             let value_of =
                 |side: usize, slot: usize| combine.sides[side].outputs.get(slot.checked_sub(slots.start)?);
-            let mut copies = vec![Vec::new(); count];
+            let (mut copies, mut budget) = (vec![Vec::new(); count], COPIES_PER_SIDE * count + EXTRA_COPIES);
             conditions.retain(|condition| {
                 let each = (0..count).map(|side| substituted(condition, &|slot| value_of(side, slot)));
-                let fits = condition.size() * count <= MAX_COPIED_SIZE;
+                let size = condition.size() * count;
+                let fits = size <= budget && count_steps(16 * size).is_ok();
+                budget -= if fits { size } else { 0 };
                 let Some(each) = fits.then(|| each.collect::<Option<Vec<_>>>()).flatten() else {
                     return true;
                 };

@@ -4,7 +4,7 @@ use sql_types::{Datum, SqlResult};
 
 use crate::{
     limits::StackLimit,
-    plan::{Aggregate, Group, JoinKind, Node, NodeKind, Plan, Scalar, SortKey, key_columns},
+    plan::{Aggregate, Group, JoinKind, Node, NodeKind, Plan, Scalar, SortKey},
 };
 
 /// Maximum number of aggregates of one query that each get a scan.
@@ -34,13 +34,11 @@ fn is_convertible(group: &Group) -> bool {
     else {
         return false;
     };
-    let table = &scan.target.table;
     // A later column of an index is in order only if conditions fix the earlier ones. Otherwise each aggregate reads all rows.
     let is_indexed = |value: &Scalar| {
-        let columns = table.indexes.iter().map(|index| key_columns(table, index));
         let reach = if matches!(group.input.kind, NodeKind::Filter { .. }) { usize::MAX } else { 1 };
-        let mut positions = columns.flat_map(|columns| columns.into_iter().take(reach));
-        positions.any(|position| *value == Scalar::Slot(scan.target.first_slot + position))
+        (0..scan.indexes.len())
+            .any(|index| scan.entry_order(index).iter().take(reach).any(|key| key.value == *value))
     };
     let is_extreme = |aggregate: &Aggregate| {
         matches!((aggregate.call.function.name, &aggregate.call.arguments[..]), ("min" | "max", [value]) if is_indexed(value))

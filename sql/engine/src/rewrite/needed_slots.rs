@@ -11,7 +11,9 @@ struct Needs {
 }
 
 /// Visits each step after all steps that can read its slots. Also empties the subplans that nothing refers to.
-pub(super) fn mark(plan: &mut Plan) -> SqlResult<()> {
+///
+/// Before the choice, a value of an outer row stays even if nothing reads it. It makes a volatile step run for each such row.
+pub(super) fn mark(plan: &mut Plan, is_chosen: bool) -> SqlResult<()> {
     let mut needs = Needs {
         slots: vec![false; plan.layout.slot_count],
         subplans: vec![false; plan.layout.subplans.len()],
@@ -28,7 +30,7 @@ pub(super) fn mark(plan: &mut Plan) -> SqlResult<()> {
         let (tree, outputs) = plan.tree(position);
         outputs.into_iter().for_each(|output| needs.add(output));
         tree.change_steps(|step| {
-            needs.narrow(step);
+            needs.narrow(step, is_chosen);
             needs.add_step(step);
             Ok(())
         })?;
@@ -58,12 +60,16 @@ impl Needs {
         scalars.into_iter().for_each(|scalar| self.add(scalar));
     }
 
-    fn narrow(&self, step: &mut Node) {
+    fn narrow(&self, step: &mut Node, is_chosen: bool) {
         let of = |input: &Node| input.slots().iter().filter(|slot| self.slots[*slot]).collect();
         match &mut step.kind {
             NodeKind::Scan(scan) => scan.is_needed.copy_from_slice(&self.slots[scan.target.all()]),
-            NodeKind::Compute { values, .. } => {
-                values.retain(|(slot, value)| self.slots[*slot] || value.is_volatile())
+            NodeKind::Compute { input, values } => {
+                let own = input.slots();
+                let is_lateral = |value: &Scalar| {
+                    !is_chosen && value.slot_outside(&[], &|slot| !own.contains(slot)).is_some()
+                };
+                values.retain(|(slot, value)| self.slots[*slot] || value.is_volatile() || is_lateral(value));
             }
             NodeKind::Join(join) if join.kind == JoinKind::Left => join.kept[1] = of(&join.right),
             NodeKind::Join(join) if join.kind == JoinKind::Full => {

@@ -4,9 +4,10 @@ use sql_types::SqlType;
 
 use super::*;
 use crate::schema::{
-    Check, Column, ColumnDefault, ForeignKey, ForeignKeyAction, Grant, Index, IndexKind, IndexedColumn,
-    Privilege, StorageId,
+    Check, Column, ColumnDefault, ForeignKey, ForeignKeyAction, Grant, Index, IndexKind, IndexValue,
+    IndexedColumn, Privilege, StorageId,
 };
+use crate::stored_expression::{Piece, StoredExpression};
 
 /// Asserts that the value and `golden` convert to each other. Bytes other than letters and `_` appear in
 /// hexadecimal.
@@ -20,6 +21,28 @@ fn assert_stored_as<T: Serialize + DeserializeOwned + PartialEq + std::fmt::Debu
         });
     assert_eq!(words.collect::<Vec<_>>().join(" "), golden);
     assert_eq!(&decode::<T>(&bytes).unwrap(), value);
+}
+
+fn storage(number: u64) -> StorageId {
+    StorageId { database: 1, owner: 2, number }
+}
+
+fn text(text: &str) -> StoredExpression {
+    StoredExpression(vec![Piece::Text(text.into())])
+}
+
+#[test]
+fn expressions_keep_their_stored_form() {
+    let pieces = vec![
+        Piece::Optional('('),
+        Piece::Column(1),
+        Piece::Type(SqlType::INT4, -1),
+        Piece::Value(SqlType::BOOL, vec![2]),
+    ];
+    assert_stored_as(
+        &IndexValue::Expression(StoredExpression(pieces), SqlType::INT4),
+        "81aa Expression 929481a8 Optional a12881a6 Column 0181a4 Type 9217ff81a5 Value 9210910217",
+    );
 }
 
 #[test]
@@ -42,7 +65,7 @@ fn sequences_keep_their_stored_form() {
         oid: 1,
         namespace: 2,
         name: "s".into(),
-        storage: StorageId(3),
+        storage: storage(3),
         sql_type: SqlType::INT8,
         start: 4,
         first: 5,
@@ -57,8 +80,9 @@ fn sequences_keep_their_stored_form() {
     };
     assert_stored_as(
         &Definition::Sequence(Cow::Owned(sequence)),
-        "81a8 Sequence 8da3 oid 01a9 namespace 02a4 name a1 s a7 storage 03a8 sql_type 14a5 start 04a5 \
-         first 05a9 increment ffa3 min 00a3 max 06a6 cycles c3a5 owner 920708a7 comment c0",
+        "81a8 Sequence 8da3 oid 01a9 namespace 02a4 name a1 s a7 storage 83a8 database 01a5 owner 02a6 \
+         number 03a8 sql_type 14a5 start 04a5 first 05a9 increment ffa3 min 00a3 max 06a6 cycles c3a5 \
+         owner 920708a7 comment c0",
     );
 }
 
@@ -68,7 +92,7 @@ fn tables_keep_their_stored_form() {
         oid: 1,
         namespace: 2,
         name: "t".into(),
-        storage: StorageId(3),
+        storage: storage(3),
         columns: vec![Column {
             name: "a".into(),
             sql_type: SqlType::INT4,
@@ -85,17 +109,17 @@ fn tables_keep_their_stored_form() {
             oid: 4,
             name: "i".into(),
             kind: IndexKind::Unique,
-            columns: vec![IndexedColumn { position: 0, is_descending: true, nulls_first: false }],
-            storage: Some(StorageId(5)),
+            columns: vec![IndexedColumn {
+                value: IndexValue::Column(0),
+                is_descending: true,
+                nulls_first: false,
+            }],
+            included: Vec::new(),
+            predicate: None,
+            storage: Some(storage(5)),
             comment: None,
         }],
-        checks: vec![Check {
-            oid: 6,
-            name: "c".into(),
-            expression: "e".into(),
-            columns: vec![0],
-            comment: None,
-        }],
+        checks: vec![Check { oid: 6, name: "c".into(), expression: text("e"), comment: None }],
         foreign_keys: vec![ForeignKey {
             oid: 7,
             name: "f".into(),
@@ -112,31 +136,32 @@ fn tables_keep_their_stored_form() {
     };
     assert_stored_as(
         &Definition::Table(Cow::Owned(table)),
-        "81a5 Table 89a3 oid 01a9 namespace 02a4 name a1 t a7 storage 03a7 columns 9188a4 name a1 a a8 \
-         sql_type 17a8 modifier ffab is_not_null c3aa is_dropped c2a7 default a4 Null ad missing_value \
-         920102a7 comment c0a7 indexes 9186a3 oid 04a4 name a1 i a4 kind a6 Unique a7 columns 9183a8 \
-         position 00ad is_descending c3ab nulls_first c2a7 storage 05a7 comment c0a6 checks 9185a3 oid \
-         06a4 name a1 c aa expression a1 e a7 columns 9100a7 comment c0ac foreign_keys 9189a3 oid 07a4 \
-         name a1 f a7 columns 9100a6 parent 01ae parent_columns 9100ac parent_index 04a9 on_delete a7 \
-         Cascade a9 on_update a8 NoAction a7 comment c0a7 comment c0",
+        "81a5 Table 89a3 oid 01a9 namespace 02a4 name a1 t a7 storage 83a8 database 01a5 owner 02a6 \
+         number 03a7 columns 9188a4 name a1 a a8 sql_type 17a8 modifier ffab is_not_null c3aa is_dropped \
+         c2a7 default a4 Null ad missing_value 920102a7 comment c0a7 indexes 9186a3 oid 04a4 name a1 i a4 \
+         kind a6 Unique a7 columns 9183a5 value 81a6 Column 00ad is_descending c3ab nulls_first c2a7 \
+         storage 83a8 database 01a5 owner 02a6 number 05a7 comment c0a6 checks 9184a3 oid 06a4 name a1 c \
+         aa expression 9181a4 Text a1 e a7 comment c0ac foreign_keys 9189a3 oid 07a4 name a1 f a7 columns \
+         9100a6 parent 01ae parent_columns 9100ac parent_index 04a9 on_delete a7 Cascade a9 on_update a8 \
+         NoAction a7 comment c0a7 comment c0",
     );
 }
 
 #[test]
 fn variants_keep_their_stored_form() {
     let defaults = [
-        ColumnDefault::Expression("e".into()),
+        ColumnDefault::Expression(text("e")),
         ColumnDefault::Sequence(1),
         ColumnDefault::Identity { sequence: 2, is_always: true },
-        ColumnDefault::Generated("g".into()),
+        ColumnDefault::Generated(text("g")),
     ];
     let kinds = [IndexKind::Plain, IndexKind::UniqueConstraint(3), IndexKind::PrimaryKey(4)];
     let actions = [ForeignKeyAction::Restrict, ForeignKeyAction::SetNull, ForeignKeyAction::SetDefault];
     assert_stored_as(
         &(defaults, kinds, actions),
-        "939481aa Expression a1 e 81a8 Sequence 0181a8 Identity 82a8 sequence 02a9 is_always c381a9 \
-         Generated a1 g 93a5 Plain 81b0 UniqueConstraint 0381aa PrimaryKey 0493a8 Restrict a7 SetNull aa \
-         SetDefault",
+        "939481aa Expression 9181a4 Text a1 e 81a8 Sequence 0181a8 Identity 82a8 sequence 02a9 is_always \
+         c381a9 Generated 9181a4 Text a1 g 93a5 Plain 81b0 UniqueConstraint 0381aa PrimaryKey 0493a8 \
+         Restrict a7 SetNull aa SetDefault",
     );
 }
 

@@ -3,7 +3,7 @@
 use sql_syntax::ast::{ExplainOptions, QualifiedName};
 use sql_types::{SqlError, SqlResult, count_long_work};
 
-use super::{PreparedSql, SqlSession, run::JobOutput};
+use super::{PreparedSql, SqlSession, control::OpenTransaction, run::JobOutput};
 use crate::{
     executor::{Attempts, Executor},
     interruption::Interruption,
@@ -61,11 +61,12 @@ impl SqlSession {
                     .map_err(Interruption::into_error)
             };
             let summary = self.with_executor(&mut Attempts::default(), gather).await?;
-            self.services.statistics.add_summary(&schema.database, table.storage, summary);
-            // The summary has the transaction's own changes already.
-            if let Some(open) = &mut self.block().open {
-                open.writer.row_changes.remove(&table.storage);
+            if let Some(OpenTransaction { writer, .. }) = &mut self.block().open {
+                // The summary has the transaction's own changes already.
+                writer.row_changes.remove(&table.storage);
+                writer.summaries.insert(table.storage, summary.into());
             }
+            self.services.statistics.outdate_plans();
         }
         Ok(())
     }

@@ -136,10 +136,10 @@ impl SqlSession {
         self.has_committed_changes = open.as_ref().is_some_and(|open| open.transaction.has_changes());
         let result = match open {
             Some(OpenTransaction { transaction, mut writer, .. }) => {
-                let count = |()| {
-                    let changes = std::mem::take(&mut writer.row_changes);
-                    self.services.statistics.add_changes(&self.state.schema.database, changes);
-                };
+                let (summaries, changes) =
+                    (std::mem::take(&mut writer.summaries), std::mem::take(&mut writer.row_changes));
+                let count =
+                    |()| self.services.statistics.add_commit(&self.state.schema.database, summaries, changes);
                 transaction.commit().await.map(count).map_err(sql_error)
             }
             None => prepared,

@@ -11,8 +11,7 @@ use sql_types::{SqlError, SqlResult, SqlState, SqlType, count_steps};
 use super::{SqlSession, control::OpenTransaction, run::lost_error};
 use crate::{
     binder::bind_statement,
-    executor::{Attempts, Executor},
-    interruption::{Interruption, Wait},
+    executor::{Attempts, Executor, refuse_waits},
     limits::{QueryMemory, Reservation},
     optimizer::Assumptions,
     plan::Plan,
@@ -314,8 +313,15 @@ impl SqlSession {
         let OpenTransaction { transaction, writer, .. } =
             self.block.as_mut().and_then(|block| block.open.as_mut()).ok_or_else(lost_error)?;
         let run = move || {
-            let host = |_: &_, wait: &Wait| Err(Interruption::NeedsWait(wait.clone()));
-            work(&Executor::new(transaction, writer, state, services, attempts, &host, ReadTier::Disk))
+            work(&Executor::new(
+                transaction,
+                writer,
+                state,
+                services,
+                attempts,
+                &refuse_waits,
+                ReadTier::Disk,
+            ))
         };
         supervisor.run(run).await
     }

@@ -58,10 +58,11 @@ impl Statistics {
         let job = move || {
             let write = || -> RunResult<()> {
                 let schema = load_schema(&transaction, &database, ReadTier::Disk)?;
-                let mut each = storages.into_iter();
-                each.try_for_each(|storage| {
-                    statistics.write_summary(&mut transaction, &schema, storage, &entropy)
-                })
+                for storage in storages {
+                    // A table that cannot be read must not keep the others from their summaries.
+                    let _ = statistics.write_summary(&mut transaction, &schema, storage, &entropy);
+                }
+                Ok(())
             };
             let written = supervise(move |_| canceller.check().map_err(WorkStop::Error), write);
             written
@@ -88,10 +89,11 @@ impl Statistics {
             return Ok(());
         };
         self.load(transaction, storage, ReadTier::Disk)?;
-        let now_us = self.clock.wall_micros();
+        let now_us = self.clock.wall_micros().max(self.started_us);
         let mut tables = self.tables.lock();
         let entry = tables.entry(storage);
-        let (is_outdated, is_unstored) = (entry.is_outdated(now_us), std::mem::take(&mut entry.is_unstored));
+        let (is_outdated, is_unstored) =
+            (entry.is_outdated(now_us, self.started_us), std::mem::take(&mut entry.is_unstored));
         let (mut summary, before) = (entry.summary.clone().filter(|_| is_unstored), entry.changes);
         drop(tables);
         if is_outdated {

@@ -1,10 +1,8 @@
 //! Spells defaults, indexes and constraints as SQL.
-//!
-//! An expression appears as its author wrote it, whereas PostgreSQL adds casts and parentheses.
 
-use sql_types::{SqlType, quote_identifier, quote_literal};
+use sql_types::{quote_identifier, quote_literal};
 
-use super::names::Names;
+use super::{names::Names, session_state::SessionState};
 use crate::schema::{Check, Column, ColumnDefault, ForeignKey, ForeignKeyAction, Index, IndexKind, Table};
 
 /// A constraint of a table.
@@ -39,7 +37,7 @@ impl Rule<'_> {
     pub(super) fn positions(self) -> Vec<usize> {
         match self {
             Rule::PrimaryKey(index) | Rule::Unique(index) => index.positions().collect(),
-            Rule::Check(check) => check.columns.clone(),
+            Rule::Check(check) => check.expression.columns(),
             Rule::ForeignKey(key) => key.columns.clone(),
         }
     }
@@ -83,11 +81,10 @@ fn column_list(table: &Table, positions: &[usize]) -> String {
     names.collect::<Vec<_>>().join(", ")
 }
 
-pub(super) fn constraint_text(names: Names<'_>, constraint: Constraint<'_>, is_pretty: bool) -> String {
-    let Constraint { table, rule, .. } = constraint;
+pub(super) fn constraint_text(state: &SessionState, constraint: Constraint<'_>, is_pretty: bool) -> String {
+    let (Constraint { table, rule, .. }, names) = (constraint, state.names());
     let argument = match rule {
-        Rule::Check(check) if is_pretty => check.expression.clone(),
-        Rule::Check(check) => format!("({})", check.expression),
+        Rule::Check(check) => state.expression_text(table, &check.expression, is_pretty),
         _ => column_list(table, &rule.positions()),
     };
     let mut text = format!("{} ({argument})", rule.keyword());
@@ -105,7 +102,7 @@ pub(super) fn constraint_text(names: Names<'_>, constraint: Constraint<'_>, is_p
     text
 }
 
-pub(super) fn index_text(names: Names<'_>, table: &Table, index: &Index, is_pretty: bool) -> String {
+pub(super) fn index_text(state: &SessionState, table: &Table, index: &Index, is_pretty: bool) -> String {
     let columns = index.columns.iter().map(|column| {
         let order = match (column.is_descending, column.nulls_first) {
             (false, false) => "",
@@ -113,28 +110,36 @@ pub(super) fn index_text(names: Names<'_>, table: &Table, index: &Index, is_pret
             (true, false) => " DESC NULLS LAST",
             (true, true) => " DESC",
         };
-        quote_identifier(&table.columns[column.position].name) + order
+        state.index_column_text(table, column, is_pretty) + order
     });
     let spell = if is_pretty { Names::shortest } else { Names::qualified };
-    format!(
+    let mut text = format!(
         "CREATE {}INDEX {} ON {} USING btree ({})",
         if index.is_unique() { "UNIQUE " } else { "" },
         quote_identifier(&index.name),
-        spell(names, table.namespace, &table.name),
+        spell(state.names(), table.namespace, &table.name),
         columns.collect::<Vec<_>>().join(", ")
-    )
+    );
+    if !index.included.is_empty() {
+        text += &format!(" INCLUDE ({})", column_list(table, &index.included));
+    }
+    text.extend(
+        index
+            .predicate
+            .iter()
+            .map(|predicate| format!(" WHERE {}", state.expression_text(table, predicate, is_pretty))),
+    );
+    text
 }
 
 /// Spells the default of a column, or the expression of a generated column.
-pub(super) fn default_text(names: Names<'_>, column: &Column) -> Option<String> {
+pub(super) fn default_text(state: &SessionState, table: &Table, column: &Column) -> Option<String> {
+    let names = state.names();
     match &column.default {
         ColumnDefault::Null | ColumnDefault::Identity { .. } => None,
-        // Tools that compare schemas expect the cast that PostgreSQL shows after a string.
-        ColumnDefault::Expression(text) if column.sql_type.category() == b'S' && is_string_literal(text) => {
-            let is_bpchar = column.sql_type == SqlType::BPCHAR;
-            Some(if is_bpchar { format!("{text}::bpchar") } else { format!("{text}::{}", column.sql_type) })
+        ColumnDefault::Expression(stored) | ColumnDefault::Generated(stored) => {
+            Some(state.expression_text(table, stored, false))
         }
-        ColumnDefault::Expression(text) | ColumnDefault::Generated(text) => Some(text.clone()),
         ColumnDefault::Sequence(oid) => {
             let sequence = names.schema.sequences.get(oid)?;
             Some(format!(
@@ -143,9 +148,4 @@ pub(super) fn default_text(names: Names<'_>, column: &Column) -> Option<String> 
             ))
         }
     }
-}
-
-fn is_string_literal(text: &str) -> bool {
-    let inner = text.strip_prefix('\'').and_then(|rest| rest.strip_suffix('\''));
-    inner.is_some_and(|inner| inner.split("''").all(|part| !part.contains('\'')))
 }

@@ -223,17 +223,21 @@ fn format_type(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
 
 fn constraint_definition(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
     let found = constraints(state.names()).find(|constraint| constraint.oid == oid(values));
-    Ok(found.map(|constraint| constraint_text(state.names(), constraint, is_true(values, 1))).into())
+    Ok(found.map(|constraint| constraint_text(state, constraint, is_true(values, 1))).into())
 }
 
 /// Spells a whole index, or only the column with the number in the second argument.
 fn index_definition(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
     let found = state.names().indexes().find(|(_, index)| index.oid == oid(values));
     let text = found.map(|(table, index)| match integer(values, 1) {
-        0 => index_text(state.names(), table, index, is_true(values, 2)),
+        0 => index_text(state, table, index, is_true(values, 2)),
         number => {
-            let position = usize::try_from(number - 1).ok().and_then(|place| index.positions().nth(place));
-            position.map_or(String::new(), |position| quote_identifier(&table.columns[position].name))
+            let keys =
+                index.columns.iter().map(|column| state.index_column_text(table, column, is_true(values, 2)));
+            let mut all = keys.chain(
+                index.included.iter().map(|position| quote_identifier(&table.columns[*position].name)),
+            );
+            usize::try_from(number - 1).ok().and_then(|place| all.nth(place)).unwrap_or_default()
         }
     });
     Ok(text.into())

@@ -90,7 +90,7 @@ pub(super) fn columns(state: &SessionState, rows: &mut Rows) {
             let (type_namespace, type_name) = state.names().type_entry(column.sql_type);
             set_name(&mut row, state, "udt", type_namespace, &type_name);
             set_type(&mut row, column.sql_type, column.modifier);
-            set_default(&mut row, state, column);
+            set_default(&mut row, state, table, column);
             if let Some(name) = column.collation.as_deref().filter(|name| *name != "default") {
                 set_name(&mut row, state, "collation", PG_CATALOG, name);
             }
@@ -139,10 +139,11 @@ fn set_type(row: &mut Row<'_>, sql_type: SqlType, modifier: i32) {
     }
 }
 
-fn set_default(row: &mut Row<'_>, state: &SessionState, column: &Column) {
+fn set_default(row: &mut Row<'_>, state: &SessionState, table: &Table, column: &Column) {
     match &column.default {
-        ColumnDefault::Generated(text) => {
-            row.set("is_generated", "ALWAYS").set("generation_expression", text.as_str());
+        ColumnDefault::Generated(_) => {
+            row.set("is_generated", "ALWAYS")
+                .set("generation_expression", default_text(state, table, column));
         }
         ColumnDefault::Identity { sequence, is_always } => {
             row.set("is_identity", "YES")
@@ -156,7 +157,7 @@ fn set_default(row: &mut Row<'_>, state: &SessionState, column: &Column) {
             }
         }
         _ => {
-            row.set("column_default", default_text(state.names(), column));
+            row.set("column_default", default_text(state, table, column));
         }
     }
 }
@@ -190,7 +191,7 @@ pub(super) fn table_constraints(state: &SessionState, rows: &mut Rows) {
 pub(super) fn check_constraints(state: &SessionState, rows: &mut Rows) {
     for table in state.schema.tables.values() {
         for check in &table.checks {
-            let clause = format!("(({}))", check.expression);
+            let clause = format!("({})", state.expression_text(table, &check.expression, false));
             add_named(rows, state, "constraint", table.namespace, &check.name).set("check_clause", clause);
         }
     }

@@ -13,7 +13,7 @@ use super::{
     type_facts::{collation, collation_of_column, operator_class, storage},
 };
 use crate::schema::{
-    Column, ColumnDefault, DatabaseSchema, INFORMATION_SCHEMA, IndexKind, PG_CATALOG, Sequence,
+    ColumnDefault, DatabaseSchema, INFORMATION_SCHEMA, IndexKind, IndexedColumn, PG_CATALOG, Sequence,
 };
 
 /// OIDs of the access methods.
@@ -68,8 +68,15 @@ pub(super) fn pg_class(state: &SessionState, rows: &mut Rows) {
             .set("relacl", roles.access_list(&table.grants))
             .set("relreplident", "d");
         for index in &table.indexes {
-            add_class(rows, index.oid, table.namespace, &index.name, "i", index.columns.len())
-                .set("relam", BTREE);
+            add_class(
+                rows,
+                index.oid,
+                table.namespace,
+                &index.name,
+                "i",
+                index.columns.len() + index.included.len(),
+            )
+            .set("relam", BTREE);
         }
     }
     for sequence in state.schema.sequences.values() {
@@ -121,10 +128,14 @@ pub(super) fn pg_attribute(state: &SessionState, rows: &mut Rows) {
             };
         }
         for index in &table.indexes {
-            for (position, column) in index.positions().map(|position| &table.columns[position]).enumerate() {
-                add_attribute(rows, index.oid, position, &column.name, column.sql_type)
-                    .set("atttypmod", column.modifier)
-                    .set("attcollation", collation_of_column(column));
+            let keys = index.columns.iter().map(|key| (key.position(), key.sql_type(table)));
+            let included =
+                index.included.iter().map(|position| (Some(*position), table.columns[*position].sql_type));
+            for (place, (position, sql_type)) in keys.chain(included).enumerate() {
+                let column = position.map(|position| &table.columns[position]);
+                add_attribute(rows, index.oid, place, column.map_or("expr", |column| &column.name), sql_type)
+                    .set("atttypmod", column.map_or(-1, |column| column.modifier))
+                    .set("attcollation", column.map_or(collation(sql_type), collation_of_column));
             }
         }
     }
@@ -138,7 +149,7 @@ pub(super) fn pg_attribute(state: &SessionState, rows: &mut Rows) {
 pub(super) fn pg_attrdef(state: &SessionState, rows: &mut Rows) {
     for table in state.schema.tables.values() {
         for (position, column) in table.live_columns() {
-            if let Some(text) = default_text(state.names(), column) {
+            if let Some(text) = default_text(state, table, column) {
                 rows.add().set("adrelid", table.oid).set("adnum", column_number(position)).set("adbin", text);
             }
         }
@@ -147,9 +158,18 @@ pub(super) fn pg_attrdef(state: &SessionState, rows: &mut Rows) {
 
 pub(super) fn pg_index(state: &SessionState, rows: &mut Rows) {
     for (table, index) in state.names().indexes() {
-        let by_column = |fact: fn(&Column) -> u32| {
-            Datum::vector(index.positions().map(|position| fact(&table.columns[position]).into()).collect())
+        let by_key = |fact: &dyn Fn(&IndexedColumn) -> u32| {
+            Datum::vector(index.columns.iter().map(|key| fact(key).into()).collect())
         };
+        let collation_of = |key: &IndexedColumn| {
+            key.position().map_or(collation(key.sql_type(table)), |position| {
+                collation_of_column(&table.columns[position])
+            })
+        };
+        let keys = index.columns.iter().map(|key| key.position().map_or(Datum::Int(0), column_number));
+        let text = |stored| state.expression_text(table, stored, false);
+        let expressions: Vec<String> =
+            index.expressions().take(index.columns.len() - index.positions().count()).map(text).collect();
         let options = index
             .columns
             .iter()
@@ -157,14 +177,19 @@ pub(super) fn pg_index(state: &SessionState, rows: &mut Rows) {
         rows.add()
             .set("indexrelid", index.oid)
             .set("indrelid", table.oid)
-            .set("indnatts", index.columns.len() as i64)
+            .set("indnatts", (index.columns.len() + index.included.len()) as i64)
             .set("indnkeyatts", index.columns.len() as i64)
             .set("indisunique", index.is_unique())
             .set("indisvalid", !index.is_building)
             .set("indisprimary", matches!(index.kind, IndexKind::PrimaryKey(_)))
-            .set("indkey", Datum::vector(index.positions().map(column_number).collect()))
-            .set("indcollation", by_column(collation_of_column))
-            .set("indclass", by_column(|column| operator_class(column.sql_type)))
+            .set(
+                "indkey",
+                Datum::vector(keys.chain(index.included.iter().copied().map(column_number)).collect()),
+            )
+            .set("indexprs", (!expressions.is_empty()).then(|| expressions.join(", ")))
+            .set("indpred", index.predicate.as_ref().map(text))
+            .set("indcollation", by_key(&collation_of))
+            .set("indclass", by_key(&|key| operator_class(key.sql_type(table))))
             .set("indoption", Datum::vector(options.map(Datum::Int).collect()));
     }
 }
@@ -183,7 +208,7 @@ pub(super) fn pg_constraint(state: &SessionState, rows: &mut Rows) {
             Rule::Check(check) => row
                 .set("contype", "c")
                 .set("connoinherit", false)
-                .set("conbin", format!("({})", check.expression)),
+                .set("conbin", state.expression_text(constraint.table, &check.expression, false)),
             Rule::ForeignKey(key) => row
                 .set("contype", "f")
                 .set("conindid", key.parent_index)
@@ -265,7 +290,7 @@ pub(super) fn pg_indexes(state: &SessionState, rows: &mut Rows) {
             .set("schemaname", state.schema.namespace_name(table.namespace))
             .set("tablename", table.name.as_str())
             .set("indexname", index.name.as_str())
-            .set("indexdef", index_text(state.names(), table, index, false));
+            .set("indexdef", index_text(state, table, index, false));
     }
 }
 

@@ -24,7 +24,7 @@ async fn filled_engine() -> TestEngine {
         INSERT INTO parent VALUES (1, 'a'), (2, 'b'), (3, NULL), (4, NULL), (5, 'e');
         INSERT INTO child VALUES (1, 'b'), (1, NULL), (NULL, NULL);
         ALTER TABLE parent DROP old, ADD weight numeric DEFAULT 1.50;
-        CREATE INDEX by_weight ON parent (weight, name);
+        CREATE INDEX by_weight ON parent (weight DESC, lower(name)) INCLUDE (id) WHERE id > 0;
         UPDATE parent SET id = 6, weight = 1.5 WHERE id = 4;
         DELETE FROM parent WHERE id = 5";
     run(&mut test.session().await, statements).await;

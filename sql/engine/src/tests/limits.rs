@@ -81,7 +81,7 @@ async fn large_values_count_wherever_they_are() {
     let list = |item: &str| vec![item; 40].join(", ");
     for statement in [
         "SELECT 'a'::char(1000000) FROM generate_series(1, 40)".to_owned(),
-        format!("SELECT {}", list("(SELECT octet_length(a) FROM (SELECT repeat('x', 1000000) a) s)")),
+        format!("SELECT {}", list("(SELECT octet_length(a) FROM repeat('x', 1000000) a)")),
         format!("SELECT count(*) FROM (SELECT 1 ORDER BY {}) s", list("repeat('x', 1000000)")),
     ] {
         assert_eq!(ask(&mut session, &statement).await, "53200", "{statement}");

@@ -9,7 +9,11 @@ const TABLES: &str = "
     CREATE TABLE a (id int PRIMARY KEY, name varchar(9) UNIQUE, x int8, y date);
     CREATE INDEX ON a (x, y);
     CREATE TABLE b (id int PRIMARY KEY, a int, note text);
-    CREATE INDEX ON b (a)";
+    CREATE INDEX ON b (a);
+    CREATE TABLE c (id int PRIMARY KEY, email text, state text, due date, ok bool);
+    CREATE UNIQUE INDEX by_email ON c (lower(email));
+    CREATE INDEX by_due ON c (due) WHERE state IN ('new', 'late') AND due IS NOT NULL;
+    CREATE INDEX by_ok ON c (ok, due DESC NULLS LAST) INCLUDE (email)";
 
 /// Returns the names of the indexes and methods in the plan of a statement, from the last step down.
 pub(super) async fn plan_words(session: &mut SqlSession, statement: &str) -> String {
@@ -56,6 +60,7 @@ async fn conditions_use_the_indexes_that_fit() {
         ("SELECT * FROM a WHERE id = 1 OR name = 'p'", "Union a_name_key a_pkey"),
         ("SELECT * FROM a WHERE id = 1 OR y IS NULL", "Seq"),
         ("SELECT * FROM a WHERE (id, x) IN ((1, 2), (3, 4))", "Union a_pkey"),
+        ("SELECT * FROM b WHERE 1 = 0 OR a = 1", "Union b_a_idx"),
         ("SELECT * FROM b WHERE a IS NULL", "b_a_idx"),
         ("SELECT * FROM a WHERE name LIKE 'p%'", "a_name_key"),
         ("SELECT * FROM a WHERE name LIKE '%p'", "Seq"),
@@ -73,8 +78,28 @@ async fn indexes_give_order_in_both_directions() {
         ("SELECT * FROM a WHERE x = 1 ORDER BY id", "Sort a_x_y_idx"),
         ("SELECT * FROM b ORDER BY a NULLS FIRST LIMIT 1", "Sort Seq"),
         ("SELECT * FROM b ORDER BY a, note LIMIT 1", "Incremental Sort b_a_idx"),
+        ("SELECT * FROM a JOIN b ON a.id = b.a ORDER BY a.id LIMIT 9", "Nested Seq b_a_idx"),
+        (
+            "SELECT a.id, count(note) FROM a LEFT JOIN b ON a.id = b.a GROUP BY 1 ORDER BY 1 LIMIT 9",
+            "Nested Left Seq b_a_idx",
+        ),
         ("SELECT min(a), max(a) FROM b", "Hash Only b_a_idx Hash Only Backward b_a_idx"),
         ("SELECT * FROM b JOIN a ON a.id = b.a ORDER BY b.id DESC LIMIT 1", "Nested Seq Backward a_pkey"),
+    ])
+    .await;
+}
+
+#[tokio::test]
+async fn indexes_have_expressions_predicates_directions_and_further_columns() {
+    assert_plans(&[
+        ("SELECT * FROM c WHERE lower(email) = 'p'", "by_email"),
+        ("SELECT lower(email) FROM c ORDER BY 1 LIMIT 1", "by_email"),
+        ("SELECT * FROM c WHERE state = 'new' AND due < '2020-01-01'", "by_due"),
+        ("SELECT * FROM c WHERE state = 'old' AND due < '2020-01-01'", "Seq"),
+        ("SELECT * FROM c WHERE state = 'new'", "Seq"),
+        ("SELECT id, email FROM c WHERE ok IS TRUE", "Only by_ok"),
+        ("SELECT * FROM c ORDER BY ok, due DESC NULLS LAST LIMIT 1", "by_ok"),
+        ("SELECT * FROM c ORDER BY ok DESC, due NULLS FIRST LIMIT 1", "Backward by_ok"),
     ])
     .await;
 }

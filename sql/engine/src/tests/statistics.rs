@@ -99,3 +99,14 @@ async fn a_summary_is_made_after_many_changes_and_stored_for_other_nodes() {
         () = engine.statistics.run_background(&client, &engine.threads, &engine.entropy) => {}
     }
 }
+
+#[tokio::test]
+async fn a_summary_of_changes_that_are_rolled_back_is_forgotten() {
+    let engine = TestEngine::new(Settings::default());
+    let mut session = engine.session().await;
+    run(&mut session, &format!("{JOBS}; ANALYZE")).await;
+    run(&mut session, "BEGIN; DELETE FROM jobs WHERE id > 10; ANALYZE").await;
+    assert!(ask(&mut session, "EXPLAIN TABLE jobs").await.contains("rows=10)"));
+    run(&mut session, "ROLLBACK").await;
+    assert!(ask(&mut session, "EXPLAIN TABLE jobs").await.contains("rows=3000)"));
+}

@@ -317,3 +317,52 @@ WITH w AS (SELECT nextval('s') n FROM a) SELECT count(*) FROM w WHERE n > 0 AND 
 SELECT currval('s');
 > [currval int8]
 > 7
+SELECT count(DISTINCT r) FROM a, LATERAL (SELECT a.id, nextval('s') r) z;
+> [count int8]
+> 6
+SELECT (WITH w AS (SELECT nextval('s') + id n) SELECT one.n = other.n FROM w one, w other) FROM a;
+> [?column? bool]
+> t
+> t
+> t
+> t
+> t
+> t
+SELECT id, (WITH w AS (SELECT id n) SELECT one.n + other.n FROM w one, w other) FROM a;
+> [id int4, ?column? int4]
+> 1|2
+> 2|4
+> 3|6
+> 4|8
+> 5|10
+> 6|12
+WITH w AS (SELECT nextval('s') n FROM a FOR UPDATE) SELECT count(DISTINCT (SELECT n FROM w WHERE a.id > 0 LIMIT 1)) FROM a;
+> [count int8]
+> 1
+
+-- Groups of a sorted input.
+SELECT a.id, count(y), min(note) FROM a LEFT JOIN b USING (x) GROUP BY a.id ORDER BY a.id DESC LIMIT 5;
+> [id int4, count int8, min text]
+> 6|0|NULL
+> 5|0|NULL
+> 4|1|b
+> 3|0|NULL
+> 2|2|ab
+SELECT x, note, count(*) FROM b GROUP BY x, note ORDER BY x, note DESC LIMIT 5;
+> [x int4, note text, count int8]
+> 1|NULL|1
+> 1|b|1
+> 1|ab|1
+> 2|b|1
+> 7|ab|1
+SELECT id FROM a WHERE 1 = 0 OR id = 2 OR now() IS NULL;
+> [id int4]
+> 2
+SELECT id FROM a WHERE id = 2 OR current_user IS NOT NULL;
+> [id int4]
+> 1
+> 2
+> 3
+> 4
+> 5
+> 6

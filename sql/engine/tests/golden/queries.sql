@@ -435,3 +435,16 @@ WITH event (kind, v) AS (VALUES ('number', '7'), ('word', 'x'))
 SELECT n FROM (SELECT kind, v::int n FROM event) z WHERE kind = 'number';
 > [n int4]
 > 7
+
+-- Conditions keep values of other rows from failing.
+CREATE TABLE guarded (kind text, v text);
+> CREATE TABLE
+INSERT INTO guarded VALUES ('number', '7'), ('word', 'x');
+> INSERT 0 2
+WITH w AS (SELECT v::int n, kind FROM guarded) SELECT sum(n) FILTER (WHERE kind = 'number') FROM w;
+> [sum int8]
+> 7
+SELECT (SELECT n FROM generate_series(1, 9) n WHERE kind = 'number' AND n = v::int) FROM guarded;
+> [n int4]
+> 7
+> NULL

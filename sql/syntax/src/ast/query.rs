@@ -361,7 +361,11 @@ pub struct OnConflict {
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum ConflictTarget {
-    Columns(Vec<ColumnName>),
+    /// The columns and expressions of a unique index, and a condition that implies its predicate.
+    Index {
+        keys: Vec<Expr>,
+        predicate: Option<Expr>,
+    },
     Constraint(String),
 }
 

@@ -96,14 +96,6 @@ pub enum RelationKind {
     Sequence,
 }
 
-/// An expression that the schema stores as text. `parse_expression` turns the text into the tree again.
-#[derive(Clone, Debug, PartialEq)]
-pub struct SourcedExpr {
-    pub expr: Expr,
-    /// Leaves out the parentheses that `CHECK` and `GENERATED` require.
-    pub text: String,
-}
-
 #[derive(Clone, Debug, PartialEq)]
 pub struct CreateTable {
     pub name: QualifiedName,
@@ -136,13 +128,13 @@ pub struct ColumnDefinition {
 /// Says where a column's value comes from when a statement gives none.
 #[derive(Clone, Debug, PartialEq)]
 pub enum DefaultClause {
-    Expression(SourcedExpr),
+    Expression(Expr),
     Identity {
         is_always: bool,
         options: SequenceOptions,
     },
     /// `GENERATED ALWAYS AS (..) STORED`.
-    Generated(SourcedExpr),
+    Generated(Expr),
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -156,7 +148,7 @@ pub struct TableConstraint {
 pub enum TableConstraintKind {
     PrimaryKey(Vec<String>),
     Unique(Vec<String>),
-    Check(SourcedExpr),
+    Check(Expr),
     ForeignKey(ForeignKeyClause),
 }
 
@@ -188,11 +180,15 @@ pub struct CreateIndex {
     pub is_concurrent: bool,
     pub if_not_exists: bool,
     pub columns: Vec<IndexedColumn>,
+    /// The columns of `INCLUDE`.
+    pub included: Vec<String>,
+    pub predicate: Option<Box<Expr>>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct IndexedColumn {
-    pub name: String,
+    /// A column or any other expression.
+    pub value: Expr,
     pub is_descending: bool,
     /// Has the default filled in, which equals `is_descending`.
     pub nulls_first: bool,
@@ -236,7 +232,7 @@ pub enum AlterTableAction {
     /// `SET DEFAULT`, or `DROP DEFAULT` with `None`.
     SetDefault {
         column: String,
-        default: Option<SourcedExpr>,
+        default: Option<Expr>,
     },
     /// `SET NOT NULL` or `DROP NOT NULL`.
     SetNotNull {

@@ -111,7 +111,7 @@ impl Parser<'_> {
                 return Ok(AlterTableAction::SetNotNull { column, is_not_null: is_set });
             }
             self.expect("default")?;
-            let default = if is_set { Some(self.parse_sourced(Self::parse_expr)?) } else { None };
+            let default = if is_set { Some(self.parse_expr()?) } else { None };
             return Ok(AlterTableAction::SetDefault { column, default });
         }
         self.expect("type")?;

@@ -65,9 +65,8 @@ impl Parser<'_> {
         let target = if self.eat_clause("on", "constraint")? {
             Some(ConflictTarget::Constraint(self.parse_name()?))
         } else if self.peek() == "(" {
-            let columns = self.parse_enclosed_list(Self::parse_index_key)?;
-            self.refuse("where", "a partial index")?;
-            Some(ConflictTarget::Columns(columns))
+            let keys = self.parse_enclosed_list(Self::parse_index_key)?;
+            Some(ConflictTarget::Index { keys, predicate: self.parse_expr_after("where")? })
         } else {
             None
         };

@@ -2,7 +2,9 @@
 
 use sql_types::{SqlError, SqlResult};
 
-use crate::ast::{ColumnName, CommentTarget, CreateIndex, IndexedColumn, RelationKind, SchemaStatement};
+use crate::ast::{
+    CommentTarget, CreateIndex, Expr, ExprKind, IndexedColumn, QualifiedName, RelationKind, SchemaStatement,
+};
 use crate::parser::Parser;
 
 /// Lists the kinds of objects that are not supported.
@@ -146,26 +148,44 @@ impl Parser<'_> {
             }
         }
         let columns = self.parse_enclosed_list(|parser| {
-            let name = parser.parse_index_key()?.name;
+            let value = parser.parse_index_key()?;
             let (is_descending, nulls_first) = parser.parse_direction();
-            Ok(IndexedColumn { name, is_descending, nulls_first })
+            Ok(IndexedColumn { value, is_descending, nulls_first })
         })?;
-        self.refuse("include", "INCLUDE")?;
+        let included =
+            if self.eat("include") { self.parse_enclosed_list(Self::parse_name)? } else { Vec::new() };
         self.parse_nulls_distinct()?;
         self.parse_storage_parameters()?;
         self.refuse("tablespace", "TABLESPACE")?;
-        self.refuse("where", "a partial index")?;
-        let index = CreateIndex { name, table, is_unique, is_concurrent, if_not_exists, columns };
+        let predicate = self.parse_expr_after("where")?.map(Box::new);
+        let index = CreateIndex {
+            name,
+            table,
+            is_unique,
+            is_concurrent,
+            if_not_exists,
+            columns,
+            included,
+            predicate,
+        };
         Ok(SchemaStatement::CreateIndex(index))
     }
 
-    /// Parses a column of an index or of `ON CONFLICT`, without its direction.
-    pub(super) fn parse_index_key(&mut self) -> SqlResult<ColumnName> {
-        if self.peek() == "(" || matches!(self.peek_at(1), "(" | ".") {
-            return Err(self.unsupported("an index on an expression"));
-        }
+    /// Parses a column or an expression of an index or of `ON CONFLICT`, without its direction.
+    pub(super) fn parse_index_key(&mut self) -> SqlResult<Expr> {
         let position = self.position();
-        let name = self.parse_name()?;
+        let value = if self.peek() == "(" {
+            self.parse_enclosed_expr()?
+        } else if self.is_at_keyword_call() {
+            self.parse_keyword_call()?
+        } else if matches!(self.peek_at(1), "(" | ".") {
+            let (first, second) =
+                (self.parse_label()?, self.eat(".").then(|| self.parse_label()).transpose()?);
+            let (schema, name) = second.map_or((None, first.clone()), |name| (Some(first), name));
+            self.parse_call(QualifiedName { schema, name, position })?
+        } else {
+            Expr { kind: ExprKind::Column(vec![self.parse_name()?]), position }
+        };
         if self.peek() == "collate" {
             self.parse_collation()?;
         }
@@ -175,7 +195,7 @@ impl Parser<'_> {
         } else if self.is_name_at(0) && self.peek() != "nulls" {
             return Err(self.unsupported("an operator class"));
         }
-        Ok(ColumnName { name, position })
+        Ok(value)
     }
 
     fn parse_drop(&mut self) -> SqlResult<SchemaStatement> {

@@ -4,7 +4,7 @@ use sql_types::{SqlError, SqlResult};
 
 use crate::ast::{
     ColumnDefinition, CreateTable, CreateTableAs, DefaultClause, Expr, ForeignKeyClause, QualifiedName,
-    ReferentialAction, SchemaStatement, SequenceOptions, SourcedExpr, TableConstraint, TableConstraintKind,
+    ReferentialAction, SchemaStatement, SequenceOptions, TableConstraint, TableConstraintKind,
 };
 use crate::parser::{Parser, invalid};
 
@@ -151,7 +151,7 @@ impl Parser<'_> {
 
     fn parse_default_clause(&mut self) -> SqlResult<DefaultClause> {
         if self.advance() == "default" {
-            return self.parse_sourced(Self::parse_expr_before_keyword).map(DefaultClause::Expression);
+            return self.parse_expr_before_keyword().map(DefaultClause::Expression);
         }
         let position = self.position();
         let is_always = !self.eat_clause("by", "default")?;
@@ -167,7 +167,7 @@ impl Parser<'_> {
             }
             return Ok(DefaultClause::Identity { is_always, options });
         }
-        let expression = self.parse_enclosed_sourced()?;
+        let expression = self.parse_enclosed_expr()?;
         self.expect("stored")?;
         if !is_always {
             return Err(invalid("for a generated column, GENERATED ALWAYS must be specified", position));
@@ -175,15 +175,9 @@ impl Parser<'_> {
         Ok(DefaultClause::Generated(expression))
     }
 
-    pub(super) fn parse_sourced(&mut self, rule: fn(&mut Self) -> SqlResult<Expr>) -> SqlResult<SourcedExpr> {
-        let start = self.position();
-        let expr = rule(self)?;
-        Ok(SourcedExpr { expr, text: self.text_since(start) })
-    }
-
-    fn parse_enclosed_sourced(&mut self) -> SqlResult<SourcedExpr> {
+    pub(super) fn parse_enclosed_expr(&mut self) -> SqlResult<Expr> {
         self.expect("(")?;
-        let expression = self.parse_sourced(Self::parse_expr)?;
+        let expression = self.parse_expr()?;
         self.expect(")")?;
         Ok(expression)
     }
@@ -211,7 +205,7 @@ impl Parser<'_> {
             self.parse_nulls_distinct()?;
             TableConstraintKind::Unique(self.parse_key(column)?)
         } else if self.eat("check") {
-            TableConstraintKind::Check(self.parse_enclosed_sourced()?)
+            TableConstraintKind::Check(self.parse_enclosed_expr()?)
         } else {
             if column.is_none() {
                 self.expect_phrase("foreign key")?;

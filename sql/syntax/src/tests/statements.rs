@@ -1,11 +1,8 @@
 //! Tests the trees of statements.
 
-use super::{assert_same, parse_one, print_shape};
-use crate::ast::{
-    CopyFormat, CopyOptions, DefaultClause, IsolationLevel, SchemaStatement, Statement, TableConstraintKind,
-    TransactionModes,
-};
-use crate::{parse, parse_expression};
+use super::{assert_same, parse_one};
+use crate::ast::{CopyFormat, CopyOptions, IsolationLevel, Statement, TransactionModes};
+use crate::parse;
 
 /// Uses the constructs that `psql`, `pgbench`, SQLAlchemy and asyncpg send, and each kind of statement.
 pub(super) const SAMPLES: &[&str] = &[
@@ -91,20 +88,6 @@ fn other_spellings_give_the_same_tree() {
         ("fetch next", "fetch forward 1 in next"),
         ("copy t (a) to stdout binary", "copy (select a from t) to stdout (format 'binary')"),
     ]);
-}
-
-#[test]
-fn stored_expressions_keep_a_text_that_gives_the_same_tree() {
-    let text = "create table t (a text default 'A' || E'\\n' /* c */ not null check ( A <> '' -- c\n))";
-    let Statement::Schema(statement) = parse_one(text) else { panic!("not a change of the schema") };
-    let SchemaStatement::CreateTable(table) = *statement else { panic!("not a table") };
-    let Some(DefaultClause::Expression(default)) = &table.columns[0].default else { panic!("no default") };
-    let TableConstraintKind::Check(check) = &table.constraints[0].kind else { panic!("no check") };
-    assert!(table.columns[0].is_not_null);
-    for (stored, text) in [(default, "'A' || E'\\n'"), (check, "A <> ''")] {
-        assert_eq!(stored.text, text);
-        assert_eq!(print_shape(&parse_expression(text).unwrap()), print_shape(&stored.expr));
-    }
 }
 
 #[test]

@@ -1,0 +1,114 @@
+//! Binds the expressions of a table's definition, and brings them into their stored form. Their slots are the positions of
+//! the table's columns.
+
+use sql_syntax::{ast::Expr, parse_expression};
+use sql_types::{SqlResult, SqlType};
+
+use super::{Binder, Typed, printer::print, scope::table_relation};
+use crate::{
+    plan::{BoundIndex, Scalar},
+    schema::{Index, IndexValue, Table},
+    stored_expression::StoredExpression,
+    system::SessionState,
+};
+
+/// The type and the modifier to which a value is converted. With `None`, it keeps its own type.
+type Target = Option<(SqlType, i32)>;
+
+impl<'a> Binder<'a> {
+    /// Creates a binder that sees the columns of one table. `clause` names the kind of expression in errors.
+    fn for_row(
+        state: &'a SessionState,
+        table: Option<&Table>,
+        clause: &'static str,
+    ) -> SqlResult<Binder<'a>> {
+        let mut binder = Binder::new(state);
+        binder.without_subqueries = Some(clause);
+        binder.push_level(clause);
+        if let Some(table) = table {
+            let first_slot = binder.allocate(table.columns.len())?.start;
+            binder.add_relation(table_relation(state, table, &table.name, first_slot))?;
+        }
+        Ok(binder)
+    }
+
+    fn row_value(&mut self, expr: &Expr, target: Target) -> SqlResult<(Scalar, SqlType)> {
+        let value = self.expression(expr)?;
+        match target {
+            Some(target) => Ok((self.assign(value, target, "the value")?, target.0)),
+            None => self.known(value).map(|value| (value.scalar, value.sql_type)),
+        }
+    }
+}
+
+/// Binds an expression that is not stored, and returns it with its type.
+pub(crate) fn bind_row_expression(
+    state: &SessionState,
+    table: Option<&Table>,
+    expr: &Expr,
+    target: Target,
+    clause: &'static str,
+) -> SqlResult<(Scalar, SqlType)> {
+    Binder::for_row(state, table, clause)?.row_value(expr, target)
+}
+
+/// Checks an expression of a new definition, and returns its stored form.
+pub(crate) fn store_expression(
+    state: &SessionState,
+    table: &Table,
+    expr: &Expr,
+    target: Target,
+    clause: &'static str,
+) -> SqlResult<StoredExpression> {
+    let mut binder = Binder::for_row(state, Some(table), clause)?;
+    binder.conversions = Some(Default::default());
+    binder.row_value(expr, target)?;
+    print(&binder, table, expr)
+}
+
+/// Binds a stored expression, and returns it with its type. It fails only if the types of columns have changed.
+pub(crate) fn bind_stored(
+    state: &SessionState,
+    table: &Table,
+    expression: &StoredExpression,
+    target: Target,
+) -> SqlResult<(Scalar, SqlType)> {
+    let mut constants = Vec::new();
+    let text = state.spell(table, expression, true, |sql_type, value| {
+        constants.push(Typed::new(Scalar::Constant(value), sql_type, 0));
+        format!("${}", constants.len())
+    });
+    let mut binder =
+        Binder::for_row(state, Some(table).filter(|_| !expression.columns().is_empty()), "definitions")?;
+    binder.constants = constants;
+    parse_expression(&text).and_then(|expr| binder.row_value(&expr, target)).map_err(|mut error| {
+        error.position = None;
+        error
+    })
+}
+
+/// Binds the keys and the predicate of an index, for a table whose slots begin at `first_slot`.
+pub(crate) fn bind_index(
+    state: &SessionState,
+    table: &Table,
+    index: &Index,
+    first_slot: usize,
+) -> SqlResult<BoundIndex> {
+    let bind = |expression: &StoredExpression, target| {
+        let (mut scalar, _) = bind_stored(state, table, expression, target)?;
+        let slots: Vec<(usize, Scalar)> =
+            expression.columns().into_iter().map(|at| (at, Scalar::Slot(first_slot + at))).collect();
+        scalar.substitute(&|slot| slots.iter().find(|pair| pair.0 == slot).map(|pair| &pair.1));
+        Ok(scalar)
+    };
+    let keys = index.columns.iter().map(|column| match &column.value {
+        IndexValue::Column(position) => Ok(Scalar::Slot(first_slot + position)),
+        IndexValue::Expression(expression, _) => bind(expression, None),
+    });
+    let predicate =
+        index.predicate.as_ref().map(|predicate| bind(predicate, Some((SqlType::BOOL, -1)))).transpose()?;
+    Ok(BoundIndex {
+        keys: keys.collect::<SqlResult<_>>()?,
+        predicate: predicate.map_or(Vec::new(), Scalar::into_conjuncts),
+    })
+}

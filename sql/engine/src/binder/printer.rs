@@ -1,0 +1,347 @@
+//! Turns the tree of an expression into its stored form, spelled as PostgreSQL shows definitions.
+//!
+//! The expression is bound already. The printer takes from that the type of each literal, and the casts that the binder has added.
+
+use sql_syntax::ast::{CallExpr, Expr, ExprKind, IsTest, Literal, Quantifier};
+use sql_types::{SqlError, SqlResult, SqlType, cast, count_steps, quote_identifier, write_stored};
+
+use super::{Binder, Typed, resolve_type};
+use crate::{
+    plan::Scalar,
+    schema::Table,
+    stored_expression::{Piece, StoredExpression},
+};
+
+/// The functions that are written without parentheses.
+const SESSION_VALUES: [&str; 7] = [
+    "current_date",
+    "current_schema",
+    "current_timestamp",
+    "current_user",
+    "localtime",
+    "localtimestamp",
+    "session_user",
+];
+
+/// The place of an expression, which decides whether it needs parentheses.
+#[derive(Clone, Copy, PartialEq)]
+enum Place<'a> {
+    /// The whole expression, or an item of a list.
+    Free,
+    /// An operand of `OR`, `AND` or `NOT`, with the [`boolean_level`] of that.
+    Condition(u8),
+    /// An operand of this operator, with `true` on its left side.
+    Operand(&'a str, bool),
+    Other,
+}
+
+struct Printer<'a> {
+    binder: &'a Binder<'a>,
+    table: &'a Table,
+    pieces: Vec<Piece>,
+}
+
+pub(super) fn print(binder: &Binder<'_>, table: &Table, expr: &Expr) -> SqlResult<StoredExpression> {
+    let mut printer = Printer { binder, table, pieces: Vec::new() };
+    printer.bare(expr, Place::Free).map(|()| StoredExpression(printer.pieces))
+}
+
+/// Returns a higher number for a condition that binds more tightly.
+fn boolean_level(kind: &ExprKind) -> u8 {
+    match kind {
+        ExprKind::Or(_) => 0,
+        ExprKind::And(_) | ExprKind::Between { .. } => 1,
+        _ => 2,
+    }
+}
+
+fn arithmetic_level(symbol: &str) -> Option<u8> {
+    match symbol {
+        "+" | "-" => Some(0),
+        "*" | "/" | "%" => Some(1),
+        _ => None,
+    }
+}
+
+/// Returns whether an expression with an operator needs parentheses at its place.
+fn needs_parentheses(kind: &ExprKind, place: Place<'_>) -> bool {
+    match (place, kind) {
+        (Place::Free, _) => false,
+        (_, ExprKind::QuantifiedArray { .. }) => true,
+        (_, ExprKind::InList { list, .. }) if list.len() > 1 => true,
+        (Place::Condition(level), _) => boolean_level(kind) < level,
+        (Place::Operand(outer, is_left), ExprKind::Operator { symbol, left: Some(_), .. }) => {
+            let levels = arithmetic_level(symbol).zip(arithmetic_level(outer));
+            levels.is_none_or(|(own, outer)| own < outer || (own == outer && !is_left))
+        }
+        _ => true,
+    }
+}
+
+fn has_operator(kind: &ExprKind) -> bool {
+    use ExprKind::*;
+    matches!(kind, Operator { .. } | And(_) | Or(_) | Not(_) | Is { .. } | IsDistinct { .. })
+        || matches!(kind, Between { .. } | InList { .. } | QuantifiedArray { .. })
+}
+
+impl Printer<'_> {
+    fn text(&mut self, text: &str) {
+        match self.pieces.last_mut() {
+            Some(Piece::Text(last)) => last.push_str(text),
+            _ => self.pieces.push(Piece::Text(text.to_owned())),
+        }
+    }
+
+    fn enclosed(&mut self, is_needed: bool, body: impl FnOnce(&mut Self) -> SqlResult<()>) -> SqlResult<()> {
+        let add = |printer: &mut Self, parenthesis: char| match is_needed {
+            true => printer.text(&parenthesis.to_string()),
+            false => printer.pieces.push(Piece::Optional(parenthesis)),
+        };
+        add(self, '(');
+        body(self).map(|()| add(self, ')'))
+    }
+
+    fn list(&mut self, list: &[Expr], separator: &str, place: Place<'_>) -> SqlResult<()> {
+        list.iter().enumerate().try_for_each(|(position, item)| {
+            self.text(if position == 0 { "" } else { separator });
+            self.operand(item, place)
+        })
+    }
+
+    fn arguments(&mut self, start: &str, list: &[Expr], end: &str) -> SqlResult<()> {
+        self.text(start);
+        self.list(list, ", ", Place::Free).map(|()| self.text(end))
+    }
+
+    /// Returns the only type to which the binder has converted the value of this type at this position.
+    fn converted(&self, position: usize, from: SqlType) -> Option<SqlType> {
+        let mut targets = self
+            .binder
+            .conversions
+            .as_ref()?
+            .get(&position)?
+            .iter()
+            .filter(|pair| pair.0 == from)
+            .map(|pair| pair.1);
+        targets.next().filter(|first| targets.all(|other| other == *first))
+    }
+
+    /// Prints an expression with the cast that the binder has added, if PostgreSQL shows that cast.
+    fn operand(&mut self, expr: &Expr, place: Place<'_>) -> SqlResult<()> {
+        let from = match &expr.kind {
+            ExprKind::Column(path) => Some(self.table.columns[self.position_of(path)?].sql_type),
+            ExprKind::Literal(literal) => Some(self.binder.literal(literal, expr.position)?.sql_type),
+            _ => None,
+        };
+        let is_shown = |(from, to): &(SqlType, SqlType)| match *from {
+            SqlType::VARCHAR => *to == SqlType::TEXT,
+            SqlType::INT2 | SqlType::INT4 | SqlType::INT8 | SqlType::NUMERIC => {
+                matches!(*to, SqlType::NUMERIC | SqlType::FLOAT8)
+            }
+            _ => false,
+        };
+        match from.and_then(|from| Some((from, self.converted(expr.position, from)?))).filter(is_shown) {
+            Some((_, to)) => self.cast(expr, (to, -1)),
+            None => self.bare(expr, place),
+        }
+    }
+
+    fn position_of(&self, path: &[String]) -> SqlResult<usize> {
+        self.table.column(path.last().map_or("", String::as_str))
+    }
+
+    fn cast(&mut self, operand: &Expr, (sql_type, modifier): (SqlType, i32)) -> SqlResult<()> {
+        if matches!(operand.kind, ExprKind::Literal(Literal::String(_) | Literal::Null)) {
+            // The constant has the type already.
+            self.bare(operand, Place::Other)?;
+            if modifier < 0 {
+                return Ok(());
+            }
+        } else if matches!(&operand.kind, ExprKind::Array(elements) if elements.is_empty()) {
+            self.text("ARRAY[]");
+        } else {
+            self.enclosed(false, |printer| printer.bare(operand, Place::Other))?;
+        }
+        self.text("::");
+        self.pieces.push(Piece::Type(sql_type, modifier));
+        Ok(())
+    }
+
+    /// Prints an expression without a cast that the binder has added to it.
+    fn bare(&mut self, expr: &Expr, place: Place<'_>) -> SqlResult<()> {
+        self.binder.stack.check()?;
+        count_steps(32)?;
+        match &expr.kind {
+            kind if has_operator(kind) => {
+                self.enclosed(needs_parentheses(kind, place), |printer| printer.operation(kind))?
+            }
+            ExprKind::Literal(literal) => self.literal(literal, expr.position)?,
+            ExprKind::Column(path) => self.pieces.push(Piece::Column(self.position_of(path)?)),
+            ExprKind::Array(elements) => self.arguments("ARRAY[", elements, "]")?,
+            ExprKind::Row(values) => self.arguments("ROW(", values, ")")?,
+            ExprKind::Call(call) => self.call(call)?,
+            ExprKind::Case { operand, branches, otherwise } => {
+                self.case(operand.as_deref(), branches, otherwise.as_deref())?
+            }
+            ExprKind::Cast { operand, type_name } => match (&operand.kind, &type_name.modifiers[..]) {
+                // The parser turns `CURRENT_TIMESTAMP(3)` into a cast.
+                (ExprKind::Call(call), [precision]) if operand.position == type_name.position => {
+                    self.call(call).map(|()| self.text(&format!("({precision})")))?;
+                }
+                _ => self.cast(operand, resolve_type(self.binder.state, type_name)?)?,
+            },
+            ExprKind::Subscript { array, index } => self.subscript(array, &[Some(index)])?,
+            ExprKind::Slice { array, lower, upper } => {
+                self.subscript(array, &[lower.as_deref(), upper.as_deref()])?
+            }
+            _ => {
+                return Err(
+                    SqlError::unsupported("this kind of expression in a definition").at(expr.position)
+                );
+            }
+        }
+        Ok(())
+    }
+
+    /// Stores the value that a literal has in this session.
+    fn literal(&mut self, literal: &Literal, position: usize) -> SqlResult<()> {
+        let Typed { scalar: Scalar::Constant(mut value), mut sql_type, .. } =
+            self.binder.literal(literal, position)?
+        else {
+            return Err(SqlError::internal("a literal is no constant"));
+        };
+        if let Some(to) = self.converted(position, sql_type).filter(|_| sql_type == SqlType::UNKNOWN) {
+            (value, sql_type) = (cast(value, sql_type, to, self.binder.state)?, to);
+        }
+        let mut stored = Vec::new();
+        write_stored(&value, &mut stored);
+        self.pieces.push(Piece::Value(sql_type, stored));
+        Ok(())
+    }
+
+    fn infix(&mut self, left: &Expr, symbol: &str, right: &Expr) -> SqlResult<()> {
+        self.operand(left, Place::Operand(symbol, true))?;
+        self.text(&format!(" {symbol} "));
+        self.operand(right, Place::Operand(symbol, false))
+    }
+
+    fn operation(&mut self, kind: &ExprKind) -> SqlResult<()> {
+        let not = |is_negated: &bool| if *is_negated { "NOT " } else { "" };
+        match kind {
+            ExprKind::Operator { symbol, left: Some(left), right } => self.infix(left, symbol, right),
+            ExprKind::Operator { symbol, right, .. } => {
+                self.text(&format!("{symbol} "));
+                self.operand(right, Place::Other)
+            }
+            ExprKind::And(list) => self.list(list, " AND ", Place::Condition(1)),
+            ExprKind::Or(list) => self.list(list, " OR ", Place::Condition(0)),
+            ExprKind::Not(operand) => {
+                self.text("NOT ");
+                self.operand(operand, Place::Condition(2))
+            }
+            ExprKind::Is { operand, test, is_negated } => {
+                let word = match test {
+                    IsTest::Null => "NULL",
+                    IsTest::True => "TRUE",
+                    IsTest::False => "FALSE",
+                    IsTest::Unknown => "UNKNOWN",
+                };
+                self.operand(operand, Place::Other)
+                    .map(|()| self.text(&format!(" IS {}{word}", not(is_negated))))
+            }
+            ExprKind::IsDistinct { left, right, is_negated } => {
+                self.infix(left, &format!("IS {}DISTINCT FROM", not(is_negated)), right)
+            }
+            ExprKind::Between { operand, low, high, is_negated: false, is_symmetric: false }
+                if matches!(operand.kind, ExprKind::Column(_)) =>
+            {
+                self.enclosed(false, |printer| printer.infix(operand, ">=", low))?;
+                self.text(" AND ");
+                self.enclosed(false, |printer| printer.infix(operand, "<=", high))
+            }
+            ExprKind::Between { operand, low, high, is_negated, is_symmetric } => {
+                self.infix(
+                    operand,
+                    &format!("{}BETWEEN{}", not(is_negated), if *is_symmetric { " SYMMETRIC" } else { "" }),
+                    low,
+                )?;
+                self.text(" AND ");
+                self.operand(high, Place::Other)
+            }
+            ExprKind::InList { operand, list, is_negated } => self.in_list(operand, list, *is_negated),
+            ExprKind::QuantifiedArray { left, symbol, quantifier, array } => {
+                self.operand(left, Place::Other)?;
+                let word = if *quantifier == Quantifier::All { "ALL" } else { "ANY" };
+                self.arguments(&format!(" {symbol} {word} ("), std::slice::from_ref(array), ")")
+            }
+            _ => Err(SqlError::internal("the expression has no operator")),
+        }
+    }
+
+    fn in_list(&mut self, operand: &Expr, list: &[Expr], is_negated: bool) -> SqlResult<()> {
+        let symbol = if is_negated { "<>" } else { "=" };
+        if let [only] = list {
+            return self.infix(operand, symbol, only);
+        }
+        self.operand(operand, Place::Other)?;
+        // An array cannot have rows or arrays as its elements, and all need one type.
+        let is_element = |item: &Expr| match &item.kind {
+            ExprKind::Literal(_) => {
+                self.converted(item.position, SqlType::UNKNOWN).is_none_or(|to| !to.is_array)
+            }
+            _ => false,
+        };
+        match (list.iter().all(is_element), is_negated) {
+            (true, false) => self.arguments(" = ANY (ARRAY[", list, "])"),
+            (true, true) => self.arguments(" <> ALL (ARRAY[", list, "])"),
+            (false, _) => self.arguments(if is_negated { " NOT IN (" } else { " IN (" }, list, ")"),
+        }
+    }
+
+    fn call(&mut self, call: &CallExpr) -> SqlResult<()> {
+        match (call.name.name.as_str(), &call.arguments[..]) {
+            (name, []) if SESSION_VALUES.contains(&name) => {
+                self.text(&name.to_uppercase());
+                Ok(())
+            }
+            ("extract", [Expr { kind: ExprKind::Literal(Literal::String(field)), .. }, source])
+                if quote_identifier(field) == *field =>
+            {
+                self.arguments(&format!("EXTRACT({field} FROM "), std::slice::from_ref(source), ")")
+            }
+            (name @ ("coalesce" | "nullif" | "greatest" | "least"), list) => {
+                self.arguments(&format!("{}(", name.to_uppercase()), list, ")")
+            }
+            (name, list) => self.arguments(&format!("{}(", quote_identifier(name)), list, ")"),
+        }
+    }
+
+    fn case(
+        &mut self,
+        operand: Option<&Expr>,
+        branches: &[(Expr, Expr)],
+        otherwise: Option<&Expr>,
+    ) -> SqlResult<()> {
+        self.text("\nCASE");
+        let branches = branches.iter().flat_map(|(when, then)| [("\n    WHEN ", when), (" THEN ", then)]);
+        let parts = operand.map(|operand| (" ", operand)).into_iter().chain(branches);
+        for (word, part) in parts.chain(otherwise.map(|result| ("\n    ELSE ", result))) {
+            self.arguments(word, std::slice::from_ref(part), "")?;
+        }
+        self.text("\nEND");
+        Ok(())
+    }
+
+    fn subscript(&mut self, array: &Expr, bounds: &[Option<&Expr>]) -> SqlResult<()> {
+        match array.kind {
+            ExprKind::Column(_) => self.bare(array, Place::Free)?,
+            _ => self.enclosed(true, |printer| printer.bare(array, Place::Free))?,
+        }
+        for (bound, start) in bounds.iter().zip(["[", ":"]) {
+            self.text(start);
+            bound.iter().try_for_each(|bound| self.bare(bound, Place::Free))?;
+        }
+        self.text("]");
+        Ok(())
+    }
+}

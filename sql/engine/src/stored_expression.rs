@@ -1,0 +1,54 @@
+//! The form in which definitions keep an expression: as text with gaps for columns, types and values.
+//!
+//! The gaps hold positions, OIDs and stored values. So an expression needs no change when something is renamed, and
+//! means the same in every session. `binder/definitions.rs` writes and binds it, and `system/expression_text.rs` spells it.
+
+use serde::{Deserialize, Serialize};
+use sql_types::{BaseType, SqlType, read_stored};
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct StoredExpression(pub(crate) Vec<Piece>);
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) enum Piece {
+    Text(String),
+    /// A parenthesis that changes no meaning. PostgreSQL leaves these out if it is asked for pretty text.
+    Optional(char),
+    /// The column of the definition's table at this position.
+    Column(usize),
+    /// A type with its modifier.
+    Type(SqlType, i32),
+    /// A constant in its stored form.
+    Value(SqlType, Vec<u8>),
+}
+
+impl StoredExpression {
+    /// Returns the positions of the columns that the expression reads, in ascending order.
+    pub(crate) fn columns(&self) -> Vec<usize> {
+        let position =
+            |piece: &Piece| if let Piece::Column(position) = piece { Some(*position) } else { None };
+        let mut positions: Vec<usize> = self.0.iter().filter_map(position).collect();
+        positions.sort_unstable();
+        positions.dedup();
+        positions
+    }
+
+    /// Returns whether the whole expression is a call. Any other one with operands begins with a parenthesis or a keyword.
+    pub(crate) fn is_call(&self) -> bool {
+        let Some((Piece::Text(first), Piece::Text(last))) = self.0.first().zip(self.0.last()) else {
+            return false;
+        };
+        !first.starts_with(['(', '\n']) && last.ends_with(')')
+    }
+
+    /// Returns the OIDs of the enum types and the relations that the expression names.
+    pub(crate) fn objects(&self) -> impl Iterator<Item = u32> {
+        self.0.iter().filter_map(|piece| match piece {
+            Piece::Value(sql_type, stored) if sql_type.base == BaseType::RegClass => {
+                read_stored(&mut &stored[..]).ok()?.as_int()?.try_into().ok()
+            }
+            Piece::Type(sql_type, _) | Piece::Value(sql_type, _) => sql_type.enum_oid(),
+            _ => None,
+        })
+    }
+}

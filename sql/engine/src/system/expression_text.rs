@@ -1,0 +1,78 @@
+//! Spells a stored expression with the names and the formats of one session.
+
+use sql_types::{BaseType, Datum, SqlType, quote_identifier, read_stored, to_text};
+
+use super::session_state::SessionState;
+use crate::{
+    schema::{IndexValue, IndexedColumn, Table},
+    stored_expression::{Piece, StoredExpression},
+};
+
+impl SessionState {
+    /// Spells an expression of a table's definition. `is_pretty` leaves out the optional parentheses.
+    pub(crate) fn expression_text(
+        &self,
+        table: &Table,
+        expression: &StoredExpression,
+        is_pretty: bool,
+    ) -> String {
+        self.spell(table, expression, is_pretty, |sql_type, value| self.literal(sql_type, &value))
+    }
+
+    /// Spells a column of an index, without its order.
+    pub(crate) fn index_column_text(&self, table: &Table, column: &IndexedColumn, is_pretty: bool) -> String {
+        match &column.value {
+            IndexValue::Column(position) => quote_identifier(&table.columns[*position].name),
+            IndexValue::Expression(expression, _) if expression.is_call() => {
+                self.expression_text(table, expression, is_pretty)
+            }
+            IndexValue::Expression(expression, _) => {
+                format!("({})", self.expression_text(table, expression, is_pretty))
+            }
+        }
+    }
+
+    /// Works like [`SessionState::expression_text`], but `constant` spells the values.
+    pub(crate) fn spell(
+        &self,
+        table: &Table,
+        expression: &StoredExpression,
+        is_pretty: bool,
+        mut constant: impl FnMut(SqlType, Datum) -> String,
+    ) -> String {
+        let text = |piece: &Piece| match piece {
+            Piece::Text(text) => text.clone(),
+            Piece::Optional(_) if is_pretty => String::new(),
+            Piece::Optional(parenthesis) => parenthesis.to_string(),
+            Piece::Column(position) => quote_identifier(&table.columns[*position].name),
+            Piece::Type(sql_type, modifier) => self.cast_name(*sql_type, *modifier),
+            Piece::Value(sql_type, stored) => {
+                constant(*sql_type, read_stored(&mut &stored[..]).unwrap_or_default())
+            }
+        };
+        expression.0.iter().map(text).collect()
+    }
+
+    /// Spells a type after `::`, where `character` alone would have the length 1.
+    fn cast_name(&self, sql_type: SqlType, modifier: i32) -> String {
+        match (sql_type.base, modifier) {
+            (BaseType::Bpchar, ..0) => format!("bpchar{}", if sql_type.is_array { "[]" } else { "" }),
+            _ => self.names().type_name(sql_type, modifier),
+        }
+    }
+
+    /// Spells a constant. It gets a cast unless its text alone has the right type.
+    fn literal(&self, sql_type: SqlType, value: &Datum) -> String {
+        let text = if value.is_null() { "NULL".to_owned() } else { to_text(value, sql_type, self) };
+        let is_number = text.starts_with(|first: char| first.is_ascii_digit());
+        let quoted =
+            || if value.is_null() { text.clone() } else { format!("'{}'", text.replace('\'', "''")) };
+        match (sql_type, value) {
+            (SqlType::BOOL, Datum::Bool(value)) => value.to_string(),
+            (SqlType::INT4, _) if is_number => text,
+            (SqlType::NUMERIC, _) if is_number && text.contains('.') => text,
+            (SqlType::UNKNOWN, _) => quoted(),
+            _ => format!("{}::{}", quoted(), self.cast_name(sql_type, -1)),
+        }
+    }
+}
