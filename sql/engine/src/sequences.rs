@@ -53,9 +53,21 @@ struct Reserved {
     generation: u64,
     next: i64,
     count: usize,
+    /// `true` once a number was taken.
+    has_given: bool,
 }
 
 impl Reserved {
+    /// Returns the state without these numbers, unless a later reservation follows them.
+    fn given_back(&self, stored: Position) -> Option<Position> {
+        let increment = self.definition.increment;
+        let before = self.next.checked_sub(increment)?;
+        let last = before.checked_add(increment.checked_mul(self.count as i64)?)?;
+        let is_last =
+            (stored.generation, stored.number) == (self.generation, last) && !self.definition.cycles;
+        (is_last && self.has_given).then_some(Position { number: before, ..stored })
+    }
+
     fn fits(&self, sequence: &Sequence) -> bool {
         let own = &self.definition;
         self.count > 0
@@ -87,7 +99,7 @@ impl Sequences {
     pub(crate) fn take(&self, sequence: &Sequence) -> Option<i64> {
         let mut all = self.reserved();
         let reserved = all.get_mut(&sequence.storage).filter(|reserved| reserved.fits(sequence))?;
-        reserved.count -= 1;
+        (reserved.count, reserved.has_given) = (reserved.count - 1, true);
         let following = reserved.next.wrapping_add(sequence.increment);
         Some(std::mem::replace(&mut reserved.next, following))
     }
@@ -103,10 +115,18 @@ impl Sequences {
         if self.reserved().get(&sequence.storage).is_some_and(|reserved| reserved.fits(&sequence)) {
             return Ok(());
         }
+        let unused = self.reserved().remove(&sequence.storage);
         let reserved = update(client, &sequence, |old| {
+            let old = unused.as_ref().and_then(|unused| unused.given_back(old)).unwrap_or(old);
             let (next, count) = following_numbers(&sequence, old, wanted.max(RESERVED_NUMBERS))?;
             let last = i128::from(next) + (count as i128 - 1) * i128::from(sequence.increment);
-            let reserved = Reserved { definition: sequence.clone(), generation: old.generation, next, count };
+            let reserved = Reserved {
+                definition: sequence.clone(),
+                generation: old.generation,
+                next,
+                count,
+                has_given: false,
+            };
             Ok((Position { number: last as i64, is_used: true, ..old }, reserved))
         })
         .await?;

@@ -111,6 +111,8 @@ pub struct CopyTarget {
 
 /// An open cursor. Its rows were all computed by `DECLARE`.
 struct Cursor {
+    /// Counts the cursors of the session from 0.
+    number: u64,
     rows: ResultRows,
     /// `true` once the transaction that declared the cursor has committed.
     is_committed: bool,
@@ -141,6 +143,7 @@ pub struct SqlSession {
     deadline: Option<Duration>,
     statements: StatementCache,
     cursors: BTreeMap<String, Cursor>,
+    declared_cursors: u64,
     sequence_values: Arc<SequenceValues>,
     notices: Vec<Notice>,
     /// The variables as the client knows them.
@@ -214,6 +217,7 @@ impl SqlEngine {
             statements: StatementCache::new(&services.memory),
             services: Arc::new(services),
             cursors: BTreeMap::new(),
+            declared_cursors: 0,
             sequence_values: Arc::default(),
             notices: Vec::new(),
             reported: None,

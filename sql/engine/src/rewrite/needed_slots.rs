@@ -63,7 +63,12 @@ impl Needs {
     fn narrow(&self, step: &mut Node, is_chosen: bool) {
         let of = |input: &Node| input.slots().iter().filter(|slot| self.slots[*slot]).collect();
         match &mut step.kind {
-            NodeKind::Scan(scan) => scan.is_needed.copy_from_slice(&self.slots[scan.target.all()]),
+            // The needs of a scan only shrink, because its path relies on them. `min_max` lets several scans fill the same slots.
+            NodeKind::Scan(scan) => scan
+                .is_needed
+                .iter_mut()
+                .zip(&self.slots[scan.target.all()])
+                .for_each(|(is, read)| *is &= read),
             NodeKind::Compute { input, values } => {
                 let own = input.slots();
                 let is_lateral = |value: &Scalar| {

@@ -316,7 +316,10 @@ impl SqlSession {
         }
         let rows = into_rows(self.run_statement(query, attempts, false).await?)?;
         let memory = self.services.memory.keep(rows.unreserved_bytes(), self.cursors.len())?;
-        self.cursors.insert(name.to_owned(), Cursor { rows, is_committed: false, is_held, _memory: memory });
+        let number = self.declared_cursors;
+        self.declared_cursors += 1;
+        self.cursors
+            .insert(name.to_owned(), Cursor { number, rows, is_committed: false, is_held, _memory: memory });
         Ok(StatementOutcome::done("DECLARE CURSOR"))
     }
 }

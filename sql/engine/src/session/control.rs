@@ -47,6 +47,8 @@ struct Savepoint {
     /// `None` if the transaction had no snapshot yet.
     position: Option<KvSavepoint>,
     advisory_position: usize,
+    /// The number of cursors that the session had declared.
+    declared_cursors: u64,
     variables: Variables,
     _memory: MemoryReservation,
 }
@@ -249,7 +251,8 @@ impl SqlSession {
 
     pub(super) fn add_savepoint(&mut self, name: &str) -> SqlResult<StatementOutcome> {
         let (variables, memory) = (self.state.variables.clone(), self.services.memory.clone());
-        let advisory_position = self.services.advisory_locks.lock().position();
+        let (advisory_position, declared_cursors) =
+            (self.services.advisory_locks.lock().position(), self.declared_cursors);
         let block = self.require_explicit("SAVEPOINT")?;
         if block.savepoints.len() >= MAX_SAVEPOINTS {
             let message = format!("a transaction can have at most {MAX_SAVEPOINTS} savepoints");
@@ -263,6 +266,7 @@ impl SqlSession {
             name: name.to_owned(),
             position,
             advisory_position,
+            declared_cursors,
             variables,
             _memory: memory,
         });
@@ -278,7 +282,12 @@ impl SqlSession {
 
     pub(super) fn release(&mut self, name: &str) -> SqlResult<StatementOutcome> {
         let position = self.find_savepoint(name, "RELEASE SAVEPOINT")?;
+        let was_read_only = self.block().savepoints[position].variables.is_read_only();
         self.block().savepoints.truncate(position);
+        // `READ ONLY` after a savepoint lasts only as long as that savepoint.
+        if self.state.variables.is_read_only() && !was_read_only {
+            self.state.variables.set_text("transaction_read_only", Some("off"), true)?;
+        }
         Ok(StatementOutcome::done("RELEASE"))
     }
 
@@ -308,6 +317,7 @@ impl SqlSession {
             }
         }
         self.services.advisory_locks.lock().roll_back_to(savepoint.advisory_position);
+        self.cursors.retain(|_, cursor| cursor.number < savepoint.declared_cursors);
         self.state.variables = savepoint.variables.clone();
     }
 }

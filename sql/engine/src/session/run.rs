@@ -163,6 +163,12 @@ impl SqlSession {
             }
             let (output, mut effects) = self.run_supervised(&job, attempts, tier, place.is_some())?;
             let has_failed = output.is_err();
+            // Numbers of sequences never roll back, so `currval` also knows those of a statement that fails.
+            if let (Err(Interruption::Error(_)), Some(values)) = (&output, &effects.sequence_values)
+                && effects.set_values.is_empty()
+            {
+                self.sequence_values = Arc::new(values.clone());
+            }
             if has_failed && matches!(job, Job::SchemaChange(_)) {
                 effects.locks = Vec::from_iter(std::mem::take(&mut effects.failure_locks));
                 effects.optional_locks.clear();

@@ -366,3 +366,5 @@ SELECT id FROM a WHERE id = 2 OR current_user IS NOT NULL;
 > 4
 > 5
 > 6
+SELECT min(x), min(price) FROM a;
+SELECT min(price), min(x) FROM a;

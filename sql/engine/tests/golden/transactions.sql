@@ -181,3 +181,23 @@ DISCARD ALL;
 SELECT pg_sleep(0.06);
 > [pg_sleep void]
 >
+
+-- The end of a savepoint ends the cursors and the READ ONLY that began after it.
+CREATE TABLE undone (id serial, v int CHECK (v > 0));
+BEGIN;
+DECLARE earlier CURSOR FOR SELECT 1;
+SAVEPOINT s;
+DECLARE later CURSOR FOR SELECT 2;
+ROLLBACK TO s;
+FETCH earlier;
+SET TRANSACTION READ ONLY;
+RELEASE s;
+INSERT INTO undone (v) VALUES (4);
+FETCH later;
+ROLLBACK;
+
+-- A statement that fails has still taken its number. A changed sequence goes on after the last number that was taken.
+INSERT INTO undone (v) VALUES (0);
+SELECT currval('undone_id_seq');
+ALTER SEQUENCE undone_id_seq INCREMENT BY 10;
+SELECT nextval('undone_id_seq');

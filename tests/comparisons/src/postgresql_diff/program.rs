@@ -195,14 +195,33 @@ impl Generator {
         table.indexes.push(table.columns[..1].to_vec());
         for index in [&[2][..], &[1, 2], &[3, 1]] {
             let index: Vec<_> = index.iter().map(|position| table.columns[*position].clone()).collect();
-            statements.push(format!("CREATE INDEX ON {INDEXED_TABLE} ({})", names(&index)));
+            statements
+                .push(format!("CREATE INDEX ON {INDEXED_TABLE} {}", self.index_definition(&table, &index)));
             table.indexes.push(index);
         }
+        statements.push(format!("CREATE INDEX ON {INDEXED_TABLE} (lower(text_1), (int_2 % 2) DESC)"));
         let rows: Vec<_> = (0..INDEXED_ROWS).map(|key| self.indexed_row(&table, key)).collect();
         statements.push(format!("INSERT INTO {INDEXED_TABLE} VALUES {}", rows.join(", ")));
         statements.extend((0..2).map(|_| self.create_index(&mut table)));
         self.tables.push(table);
         statements
+    }
+
+    /// Returns the columns of an index with random orders, sometimes with `INCLUDE` and with a predicate.
+    fn index_definition(&mut self, table: &Table, columns: &[Column]) -> String {
+        let orders = ["", "", "", " DESC", " NULLS FIRST", " DESC NULLS LAST"];
+        let keys: Vec<_> =
+            columns.iter().map(|column| format!("{}{}", column.name, self.pick(&orders))).collect();
+        let included = self.sometimes(3, |generator| {
+            format!(" INCLUDE ({})", names(&generator.pick_some(&table.columns, 3)))
+        });
+        let predicate = self.sometimes(3, |generator| {
+            let Column { name, kind } = &columns[0];
+            let test =
+                format!("{} {}", generator.pick(&["<", "<=", ">", ">=", "<>"]), generator.literal(*kind));
+            format!(" WHERE {name} {}", generator.pick(&["IS NOT NULL", &test]))
+        });
+        format!("({}){included}{predicate}", keys.join(", "))
     }
 
     fn indexed_row(&mut self, table: &Table, key: usize) -> String {
