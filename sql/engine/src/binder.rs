@@ -1,5 +1,6 @@
 //! Turns the tree of a statement into its first [`Plan`]: resolves names and types, and keeps the written order of steps.
 
+mod arrays;
 mod call;
 mod coercion;
 mod comparison;
@@ -10,21 +11,28 @@ mod grouping;
 mod modify;
 mod printer;
 mod query;
+mod row_types;
+mod rows;
 mod rules;
 mod scope;
 mod select;
 mod window;
+mod witnesses;
 
-use std::{cell::Cell, collections::BTreeMap, ops::Range};
+use std::{
+    cell::Cell,
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
 
 use sql_syntax::ast::{self, Statement};
 use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType, count_steps};
 
-use self::scope::Level;
 pub(crate) use self::{
     definitions::{bind_index, bind_row_expression, bind_stored, store_expression},
     expression::column_name,
 };
+use self::{row_types::RowType, scope::Level};
 use crate::{
     limits::StackLimit,
     plan::{Action, EXPRESSION_BYTES, Layout, Node, Plan, Rows, Scalar},
@@ -59,6 +67,10 @@ struct Binder<'a> {
     constants: Vec<Typed>,
     /// The types between which the value at each position was converted. Only a new definition needs them.
     conversions: Option<BTreeMap<usize, Vec<(SqlType, SqlType)>>>,
+    /// The fields of the rows that are values so far.
+    row_types: Vec<RowType>,
+    /// The slots of the computed [witnesses] that no expression reads so far.
+    unread_witnesses: BTreeSet<usize>,
     /// The part of [`MAX_WORK`] that is used.
     work: Cell<usize>,
     stack: StackLimit,
@@ -113,7 +125,7 @@ pub(crate) fn bind_statement(
         Statement::Explain(explained, _) => return bind_statement(state, explained, declared),
         _ => return Err(SqlError::internal("the statement has no plan")),
     };
-    Ok(binder.into_plan(action, columns))
+    binder.into_plan(action, columns)
 }
 
 fn is_generated(state: &SessionState, output: &Output) -> bool {
@@ -127,7 +139,7 @@ fn is_generated(state: &SessionState, output: &Output) -> bool {
 pub(crate) fn bind_query(state: &SessionState, query: &ast::Query) -> SqlResult<Plan> {
     let mut binder = Binder::new(state);
     let (action, columns) = binder.result(query, false)?;
-    Ok(binder.into_plan(action, columns))
+    binder.into_plan(action, columns)
 }
 
 /// Binds the arguments of `EXECUTE`.
@@ -150,7 +162,7 @@ pub(crate) fn resolve_type(state: &SessionState, name: &ast::TypeName) -> SqlRes
         .find_type(&name.name, state.search_path())
         .filter(|found| found.base != BaseType::Unknown)
         .ok_or_else(|| {
-            const MISSING: [&str; 22] = [
+            const MISSING: [&str; 21] = [
                 "bit",
                 "varbit",
                 "box",
@@ -166,7 +178,6 @@ pub(crate) fn resolve_type(state: &SessionState, name: &ast::TypeName) -> SqlRes
                 "numrange",
                 "point",
                 "polygon",
-                "record",
                 "timetz",
                 "tsquery",
                 "tsrange",
@@ -199,6 +210,8 @@ impl<'a> Binder<'a> {
             without_subqueries: None,
             constants: Vec::new(),
             conversions: None,
+            row_types: Vec::new(),
+            unread_witnesses: BTreeSet::new(),
             work: Cell::new(0),
             stack: StackLimit::here(),
         }
@@ -216,23 +229,26 @@ impl<'a> Binder<'a> {
         Ok((Action::Select(Rows { node: bound.node, outputs }), Some(columns)))
     }
 
-    fn into_plan(self, action: Action, columns: Option<Vec<ResultColumn>>) -> Plan {
+    fn into_plan(self, action: Action, columns: Option<Vec<ResultColumn>>) -> SqlResult<Plan> {
         let expanded_bytes = self.expanded_bytes();
         let parameters = self.parameters.into_iter().flatten();
         let parameter_types = parameters.map(|known| known.unwrap_or(SqlType::TEXT)).collect();
-        Plan {
+        let mut plan = Plan {
             action,
             layout: self.layout,
             parameter_types,
             columns: columns.map(Into::into),
             expanded_bytes,
-        }
+        };
+        witnesses::remove_witnesses(&mut plan, &self.unread_witnesses).map(|()| plan)
     }
 
     /// Splits outputs into their expressions and their descriptions.
     fn result_columns(&mut self, outputs: Vec<Output>) -> SqlResult<(Vec<Scalar>, Vec<ResultColumn>)> {
         let describe = |Output { name, value, origin: (table_oid, column_number) }| {
             let Typed { scalar, sql_type, modifier, .. } = self.known(value)?;
+            // The modifier of a row has a meaning only in the binder.
+            let modifier = if sql_type.base == BaseType::Record { -1 } else { modifier };
             Ok((scalar, ResultColumn { name, sql_type, modifier, table_oid, column_number }))
         };
         outputs.into_iter().map(describe).collect()

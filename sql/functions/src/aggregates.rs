@@ -1,6 +1,6 @@
 //! Aggregates that count, choose or collect values.
 
-use sql_types::{Datum, SqlResult, check_value_size};
+use sql_types::{Datum, SqlArray, SqlError, SqlResult, check_value_size};
 
 use crate::call::{Accumulator, FunctionCall};
 use crate::signature::Declared::{Any, AnyArray, AnyEnum, AnyNonArray};
@@ -29,7 +29,9 @@ pub(crate) fn declare(table: &mut Signatures) {
     for string in [TEXT, BYTEA] {
         table.aggregate::<Joined>("string_agg", &[string, string], string).accepts_null();
     }
-    table.aggregate::<Elements>("array_agg", &[AnyNonArray], AnyArray).accepts_null();
+    for item in [AnyNonArray, AnyArray] {
+        table.aggregate::<Elements>("array_agg", &[item], AnyArray).accepts_null();
+    }
 }
 
 #[derive(Default)]
@@ -129,8 +131,13 @@ impl Accumulator for Elements {
         Ok(())
     }
 
-    fn finish(&mut self, _: &FunctionCall<'_>) -> SqlResult<Datum> {
-        Ok(if self.values.is_empty() { Datum::Null } else { Datum::array(self.values.clone()) })
+    fn finish(&mut self, call: &FunctionCall<'_>) -> SqlResult<Datum> {
+        match call.argument_type(0)? {
+            _ if self.values.is_empty() => Ok(Datum::Null),
+            item if item.is_array => SqlArray::accumulate(&self.values).map(Datum::Array),
+            item if item.element().is_some() => Err(SqlError::unsupported(format!("array_agg of {item}"))),
+            _ => Ok(Datum::array(self.values.clone())),
+        }
     }
 
     fn memory_bytes(&self) -> usize {

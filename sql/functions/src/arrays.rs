@@ -1,14 +1,17 @@
-//! Operators and functions on arrays of one dimension. The two vector types are arrays that begin at 0.
+//! Operators and functions on arrays. The two vector types are arrays that begin at 0.
 
 use std::borrow::Cow;
-use std::iter::once;
+use std::iter::{once, repeat_n};
 
-use sql_types::{Datum, SqlError, SqlResult, SqlState, sort_in_steps};
+use sql_types::{
+    Datum, Dimension, SqlArray, SqlError, SqlResult, SqlState, SqlType, check_dimension_count, element_count,
+    sort_in_steps,
+};
 
 use crate::call::{FunctionCall, Rows, single_column};
 use crate::formatting::{join, output};
 use crate::limits::{collect_array, collect_values};
-use crate::signature::Declared::{self, AnyArray, AnyElement, Compatible, CompatibleArray};
+use crate::signature::Declared::{self, AnyArray, AnyElement, AnyNonArray, Compatible, CompatibleArray};
 use crate::signature::{BOOL, INT4, Signatures, TEXT, TEXT_ARRAY};
 
 pub(crate) fn declare(table: &mut Signatures) {
@@ -39,14 +42,18 @@ pub(crate) fn declare(table: &mut Signatures) {
     table.scalar("array_length", with_dimension, INT4, |call| {
         Ok(bounds(call)?.map(|(lower, upper)| upper - lower + 1).into())
     });
-    table.scalar("array_ndims", &[AnyArray], INT4, |call| Ok(bounds(call)?.map(|_| 1).into()));
+    table.scalar("array_ndims", &[AnyArray], INT4, |call| {
+        Ok(Some(dimensions(call)?.len() as i64).filter(|count| *count > 0).into())
+    });
     table.scalar("array_dims", &[AnyArray], TEXT, |call| {
-        Ok(bounds(call)?.map(|(lower, upper)| format!("[{lower}:{upper}]")).into())
+        let show = |dimension: &Dimension| format!("[{}:{}]", dimension.lower, dimension.upper());
+        let text: String = dimensions(call)?.iter().map(show).collect();
+        Ok((!text.is_empty()).then_some(text).into())
     });
     table.scalar("cardinality", &[AnyArray], INT4, |call| Ok(Datum::Int(call.array(0)?.len() as i64)));
 
     let with_element = &[CompatibleArray, Compatible];
-    let integers = Declared::Type(sql_types::SqlType::INT4.array());
+    let integers = Declared::Type(SqlType::INT4.array());
     table.scalar("array_remove", with_element, CompatibleArray, replace).accepts_null();
     table
         .scalar("array_replace", &[CompatibleArray, Compatible, Compatible], CompatibleArray, replace)
@@ -54,6 +61,9 @@ pub(crate) fn declare(table: &mut Signatures) {
     table.scalar("array_position", with_element, INT4, position).accepts_null();
     table.scalar("array_position", &[CompatibleArray, Compatible, INT4], INT4, position).accepts_null();
     table.scalar("array_positions", with_element, integers, all_positions).accepts_null();
+    for parameters in [&[AnyNonArray, integers][..], &[AnyNonArray, integers, integers]] {
+        table.scalar("array_fill", parameters, AnyArray, fill).accepts_null();
+    }
 
     table.scalar("array_to_string", &[AnyArray, TEXT], TEXT, array_to_string).stable();
     table.scalar("array_to_string", &[AnyArray, TEXT, TEXT], TEXT, array_to_string).accepts_null().stable();
@@ -69,6 +79,9 @@ pub(crate) fn declare(table: &mut Signatures) {
     });
     table.set("generate_subscripts", with_dimension, INT4, subscripts);
     table.set("generate_subscripts", &[AnyArray, INT4, BOOL], INT4, subscripts);
+    table
+        .set("_pg_expandarray", &[AnyArray], Declared::Type(SqlType::RECORD), numbered_elements)
+        .columns(&[("x", SqlType::UNKNOWN), ("n", SqlType::INT4)]);
 }
 
 /// Returns the elements of an argument. NULL has none.
@@ -76,33 +89,83 @@ fn elements<'a>(call: &FunctionCall<'a>, index: usize) -> impl Iterator<Item = D
     call.value(index).as_array().unwrap_or_default().iter().cloned()
 }
 
-/// Builds an array with the first subscript of an argument.
-fn collect_like(
-    call: &FunctionCall<'_>,
-    index: usize,
-    values: impl Iterator<Item = Datum>,
-) -> SqlResult<Datum> {
-    collect_values(values).map(if call.value(index).lower_bound() == 0 {
-        Datum::vector
-    } else {
-        Datum::array
-    })
+/// Builds an array of one dimension, with the first subscript of `model`.
+fn collect_like(model: &Datum, values: impl Iterator<Item = Datum>) -> SqlResult<Datum> {
+    let elements = collect_values(values)?;
+    SqlArray::new(&[Dimension { lower: first_subscript(model), length: elements.len() }], elements)
+        .map(Datum::Array)
 }
 
+fn first_subscript(array: &Datum) -> i32 {
+    array.dimensions().first().map_or(1, |dimension| dimension.lower)
+}
+
+/// Joins two arrays along their first dimension. An array with one dimension less is one item of the other array.
 fn concatenate(call: &FunctionCall<'_>) -> SqlResult<Datum> {
     if call.values.iter().all(Datum::is_null) {
         return Ok(Datum::Null);
     }
-    let leading = usize::from(elements(call, 0).next().is_none());
-    collect_like(call, leading, elements(call, 0).chain(elements(call, 1)))
+    let (model, added) = match (call.value(0).dimensions(), call.value(1).dimensions()) {
+        ([], only) | (only, []) => (only, 0),
+        (left, right) if left[1..] == right[1..] => (left, right[0].length),
+        (left, right) if left[1..] == *right => (left, 1),
+        (left, right) if *left == right[1..] => (right, 1),
+        _ => return Err(subscript_error("cannot concatenate incompatible arrays")),
+    };
+    let mut dimensions = model.to_vec();
+    if let Some(first) = dimensions.first_mut() {
+        first.length += added;
+    }
+    SqlArray::new(&dimensions, collect_values(elements(call, 0).chain(elements(call, 1)))?).map(Datum::Array)
+}
+
+fn subscript_error(message: &str) -> SqlError {
+    SqlError::new(SqlState::ARRAY_SUBSCRIPT_ERROR, message)
+}
+
+/// Returns an array that is to get one more element.
+fn extensible(array: &Datum) -> SqlResult<&Datum> {
+    if array.dimensions().len() > 1 {
+        return Err(SqlError::new(
+            SqlState::DATA_EXCEPTION,
+            "argument must be empty or one-dimensional array",
+        ));
+    }
+    Ok(array)
 }
 
 fn append(call: &FunctionCall<'_>) -> SqlResult<Datum> {
-    collect_like(call, 0, elements(call, 0).chain(once(call.value(1).clone())))
+    collect_like(extensible(call.value(0))?, elements(call, 0).chain(once(call.value(1).clone())))
 }
 
 fn prepend(call: &FunctionCall<'_>) -> SqlResult<Datum> {
-    collect_like(call, 1, once(call.value(0).clone()).chain(elements(call, 1)))
+    collect_like(extensible(call.value(1))?, once(call.value(0).clone()).chain(elements(call, 1)))
+}
+
+fn fill(call: &FunctionCall<'_>) -> SqlResult<Datum> {
+    let null = |message| SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, message);
+    let numbers = |index| -> SqlResult<Vec<i64>> {
+        if call.value(index).is_null() {
+            return Err(null("dimension array or low bound array cannot be null"));
+        }
+        let list = call.list(index)?;
+        check_dimension_count(list.len())?;
+        list.iter()
+            .map(|number| number.as_int().ok_or_else(|| null("dimension values cannot be null")))
+            .collect()
+    };
+    let lengths = numbers(1)?;
+    let lower_bounds = if call.values.len() > 2 { numbers(2)? } else { vec![1; lengths.len()] };
+    if lower_bounds.len() != lengths.len() {
+        return Err(subscript_error("wrong number of array subscripts"));
+    }
+    let dimension = |(lower, length): (i64, i64)| Dimension {
+        lower: lower as i32,
+        length: length.try_into().unwrap_or(usize::MAX),
+    };
+    let dimensions: Vec<_> = lower_bounds.into_iter().zip(lengths).map(dimension).collect();
+    let elements = collect_values(repeat_n(call.value(0).clone(), element_count(&dimensions)?))?;
+    SqlArray::new(&dimensions, elements).map(Datum::Array)
 }
 
 fn check_comparable(call: &FunctionCall<'_>) -> SqlResult<()> {
@@ -126,14 +189,18 @@ fn find_each<'a>(
     Ok(call.array(wanted)?.iter().map(move |element| sorted.binary_search(&element).is_ok()))
 }
 
-/// Returns the first and the last subscript, unless the array is empty or lacks the requested dimension.
+/// Returns the dimensions of the first argument. Unlike an empty array, an empty vector has one.
+fn dimensions<'a>(call: &FunctionCall<'a>) -> SqlResult<&'a [Dimension]> {
+    Ok(match call.value(0).dimensions() {
+        [] if !call.argument_type(0)?.is_array => &[Dimension { lower: 0, length: 0 }],
+        dimensions => dimensions,
+    })
+}
+
+/// Returns the first and the last subscript of the requested dimension, if the array has it.
 fn bounds(call: &FunctionCall<'_>) -> SqlResult<Option<(i64, i64)>> {
-    let (lower, count) = (call.value(0).lower_bound(), call.array(0)?.len() as i64);
-    // An empty vector still has a dimension.
-    let is_vector = !call.argument_type(0)?.is_array;
-    let lower = if is_vector { 0 } else { lower };
-    let has_dimension = (count > 0 || is_vector) && call.optional_int(1).unwrap_or(1) == 1;
-    Ok(has_dimension.then_some((lower, lower + count - 1)))
+    let index = usize::try_from(call.int(1)? - 1).unwrap_or(usize::MAX);
+    Ok(dimensions(call)?.get(index).map(|dimension| (dimension.lower.into(), dimension.upper())))
 }
 
 /// Replaces the elements that equal the second argument with the third, or removes them if there is none.
@@ -144,13 +211,23 @@ fn replace(call: &FunctionCall<'_>) -> SqlResult<Datum> {
     check_comparable(call)?;
     let replace =
         |element| if element == *call.value(1) { call.values.get(2).cloned() } else { Some(element) };
-    collect_like(call, 0, elements(call, 0).filter_map(replace))
+    let (array, changed) = (call.value(0), elements(call, 0).filter_map(replace));
+    match array.dimensions() {
+        [] | [_] => collect_like(array, changed),
+        _ if call.values.len() == 2 => {
+            Err(SqlError::unsupported("removing elements from multidimensional arrays"))
+        }
+        dimensions => SqlArray::new(dimensions, collect_values(changed)?).map(Datum::Array),
+    }
 }
 
 fn positions<'a>(call: &FunctionCall<'a>) -> SqlResult<impl Iterator<Item = i64> + 'a> {
     check_comparable(call)?;
+    if call.value(0).dimensions().len() > 1 {
+        return Err(SqlError::unsupported("searching for elements in multidimensional arrays"));
+    }
     let wanted = call.value(1);
-    let numbered = call.array(0)?.iter().zip(call.value(0).lower_bound()..);
+    let numbered = call.array(0)?.iter().zip(i64::from(first_subscript(call.value(0)))..);
     Ok(numbered.filter(move |(element, _)| *element == wanted).map(|(_, position)| position))
 }
 
@@ -161,7 +238,7 @@ fn position(call: &FunctionCall<'_>) -> SqlResult<Datum> {
     if call.values.get(2).is_some_and(Datum::is_null) {
         return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, "initial position must not be null"));
     }
-    let start = call.optional_int(2).unwrap_or(0);
+    let start = call.optional_int(2).unwrap_or(i64::MIN);
     Ok(positions(call)?.find(|&position| position >= start).into())
 }
 
@@ -186,6 +263,16 @@ fn split(call: &FunctionCall<'_>) -> SqlResult<Option<Vec<Datum>>> {
         Some("") => vec![element(text)],
         Some(delimiter) => collect_values(text.split(delimiter).map(element))?,
     }))
+}
+
+/// Numbers the items of the first dimension from 1. An item that is not a single element is NULL.
+fn numbered_elements(call: &FunctionCall<'_>) -> SqlResult<Rows> {
+    let array = call.value(0).clone();
+    let count = array.dimensions().first().map_or(0, |dimension| dimension.length);
+    Ok(Box::new((0..count).map(move |index| {
+        let elements = array.as_array().filter(|_| array.dimensions().len() == 1);
+        vec![elements.map_or(Datum::Null, |elements| elements[index].clone()), Datum::Int(index as i64 + 1)]
+    })))
 }
 
 fn subscripts(call: &FunctionCall<'_>) -> SqlResult<Rows> {

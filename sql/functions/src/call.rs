@@ -1,6 +1,8 @@
 //! A resolved function, and the call that the engine makes to it.
 
-use sql_types::{Datum, Environment, Interval, Jsonb, Numeric, SessionZone, SqlError, SqlResult, SqlType};
+use sql_types::{
+    Datum, Environment, Interval, Jsonb, Numeric, SessionZone, SqlError, SqlResult, SqlState, SqlType,
+};
 
 /// The overload of a function or operator that fits the types of a call.
 #[derive(Clone, Debug)]
@@ -106,6 +108,14 @@ impl<'a> FunctionCall<'a> {
 
     pub(crate) fn array(&self, index: usize) -> SqlResult<&'a [Datum]> {
         self.value(index).as_array().ok_or_else(|| wrong_argument(index))
+    }
+
+    /// Returns the elements of an array that must not have several dimensions.
+    pub(crate) fn list(&self, index: usize) -> SqlResult<&'a [Datum]> {
+        if self.value(index).dimensions().len() > 1 {
+            return Err(SqlError::new(SqlState::ARRAY_SUBSCRIPT_ERROR, "wrong number of array subscripts"));
+        }
+        self.array(index)
     }
 
     pub(crate) fn optional_int(&self, index: usize) -> Option<i64> {

@@ -1,20 +1,22 @@
 //! Functions and aggregates that turn SQL values into JSON. A `jsonb` result is parsed from the `json` one.
 
 use sql_types::{
-    BaseType, Datum, Environment, Jsonb, SqlResult, SqlType, check_value_size, write_json_string,
+    BaseType, Datum, Dimension, Environment, Jsonb, SqlRecord, SqlResult, SqlType, check_value_size,
+    write_json_string,
 };
 
 use crate::call::{Accumulator, FunctionCall};
 use crate::errors::invalid_parameter;
 use crate::formatting::output;
 use crate::limits::{append, checked_text};
-use crate::signature::Declared::{Any, AnyArray, AnyElement};
+use crate::signature::Declared::{Any, AnyArray, AnyElement, Type};
 use crate::signature::{JSON, JSONB, Signatures};
 
 pub(crate) fn declare(table: &mut Signatures) {
     table.scalar("to_json", &[AnyElement], JSON, convert).stable();
     table.scalar("to_jsonb", &[AnyElement], JSONB, convert).stable();
     table.scalar("array_to_json", &[AnyArray], JSON, convert).stable();
+    table.scalar("row_to_json", &[Type(SqlType::RECORD)], JSON, convert).stable();
     for (array, object, result) in
         [("json_build_array", "json_build_object", JSON), ("jsonb_build_array", "jsonb_build_object", JSONB)]
     {
@@ -63,15 +65,11 @@ fn write_value(
     json: &mut String,
 ) -> SqlResult<()> {
     if let (Some(elements), Some(of)) = (value.as_array(), of.element()) {
-        json.push('[');
-        for (index, element) in elements.iter().enumerate() {
-            json.push_str(if index > 0 { "," } else { "" });
-            write_value(element, of, environment, json)?;
-        }
-        return append(json, "]");
+        return write_array(elements, value.dimensions(), of, environment, json);
     }
     let is_string = match value {
         Datum::Null => return append(json, "null"),
+        Datum::Record(record) => return write_record(record, environment, json),
         Datum::Bool(_) | Datum::Jsonb(_) => false,
         Datum::Int(_) => !of.base.is_integer(),
         Datum::Float(float) => !float.is_finite(),
@@ -86,6 +84,36 @@ fn write_value(
     check_value_size(json.len())
 }
 
+fn write_array(
+    elements: &[Datum],
+    dimensions: &[Dimension],
+    of: SqlType,
+    environment: &dyn Environment,
+    json: &mut String,
+) -> SqlResult<()> {
+    json.push('[');
+    let item_length = dimensions.first().map_or(1, |outer| elements.len() / outer.length);
+    for (index, item) in elements.chunks(item_length).enumerate() {
+        json.push_str(if index > 0 { "," } else { "" });
+        match &dimensions[1..] {
+            [] => write_value(&item[0], of, environment, json)?,
+            inner => write_array(item, inner, of, environment, json)?,
+        }
+    }
+    append(json, "]")
+}
+
+fn write_record(record: &SqlRecord, environment: &dyn Environment, json: &mut String) -> SqlResult<()> {
+    json.push('{');
+    for (index, (field, value)) in record.shown().enumerate() {
+        json.push_str(if index > 0 { "," } else { "" });
+        write_json_string(&field.name, json);
+        json.push(':');
+        write_value(&value, field.sql_type, environment, json)?;
+    }
+    append(json, "}")
+}
+
 fn write_argument(call: &FunctionCall<'_>, index: usize, json: &mut String) -> SqlResult<()> {
     write_value(call.value(index), call.argument_type(index)?, call.environment, json)
 }
@@ -93,7 +121,7 @@ fn write_argument(call: &FunctionCall<'_>, index: usize, json: &mut String) -> S
 /// Writes an argument that is not NULL as a key, and the next argument as its value.
 fn write_member(call: &FunctionCall<'_>, index: usize, json: &mut String) -> SqlResult<()> {
     let of = call.argument_type(index)?;
-    if of.element().is_some() || matches!(of.base, BaseType::Json | BaseType::Jsonb) {
+    if of.element().is_some() || matches!(of.base, BaseType::Json | BaseType::Jsonb | BaseType::Record) {
         return Err(invalid_parameter("key value must be scalar, not array, composite, or json"));
     }
     write_json_string(&scalar_text(call.value(index), of, call.environment), json);
@@ -140,7 +168,8 @@ struct Items<const IS_OBJECT: bool>(String);
 impl<const IS_OBJECT: bool> Accumulator for Items<IS_OBJECT> {
     fn add(&mut self, call: &FunctionCall<'_>) -> SqlResult<()> {
         if !self.0.is_empty() {
-            self.0.push_str(if call.value(0).as_array().is_some() { ", \n " } else { ", " });
+            let is_nested = matches!(call.value(0), Datum::Array(_) | Datum::Record(_));
+            self.0.push_str(if is_nested { ", \n " } else { ", " });
         }
         if !IS_OBJECT {
             return write_argument(call, 0, &mut self.0);

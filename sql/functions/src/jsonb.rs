@@ -21,7 +21,7 @@ pub(crate) fn declare(table: &mut Signatures) {
     table.scalar("?&", &[JSONB, TEXT_ARRAY], BOOL, |call| Ok(find_keys(call)?.all(|found| found).into()));
     table.scalar("||", &[JSONB, JSONB], JSONB, concatenate);
     table.scalar("-", &[JSONB, TEXT], JSONB, |call| delete_keys(call, slice::from_ref(call.value(1))));
-    table.scalar("-", &[JSONB, TEXT_ARRAY], JSONB, |call| delete_keys(call, call.array(1)?));
+    table.scalar("-", &[JSONB, TEXT_ARRAY], JSONB, |call| delete_keys(call, call.list(1)?));
     table.scalar("-", &[JSONB, INT4], JSONB, delete_index);
     table.scalar("#-", &[JSONB, TEXT_ARRAY], JSONB, |call| change_document(call, Change::Delete));
     for count in 3..=4 {
@@ -146,7 +146,7 @@ fn change_document(call: &FunctionCall<'_>, change: Change<'_>) -> SqlResult<Dat
     if is_empty && change.created().is_none() {
         return Ok(call.value(0).clone());
     }
-    Datum::jsonb(change.apply(tree, call.array(1)?, 0)?)
+    Datum::jsonb(change.apply(tree, call.list(1)?, 0)?)
 }
 
 impl<'a> Change<'a> {

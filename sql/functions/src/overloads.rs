@@ -172,6 +172,9 @@ pub(crate) fn instantiate(overload: &Signature, arguments: &[SqlType]) -> SqlRes
         (Declared::AnyArray, [Declared::AnyArray], &[only]) => only,
         (declared, ..) => element.substitute(declared, SqlType::UNKNOWN)?,
     };
+    let column = |&(name, sql_type): &(&'static str, SqlType)| {
+        (name, element.0.filter(|_| sql_type == SqlType::UNKNOWN).unwrap_or(sql_type))
+    };
     Ok(ResolvedFunction {
         name: overload.name,
         arguments,
@@ -180,7 +183,7 @@ pub(crate) fn instantiate(overload: &Signature, arguments: &[SqlType]) -> SqlRes
         is_volatile: overload.volatility == Volatility::Volatile,
         is_immutable: overload.volatility == Volatility::Immutable,
         is_cheap: overload.is_cheap,
-        columns: overload.columns.clone(),
+        columns: overload.columns.iter().map(column).collect(),
         body: overload.body,
     })
 }

@@ -13,12 +13,12 @@ const MAX_ARGUMENTS: usize = 100;
 
 /// Well-known functions of PostgreSQL that are refused as unsupported, rather than as undefined.
 const MISSING_FUNCTIONS: &str = "\
-    array_fill convert corr covar_pop covar_samp current_time factorial get_bit json_object \
+    convert corr covar_pop covar_samp current_time factorial get_bit json_object \
     json_populate_record json_populate_recordset json_strip_nulls json_to_record json_to_recordset \
     jsonb_object jsonb_path_exists jsonb_path_match jsonb_path_query jsonb_path_query_array \
     jsonb_path_query_first jsonb_populate_record jsonb_populate_recordset jsonb_set_lax jsonb_to_record \
     jsonb_to_recordset mode normalize parse_ident percentile_cont percentile_disc \
-    pg_current_xact_id pg_notify phraseto_tsquery plainto_tsquery regexp_instr row_to_json set_bit setseed \
+    pg_current_xact_id pg_notify phraseto_tsquery plainto_tsquery regexp_instr set_bit setseed \
     timeofday to_ascii to_date to_number to_tsquery to_tsvector trim_array ts_rank txid_current unistr \
     websearch_to_tsquery";
 
@@ -67,18 +67,13 @@ pub fn resolve_function(name: &str, arguments: &[SqlType]) -> SqlResult<Resolved
     };
     match choice {
         Choice::One(overload) => instantiate(overload, arguments),
-        Choice::None => match (name, arguments) {
-            _ if MISSING_FUNCTIONS.split(' ').any(|missing| missing == name) => {
-                Err(SqlError::unsupported(format!("function {name}")))
-            }
-            ("array_agg", [array]) if array.element().is_some() => {
-                Err(SqlError::unsupported("an array with more than one dimension"))
-            }
-            _ => cast_function(name, arguments).ok_or_else(|| {
-                SqlError::new(SqlState::UNDEFINED_FUNCTION, format!("{} does not exist", call()))
-                    .with_hint("No function has this name and these argument types. A cast may help.")
-            }),
-        },
+        Choice::None if MISSING_FUNCTIONS.split(' ').any(|missing| missing == name) => {
+            Err(SqlError::unsupported(format!("function {name}")))
+        }
+        Choice::None => cast_function(name, arguments).ok_or_else(|| {
+            SqlError::new(SqlState::UNDEFINED_FUNCTION, format!("{} does not exist", call()))
+                .with_hint("No function has this name and these argument types. A cast may help.")
+        }),
         Choice::Ambiguous => {
             Err(SqlError::new(SqlState::AMBIGUOUS_FUNCTION, format!("{} is not unique", call()))
                 .with_hint("Several functions fit equally well. Cast the arguments to choose one."))

@@ -83,6 +83,7 @@ impl Signature {
         self
     }
 
+    /// Names the output columns. The type `unknown` stands for the element type of the polymorphic arguments.
     pub(crate) fn columns(&mut self, columns: &[(&'static str, SqlType)]) -> &mut Self {
         self.columns = columns.to_vec();
         self
@@ -112,7 +113,7 @@ impl Signatures {
         overloads.for_each(|overload| overload.is_cheap = true);
     }
 
-    /// Declares a function, or an operator if the name does not begin with a letter.
+    /// Declares a function, or an operator if the name does not begin with a letter or an underscore.
     pub(crate) fn scalar(
         &mut self,
         name: &'static str,
@@ -149,7 +150,7 @@ impl Signatures {
         result: Declared,
         body: FunctionBody,
     ) -> &mut Signature {
-        let is_function = name.starts_with(|first: char| first.is_ascii_alphabetic());
+        let is_function = name.starts_with(|first: char| first.is_ascii_alphabetic() || first == '_');
         let by_name = if is_function { &mut self.functions } else { &mut self.operators };
         let overloads = by_name.entry(name).or_default();
         let index = overloads.len();

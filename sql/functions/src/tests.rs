@@ -331,6 +331,9 @@ fn extreme_values(of: SqlType, session: &Session) -> Vec<Datum> {
                 |(days, micros)| Datum::Interval(sql_types::Interval { months: days, days, micros });
             return extremes.map(interval).into_iter().chain([Datum::Null]).collect();
         }
+        (BaseType::Record, _) => {
+            return vec![sql_types::SqlRecord::new([].into(), Vec::new()).unwrap().into(), Datum::Null];
+        }
         (BaseType::Enum(_), _) => return vec![Datum::enum_value(0, ""), Datum::Null],
         (BaseType::Json | BaseType::Jsonb, _) => r#"null;"ä";[];{};[1,[null]];{"a":[{"a":1e40}]}"#,
         _ => {

@@ -1,5 +1,6 @@
 //! The binary format of values in PostgreSQL's protocol and in `COPY`.
 
+use crate::array::{Dimension, SqlArray, check_dimension_count, element_count};
 use crate::calendar::{
     Interval, MICROS_PER_DAY, check_date, check_timestamp, is_finite_date, is_finite_timestamp,
 };
@@ -7,6 +8,7 @@ use crate::datum::Datum;
 use crate::error::{SqlError, SqlResult};
 use crate::json::{Jsonb, validate_json};
 use crate::numeric::Numeric;
+use crate::record::unreadable_record;
 use crate::scan::{append, check_consumed, decode_utf8, take_array};
 use crate::sql_state::SqlState;
 use crate::sql_type::{BaseType, SqlType};
@@ -79,6 +81,7 @@ pub fn parse_binary(sql_type: SqlType, bytes: &[u8]) -> SqlResult<Datum> {
         BaseType::Jsonb => parse_jsonb(bytes)?,
         BaseType::Int2Vector => parse_vector(SqlType::INT2, bytes)?,
         BaseType::OidVector => parse_vector(SqlType::OID, bytes)?,
+        BaseType::Record => return Err(unreadable_record()),
     })
 }
 
@@ -101,7 +104,7 @@ fn parse_jsonb(mut bytes: &[u8]) -> SqlResult<Datum> {
 fn parse_vector(element_type: SqlType, bytes: &[u8]) -> SqlResult<Datum> {
     let vector = parse_array(element_type, bytes)?;
     let elements = vector.as_array().unwrap_or_default();
-    if elements.contains(&Datum::Null) || (vector.lower_bound() != 0 && !elements.is_empty()) {
+    if elements.contains(&Datum::Null) || !matches!(vector.dimensions(), [] | [Dimension { lower: 0, .. }]) {
         return Err(invalid(format!("invalid {}vector data", element_type.name())));
     }
     Ok(vector)
@@ -109,7 +112,7 @@ fn parse_vector(element_type: SqlType, bytes: &[u8]) -> SqlResult<Datum> {
 
 fn parse_array(element_type: SqlType, mut bytes: &[u8]) -> SqlResult<Datum> {
     let word = |bytes: &mut &[u8]| take_array(bytes).map(i32::from_be_bytes);
-    let (dimensions, flags, oid) = (word(&mut bytes)?, word(&mut bytes)?, word(&mut bytes)?.cast_unsigned());
+    let (count, flags, oid) = (word(&mut bytes)?, word(&mut bytes)?, word(&mut bytes)?.cast_unsigned());
     if !matches!(flags, 0 | 1) {
         return Err(invalid("invalid array flags"));
     }
@@ -120,14 +123,16 @@ fn parse_array(element_type: SqlType, mut bytes: &[u8]) -> SqlResult<Datum> {
             format!("binary data has array element type {oid} ({name}) instead of expected {expected}");
         return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message));
     }
-    let (count, lower_bound) = match dimensions {
-        ..0 => return Err(invalid(format!("invalid number of dimensions: {dimensions}"))),
-        0 => (0, 1),
-        1 => (word(&mut bytes)?.cast_unsigned(), word(&mut bytes)?),
-        2.. => return Err(SqlError::unsupported("an array with more than one dimension")),
-    };
-    let (mut elements, mut total_bytes) = (Vec::new(), 0);
+    let count =
+        usize::try_from(count).map_err(|_| invalid(format!("invalid number of dimensions: {count}")))?;
+    check_dimension_count(count)?;
+    let mut dimensions = Vec::new();
     for _ in 0..count {
+        let length = word(&mut bytes)?.cast_unsigned() as usize;
+        dimensions.push(Dimension { lower: word(&mut bytes)?, length });
+    }
+    let (mut elements, mut total_bytes) = (Vec::new(), 0);
+    for _ in 0..element_count(&dimensions)? {
         let element = match word(&mut bytes)? {
             NULL_LENGTH => Datum::Null,
             length => {
@@ -143,7 +148,7 @@ fn parse_array(element_type: SqlType, mut bytes: &[u8]) -> SqlResult<Datum> {
         elements.push(element);
     }
     check_consumed(bytes)?;
-    Datum::array_from(lower_bound, elements)
+    SqlArray::new(&dimensions, elements).map(Datum::Array)
 }
 
 /// Appends a value without its length. NULL appends nothing.
@@ -177,26 +182,35 @@ pub fn write_binary(datum: &Datum, sql_type: SqlType, out: &mut Vec<u8>) {
             out.push(JSONB_VERSION);
             append(out, tree);
         }
-        (Datum::Array(elements), _) => write_array(elements, datum.lower_bound(), sql_type, out),
+        (Datum::Array(array), _) => write_array(array, sql_type, out),
+        (Datum::Record(record), _) => {
+            out.extend((record.values().len() as u32).to_be_bytes());
+            for (field, value) in record.shown() {
+                out.extend(field.sql_type.oid().to_be_bytes());
+                write_with_length(&value, field.sql_type, out);
+            }
+        }
     }
 }
 
-fn write_array(elements: &[Datum], lower_bound: i64, sql_type: SqlType, out: &mut Vec<u8>) {
+fn write_array(array: &SqlArray, sql_type: SqlType, out: &mut Vec<u8>) {
     let element_type = sql_type.element().unwrap_or(sql_type);
     // An empty array has no dimension, but an empty vector has one.
-    let has_dimension = !elements.is_empty() || !sql_type.is_array;
-    let lower_bound = if sql_type.is_array { lower_bound as u32 } else { 0 };
-    let has_null = elements.iter().any(Datum::is_null);
-    let header =
-        [has_dimension.into(), has_null.into(), element_type.oid(), elements.len() as u32, lower_bound];
-    out.extend(header[..if has_dimension { 5 } else { 3 }].iter().flat_map(|word| word.to_be_bytes()));
-    for element in elements {
-        out.extend(NULL_LENGTH.to_be_bytes());
-        if !element.is_null() {
-            let start = out.len();
-            write_binary(element, element_type, out);
-            let length = (out.len() - start) as u32;
-            out[start - 4..start].copy_from_slice(&length.to_be_bytes());
-        }
+    let of_vector = [Dimension { lower: 0, length: array.len() }];
+    let dimensions = if sql_type.is_array { array.dimensions() } else { &of_vector };
+    let header = [dimensions.len() as u32, array.iter().any(Datum::is_null).into(), element_type.oid()];
+    let bounds =
+        dimensions.iter().flat_map(|dimension| [dimension.length as u32, dimension.lower.cast_unsigned()]);
+    out.extend(header.into_iter().chain(bounds).flat_map(u32::to_be_bytes));
+    array.iter().for_each(|element| write_with_length(element, element_type, out));
+}
+
+fn write_with_length(datum: &Datum, sql_type: SqlType, out: &mut Vec<u8>) {
+    out.extend(NULL_LENGTH.to_be_bytes());
+    if !datum.is_null() {
+        let start = out.len();
+        write_binary(datum, sql_type, out);
+        let length = (out.len() - start) as u32;
+        out[start - 4..start].copy_from_slice(&length.to_be_bytes());
     }
 }

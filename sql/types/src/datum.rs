@@ -1,13 +1,14 @@
 //! Values of all types, and their order.
 
 use std::cmp::Ordering;
-use std::ops::Deref;
 use std::sync::Arc;
 
+use crate::array::{Dimension, SqlArray};
 use crate::calendar::Interval;
-use crate::error::{SqlError, SqlResult};
+use crate::error::SqlResult;
 use crate::json::Jsonb;
 use crate::numeric::Numeric;
+use crate::record::SqlRecord;
 use crate::supervision::check_value_size;
 
 /// A value of SQL. Several types share a variant, so code that needs the type gets it separately.
@@ -39,6 +40,7 @@ pub enum Datum {
     Jsonb(Arc<Jsonb>),
     Array(SqlArray),
     Enum(Arc<EnumValue>),
+    Record(Arc<SqlRecord>),
 }
 
 const _: () = assert!(size_of::<Datum>() <= 24);
@@ -49,22 +51,6 @@ pub struct EnumValue {
     /// Orders the values of one type, and never changes.
     pub rank: i64,
     pub label: Box<str>,
-}
-
-/// The elements of an array with one dimension, of an `int2vector` or of an `oidvector`.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct SqlArray {
-    elements: Arc<[Datum]>,
-    /// False if the first subscript is 0. An empty array always starts at 1.
-    starts_at_one: bool,
-}
-
-impl Deref for SqlArray {
-    type Target = [Datum];
-
-    fn deref(&self) -> &[Datum] {
-        &self.elements
-    }
 }
 
 impl Datum {
@@ -88,21 +74,12 @@ impl Datum {
 
     /// Builds an array whose first subscript is 1.
     pub fn array(elements: Vec<Self>) -> Self {
-        Self::Array(SqlArray { elements: elements.into(), starts_at_one: true })
+        Self::Array(SqlArray::unchecked(&[Dimension::from_one(elements.len())], elements))
     }
 
     /// Builds an array whose first subscript is 0, such as an `int2vector`.
     pub fn vector(elements: Vec<Self>) -> Self {
-        Self::Array(SqlArray { starts_at_one: elements.is_empty(), elements: elements.into() })
-    }
-
-    /// Builds an array with the first subscript that a client gave. Only 0 and 1 are supported.
-    pub(crate) fn array_from(lower_bound: i32, elements: Vec<Self>) -> SqlResult<Self> {
-        match lower_bound {
-            0 => Ok(Self::vector(elements)),
-            _ if lower_bound == 1 || elements.is_empty() => Ok(Self::array(elements)),
-            _ => Err(SqlError::unsupported("an array whose first subscript is neither 0 nor 1")),
-        }
+        Self::Array(SqlArray::unchecked(&[Dimension { lower: 0, length: elements.len() }], elements))
     }
 
     pub fn is_null(&self) -> bool {
@@ -125,9 +102,9 @@ impl Datum {
         if let Self::Array(array) = self { Some(array) } else { None }
     }
 
-    /// Returns the first subscript of an array.
-    pub fn lower_bound(&self) -> i64 {
-        if let Self::Array(array) = self { array.starts_at_one.into() } else { 1 }
+    /// Returns the dimensions of an array. Other values have none.
+    pub fn dimensions(&self) -> &[Dimension] {
+        if let Self::Array(array) = self { array.dimensions() } else { &[] }
     }
 
     /// Estimates the size in memory, including the datum itself and content that it shares.
@@ -140,26 +117,28 @@ impl Datum {
                 Self::Bytes(bytes) => COUNTER_BYTES + bytes.len(),
                 Self::Enum(value) => COUNTER_BYTES + size_of::<EnumValue>() + value.label.len(),
                 Self::Jsonb(tree) => COUNTER_BYTES + tree.memory_bytes(),
-                Self::Array(array) => COUNTER_BYTES + array.iter().map(Self::memory_bytes).sum::<usize>(),
+                Self::Array(array) => COUNTER_BYTES + array.memory_bytes(),
+                Self::Record(record) => COUNTER_BYTES + record.memory_bytes(),
                 _ => 0,
             }
     }
 
-    /// Estimates the size without the values in an array or a document, in constant time.
+    /// Estimates the size without the values in an array, a row or a document, in constant time.
     pub fn own_bytes(&self) -> usize {
         match self {
-            Self::Jsonb(_) | Self::Array(_) => size_of::<Self>(),
+            Self::Jsonb(_) | Self::Array(_) | Self::Record(_) => size_of::<Self>(),
             _ => self.memory_bytes(),
         }
     }
 
-    /// Returns whether the value is a text, bytes, `jsonb` or an array of which no clone exists.
+    /// Returns whether the value is a text, bytes, `jsonb`, an array or a row of which no clone exists.
     pub fn is_sole_owner(&self) -> bool {
         match self {
             Self::Text(text) => Arc::strong_count(text) == 1,
             Self::Bytes(bytes) => Arc::strong_count(bytes) == 1,
             Self::Jsonb(tree) => Arc::strong_count(tree) == 1,
-            Self::Array(array) => Arc::strong_count(&array.elements) == 1,
+            Self::Array(array) => array.is_sole_owner(),
+            Self::Record(record) => Arc::strong_count(record) == 1,
             _ => false,
         }
     }
@@ -173,7 +152,7 @@ impl Datum {
             total_bytes += changed.memory_bytes();
             check_value_size(total_bytes).map(|()| changed)
         });
-        Ok(Self::Array(SqlArray { elements: elements.collect::<SqlResult<_>>()?, ..array }))
+        Ok(Self::Array(SqlArray::unchecked(array.dimensions(), elements.collect::<SqlResult<_>>()?)))
     }
 
     /// Orders the variants, which keeps the order total even among values of different types.
@@ -195,6 +174,7 @@ impl Datum {
             Self::Jsonb(_) => 0x78,
             Self::Array(_) => 0x80,
             Self::Enum(_) => 0x88,
+            Self::Record(_) => 0x90,
             Self::Null => rank::NULL,
         }
     }
@@ -231,6 +211,7 @@ impl Ord for Datum {
             (Self::Jsonb(left), Self::Jsonb(right)) => left.cmp(right),
             (Self::Array(left), Self::Array(right)) => left.cmp(right),
             (Self::Enum(left), Self::Enum(right)) => left.rank.cmp(&right.rank),
+            (Self::Record(left), Self::Record(right)) => left.values().cmp(right.values()),
             _ => self.rank().cmp(&other.rank()),
         }
     }
@@ -271,6 +252,8 @@ conversions! {
     &str => Text,
     String => Text,
     Interval => Interval,
+    SqlArray => Array,
+    SqlRecord => Record,
 }
 
 impl<T: Into<Datum>> From<Option<T>> for Datum {

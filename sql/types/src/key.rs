@@ -4,6 +4,7 @@
 
 use core_types::key_encoding::{invert, put_escaped, take_escaped};
 
+use crate::array::{Dimension, SqlArray};
 use crate::datum::{Datum, rank};
 use crate::error::{SqlError, SqlResult};
 use crate::json::Jsonb;
@@ -39,8 +40,25 @@ pub fn write_key(datum: &Datum, out: &mut Vec<u8>) {
         Datum::Jsonb(tree) => write_jsonb(tree, out),
         Datum::Array(elements) => {
             elements.iter().for_each(|element| write_key(element, out));
-            out.extend([END, datum.lower_bound() as u8]);
+            out.push(END);
+            write_shape(elements, out);
         }
+        Datum::Record(record) => {
+            record.values().iter().for_each(|value| write_key(value, out));
+            out.push(END);
+        }
+    }
+}
+
+/// Orders arrays with equal elements. The usual array, with one dimension that begins at 1, needs only one byte.
+fn write_shape(array: &SqlArray, out: &mut Vec<u8>) {
+    match array.dimensions() {
+        [] | [Dimension { lower: 1, .. }] => out.push(1),
+        [Dimension { lower, .. }] => {
+            out.push(if *lower < 1 { 0 } else { 2 });
+            write_integer((*lower).into(), out);
+        }
+        _ => array.shape().for_each(|number| write_integer(number, out)),
     }
 }
 

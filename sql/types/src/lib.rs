@@ -1,5 +1,6 @@
 //! The types and values of SQL, with their formats and casts, as PostgreSQL 15 has them.
 
+mod array;
 mod binary;
 pub mod calendar;
 mod cast;
@@ -13,6 +14,7 @@ mod keywords;
 mod modifier;
 mod numeric;
 mod quote;
+mod record;
 mod scan;
 mod sql_state;
 mod sql_type;
@@ -22,11 +24,12 @@ mod supervision;
 mod tests;
 mod text;
 
+pub use array::{Dimension, SqlArray, check_dimension_count, element_count};
 pub use binary::{parse_binary, write_binary};
 pub use calendar::{Interval, SessionZone};
 pub use cast::{cast, resolve_labels};
 pub use coercion::{CastContext, cast_context, cast_keeps_value, common_type};
-pub use datum::{Datum, EnumValue, SqlArray};
+pub use datum::{Datum, EnumValue};
 pub use environment::Environment;
 pub use error::{ErrorFields, MAX_VALUE_BYTES, SqlError, SqlResult};
 pub use json::{
@@ -37,6 +40,7 @@ pub use keywords::{WordClass, classify_word};
 pub use modifier::{apply_modifier, pad};
 pub use numeric::Numeric;
 pub use quote::{quote_identifier, quote_literal};
+pub use record::{RecordField, SqlRecord};
 pub use scan::decode_utf8;
 pub use sql_state::SqlState;
 pub use sql_type::{BaseType, SqlType, precision_and_scale};

@@ -111,6 +111,7 @@ types! {
     RegNamespace REGNAMESPACE 4089 4090 "regnamespace" "regnamespace" 4 b'N',
     Int2Vector INT2VECTOR 22 1006 "int2vector" "int2vector" -1 b'A',
     OidVector OIDVECTOR 30 1013 "oidvector" "oidvector" -1 b'A',
+    Record RECORD 2249 2287 "record" "record" -1 b'P',
 }
 
 impl BaseType {

@@ -8,12 +8,15 @@ use std::sync::Arc;
 use core_types::{DecodeError, Decoder};
 use num_bigint::BigInt;
 
+use crate::array::{Dimension, SqlArray, check_dimension_count};
 use crate::calendar::Interval;
 use crate::datum::Datum;
 use crate::error::{SqlError, SqlResult};
 use crate::json::{Jsonb, MAX_JSON_DEPTH};
 use crate::numeric::Numeric;
+use crate::record::{RecordField, SqlRecord};
 use crate::sql_state::SqlState;
+use crate::sql_type::SqlType;
 
 // Tags without a body.
 const NULL: u8 = 0x00;
@@ -42,9 +45,14 @@ const ARRAY: u8 = 0x64;
 const VECTOR: u8 = 0x65;
 const ENUM: u8 = 0x66;
 const SHIFTED_NUMERIC: u8 = 0x67;
+const BOUNDED_ARRAY: u8 = 0x68;
+const RECORD: u8 = 0x69;
 // Tags that occur only within a JSON document, before a number of items. Its scalars use the tags above.
 const JSON_ARRAY: u8 = 0x70;
 const JSON_OBJECT: u8 = 0x71;
+
+/// Exceeds the nesting of arrays and rows that the size of a value allows.
+const MAX_DEPTH: usize = 32;
 
 const WHAT: &str = "stored value";
 const MALFORMED: DecodeError = DecodeError(WHAT);
@@ -81,8 +89,31 @@ pub fn write_stored(datum: &Datum, out: &mut Vec<u8>) {
         }
         Datum::Array(elements) => {
             let mut body = Vec::new();
+            let tag = match elements.dimensions() {
+                [] | [Dimension { lower: 1, .. }] => ARRAY,
+                [Dimension { lower: 0, .. }] => VECTOR,
+                dimensions => {
+                    body.push(dimensions.len() as u8);
+                    for dimension in dimensions {
+                        write_signed(dimension.lower.into(), &mut body);
+                        write_signed(dimension.length as i64, &mut body);
+                    }
+                    BOUNDED_ARRAY
+                }
+            };
             elements.iter().for_each(|element| write_stored(element, &mut body));
-            write_bytes(if datum.lower_bound() == 1 { ARRAY } else { VECTOR }, &body, out);
+            write_bytes(tag, &body, out);
+        }
+        Datum::Record(record) => {
+            let mut body = Vec::new();
+            for (field, value) in record.fields().iter().zip(record.values()) {
+                write_varint(field.name.len() as u64, &mut body);
+                body.extend_from_slice(field.name.as_bytes());
+                write_signed(field.sql_type.oid().into(), &mut body);
+                write_signed(field.modifier.into(), &mut body);
+                write_stored(value, &mut body);
+            }
+            write_bytes(RECORD, &body, out);
         }
     }
 }
@@ -96,10 +127,14 @@ fn write_varint(mut number: u64, out: &mut Vec<u8>) {
     out.push(number as u8);
 }
 
-/// Writes a tag and varints in zigzag encoding, which keeps small negative numbers short.
+/// Writes a varint in zigzag encoding, which keeps small negative numbers short.
+fn write_signed(integer: i64, out: &mut Vec<u8>) {
+    write_varint((integer << 1 ^ integer >> 63).cast_unsigned(), out);
+}
+
 fn write_integers(tag: u8, integers: &[i64], out: &mut Vec<u8>) {
     out.push(tag);
-    integers.iter().for_each(|integer| write_varint((integer << 1 ^ integer >> 63).cast_unsigned(), out));
+    integers.iter().for_each(|integer| write_signed(*integer, out));
 }
 
 fn write_bytes(tag: u8, bytes: &[u8], out: &mut Vec<u8>) {
@@ -202,16 +237,40 @@ fn read_datum(decoder: &mut Decoder<'_>, depth: usize) -> Result<Datum, DecodeEr
             let (rank, label) = decoder.bytes(WHAT)?.split_first_chunk().ok_or(MALFORMED)?;
             Datum::enum_value(i64::from_be_bytes(*rank), str::from_utf8(label).map_err(|_| MALFORMED)?)
         }
-        // The only arrays within arrays are the elements of `int2vector[]` and `oidvector[]`.
-        tag @ (ARRAY | VECTOR) if depth < 2 => {
-            let (mut body, mut elements) = (Decoder::new(decoder.bytes(WHAT)?), Vec::new());
-            while !body.is_empty() {
-                elements.push(read_datum(&mut body, depth + 1)?);
-            }
-            if tag == ARRAY { Datum::array(elements) } else { Datum::vector(elements) }
+        tag @ (ARRAY | VECTOR | BOUNDED_ARRAY) if depth < MAX_DEPTH => {
+            read_sql_array(tag, Decoder::new(decoder.bytes(WHAT)?), depth + 1)?
         }
+        RECORD if depth < MAX_DEPTH => read_record(Decoder::new(decoder.bytes(WHAT)?), depth + 1)?,
         tag => Datum::Numeric(read_numeric(tag, decoder)?),
     })
+}
+
+fn read_sql_array(tag: u8, mut body: Decoder<'_>, depth: usize) -> Result<Datum, DecodeError> {
+    let (mut dimensions, mut elements) = (Vec::new(), Vec::new());
+    let count = if tag == BOUNDED_ARRAY { body.u8(WHAT)? } else { 0 };
+    check_dimension_count(count.into()).map_err(|_| MALFORMED)?;
+    for _ in 0..count {
+        dimensions.push(Dimension { lower: read_integer(&mut body)?, length: read_integer(&mut body)? });
+    }
+    while !body.is_empty() {
+        elements.push(read_datum(&mut body, depth)?);
+    }
+    match tag {
+        ARRAY => Ok(Datum::array(elements)),
+        VECTOR => Ok(Datum::vector(elements)),
+        _ => SqlArray::new(&dimensions, elements).map(Datum::Array).map_err(|_| MALFORMED),
+    }
+}
+
+fn read_record(mut body: Decoder<'_>, depth: usize) -> Result<Datum, DecodeError> {
+    let (mut fields, mut values) = (Vec::new(), Vec::new());
+    while !body.is_empty() {
+        let name = body.str(WHAT)?.to_owned();
+        let sql_type = SqlType::try_from(read_integer::<u32>(&mut body)?).map_err(|_| MALFORMED)?;
+        fields.push(RecordField { name, sql_type, modifier: read_integer(&mut body)? });
+        values.push(read_datum(&mut body, depth)?);
+    }
+    SqlRecord::new(fields.into(), values).map(Datum::from).map_err(|_| MALFORMED)
 }
 
 fn read_integer<T: TryFrom<i64>>(decoder: &mut Decoder<'_>) -> Result<T, DecodeError> {

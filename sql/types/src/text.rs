@@ -7,6 +7,7 @@ mod datetime_output;
 mod float;
 mod interval_input;
 mod interval_output;
+mod record;
 mod scalar;
 
 use core_types::hex_digits;
@@ -20,6 +21,7 @@ use crate::environment::Environment;
 use crate::error::{SqlError, SqlResult};
 use crate::json::{Jsonb, validate_json};
 use crate::numeric::Numeric;
+use crate::record::unreadable_record;
 use crate::scan::{append, decode_utf8, is_space};
 use crate::sql_state::SqlState;
 use crate::sql_type::{BaseType, SqlType};
@@ -67,6 +69,7 @@ fn parse_checked(sql_type: SqlType, text: &str, environment: &dyn Environment) -
         BaseType::Enum(oid) => environment.enum_value(oid, text)?,
         BaseType::Int2Vector => parse_vector(BaseType::Int2, text)?,
         BaseType::OidVector => parse_vector(BaseType::Oid, text)?,
+        BaseType::Record => return Err(unreadable_record()),
     })
 }
 
@@ -121,11 +124,12 @@ pub fn write_text(datum: &Datum, sql_type: SqlType, environment: &dyn Environmen
         Datum::Interval(interval) => interval_output::write(*interval, environment.interval_style(), out),
         Datum::Uuid(uuid) => scalar::write_uuid(uuid, out),
         Datum::Jsonb(tree) => append(out, tree),
+        Datum::Record(record) => record::write(record, environment, out),
         Datum::Array(elements) => {
             let write =
                 |element: &Datum, out: &mut Vec<u8>| write_text(element, base.into(), environment, out);
             if sql_type.is_array {
-                array::write(elements, datum.lower_bound(), write, out);
+                array::write(elements, &write, out);
             } else {
                 for (index, element) in elements.iter().enumerate() {
                     out.extend((index > 0).then_some(b' '));

@@ -149,7 +149,7 @@ public class PostgresqlDriver {
         connection.setAutoCommit(true);
     }
 
-    // docs/postgresql/compatibility.md lists the methods that Holdfast cannot answer, such as `getPrimaryKeys`.
+    // docs/postgresql/compatibility.md lists the methods that Holdfast cannot answer.
     static void metadata() throws SQLException {
         DatabaseMetaData database = connection.getMetaData();
         equal(15, database.getDatabaseMajorVersion());
@@ -162,6 +162,7 @@ public class PostgresqlDriver {
         equal(List.of("owner owners id"),
                 rows(database.getImportedKeys(null, "public", "pets"),
                         "FKCOLUMN_NAME", "PKTABLE_NAME", "PKCOLUMN_NAME"));
+        equal(List.of("id 1"), rows(database.getPrimaryKeys(null, "public", "owners"), "COLUMN_NAME", "KEY_SEQ"));
         ResultSetMetaData columns = query("SELECT id, price FROM owners JOIN pets ON owner = id").getMetaData();
         equal("owners", columns.getTableName(1));
         equal(true, columns.isAutoIncrement(1));

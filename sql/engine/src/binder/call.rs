@@ -1,15 +1,15 @@
 //! Binds calls of functions, aggregates and set-returning functions.
 
-use sql_functions::{
-    FunctionBody, ResolvedFunction, comparison_type, is_aggregate, is_set_returning, resolve_function,
-};
+use sql_functions::{ResolvedFunction, comparison_type, is_aggregate, is_set_returning, resolve_function};
 use sql_syntax::ast::CallExpr;
-use sql_types::{CastContext, Datum, SqlError, SqlResult, SqlState, SqlType};
+use sql_types::{BaseType, CastContext, Datum, SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
     Binder, Typed,
-    coercion::{is_allowed, require_comparable},
-    error_at, types_of,
+    coercion::is_allowed,
+    error_at,
+    from::column_in_slot,
+    types_of,
     window::{AGGREGATE_ARGUMENTS, is_window_call},
 };
 use crate::{
@@ -56,6 +56,10 @@ const SEE_PADDING: [&str; 10] = [
     "json_build_object",
     "jsonb_build_object",
 ];
+
+/// The functions and operators that compare the elements of arrays.
+const COMPARE_ELEMENTS: [&str; 9] =
+    ["@>", "<@", "&&", "array_position", "array_positions", "array_remove", "array_replace", "min", "max"];
 
 impl Binder<'_> {
     pub(super) fn call(&mut self, call: &CallExpr, at: usize) -> SqlResult<Typed> {
@@ -124,8 +128,7 @@ impl Binder<'_> {
             return Ok(Typed::new(Scalar::System(CatalogFunction(function), arguments), function.result, at));
         }
         let function = resolve_function(name, &types).map_err(|error| error.at(at))?;
-        let result = function.result;
-        Ok(Typed::new(Scalar::Call(Box::new(self.bind_arguments(function, arguments)?)), result, at))
+        self.scalar_call(function, arguments, at)
     }
 
     /// Binds `enum_range`, `enum_first` or `enum_last`, which depend only on the type of their argument.
@@ -148,26 +151,43 @@ impl Binder<'_> {
         values.into_iter().zip(types).map(|(value, to)| self.convert(value, *to)).collect()
     }
 
-    pub(super) fn bind_arguments(
+    pub(super) fn scalar_call(
         &mut self,
         function: ResolvedFunction,
         values: Vec<Typed>,
-    ) -> SqlResult<Call> {
-        Ok(Call { arguments: self.convert_all(values, &function.arguments)?, function })
+        at: usize,
+    ) -> SqlResult<Typed> {
+        let sql_type = function.result;
+        let (call, modifier) = self.bind_arguments(function, values)?;
+        Ok(Typed { scalar: Scalar::Call(Box::new(call)), sql_type, modifier, position: at })
     }
 
-    /// Binds a call of a function of the crate `sql-functions`.
-    pub(super) fn resolve_call(&mut self, call: &CallExpr, at: usize) -> SqlResult<Call> {
+    /// Returns a call, and the modifier of the rows that it passes from its arguments to its result.
+    fn bind_arguments(&mut self, function: ResolvedFunction, values: Vec<Typed>) -> SqlResult<(Call, i32)> {
+        if COMPARE_ELEMENTS.contains(&function.name) {
+            self.require_similar_rows(&values)?;
+        }
+        let modifier =
+            if function.result.base == BaseType::Record { self.common_row_type(&values)? } else { -1 };
+        Ok((Call { arguments: self.convert_all(values, &function.arguments)?, function }, modifier))
+    }
+
+    /// Binds a call of a function of the crate `sql-functions`, and also returns the modifier of its result.
+    pub(super) fn resolve_call(&mut self, call: &CallExpr, at: usize) -> SqlResult<(Call, i32)> {
         let arguments = self.expressions(&call.arguments)?;
         let function =
             resolve_function(&call.name.name, &types_of(&arguments)).map_err(|error| error.at(at))?;
+        if call.is_distinct {
+            arguments.iter().try_for_each(|value| self.require_comparable(value))?;
+        }
         self.bind_arguments(function, arguments)
     }
 
     /// Binds `COALESCE`, `GREATEST` or `LEAST`.
     fn choice(&mut self, name: &str, arguments: Vec<Typed>, at: usize) -> SqlResult<Typed> {
         if name != "coalesce" {
-            arguments.iter().try_for_each(require_comparable)?;
+            arguments.iter().try_for_each(|value| self.require_comparable(value))?;
+            self.require_similar_rows(&arguments)?;
         }
         let (arguments, (sql_type, modifier)) = self.unify(arguments, &name.to_uppercase())?;
         let scalar = match name {
@@ -207,7 +227,8 @@ impl Binder<'_> {
         };
         let outer = (std::mem::replace(&mut level.clause, AGGREGATE_ARGUMENTS), level.set_calls.take());
         let windows = level.windows.take();
-        let (mut aggregate, slots) = self.with_outer_slots(|binder| binder.aggregate_parts(call, at))?;
+        let ((mut aggregate, modifier), slots) =
+            self.with_outer_slots(|binder| binder.aggregate_parts(call, at))?;
         if slots.last().is_some_and(|slot| *slot < self.level().first_slot) {
             return Err(SqlError::unsupported("an aggregate of only an outer query's columns").at(at));
         }
@@ -229,16 +250,12 @@ impl Binder<'_> {
         let level = self.level();
         (level.clause, level.set_calls) = outer;
         (level.aggregates, level.windows) = (Some(aggregates), windows);
-        Ok(Typed::new(Scalar::Slot(slot), result, at))
+        Ok(Typed { modifier, ..Typed::new(Scalar::Slot(slot), result, at) })
     }
 
-    /// Binds an aggregate, except for its slot.
-    fn aggregate_parts(&mut self, call: &CallExpr, at: usize) -> SqlResult<Aggregate> {
-        let bound = self.resolve_call(call, at)?;
-        if call.is_distinct {
-            let mut types = bound.function.arguments.iter();
-            types.try_for_each(|sql_type| require_comparable(&Typed::new(Scalar::NULL, *sql_type, at)))?;
-        }
+    /// Binds an aggregate, except for its slot, and also returns the modifier of its result.
+    fn aggregate_parts(&mut self, call: &CallExpr, at: usize) -> SqlResult<(Aggregate, i32)> {
+        let (bound, modifier) = self.resolve_call(call, at)?;
         let mut order = Vec::new();
         for item in &call.order_by {
             let value = self.expression(&item.expr).and_then(|value| self.comparable(value))?;
@@ -254,7 +271,7 @@ impl Binder<'_> {
             order.push(SortKey { value, is_descending: item.is_descending, nulls_first: item.nulls_first });
         }
         let filter = call.filter.as_ref().map(|filter| self.condition("FILTER", filter)).transpose()?;
-        Ok(Aggregate { call: bound, is_distinct: call.is_distinct, order, filter, slot: 0 })
+        Ok((Aggregate { call: bound, is_distinct: call.is_distinct, order, filter, slot: 0 }, modifier))
     }
 
     fn set_call_in_select(&mut self, call: &CallExpr, at: usize) -> SqlResult<Typed> {
@@ -264,29 +281,35 @@ impl Binder<'_> {
             return Err(error_at(SqlState::FEATURE_NOT_SUPPORTED, message, at));
         };
         let clause = std::mem::replace(&mut level.clause, "the arguments of a set-returning function");
-        let bound = self.resolve_call(call, at)?;
-        if bound.function.columns.len() > 1 || !matches!(bound.function.body, FunctionBody::Set(_)) {
-            return Err(SqlError::unsupported("a whole row as a value").at(at));
-        }
-        let result = bound.function.result;
+        let (bound, modifier) = self.resolve_call(call, at)?;
+        let (result, columns) = (bound.function.result, bound.function.columns.clone());
         self.count_work(calls.len())?;
-        let slot = match calls.iter().find(|(other, _)| *other == bound) {
-            Some((_, slots)) => slots.start,
+        let slots = match calls.iter().find(|(other, _)| *other == bound) {
+            Some((_, slots)) => slots.clone(),
             None => {
-                calls.push((bound, self.allocate(1)?));
-                self.next_slot() - 1
+                let slots = self.allocate(columns.len().max(1))?;
+                calls.push((bound, slots.clone()));
+                slots
             }
         };
         let level = self.level();
         (level.clause, level.set_calls) = (clause, Some(calls));
-        Ok(Typed::new(Scalar::Slot(slot), result, at))
+        if slots.len() == 1 {
+            return Ok(Typed { modifier, ..Typed::new(Scalar::Slot(slots.start), result, at) });
+        }
+        // All columns are NULL only after the end of the set, while a longer set beside it goes on.
+        let has_ended = slots.clone().map(|slot| Scalar::IsNull(Box::new(Scalar::Slot(slot)))).collect();
+        let columns =
+            columns.iter().zip(slots).map(|((name, sql_type), slot)| column_in_slot(name, *sql_type, slot));
+        self.row(columns.collect(), Some(Scalar::And(has_ended)), at)
     }
 }
 
-/// Rejects a namespace that has no functions, and clauses that the function cannot have.
+/// Rejects a namespace that lacks the function, and clauses that the function cannot have.
 pub(super) fn check_form(call: &CallExpr, at: usize) -> SqlResult<()> {
     let name = &call.name.name;
-    if let Some(namespace) = call.name.schema.as_ref().filter(|namespace| *namespace != "pg_catalog") {
+    let home = if name == "_pg_expandarray" { "information_schema" } else { "pg_catalog" };
+    if let Some(namespace) = call.name.schema.as_ref().filter(|namespace| *namespace != home) {
         return Err(error_at(
             SqlState::UNDEFINED_FUNCTION,
             format!("function {namespace}.{name} does not exist"),

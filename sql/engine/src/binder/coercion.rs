@@ -86,6 +86,11 @@ impl Binder<'_> {
                 position,
             ));
         }
+        let modifier = if (from.base, sql_type.base) == (BaseType::Record, BaseType::Record) {
+            value.modifier
+        } else {
+            modifier
+        };
         Ok(Typed { scalar: self.convert_and_fit(value, target, true)?, sql_type, modifier, position })
     }
 
@@ -123,25 +128,29 @@ impl Binder<'_> {
         let types = types_of(&values);
         let position = values.last().map_or(0, |value| value.position);
         let to = common_type(&types, construct).map_err(|error| error.at(position))?;
-        let modifier = values.first().map_or(-1, |first| first.modifier);
-        let has_modifier = values.iter().all(|value| (value.sql_type, value.modifier) == (to, modifier));
+        let first = values.first().map_or(-1, |first| first.modifier);
+        let modifier = match to.base {
+            BaseType::Record => self.common_row_type(&values)?,
+            _ if values.iter().all(|value| (value.sql_type, value.modifier) == (to, first)) => first,
+            _ => -1,
+        };
         let scalars = values.into_iter().map(|value| self.convert(value, to)).collect::<SqlResult<_>>()?;
-        Ok((scalars, (to, if has_modifier { modifier } else { -1 })))
+        Ok((scalars, (to, modifier)))
     }
 
     /// Returns the expression of a value that is sorted or grouped.
     pub(super) fn comparable(&mut self, value: Typed) -> SqlResult<Scalar> {
-        require_comparable(&value)?;
+        self.require_comparable(&value)?;
         Ok(self.known(value)?.scalar)
     }
-}
 
-pub(super) fn require_comparable(value: &Typed) -> SqlResult<()> {
-    if value.sql_type == SqlType::UNKNOWN || value.sql_type.is_comparable() {
-        return Ok(());
+    pub(super) fn require_comparable(&self, value: &Typed) -> SqlResult<()> {
+        if value.sql_type == SqlType::UNKNOWN || value.sql_type.is_comparable() {
+            return self.require_similar_rows([value]);
+        }
+        let message = format!("could not identify an equality operator for type {}", value.sql_type);
+        Err(error_at(SqlState::UNDEFINED_FUNCTION, message, value.position))
     }
-    let message = format!("could not identify an equality operator for type {}", value.sql_type);
-    Err(error_at(SqlState::UNDEFINED_FUNCTION, message, value.position))
 }
 
 pub(super) fn is_allowed(from: SqlType, to: SqlType, context: CastContext) -> bool {

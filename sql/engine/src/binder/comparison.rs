@@ -7,12 +7,8 @@ use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType, common_type};
 use super::{Binder, Typed, error_at, query::BoundQuery};
 use crate::plan::{Call, Comparison, ElementTest, Quantified, Rows, Scalar, SpecialFunction, SubqueryKind};
 
-/// Returns the values of a row constructor, or else the expression alone.
-fn row_values(expr: &Expr) -> &[Expr] {
-    match &expr.kind {
-        ExprKind::Row(values) => values,
-        _ => std::slice::from_ref(expr),
-    }
+fn is_row(expr: &Expr) -> bool {
+    matches!(expr.kind, ExprKind::Row(_))
 }
 
 fn comparison(symbol: &str, at: usize) -> SqlResult<Comparison> {
@@ -46,6 +42,22 @@ fn searching(test: Quantified) -> Scalar {
 }
 
 impl Binder<'_> {
+    /// Binds the values of a row constructor, or else the expression alone.
+    fn row_values(&mut self, expr: &Expr) -> SqlResult<Vec<Typed>> {
+        match &expr.kind {
+            ExprKind::Row(list) => self.row_items(list),
+            _ => Ok(vec![self.expression(expr)?]),
+        }
+    }
+
+    /// Binds both sides of a comparison. Only two row constructors are compared field by field, where NULL is unknown.
+    fn sides(&mut self, left: &Expr, right: &Expr) -> SqlResult<(Vec<Typed>, Vec<Typed>)> {
+        if is_row(left) && is_row(right) {
+            return Ok((self.row_values(left)?, self.row_values(right)?));
+        }
+        Ok((vec![self.expression(left)?], vec![self.expression(right)?]))
+    }
+
     pub(super) fn operator(
         &mut self,
         symbol: &str,
@@ -54,10 +66,15 @@ impl Binder<'_> {
         at: usize,
     ) -> SqlResult<Typed> {
         if let Some(left) = left.filter(|_| Comparison::from_symbol(symbol).is_some()) {
-            if row_values(left).len() > 1 && matches!(right.kind, ExprKind::Subquery(_)) {
-                return Err(SqlError::unsupported("a comparison of a row with a subquery").at(at));
-            }
-            let (left, right) = (self.expressions(row_values(left))?, self.expressions(row_values(right))?);
+            let (left, right) = if is_row(left) && matches!(right.kind, ExprKind::Subquery(_)) {
+                let values = self.row_values(left)?;
+                if values.len() > 1 {
+                    return Err(SqlError::unsupported("a comparison of a row with a subquery").at(at));
+                }
+                (values, vec![self.expression(right)?])
+            } else {
+                self.sides(left, right)?
+            };
             return Ok(Typed::new(self.compare_rows(symbol, left, right, at)?, SqlType::BOOL, at));
         }
         let mut left = left.map(|left| self.expression(left)).transpose()?;
@@ -68,9 +85,7 @@ impl Binder<'_> {
         let right = self.expression(right)?;
         let function = resolve_operator(symbol, left.as_ref().map(|left| left.sql_type), right.sql_type)
             .map_err(|error| error.at(at))?;
-        let result = function.result;
-        let call = self.bind_arguments(function, left.into_iter().chain([right]).collect())?;
-        Ok(Typed::new(Scalar::Call(Box::new(call)), result, at))
+        self.scalar_call(function, left.into_iter().chain([right]).collect(), at)
     }
 
     /// Converts both sides of a comparison to one type.
@@ -82,6 +97,7 @@ impl Binder<'_> {
         at: usize,
     ) -> SqlResult<[Scalar; 2]> {
         let to = comparison_type(symbol, left.sql_type, right.sql_type).map_err(|error| error.at(at))?;
+        self.require_similar_rows([&left, &right])?;
         let mut convert = |value: Typed| match comparison_cast(value.sql_type, to) {
             Some(function) => Ok(Scalar::Call(Box::new(Call { function, arguments: vec![value.scalar] }))),
             None => self.convert(value, to),
@@ -134,7 +150,7 @@ impl Binder<'_> {
     }
 
     pub(super) fn is_distinct(&mut self, left: &Expr, right: &Expr, at: usize) -> SqlResult<Scalar> {
-        let (left, right) = (self.expressions(row_values(left))?, self.expressions(row_values(right))?);
+        let (left, right) = self.sides(left, right)?;
         let pairs = self.comparable_pairs("=", left, right, at)?;
         Ok(Scalar::Or(pairs.into_iter().map(|pair| Scalar::IsDistinct(Box::new(pair))).collect()))
     }
@@ -146,6 +162,9 @@ impl Binder<'_> {
         is_symmetric: bool,
         at: usize,
     ) -> SqlResult<Scalar> {
+        if is_row(operand) {
+            return Err(SqlError::unsupported("BETWEEN after a row constructor").at(at));
+        }
         let operand = self.expression(operand)?;
         let (low, high) = (self.expression(bounds[0])?, self.expression(bounds[1])?);
         self.sharing(operand, |binder, operand| {
@@ -166,6 +185,7 @@ impl Binder<'_> {
             return self.row_in_list(values, list, at);
         }
         let (left, values) = (self.expression(operand)?, self.expressions(list)?);
+        self.require_similar_rows([&left].into_iter().chain(&values))?;
         let types: Vec<SqlType> = [&left].into_iter().chain(&values).map(|value| value.sql_type).collect();
         let common = common_type(&types, "IN").and_then(|common| comparison_type("=", left.sql_type, common));
         let Some(to) = common.ok().filter(|_| values.len() > 1) else {
@@ -183,15 +203,16 @@ impl Binder<'_> {
     }
 
     fn row_in_list(&mut self, values: &[Expr], list: &[Expr], at: usize) -> SqlResult<Scalar> {
-        let left = self.expressions(values)?;
+        let left = self.row_items(values)?;
         // The row is copied for each element of the list.
         if left.iter().any(|value| value.scalar.is_volatile()) {
             return Err(SqlError::unsupported("a volatile function in a row before IN").at(at));
         }
         self.count_work(list.len().saturating_mul(left.iter().map(|value| value.scalar.size()).sum()))?;
         let equals = |element| {
-            let right = self.expressions(row_values(element))?;
-            self.compare_rows("=", left.clone(), right, at)
+            let left = if is_row(element) { left.clone() } else { vec![self.unnamed_row(left.clone(), at)?] };
+            let right = self.row_values(element)?;
+            self.compare_rows("=", left, right, at)
         };
         Ok(Scalar::Or(list.iter().map(equals).collect::<SqlResult<_>>()?))
     }
@@ -235,8 +256,10 @@ impl Binder<'_> {
         let (test, left_type, element_type) =
             Self::element_test(symbol, left.sql_type, element).map_err(|error| error.at(at))?;
         if element_type.is_array {
-            return Err(SqlError::unsupported("an array with more than one dimension").at(at));
+            let message = format!("could not find array type for data type {element_type}");
+            return Err(error_at(SqlState::UNDEFINED_OBJECT, message, at));
         }
+        self.require_similar_rows([&left, &array])?;
         // The values of `int2vector` and `oidvector` are arrays.
         let sql_type = if element == SqlType::UNKNOWN { element } else { element.array() };
         let array = self.convert(Typed { sql_type, ..array }, element_type.array())?;
@@ -253,7 +276,7 @@ impl Binder<'_> {
         at: usize,
     ) -> SqlResult<Scalar> {
         let is_all = quantifier == Quantifier::All;
-        let mut left = self.expressions(row_values(left))?;
+        let mut left = self.row_values(left)?;
         let (BoundQuery { node, outputs }, outer_slots) = self.inner_query(query, at)?;
         if outputs.len() != left.len() {
             let amount = if outputs.len() > left.len() { "many" } else { "few" };
@@ -266,7 +289,7 @@ impl Binder<'_> {
             for ((value, other), slot) in left.into_iter().zip(&right).zip(self.allocate(right.len())?) {
                 let to =
                     comparison_type(symbol, value.sql_type, other.sql_type).map_err(|error| error.at(at))?;
-                stored.push(Typed::new(Scalar::Slot(slot), to, at));
+                stored.push(Typed { modifier: value.modifier, ..Typed::new(Scalar::Slot(slot), to, at) });
                 values.push((slot, self.convert(value, to)?));
             }
             let test = self.compare_rows(symbol, stored, right, at)?;
@@ -275,6 +298,7 @@ impl Binder<'_> {
             return Ok(if is_all { any.negated() } else { any });
         }
         let (left, right) = (left.remove(0), right.remove(0));
+        self.require_similar_rows([&left, &right])?;
         let (mut test, left_type, element_type) =
             Self::element_test(symbol, left.sql_type, right.sql_type).map_err(|error| error.at(at))?;
         if !is_all && test == ElementTest::Compare(Comparison::Equal) {

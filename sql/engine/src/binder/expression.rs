@@ -1,10 +1,10 @@
-//! Binds expressions. Comparisons and calls have files of their own.
+//! Binds expressions. Comparisons, calls, arrays and rows have files of their own.
 
 use sql_syntax::ast::{Expr, ExprKind, IsTest, Literal, Query, QueryBody, TypeName};
 use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType, count_steps, parse_text};
 
 use super::{Binder, Output, Typed, error_at, query::BoundQuery, resolve_type};
-use crate::plan::{Rows, Scalar, SpecialFunction, Subplan, Subquery, SubqueryKind};
+use crate::plan::{Rows, Scalar, Subplan, Subquery, SubqueryKind};
 
 impl Binder<'_> {
     pub(super) fn expression(&mut self, expr: &Expr) -> SqlResult<Typed> {
@@ -15,8 +15,11 @@ impl Binder<'_> {
             ExprKind::Literal(literal) => self.literal(literal, at),
             ExprKind::Parameter(number) => self.parameter(*number, at),
             ExprKind::Column(path) => self.column(path, at).map(|column| column.value),
-            ExprKind::Star(_) | ExprKind::Row(_) => {
-                Err(SqlError::unsupported("a whole row as a value").at(at))
+            ExprKind::Star(qualifier) => self.whole_row(qualifier, at),
+            ExprKind::Row(list) => self.row_items(list).and_then(|values| self.unnamed_row(values, at)),
+            ExprKind::Field { row, name: Some(name) } => self.field(row, name, at),
+            ExprKind::Field { name: None, .. } => {
+                Err(SqlError::unsupported("(row).* outside of a list of columns").at(at))
             }
             ExprKind::Default => {
                 Err(error_at(SqlState::SYNTAX_ERROR, "DEFAULT is not allowed in this context", at))
@@ -27,12 +30,9 @@ impl Binder<'_> {
             }
             ExprKind::Cast { operand, type_name } => self.cast_expression(operand, type_name, at),
             ExprKind::Array(elements) => self.array(elements, None, at),
-            ExprKind::Subscript { array, index } => self.subscript(array, &[Some(index)], at),
-            ExprKind::Slice { array, lower, upper } => {
-                self.subscript(array, &[lower.as_deref(), upper.as_deref()], at)
-            }
+            ExprKind::Subscript { array, subscripts } => self.subscript(array, subscripts, at),
             ExprKind::Subquery(query) => self.subquery_value(query, SubqueryKind::Value, at),
-            ExprKind::ArrayQuery(query) => self.subquery_value(query, SubqueryKind::Array, at),
+            ExprKind::ArrayQuery(query) => self.array_query(query, at),
             ExprKind::Call(call) => self.call(call, at),
             _ => self.predicate(expr).map(|scalar| Typed::new(scalar, SqlType::BOOL, at)),
         }
@@ -45,7 +45,7 @@ impl Binder<'_> {
             ExprKind::And(list) => (self.conditions("AND", list).map(Scalar::And), false),
             ExprKind::Or(list) => (self.conditions("OR", list).map(Scalar::Or), false),
             ExprKind::Not(operand) => (self.condition("NOT", operand), true),
-            ExprKind::Is { operand, test, is_negated } => (self.is_test(operand, *test), *is_negated),
+            ExprKind::Is { operand, test, is_negated } => return self.is_test(operand, *test, *is_negated),
             ExprKind::IsDistinct { left, right, is_negated } => {
                 (self.is_distinct(left, right, at), *is_negated)
             }
@@ -110,16 +110,17 @@ impl Binder<'_> {
         Ok(Typed::new(Scalar::Parameter(number - 1), types[number - 1].unwrap_or(SqlType::UNKNOWN), at))
     }
 
-    fn is_test(&mut self, operand: &Expr, test: IsTest) -> SqlResult<Scalar> {
+    fn is_test(&mut self, operand: &Expr, test: IsTest, is_negated: bool) -> SqlResult<Scalar> {
         let equals = |scalar, value| {
             Scalar::IsDistinct(Box::new([scalar, Scalar::Constant(Datum::Bool(value))])).negated()
         };
-        Ok(match test {
-            IsTest::Null => Scalar::IsNull(Box::new(self.expression(operand)?.scalar)),
+        let scalar = match test {
+            IsTest::Null => return self.null_test(operand, is_negated),
             IsTest::Unknown => Scalar::IsNull(Box::new(self.condition("IS UNKNOWN", operand)?)),
             IsTest::True => equals(self.condition("IS TRUE", operand)?, true),
             IsTest::False => equals(self.condition("IS FALSE", operand)?, false),
-        })
+        };
+        Ok(if is_negated { scalar.negated() } else { scalar })
     }
 
     /// Lets `body` use a value several times, although the value is evaluated once.
@@ -180,54 +181,6 @@ impl Binder<'_> {
         self.cast(value, target, at)
     }
 
-    /// Binds `ARRAY[..]`. `element_type` is that of a cast around it.
-    fn array(&mut self, elements: &[Expr], element_type: Option<SqlType>, at: usize) -> SqlResult<Typed> {
-        let mut values = self.expressions(elements)?;
-        if let Some(to) = element_type {
-            values =
-                values.into_iter().map(|value| self.cast(value, (to, -1), at)).collect::<SqlResult<_>>()?;
-        }
-        let (elements, element_type) = match element_type {
-            Some(to) if values.is_empty() => (Vec::new(), to),
-            None if values.is_empty() => {
-                return Err(error_at(
-                    SqlState::INDETERMINATE_DATATYPE,
-                    "cannot determine type of empty array",
-                    at,
-                ));
-            }
-            _ => self.unify(values, "ARRAY").map(|(elements, (sql_type, _))| (elements, sql_type))?,
-        };
-        Ok(Typed::new(Scalar::Special(SpecialFunction::Array, elements), array_of(element_type, at)?, at))
-    }
-
-    /// Binds a subscript if there is one bound, and a slice if there are two.
-    fn subscript(&mut self, array: &Expr, bounds: &[Option<&Expr>], at: usize) -> SqlResult<Typed> {
-        let Typed { scalar, sql_type, modifier, .. } = self.expression(array)?;
-        let Some(element) = sql_type.element() else {
-            if sql_type == SqlType::JSONB {
-                return Err(SqlError::unsupported("a subscript of jsonb").at(at));
-            }
-            let message =
-                format!("cannot subscript type {sql_type} because it does not support subscripting");
-            return Err(error_at(SqlState::DATATYPE_MISMATCH, message, at));
-        };
-        let mut arguments = vec![scalar];
-        for (bound, omitted) in bounds.iter().zip([i32::MIN, i32::MAX]) {
-            arguments.push(match bound {
-                Some(expr) => {
-                    self.expression(expr).and_then(|i| self.argument_of("a subscript", i, SqlType::INT4))?
-                }
-                None => Scalar::Constant(omitted.into()),
-            });
-        }
-        let (function, sql_type) = match bounds.len() {
-            1 => (SpecialFunction::Subscript, element),
-            _ => (SpecialFunction::Slice, element.array()),
-        };
-        Ok(Typed { scalar: Scalar::Special(function, arguments), sql_type, modifier, position: at })
-    }
-
     /// Binds a query inside an expression, and returns the outer slots that it reads.
     pub(super) fn inner_query(&mut self, query: &Query, at: usize) -> SqlResult<(BoundQuery, Vec<usize>)> {
         if let Some(clause) = self.without_subqueries {
@@ -264,22 +217,20 @@ impl Binder<'_> {
         Ok(self.add_subquery(Rows { node, outputs: Vec::new() }, outer_slots, SubqueryKind::Exists))
     }
 
-    fn subquery_value(&mut self, query: &Query, kind: SubqueryKind, at: usize) -> SqlResult<Typed> {
+    /// Binds a query with one column, and gives the value the type of that column.
+    pub(super) fn subquery_value(
+        &mut self,
+        query: &Query,
+        kind: SubqueryKind,
+        at: usize,
+    ) -> SqlResult<Typed> {
         let (BoundQuery { node, outputs }, outer_slots) = self.inner_query(query, at)?;
         let Ok([Output { value, .. }]) = <[Output; 1]>::try_from(outputs) else {
             return Err(error_at(SqlState::SYNTAX_ERROR, "subquery must return only one column", at));
         };
         let Typed { scalar, sql_type, modifier, .. } = self.known(value)?;
-        let sql_type = if kind == SubqueryKind::Array { array_of(sql_type, at)? } else { sql_type };
         let scalar = self.add_subquery(Rows { node, outputs: vec![scalar] }, outer_slots, kind);
         Ok(Typed { scalar, sql_type, modifier, position: at })
-    }
-}
-
-fn array_of(element: SqlType, at: usize) -> SqlResult<SqlType> {
-    match element.element() {
-        Some(_) => Err(SqlError::unsupported("an array with more than one dimension").at(at)),
-        None => Ok(element.array()),
     }
 }
 
@@ -288,7 +239,7 @@ pub(crate) fn column_name(expr: &Expr) -> &str {
     own_name(expr).unwrap_or_else(|| match &expr.kind {
         ExprKind::Cast { type_name, .. } => type_name.name.rsplit('.').next().unwrap_or_default(),
         ExprKind::Case { .. } => "case",
-        ExprKind::Subscript { array, .. } | ExprKind::Slice { array, .. } => column_name(array),
+        ExprKind::Subscript { array, .. } => column_name(array),
         _ => "?column?",
     })
 }
@@ -296,11 +247,12 @@ pub(crate) fn column_name(expr: &Expr) -> &str {
 /// Returns the name of an expression if a cast around the expression keeps it.
 fn own_name(expr: &Expr) -> Option<&str> {
     match &expr.kind {
-        ExprKind::Column(path) => path.last().map(String::as_str),
+        ExprKind::Column(path) | ExprKind::Star(path) => path.last().map(String::as_str),
+        ExprKind::Field { name, .. } => name.as_deref(),
+        ExprKind::Row(_) => Some("row"),
         ExprKind::Call(call) => Some(&call.name.name),
         ExprKind::Cast { operand: inner, .. }
         | ExprKind::Subscript { array: inner, .. }
-        | ExprKind::Slice { array: inner, .. }
         | ExprKind::Case { otherwise: Some(inner), .. } => own_name(inner),
         ExprKind::Array(_) | ExprKind::ArrayQuery(_) => Some("array"),
         ExprKind::Exists(_) => Some("exists"),

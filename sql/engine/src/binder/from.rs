@@ -25,7 +25,7 @@ pub(super) enum Readable {
     System(&'static SystemRelation),
 }
 
-fn column_in_slot(name: &str, sql_type: SqlType, slot: usize) -> Output {
+pub(super) fn column_in_slot(name: &str, sql_type: SqlType, slot: usize) -> Output {
     Output { name: name.to_owned(), value: Typed::new(Scalar::Slot(slot), sql_type, 0), origin: (0, 0) }
 }
 
@@ -192,7 +192,7 @@ impl Binder<'_> {
                 (vec![call.clone()], name)
             };
             let calls: Vec<_> =
-                parts.iter().map(|part| self.resolve_call(part, at)).collect::<SqlResult<_>>()?;
+                parts.iter().map(|part| Ok(self.resolve_call(part, at)?.0)).collect::<SqlResult<_>>()?;
             let (mut columns, mut expand) =
                 (Vec::new(), Expand { input: Node::default(), calls: Vec::new(), ordinality: None });
             for call in calls {
@@ -220,10 +220,14 @@ impl Binder<'_> {
                 },
             )
         };
+        if columns.iter().any(|column| column.value.sql_type == SqlType::RECORD) {
+            return Err(SqlError::unsupported("a function in FROM that returns the type record").at(at));
+        }
         if has_ordinality {
             columns.push(column_in_slot("ordinality", SqlType::INT8, self.allocate(1)?.start));
         }
-        self.add_aliased(NamedRelation::new(name, columns), alias)?;
+        let is_scalar = columns.len() == 1;
+        self.add_aliased(NamedRelation { is_scalar, ..NamedRelation::new(name, columns) }, alias)?;
         Ok(kind.into())
     }
 
@@ -244,9 +248,9 @@ impl Binder<'_> {
             let message = "the combining JOIN type must be INNER or LEFT for a LATERAL reference";
             return Err(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message));
         }
-        for (position, relation) in self.level().names.relations.iter_mut().enumerate().skip(before.0) {
-            relation.is_nullable |= if position < middle.0 { keeps_right } else { keeps_left };
-        }
+        let end = counts(self).0;
+        let left = if keeps_right { self.nullable_side(left, before.0..middle.0)? } else { left };
+        let right = if keeps_left { self.nullable_side(right, middle.0..end)? } else { right };
         // The condition sees only the relations of this join.
         let names = &mut self.level().names;
         let earlier: (Vec<_>, Vec<_>) =

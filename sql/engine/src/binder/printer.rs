@@ -2,7 +2,7 @@
 //!
 //! The expression is bound already. The printer takes from that the type of each literal, and the casts that the binder has added.
 
-use sql_syntax::ast::{CallExpr, Expr, ExprKind, IsTest, Literal, Quantifier};
+use sql_syntax::ast::{CallExpr, Expr, ExprKind, IsTest, Literal, Quantifier, Subscript};
 use sql_types::{SqlError, SqlResult, SqlType, cast, count_steps, quote_identifier, write_stored};
 
 use super::{Binder, Typed, resolve_type};
@@ -190,10 +190,7 @@ impl Printer<'_> {
                 }
                 _ => self.cast(operand, resolve_type(self.binder.state, type_name)?)?,
             },
-            ExprKind::Subscript { array, index } => self.subscript(array, &[Some(index)])?,
-            ExprKind::Slice { array, lower, upper } => {
-                self.subscript(array, &[lower.as_deref(), upper.as_deref()])?
-            }
+            ExprKind::Subscript { array, subscripts } => self.subscript(array, subscripts)?,
             _ => {
                 return Err(
                     SqlError::unsupported("this kind of expression in a definition").at(expr.position)
@@ -332,16 +329,22 @@ impl Printer<'_> {
         Ok(())
     }
 
-    fn subscript(&mut self, array: &Expr, bounds: &[Option<&Expr>]) -> SqlResult<()> {
+    fn subscript(&mut self, array: &Expr, subscripts: &[Subscript]) -> SqlResult<()> {
         match array.kind {
             ExprKind::Column(_) => self.bare(array, Place::Free)?,
             _ => self.enclosed(true, |printer| printer.bare(array, Place::Free))?,
         }
-        for (bound, start) in bounds.iter().zip(["[", ":"]) {
-            self.text(start);
-            bound.iter().try_for_each(|bound| self.bare(bound, Place::Free))?;
+        for subscript in subscripts {
+            let bounds = match subscript {
+                Subscript::Index(index) => vec![Some(index)],
+                Subscript::Slice(bounds) => bounds.iter().map(Option::as_ref).collect(),
+            };
+            for (bound, start) in bounds.iter().zip(["[", ":"]) {
+                self.text(start);
+                bound.iter().try_for_each(|bound| self.bare(bound, Place::Free))?;
+            }
+            self.text("]");
         }
-        self.text("]");
         Ok(())
     }
 }

@@ -3,12 +3,10 @@
 use sql_syntax::ast::{
     self, Expr, ExprKind, Literal, Query, QueryBody, SetOperation, SetOperator, WithClause,
 };
-use sql_types::{SqlError, SqlResult, SqlState, SqlType};
+use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
-    Binder, Output, Typed, check_height,
-    coercion::require_comparable,
-    error_at,
+    Binder, Output, Typed, check_height, error_at,
     scope::{CommonSource, CommonTable, in_slots, rename_columns},
 };
 use crate::plan::{Combine, Node, NodeKind, Recursive, Rows, Scalar, SortKey, Subplan};
@@ -153,7 +151,7 @@ impl Binder<'_> {
             sides.iter_mut().zip(values).for_each(|(side, value)| side.outputs.push(value));
             let value = Typed { scalar: Scalar::Slot(slot), sql_type, modifier, position };
             if !(is_all && operator == SetOperator::Union) {
-                require_comparable(&value)?;
+                self.require_comparable(&value)?;
             }
             outputs.push(Output { name: left.name, value, origin: (0, 0) });
         }
@@ -224,12 +222,11 @@ impl Binder<'_> {
         self.level().common_tables.push(CommonTable { name, columns, source, outer_slots: vec![marker] });
         let (step, slots) = self.with_outer_slots(|binder| binder.query(right))?;
         self.levels.pop();
-        let initial_types: Vec<SqlType> =
-            initial.outputs.iter().map(|output| output.value.sql_type).collect();
+        let initial_outputs = in_slots(&initial.outputs, 0);
         let BoundQuery { node, outputs } = self.combine(SetOperator::Union, *is_all, initial, step)?;
         let node = match node.kind {
             NodeKind::Combine(mut union) if slots.contains(&marker) => {
-                check_recursive_types(table, &initial_types, &outputs)?;
+                check_recursive_types(table, &initial_outputs, &outputs)?;
                 let (step, initial) = (union.sides.remove(1), union.sides.remove(0));
                 NodeKind::Recursive(Box::new(Recursive {
                     marker,
@@ -265,9 +262,18 @@ fn extend_union(node: &mut Node) -> bool {
     true
 }
 
-fn check_recursive_types(table: &ast::CommonTable, initial: &[SqlType], outputs: &[Output]) -> SqlResult<()> {
-    let differing =
-        initial.iter().zip(outputs).enumerate().find(|(_, (one, all))| **one != all.value.sql_type);
+fn check_recursive_types(table: &ast::CommonTable, initial: &[Output], outputs: &[Output]) -> SqlResult<()> {
+    // The recursive term was bound with the fields of the initial rows.
+    let has_other_fields = |(Output { value: one, .. }, all): (&Output, &Output)| {
+        one.sql_type.base == BaseType::Record && one.modifier >= 0 && one.modifier != all.value.modifier
+    };
+    if initial.iter().zip(outputs).any(has_other_fields) {
+        return Err(
+            SqlError::unsupported("a recursive query that changes the fields of a row").at(table.position)
+        );
+    }
+    let initial = initial.iter().map(|output| output.value.sql_type);
+    let differing = initial.zip(outputs).enumerate().find(|(_, (one, all))| *one != all.value.sql_type);
     let Some((column, (initial, overall))) = differing else { return Ok(()) };
     let (name, number, overall) = (&table.name, column + 1, overall.value.sql_type);
     let message = format!(
@@ -278,6 +284,9 @@ fn check_recursive_types(table: &ast::CommonTable, initial: &[SqlType], outputs:
 
 /// Returns the length that all rows of `VALUES` must have.
 pub(super) fn values_width(rows: &[Vec<Expr>]) -> SqlResult<usize> {
+    if let Some(star) = rows.iter().flatten().find(|expr| matches!(expr.kind, ExprKind::Star(_))) {
+        return Err(SqlError::unsupported("table.* in VALUES").at(star.position));
+    }
     let width = rows.first().map_or(0, Vec::len);
     if rows.iter().any(|row| row.len() != width) {
         return Err(SqlError::new(SqlState::SYNTAX_ERROR, "VALUES lists must all be the same length"));

@@ -47,8 +47,10 @@ pub(super) struct NamedRelation {
     pub(super) namespace: Option<String>,
     pub(super) columns: Vec<Output>,
     pub(super) table: Option<TableSlots>,
-    /// `true` if an outer join may replace the relation's row with NULLs.
-    pub(super) is_nullable: bool,
+    /// A slot that is NULL where an outer join has replaced the relation's row with NULLs. `None` if no join does so.
+    pub(super) witness: Option<usize>,
+    /// `true` for a function with one column, whose name stands for that column and not for a row.
+    pub(super) is_scalar: bool,
 }
 
 pub(super) struct CommonTable {
@@ -68,7 +70,14 @@ pub(super) enum CommonSource {
 
 impl NamedRelation {
     pub(super) fn new(name: &str, columns: Vec<Output>) -> NamedRelation {
-        NamedRelation { name: name.to_owned(), namespace: None, columns, table: None, is_nullable: false }
+        NamedRelation {
+            name: name.to_owned(),
+            namespace: None,
+            columns,
+            table: None,
+            witness: None,
+            is_scalar: false,
+        }
     }
 
     fn is_named(&self, qualifier: &[String]) -> bool {
@@ -130,7 +139,7 @@ impl Binder<'_> {
         self.levels.iter().rev().filter(|level| !level.is_hidden).map(|level| &level.names)
     }
 
-    fn relation(&self, qualifier: &[String], position: usize) -> SqlResult<&NamedRelation> {
+    pub(super) fn relation(&self, qualifier: &[String], position: usize) -> SqlResult<&NamedRelation> {
         let name = qualifier.last().map_or("", String::as_str);
         for names in self.visible_names() {
             let mut found = names.relations.iter().filter(|relation| relation.is_named(qualifier));
@@ -150,7 +159,7 @@ impl Binder<'_> {
         ))
     }
 
-    /// Returns the column with this name, from the innermost query that has one.
+    /// Returns the column with this name, from the innermost query that has one, or else the row of such a relation.
     pub(super) fn column(&mut self, path: &[String], position: usize) -> SqlResult<Output> {
         let Some((name, qualifier)) = path.split_last() else {
             return Err(SqlError::internal("a name is empty"));
@@ -164,7 +173,7 @@ impl Binder<'_> {
         match found.cloned() {
             Some(column) => self.refer_to(column, position),
             None if qualifier.is_empty() && self.relation(path, position).is_ok() => {
-                Err(SqlError::unsupported("a whole row as a value").at(position))
+                Ok(Output { name: name.clone(), value: self.whole_row(path, position)?, origin: (0, 0) })
             }
             None => {
                 let shown = if qualifier.is_empty() { format!("\"{name}\"") } else { path.join(".") };

@@ -6,9 +6,7 @@ use sql_syntax::ast::{Distinct, Expr, ExprKind, LockStrength, Query, Select, Sel
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{
-    Binder, Output,
-    coercion::require_comparable,
-    error_at,
+    Binder, Output, error_at,
     expression::column_name,
     query::{BoundQuery, output_position},
 };
@@ -18,7 +16,7 @@ use crate::{
 };
 
 /// Maximum number of columns of a result, as in PostgreSQL.
-const MAX_OUTPUTS: usize = 1664;
+pub(super) const MAX_OUTPUTS: usize = 1664;
 
 /// The bound clauses of a `SELECT` after `WHERE`.
 pub(super) struct Clauses {
@@ -94,7 +92,9 @@ impl Binder<'_> {
         for SelectItem { expr, alias } in items {
             let name = || alias.as_deref().unwrap_or_else(|| column_name(expr)).to_owned();
             match &expr.kind {
-                ExprKind::Star(qualifier) => outputs.extend(self.star(qualifier, expr.position)?),
+                ExprKind::Star(_) | ExprKind::Field { name: None, .. } => {
+                    outputs.extend(self.expansion(expr)?.into_iter().flatten())
+                }
                 ExprKind::Column(path) => {
                     outputs.push(Output { name: name(), ..self.column(path, expr.position)? })
                 }
@@ -151,7 +151,7 @@ impl Binder<'_> {
     ) -> SqlResult<BoundQuery> {
         let Clauses { mut outputs, mut order, distinct_on: mut keys, .. } = clauses;
         if is_distinct {
-            outputs.iter().try_for_each(|output| require_comparable(&output.value))?;
+            outputs.iter().try_for_each(|output| self.require_comparable(&output.value))?;
             keys = outputs.iter().map(|output| output.value.scalar.clone()).collect();
         }
         // An output that is also a key is computed once, because it may be volatile.
@@ -206,7 +206,7 @@ impl Binder<'_> {
                         SqlError::unsupported(feature).with_hint("Name the tables with FOR UPDATE OF.")
                     );
                 };
-                if relation.is_nullable {
+                if relation.witness.is_some() {
                     let message = "FOR UPDATE cannot be applied to the nullable side of an outer join";
                     return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
                 }

@@ -95,7 +95,7 @@ impl Binder<'_> {
             );
         }
         if is_aggregate(name) {
-            let bound = self.resolve_call(call, at)?;
+            let (bound, _) = self.resolve_call(call, at)?;
             let filter = call.filter.as_ref().map(|filter| self.condition("FILTER", filter)).transpose()?;
             let result = bound.function.result;
             return Ok((WindowCall::Aggregate { call: bound, filter }, result));

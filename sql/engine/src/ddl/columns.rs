@@ -37,7 +37,7 @@ pub(super) fn check_column_name(name: &str) -> SqlResult<()> {
 }
 
 pub(super) fn check_column_type(name: &str, sql_type: SqlType) -> SqlResult<()> {
-    if [SqlType::UNKNOWN.base, SqlType::VOID.base].contains(&sql_type.base) {
+    if [SqlType::UNKNOWN.base, SqlType::VOID.base, SqlType::RECORD.base].contains(&sql_type.base) {
         let message = format!("column \"{name}\" has pseudo-type {sql_type}");
         return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message));
     }

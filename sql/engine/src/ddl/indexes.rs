@@ -5,6 +5,7 @@ use sql_types::{SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
     change::{Change, RelationId},
+    columns::check_column_type,
     expressions::{CONDITION, condition_error},
     names::{NamedObject, check_constraint_name, default_name},
     table_rows::{as_failed_build, read_rows, rewrite},
@@ -88,6 +89,7 @@ fn check_expressions(change: &Change<'_, '_>, table: &Table, index: &mut Index) 
     for column in &mut index.columns {
         if let IndexValue::Expression(stored, sql_type) = &mut column.value {
             *sql_type = type_of(stored, None, "expression")?;
+            check_column_type("expr", *sql_type)?;
         }
         check_key_type(column.sql_type(table))?;
     }

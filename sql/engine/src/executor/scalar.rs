@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use sql_functions::{FunctionBody, FunctionCall, ResolvedFunction};
 use sql_types::{
-    Datum, SqlError, SqlState, apply_modifier, cast, check_value_size, count_bytes, count_long_work,
-    count_steps, sort_in_steps, write_key,
+    Datum, SqlArray, SqlError, SqlRecord, SqlResult, SqlState, apply_modifier, cast, check_value_size,
+    count_bytes, count_long_work, count_steps, sort_in_steps, write_key,
 };
 
 use super::{
@@ -88,6 +88,9 @@ impl Executor<'_> {
                 Ok(if is_null { Datum::Null } else { (function.0.body)(self.state, &values)? })
             }
             Scalar::Special(function, arguments) => self.special(*function, self.values(arguments, frame)?),
+            Scalar::Row(fields, list) => {
+                Ok(SqlRecord::new(fields.clone(), self.values(list, frame)?)?.into())
+            }
             Scalar::NextValue(sequence) => self.next_value(sequence).map(Datum::Int),
             Scalar::Cast { operand, from, to } => {
                 Ok(cast(self.value(operand, frame)?, *from, *to, self.state)?)
@@ -316,15 +319,22 @@ impl Executor<'_> {
                 check_value_size(values.iter().map(Datum::memory_bytes).sum())?;
                 Datum::array(values)
             }
+            SpecialFunction::RowIsNull { is_negated } => {
+                let fields = if let Datum::Record(row) = &values[0] { row.values() } else { &values };
+                fields.iter().all(|field| field.is_null() != is_negated).into()
+            }
             _ if values.iter().any(Datum::is_null) => Datum::Null,
             SpecialFunction::Sort => {
                 let mut elements = values[0].as_array().unwrap_or_default().to_vec();
                 sort_in_steps(&mut elements, Datum::cmp).map(|()| Datum::array(elements))?
             }
-            SpecialFunction::Subscript => {
-                slice(&values[0], &values[1], &values[1]).first().cloned().unwrap_or_default()
+            SpecialFunction::Nest => SqlArray::nest(values[0].as_array().unwrap_or_default())?.into(),
+            SpecialFunction::Accumulate => {
+                SqlArray::accumulate(values[0].as_array().unwrap_or_default())?.into()
             }
-            SpecialFunction::Slice => Datum::array(slice(&values[0], &values[1], &values[2]).to_vec()),
+            SpecialFunction::Subscript | SpecialFunction::Slice | SpecialFunction::Field(_) => {
+                part(function, &values)?
+            }
             SpecialFunction::Sleep => {
                 let seconds = if let Datum::Float(seconds) = values[0] { seconds.min(1e8) } else { 0.0 };
                 self.effects.borrow_mut().sleep += Duration::try_from_secs_f64(seconds).unwrap_or_default();
@@ -340,10 +350,13 @@ impl Executor<'_> {
     }
 }
 
-/// Returns the elements of an array from the subscript `first` to the subscript `last`, as far as they exist.
-fn slice<'a>(array: &'a Datum, first: &Datum, last: &Datum) -> &'a [Datum] {
-    let elements = array.as_array().unwrap_or_default();
-    let offset = |subscript: &Datum| subscript.as_int().unwrap_or_default() - array.lower_bound();
-    let within = |offset: i64| usize::try_from(offset).unwrap_or(0).min(elements.len());
-    elements.get(within(offset(first))..within(offset(last) + 1)).unwrap_or_default()
+/// Selects a field, a slice or an element from the first of `values`. The others are subscripts.
+fn part(function: SpecialFunction, values: &[Datum]) -> SqlResult<Datum> {
+    let subscripts: Vec<i64> = values[1..].iter().filter_map(Datum::as_int).collect();
+    Ok(match (function, &values[0]) {
+        (SpecialFunction::Field(position), Datum::Record(row)) => row.values().get(position).cloned().into(),
+        (SpecialFunction::Slice, Datum::Array(array)) => array.slice(subscripts.as_chunks().0)?.into(),
+        (SpecialFunction::Subscript, Datum::Array(array)) => array.element(&subscripts).cloned().into(),
+        _ => return Err(SqlError::internal("the value has no such parts")),
+    })
 }

@@ -3,7 +3,7 @@
 use std::{cmp::Ordering, mem::discriminant, sync::Arc};
 
 use sql_functions::ResolvedFunction;
-use sql_types::{BaseType, Datum, SqlType, count_bytes, write_stored};
+use sql_types::{BaseType, Datum, RecordField, SqlType, count_bytes, write_stored};
 
 use super::slots::Slots;
 use crate::{schema::Sequence, system::SystemFunction};
@@ -26,6 +26,8 @@ pub(crate) enum Scalar {
     Call(Box<Call>),
     System(CatalogFunction, Vec<Scalar>),
     Special(SpecialFunction, Vec<Scalar>),
+    /// Builds a row as one value.
+    Row(Arc<[RecordField]>, Vec<Scalar>),
     NextValue(Arc<Sequence>),
     Cast {
         operand: Box<Scalar>,
@@ -76,6 +78,7 @@ impl PartialEq for Scalar {
             (Subquery(one), Subquery(other)) => return one == other,
             (System(one, _), System(other, _)) => one == other,
             (Special(one, _), Special(other, _)) => one == other,
+            (Row(one, _), Row(other, _)) => one == other,
             (NextValue(one), NextValue(other)) => one == other,
             (Cast { from, to, .. }, Cast { from: other_from, to: other_to, .. }) => {
                 (from, to) == (other_from, other_to)
@@ -124,8 +127,20 @@ pub(crate) enum SpecialFunction {
     Array,
     /// Sorts the elements of an array.
     Sort,
+    /// Turns an array whose elements are arrays into one array with more dimensions.
+    Nest,
+    /// Works like `Nest`, but refuses elements that are NULL or empty.
+    Accumulate,
+    /// Takes an array, and one subscript for each dimension.
     Subscript,
+    /// Takes an array, and pairs of a first and a last subscript.
     Slice,
+    /// Selects the field of a row at this position.
+    Field(usize),
+    /// Tests whether all fields of a row are NULL, or if negated whether none is.
+    RowIsNull {
+        is_negated: bool,
+    },
     Sleep,
     NextValue,
     CurrentValue,
@@ -251,7 +266,8 @@ macro_rules! children {
                 Constant(_) | Slot(_) | Parameter(_) | Operand | NextValue(_) => Vec::new(),
                 Let(pair) | Compare(_, pair) | IsDistinct(pair) => pair.$iter().collect(),
                 Call(call) => call.arguments.$iter().collect(),
-                System(_, list) | Special(_, list) | And(list) | Or(list) | Coalesce(list) => list.$iter().collect(),
+                System(_, list) | Special(_, list) | Row(_, list) => list.$iter().collect(),
+                And(list) | Or(list) | Coalesce(list) => list.$iter().collect(),
                 Cast { operand, .. } | Fit { operand, .. } => vec![operand],
                 IsNull(operand) | Not(operand) | Once(_, operand) => vec![operand],
                 CompareRows(_, pairs) => pairs.$iter().flatten().collect(),
@@ -396,13 +412,13 @@ impl Scalar {
     /// Returns whether the value depends only on the slots, and not on the time, the schema or the session.
     pub(crate) fn is_immutable(&self) -> bool {
         use BaseType::{
-            Date, Interval, RegClass, RegNamespace, RegProc, RegType, Time, Timestamp, TimestampTz,
+            Date, Interval, Record, RegClass, RegNamespace, RegProc, RegType, Time, Timestamp, TimestampTz,
         };
         // The texts of these types depend on the session, the time or the schema.
         let varies = |one: &SqlType, other: &SqlType| {
             let has_text = matches!(
                 one.base,
-                Date | Time | Timestamp | Interval | RegClass | RegNamespace | RegProc | RegType
+                Date | Time | Timestamp | Interval | Record | RegClass | RegNamespace | RegProc | RegType
             );
             one.base == TimestampTz || (has_text && other.base.is_string())
         };

@@ -38,7 +38,7 @@ fn mark(scalar: &mut Scalar, count: &mut usize) {
 
 /// Returns `true` if the whole expression is the same for all rows. Otherwise marks its largest parts that are.
 fn mark_parts(scalar: &mut Scalar, count: &mut usize) -> bool {
-    use SpecialFunction::{Array, Greatest, Least, Slice, Subscript};
+    use SpecialFunction::{Array, Greatest, Least, Nest, Slice, Subscript};
     let is_pure = match scalar {
         Scalar::Slot(_)
         | Scalar::Operand
@@ -46,7 +46,9 @@ fn mark_parts(scalar: &mut Scalar, count: &mut usize) -> bool {
         | Scalar::System(..)
         | Scalar::NextValue(_) => false,
         Scalar::Call(call) => !call.function.is_volatile,
-        Scalar::Special(function, _) => matches!(function, Array | Greatest | Least | Slice | Subscript),
+        Scalar::Special(function, _) => {
+            matches!(function, Array | Greatest | Least | Nest | Slice | Subscript)
+        }
         _ => true,
     };
     let are_same: Vec<bool> =

@@ -18,7 +18,7 @@ pub(super) fn pg_type(state: &SessionState, rows: &mut Rows) {
     for sql_type in SqlType::all().chain(enums) {
         let (namespace, name) = state.names().type_entry(sql_type);
         let kind = match sql_type.base {
-            BaseType::Unknown | BaseType::Void => "p",
+            BaseType::Unknown | BaseType::Void | BaseType::Record => "p",
             BaseType::Enum(_) if !sql_type.is_array => "e",
             _ => "b",
         };

@@ -74,6 +74,7 @@ async fn answers_do_not_depend_on_rules_and_methods() {
     ] {
         run_scripts("optimizer", settings).await;
         run_scripts("random", settings).await;
+        run_scripts("rows", settings).await;
     }
 }
 

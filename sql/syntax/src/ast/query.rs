@@ -89,7 +89,7 @@ pub enum ExprKind {
     Subquery(Box<Query>),
     /// `ARRAY(query)`.
     ArrayQuery(Box<Query>),
-    /// `ARRAY[a, b]`, with one dimension.
+    /// `ARRAY[a, b]`. The inner brackets of `ARRAY[[a], [b]]` are arrays too.
     Array(Vec<Expr>),
     /// `ROW(a, b)` or `(a, b)`.
     Row(Vec<Expr>),
@@ -104,17 +104,25 @@ pub enum ExprKind {
         operand: Box<Expr>,
         type_name: Box<TypeName>,
     },
+    /// `array[1][2:3]`, with one subscript for each pair of brackets.
     Subscript {
         array: Box<Expr>,
-        index: Box<Expr>,
+        subscripts: Vec<Subscript>,
     },
-    Slice {
-        array: Box<Expr>,
-        lower: Option<Box<Expr>>,
-        upper: Option<Box<Expr>>,
+    /// `(row).name`, or `(row).*` without a name.
+    Field {
+        row: Box<Expr>,
+        name: Option<String>,
     },
     /// A call. `COALESCE`, `NULLIF`, `GREATEST`, `LEAST` and special forms such as `EXTRACT` are calls too.
     Call(Box<CallExpr>),
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum Subscript {
+    Index(Expr),
+    /// `lower:upper`, of which each may be left out.
+    Slice([Option<Expr>; 2]),
 }
 
 #[derive(Clone, Debug, PartialEq)]

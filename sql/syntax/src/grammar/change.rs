@@ -103,7 +103,8 @@ impl Parser<'_> {
         let columns = self.parse_enclosed_list(Self::parse_target)?;
         self.expect("=")?;
         let Expr { kind, position } = self.parse_expr()?;
-        let is_star = |value: &Expr| matches!(value.kind, ExprKind::Star(_));
+        let is_star =
+            |value: &Expr| matches!(value.kind, ExprKind::Star(_) | ExprKind::Field { name: None, .. });
         let values = match kind {
             ExprKind::Row(values) if !values.iter().any(is_star) => values,
             _ => {

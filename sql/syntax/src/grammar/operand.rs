@@ -1,9 +1,9 @@
-//! Parses what stands between operators: constants, columns, parentheses, `CASE`, `ARRAY` and subscripts.
+//! Parses what stands between operators: constants, columns, parentheses, `CASE`, `ARRAY`, subscripts and fields.
 
 use sql_types::{SqlError, SqlResult, SqlState, WordClass};
 
 use super::build::{build_cast, build_literal};
-use crate::ast::{Expr, ExprKind, Literal};
+use crate::ast::{Expr, ExprKind, Literal, Subscript};
 use crate::lexer::TokenKind;
 use crate::parser::{Parser, build_object_name};
 
@@ -30,7 +30,7 @@ impl Parser<'_> {
         let text = self.advance();
         match text[1..].parse::<u16>() {
             Ok(number @ 1..) => {
-                self.parse_subscript(Expr { kind: ExprKind::Parameter(number.into()), position })
+                self.parse_selectors(Expr { kind: ExprKind::Parameter(number.into()), position })
             }
             _ => {
                 let message = format!("there is no parameter {text}");
@@ -44,7 +44,7 @@ impl Parser<'_> {
         let position = self.position();
         if self.is_at_enclosed_query() {
             let kind = ExprKind::Subquery(self.parse_enclosed_query()?);
-            return self.parse_subscript(Expr { kind, position });
+            return self.parse_selectors(Expr { kind, position });
         }
         self.expect("(")?;
         let first = self.parse_expr()?;
@@ -55,7 +55,7 @@ impl Parser<'_> {
         }
         self.expect(")")?;
         self.pull_up();
-        self.parse_subscript(first)
+        self.parse_selectors(first)
     }
 
     fn finish_row(&mut self, fields: Vec<Expr>) -> SqlResult<ExprKind> {
@@ -64,26 +64,40 @@ impl Parser<'_> {
         Ok(ExprKind::Row(fields))
     }
 
-    /// Parses `[index]` or `[lower:upper]` if a bracket is next.
-    fn parse_subscript(&mut self, operand: Expr) -> SqlResult<Expr> {
-        match self.peek() {
-            "[" => self.push_down(1)?,
-            "." => return Err(self.unsupported("selecting a field of a composite value")),
-            _ => return Ok(operand),
+    /// Parses the subscripts and the names of fields that follow an operand.
+    fn parse_selectors(&mut self, mut operand: Expr) -> SqlResult<Expr> {
+        while matches!(self.peek(), "[" | ".") && !matches!(operand.kind, ExprKind::Field { name: None, .. })
+        {
+            self.push_down(1)?;
+            let (position, inner) = (operand.position, Box::new(operand));
+            let kind = if self.eat(".") {
+                ExprKind::Field {
+                    row: inner,
+                    name: if self.eat("*") { None } else { Some(self.parse_label()?) },
+                }
+            } else {
+                ExprKind::Subscript { array: inner, subscripts: self.parse_subscripts()? }
+            };
+            operand = Expr { kind, position };
         }
-        self.skip(1);
-        let (position, array) = (operand.position, Box::new(operand));
-        let kind = match self.parse_expr_unless(":")? {
-            Some(index) if self.peek() != ":" => ExprKind::Subscript { array, index },
-            lower => {
-                self.expect(":")?;
-                ExprKind::Slice { array, lower, upper: self.parse_expr_unless("]")? }
-            }
-        };
-        self.expect("]")?;
-        self.refuse("[", "more than one subscript")?;
-        self.refuse(".", "selecting a field of a composite value")?;
-        Ok(Expr { kind, position })
+        Ok(operand)
+    }
+
+    fn parse_subscripts(&mut self) -> SqlResult<Vec<Subscript>> {
+        let mut subscripts = Vec::new();
+        while self.eat("[") {
+            subscripts.push(match self.parse_expr_unless(":")? {
+                Some(index) if self.peek() != ":" => Subscript::Index(*index),
+                lower => {
+                    self.expect(":")?;
+                    Subscript::Slice(
+                        [lower, self.parse_expr_unless("]")?].map(|bound| bound.map(|bound| *bound)),
+                    )
+                }
+            });
+            self.expect("]")?;
+        }
+        Ok(subscripts)
     }
 
     /// Parses an expression unless the token `end` is next.
@@ -118,7 +132,7 @@ impl Parser<'_> {
         if is_star {
             return Ok(Expr { kind: ExprKind::Star(parts), position });
         }
-        self.parse_subscript(Expr { kind: ExprKind::Column(parts), position })
+        self.parse_selectors(Expr { kind: ExprKind::Column(parts), position })
     }
 
     fn parse_keyword_operand(&mut self) -> SqlResult<Expr> {
@@ -187,11 +201,24 @@ impl Parser<'_> {
 
     fn parse_array(&mut self) -> SqlResult<ExprKind> {
         self.expect("array")?;
-        if !self.eat("[") {
-            return self.parse_enclosed_query().map(ExprKind::ArrayQuery);
+        if self.peek() == "[" {
+            self.parse_elements()
+        } else {
+            self.parse_enclosed_query().map(ExprKind::ArrayQuery)
         }
-        self.refuse("[", "an array with more than one dimension")?;
-        let elements = if self.peek() == "]" { Vec::new() } else { self.parse_list(Self::parse_expr)? };
+    }
+
+    /// Parses brackets around expressions, or around further such brackets.
+    fn parse_elements(&mut self) -> SqlResult<ExprKind> {
+        self.expect("[")?;
+        let elements = match self.peek() {
+            "]" => Vec::new(),
+            "[" => self.parse_list(|parser| {
+                let position = parser.position();
+                parser.nest(1, Self::parse_elements).map(|kind| Expr { kind, position })
+            })?,
+            _ => self.parse_list(Self::parse_expr)?,
+        };
         self.expect("]")?;
         Ok(ExprKind::Array(elements))
     }

@@ -28,6 +28,8 @@ const SHAPES: &[[&str; 4]] = &[
     ["select ", "cast(", "1", " as int)"],
     ["select ", "case when ", "1", " then 1 end"],
     ["select ", "array[", "1", "]"],
+    ["select array", "[", "1", "]"],
+    ["select ", "(", "a", ").b"],
     ["select ", "(1, ", "1", ")"],
     ["select ", "a in (", "1", ")"],
     ["select ", "a like any (", "1", ")"],

@@ -33,11 +33,30 @@ fn short_text_cannot_become_a_huge_value() {
 }
 
 #[test]
-fn other_shapes_of_arrays_are_refused() {
-    for text in ["{{1},{2}}", "[1:1][1:1]={{1}}", "[2:2]={1}"] {
-        assert_eq!(code(value("_int4", text)), "0A000");
+fn dimensions_are_bounded_before_elements_are_read() {
+    for text in ["{".repeat(100_000), "[1]".repeat(100_000), "[2147483647:2147483647]={1}".into()] {
+        assert_eq!(code(value("_int4", &text)), "54000");
     }
-    assert_eq!(code(parse_binary(named("_int4"), &[0, 0, 0, 2, 0, 0, 0, 0, 0, 0, 0, 23])), "0A000");
+    let binary = |words: &[i32]| {
+        let bytes: Vec<u8> = words.iter().flat_map(|word| word.to_be_bytes()).collect();
+        code(parse_binary(named("_int4"), &bytes))
+    };
+    assert_eq!(binary(&[i32::MAX, 0, 23]), "54000");
+    assert_eq!(binary(&[1, 0, 23, -1, 1]), "54000");
+    assert_eq!(binary(&[2, 0, 23, 1 << 16, 1, 1 << 16, 1]), "54000");
+    assert_eq!(binary(&[2, 0, 23, 1 << 13, 1, 1 << 13, 1]), "08P01");
+}
+
+#[test]
+fn rows_nest_only_while_their_text_fits_into_a_value() {
+    let field = RecordField { name: "f1".into(), sql_type: SqlType::RECORD, modifier: -1 };
+    let wrap =
+        |inner: &Datum| SqlRecord::new([field.clone()].into(), vec![inner.clone()]).ok().map(Datum::from);
+    let nested: Vec<_> = std::iter::successors(wrap(&Datum::Null), wrap).take(100).collect();
+    assert_eq!(nested.len(), 23);
+    let mut stored = Vec::new();
+    write_stored(&nested[22], &mut stored);
+    assert_eq!(read_stored(&mut &stored[..]).unwrap(), nested[22]);
 }
 
 #[test]

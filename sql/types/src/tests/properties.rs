@@ -54,10 +54,19 @@ fn typed_values() -> impl Strategy<Value = (SqlType, Vec<Datum>)> {
         values: impl Strategy<Value = Datum> + 'static,
     ) -> BoxedStrategy<(SqlType, Vec<Datum>)> {
         let values = prop_oneof![9 => values, 1 => Just(Datum::Null)].boxed();
-        let arrays = (vec(values.clone(), 0..3), any::<bool>()).prop_map(|(elements, is_array)| {
-            if is_array { Datum::array(elements) } else { Datum::vector(elements) }
-        });
-        prop_oneof![(Just(sql_type), vec(values, 8)), (Just(sql_type.array()), vec(arrays, 8))].boxed()
+        // Arrays often share their elements, so that their shapes decide the order.
+        let shapes = vec(vec((-1..3, 1..3usize), 0..4), 8);
+        let arrays =
+            (vec(values.clone(), 9), shapes, vec(0..2usize, 8)).prop_map(|(elements, shapes, starts)| {
+                let array = |(shape, start): (Vec<(i32, usize)>, usize)| {
+                    let dimensions: Vec<_> =
+                        shape.into_iter().map(|(lower, length)| Dimension { lower, length }).collect();
+                    let elements = elements[start..][..element_count(&dimensions).unwrap()].to_vec();
+                    SqlArray::new(&dimensions, elements).unwrap().into()
+                };
+                shapes.into_iter().zip(starts).map(array).collect()
+            });
+        prop_oneof![(Just(sql_type), vec(values, 8)), (Just(sql_type.array()), arrays)].boxed()
     }
     let timestamps =
         || integers().prop_map(|micros| Datum::Timestamp(check_timestamp(micros.into()).unwrap_or(i64::MAX)));
@@ -82,6 +91,21 @@ fn typed_values() -> impl Strategy<Value = (SqlType, Vec<Datum>)> {
     ]
 }
 
+/// Gives rows of two fields, whose first field is often the same.
+fn rows() -> impl Strategy<Value = Vec<Datum>> {
+    (typed_values(), typed_values()).prop_map(|((first_type, first), (second_type, second))| {
+        let fields = [first_type, second_type].map(|sql_type| RecordField {
+            name: "ä".into(),
+            sql_type,
+            modifier: -1,
+        });
+        let row = |(index, second): (usize, Datum)| {
+            SqlRecord::new(fields.clone().into(), vec![first[index % 2].clone(), second]).unwrap().into()
+        };
+        second.into_iter().enumerate().map(row).collect()
+    })
+}
+
 /// Joins pieces of valid input of all types, which gets further into the readers than random characters do.
 fn garbage() -> impl Strategy<Value = String> {
     const PIECES: &str = "0;1;12;99;2020;123456;2147483647;9223372036854775807;\
@@ -100,7 +124,7 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn keys_have_the_order_of_values((_, values) in typed_values()) {
+    fn keys_have_the_order_of_values(values in prop_oneof![3 => typed_values().prop_map(|pair| pair.1), 1 => rows()]) {
         for left in &values {
             for right in &values {
                 prop_assert_eq!(key(left).cmp(&key(right)), left.cmp(right));
@@ -135,6 +159,19 @@ proptest! {
             }
             prop_assert_eq!([after_read, after_skip], [[42]; 2]);
         }
+    }
+
+    #[test]
+    fn stored_rows_are_read_back(rows in rows(), place: usize, byte: u8) {
+        let session = TestSession::new();
+        let text = |datum: &Datum| to_text(datum, SqlType::RECORD.array(), &session);
+        let (array, mut stored) = (Datum::array(rows), Vec::new());
+        write_stored(&array, &mut stored);
+        let copy = read_stored(&mut &stored[..])?;
+        prop_assert_eq!((text(&copy), &copy), (text(&array), &array));
+        let place = place % stored.len();
+        stored[place] = byte;
+        let _ = read_stored(&mut &stored[..]);
     }
 
     #[test]

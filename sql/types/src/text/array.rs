@@ -1,74 +1,127 @@
-//! The text of arrays with one dimension, such as `{1,NULL,"a b"}`.
+//! Reads and writes the text of arrays, such as `{1,NULL,"a b"}` and `[0:1][1:1]={{1},{2}}`.
 
+use crate::array::{Dimension, SqlArray, check_dimension_count};
 use crate::datum::Datum;
 use crate::error::{SqlError, SqlResult};
 use crate::scan::{append, is_space, take_prefix, trim_space};
 use crate::sql_state::SqlState;
-use crate::supervision::check_value_size;
+use crate::supervision::{check_value_size, count_steps};
+
+const UNEXPECTED_END: &str = "Unexpected end of input.";
+const UNEXPECTED_ELEMENT: &str = "Unexpected array element.";
 
 pub(super) fn parse(text: &str, parse_element: impl Fn(&str) -> SqlResult<Datum>) -> SqlResult<Datum> {
-    let malformed = |detail: &str| {
-        SqlError::new(SqlState::INVALID_TEXT_REPRESENTATION, format!("malformed array literal: \"{text}\""))
-            .with_detail(detail)
-    };
-    let mut rest = trim_space(text);
-    let bounds = take_bounds(&mut rest).map_err(malformed)?;
-    if rest.starts_with('[') || rest.strip_prefix('{').is_some_and(|inner| trim_space(inner).starts_with('{'))
-    {
-        return Err(SqlError::unsupported("an array with more than one dimension"));
-    }
-    if !take_prefix(&mut rest, "{") {
-        return Err(malformed("Array value must start with \"{\" or dimension information."));
+    let mut reader = Reader { text, rest: trim_space(text), element: String::new() };
+    let declared = reader.take_bounds()?;
+    let body = reader.rest;
+    if !body.starts_with('{') {
+        return Err(reader.malformed("Array value must start with \"{\" or dimension information."));
     }
     // A malformed array is reported before an invalid element, so the first pass only checks the form.
-    let (mut unchecked, mut element, mut count) = (trim_space(rest), String::new(), 0);
-    let mut is_closed = take_prefix(&mut unchecked, "}");
-    while !is_closed {
-        take_element(&mut unchecked, &mut element).map_err(malformed)?;
-        is_closed = !take_prefix(&mut unchecked, ",") && take_prefix(&mut unchecked, "}");
-        count += 1;
+    let lengths = reader.take_list(1, &mut |_| Ok(()))?;
+    if !reader.rest.is_empty() {
+        return Err(reader.malformed("Junk after closing right brace."));
     }
-    if !unchecked.is_empty() {
-        return Err(malformed("Junk after closing right brace."));
-    }
-    if bounds.is_some_and(|(lower, upper)| count == 0 || i64::from(upper) - i64::from(lower) + 1 != count) {
-        return Err(malformed("Specified array dimensions do not match array contents."));
-    }
+    let found = lengths.into_iter().rev();
+    let dimensions = match declared {
+        none if none.is_empty() => found.map(Dimension::from_one).collect(),
+        declared if found.eq(declared.iter().map(|dimension| dimension.length)) => declared,
+        _ => return Err(reader.malformed("Specified array dimensions do not match array contents.")),
+    };
     let (mut elements, mut total_bytes) = (Vec::new(), 0);
-    for _ in 0..count {
-        let is_null = take_element(&mut rest, &mut element).map_err(malformed)?;
-        take_prefix(&mut rest, ",");
-        let datum = if is_null { Datum::Null } else { parse_element(&element)? };
+    reader.rest = body;
+    reader.take_list(1, &mut |element| {
+        let datum = element.map_or(Ok(Datum::Null), &parse_element)?;
         total_bytes += datum.memory_bytes();
-        check_value_size(total_bytes)?;
-        elements.push(datum);
-    }
-    Datum::array_from(bounds.map_or(1, |(lower, _)| lower), elements)
+        check_value_size(total_bytes).map(|()| elements.push(datum))
+    })?;
+    SqlArray::new(&dimensions, elements).map(Datum::Array)
 }
 
-/// Takes the optional `[lower:upper]=` before an array. An error is the detail for the client.
-fn take_bounds(rest: &mut &str) -> Result<Option<(i32, i32)>, &'static str> {
-    if !take_prefix(rest, "[") {
-        return Ok(None);
+struct Reader<'a> {
+    text: &'a str,
+    rest: &'a str,
+    element: String,
+}
+
+impl Reader<'_> {
+    fn malformed(&self, detail: &str) -> SqlError {
+        let message = format!("malformed array literal: \"{}\"", self.text);
+        SqlError::new(SqlState::INVALID_TEXT_REPRESENTATION, message).with_detail(detail)
     }
-    let (bounds, after) = rest.split_once(']').ok_or("Missing \"]\" after array dimensions.")?;
-    let (lower, upper) = bounds.split_once(':').unwrap_or(("1", bounds));
-    let (Ok(lower), Ok(upper)) = (lower.parse(), upper.parse()) else {
-        return Err("\"[\" must introduce explicitly-specified array dimensions.");
-    };
-    *rest = trim_space(after);
-    if !rest.starts_with('[') {
-        *rest = trim_space(rest.strip_prefix('=').ok_or("Missing \"=\" after array dimensions.")?);
+
+    /// Takes a symbol and the white space after it, if the symbol is next.
+    fn take(&mut self, symbol: &str) -> bool {
+        let is_next = take_prefix(&mut self.rest, symbol);
+        self.rest = self.rest.trim_start_matches(is_space);
+        is_next
     }
-    Ok(Some((lower, upper)))
+
+    /// Takes the optional `[lower:upper]` of each dimension, and the `=` after them.
+    fn take_bounds(&mut self) -> SqlResult<Vec<Dimension>> {
+        let mut dimensions = Vec::new();
+        while take_prefix(&mut self.rest, "[") {
+            check_dimension_count(dimensions.len() + 1)?;
+            let Some((bounds, after)) = self.rest.split_once(']') else {
+                return Err(self.malformed("Missing \"]\" after array dimensions."));
+            };
+            let (lower, upper) = bounds.split_once(':').unwrap_or(("1", bounds));
+            let (Ok(lower), Ok(upper)) = (lower.parse::<i32>(), upper.parse::<i32>()) else {
+                return Err(self.malformed("\"[\" must introduce explicitly-specified array dimensions."));
+            };
+            if upper < lower {
+                let message = "upper bound cannot be less than lower bound";
+                return Err(SqlError::new(SqlState::ARRAY_SUBSCRIPT_ERROR, message));
+            }
+            dimensions.push(Dimension { lower, length: upper.abs_diff(lower) as usize + 1 });
+            self.rest = trim_space(after);
+        }
+        if !dimensions.is_empty() && !self.take("=") {
+            return Err(self.malformed("Missing \"=\" after array dimensions."));
+        }
+        Ok(dimensions)
+    }
+
+    /// Takes a list in braces, and passes each element to `visit`. Returns the lengths of its dimensions, innermost first.
+    fn take_list(
+        &mut self,
+        depth: usize,
+        visit: &mut dyn FnMut(Option<&str>) -> SqlResult<()>,
+    ) -> SqlResult<Vec<usize>> {
+        check_dimension_count(depth)?;
+        self.take("{");
+        let (mut lengths, mut count) = (Vec::new(), 0);
+        while !self.take("}") {
+            count_steps(1)?;
+            if count > 0 && !self.take(",") {
+                let is_cut = self.rest.is_empty();
+                return Err(self.malformed(if is_cut { UNEXPECTED_END } else { UNEXPECTED_ELEMENT }));
+            }
+            let inner = if self.rest.starts_with('{') {
+                self.take_list(depth + 1, visit)?
+            } else {
+                let taken = take_element(&mut self.rest, &mut self.element);
+                let is_null = taken.map_err(|detail| self.malformed(detail))?;
+                visit((!is_null).then_some(&self.element)).map(|()| Vec::new())?
+            };
+            if count > 0 && inner != lengths {
+                return Err(
+                    self.malformed("Multidimensional arrays must have sub-arrays with matching dimensions.")
+                );
+            }
+            (lengths, count) = (inner, count + 1);
+        }
+        if count == 0 && depth > 1 {
+            return Err(self.malformed("Unexpected \"}\" character."));
+        }
+        lengths.push(count);
+        Ok(lengths)
+    }
 }
 
 /// Takes an element up to the next comma or closing brace, and returns true if it is NULL.
 fn take_element(rest: &mut &str, element: &mut String) -> Result<bool, &'static str> {
-    const UNEXPECTED_END: &str = "Unexpected end of input.";
-    const UNEXPECTED_ELEMENT: &str = "Unexpected array element.";
     element.clear();
-    *rest = rest.trim_start_matches(is_space);
     let is_quoted = take_prefix(rest, "\"");
     // Trailing white space is dropped, except within this length.
     let mut escaped_bytes = 0;
@@ -97,16 +150,36 @@ fn take_element(rest: &mut &str, element: &mut String) -> Result<bool, &'static 
     Ok(escaped_bytes == 0 && element.eq_ignore_ascii_case("null"))
 }
 
-pub(super) fn write(
+pub(super) fn write(array: &SqlArray, write_element: &impl Fn(&Datum, &mut Vec<u8>), out: &mut Vec<u8>) {
+    let dimensions = array.dimensions();
+    if dimensions.iter().any(|dimension| dimension.lower != 1) {
+        for dimension in dimensions {
+            append(out, format_args!("[{}:{}]", dimension.lower, dimension.upper()));
+        }
+        out.push(b'=');
+    }
+    write_list(array, dimensions, write_element, out);
+}
+
+fn write_list(
     elements: &[Datum],
-    lower_bound: i64,
-    write_element: impl Fn(&Datum, &mut Vec<u8>),
+    dimensions: &[Dimension],
+    write_element: &impl Fn(&Datum, &mut Vec<u8>),
     out: &mut Vec<u8>,
 ) {
-    if lower_bound != 1 {
-        append(out, format_args!("[{lower_bound}:{}]=", lower_bound + elements.len() as i64 - 1));
-    }
     out.push(b'{');
+    if let [outer, _, ..] = dimensions {
+        for (index, part) in elements.chunks(elements.len() / outer.length).enumerate() {
+            out.extend((index > 0).then_some(b','));
+            write_list(part, &dimensions[1..], write_element, out);
+        }
+    } else {
+        write_elements(elements, write_element, out);
+    }
+    out.push(b'}');
+}
+
+fn write_elements(elements: &[Datum], write_element: &impl Fn(&Datum, &mut Vec<u8>), out: &mut Vec<u8>) {
     let mut text = Vec::new();
     for (index, element) in elements.iter().enumerate() {
         out.extend((index > 0).then_some(b','));
@@ -126,5 +199,4 @@ pub(super) fn write(
             out.extend_from_slice(&text);
         }
     }
-    out.push(b'}');
 }

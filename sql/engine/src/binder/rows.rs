@@ -1,0 +1,138 @@
+//! Binds rows as values: `ROW(..)`, the whole row of a relation, and the fields of both.
+
+use std::sync::Arc;
+
+use sql_syntax::ast::{Expr, ExprKind};
+use sql_types::{RecordField, SqlError, SqlResult, SqlState, SqlType};
+
+use super::{Binder, Output, Typed, error_at, scope::find_column, select::MAX_OUTPUTS};
+use crate::plan::{Scalar, SpecialFunction};
+
+impl Binder<'_> {
+    /// Returns the columns that `t.*` or `(row).*` stands for in a list. Other expressions give `None`.
+    pub(super) fn expansion(&mut self, expr: &Expr) -> SqlResult<Option<Vec<Output>>> {
+        match &expr.kind {
+            ExprKind::Star(qualifier) => self.star(qualifier, expr.position).map(Some),
+            ExprKind::Field { row, name: None } => {
+                let row = self.expression(row)?;
+                let fields = self.fields(&row)?.into_iter();
+                fields.map(|field| self.select_field(&row, field)).collect::<SqlResult<_>>().map(Some)
+            }
+            _ => Ok(None),
+        }
+    }
+
+    /// Binds the list of `ROW(..)`.
+    pub(super) fn row_items(&mut self, list: &[Expr]) -> SqlResult<Vec<Typed>> {
+        let mut values = Vec::new();
+        for expr in list {
+            match self.expansion(expr)? {
+                Some(columns) => values.extend(columns.into_iter().map(|column| column.value)),
+                None => values.push(self.expression(expr)?),
+            }
+        }
+        Ok(values)
+    }
+
+    /// Builds a row whose fields are named `f1`, `f2` and so on.
+    pub(super) fn unnamed_row(&mut self, values: Vec<Typed>, at: usize) -> SqlResult<Typed> {
+        let name = |(value, number)| Output { name: format!("f{number}"), value, origin: (0, 0) };
+        self.row(values.into_iter().zip(1..).map(name).collect(), None, at)
+    }
+
+    /// Builds a row. The whole row is NULL where the condition `is_absent` holds.
+    pub(super) fn row(
+        &mut self,
+        columns: Vec<Output>,
+        is_absent: Option<Scalar>,
+        at: usize,
+    ) -> SqlResult<Typed> {
+        if columns.len() > MAX_OUTPUTS {
+            let message = format!("a row can have at most {} fields", MAX_OUTPUTS);
+            return Err(error_at(SqlState::TOO_MANY_COLUMNS, message, at));
+        }
+        let (mut fields, mut values) = (Vec::new(), Vec::new());
+        for Output { name, value, .. } in columns {
+            let Typed { scalar, sql_type, modifier, .. } = self.known(value)?;
+            fields.push(RecordField { name, sql_type, modifier });
+            values.push(scalar);
+        }
+        let fields: Arc<[RecordField]> = fields.into();
+        let modifier = self.add_row_type(fields.clone())?;
+        let scalar = match (is_absent, Scalar::Row(fields, values)) {
+            (Some(is_absent), row) => Scalar::Case(vec![[is_absent, Scalar::NULL]], Box::new(row)),
+            (None, row) => row,
+        };
+        Ok(Typed { scalar, sql_type: SqlType::RECORD, modifier, position: at })
+    }
+
+    /// Binds the name of a relation as a value.
+    pub(super) fn whole_row(&mut self, qualifier: &[String], at: usize) -> SqlResult<Typed> {
+        if let Some(clause) = self.without_subqueries {
+            return Err(SqlError::unsupported(format_args!("a whole row in {clause}")).at(at));
+        }
+        let relation = self.relation(qualifier, at)?;
+        let names = relation.columns.iter().map(|column| &column.name);
+        if let Some(target) = &relation.table
+            && !names.eq(target.table.live_columns().map(|(_, column)| &column.name))
+        {
+            return Err(SqlError::unsupported("the whole row of a table whose columns have aliases").at(at));
+        }
+        let (is_scalar, witness) = (relation.is_scalar, relation.witness);
+        let mut columns = self.star(qualifier, at)?;
+        if is_scalar {
+            return Ok(columns.remove(0).value);
+        }
+        let is_absent = witness.map(|slot| self.is_absent(slot));
+        self.row(columns, is_absent, at)
+    }
+
+    /// Binds `(row).name`.
+    pub(super) fn field(&mut self, row: &Expr, name: &str, at: usize) -> SqlResult<Typed> {
+        let row = self.expression(row)?;
+        let Some(field) = find_column(&self.fields(&row)?, name, at)?.cloned() else {
+            let message = format!("could not identify column \"{name}\" in record data type");
+            return Err(error_at(SqlState::UNDEFINED_COLUMN, message, at));
+        };
+        self.select_field(&row, field).map(|field| field.value)
+    }
+
+    /// Describes the fields of a row. The slot of each is its position in the row.
+    fn fields(&self, row: &Typed) -> SqlResult<Vec<Output>> {
+        let at = row.position;
+        if row.sql_type != SqlType::RECORD {
+            let message = format!("type {} is not composite", row.sql_type);
+            return Err(error_at(SqlState::WRONG_OBJECT_TYPE, message, at));
+        }
+        let Some(row_type) = self.row_type(row.modifier) else {
+            return Err(SqlError::unsupported("selecting from a row whose fields are not known").at(at));
+        };
+        self.count_work(row_type.fields.len())?;
+        let describe = |(position, field): (usize, &RecordField)| {
+            let value =
+                Typed { modifier: field.modifier, ..Typed::new(Scalar::Slot(position), field.sql_type, at) };
+            Output { name: field.name.clone(), value, origin: (0, 0) }
+        };
+        Ok(row_type.fields.iter().enumerate().map(describe).collect())
+    }
+
+    /// Makes one of the [fields](Self::fields) of a row read its value.
+    fn select_field(&self, row: &Typed, mut field: Output) -> SqlResult<Output> {
+        let position = field.value.scalar.own_slots()[0];
+        field.value.scalar = match &row.scalar {
+            Scalar::Row(_, values) => values[position].clone(),
+            other => Scalar::Special(SpecialFunction::Field(position), vec![other.clone()]),
+        };
+        self.count_work(field.value.scalar.size()).map(|()| field)
+    }
+
+    /// Binds `IS NULL` or `IS NOT NULL`. A row in which only some fields are NULL passes neither test.
+    pub(super) fn null_test(&mut self, operand: &Expr, is_negated: bool) -> SqlResult<Scalar> {
+        let Typed { scalar, sql_type, .. } = self.expression(operand)?;
+        Ok(match (sql_type, is_negated) {
+            (SqlType::RECORD, _) => Scalar::Special(SpecialFunction::RowIsNull { is_negated }, vec![scalar]),
+            (_, true) => Scalar::IsNull(Box::new(scalar)).negated(),
+            (_, false) => Scalar::IsNull(Box::new(scalar)),
+        })
+    }
+}
