@@ -367,4 +367,8 @@ SELECT id FROM a WHERE id = 2 OR current_user IS NOT NULL;
 > 5
 > 6
 SELECT min(x), min(price) FROM a;
+> [min int4, min numeric]
+> -300|0
 SELECT min(price), min(x) FROM a;
+> [min numeric, min int4]
+> 0|-300

@@ -184,20 +184,39 @@ SELECT pg_sleep(0.06);
 
 -- The end of a savepoint ends the cursors and the READ ONLY that began after it.
 CREATE TABLE undone (id serial, v int CHECK (v > 0));
+> CREATE TABLE
 BEGIN;
+> BEGIN
 DECLARE earlier CURSOR FOR SELECT 1;
+> DECLARE CURSOR
 SAVEPOINT s;
+> SAVEPOINT
 DECLARE later CURSOR FOR SELECT 2;
+> DECLARE CURSOR
 ROLLBACK TO s;
+> ROLLBACK
 FETCH earlier;
+> [?column? int4]
+> 1
 SET TRANSACTION READ ONLY;
+> SET
 RELEASE s;
+> RELEASE
 INSERT INTO undone (v) VALUES (4);
+> INSERT 0 1
 FETCH later;
+> ERROR 34000
 ROLLBACK;
+> ROLLBACK
 
 -- A statement that fails has still taken its number. A changed sequence goes on after the last number that was taken.
 INSERT INTO undone (v) VALUES (0);
+> ERROR 23514
 SELECT currval('undone_id_seq');
+> [currval int8]
+> 2
 ALTER SEQUENCE undone_id_seq INCREMENT BY 10;
+> ALTER SEQUENCE
 SELECT nextval('undone_id_seq');
+> [nextval int8]
+> 12
