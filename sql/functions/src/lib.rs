@@ -27,7 +27,6 @@ mod numerics;
 mod overloads;
 mod random;
 mod regex_automaton;
-mod regex_compiler;
 mod regex_groups;
 mod regex_matcher;
 mod regex_program;

@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use sql_types::{SqlError, SqlResult};
 
-use crate::regex_compiler::{Piece, Shape};
+use crate::regex_program::compiler::{Piece, Shape};
 use crate::regex_program::{Address, Program};
 
 /// Returns the text of each group, given the bytes that the whole pattern matches.

@@ -7,9 +7,9 @@ use std::rc::Rc;
 use sql_types::{SqlResult, count_steps};
 
 use crate::regex_automaton::Automaton;
-use crate::regex_compiler::{Piece, compile};
 use crate::regex_groups::find_groups;
 use crate::regex_program::Program;
+use crate::regex_program::compiler::{Piece, compile};
 use crate::regex_syntax::{Flags, parse, too_complex};
 
 const CACHED_PATTERNS: usize = 8;

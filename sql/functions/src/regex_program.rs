@@ -2,12 +2,14 @@
 //!
 //! No library is used, because none can stop in the middle of a search, or prefers the longest match as PostgreSQL does.
 
+pub(crate) mod compiler;
+
 use std::ops::Range;
 
 use sql_types::{SqlResult, count_steps};
 
+use self::compiler::Piece;
 use crate::characters::CharacterClass;
-use crate::regex_compiler::Piece;
 use crate::regex_syntax::{Assertion, Pattern};
 
 /// The position of an instruction. Every match begins at 0, and ends after the last instruction.

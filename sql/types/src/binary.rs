@@ -1,14 +1,14 @@
 //! The binary format of values in PostgreSQL's protocol and in `COPY`.
 
-use crate::array::{Dimension, SqlArray, check_dimension_count, element_count};
 use crate::calendar::{
     Interval, MICROS_PER_DAY, check_date, check_timestamp, is_finite_date, is_finite_timestamp,
 };
 use crate::datum::Datum;
+use crate::datum::array::{Dimension, SqlArray, check_dimension_count, element_count};
+use crate::datum::record::unreadable_record;
 use crate::error::{SqlError, SqlResult};
 use crate::json::{Jsonb, validate_json};
 use crate::numeric::Numeric;
-use crate::record::unreadable_record;
 use crate::scan::{append, check_consumed, decode_utf8, take_array};
 use crate::sql_state::SqlState;
 use crate::sql_type::{BaseType, SqlType};

@@ -1,14 +1,18 @@
 //! Values of all types, and their order.
 
+pub(crate) mod array;
+pub(crate) mod padding;
+pub(crate) mod record;
+
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-use crate::array::{Dimension, SqlArray};
 use crate::calendar::Interval;
+use crate::datum::array::{Dimension, SqlArray};
+use crate::datum::record::SqlRecord;
 use crate::error::SqlResult;
 use crate::json::Jsonb;
 use crate::numeric::Numeric;
-use crate::record::SqlRecord;
 use crate::supervision::check_value_size;
 
 /// A value of SQL. Several types share a variant, so code that needs the type gets it separately.

@@ -3,9 +3,9 @@
 use crate::calendar::SessionZone;
 use crate::datum::Datum;
 use crate::error::{SqlError, SqlResult};
+use crate::interval_style::IntervalStyle;
 use crate::sql_state::SqlState;
 use crate::sql_type::BaseType;
-use crate::text::IntervalStyle;
 
 /// Gives conversions and functions the session's settings, time, random numbers and names of objects.
 ///

@@ -4,7 +4,7 @@
 
 use core_types::key_encoding::{invert, put_escaped, take_escaped};
 
-use crate::array::{Dimension, SqlArray};
+use crate::datum::array::{Dimension, SqlArray};
 use crate::datum::{Datum, rank};
 use crate::error::{SqlError, SqlResult};
 use crate::json::Jsonb;

@@ -1,6 +1,5 @@
 //! The types and values of SQL, with their formats and casts, as PostgreSQL 15 has them.
 
-mod array;
 mod binary;
 pub mod calendar;
 mod cast;
@@ -8,13 +7,13 @@ mod coercion;
 mod datum;
 mod environment;
 mod error;
+mod interval_style;
 mod json;
 mod key;
 mod keywords;
 mod modifier;
 mod numeric;
 mod quote;
-mod record;
 mod scan;
 mod sql_state;
 mod sql_type;
@@ -24,23 +23,25 @@ mod supervision;
 mod tests;
 mod text;
 
-pub use array::{Dimension, SqlArray, check_dimension_count, element_count};
 pub use binary::{parse_binary, write_binary};
 pub use calendar::{Interval, SessionZone};
 pub use cast::{cast, resolve_labels};
 pub use coercion::{CastContext, cast_context, cast_keeps_value, common_type};
+pub use datum::array::{Dimension, SqlArray, check_dimension_count, element_count};
+pub use datum::padding::pad;
+pub use datum::record::{RecordField, SqlRecord};
 pub use datum::{Datum, EnumValue};
 pub use environment::Environment;
 pub use error::{ErrorFields, MAX_VALUE_BYTES, SqlError, SqlResult};
+pub use interval_style::IntervalStyle;
 pub use json::{
     JsonText, Jsonb, JsonbObject, MAX_JSON_DEPTH, validate_json, validate_json_escapes, write_json_string,
 };
 pub use key::{is_key_readable, read_key, write_key};
 pub use keywords::{WordClass, classify_word};
-pub use modifier::{apply_modifier, pad};
+pub use modifier::apply_modifier;
 pub use numeric::Numeric;
 pub use quote::{quote_identifier, quote_literal};
-pub use record::{RecordField, SqlRecord};
 pub use scan::decode_utf8;
 pub use sql_state::SqlState;
 pub use sql_type::{BaseType, SqlType, precision_and_scale};
@@ -49,4 +50,4 @@ pub use supervision::{
     LONG_WORK_STEPS, WorkStop, check_value_size, count_bytes, count_long_work, count_steps,
     out_of_query_memory, sort_in_steps, supervise,
 };
-pub use text::{IntervalStyle, MAX_NAME_BYTES, parse_text, parse_zone_interval, to_text, write_text};
+pub use text::{MAX_NAME_BYTES, parse_text, parse_zone_interval, to_text, write_text};

@@ -2,9 +2,10 @@
 
 use crate::calendar::{Interval, check_timestamp, is_finite_timestamp};
 use crate::datum::Datum;
+use crate::datum::padding::max_characters;
 use crate::error::{SqlError, SqlResult};
 use crate::sql_state::SqlState;
-use crate::sql_type::{BaseType, MAX_TIME_PRECISION, MODIFIER_OFFSET, SqlType, precision_and_scale};
+use crate::sql_type::{BaseType, MAX_TIME_PRECISION, SqlType, precision_and_scale};
 use crate::text::string_value;
 
 /// Rounds or cuts a value for a modifier. Only an explicit cast may cut off characters other than spaces.
@@ -38,27 +39,8 @@ pub fn apply_modifier(datum: Datum, sql_type: SqlType, modifier: i32, is_explici
     })
 }
 
-fn max_characters(modifier: i32) -> usize {
-    usize::try_from(modifier - MODIFIER_OFFSET).unwrap_or(usize::MAX)
-}
-
 /// Rounds to the digits after the decimal point that the lower half of the modifier allows.
 fn round_micros(micros: i64, modifier: i32) -> i128 {
     let unit = 10i128.pow((MAX_TIME_PRECISION - (modifier & 0xffff)).max(0) as u32);
     (i128::from(micros) + i128::from(micros.signum()) * (unit / 2)) / unit * unit
-}
-
-/// Gives a `char(n)`, or each element of an array of them, its trailing spaces.
-///
-/// An array stays as it is if the spaces would make it too large for a value.
-pub fn pad(datum: Datum, modifier: i32) -> Datum {
-    match &datum {
-        _ if modifier < MODIFIER_OFFSET => datum,
-        Datum::Text(text) => match max_characters(modifier).saturating_sub(text.chars().count()) {
-            0 => datum,
-            missing => Datum::text(format!("{text}{}", " ".repeat(missing))),
-        },
-        Datum::Array(_) => datum.clone().map_elements(|element| Ok(pad(element, modifier))).unwrap_or(datum),
-        _ => datum,
-    }
 }

@@ -8,13 +8,13 @@ use std::sync::Arc;
 use core_types::{DecodeError, Decoder};
 use num_bigint::BigInt;
 
-use crate::array::{Dimension, SqlArray, check_dimension_count};
 use crate::calendar::Interval;
 use crate::datum::Datum;
+use crate::datum::array::{Dimension, SqlArray, check_dimension_count};
+use crate::datum::record::{RecordField, SqlRecord};
 use crate::error::{SqlError, SqlResult};
 use crate::json::{Jsonb, MAX_JSON_DEPTH};
 use crate::numeric::Numeric;
-use crate::record::{RecordField, SqlRecord};
 use crate::sql_state::SqlState;
 use crate::sql_type::SqlType;
 

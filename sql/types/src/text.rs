@@ -14,14 +14,13 @@ use core_types::hex_digits;
 
 pub(crate) use self::float::parse_float;
 pub use self::interval_input::parse_zone_interval;
-pub use self::interval_output::IntervalStyle;
 pub(crate) use self::scalar::{byte_to_char, char_to_byte};
 use crate::datum::Datum;
+use crate::datum::record::unreadable_record;
 use crate::environment::Environment;
 use crate::error::{SqlError, SqlResult};
 use crate::json::{Jsonb, validate_json};
 use crate::numeric::Numeric;
-use crate::record::unreadable_record;
 use crate::scan::{append, decode_utf8, is_space};
 use crate::sql_state::SqlState;
 use crate::sql_type::{BaseType, SqlType};

@@ -1,7 +1,7 @@
 //! Reads and writes the text of arrays, such as `{1,NULL,"a b"}` and `[0:1][1:1]={{1},{2}}`.
 
-use crate::array::{Dimension, SqlArray, check_dimension_count};
 use crate::datum::Datum;
+use crate::datum::array::{Dimension, SqlArray, check_dimension_count};
 use crate::error::{SqlError, SqlResult};
 use crate::scan::{append, is_space, take_prefix, trim_space};
 use crate::sql_state::SqlState;

@@ -1,11 +1,11 @@
 //! Reads intervals from text: `1 day 02:03:04`, `@ 2 hours ago`, `1-2` or ISO 8601's `P1DT2H`.
 
 use super::clock::{MAX_TEXT_BYTES, Problem, fraction, number, parse_clock};
-use super::interval_output::IntervalStyle;
 use crate::calendar::{
     Interval, MICROS_PER_DAY, MICROS_PER_HOUR, MICROS_PER_MINUTE, MICROS_PER_SECOND, SessionZone,
 };
 use crate::error::{SqlError, SqlResult};
+use crate::interval_style::IntervalStyle;
 use crate::scan::{is_space, split_sign, take_while, trim_space};
 use crate::sql_state::SqlState;
 

@@ -1,8 +1,8 @@
 //! Writes the text of rows, such as `(1,,"a b")`.
 
 use super::write_text;
+use crate::datum::record::SqlRecord;
 use crate::environment::Environment;
-use crate::record::SqlRecord;
 use crate::scan::is_space;
 
 pub(super) fn write(record: &SqlRecord, environment: &dyn Environment, out: &mut Vec<u8>) {

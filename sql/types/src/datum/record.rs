@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use crate::datum::Datum;
+use crate::datum::padding::pad;
 use crate::error::{SqlError, SqlResult};
-use crate::modifier::pad;
 use crate::sql_type::{BaseType, SqlType};
 use crate::supervision::{check_value_size, count_bytes};
 
