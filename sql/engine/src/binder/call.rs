@@ -144,7 +144,12 @@ impl Binder<'_> {
         let message = format!("enum {sql_type} contains no values");
         let value =
             value.ok_or_else(|| SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message))?;
-        Ok(Typed::new(Scalar::Constant(value), result, at))
+        // The cast changes nothing. It shows that the value depends on the schema, so that no index can use it.
+        Ok(Typed::new(
+            Scalar::Cast { operand: Box::new(Scalar::Constant(value)), from: result, to: result },
+            result,
+            at,
+        ))
     }
 
     pub(super) fn convert_all(&mut self, values: Vec<Typed>, types: &[SqlType]) -> SqlResult<Vec<Scalar>> {

@@ -2,7 +2,7 @@
 //! the table's columns.
 
 use sql_syntax::{ast::Expr, parse_expression};
-use sql_types::{SqlResult, SqlType};
+use sql_types::{SqlError, SqlResult, SqlState, SqlType};
 
 use super::{Binder, Typed, printer::print, scope::table_relation};
 use crate::{
@@ -78,6 +78,10 @@ pub(crate) fn bind_stored(
         constants.push(Typed::new(Scalar::Constant(value), sql_type, 0));
         format!("${}", constants.len())
     });
+    if constants.len() > u16::MAX.into() {
+        let message = format!("an expression in a definition can have at most {} constants", u16::MAX);
+        return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
+    }
     let mut binder =
         Binder::for_row(state, Some(table).filter(|_| !expression.columns().is_empty()), "definitions")?;
     binder.constants = constants;

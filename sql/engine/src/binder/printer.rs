@@ -3,7 +3,7 @@
 //! The expression is bound already. The printer takes from that the type of each literal, and the casts that the binder has added.
 
 use sql_syntax::ast::{CallExpr, Expr, ExprKind, IsTest, Literal, Quantifier, Subscript};
-use sql_types::{SqlError, SqlResult, SqlType, cast, count_steps, quote_identifier, write_stored};
+use sql_types::{Datum, SqlError, SqlResult, SqlType, cast, count_steps, quote_identifier, write_stored};
 
 use super::{Binder, Typed, resolve_type};
 use crate::{
@@ -136,7 +136,7 @@ impl Printer<'_> {
         let is_shown = |(from, to): &(SqlType, SqlType)| match *from {
             SqlType::VARCHAR => *to == SqlType::TEXT,
             SqlType::INT2 | SqlType::INT4 | SqlType::INT8 | SqlType::NUMERIC => {
-                matches!(*to, SqlType::NUMERIC | SqlType::FLOAT8)
+                matches!(*to, SqlType::NUMERIC | SqlType::FLOAT4 | SqlType::FLOAT8)
             }
             _ => false,
         };
@@ -151,16 +151,30 @@ impl Printer<'_> {
     }
 
     fn cast(&mut self, operand: &Expr, (sql_type, modifier): (SqlType, i32)) -> SqlResult<()> {
-        if matches!(operand.kind, ExprKind::Literal(Literal::String(_) | Literal::Null)) {
-            // The constant has the type already.
-            self.bare(operand, Place::Other)?;
-            if modifier < 0 {
-                return Ok(());
+        // A string and NULL have got the type already.
+        let has_type = |expr: &Expr, sql_type| match &expr.kind {
+            ExprKind::Literal(literal) => self
+                .binder
+                .literal(literal, expr.position)
+                .is_ok_and(|value| [SqlType::UNKNOWN, sql_type].contains(&value.sql_type)),
+            _ => false,
+        };
+        let is_typed = match &operand.kind {
+            ExprKind::Array(elements) => {
+                !elements.is_empty()
+                    && sql_type
+                        .element()
+                        .is_some_and(|to| elements.iter().all(|element| has_type(element, to)))
             }
-        } else if matches!(&operand.kind, ExprKind::Array(elements) if elements.is_empty()) {
-            self.text("ARRAY[]");
-        } else {
-            self.enclosed(false, |printer| printer.bare(operand, Place::Other))?;
+            _ => has_type(operand, sql_type),
+        };
+        match &operand.kind {
+            _ if is_typed && modifier < 0 => return self.bare(operand, Place::Other),
+            ExprKind::Literal(Literal::String(text)) if sql_type.base.is_string() => {
+                self.value(SqlType::UNKNOWN, &text.as_str().into())
+            }
+            ExprKind::Array(elements) if elements.is_empty() => self.text("ARRAY[]"),
+            _ => self.enclosed(false, |printer| printer.bare(operand, Place::Other))?,
         }
         self.text("::");
         self.pieces.push(Piece::Type(sql_type, modifier));
@@ -210,10 +224,14 @@ impl Printer<'_> {
         if let Some(to) = self.converted(position, sql_type).filter(|_| sql_type == SqlType::UNKNOWN) {
             (value, sql_type) = (cast(value, sql_type, to, self.binder.state)?, to);
         }
-        let mut stored = Vec::new();
-        write_stored(&value, &mut stored);
-        self.pieces.push(Piece::Value(sql_type, stored));
+        self.value(sql_type, &value);
         Ok(())
+    }
+
+    fn value(&mut self, sql_type: SqlType, value: &Datum) {
+        let mut stored = Vec::new();
+        write_stored(value, &mut stored);
+        self.pieces.push(Piece::Value(sql_type, stored));
     }
 
     fn infix(&mut self, left: &Expr, symbol: &str, right: &Expr) -> SqlResult<()> {

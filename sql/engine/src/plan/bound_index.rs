@@ -42,12 +42,21 @@ fn choices(condition: &Scalar) -> Option<(&Scalar, &[Datum])> {
     }
 }
 
+/// Returns the value that a condition tests and the result that it wants, so that `NOT x` and `x = false` look the same.
+fn as_flag(condition: &Scalar) -> (&Scalar, bool) {
+    match (condition, with_constant(condition)) {
+        (Scalar::Not(value), _) => (value, false),
+        (_, Some((value, Comparison::Equal, Datum::Bool(wanted)))) => (value, *wanted),
+        _ => (condition, true),
+    }
+}
+
 /// Returns whether `needed` is true wherever `known` is.
 fn implies(known: &Scalar, needed: &Scalar) -> bool {
     if count_steps(8).is_err() {
         return false;
     }
-    if known == needed {
+    if as_flag(known) == as_flag(needed) {
         return true;
     }
     match (known, needed) {

@@ -420,10 +420,14 @@ impl Scalar {
                 one.base,
                 Date | Time | Timestamp | Interval | Record | RegClass | RegNamespace | RegProc | RegType
             );
-            one.base == TimestampTz || (has_text && other.base.is_string())
+            one.base == TimestampTz || one.enum_oid().is_some() || (has_text && other.base.is_string())
         };
         !self.is_volatile()
             && !self.any(&mut |part| match part {
+                // Concatenation casts a value of another type to text.
+                Scalar::Call(call) if (call.function.name, call.function.result) == ("||", SqlType::TEXT) => {
+                    call.function.arguments.iter().any(|argument| varies(argument, &SqlType::TEXT))
+                }
                 Scalar::Call(call) => !call.function.is_immutable,
                 Scalar::Cast { from, to, .. } => varies(from, to) || varies(to, from),
                 Scalar::System(..) | Scalar::Subquery(_) | Scalar::Parameter(_) => true,

@@ -80,8 +80,10 @@ impl Outputs {
                 // A value of an outer row stays, because it makes the subquery run for each such row.
                 let own = input.slots();
                 let is_own = |value: &Scalar| value.slot_outside(&[], &|slot| !own.contains(slot)).is_none();
+                // A volatile value may change a setting that its neighbors read.
+                let has_effects = values.iter().any(|(_, value)| value.is_volatile());
                 let is_movable = |value: &Scalar| {
-                    value.size() <= MAX_SIZE && !value.is_volatile() && !value.has_subquery()
+                    value.is_simple() || (!has_effects && value.size() <= MAX_SIZE && !value.has_subquery())
                 };
                 self.values
                     .extend(values.iter().filter(|(_, value)| is_own(value) && is_movable(value)).cloned());

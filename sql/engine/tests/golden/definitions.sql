@@ -220,3 +220,31 @@ INSERT INTO u (id) VALUES (-4);
 SELECT id FROM u WHERE abs(id) = 4 AND id > 3;
 > [id int4]
 > 4
+
+-- Casts that change nothing are not shown, and a list keeps the type in which it compares.
+CREATE TABLE v (id int, r real CHECK (r IN (0.1, 0.2)), flag bool, m humor, a text[] DEFAULT ARRAY['a']::text[], b varchar DEFAULT 'a'::varchar(5),
+    c int DEFAULT 0::int, d text GENERATED ALWAYS AS (b || '-' || id) STORED);
+> CREATE TABLE
+SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = 'v'::regclass AND adnum < 8 ORDER BY adnum;
+> [pg_get_expr text]
+> ARRAY['a'::text]
+> 'a'::character varying(5)
+> 0
+CREATE INDEX ON v (id) WHERE m < enum_last(m);
+> ERROR 42P17
+CREATE INDEX ON v ((id << 31));
+> CREATE INDEX
+CREATE UNIQUE INDEX ON v (id) WHERE flag = false;
+> CREATE INDEX
+INSERT INTO v (id, r) VALUES (1, 0.1) ON CONFLICT (id) WHERE NOT flag DO NOTHING RETURNING d;
+> [d text]
+> a-1
+ALTER TABLE v DROP d, ALTER c TYPE int8;
+> ALTER TABLE
+ALTER TABLE v ALTER id TYPE int8;
+> ALTER TABLE
+SET enable_seqscan = off;
+> SET
+SELECT id FROM v WHERE id << 31 = 2147483648;
+> [id int8]
+> 1
