@@ -120,7 +120,7 @@ fn statements() -> Vec<Vec<u8>> {
 /// Parses statements. An error must point into the text.
 fn statement(bytes: &[u8]) -> bool {
     let text = String::from_utf8_lossy(bytes);
-    let Err(error) = sql_syntax::parse(&text) else { return true };
+    let Err(error) = sql_syntax::parse(&text, "postgres") else { return true };
     assert!(error.position.is_none_or(|position| position <= text.len()));
     false
 }

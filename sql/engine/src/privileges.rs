@@ -15,6 +15,10 @@ pub(crate) fn resource(names: KeyInterval) -> ResourceName {
     ResourceName::Data("postgresql".to_owned(), names)
 }
 
+fn whole_database(schema: &DatabaseSchema) -> ResourceName {
+    resource(KeyInterval::prefix(format!("{}/", schema.database.name).as_bytes()))
+}
+
 impl Privilege {
     pub(crate) const OF_TABLES: &[Privilege] =
         &[Privilege::Insert, Privilege::Select, Privilege::Update, Privilege::Delete];
@@ -127,10 +131,15 @@ impl Rights {
         self.check(privilege.permission(), &object.resource(schema), object.kind, object.name)
     }
 
+    /// Returns whether the client may change the schema. A refusal does not reach the audit log.
+    pub(crate) fn may_change_schema(&self, schema: &DatabaseSchema) -> bool {
+        let roles = self.roles();
+        let may_write = |name| roles.permissions(name, &whole_database(schema)).contains(Permission::Write);
+        self.is_superuser() || self.own_name(&roles).is_some_and(may_write)
+    }
+
     pub(crate) fn require_schema_change(&self, schema: &DatabaseSchema) -> SqlResult<()> {
-        let database = &schema.database.name;
-        let everything = resource(KeyInterval::prefix(format!("{database}/").as_bytes()));
-        self.check(Permission::Write, &everything, "database", database)
+        self.check(Permission::Write, &whole_database(schema), "database", &schema.database.name)
     }
 
     /// Asks the authorizer, which records a refusal in the audit log.

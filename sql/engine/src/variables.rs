@@ -158,7 +158,11 @@ impl Variables {
         let name = definition.name;
         let default_name = PER_TRANSACTION.iter().find(|(own, _)| *own == name).map(|(_, default)| *default);
         let initial = default_name.map_or(self.initial.text(name), |default| self.current.text(default));
-        let value = definition.normalize(value.unwrap_or(initial), initial)?;
+        let value = value.unwrap_or(initial);
+        // The session's own user is the only role that changes no privileges.
+        let is_own_role =
+            name == "role" && ["none", self.initial.text("session_authorization")].contains(&value);
+        let value = if is_own_role { value.to_owned() } else { definition.normalize(value, initial)? };
         self.assign(name, &value, is_local || default_name.is_some());
         if !is_local && let Some((own, _)) = PER_TRANSACTION.iter().find(|(_, default)| *default == name) {
             self.later_values().store(own, &value);

@@ -21,6 +21,7 @@ mod integers;
 mod json_access;
 mod json_builders;
 mod jsonb;
+mod keywords;
 mod like;
 mod limits;
 mod numerics;

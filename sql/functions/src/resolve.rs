@@ -39,6 +39,7 @@ pub(crate) static SIGNATURES: LazyLock<Signatures> = LazyLock::new(|| {
     crate::json_access::declare(&mut table);
     crate::json_builders::declare(&mut table);
     crate::jsonb::declare(&mut table);
+    crate::keywords::declare(&mut table);
     crate::statistics::declare(&mut table);
     crate::series::declare(&mut table);
     crate::random::declare(&mut table);

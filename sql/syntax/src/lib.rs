@@ -5,7 +5,6 @@
 
 pub mod ast;
 mod grammar;
-mod keywords;
 mod lexer;
 mod parser;
 mod quoting;
@@ -19,33 +18,39 @@ pub use crate::{lexer::MAX_TOKENS, parser::MAX_DEPTH};
 pub const STEPS_PER_TEXT_BYTE: usize = 32;
 
 /// Parses statements that are separated by semicolons. Empty statements are left out.
-pub fn parse(text: &str) -> SqlResult<Vec<ast::Statement>> {
-    parse_whole(text, |parser| parser.parse_statements())
+///
+/// A name may begin with `database`. One that begins with another database gets 0A000.
+pub fn parse(text: &str, database: &str) -> SqlResult<Vec<ast::Statement>> {
+    parse_whole(text, database, |parser| parser.parse_statements())
 }
 
 /// Parses one expression, such as a stored default.
 pub fn parse_expression(text: &str) -> SqlResult<ast::Expr> {
-    parse_whole(text, |parser| parser.parse_expr())
+    parse_whole(text, "", |parser| parser.parse_expr())
 }
 
 /// Parses a type name such as `varchar(10)[]`, for a cast from text to `regtype`.
-pub fn parse_type_name(text: &str) -> SqlResult<ast::TypeName> {
-    parse_whole(text, |parser| parser.parse_any_type())
+pub fn parse_type_name(text: &str, database: &str) -> SqlResult<ast::TypeName> {
+    parse_whole(text, database, |parser| parser.parse_any_type())
 }
 
-/// Parses `name` or `schema.name`, for a cast from text to `regclass`. Keywords need no quotes here.
-pub fn parse_object_name(text: &str) -> SqlResult<ast::QualifiedName> {
-    parse_whole(text, |parser| {
+/// Parses a name of up to three parts, for a cast from text to `regclass`. Keywords need no quotes here.
+pub fn parse_object_name(text: &str, database: &str) -> SqlResult<ast::QualifiedName> {
+    parse_whole(text, database, |parser| {
         let position = parser.position();
         let first = parser.parse_label()?;
         parser.parse_object_name_after(first, position)
     })
 }
 
-fn parse_whole<T>(text: &str, rule: impl FnOnce(&mut Parser<'_>) -> SqlResult<T>) -> SqlResult<T> {
+fn parse_whole<T>(
+    text: &str,
+    database: &str,
+    rule: impl FnOnce(&mut Parser<'_>) -> SqlResult<T>,
+) -> SqlResult<T> {
     count_steps(STEPS_PER_TEXT_BYTE * text.len())?;
     let folded = text.to_ascii_lowercase();
-    let mut parser = Parser::new(text, &folded);
+    let mut parser = Parser::new(text, &folded, database);
     let result = rule(&mut parser)?;
     parser.expect_end()?;
     Ok(result)

@@ -19,6 +19,8 @@ pub(crate) const QUERY_LEVELS: usize = 4;
 
 pub(crate) struct Parser<'a> {
     text: &'a str,
+    /// The only database that a name may begin with.
+    database: &'a str,
     tokens: Tokens<'a>,
     next: usize,
     /// Counts the levels from the root to the node that is being parsed.
@@ -32,18 +34,6 @@ pub(crate) fn invalid(message: impl Into<String>, position: usize) -> SqlError {
     SqlError::new(SqlState::SYNTAX_ERROR, message).at(position)
 }
 
-/// Builds a name from its dotted parts.
-pub(crate) fn build_object_name(mut parts: Vec<String>, position: usize) -> SqlResult<QualifiedName> {
-    match parts.len() {
-        0..=2 => Ok(QualifiedName { name: parts.pop().unwrap_or_default(), schema: parts.pop(), position }),
-        3 => Err(SqlError::unsupported("a name that includes the database").at(position)),
-        _ => Err(invalid(
-            format!("improper qualified name (too many dotted names): {}", parts.join(".")),
-            position,
-        )),
-    }
-}
-
 /// Sets an option that a statement may mention only once.
 pub(crate) fn set_once<T>(option: &mut Option<T>, value: T, position: usize) -> SqlResult<()> {
     match option.replace(value) {
@@ -53,8 +43,8 @@ pub(crate) fn set_once<T>(option: &mut Option<T>, value: T, position: usize) -> 
 }
 
 impl<'a> Parser<'a> {
-    pub(crate) fn new(text: &'a str, folded: &'a str) -> Self {
-        Self { text, tokens: tokenize(text, folded), next: 0, depth: 0, deepest: 0 }
+    pub(crate) fn new(text: &'a str, folded: &'a str, database: &'a str) -> Self {
+        Self { text, database, tokens: tokenize(text, folded), next: 0, depth: 0, deepest: 0 }
     }
 
     /// Looks `ahead` tokens past the next token. Returns the `End` token beyond the end of the text.
@@ -291,7 +281,33 @@ impl<'a> Parser<'a> {
         if self.peek() != "." {
             return Ok(QualifiedName { schema: None, name: first, position });
         }
-        build_object_name(self.parse_dotted_after(first)?, position)
+        let parts = self.parse_dotted_after(first)?;
+        self.build_object_name(parts, position)
+    }
+
+    /// Builds a name from its dotted parts.
+    pub(crate) fn build_object_name(&self, parts: Vec<String>, position: usize) -> SqlResult<QualifiedName> {
+        let mut parts = self.without_database(parts, 2, position)?;
+        Ok(QualifiedName { name: parts.pop().unwrap_or_default(), schema: parts.pop(), position })
+    }
+
+    /// Removes the database from a dotted name, which has at most `most` parts without it.
+    pub(crate) fn without_database(
+        &self,
+        mut parts: Vec<String>,
+        most: usize,
+        position: usize,
+    ) -> SqlResult<Vec<String>> {
+        if parts.len() > most + 1 {
+            return Err(invalid(
+                format!("improper qualified name (too many dotted names): {}", parts.join(".")),
+                position,
+            ));
+        }
+        if parts.len() > most && parts.remove(0) != self.database {
+            return Err(SqlError::unsupported("a reference to another database").at(position));
+        }
+        Ok(parts)
     }
 
     /// Parses a table's name. `ONLY` and `*` have no effect, because no table inherits from another.

@@ -9,10 +9,13 @@ mod statements;
 
 use std::fmt::Debug;
 
-use sql_types::SqlError;
+use sql_types::{SqlError, SqlResult};
 
 use crate::ast::Statement;
-use crate::parse;
+
+fn parse(text: &str) -> SqlResult<Vec<Statement>> {
+    crate::parse(text, "here")
+}
 
 fn parse_one(text: &str) -> Statement {
     let mut statements = parse(text).unwrap_or_else(|error| panic!("{text}: {error:?}"));

@@ -38,7 +38,7 @@ pub use json::{
     JsonText, Jsonb, JsonbObject, MAX_JSON_DEPTH, validate_json, validate_json_escapes, write_json_string,
 };
 pub use key::{is_key_readable, read_key, write_key};
-pub use keywords::{WordClass, classify_word};
+pub use keywords::{WordClass, classify_word, needs_as};
 pub use modifier::apply_modifier;
 pub use numeric::Numeric;
 pub use quote::{quote_identifier, quote_literal};

@@ -149,11 +149,11 @@ public class PostgresqlDriver {
         connection.setAutoCommit(true);
     }
 
-    // docs/postgresql/compatibility.md lists the methods that Holdfast cannot answer.
     static void metadata() throws SQLException {
         DatabaseMetaData database = connection.getMetaData();
         equal(15, database.getDatabaseMajorVersion());
         equal("public", connection.getSchema());
+        equal(true, database.getSQLKeywords().startsWith("abort,access,aggregate,also,analyse,"));
         equal(List.of("owners", "pets", "samples"),
                 rows(database.getTables(null, "public", "%", new String[] {"TABLE"}), "TABLE_NAME"));
         equal(List.of("id serial 10 NO YES", "name varchar 20 NO NO"),

@@ -226,10 +226,7 @@ impl Binder<'_> {
 
     fn aggregate(&mut self, call: &CallExpr, at: usize) -> SqlResult<Typed> {
         let level = self.level();
-        let Some(mut aggregates) = level.aggregates.take() else {
-            let message = format!("aggregate functions are not allowed in {}", level.clause);
-            return Err(error_at(SqlState::GROUPING_ERROR, message, at));
-        };
+        let aggregates = level.aggregates.take();
         let outer = (std::mem::replace(&mut level.clause, AGGREGATE_ARGUMENTS), level.set_calls.take());
         let windows = level.windows.take();
         let ((mut aggregate, modifier), slots) =
@@ -237,6 +234,10 @@ impl Binder<'_> {
         if slots.last().is_some_and(|slot| *slot < self.level().first_slot) {
             return Err(SqlError::unsupported("an aggregate of only an outer query's columns").at(at));
         }
+        let Some(mut aggregates) = aggregates else {
+            let message = format!("aggregate functions are not allowed in {}", outer.0);
+            return Err(error_at(SqlState::GROUPING_ERROR, message, at));
+        };
         self.count_work(aggregates.len())?;
         let result = aggregate.call.function.result;
         let is_same = |other: &&Aggregate| {

@@ -6,15 +6,16 @@ use sql_syntax::ast::{Expr, ExprKind};
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{Binder, Output, error_at, query::output_position, select::Clauses};
-use crate::plan::{Call, Scalar, Window};
+use crate::plan::{Call, Scalar, Slots, Window};
 
 impl Binder<'_> {
-    /// Binds the keys of `GROUP BY`. The slots from `first_computed` on hold aggregates, windows and sets.
+    /// Binds the keys of `GROUP BY`. The slots from `first_computed` on hold aggregates, windows and the `expanded` sets.
     pub(super) fn group_keys(
         &mut self,
         list: &[Expr],
         outputs: &[Output],
         first_computed: usize,
+        expanded: &Slots,
     ) -> SqlResult<Vec<Scalar>> {
         self.level().clause = "GROUP BY";
         self.count_work(list.len() * (list.len() + outputs.len()))?;
@@ -24,6 +25,11 @@ impl Binder<'_> {
             let is_input =
                 matches!(&expr.kind, ExprKind::Column(path) if inputs.iter().any(|c| c.name == path[0]));
             let value = match if is_input { None } else { output_position(outputs, expr, "GROUP BY")? } {
+                Some(position) if outputs[position].value.scalar.reads(expanded) => {
+                    return Err(
+                        SqlError::unsupported("a set-returning function in GROUP BY").at(expr.position)
+                    );
+                }
                 Some(position)
                     if outputs[position].value.scalar.reads(&(first_computed..usize::MAX).into()) =>
                 {

@@ -44,9 +44,10 @@ impl Binder<'_> {
         clauses.having = select.having.as_ref().map(|having| self.condition("HAVING", having)).transpose()?;
         let aggregates = self.level().aggregates.take().unwrap_or_default();
 
+        let expanded: Slots = calls.iter().map(|(_, slots)| slots.clone()).collect();
         let is_grouped = !aggregates.is_empty() || !select.group_by.is_empty() || clauses.having.is_some();
         if is_grouped {
-            let keys = self.group_keys(&select.group_by, &clauses.outputs, input_slots.end)?;
+            let keys = self.group_keys(&select.group_by, &clauses.outputs, input_slots.end, &expanded)?;
             self.check_grouping(&keys, &input_slots, &clauses, &calls, &windows)?;
             node = node.grouped(keys, aggregates);
             node = node.filtered(clauses.having.take().map_or(Vec::new(), Scalar::into_conjuncts));
@@ -57,7 +58,6 @@ impl Binder<'_> {
             node = NodeKind::Window(Box::new(Window { input: node, ..window })).into();
         }
         // As in PostgreSQL, a sorted `DISTINCT ON` chooses its rows before they are expanded, unless a key needs those rows.
-        let expanded: Slots = calls.iter().map(|(_, slots)| slots.clone()).collect();
         let mut keys = clauses.order.iter().map(|key| &key.value).chain(&clauses.distinct_on);
         let is_late = !clauses.distinct_on.is_empty()
             && !clauses.order.is_empty()

@@ -206,7 +206,7 @@ pub(super) fn column_default(
 
 /// Returns the OID of the sequence that an argument of `nextval` names.
 fn find_sequence(change: &Change<'_, '_>, name: &str) -> Option<u32> {
-    match change.find(&parse_object_name(name).ok()?) {
+    match change.find(&parse_object_name(name, &change.schema.database.name).ok()?) {
         Ok(Some(RelationId::Sequence(oid))) => Some(oid),
         _ => None,
     }

@@ -169,10 +169,11 @@ impl SqlSession {
             return Ok(statements.clone());
         }
         let (supervisor, cache) = (self.supervisor(), &mut self.statements);
+        let database = &self.state.schema.database.name;
         cache.last_text.clear();
         let parse = || {
             cache.last_text.resize(estimated_memory(text.len()))?;
-            sql_syntax::parse(text)
+            sql_syntax::parse(text, database)
         };
         let statements = supervisor.run(parse).await?;
         let statements: Vec<_> =

@@ -8,7 +8,7 @@ use super::{
     comments::comments,
     definitions::{constraint_text, constraints, index_text},
     layouts::{LAYOUTS, OWNER, PG_CLASS, find_layout},
-    roles::{VisibleRoles, has_table_privilege},
+    roles::{VisibleRoles, has_schema_privilege, has_table_privilege},
     session_state::SessionState,
     type_facts::{COLLATIONS, procedures},
 };
@@ -16,6 +16,8 @@ use crate::schema::PG_CATALOG;
 
 /// PostgreSQL's number for the encoding UTF8.
 const UTF8: i64 = 6;
+/// PostgreSQL's limit for the arguments of a function.
+const MAX_ARGUMENTS: usize = 100;
 
 /// A function whose result depends on the session.
 #[derive(Debug)]
@@ -87,6 +89,7 @@ pub(crate) static FUNCTIONS: &[SystemFunction] = functions! {
         |_, values| built_in(COLLATIONS.iter().any(|own| own.0 == oid(values)));
 
     format_type(OID, INT4) -> TEXT, strict false = format_type;
+    oidvectortypes(OIDVECTOR) -> TEXT = vector_types;
     pg_get_expr(TEXT, OID) -> TEXT = |_, values| Ok(values[0].clone());
     pg_get_expr(TEXT, OID, BOOL) -> TEXT = |_, values| Ok(values[0].clone());
     pg_get_constraintdef(OID) -> TEXT = constraint_definition;
@@ -97,6 +100,16 @@ pub(crate) static FUNCTIONS: &[SystemFunction] = functions! {
     pg_get_userbyid(OID) -> NAME = user_name;
     has_table_privilege(REGCLASS, TEXT) -> BOOL =
         |state, values| has_table_privilege(state, oid(values), text(values, 1));
+    has_table_privilege(NAME, REGCLASS, TEXT) -> BOOL = |state, values| {
+        let values = after_own_name(state, values)?;
+        has_table_privilege(state, oid(values), text(values, 1))
+    };
+    has_schema_privilege(TEXT, TEXT) -> BOOL = schema_privilege;
+    has_schema_privilege(OID, TEXT) -> BOOL = schema_privilege;
+    has_schema_privilege(NAME, TEXT, TEXT) -> BOOL =
+        |state, values| schema_privilege(state, after_own_name(state, values)?);
+    has_schema_privilege(NAME, OID, TEXT) -> BOOL =
+        |state, values| schema_privilege(state, after_own_name(state, values)?);
     pg_tablespace_location(OID) -> TEXT = |_, _| Ok("".into());
     obj_description(OID) -> TEXT = |state, values| Ok(comment(state, None, oid(values), 0));
     obj_description(OID, NAME) -> TEXT = object_comment;
@@ -125,9 +138,6 @@ pub(crate) static FUNCTIONS: &[SystemFunction] = functions! {
     pg_total_relation_size(REGCLASS) -> INT8 = |_, _| refuse("measuring a relation");
     has_database_privilege(TEXT, TEXT) -> BOOL = |_, _| refuse("asking for a privilege");
     has_database_privilege(OID, TEXT) -> BOOL = |_, _| refuse("asking for a privilege");
-    has_schema_privilege(TEXT, TEXT) -> BOOL = |_, _| refuse("asking for a privilege");
-    has_schema_privilege(OID, TEXT) -> BOOL = |_, _| refuse("asking for a privilege");
-    has_table_privilege(NAME, REGCLASS, TEXT) -> BOOL = |_, _| refuse("asking for a privilege of a named role");
 };
 
 /// Returns the first argument, which is an OID.
@@ -219,6 +229,33 @@ fn format_type(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
         Some(found) => state.names().type_name(found, modifier.unwrap_or(-1)).into(),
         None => if oid(values) == 0 { "-" } else { "???" }.into(),
     })
+}
+
+fn vector_types(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
+    let type_oids = values[0].as_array().unwrap_or_default();
+    if type_oids.len() > MAX_ARGUMENTS {
+        return refuse(&format!("spelling more than {MAX_ARGUMENTS} types of arguments"));
+    }
+    let mut names = Vec::new();
+    for type_oid in type_oids {
+        let name = format_type(state, &[type_oid.clone(), Datum::Null])?;
+        names.extend(name.as_str().map(str::to_owned));
+    }
+    Ok(names.join(", ").into())
+}
+
+/// Returns the arguments after the name of a role, which must be the session's user.
+fn after_own_name<'a>(state: &SessionState, values: &'a [Datum]) -> SqlResult<&'a [Datum]> {
+    if text(values, 0) != state.user {
+        return Err(SqlError::unsupported("asking for a privilege of another role"));
+    }
+    Ok(&values[1..])
+}
+
+/// Takes the schema by its name or by its OID.
+fn schema_privilege(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
+    let namespace = values[0].as_str().map_or(Ok(oid(values)), |name| state.names().namespace_oid(name))?;
+    has_schema_privilege(state, namespace, text(values, 1))
 }
 
 fn constraint_definition(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {

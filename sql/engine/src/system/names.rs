@@ -136,7 +136,7 @@ impl<'a> Names<'a> {
         }
     }
 
-    fn namespace_oid(self, name: &str) -> SqlResult<u32> {
+    pub(super) fn namespace_oid(self, name: &str) -> SqlResult<u32> {
         let missing =
             || SqlError::new(SqlState::INVALID_SCHEMA_NAME, format!("schema \"{name}\" does not exist"));
         self.schema.namespace_oid(name).ok_or_else(missing)
@@ -171,7 +171,7 @@ impl<'a> Names<'a> {
 }
 
 fn type_oid(names: Names<'_>, text: &str) -> SqlResult<u32> {
-    let name = sql_syntax::parse_type_name(text).map_err(|mut error| {
+    let name = sql_syntax::parse_type_name(text, &names.schema.database.name).map_err(|mut error| {
         // The position would point into the value, and not into the statement.
         error.position = None;
         error

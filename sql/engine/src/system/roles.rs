@@ -134,12 +134,8 @@ pub(super) fn has_table_privilege(state: &SessionState, oid: u32, list: &str) ->
     let is_system = LAYOUTS.iter().any(|layout| layout.oid == oid);
     let mut has_one = false;
     for name in list.split(',').map(str::trim) {
-        let privilege = Privilege::named(name, Privilege::OF_TABLES)?.ok_or_else(|| {
-            SqlError::new(
-                SqlState::INVALID_PARAMETER_VALUE,
-                format!("unrecognized privilege type: \"{name}\""),
-            )
-        })?;
+        let privilege =
+            Privilege::named(name, Privilege::OF_TABLES)?.ok_or_else(|| unknown_privilege(name))?;
         has_one |= match object {
             Some(object) => state.rights.has(schema, object, privilege),
             None if is_system => privilege == Privilege::Select,
@@ -147,4 +143,24 @@ pub(super) fn has_table_privilege(state: &SessionState, oid: u32, list: &str) ->
         };
     }
     Ok(state.names().relation(oid).map(|_| has_one).into())
+}
+
+/// Answers the same for a schema. Every user may look up its objects, and `CREATE` is a change of the schema.
+pub(super) fn has_schema_privilege(state: &SessionState, oid: u32, list: &str) -> SqlResult<Datum> {
+    let mut has_one = false;
+    for name in list.split(',').map(str::trim) {
+        has_one |= match name.to_ascii_uppercase().as_str() {
+            "USAGE" => true,
+            "CREATE" => state.rights.may_change_schema(&state.schema),
+            "USAGE WITH GRANT OPTION" | "CREATE WITH GRANT OPTION" => {
+                return Err(SqlError::unsupported(format_args!("the privilege {name}")));
+            }
+            _ => return Err(unknown_privilege(name)),
+        };
+    }
+    Ok((!state.schema.namespace_name(oid).is_empty()).then_some(has_one).into())
+}
+
+fn unknown_privilege(name: &str) -> SqlError {
+    SqlError::new(SqlState::INVALID_PARAMETER_VALUE, format!("unrecognized privilege type: \"{name}\""))
 }

@@ -213,6 +213,12 @@ async fn the_catalog_shows_the_roles_that_the_client_may_see() {
             "f|t",
         ),
         (
+            "SELECT has_schema_privilege('public', 'USAGE'), has_schema_privilege(user, 'public', 'CREATE')",
+            "t|t",
+            "t|f",
+        ),
+        ("SELECT has_table_privilege('ann', 't', 'UPDATE')", "0A000", "t"),
+        (
             "SELECT has_table_privilege('pg_class', 'SELECT'), has_table_privilege(1::oid, 'SELECT')",
             "t|NULL",
             "t|NULL",

@@ -312,3 +312,27 @@ SELECT * FROM unnest(ARRAY[1, 2], ARRAY['a'], NULL::int[]) u;
 > [unnest int4, unnest text, unnest int4]
 > 1|a|NULL
 > 2|NULL|NULL
+
+-- Keywords, lists of types, and privileges on schemas.
+SELECT * FROM pg_get_keywords() WHERE word IN ('abort', 'bigint', 'left', 'order');
+> [word text, catcode char, barelabel bool, catdesc text, baredesc text]
+> abort|U|t|unreserved|can be bare label
+> bigint|C|t|unreserved (cannot be function or type name)|can be bare label
+> left|T|t|reserved (can be function or type name)|can be bare label
+> order|R|f|reserved|requires AS
+SELECT count(*), md5(string_agg(k::text, ' ' ORDER BY word COLLATE "C")) FROM pg_get_keywords() k;
+> [count int8, md5 text]
+> 460|74e077187f80c23413b8de7cf858f0d4
+SELECT oidvectortypes('23 1043 1042 1009 1'), oidvectortypes('');
+> [oidvectortypes text, oidvectortypes text]
+> integer, character varying, character, text[], ???|
+SELECT has_schema_privilege('pg_catalog', 'usage'), has_schema_privilege(current_user, 'information_schema', 'CREATE, USAGE');
+> [has_schema_privilege bool, has_schema_privilege bool]
+> t|t
+SELECT has_schema_privilege(11::oid, 'usage'), has_schema_privilege(current_user, 11::oid, 'usage');
+> [has_schema_privilege bool, has_schema_privilege bool]
+> t|t
+SELECT has_schema_privilege('missing', 'usage');
+> ERROR 3F000
+SELECT has_schema_privilege('pg_catalog', 'select');
+> ERROR 22023

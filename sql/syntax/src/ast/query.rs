@@ -1,6 +1,6 @@
 //! Expressions, queries and the statements that change rows. They contain each other.
 
-/// Names a table, an index, a sequence or a function. A leading database name is refused by the parser.
+/// Names a table, an index, a sequence or a function. The parser checks and removes a leading database name.
 #[derive(Clone, Debug, PartialEq)]
 pub struct QualifiedName {
     pub schema: Option<String>,

@@ -5,7 +5,7 @@ use sql_types::{SqlError, SqlResult, SqlState, WordClass};
 use super::build::{build_cast, build_literal};
 use crate::ast::{Expr, ExprKind, Literal, Subscript};
 use crate::lexer::TokenKind;
-use crate::parser::{Parser, build_object_name};
+use crate::parser::Parser;
 
 impl Parser<'_> {
     pub(super) fn parse_operand(&mut self) -> SqlResult<Expr> {
@@ -117,18 +117,16 @@ impl Parser<'_> {
             }
         }
         if !is_star && self.peek() == "(" {
-            return self.parse_call(build_object_name(parts, position)?);
+            return self.parse_call(self.build_object_name(parts, position)?);
         }
         self.finish_named(parts, is_star, position)
     }
 
     fn finish_named(&mut self, parts: Vec<String>, is_star: bool, position: usize) -> SqlResult<Expr> {
         if !is_star && self.is_string_at(0) {
-            return self.parse_string_of_type(build_object_name(parts, position)?, Vec::new());
+            return self.parse_string_of_type(self.build_object_name(parts, position)?, Vec::new());
         }
-        if parts.len() + usize::from(is_star) > 3 {
-            return Err(SqlError::unsupported("a name that includes the database").at(position));
-        }
+        let parts = self.without_database(parts, 3 - usize::from(is_star), position)?;
         if is_star {
             return Ok(Expr { kind: ExprKind::Star(parts), position });
         }

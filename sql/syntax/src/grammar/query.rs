@@ -1,13 +1,12 @@
 //! Parses queries: `WITH`, `SELECT`, `VALUES`, set operations, and the clauses for the whole result.
 
-use sql_types::{SqlError, SqlResult};
+use sql_types::{SqlError, SqlResult, needs_as};
 
 use super::build::{build_literal, build_query, build_table_query};
 use crate::ast::{
     CommonTable, Distinct, Expr, ExprKind, Literal, LockStrength, LockWait, LockingClause, OrderItem, Query,
     QueryBody, Select, SelectItem, SetOperation, SetOperator, WithClause,
 };
-use crate::keywords::needs_as;
 use crate::lexer::TokenKind;
 use crate::parser::{Parser, QUERY_LEVELS, invalid};
 

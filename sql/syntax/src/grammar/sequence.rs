@@ -4,7 +4,7 @@ use sql_types::{SqlError, SqlResult, SqlState};
 
 use crate::ast::{QualifiedName, SequenceOptions};
 use crate::lexer::TokenKind;
-use crate::parser::{Parser, build_object_name, invalid, set_once};
+use crate::parser::{Parser, invalid, set_once};
 
 impl Parser<'_> {
     /// Parses options until none follows. With `is_required`, there must be at least one.
@@ -79,7 +79,7 @@ impl Parser<'_> {
         let first = self.parse_name()?;
         let mut parts = self.parse_dotted_after(first)?;
         match parts.pop() {
-            Some(column) if !parts.is_empty() => Ok((build_object_name(parts, position)?, column)),
+            Some(column) if !parts.is_empty() => Ok((self.build_object_name(parts, position)?, column)),
             _ => Err(invalid("column name must be qualified", position)),
         }
     }

@@ -96,10 +96,7 @@ impl Parser<'_> {
             && !matches!(self.peek_at(1), "=" | "to" | "." | "characteristics" | "authorization");
         let is_local = has_scope && self.advance() == "local";
         if !matches!(self.peek_at(1), "=" | "to" | ".") {
-            self.refuse_any(
-                "SET ",
-                &["transaction snapshot", "constraints", "role", "catalog", "xml option"],
-            )?;
+            self.refuse_any("SET ", &["transaction snapshot", "constraints", "catalog", "xml option"])?;
             if self.eat("transaction") {
                 return self.parse_transaction_modes().map(Statement::SetTransaction);
             }
@@ -131,6 +128,8 @@ impl Parser<'_> {
             ("client_encoding", if is_default { None } else { Some(self.parse_string()?) })
         } else if self.eat("schema") {
             ("search_path", Some(self.parse_string()?))
+        } else if self.eat("role") {
+            ("role", Some(self.parse_option_value()?))
         } else if self.eat_phrase("session authorization") {
             if !self.eat("default") {
                 return Err(self.unsupported("SET SESSION AUTHORIZATION"));

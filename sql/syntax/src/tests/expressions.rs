@@ -46,9 +46,9 @@ fn names_are_folded_and_cut_between_characters() {
     let parts = ["Äb", "Se\"l", "from"].map(str::to_owned).to_vec();
     assert_eq!(parse_kind(r#"ÄB."Se""l".FROM"#), ExprKind::Column(parts));
     assert_eq!(parse_kind(&"é".repeat(40)), ExprKind::Column(vec!["é".repeat(31)]));
-    let name = parse_object_name(r#"Public . "User""#).unwrap();
+    let name = parse_object_name(r#"Public . "User""#, "here").unwrap();
     assert_eq!((name.schema.as_deref(), name.name.as_str()), (Some("public"), "User"));
-    assert_eq!(parse_object_name("user").unwrap().name, "user");
+    assert_eq!(parse_object_name("user", "here").unwrap().name, "user");
 }
 
 #[test]
@@ -130,7 +130,7 @@ fn types_get_the_names_of_the_catalog() {
         ("serial8", "bigserial", &[], false),
         ("other.int4", "other.int4", &[], false),
     ] {
-        let parsed = parse_type_name(text).unwrap();
+        let parsed = parse_type_name(text, "here").unwrap();
         assert_eq!(
             (&*parsed.name, &*parsed.modifiers, parsed.is_array),
             (name, modifiers, is_array),

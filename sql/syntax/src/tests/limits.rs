@@ -3,8 +3,8 @@
 use sql_types::SqlState;
 
 use super::statements::SAMPLES;
-use super::{parse_error, parse_one};
-use crate::{MAX_DEPTH, MAX_TOKENS, parse};
+use super::{parse, parse_error, parse_one};
+use crate::{MAX_DEPTH, MAX_TOKENS};
 
 /// Each shape is a start, a part that is repeated, a middle, and a second part that is repeated as often.
 const SHAPES: &[[&str; 4]] = &[

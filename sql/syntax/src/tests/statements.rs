@@ -1,8 +1,7 @@
 //! Tests the trees of statements.
 
-use super::{assert_same, parse_one};
+use super::{assert_same, parse, parse_error, parse_one, print_shape};
 use crate::ast::{CopyFormat, CopyOptions, IsolationLevel, Statement, TransactionModes};
-use crate::parse;
 
 /// Uses the constructs that `psql`, `pgbench`, SQLAlchemy and asyncpg send, and each kind of statement.
 pub(super) const SAMPLES: &[&str] = &[
@@ -111,4 +110,20 @@ fn copy_fills_in_the_defaults_of_its_format() {
     let csv = CopyOptions { format, delimiter: b',', null, header: true, quote: b'~', escape: b'~' };
     assert_eq!(parse_options("copy t from stdin (format csv, header, quote '~')"), csv);
     assert_eq!(parse_options("copy t from stdin with csv header quote as '~'"), csv);
+}
+
+#[test]
+fn a_name_may_begin_with_the_current_database() {
+    let plain = print_shape(&parse_one("select s.t.a, s.t.*, s.f(1) from s.t"));
+    assert_eq!(print_shape(&parse_one("select here.s.t.a, here.s.t.*, here.s.f(1) from here.s.t")), plain);
+    for (text, code) in [
+        ("table there.s.t", "0A000"),
+        ("table \"Here\".s.t", "0A000"),
+        ("select there.s.t.a", "0A000"),
+        ("select there.s.t.*", "0A000"),
+        ("table here.here.s.t", "42601"),
+        ("select here.here.s.t.a", "42601"),
+    ] {
+        assert_eq!(parse_error(text).code.to_string(), code, "{text}");
+    }
 }
