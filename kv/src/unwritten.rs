@@ -82,7 +82,7 @@ fn cloned((key, value): (&Bytes, &Option<Bytes>)) -> (Bytes, Option<Bytes>) {
 pub(crate) struct UnwrittenRange {
     running: Vec<(Bytes, Option<Bytes>)>,
     finished: Arc<Batch>,
-    /// The first change of `finished` that the scan reaches.
+    /// Holds the key and the value that the scan takes next from `finished`.
     next: Option<(Bytes, Option<Bytes>)>,
     from: Vec<u8>,
     to: Vec<u8>,

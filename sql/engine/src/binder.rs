@@ -49,7 +49,7 @@ const MAX_HEIGHT: usize = 400;
 /// Maximum number of expressions that the binder copies or compares. A short text can otherwise cause very many.
 const MAX_WORK: usize = 2_000_000;
 
-/// Holds what is known while one statement is bound.
+/// Resolves the names and the types of one statement.
 struct Binder<'a> {
     state: &'a SessionState,
     layout: Layout,

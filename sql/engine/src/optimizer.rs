@@ -47,7 +47,7 @@ pub(crate) trait Facts {
     fn value(&self, scalar: &Scalar, row: &[Datum]) -> Option<Datum>;
 }
 
-/// What the consumer of a step wants.
+/// Describes the order and the number of rows that the consumer of a step wants.
 #[derive(Clone, Copy)]
 struct Goal<'a> {
     /// An order that would save a sort. A plan that can provide its first key does so, whatever that costs.
@@ -128,7 +128,7 @@ impl Optimizer<'_> {
         Ok(self.estimated(node.with_inputs(|input| self.best(input, input_goal))?))
     }
 
-    /// Counts the work of an alternative that copies `node`. Returns `false` if the search should do without it.
+    /// Counts a copy of `node` against the search's limit. Returns `false` if the search must skip this alternative.
     fn affords(&self, node: &Node) -> SqlResult<bool> {
         if self.work.get() > MAX_WORK {
             return Ok(false);

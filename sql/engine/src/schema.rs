@@ -128,7 +128,7 @@ pub(crate) enum IndexKind {
     PrimaryKey(u32),
 }
 
-/// What a column of an index holds.
+/// Names the source of an index column: a column of the table, or an expression.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum IndexValue {
     /// The table's column at this position.

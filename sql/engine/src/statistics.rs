@@ -61,7 +61,7 @@ struct Entry {
     summary: Option<Arc<TableSummary>>,
     /// The time since boot at which the stored summary was last read.
     read_at: Option<Duration>,
-    /// The changes since the summary.
+    /// Counts the rows that have changed since the table's summary was made.
     changes: RowChanges,
     /// `true` if `ANALYZE` has made the summary, and it is not stored yet.
     is_unstored: bool,

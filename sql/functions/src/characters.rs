@@ -4,7 +4,7 @@
 
 use std::sync::LazyLock;
 
-/// Ends the last script that has a case.
+/// No character after this one has an upper or a lower case.
 const LAST_WITH_CASE: char = '\u{1e95f}';
 
 /// Lists the zeros of the decimal digits beyond ASCII. The locale counts these digits as letters.

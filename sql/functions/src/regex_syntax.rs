@@ -71,7 +71,7 @@ pub(crate) enum Node {
         node: Box<Node>,
         least: u32,
         most: Option<u32>,
-        /// A fixed count has none.
+        /// A fixed count of repetitions has no preference.
         preference: Option<Preference>,
     },
 }

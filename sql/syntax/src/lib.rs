@@ -34,7 +34,7 @@ pub fn parse_type_name(text: &str, database: &str) -> SqlResult<ast::TypeName> {
     parse_whole(text, database, |parser| parser.parse_any_type())
 }
 
-/// Parses a name of up to three parts, for a cast from text to `regclass`. Keywords need no quotes here.
+/// Parses a name of up to three parts, such as the argument of `nextval`. Keywords need no quotes here.
 pub fn parse_object_name(text: &str, database: &str) -> SqlResult<ast::QualifiedName> {
     parse_whole(text, database, |parser| {
         let position = parser.position();

@@ -43,7 +43,7 @@ use self::{
 const SCRIPTS: &str = "sql/engine/tests/golden";
 /// Number of programs in the script `random.sql`.
 const RECORDED_PROGRAMS: usize = 2;
-/// Ends the rare joins that multiply their rows too often.
+/// Limits a statement's time, because a few random joins produce very many rows.
 const SET_TIMEOUT: &str = "SET statement_timeout = '20s'";
 
 #[derive(Clone, Debug)]

@@ -163,6 +163,8 @@ public class PostgresqlDriver {
                 rows(database.getImportedKeys(null, "public", "pets"),
                         "FKCOLUMN_NAME", "PKTABLE_NAME", "PKCOLUMN_NAME"));
         equal(List.of("id 1"), rows(database.getPrimaryKeys(null, "public", "owners"), "COLUMN_NAME", "KEY_SEQ"));
+        equal(List.of("owners_name_key name", "owners_pkey id"),
+                rows(database.getIndexInfo(null, "public", "owners", true, true), "INDEX_NAME", "COLUMN_NAME"));
         ResultSetMetaData columns = query("SELECT id, price FROM owners JOIN pets ON owner = id").getMetaData();
         equal("owners", columns.getTableName(1));
         equal(true, columns.isAutoIncrement(1));

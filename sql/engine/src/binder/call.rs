@@ -311,7 +311,7 @@ impl Binder<'_> {
     }
 }
 
-/// Rejects a namespace that lacks the function, and clauses that the function cannot have.
+/// Fails if a call names the wrong schema, or has a clause that its function does not accept.
 pub(super) fn check_form(call: &CallExpr, at: usize) -> SqlResult<()> {
     let name = &call.name.name;
     let home = if name == "_pg_expandarray" { "information_schema" } else { "pg_catalog" };

@@ -14,7 +14,7 @@ use crate::{
     statistics::TableStatistics,
 };
 
-/// Factor of growth beyond which a summary says nothing about its table.
+/// The optimizer ignores a table's summary once the table has grown by this factor.
 const MAX_GROWTH: f64 = 20.0;
 
 impl Facts for Executor<'_> {

@@ -16,7 +16,7 @@ use crate::{
     switches::Switch,
 };
 
-/// Number of rows for which reading a whole table costs at least. Small tables grow, and in a serializable transaction
+/// Reading a whole table costs at least as much as this many rows. Small tables grow, and in a serializable transaction
 /// such a read conflicts with every change of the table.
 const MIN_TABLE_ROWS: f64 = 200.0;
 /// Maximum product of the branches of an `OR` and the other conditions, up to which each branch also uses those.

@@ -72,7 +72,7 @@ impl Assumptions {
     }
 }
 
-/// What is known about the column in a slot.
+/// Holds the statistics of the column in a slot.
 #[derive(Clone, Copy, Default)]
 struct Column<'a> {
     distinct: Option<f64>,

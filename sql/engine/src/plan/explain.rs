@@ -8,7 +8,7 @@ use sql_types::write_json_string;
 
 use super::{AccessPath, Action, Estimate, JoinKind, Node, NodeKind, Plan, Scan};
 
-/// What the runs of a step have produced.
+/// Counts the runs of a step, with their rows and their time.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Measurement {
     pub(crate) runs: u64,
@@ -20,7 +20,7 @@ pub(crate) struct Measurement {
 /// The measurements of one run of a plan.
 #[derive(Debug, Default)]
 pub(crate) struct Measurements {
-    /// By the address of the step.
+    /// Maps the address of each step to its measurement.
     by_step: BTreeMap<usize, Measurement>,
     pub(crate) time: Duration,
 }

@@ -29,7 +29,7 @@ pub(crate) struct Node {
     pub(crate) estimate: Estimate,
 }
 
-/// What the optimizer expects of one run of a step, including its inputs. Reading one row of a table costs 1.
+/// Estimates the rows and the cost of one run of a step, including its inputs. Reading one row of a table costs 1.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Estimate {
     pub(crate) rows: f64,
@@ -291,7 +291,7 @@ pub(crate) struct RowLock {
 pub(crate) struct Combine {
     pub(crate) operator: SetOperator,
     pub(crate) is_all: bool,
-    /// Only `UNION` can have more than two.
+    /// Only `UNION` can have more than two inputs.
     pub(crate) sides: Vec<Rows>,
     pub(crate) slots: Range<usize>,
 }

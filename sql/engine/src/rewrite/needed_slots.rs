@@ -4,7 +4,7 @@ use sql_types::SqlResult;
 
 use crate::plan::{Action, JoinKind, Node, NodeKind, Plan, Scalar};
 
-/// What the steps that were visited so far read.
+/// Marks the slots and the subplans that the visited steps read.
 struct Needs {
     slots: Vec<bool>,
     subplans: Vec<bool>,

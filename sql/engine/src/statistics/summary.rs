@@ -22,7 +22,7 @@ const ROWS_PER_QUANTILE: usize = 100;
 /// Size from which a sample has only the beginning and a hash of a value, in bytes.
 const MAX_VALUE_BYTES: usize = 128;
 
-/// What is known about the rows of a table.
+/// Holds the statistics of a table's rows and columns.
 #[derive(Debug)]
 pub(crate) struct TableSummary {
     /// The time at which the rows were read, in microseconds since 1970.

@@ -252,7 +252,7 @@ fn after_own_name<'a>(state: &SessionState, values: &'a [Datum]) -> SqlResult<&'
     Ok(&values[1..])
 }
 
-/// Takes the schema by its name or by its OID.
+/// Calls [`has_schema_privilege`] for a schema that is given by its name or by its OID.
 fn schema_privilege(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
     let namespace = values[0].as_str().map_or(Ok(oid(values)), |name| state.names().namespace_oid(name))?;
     has_schema_privilege(state, namespace, text(values, 1))

@@ -145,7 +145,7 @@ pub(super) fn has_table_privilege(state: &SessionState, oid: u32, list: &str) ->
     Ok(state.names().relation(oid).map(|_| has_one).into())
 }
 
-/// Answers the same for a schema. Every user may look up its objects, and `CREATE` is a change of the schema.
+/// Answers whether the client has one of the listed privileges on a schema. Every user has `USAGE`.
 pub(super) fn has_schema_privilege(state: &SessionState, oid: u32, list: &str) -> SqlResult<Datum> {
     let mut has_one = false;
     for name in list.split(',').map(str::trim) {

@@ -161,7 +161,7 @@ impl Generator {
         Table { columns, ..Table::default() }.columns_as(alias)
     }
 
-    /// Returns conditions that fix the first columns of an index, and removes these columns. Leaves at least one.
+    /// Removes leading columns from `index`, but never all, and returns a condition for each of them.
     fn fixed_prefix(&mut self, index: &mut Vec<Column>) -> Vec<String> {
         let count = self.random.below(index.len());
         let fix = |Column { name, kind }| match self.random.below(6) {
