@@ -41,6 +41,16 @@ fn entry_bytes(key: &[u8], value: &Value) -> usize {
     FRAMING_BYTES + key.len() + value.as_ref().map_or(0, |value| value.len())
 }
 
+pub(crate) fn check_sizes(key: &[u8], value: Option<&[u8]>) -> Result<(), KvError> {
+    let value_bytes = value.map_or(0, <[u8]>::len);
+    for (what, bytes, limit) in [("key", key.len(), MAX_KEY_BYTES), ("value", value_bytes, MAX_VALUE_BYTES)] {
+        if bytes > limit {
+            return Err(KvError::TooLarge(format!("a {what} has {bytes} bytes; the maximum is {limit}")));
+        }
+    }
+    Ok(())
+}
+
 impl WriteMap {
     /// Sets or removes the change of `key`, and returns its previous change.
     fn replace(&mut self, key: &Key, change: Option<Value>) -> Option<Value> {
@@ -121,14 +131,7 @@ impl Changes {
     }
 
     pub(crate) fn set(&mut self, key: &[u8], value: Value) -> Result<(), KvError> {
-        let value_bytes = value.as_ref().map_or(0, |value| value.len());
-        for (what, bytes, limit) in
-            [("key", key.len(), MAX_KEY_BYTES), ("value", value_bytes, MAX_VALUE_BYTES)]
-        {
-            if bytes > limit {
-                return Err(KvError::TooLarge(format!("a {what} has {bytes} bytes; the maximum is {limit}")));
-            }
-        }
+        check_sizes(key, value.as_deref())?;
         let key = Key::from(key);
         let bytes = CHANGE_BYTES + entry_bytes(&key, &value);
         let undo = if self.new_prefix_of(&key).is_some() {

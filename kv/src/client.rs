@@ -7,7 +7,7 @@ use std::sync::{
 
 use api::StateMachine;
 use replicated_state::GroupClient;
-use runtime::{Clock, Entropy};
+use runtime::{Clock, Entropy, sync::Mutex};
 
 use crate::{
     background,
@@ -16,6 +16,7 @@ use crate::{
     lock_modes::LockMode,
     lock_notes::{LockNote, LockRequest},
     machine::KvMachine,
+    private_keys::{PrivateChanges, PrivateKeys},
     records::TransactionId,
     settings::Settings,
     transaction::KvTransaction,
@@ -52,7 +53,11 @@ impl KvStore {
 
     /// Returns a client of the group that runs the state machine. This costs one allocation.
     pub fn client(&self, group: GroupClient) -> KvClient {
-        KvClient { link: Arc::new(GroupLink { node: self.node.clone(), group }), session: None }
+        KvClient {
+            link: Arc::new(GroupLink { node: self.node.clone(), group }),
+            session: None,
+            private_keys: None,
+        }
     }
 }
 
@@ -62,6 +67,7 @@ pub struct KvClient {
     pub(crate) link: Arc<GroupLink>,
     /// The id of the session's first transaction, and the number of its transactions. Without it, each has its own session.
     session: Option<Arc<(TransactionId, AtomicU32)>>,
+    private_keys: Option<Arc<Mutex<PrivateKeys>>>,
 }
 
 impl KvClient {
@@ -80,7 +86,7 @@ impl KvClient {
             Some((first, count)) => first | u128::from(count.fetch_add(1, Ordering::Relaxed)),
             None => self.link.node.next_session(),
         };
-        KvTransaction::new(self.link.clone(), id)
+        KvTransaction::new(self.link.clone(), id, PrivateChanges::new(self.private_keys.clone()))
     }
 
     /// Returns a client whose transactions belong to one new session.
@@ -88,7 +94,21 @@ impl KvClient {
     /// They never wait for each other's locks. While one of them waits, the search for deadlocks assumes that all do.
     pub fn for_session(&self) -> KvClient {
         let session = (self.link.node.next_session(), AtomicU32::new(0));
-        KvClient { link: self.link.clone(), session: Some(Arc::new(session)) }
+        KvClient {
+            link: self.link.clone(),
+            session: Some(Arc::new(session)),
+            private_keys: Some(Arc::default()),
+        }
+    }
+
+    /// Returns the approximate memory use of the session's committed [private keys](crate::PRIVATE_KEYS), in bytes.
+    pub fn private_bytes(&self) -> usize {
+        self.private_keys.as_ref().map_or(0, |keys| keys.lock().bytes)
+    }
+
+    /// Removes all committed private keys of the session.
+    pub fn clear_private_keys(&self) {
+        self.private_keys.iter().for_each(|keys| *keys.lock() = PrivateKeys::default());
     }
 
     /// Tells the leader about a lock that another transaction has taken from an earlier leader. Others then wait for it

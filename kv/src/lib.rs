@@ -11,6 +11,7 @@
 //! | `machine`, `garbage` | apply entries |
 //! | `lock_modes`, `lock_table`, `node_locks`, `held_locks` | the modes of locks, and the locks of the leader, of a node and of a transaction |
 //! | `transaction`, `changes`, `checks`, `commit` | a transaction, from its first read to its outcome |
+//! | `private_keys` | keys that only one session sees |
 //! | `client`, `group_link`, `background` | requests to the group, and periodic work |
 //!
 //! # Tests of other crates
@@ -42,6 +43,7 @@ mod lock_notes;
 mod lock_table;
 mod machine;
 mod node_locks;
+mod private_keys;
 mod records;
 mod replica;
 mod settings;
@@ -57,6 +59,7 @@ mod window;
 pub use client::{KvClient, KvStore};
 pub use error::KvError;
 pub use lock_modes::LockMode;
+pub use private_keys::PRIVATE_KEYS;
 pub use records::{MAX_KEY_BYTES, MAX_VALUE_BYTES, TransactionId, session_of};
 pub use settings::{InjectedKvBug, Settings};
 pub use transaction::{KvSavepoint, KvTransaction};

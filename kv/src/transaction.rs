@@ -8,12 +8,14 @@ use core_types::ScanDirection;
 use replicated_state::Merge;
 
 use crate::{
+    changes::check_sizes,
     checks::Demand,
     commit::{Committer, Footprint, validate},
     error::KvError,
     group_link::GroupLink,
     held_locks::HeldLocks,
     lock_modes::LockMode,
+    private_keys::{PrivateChanges, is_private},
     records::{MAX_KEY_BYTES, TransactionId, shortened},
     snapshot::Snapshot,
 };
@@ -26,6 +28,7 @@ const VALIDATED_KEYS: usize = 1_024;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KvSavepoint {
     changes: usize,
+    private_changes: usize,
     checks: usize,
     locks: u64,
 }
@@ -41,15 +44,24 @@ pub struct KvTransaction {
     validated_at: u64,
     /// Shared with a thread that reads the history from the disk, for the time of that read.
     footprint: Arc<Footprint>,
+    private: PrivateChanges,
     locks: HeldLocks,
 }
 
 impl KvTransaction {
     /// Begins a transaction at the newest snapshot of the local replica.
-    pub(crate) fn new(link: Arc<GroupLink>, id: TransactionId) -> KvTransaction {
+    pub(crate) fn new(link: Arc<GroupLink>, id: TransactionId, private: PrivateChanges) -> KvTransaction {
         let snapshot = link.node.replica.newest();
         let locks = HeldLocks::new(link.clone(), id);
-        KvTransaction { link, id, snapshot, validated_at: snapshot, footprint: Arc::default(), locks }
+        KvTransaction {
+            link,
+            id,
+            snapshot,
+            validated_at: snapshot,
+            footprint: Arc::default(),
+            private,
+            locks,
+        }
     }
 
     /// Returns the id, which no other transaction has.
@@ -69,7 +81,7 @@ impl KvTransaction {
 
     /// Returns whether another transaction can change `key`.
     fn is_shared(&self, key: &[u8]) -> bool {
-        key.len() <= MAX_KEY_BYTES && self.footprint.changes.new_prefix_of(key).is_none()
+        key.len() <= MAX_KEY_BYTES && !is_private(key) && self.footprint.changes.new_prefix_of(key).is_none()
     }
 
     /// Returns the value of `key` in the snapshot, with the changes of this transaction.
@@ -78,6 +90,9 @@ impl KvTransaction {
     /// `WouldBlock` only with `ReadTier::Memory`. `SnapshotTooOld` if garbage collection has passed the
     /// snapshot.
     pub fn get(&self, key: &[u8], tier: ReadTier) -> Result<Option<Bytes>, KvError> {
+        if is_private(key) {
+            return Ok(self.private.get(key));
+        }
         match self.footprint.changes.get(key) {
             Some(value) => Ok(value.map(Bytes::copy_from_slice)),
             None => self.snapshot(tier).get(key),
@@ -108,16 +123,28 @@ impl KvTransaction {
         to: &[u8],
         tier: ReadTier,
     ) -> Result<impl Iterator<Item = Result<(Bytes, Bytes), KvError>> + use<'a>, KvError> {
-        let stored = self.snapshot(tier).scan(direction, from, to)?;
-        let stored = stored.map(|found| found.map(|(key, value)| (key, Some(value))));
-        let mut merged =
-            Merge::in_direction(direction, self.footprint.changes.range(direction, from, to), stored)
-                .filter_map(|found| found.map(|(key, value)| Some((key, value?))).transpose());
-        let mut has_failed = false;
+        let mut private = is_private(from).then(|| Box::new(self.private.scan(direction, from, to)));
+        let mut shared = None;
+        if private.is_none() {
+            let stored = self.snapshot(tier).scan(direction, from, to)?;
+            let stored = stored.map(|found| found.map(|(key, value)| (key, Some(value))));
+            shared = Some(Merge::in_direction(
+                direction,
+                self.footprint.changes.range(direction, from, to),
+                stored,
+            ));
+        }
         Ok(std::iter::from_fn(move || {
-            let next = if has_failed { None } else { merged.next() }?;
-            has_failed = next.is_err();
-            Some(next)
+            loop {
+                match if let Some(shared) = &mut shared { shared.next() } else { private.as_mut()?.next() }? {
+                    Ok((key, Some(value))) => return Some(Ok((key, value))),
+                    Ok((_, None)) => {}
+                    Err(error) => {
+                        (shared, private) = (None, None);
+                        return Some(Err(error));
+                    }
+                }
+            }
         }))
     }
 
@@ -131,7 +158,9 @@ impl KvTransaction {
 
     /// Like [`KvTransaction::check_key`], for all keys with `from <= key < to`.
     pub fn check_range(&mut self, from: &[u8], to: &[u8]) {
-        if self.footprint.changes.new_prefix_of(from).is_none_or(|prefix| !to.starts_with(prefix)) {
+        if !is_private(from)
+            && self.footprint.changes.new_prefix_of(from).is_none_or(|prefix| !to.starts_with(prefix))
+        {
             self.extend_footprint().checks.add_range(shortened(from), shortened(to));
         }
     }
@@ -148,7 +177,7 @@ impl KvTransaction {
     /// # Errors
     /// `TooLarge` if the key, the value or all changes together exceed their limit. Nothing changes then.
     pub fn put(&mut self, key: Vec<u8>, value: Vec<u8>) -> Result<(), KvError> {
-        self.extend_footprint().changes.set(&key, Some(value.into()))
+        self.set(key, Some(value))
     }
 
     /// Deletes `key`. Even if the key is absent, this is a deletion for the checks of other transactions.
@@ -156,7 +185,14 @@ impl KvTransaction {
     /// # Errors
     /// As for [`KvTransaction::put`].
     pub fn delete(&mut self, key: Vec<u8>) -> Result<(), KvError> {
-        self.extend_footprint().changes.set(&key, None)
+        self.set(key, None)
+    }
+
+    fn set(&mut self, key: Vec<u8>, value: Option<Vec<u8>>) -> Result<(), KvError> {
+        if is_private(&key) {
+            return check_sizes(&key, value.as_deref()).map(|()| self.private.set(key, value));
+        }
+        self.extend_footprint().changes.set(&key, value.map(Into::into))
     }
 
     /// Declares a prefix that has never had keys, and that no other transaction knows before the commit.
@@ -165,19 +201,29 @@ impl KvTransaction {
     /// before its first key is written, and must not begin with another new prefix. It must not be used again
     /// after a failed commit, whose keys may still wait for garbage collection.
     pub fn create_prefix(&mut self, prefix: Vec<u8>) {
-        Arc::make_mut(&mut self.footprint).changes.create_prefix(prefix.into());
+        if !is_private(&prefix) {
+            Arc::make_mut(&mut self.footprint).changes.create_prefix(prefix.into());
+        }
     }
 
     /// Declares that nobody uses `prefix` after this commit. Its keys are removed once no snapshot needs
     /// them. Until then, reads still find them, and the checks of other transactions see no change.
     pub fn drop_prefix(&mut self, prefix: Vec<u8>) {
-        Arc::make_mut(&mut self.footprint).changes.drop_prefix(prefix.into());
+        match is_private(&prefix) {
+            true => self.private.drop_prefix(prefix),
+            false => Arc::make_mut(&mut self.footprint).changes.drop_prefix(prefix.into()),
+        }
     }
 
     /// Returns the current position.
     pub fn savepoint(&mut self) -> KvSavepoint {
         let Footprint { changes, checks } = &*self.footprint;
-        KvSavepoint { changes: changes.position(), checks: checks.position(), locks: self.locks.position() }
+        KvSavepoint {
+            changes: changes.position(),
+            private_changes: self.private.position(),
+            checks: checks.position(),
+            locks: self.locks.position(),
+        }
     }
 
     /// Undoes the changes, prefixes and checks since `to`, so that a statement can run again. Keeps the
@@ -186,12 +232,14 @@ impl KvTransaction {
         let footprint = Arc::make_mut(&mut self.footprint);
         footprint.changes.undo(to.changes);
         footprint.checks.undo(to.checks);
+        self.private.undo(to.private_changes);
     }
 
     /// Undoes the changes and prefixes since `to`, and releases the locks that were taken since. The checks stay,
     /// because the client has seen what was read. [`KvTransaction::undo`] removes them.
     pub fn roll_back_to(&mut self, to: KvSavepoint) {
         Arc::make_mut(&mut self.footprint).changes.undo(to.changes);
+        self.private.undo(to.private_changes);
         self.release_locks(to);
     }
 
@@ -215,10 +263,16 @@ impl KvTransaction {
         !self.footprint.changes.is_empty()
     }
 
+    /// Returns whether the commit changes [private keys](crate::PRIVATE_KEYS).
+    pub fn has_private_changes(&self) -> bool {
+        self.private.position() > 0
+    }
+
     /// Returns the approximate memory use of the changes, checks and locks, in bytes.
     pub fn memory_bytes(&self) -> usize {
         self.footprint.changes.memory_bytes()
             + self.footprint.checks.memory_bytes()
+            + self.private.memory_bytes()
             + self.locks.memory_bytes()
     }
 
@@ -304,6 +358,7 @@ impl KvTransaction {
             Committer::new(&self.link, self.id, &self.footprint, self.validated_at).commit().await?;
             self.locks.on_commit();
         }
+        self.private.commit();
         Ok(())
     }
 }

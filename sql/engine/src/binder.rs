@@ -9,6 +9,7 @@ mod expression;
 mod from;
 mod grouping;
 mod modify;
+mod notes;
 mod printer;
 mod query;
 mod row_types;
@@ -16,14 +17,11 @@ mod rows;
 mod rules;
 mod scope;
 mod select;
+mod views;
 mod window;
 mod witnesses;
 
-use std::{
-    cell::Cell,
-    collections::{BTreeMap, BTreeSet},
-    ops::Range,
-};
+use std::{cell::Cell, collections::BTreeSet, ops::Range};
 
 use sql_syntax::ast::{self, Statement};
 use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType, count_steps};
@@ -31,8 +29,9 @@ use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType, count_steps};
 pub(crate) use self::{
     definitions::{bind_index, bind_row_expression, bind_stored, store_expression},
     expression::column_name,
+    views::{bind_view, store_query},
 };
-use self::{row_types::RowType, scope::Level};
+use self::{notes::Notes, row_types::RowType, scope::Level};
 use crate::{
     limits::StackLimit,
     plan::{Action, EXPRESSION_BYTES, Layout, Node, Plan, Rows, Scalar},
@@ -65,8 +64,10 @@ struct Binder<'a> {
     without_subqueries: Option<&'static str>,
     /// The values of a stored expression, whose text has parameters in their places.
     constants: Vec<Typed>,
-    /// The types between which the value at each position was converted. Only a new definition needs them.
-    conversions: Option<BTreeMap<usize, Vec<(SqlType, SqlType)>>>,
+    /// What the names and the literals have turned out to mean. Only a new definition needs this.
+    notes: Option<Notes>,
+    /// The OIDs of the views whose queries are being bound, innermost last.
+    views: Vec<u32>,
     /// The fields of the rows that are values so far.
     row_types: Vec<RowType>,
     /// The slots of the computed [witnesses] that no expression reads so far.
@@ -209,7 +210,8 @@ impl<'a> Binder<'a> {
             read_tables: Vec::new(),
             without_subqueries: None,
             constants: Vec::new(),
-            conversions: None,
+            notes: None,
+            views: Vec::new(),
             row_types: Vec::new(),
             unread_witnesses: BTreeSet::new(),
             work: Cell::new(0),

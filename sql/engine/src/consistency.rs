@@ -112,7 +112,7 @@ fn check_all(
             ReadTier::Disk,
         );
         let snapshot = Snapshot { executor, canceller: &services.canceller };
-        for table in state.schema.tables.values() {
+        for table in state.schema.tables.values().filter(|table| !table.is_view()) {
             checked.push(snapshot.check_table(&state.schema, table)?);
         }
     }

@@ -17,13 +17,16 @@ mod enum_types;
 mod expressions;
 mod foreign_keys;
 mod grants;
+mod identities;
 mod indexes;
 mod locks;
 mod names;
 mod rename;
 mod sequences;
 mod table_rows;
+mod temporary;
 mod truncate;
+mod views;
 
 use sql_syntax::ast::{RelationKind, SchemaStatement};
 use sql_types::{SqlError, SqlResult, SqlState};
@@ -40,6 +43,8 @@ pub(crate) struct SchemaChangeOutcome {
     pub(crate) tag: String,
     /// The new schema of the session's database, if the statement has changed that schema.
     pub(crate) schema: Option<DatabaseSchema>,
+    /// The OID of the object that the statement has created last.
+    pub(crate) last_oid: Option<u32>,
 }
 
 /// Fails unless the client may run the statement.
@@ -47,6 +52,7 @@ pub(crate) fn authorize(state: &SessionState, statement: &SchemaStatement) -> Sq
     let refusal = match statement {
         SchemaStatement::CreateDatabase { .. } => "permission denied to create database".to_owned(),
         SchemaStatement::DropDatabase { name, .. } => format!("must be owner of database {name}"),
+        _ if temporary::changes_only_temporary(state, statement) => return Ok(()),
         _ => return state.rights.require_schema_change(&state.schema),
     };
     if state.rights.is_superuser() {
@@ -81,6 +87,7 @@ pub(crate) fn run(
                 tag = format!("SELECT {count}");
             }
         }
+        SchemaStatement::CreateView(create) => views::create_view(&mut change, create)?,
         SchemaStatement::CreateIndex(create) => indexes::create_index(&mut change, create)?,
         SchemaStatement::CreateSequence { name, if_not_exists, options } => {
             sequences::create_sequence(&mut change, name, *if_not_exists, options)?;
@@ -98,8 +105,8 @@ pub(crate) fn run(
         SchemaStatement::DropType { names, if_exists, cascade } => {
             enum_types::drop_types(&mut change, names, *if_exists, *cascade)?;
         }
-        SchemaStatement::AlterTable { name, if_exists, actions } => {
-            alter_table::alter_table(&mut change, name, *if_exists, actions)?;
+        SchemaStatement::AlterTable { kind, name, if_exists, actions } => {
+            alter_table::alter_table(&mut change, *kind, name, *if_exists, actions)?;
         }
         SchemaStatement::Rename { kind, name, if_exists, new_name } => {
             rename::rename_relation(&mut change, *kind, name, *if_exists, new_name)?;
@@ -113,14 +120,25 @@ pub(crate) fn run(
         SchemaStatement::Grant(grant) => grants::grant(&mut change, grant)?,
         SchemaStatement::Comment { target, text } => comments::comment(&mut change, target, text.as_deref())?,
     }
-    Ok(SchemaChangeOutcome { tag, schema: finish(change)? })
+    finish(change, tag)
 }
 
-/// Stores and locks what a statement has changed. Returns the new schema, or `None` if nothing has changed.
-fn finish(mut change: Change<'_, '_>) -> RunResult<Option<DatabaseSchema>> {
+/// Stores and locks what a statement has changed.
+fn finish(mut change: Change<'_, '_>, tag: String) -> RunResult<SchemaChangeOutcome> {
     let changed = change.save()?;
     locks::lock_changes(&mut change, &changed)?;
-    Ok((!changed.is_empty()).then_some(change.schema))
+    Ok(SchemaChangeOutcome {
+        tag,
+        last_oid: change.last_oid,
+        schema: (!changed.is_empty()).then_some(change.schema),
+    })
+}
+
+/// Empties or drops the temporary tables that have `ON COMMIT`.
+pub(crate) fn run_commit_actions(executor: &mut Executor<'_>) -> RunResult<SchemaChangeOutcome> {
+    let mut change = Change::new(executor, kv::LockMode::AccessExclusive);
+    temporary::apply_commit_actions(&mut change)?;
+    finish(change, "COMMIT".to_owned())
 }
 
 /// Runs one step of `CREATE INDEX CONCURRENTLY` that adds entries, and returns the next step.
@@ -136,7 +154,7 @@ pub(crate) fn end_index_build(
 ) -> RunResult<SchemaChangeOutcome> {
     let mut change = Change::new(executor, kv::LockMode::ShareRowExclusive);
     indexes::end_build(&mut change, build, is_complete)?;
-    Ok(SchemaChangeOutcome { tag: "CREATE INDEX".to_owned(), schema: finish(change)? })
+    finish(change, "CREATE INDEX".to_owned())
 }
 
 /// Returns the name of a statement that cannot run inside a transaction block, and `None` for other
@@ -153,7 +171,7 @@ pub(crate) fn must_run_alone(statement: &SchemaStatement) -> Option<&'static str
 
 /// Returns the name by which command tags and errors call the statement.
 pub(crate) fn command_name(statement: &SchemaStatement) -> &'static str {
-    use RelationKind::{Index, Sequence, Table};
+    use RelationKind::{Index, Sequence, Table, View};
     match statement {
         SchemaStatement::CreateDatabase { .. } => "CREATE DATABASE",
         SchemaStatement::DropDatabase { .. } => "DROP DATABASE",
@@ -161,11 +179,16 @@ pub(crate) fn command_name(statement: &SchemaStatement) -> &'static str {
         SchemaStatement::DropSchema { .. } => "DROP SCHEMA",
         SchemaStatement::CreateTable(_) => "CREATE TABLE",
         SchemaStatement::CreateTableAs(_) => "CREATE TABLE AS",
+        SchemaStatement::CreateView(_) => "CREATE VIEW",
+        SchemaStatement::Drop { kind: View, .. } => "DROP VIEW",
         SchemaStatement::CreateIndex(_) => "CREATE INDEX",
         SchemaStatement::CreateEnum { .. } => "CREATE TYPE",
         SchemaStatement::AddEnumLabel { .. } | SchemaStatement::RenameType { .. } => "ALTER TYPE",
         SchemaStatement::DropType { .. } => "DROP TYPE",
         SchemaStatement::CreateSequence { .. } => "CREATE SEQUENCE",
+        SchemaStatement::AlterTable { kind: View, .. } | SchemaStatement::Rename { kind: View, .. } => {
+            "ALTER VIEW"
+        }
         SchemaStatement::AlterTable { .. } | SchemaStatement::Rename { kind: Table, .. } => "ALTER TABLE",
         SchemaStatement::Rename { kind: Index, .. } => "ALTER INDEX",
         SchemaStatement::AlterSequence { .. } | SchemaStatement::Rename { kind: Sequence, .. } => {

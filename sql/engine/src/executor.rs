@@ -4,6 +4,7 @@
 //! causes, such as locks, is only collected as [`Effects`], because the session may run the statement again. A run waits only
 //! through its [`Host`], for things that its result depends on.
 
+mod deferred;
 mod facts;
 mod frame;
 mod group;
@@ -42,12 +43,12 @@ use sql_types::{
 };
 
 pub(crate) use self::index_build::{BuildStage, IndexBuild};
+pub(crate) use self::{deferred::DeferredCheck, references::referenced_key, sequence_calls::read_only_error};
 use self::{
     frame::{Flow, Frame, RowBuffer},
     key_set::KeySet,
     large_values::{LARGE_BYTES, LargeValues},
 };
-pub(crate) use self::{references::referenced_key, sequence_calls::read_only_error};
 use crate::{
     advisory::SessionLocks,
     interruption::{Interruption, LockName, RunResult, Wait},
@@ -131,6 +132,10 @@ pub(crate) struct Attempts {
     pub(crate) input: Vec<Vec<Datum>>,
     /// The step of `CREATE INDEX CONCURRENTLY` that runs instead of the statement.
     pub(crate) index_build: Option<IndexBuild>,
+    /// The deferred checks that run instead of the statement.
+    pub(crate) due_checks: Vec<DeferredCheck>,
+    /// `true` if the actions of `ON COMMIT` run instead of the statement.
+    pub(crate) runs_commit_actions: bool,
     /// Rows that the statement leaves out, because other transactions have locked them.
     pub(crate) skipped: RefCell<BTreeSet<Vec<u8>>>,
     /// `true` once an optional lock was refused.
@@ -191,6 +196,7 @@ pub(crate) struct Effects {
     /// The rows of `FOR KEY SHARE`. Their locks permit changes, but a change of a unique key may have made them wait.
     pub(crate) key_shared_rows: Vec<Vec<u8>>,
     pub(crate) notices: Vec<SqlError>,
+    pub(crate) deferred_checks: Vec<DeferredCheck>,
     /// Sum of the calls of `pg_sleep`.
     sleep: Duration,
     /// The calls of `setval`: the sequence, the number, and whether this number counts as used.
@@ -232,6 +238,8 @@ pub(crate) struct Executor<'a> {
     /// The expressions of the indexes that the run has needed so far.
     bound_indexes: RefCell<BTreeMap<StorageId, Rc<BoundIndex>>>,
     measurements: Option<RefCell<Measurements>>,
+    /// `false` in a schema change, which checks all constraints at once.
+    may_defer: bool,
     stack: StackLimit,
 }
 
@@ -259,6 +267,7 @@ impl<'a> Executor<'a> {
             large_values: RefCell::new(LargeValues::new(&services.memory)),
             bound_indexes: RefCell::default(),
             measurements: attempts.is_measured.then(RefCell::default),
+            may_defer: false,
             stack: StackLimit::here(),
         }
     }
@@ -279,6 +288,7 @@ impl<'a> Executor<'a> {
 
     pub(crate) fn run_plan(&mut self, plan: &Plan) -> RunResult<PlanOutput> {
         self.begin_accesses(&plan.layout)?;
+        self.may_defer = true;
         let frame = &mut Frame::new(&plan.layout);
         let began = self.measurements.as_ref().map(|_| self.services.clock.time_since_boot());
         let (RowBuffer { mut rows, mut memory }, changed) = match &plan.action {
@@ -292,6 +302,7 @@ impl<'a> Executor<'a> {
             Action::Insert(insert) => self.insert(insert, frame)?,
             Action::Change(change) => self.change(change, frame)?,
         };
+        self.run_due_checks()?;
         // Values of `char(n)` get their trailing spaces only in results.
         let columns = plan.columns.iter().flat_map(|columns| columns.iter().enumerate());
         for (position, column) in columns.filter(|(_, column)| column.sql_type.base == BaseType::Bpchar) {
@@ -330,8 +341,10 @@ impl<'a> Executor<'a> {
     fn begin_accesses(&self, layout: &Layout) -> RunResult<()> {
         for (table, privilege) in &layout.accesses {
             self.state.rights.require(&self.state.schema, Protected::table(table), *privilege)?;
-            if self.is_serializable() {
-                self.check(ReadCheck::Key(self.definition_key(table.oid)))?;
+        }
+        if self.is_serializable() {
+            for oid in layout.accesses.iter().map(|(table, _)| &table.oid).chain(&layout.tables_of_views) {
+                self.check(ReadCheck::Key(self.definition_key(*oid)))?;
             }
         }
         for oid in &layout.locked_tables {

@@ -75,7 +75,7 @@ impl IndexEntry {
         row_key: &[u8],
     ) -> SqlResult<IndexEntry> {
         let (mut key, id) = (index_prefix(table, index, &values), &row_key[STORAGE_PREFIX_BYTES..]);
-        let is_unique = index.is_unique() && !values.iter().any(Datum::is_null);
+        let is_unique = index.is_unique() && index.forbids_duplicates_of(&values);
         if !is_unique {
             key.extend_from_slice(id);
         }

@@ -15,14 +15,16 @@
 //! 7 database transaction               what the transaction adds to the version; only that transaction has the value
 //! 8 database kind what                 never has a value; see `claim_key`
 //! 9 storage                            the summary of a table's rows, for the optimizer
+//! private 0 OID                        the definition of a temporary object; without the OID, their version
+//! private storage ..                   the keys of a temporary table, index or sequence
 //! ```
 //!
 //! A storage is the OIDs of a database and a table, and a number. So all keys that a change of one row writes are neighbors.
 
 use core_types::key_encoding::after_prefix;
-use kv::TransactionId;
+use kv::{PRIVATE_KEYS, TransactionId};
 
-use crate::schema::StorageId;
+use crate::schema::{StorageId, is_temporary};
 
 /// Prefix of the keys of all databases.
 pub(crate) const DATABASES: [u8; 1] = [0];
@@ -36,6 +38,9 @@ pub(crate) const HEARTBEATS: [u8; 1] = [6];
 const UNCOMMITTED_HEADER: u8 = 7;
 const CLAIM: u8 = 8;
 const SUMMARY: u8 = 9;
+
+/// The key of the version of a session's temporary objects, and the prefix of their definitions. No database has the OID 0.
+pub(crate) const TEMPORARY_SCHEMA: [u8; 5] = [PRIVATE_KEYS, 0, 0, 0, 0];
 
 /// Length of a [`storage_prefix`].
 pub(crate) const STORAGE_PREFIX_BYTES: usize = TABLE_PREFIX_BYTES + 8;
@@ -51,12 +56,15 @@ pub(crate) fn schema_key(database: u32) -> Vec<u8> {
 }
 
 pub(crate) fn definition_key(database: u32, oid: u32) -> Vec<u8> {
+    if is_temporary(oid) {
+        return [&TEMPORARY_SCHEMA[..], &oid.to_be_bytes()].concat();
+    }
     [&[SCHEMA][..], &database.to_be_bytes(), &oid.to_be_bytes()].concat()
 }
 
 pub(crate) fn storage_prefix(storage: StorageId) -> Vec<u8> {
     let mut key = Vec::with_capacity(48);
-    key.push(STORAGE);
+    key.push(if is_temporary(storage.owner) { PRIVATE_KEYS } else { STORAGE });
     key.extend_from_slice(&storage.database.to_be_bytes());
     key.extend_from_slice(&storage.owner.to_be_bytes());
     key.extend_from_slice(&storage.number.to_be_bytes());

@@ -17,6 +17,7 @@
 mod advisory;
 mod binder;
 mod consistency;
+mod constraint_modes;
 mod ddl;
 mod engine;
 mod executor;

@@ -45,6 +45,11 @@ impl QueryMemory {
         self.0.try_reserve(bytes).ok_or_else(out_of_query_memory)
     }
 
+    /// Fails unless the pool has this much room.
+    pub(crate) fn check_free(&self, bytes: usize) -> SqlResult<()> {
+        self.0.try_reserve(bytes).map(drop).ok_or_else(out_of_query_memory)
+    }
+
     pub(crate) fn reservation(&self) -> Reservation {
         Reservation { used_bytes: 0, units: self.0.reserve(0) }
     }

@@ -8,7 +8,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use api::{AccessRules, Authorizer, Catalog, KeyInterval, Permission, Principal, ResourceName, Role, Store};
 use sql_types::{SqlError, SqlResult, SqlState};
 
-use crate::schema::{DatabaseSchema, Grant, Privilege, Sequence, Table};
+use crate::schema::{DatabaseSchema, Grant, Privilege, Sequence, Table, is_temporary};
 
 /// Returns the resource on which operators grant permissions for these names.
 pub(crate) fn resource(names: KeyInterval) -> ResourceName {
@@ -60,7 +60,8 @@ pub(crate) struct Protected<'a> {
 
 impl<'a> Protected<'a> {
     pub(crate) fn table(table: &'a Table) -> Self {
-        Protected { kind: "table", namespace: table.namespace, name: &table.name, grants: &table.grants }
+        let kind = if table.is_view() { "view" } else { "table" };
+        Protected { kind, namespace: table.namespace, name: &table.name, grants: &table.grants }
     }
 
     pub(crate) fn sequence(sequence: &'a Sequence) -> Self {
@@ -108,7 +109,7 @@ impl Rights {
 
     /// Returns whether the client has a privilege. A refusal does not reach the audit log.
     pub(crate) fn has(&self, schema: &DatabaseSchema, object: Protected<'_>, privilege: Privilege) -> bool {
-        if self.is_superuser() {
+        if self.is_superuser() || is_temporary(object.namespace) {
             return true;
         }
         let roles = self.roles();

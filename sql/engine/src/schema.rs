@@ -1,4 +1,4 @@
-//! The schema of one database: its namespaces, tables, indexes, sequences and enum types.
+//! The schema of one database: its namespaces, tables, views, indexes, sequences and enum types.
 //!
 //! A [`DatabaseSchema`] is an immutable copy of the definitions at one version. A schema change copies it, replaces
 //! some definitions, and stores those in its transaction (`schema_store.rs`). SQL calls a namespace a "schema".
@@ -10,8 +10,8 @@ use std::{
 
 use core_types::RoleId;
 use serde::{Deserialize, Serialize};
-use sql_syntax::ast::QualifiedName;
-use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType};
+use sql_syntax::ast::{self, QualifiedName};
+use sql_types::{BaseType, Datum, SqlError, SqlResult, SqlState, SqlType};
 
 use crate::stored_expression::StoredExpression;
 
@@ -23,6 +23,20 @@ pub(crate) const INFORMATION_SCHEMA: u32 = 13_000;
 pub(crate) const PUBLIC: u32 = 2200;
 /// First OID of objects that users create, as in PostgreSQL.
 pub(crate) const FIRST_USER_OID: u32 = 16_384;
+
+/// OID of the namespace of a session's temporary objects. These have the higher OIDs, and only the session knows them.
+pub(crate) const PG_TEMP: u32 = 2_000_000_000;
+
+/// Name of the namespace [`PG_TEMP`] in the catalog.
+pub(crate) const PG_TEMP_NAME: &str = "pg_temp_1";
+
+pub(crate) fn names_temporary_namespace(name: &str) -> bool {
+    matches!(name, ast::TEMPORARY_NAMESPACE | PG_TEMP_NAME)
+}
+
+pub(crate) fn is_temporary(oid: u32) -> bool {
+    oid >= PG_TEMP
+}
 
 /// Identifies the keys of one table, index or sequence. Truncating or rewriting a table gives it a new one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -47,6 +61,7 @@ pub(crate) struct Namespace {
     pub(crate) comment: Option<String>,
 }
 
+/// A table or a view.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Table {
     pub(crate) oid: u32,
@@ -59,9 +74,24 @@ pub(crate) struct Table {
     pub(crate) indexes: Vec<Index>,
     pub(crate) checks: Vec<Check>,
     pub(crate) foreign_keys: Vec<ForeignKey>,
+    /// `true` after `DISABLE TRIGGER ALL`. Changes of this table then cause no checks and no actions of foreign keys.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_disabled_triggers: bool,
+    /// The query of a view. A view has no rows, indexes or constraints.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) query: Option<StoredExpression>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) on_commit: Option<CommitAction>,
     pub(crate) comment: Option<String>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) grants: BTreeSet<Grant>,
+}
+
+/// Says what each commit does with a temporary table.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) enum CommitAction {
+    DeleteRows,
+    Drop,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -102,6 +132,12 @@ pub(crate) struct Index {
     /// Name of the index, and of its constraint.
     pub(crate) name: String,
     pub(crate) kind: IndexKind,
+    /// `true` after `NULLS NOT DISTINCT`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) nulls_are_equal: bool,
+    /// Marks a deferrable unique constraint. Its entries are stored like those of an index that is not unique.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) deferral: Option<Deferral>,
     pub(crate) columns: Vec<IndexedColumn>,
     /// Positions of the columns whose values the entries have besides their keys (`INCLUDE`).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -141,6 +177,9 @@ pub(crate) enum IndexValue {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct IndexedColumn {
     pub(crate) value: IndexValue,
+    /// The name of an operator class such as `text_pattern_ops`, which only the catalog shows.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) operator_class: Option<String>,
     pub(crate) is_descending: bool,
     pub(crate) nulls_first: bool,
 }
@@ -166,6 +205,8 @@ pub(crate) struct ForeignKey {
     pub(crate) parent_index: u32,
     pub(crate) on_delete: ForeignKeyAction,
     pub(crate) on_update: ForeignKeyAction,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) deferral: Option<Deferral>,
     pub(crate) comment: Option<String>,
 }
 
@@ -176,6 +217,22 @@ pub(crate) enum ForeignKeyAction {
     Cascade,
     SetNull,
     SetDefault,
+}
+
+/// Says when a deferrable constraint is checked, unless `SET CONSTRAINTS` chooses another time.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) enum Deferral {
+    InitiallyImmediate,
+    InitiallyDeferred,
+}
+
+impl From<ast::Deferral> for Deferral {
+    fn from(deferral: ast::Deferral) -> Deferral {
+        match deferral {
+            ast::Deferral::InitiallyImmediate => Deferral::InitiallyImmediate,
+            ast::Deferral::InitiallyDeferred => Deferral::InitiallyDeferred,
+        }
+    }
 }
 
 impl ForeignKeyAction {
@@ -255,6 +312,10 @@ pub(crate) enum Privilege {
 }
 
 impl Table {
+    pub(crate) fn is_view(&self) -> bool {
+        self.query.is_some()
+    }
+
     /// Returns the columns that are not dropped, with their positions.
     pub(crate) fn live_columns(&self) -> impl Iterator<Item = (usize, &Column)> {
         self.columns.iter().enumerate().filter(|(_, column)| !column.is_dropped)
@@ -279,8 +340,19 @@ impl Table {
 }
 
 impl Index {
+    /// Returns whether no two rows have equal values at any time. A deferrable constraint does not promise this.
     pub(crate) fn is_unique(&self) -> bool {
-        self.kind != IndexKind::Plain
+        self.kind != IndexKind::Plain && self.deferral.is_none()
+    }
+
+    /// Returns whether the index belongs to a primary key or a unique constraint.
+    pub(crate) fn is_constraint(&self) -> bool {
+        matches!(self.kind, IndexKind::PrimaryKey(_) | IndexKind::UniqueConstraint(_))
+    }
+
+    /// Returns whether rows with these values would be duplicates of each other.
+    pub(crate) fn forbids_duplicates_of(&self, values: &[Datum]) -> bool {
+        self.kind != IndexKind::Plain && (self.nulls_are_equal || !values.iter().any(Datum::is_null))
     }
 
     /// Returns the positions of the table's columns among the keys. It leaves out expressions.
@@ -341,21 +413,33 @@ impl ColumnDefault {
     }
 }
 
-/// A table, an index or a sequence. All three share the names of a namespace.
+/// A table, a view, an index or a sequence. All of them share the names of a namespace.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Relation<'a> {
     Table(&'a Arc<Table>),
+    View(&'a Arc<Table>),
     Index(&'a Arc<Table>, &'a Index),
     Sequence(&'a Arc<Sequence>),
 }
 
-/// All definitions of a database at one version, by OID.
+impl Relation<'_> {
+    /// Returns the OID of the definition that has the relation. An index is a part of its table.
+    pub(crate) fn definition(self) -> u32 {
+        match self {
+            Relation::Table(table) | Relation::View(table) | Relation::Index(table, _) => table.oid,
+            Relation::Sequence(sequence) => sequence.oid,
+        }
+    }
+}
+
+/// All definitions of a database at one version, by OID. A session's copy also has its temporary objects.
 #[derive(Clone, Debug)]
 pub(crate) struct DatabaseSchema {
     pub(crate) database: Database,
     /// A random number that every schema change replaces. It is 0 before the first change.
     pub(crate) version: u64,
     pub(crate) next_oid: u32,
+    pub(crate) next_temporary_oid: u32,
     /// Size of all definitions in their stored form, in bytes.
     pub(crate) stored_bytes: usize,
     pub(crate) namespaces: BTreeMap<u32, Arc<Namespace>>,
@@ -373,6 +457,7 @@ impl DatabaseSchema {
             database,
             version: 0,
             next_oid: FIRST_USER_OID,
+            next_temporary_oid: PG_TEMP + 2,
             stored_bytes: 0,
             namespaces: BTreeMap::from([(PUBLIC, Arc::new(public))]),
             tables: BTreeMap::new(),
@@ -381,11 +466,37 @@ impl DatabaseSchema {
         }
     }
 
+    pub(crate) fn has_temporary_namespace(&self) -> bool {
+        self.namespaces.contains_key(&PG_TEMP)
+    }
+
+    pub(crate) fn temporary_tables(&self) -> impl Iterator<Item = &Arc<Table>> {
+        self.tables.range(PG_TEMP..).map(|(_, table)| table)
+    }
+
+    /// Adds the namespaces that are searched first unless a search path names them.
+    pub(crate) fn add_implicit_namespaces(&self, path: &mut Vec<u32>) {
+        for oid in [PG_CATALOG].into_iter().chain(self.has_temporary_namespace().then_some(PG_TEMP)) {
+            if !path.contains(&oid) {
+                path.insert(0, oid);
+            }
+        }
+    }
+
+    /// Returns the views whose queries pass `test`.
+    pub(crate) fn views_with(
+        &self,
+        test: impl Fn(&StoredExpression) -> bool,
+    ) -> impl Iterator<Item = &Arc<Table>> {
+        self.tables.values().filter(move |table| table.query.as_ref().is_some_and(&test))
+    }
+
     /// Returns the OID of a namespace, also of a system namespace.
     pub(crate) fn namespace_oid(&self, name: &str) -> Option<u32> {
         match name {
             "pg_catalog" => Some(PG_CATALOG),
             "information_schema" => Some(INFORMATION_SCHEMA),
+            ast::TEMPORARY_NAMESPACE => self.has_temporary_namespace().then_some(PG_TEMP),
             _ => self.namespaces.values().find(|namespace| namespace.name == name).map(|found| found.oid),
         }
     }
@@ -406,9 +517,7 @@ impl DatabaseSchema {
             None => {
                 let mut path: Vec<u32> =
                     search_path.iter().filter_map(|name| self.namespace_oid(name)).collect();
-                if !path.contains(&PG_CATALOG) {
-                    path.insert(0, PG_CATALOG);
-                }
+                self.add_implicit_namespaces(&mut path);
                 path
             }
         }
@@ -428,7 +537,11 @@ impl DatabaseSchema {
         };
         let is_named = |sequence: &&Arc<Sequence>| sequence.namespace == namespace && sequence.name == name;
         let sequence = || self.sequences.values().find(is_named).map(Relation::Sequence);
-        tables().find(|table| table.name == name).map(Relation::Table).or_else(sequence).or_else(index)
+        let table = tables().find(|table| table.name == name);
+        table
+            .map(|table| if table.is_view() { Relation::View(table) } else { Relation::Table(table) })
+            .or_else(sequence)
+            .or_else(index)
     }
 
     /// Returns the first relation with this name along the search path. It finds no system relations.

@@ -4,6 +4,9 @@
 //!
 //! Transactions change different definitions at the same time. So each keeps its change of the [`Header`] under a key of its
 //! own, and merges it just before its commit.
+//!
+//! Temporary definitions are private keys of the session, with a header of their own. The session's schema has both kinds,
+//! and the XOR of both versions.
 
 use std::{borrow::Cow, collections::BTreeMap, sync::Arc};
 
@@ -15,10 +18,12 @@ use sql_types::{SqlError, SqlResult, SqlState, count_steps};
 use crate::{
     interruption::RunResult,
     keys::{
-        DATABASES, NEXT_DATABASE_OID, database_key, definition_key, prefix_range, schema_key,
-        uncommitted_header_key,
+        DATABASES, NEXT_DATABASE_OID, TEMPORARY_SCHEMA, database_key, definition_key, prefix_range,
+        schema_key, uncommitted_header_key,
     },
-    schema::{Database, DatabaseSchema, EnumType, FIRST_USER_OID, Namespace, PUBLIC, Sequence, Table},
+    schema::{
+        Database, DatabaseSchema, EnumType, FIRST_USER_OID, Namespace, PUBLIC, Sequence, Table, is_temporary,
+    },
 };
 
 /// OID of the database `postgres`, as in PostgreSQL. This database exists without any key.
@@ -101,7 +106,7 @@ pub(crate) fn databases(transaction: &KvTransaction, tier: ReadTier) -> RunResul
 /// Stores an empty database under a name that is free, with an OID that no database has had.
 pub(crate) fn add_database(transaction: &mut KvTransaction, name: &str, tier: ReadTier) -> RunResult<()> {
     let oid = read(transaction, &NEXT_DATABASE_OID, tier)?.unwrap_or(FIRST_USER_OID);
-    transaction.put(NEXT_DATABASE_OID.to_vec(), encode(&oid_after(oid)?)?)?;
+    transaction.put(NEXT_DATABASE_OID.to_vec(), encode(&oid_after(oid, u32::MAX)?)?)?;
     transaction.put(database_key(name), encode(&Database { oid, name: name.into() })?)?;
     transaction.put(schema_key(oid), encode(&NEW_HEADER)?)?;
     Ok(())
@@ -122,8 +127,11 @@ pub(crate) fn remove_database(
     Ok(keys)
 }
 
-pub(crate) fn oid_after(oid: u32) -> SqlResult<u32> {
-    oid.checked_add(1).ok_or_else(|| SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "all OIDs are used up"))
+/// Returns the next OID, which must be less than `end`.
+pub(crate) fn oid_after(oid: u32, end: u32) -> SqlResult<u32> {
+    oid.checked_add(1)
+        .filter(|next| *next < end)
+        .ok_or_else(|| SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "all OIDs are used up"))
 }
 
 fn committed_header(transaction: &KvTransaction, database: &Database, tier: ReadTier) -> RunResult<Header> {
@@ -166,7 +174,29 @@ pub(crate) fn merge_header(
     Ok(transaction.put(schema_key(database.oid), encode(&header)?)?)
 }
 
-/// Returns the version of the schema that the transaction sees. Fails if the database was dropped.
+fn temporary_header(transaction: &KvTransaction) -> RunResult<Option<Header>> {
+    read(transaction, &TEMPORARY_SCHEMA, ReadTier::Memory)
+}
+
+/// Returns the version of the session's temporary objects, which is 0 without any.
+pub(crate) fn temporary_version(transaction: &KvTransaction) -> RunResult<u64> {
+    Ok(temporary_header(transaction)?.map_or(0, |header| header.version))
+}
+
+/// Returns the schema of a database together with the session's temporary objects.
+pub(crate) fn with_temporary_objects(
+    transaction: &KvTransaction,
+    shared: Arc<DatabaseSchema>,
+) -> RunResult<Arc<DatabaseSchema>> {
+    let Some(header) = temporary_header(transaction)? else { return Ok(shared) };
+    count_steps(16 * shared.tables.len())?;
+    let mut schema = DatabaseSchema::clone(&shared);
+    (schema.version, schema.next_temporary_oid) = (shared.version ^ header.version, header.next_oid);
+    add_definitions(transaction, TEMPORARY_SCHEMA.to_vec(), &mut schema, ReadTier::Memory)
+        .map(|()| Arc::new(schema))
+}
+
+/// Returns the version of the permanent objects that the transaction sees. Fails if the database was dropped.
 pub(crate) fn schema_version(
     transaction: &KvTransaction,
     database: &Database,
@@ -185,8 +215,18 @@ pub(crate) fn load_schema(
     if !has_new_public {
         schema.namespaces.clear();
     }
-    let (_, to) = prefix_range(schema_key(database.oid));
-    for entry in transaction.scan(&definition_key(database.oid, 0), &to, tier)? {
+    add_definitions(transaction, schema_key(database.oid), &mut schema, tier).map(|()| schema)
+}
+
+/// Adds the definitions that follow the key of a header.
+fn add_definitions(
+    transaction: &KvTransaction,
+    header_key: Vec<u8>,
+    schema: &mut DatabaseSchema,
+    tier: ReadTier,
+) -> RunResult<()> {
+    let (from, to) = prefix_range(header_key);
+    for entry in transaction.scan(&[&from[..], &[0]].concat(), &to, tier)? {
         let stored = entry?.1;
         count_steps(stored.len())?;
         schema.stored_bytes += stored.len();
@@ -205,13 +245,13 @@ pub(crate) fn load_schema(
             }
         }
     }
-    Ok(schema)
+    Ok(())
 }
 
 /// Stores the version of `new`, and the definitions that it does not share with `old`. A
 /// copy of a definition counts as a change. Returns the OIDs of the definitions that were written or deleted.
 ///
-/// Updates the size of `new`, and fails if it grows beyond [`MAX_SCHEMA_BYTES`].
+/// The version of `new` must be a random number. Updates this version and the size of `new`, and fails if it grows beyond [`MAX_SCHEMA_BYTES`].
 pub(crate) fn save_schema(
     transaction: &mut KvTransaction,
     old: &DatabaseSchema,
@@ -246,9 +286,20 @@ pub(crate) fn save_schema(
         return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message).into());
     }
     new.stored_bytes = stored_bytes;
-    let version = new.version ^ committed_header(transaction, &old.database, tier)?.version;
-    let header = Header { version, next_oid: new.next_oid, ..header };
-    transaction.put(uncommitted_header_key(new.database.oid, transaction.id()), encode(&header)?)?;
+    let (random, mut temporary_version) = (new.version, temporary_version(transaction)?);
+    if oids.iter().any(|oid| is_temporary(*oid)) {
+        temporary_version = random.rotate_left(1);
+        let header =
+            Header { version: temporary_version, next_oid: new.next_temporary_oid, has_new_public: false };
+        transaction.put(TEMPORARY_SCHEMA.to_vec(), encode(&header)?)?;
+    }
+    if !oids.iter().all(|oid| is_temporary(*oid)) {
+        let version = random ^ committed_header(transaction, &old.database, tier)?.version;
+        let own = Header { version, next_oid: new.next_oid, ..header };
+        transaction.put(uncommitted_header_key(new.database.oid, transaction.id()), encode(&own)?)?;
+        header.version = random;
+    }
+    new.version = header.version ^ temporary_version;
     Ok(oids)
 }
 

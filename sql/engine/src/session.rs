@@ -6,6 +6,7 @@
 
 mod analysis;
 mod commands;
+mod constraints;
 mod control;
 mod host;
 mod index_build;
@@ -13,6 +14,7 @@ mod locks;
 mod prepared;
 mod run;
 mod supervisor;
+mod temporary;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -139,6 +141,8 @@ pub struct SqlSession {
     has_committed_changes: bool,
     /// Accounts for the variables, with the earlier values that a rollback or a report needs.
     variables_memory: MemoryReservation,
+    /// Accounts for the committed temporary objects.
+    temporary_memory: MemoryReservation,
     /// The time since boot at which the current statement must stop.
     deadline: Option<Duration>,
     statements: StatementCache,
@@ -174,6 +178,7 @@ impl SqlEngine {
         let state = SessionState {
             schema: Arc::new(DatabaseSchema::new(database)),
             variables,
+            constraint_modes: Default::default(),
             user,
             rights: Arc::new(Rights::new(store, principal)),
             process_id,
@@ -214,6 +219,7 @@ impl SqlEngine {
             deadline: None,
             has_committed_changes: false,
             variables_memory: services.memory.keep(0, 0)?,
+            temporary_memory: services.memory.keep(0, 0)?,
             statements: StatementCache::new(&services.memory),
             services: Arc::new(services),
             cursors: BTreeMap::new(),

@@ -23,7 +23,7 @@ use tokio::sync::Notify;
 pub(crate) use self::summary::{ColumnSummary, TableSummary};
 use crate::{
     keys::summary_key,
-    schema::{Database, StorageId},
+    schema::{Database, StorageId, is_temporary},
 };
 
 /// Time after which a node looks whether another one has stored a newer summary, and after which plans are made again.
@@ -177,6 +177,7 @@ impl Statistics {
         let entry = tables.entry(storage);
         change(entry);
         if (entry.is_unstored || entry.is_outdated(self.clock.wall_micros(), self.started_us))
+            && !is_temporary(storage.owner)
             && !tables.due.contains_key(&storage)
         {
             tables.due.insert(storage, database.clone());

@@ -1,4 +1,4 @@
-//! The form in which definitions keep an expression: as text with gaps for columns, types and values.
+//! The form in which definitions keep an expression or a query: as text with gaps for relations, columns, types and values.
 //!
 //! The gaps hold positions, OIDs and stored values. So an expression needs no change when something is renamed, and
 //! means the same in every session. `binder/definitions.rs` writes and binds it, and `system/expression_text.rs` spells it.
@@ -20,6 +20,16 @@ pub(crate) enum Piece {
     Type(SqlType, i32),
     /// A constant in its stored form.
     Value(SqlType, Vec<u8>),
+    /// A relation in `FROM`, with the alias by which the query names it. With `is_qualified`, a common table could hide it.
+    Relation {
+        oid: u32,
+        alias: String,
+        is_qualified: bool,
+    },
+    /// The column of another table or view, by its OID and its position.
+    ColumnOf(u32, usize),
+    /// `AS` with this name. It is left out if the piece before it spells the same name.
+    Alias(Box<Piece>),
 }
 
 impl StoredExpression {
@@ -31,6 +41,13 @@ impl StoredExpression {
         positions.sort_unstable();
         positions.dedup();
         positions
+    }
+
+    /// Returns the columns of other relations that a query reads, each as the relation's OID and a position.
+    pub(crate) fn read_columns(&self) -> impl Iterator<Item = (u32, usize)> {
+        self.0.iter().filter_map(|piece| {
+            if let Piece::ColumnOf(oid, position) = piece { Some((*oid, *position)) } else { None }
+        })
     }
 
     /// Returns whether the whole expression is a call. Any other one with operands begins with a parenthesis or a keyword.
@@ -48,7 +65,18 @@ impl StoredExpression {
                 read_stored(&mut &stored[..]).ok()?.as_int()?.try_into().ok()
             }
             Piece::Type(sql_type, _) | Piece::Value(sql_type, _) => sql_type.enum_oid(),
+            Piece::Relation { oid, .. } => Some(*oid),
             _ => None,
         })
+    }
+}
+
+/// Spells the direction of a key and the place of its NULLs, without the defaults.
+pub(crate) fn order_text(is_descending: bool, nulls_first: bool) -> &'static str {
+    match (is_descending, nulls_first) {
+        (false, false) => "",
+        (false, true) => " NULLS FIRST",
+        (true, false) => " DESC NULLS LAST",
+        (true, true) => " DESC",
     }
 }

@@ -15,6 +15,7 @@ mod schema_rows;
 mod server_rows;
 mod session_state;
 mod type_facts;
+mod views;
 
 #[cfg(test)]
 pub(crate) use self::{functions::FUNCTIONS, relations::relation_names};

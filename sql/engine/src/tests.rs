@@ -5,6 +5,7 @@ mod compatibility;
 mod concurrency;
 mod concurrent_schema_changes;
 mod consistency;
+mod deferred_constraints;
 mod enum_types;
 mod lesson;
 mod limits;
@@ -14,6 +15,7 @@ mod privileges;
 mod schema_changes;
 mod scripts;
 mod statistics;
+mod temporary_tables;
 mod threads;
 
 use sql_types::to_text;

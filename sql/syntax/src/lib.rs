@@ -29,6 +29,11 @@ pub fn parse_expression(text: &str) -> SqlResult<ast::Expr> {
     parse_whole(text, "", |parser| parser.parse_expr())
 }
 
+/// Parses one query, such as that of a view.
+pub fn parse_query(text: &str) -> SqlResult<Box<ast::Query>> {
+    parse_whole(text, "", |parser| parser.parse_query())
+}
+
 /// Parses a type name such as `varchar(10)[]`, for a cast from text to `regtype`.
 pub fn parse_type_name(text: &str, database: &str) -> SqlResult<ast::TypeName> {
     parse_whole(text, database, |parser| parser.parse_any_type())

@@ -64,6 +64,12 @@ impl SqlError {
         Self::new(SqlState::INVALID_TEXT_REPRESENTATION, message)
     }
 
+    /// Removes the position, because it points into a stored text or a value, and not into the statement.
+    pub fn without_position(mut self) -> Self {
+        self.position = None;
+        self
+    }
+
     pub fn with_detail(mut self, detail: impl Into<String>) -> Self {
         self.0.detail = Some(detail.into());
         self

@@ -29,8 +29,8 @@ impl Binder<'_> {
                 return Err(error_at(SqlState::AMBIGUOUS_PARAMETER, message, position));
             }
         }
-        if let Some(conversions) = self.conversions.as_mut().filter(|_| from != to && scalar.is_simple()) {
-            conversions.entry(position).or_default().push((from, to));
+        if let Some(notes) = self.notes.as_mut().filter(|_| from != to && scalar.is_simple()) {
+            notes.conversions.entry(position).or_default().push((from, to));
         }
         if from == to || cast_keeps_value(from, to) {
             return Ok(scalar);

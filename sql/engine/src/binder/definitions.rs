@@ -4,7 +4,7 @@
 use sql_syntax::{ast::Expr, parse_expression};
 use sql_types::{SqlError, SqlResult, SqlState, SqlType};
 
-use super::{Binder, Typed, printer::print, scope::table_relation};
+use super::{Binder, Typed, printer::print_expression, scope::table_relation};
 use crate::{
     plan::{BoundIndex, Scalar},
     schema::{Index, IndexValue, Table},
@@ -61,9 +61,28 @@ pub(crate) fn store_expression(
     clause: &'static str,
 ) -> SqlResult<StoredExpression> {
     let mut binder = Binder::for_row(state, Some(table), clause)?;
-    binder.conversions = Some(Default::default());
+    binder.notes = Some(Default::default());
     binder.row_value(expr, target)?;
-    print(&binder, table, expr)
+    let notes = binder.notes.take().unwrap_or_default();
+    print_expression(&binder, &notes, expr)
+}
+
+/// Spells a stored expression or query with parameters in the places of its constants, and also returns these.
+pub(super) fn with_parameters(
+    state: &SessionState,
+    table: &Table,
+    stored: &StoredExpression,
+) -> SqlResult<(String, Vec<Typed>)> {
+    let mut constants = Vec::new();
+    let text = state.spell(table, stored, true, |sql_type, value| {
+        constants.push(Typed::new(Scalar::Constant(value), sql_type, 0));
+        format!("${}", constants.len())
+    });
+    if constants.len() > u16::MAX.into() {
+        let message = format!("an expression in a definition can have at most {} constants", u16::MAX);
+        return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
+    }
+    Ok((text, constants))
 }
 
 /// Binds a stored expression, and returns it with its type. It fails only if the types of columns have changed.
@@ -73,22 +92,13 @@ pub(crate) fn bind_stored(
     expression: &StoredExpression,
     target: Target,
 ) -> SqlResult<(Scalar, SqlType)> {
-    let mut constants = Vec::new();
-    let text = state.spell(table, expression, true, |sql_type, value| {
-        constants.push(Typed::new(Scalar::Constant(value), sql_type, 0));
-        format!("${}", constants.len())
-    });
-    if constants.len() > u16::MAX.into() {
-        let message = format!("an expression in a definition can have at most {} constants", u16::MAX);
-        return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
-    }
+    let (text, constants) = with_parameters(state, table, expression)?;
     let mut binder =
         Binder::for_row(state, Some(table).filter(|_| !expression.columns().is_empty()), "definitions")?;
     binder.constants = constants;
-    parse_expression(&text).and_then(|expr| binder.row_value(&expr, target)).map_err(|mut error| {
-        error.position = None;
-        error
-    })
+    parse_expression(&text)
+        .and_then(|expr| binder.row_value(&expr, target))
+        .map_err(SqlError::without_position)
 }
 
 /// Binds the keys and the predicate of an index, for a table whose slots begin at `first_slot`.

@@ -21,6 +21,7 @@ use crate::{
 
 /// A relation that has rows.
 pub(super) enum Readable {
+    /// A table or a view.
     Table(Arc<Table>),
     System(&'static SystemRelation),
 }
@@ -64,7 +65,9 @@ impl Binder<'_> {
                 return Ok(Readable::System(relation));
             }
             match schema.relation_in(namespace, &name.name) {
-                Some(Relation::Table(table)) => return Ok(Readable::Table(table.clone())),
+                Some(Relation::Table(table) | Relation::View(table)) => {
+                    return Ok(Readable::Table(table.clone()));
+                }
                 Some(Relation::Index(..)) => {
                     let message = format!("\"{}\" is an index", name.name);
                     return Err(error_at(SqlState::WRONG_OBJECT_TYPE, message, name.position));
@@ -108,12 +111,32 @@ impl Binder<'_> {
         Ok(Node::scan(target, indexes))
     }
 
-    fn add_aliased(&mut self, mut relation: NamedRelation, alias: Option<&TableAlias>) -> SqlResult<()> {
+    /// Makes the item of `FROM` at this position visible. `oid` is that of a table, a view or a system relation.
+    fn add_aliased(
+        &mut self,
+        mut relation: NamedRelation,
+        alias: Option<&TableAlias>,
+        (position, oid): (usize, Option<u32>),
+    ) -> SqlResult<()> {
+        // The stored form of a query has no aliases for the columns of such a relation.
+        let own_columns = oid.filter(|_| self.notes.is_some()).map(|_| relation.columns.clone());
         if let Some(alias) = alias {
             rename_columns(&mut relation.columns, &alias.name, &alias.columns)?;
             (relation.name, relation.namespace) = (alias.name.clone(), None);
         }
+        relation.position = position;
+        if let Some(notes) = &mut self.notes {
+            notes.add_relation(&relation, oid, own_columns.as_ref().unwrap_or(&relation.columns));
+        }
         self.add_relation(relation)
+    }
+
+    /// Gives the outputs of a query slots of their own, and returns them as the columns of a relation.
+    fn query_relation(&mut self, bound: BoundQuery, name: &str) -> SqlResult<(Node, NamedRelation)> {
+        let slots = self.allocate(bound.outputs.len())?;
+        let relation = NamedRelation::new(name, in_slots(&bound.outputs, slots.start));
+        let values = slots.zip(bound.outputs.into_iter().map(|output| output.value.scalar));
+        Ok((bound.node.computing(values.collect()), relation))
     }
 
     fn named_source(&mut self, name: &QualifiedName, alias: Option<&TableAlias>) -> SqlResult<Node> {
@@ -135,15 +158,25 @@ impl Binder<'_> {
                 }
                 CommonSource::Working(marker) => NodeKind::Working { marker, slots },
             };
-            self.add_aliased(NamedRelation::new(&name.name, columns), alias)?;
+            self.add_aliased(NamedRelation::new(&name.name, columns), alias, (name.position, None))?;
             return Ok(kind.into());
         }
-        let (node, relation) = match self.readable(name)? {
+        let (oid, node, relation) = match self.readable(name)? {
             Readable::Table(table) => {
-                self.layout.accesses.push((table.clone(), Privilege::Select));
+                match self.is_in_permanent_view() {
+                    true => self.layout.tables_of_views.push(table.oid),
+                    false => self.layout.accesses.push((table.clone(), Privilege::Select)),
+                }
                 self.read_tables.push(table.oid);
-                let (target, relation) = self.table_slots(table, &name.name)?;
-                (self.scan(target)?, relation)
+                if table.is_view() {
+                    let (node, relation) =
+                        self.view(&table).and_then(|bound| self.query_relation(bound, &name.name))?;
+                    let namespace = Some(self.state.schema.namespace_name(table.namespace).to_owned());
+                    (table.oid, node, NamedRelation { namespace, ..relation })
+                } else {
+                    let (target, relation) = self.table_slots(table, &name.name)?;
+                    (target.table.oid, self.scan(target)?, relation)
+                }
             }
             Readable::System(relation) => {
                 let slots = self.allocate(relation.columns.len())?;
@@ -151,22 +184,19 @@ impl Binder<'_> {
                 let columns = columns.map(|((name, sql_type), slot)| column_in_slot(name, *sql_type, slot));
                 let namespace = Some(self.state.schema.namespace_name(relation.namespace).to_owned());
                 let named = NamedRelation { namespace, ..NamedRelation::new(&name.name, columns.collect()) };
-                (NodeKind::System { relation, slots }.into(), named)
+                (relation.oid, NodeKind::System { relation, slots }.into(), named)
             }
         };
-        self.add_aliased(relation, alias)?;
+        self.add_aliased(relation, alias, (name.position, Some(oid)))?;
         Ok(node)
     }
 
     fn subquery_source(&mut self, query: &Query, alias: &TableAlias, is_lateral: bool) -> SqlResult<Node> {
         self.level().is_hidden = !is_lateral;
-        let BoundQuery { node, outputs } =
-            self.query(query).and_then(|bound| self.with_known_types(bound))?;
+        let bound = self.query(query).and_then(|bound| self.with_known_types(bound))?;
         self.level().is_hidden = false;
-        let slots = self.allocate(outputs.len())?;
-        self.add_aliased(NamedRelation::new(&alias.name, in_slots(&outputs, slots.start)), Some(alias))?;
-        let values = slots.zip(outputs.into_iter().map(|output| output.value.scalar));
-        Ok(node.computing(values.collect()))
+        let (node, relation) = self.query_relation(bound, &alias.name)?;
+        self.add_aliased(relation, Some(alias), (alias.position, None)).map(|()| node)
     }
 
     fn function_source(
@@ -227,7 +257,11 @@ impl Binder<'_> {
             columns.push(column_in_slot("ordinality", SqlType::INT8, self.allocate(1)?.start));
         }
         let is_scalar = columns.len() == 1;
-        self.add_aliased(NamedRelation { is_scalar, ..NamedRelation::new(name, columns) }, alias)?;
+        self.add_aliased(
+            NamedRelation { is_scalar, ..NamedRelation::new(name, columns) },
+            alias,
+            (at, None),
+        )?;
         Ok(kind.into())
     }
 
@@ -260,12 +294,12 @@ impl Binder<'_> {
         let conditions = match &join.condition {
             JoinCondition::Cross => Vec::new(),
             JoinCondition::On(condition) => self.condition("JOIN/ON", condition)?.into_conjuncts(),
-            JoinCondition::Using(names) => self.merge_columns(names, left_count, join.kind)?,
+            JoinCondition::Using(names) => self.merge_columns(names, left_count, join)?,
             JoinCondition::Natural => {
                 let (left, right) = self.level().names.columns.split_at(left_count);
                 let common = left.iter().filter(|column| right.iter().any(|other| other.name == column.name));
                 let names: Vec<String> = common.map(|column| column.name.clone()).collect();
-                self.merge_columns(&names, left_count, join.kind)?
+                self.merge_columns(&names, left_count, join)?
             }
         };
         let names = &mut self.level().names;
@@ -280,12 +314,7 @@ impl Binder<'_> {
     }
 
     /// Replaces each pair of columns of `USING` with one column, and returns the conditions of the join.
-    fn merge_columns(
-        &mut self,
-        names: &[String],
-        left_count: usize,
-        kind: JoinKind,
-    ) -> SqlResult<Vec<Scalar>> {
+    fn merge_columns(&mut self, names: &[String], left_count: usize, join: &Join) -> SqlResult<Vec<Scalar>> {
         let mut columns = std::mem::take(&mut self.level().names.columns);
         let (mut merged, mut conditions) = (Vec::new(), Vec::new());
         for name in names {
@@ -301,8 +330,15 @@ impl Binder<'_> {
                 (find(&columns[..left_count], "left")?, find(&columns[left_count..], "right")?);
             let (mut both, (sql_type, modifier)) =
                 self.unify(vec![left.clone(), right.clone()], "JOIN/USING")?;
+            if let Some(notes) = &mut self.notes {
+                notes
+                    .merged_columns
+                    .entry(join.right.position())
+                    .or_default()
+                    .push([left.clone(), right.clone()]);
+            }
             conditions.push(self.compare("=", left, right, 0)?);
-            let scalar = match kind {
+            let scalar = match join.kind {
                 JoinKind::Inner | JoinKind::Left => both.remove(0),
                 JoinKind::Right => both.remove(1),
                 JoinKind::Full => Scalar::Coalesce(both),

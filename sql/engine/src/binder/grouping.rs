@@ -5,7 +5,7 @@ use std::ops::Range;
 use sql_syntax::ast::{Expr, ExprKind};
 use sql_types::{SqlError, SqlResult, SqlState};
 
-use super::{Binder, Output, error_at, query::output_position, select::Clauses};
+use super::{Binder, Output, error_at, select::Clauses};
 use crate::plan::{Call, Scalar, Slots, Window};
 
 impl Binder<'_> {
@@ -24,7 +24,7 @@ impl Binder<'_> {
             let inputs = &self.level().names.columns;
             let is_input =
                 matches!(&expr.kind, ExprKind::Column(path) if inputs.iter().any(|c| c.name == path[0]));
-            let value = match if is_input { None } else { output_position(outputs, expr, "GROUP BY")? } {
+            let value = match if is_input { None } else { self.named_output(outputs, expr, "GROUP BY")? } {
                 Some(position) if outputs[position].value.scalar.reads(expanded) => {
                     return Err(
                         SqlError::unsupported("a set-returning function in GROUP BY").at(expr.position)

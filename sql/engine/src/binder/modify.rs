@@ -36,6 +36,9 @@ impl Binder<'_> {
             let message = format!("permission denied: \"{}\" is a system catalog", name.name);
             return Err(error_at(SqlState::INSUFFICIENT_PRIVILEGE, message, name.position));
         };
+        if table.is_view() {
+            return Err(SqlError::unsupported("changing rows through a view").at(name.position));
+        }
         self.layout.accesses.extend(privileges.iter().map(|privilege| (table.clone(), *privilege)));
         self.add_rules(&table, privileges != [Privilege::Insert])?;
         Ok(table)

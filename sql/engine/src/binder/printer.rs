@@ -1,14 +1,19 @@
 //! Turns the tree of an expression into its stored form, spelled as PostgreSQL shows definitions.
 //!
-//! The expression is bound already. The printer takes from that the type of each literal, and the casts that the binder has added.
+//! The expression is bound already. The binder's notes have the meaning of each name, the type of each literal, and the added casts.
 
-use sql_syntax::ast::{CallExpr, Expr, ExprKind, IsTest, Literal, Quantifier, Subscript};
+mod queries;
+
+use sql_syntax::ast::{CallExpr, Expr, ExprKind, IsTest, Literal, Quantifier, Query, Subscript};
 use sql_types::{Datum, SqlError, SqlResult, SqlType, cast, count_steps, quote_identifier, write_stored};
 
-use super::{Binder, Typed, resolve_type};
+use super::{
+    Binder, Typed,
+    notes::{NotedRelation, Notes},
+    resolve_type,
+};
 use crate::{
     plan::Scalar,
-    schema::Table,
     stored_expression::{Piece, StoredExpression},
 };
 
@@ -37,13 +42,29 @@ enum Place<'a> {
 
 struct Printer<'a> {
     binder: &'a Binder<'a>,
-    table: &'a Table,
+    notes: &'a Notes,
     pieces: Vec<Piece>,
+    /// `true` once the query has had a common table, which could hide a relation.
+    has_common_tables: bool,
 }
 
-pub(super) fn print(binder: &Binder<'_>, table: &Table, expr: &Expr) -> SqlResult<StoredExpression> {
-    let mut printer = Printer { binder, table, pieces: Vec::new() };
+pub(super) fn print_expression(
+    binder: &Binder<'_>,
+    notes: &Notes,
+    expr: &Expr,
+) -> SqlResult<StoredExpression> {
+    let mut printer = Printer { binder, notes, pieces: Vec::new(), has_common_tables: false };
     printer.bare(expr, Place::Free).map(|()| StoredExpression(printer.pieces))
+}
+
+/// Prints the query of a view. Its outputs get the names of the view's columns.
+pub(super) fn print_query(binder: &Binder<'_>, notes: &Notes, query: &Query) -> SqlResult<StoredExpression> {
+    let mut printer = Printer { binder, notes, pieces: Vec::new(), has_common_tables: false };
+    printer.query(query, true).map(|()| StoredExpression(printer.pieces))
+}
+
+fn lacks_note() -> SqlError {
+    SqlError::internal("the binder has not seen a part of the definition")
 }
 
 /// Returns a higher number for a condition that binds more tightly.
@@ -67,7 +88,7 @@ fn arithmetic_level(symbol: &str) -> Option<u8> {
 fn needs_parentheses(kind: &ExprKind, place: Place<'_>) -> bool {
     match (place, kind) {
         (Place::Free, _) => false,
-        (_, ExprKind::QuantifiedArray { .. }) => true,
+        (_, ExprKind::QuantifiedArray { .. } | ExprKind::QuantifiedQuery { .. }) => true,
         (_, ExprKind::InList { list, .. }) if list.len() > 1 => true,
         (Place::Condition(level), _) => boolean_level(kind) < level,
         (Place::Operand(outer, is_left), ExprKind::Operator { symbol, left: Some(_), .. }) => {
@@ -81,7 +102,7 @@ fn needs_parentheses(kind: &ExprKind, place: Place<'_>) -> bool {
 fn has_operator(kind: &ExprKind) -> bool {
     use ExprKind::*;
     matches!(kind, Operator { .. } | And(_) | Or(_) | Not(_) | Is { .. } | IsDistinct { .. })
-        || matches!(kind, Between { .. } | InList { .. } | QuantifiedArray { .. })
+        || matches!(kind, Between { .. } | InList { .. } | QuantifiedArray { .. } | QuantifiedQuery { .. })
 }
 
 impl Printer<'_> {
@@ -115,21 +136,15 @@ impl Printer<'_> {
 
     /// Returns the only type to which the binder has converted the value of this type at this position.
     fn converted(&self, position: usize, from: SqlType) -> Option<SqlType> {
-        let mut targets = self
-            .binder
-            .conversions
-            .as_ref()?
-            .get(&position)?
-            .iter()
-            .filter(|pair| pair.0 == from)
-            .map(|pair| pair.1);
+        let mut targets =
+            self.notes.conversions.get(&position)?.iter().filter(|pair| pair.0 == from).map(|pair| pair.1);
         targets.next().filter(|first| targets.all(|other| other == *first))
     }
 
     /// Prints an expression with the cast that the binder has added, if PostgreSQL shows that cast.
     fn operand(&mut self, expr: &Expr, place: Place<'_>) -> SqlResult<()> {
         let from = match &expr.kind {
-            ExprKind::Column(path) => Some(self.table.columns[self.position_of(path)?].sql_type),
+            ExprKind::Column(_) => self.notes.columns.get(&expr.position).map(|column| column.sql_type),
             ExprKind::Literal(literal) => Some(self.binder.literal(literal, expr.position)?.sql_type),
             _ => None,
         };
@@ -146,8 +161,65 @@ impl Printer<'_> {
         }
     }
 
-    fn position_of(&self, path: &[String]) -> SqlResult<usize> {
-        self.table.column(path.last().map_or("", String::as_str))
+    /// Prints a column of a relation, or the value that `USING` has merged from such columns.
+    fn column(&mut self, value: &Scalar, sql_type: SqlType) -> SqlResult<()> {
+        match value {
+            Scalar::Slot(position) if self.notes.relations.is_empty() => {
+                self.pieces.push(Piece::Column(*position))
+            }
+            Scalar::Slot(slot) => {
+                let column = self.notes.slots.get(slot).ok_or_else(lacks_note)?;
+                self.qualifier(column.relation)?;
+                self.pieces.push(column.name.clone());
+                if column.sql_type != sql_type {
+                    self.type_after_value(sql_type, -1);
+                }
+            }
+            Scalar::Cast { operand, from, to } => {
+                self.column(operand, *from)?;
+                [to, &sql_type]
+                    .into_iter()
+                    .skip((*to == sql_type).into())
+                    .for_each(|to| self.type_after_value(*to, -1));
+            }
+            Scalar::Coalesce(values) => {
+                for (value, start) in values.iter().zip(["COALESCE(", ", "]) {
+                    self.text(start);
+                    self.column(value, sql_type)?;
+                }
+                self.text(")");
+            }
+            _ => return Err(lacks_note()),
+        }
+        Ok(())
+    }
+
+    /// Prints the alias of the relation at this position, and a dot.
+    fn qualifier(&mut self, position: usize) -> SqlResult<()> {
+        let relation = self.notes.relations.get(&position).ok_or_else(lacks_note)?;
+        self.text(&format!("{}.", quote_identifier(&relation.alias)));
+        Ok(())
+    }
+
+    /// Prints a name or a star. The cast keeps a list from expanding a whole row.
+    fn reference(&mut self, position: usize) -> SqlResult<()> {
+        let Some(relation) = self.notes.whole_rows.get(&position) else {
+            let column = self.notes.columns.get(&position).ok_or_else(lacks_note)?;
+            return self.column(&column.scalar, column.sql_type);
+        };
+        self.qualifier(*relation)?;
+        match self.notes.relations.get(relation) {
+            Some(NotedRelation { is_scalar: true, column_names, .. }) => {
+                self.text(&quote_identifier(&column_names[0]))
+            }
+            _ => self.text("*::record"),
+        }
+        Ok(())
+    }
+
+    fn type_after_value(&mut self, sql_type: SqlType, modifier: i32) {
+        self.text("::");
+        self.pieces.push(Piece::Type(sql_type, modifier));
     }
 
     fn cast(&mut self, operand: &Expr, (sql_type, modifier): (SqlType, i32)) -> SqlResult<()> {
@@ -176,8 +248,7 @@ impl Printer<'_> {
             ExprKind::Array(elements) if elements.is_empty() => self.text("ARRAY[]"),
             _ => self.enclosed(false, |printer| printer.bare(operand, Place::Other))?,
         }
-        self.text("::");
-        self.pieces.push(Piece::Type(sql_type, modifier));
+        self.type_after_value(sql_type, modifier);
         Ok(())
     }
 
@@ -190,9 +261,13 @@ impl Printer<'_> {
                 self.enclosed(needs_parentheses(kind, place), |printer| printer.operation(kind))?
             }
             ExprKind::Literal(literal) => self.literal(literal, expr.position)?,
-            ExprKind::Column(path) => self.pieces.push(Piece::Column(self.position_of(path)?)),
+            ExprKind::Column(_) | ExprKind::Star(_) => self.reference(expr.position)?,
             ExprKind::Array(elements) => self.arguments("ARRAY[", elements, "]")?,
-            ExprKind::Row(values) => self.arguments("ROW(", values, ")")?,
+            ExprKind::Row(values) => self.row(values)?,
+            ExprKind::Field { row, name: Some(name) } => self.field(row, name)?,
+            ExprKind::Exists(query) => self.subquery("EXISTS (", query)?,
+            ExprKind::Subquery(query) => self.subquery("(", query)?,
+            ExprKind::ArrayQuery(query) => self.subquery("ARRAY(", query)?,
             ExprKind::Call(call) => self.call(call)?,
             ExprKind::Case { operand, branches, otherwise } => {
                 self.case(operand.as_deref(), branches, otherwise.as_deref())?
@@ -211,6 +286,23 @@ impl Printer<'_> {
                 );
             }
         }
+        Ok(())
+    }
+
+    fn row(&mut self, values: &[Expr]) -> SqlResult<()> {
+        self.text("ROW(");
+        let items = self.items(values.iter().map(|value| (value, None)))?;
+        for (place, item) in items.iter().enumerate() {
+            self.text(if place == 0 { "" } else { ", " });
+            self.item(item)?;
+        }
+        self.text(")");
+        Ok(())
+    }
+
+    fn field(&mut self, row: &Expr, name: &str) -> SqlResult<()> {
+        self.enclosed(true, |printer| printer.bare(row, Place::Free))?;
+        self.text(&format!(".{}", quote_identifier(name)));
         Ok(())
     }
 
@@ -289,6 +381,14 @@ impl Printer<'_> {
                 let word = if *quantifier == Quantifier::All { "ALL" } else { "ANY" };
                 self.arguments(&format!(" {symbol} {word} ("), std::slice::from_ref(array), ")")
             }
+            ExprKind::QuantifiedQuery { left, symbol, quantifier, query } => {
+                self.operand(left, Place::Other)?;
+                match (symbol.as_str(), quantifier) {
+                    ("=", Quantifier::Any) => self.subquery(" IN (", query),
+                    (_, Quantifier::Any) => self.subquery(&format!(" {symbol} ANY ("), query),
+                    (_, Quantifier::All) => self.subquery(&format!(" {symbol} ALL ("), query),
+                }
+            }
             _ => Err(SqlError::internal("the expression has no operator")),
         }
     }
@@ -327,7 +427,17 @@ impl Printer<'_> {
             (name @ ("coalesce" | "nullif" | "greatest" | "least"), list) => {
                 self.arguments(&format!("{}(", name.to_uppercase()), list, ")")
             }
-            (name, list) => self.arguments(&format!("{}(", quote_identifier(name)), list, ")"),
+            (name, list) => {
+                let start = if call.is_star {
+                    "*"
+                } else if call.is_distinct {
+                    "DISTINCT "
+                } else {
+                    ""
+                };
+                self.arguments(&format!("{}({start}", quote_identifier(name)), list, "")?;
+                self.call_clauses(call)
+            }
         }
     }
 

@@ -91,7 +91,7 @@ impl Binder<'_> {
         self.level().names.columns.clone_from(&bound.outputs);
         let mut keys = Vec::new();
         for item in &query.order_by {
-            let value = match output_position(&bound.outputs, &item.expr, "ORDER BY")? {
+            let value = match self.named_output(&bound.outputs, &item.expr, "ORDER BY")? {
                 Some(position) => bound.outputs[position].value.clone(),
                 None => self.expression(&item.expr)?,
             };
@@ -99,6 +99,20 @@ impl Binder<'_> {
             keys.push(SortKey { value, is_descending: item.is_descending, nulls_first: item.nulls_first });
         }
         Ok(BoundQuery { node: bound.node.sorted(keys), ..bound })
+    }
+
+    /// Returns the position of the output that a key names, if it names one.
+    pub(super) fn named_output(
+        &mut self,
+        outputs: &[Output],
+        key: &Expr,
+        clause: &str,
+    ) -> SqlResult<Option<usize>> {
+        let found = output_position(outputs, key, clause)?;
+        if let Some((notes, place)) = self.notes.as_mut().zip(found) {
+            notes.outputs.insert(key.position, place);
+        }
+        Ok(found)
     }
 
     fn values(&mut self, rows: &[Vec<Expr>]) -> SqlResult<BoundQuery> {
@@ -295,7 +309,7 @@ pub(super) fn values_width(rows: &[Vec<Expr>]) -> SqlResult<usize> {
 }
 
 /// Returns the position of the output that `expr` names by its number or by its name.
-pub(super) fn output_position(outputs: &[Output], expr: &Expr, clause: &str) -> SqlResult<Option<usize>> {
+fn output_position(outputs: &[Output], expr: &Expr, clause: &str) -> SqlResult<Option<usize>> {
     let error = |code, message: String| Err(error_at(code, message, expr.position));
     match &expr.kind {
         ExprKind::Literal(Literal::Integer(text)) => match text.parse::<usize>() {

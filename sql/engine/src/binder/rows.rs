@@ -5,21 +5,29 @@ use std::sync::Arc;
 use sql_syntax::ast::{Expr, ExprKind};
 use sql_types::{RecordField, SqlError, SqlResult, SqlState, SqlType};
 
-use super::{Binder, Output, Typed, error_at, scope::find_column, select::MAX_OUTPUTS};
+use super::{
+    Binder, Output, Typed, error_at,
+    scope::{NamedRelation, find_column},
+    select::MAX_OUTPUTS,
+};
 use crate::plan::{Scalar, SpecialFunction};
 
 impl Binder<'_> {
     /// Returns the columns that `t.*` or `(row).*` stands for in a list. Other expressions give `None`.
     pub(super) fn expansion(&mut self, expr: &Expr) -> SqlResult<Option<Vec<Output>>> {
-        match &expr.kind {
-            ExprKind::Star(qualifier) => self.star(qualifier, expr.position).map(Some),
+        let columns = match &expr.kind {
+            ExprKind::Star(qualifier) => self.star(qualifier, expr.position)?,
             ExprKind::Field { row, name: None } => {
                 let row = self.expression(row)?;
                 let fields = self.fields(&row)?.into_iter();
-                fields.map(|field| self.select_field(&row, field)).collect::<SqlResult<_>>().map(Some)
+                fields.map(|field| self.select_field(&row, field)).collect::<SqlResult<_>>()?
             }
-            _ => Ok(None),
+            _ => return Ok(None),
+        };
+        if let Some(notes) = &mut self.notes {
+            notes.expansions.insert(expr.position, columns.clone());
         }
+        Ok(Some(columns))
     }
 
     /// Binds the list of `ROW(..)`.
@@ -78,7 +86,10 @@ impl Binder<'_> {
         {
             return Err(SqlError::unsupported("the whole row of a table whose columns have aliases").at(at));
         }
-        let (is_scalar, witness) = (relation.is_scalar, relation.witness);
+        let NamedRelation { is_scalar, witness, position, .. } = *relation;
+        if let Some(notes) = &mut self.notes {
+            notes.whole_rows.insert(at, position);
+        }
         let mut columns = self.star(qualifier, at)?;
         if is_scalar {
             return Ok(columns.remove(0).value);

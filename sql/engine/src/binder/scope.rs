@@ -51,6 +51,8 @@ pub(super) struct NamedRelation {
     pub(super) witness: Option<usize>,
     /// `true` for a function with one column, whose name stands for that column and not for a row.
     pub(super) is_scalar: bool,
+    /// The position of the item of `FROM`.
+    pub(super) position: usize,
 }
 
 pub(super) struct CommonTable {
@@ -77,6 +79,7 @@ impl NamedRelation {
             table: None,
             witness: None,
             is_scalar: false,
+            position: 0,
         }
     }
 
@@ -171,7 +174,12 @@ impl Binder<'_> {
             find_column(&self.relation(qualifier, position)?.columns, name, position)?
         };
         match found.cloned() {
-            Some(column) => self.refer_to(column, position),
+            Some(column) => {
+                if let Some(notes) = &mut self.notes {
+                    notes.columns.insert(position, column.value.clone());
+                }
+                self.refer_to(column, position)
+            }
             None if qualifier.is_empty() && self.relation(path, position).is_ok() => {
                 Ok(Output { name: name.clone(), value: self.whole_row(path, position)?, origin: (0, 0) })
             }

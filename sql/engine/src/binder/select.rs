@@ -5,11 +5,7 @@ use kv::LockMode;
 use sql_syntax::ast::{Distinct, Expr, ExprKind, LockStrength, Query, Select, SelectItem};
 use sql_types::{SqlError, SqlResult, SqlState};
 
-use super::{
-    Binder, Output, error_at,
-    expression::column_name,
-    query::{BoundQuery, output_position},
-};
+use super::{Binder, Output, error_at, expression::column_name, query::BoundQuery};
 use crate::{
     plan::{Expand, Node, NodeKind, RowLock, Scalar, Slots, SortKey, Window},
     schema::Privilege,
@@ -114,7 +110,7 @@ impl Binder<'_> {
         let comparisons = outputs.len() + query.order_by.len() + select.group_by.len();
         let mut key = |expr: &Expr, clause| {
             self.count_work(comparisons)?;
-            let value = match output_position(&outputs, expr, clause)? {
+            let value = match self.named_output(&outputs, expr, clause)? {
                 Some(position) => self.copy(&outputs[position].value)?,
                 None => self.expression(expr)?,
             };

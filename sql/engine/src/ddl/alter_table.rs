@@ -10,32 +10,36 @@ use super::{
     constraints::add_constraints,
     dependencies::Object,
     drop::drop_objects,
-    names::{ConstraintPlace, find_constraint},
+    identities::{add_identity, drop_identity},
+    names::{ConstraintPlace, find_constraint, require_constraint},
     rename::{rename_column, rename_constraint},
     table_rows::check_no_nulls,
 };
 use crate::{
     interruption::RunResult,
-    schema::{ColumnDefault, Table},
+    schema::{ColumnDefault, Deferral, Table},
 };
 
 /// Drops things first, then changes types, adds columns, sets their properties, and adds constraints. So one
 /// statement can replace a constraint or a default in whatever order it lists the actions.
 pub(super) fn alter_table(
     change: &mut Change<'_, '_>,
+    kind: RelationKind,
     name: &QualifiedName,
     if_exists: bool,
     actions: &[AlterTableAction],
 ) -> RunResult<()> {
     let oid = match change.find_altered(name, if_exists)? {
         None => return Ok(()),
-        Some(RelationId::Table(oid)) => oid,
-        Some(_) => return Err(wrong_kind(name, RelationKind::Table).into()),
+        Some(RelationId::Table(oid)) if kind == RelationKind::Table => oid,
+        Some(RelationId::View(oid)) if matches!(actions, [AlterTableAction::RenameColumn { .. }]) => oid,
+        Some(_) => return Err(wrong_kind(name, kind).into()),
     };
     let mut type_changes = Vec::new();
     let mut new_columns = Vec::new();
     let mut not_null_columns = Vec::new();
     let mut new_defaults = Vec::new();
+    let mut new_identities = Vec::new();
     let mut new_constraints = Vec::new();
     for action in actions {
         match action {
@@ -70,6 +74,16 @@ pub(super) fn alter_table(
             AlterTableAction::SetDefault { column, default: Some(source) } => {
                 new_defaults.push((column, source))
             }
+            AlterTableAction::AddIdentity { column, is_always, options } => {
+                new_identities.push((column, *is_always, options))
+            }
+            AlterTableAction::DropIdentity { column, if_exists } => {
+                drop_identity(change, oid, column, *if_exists)?
+            }
+            AlterTableAction::SetTriggers { are_enabled } => set_triggers(change, oid, *are_enabled)?,
+            AlterTableAction::SetDeferral { constraint, deferral } => {
+                set_deferral(change, oid, constraint, deferral.map(Into::into))?
+            }
             AlterTableAction::AddConstraint(constraint) => new_constraints.push(constraint),
         }
     }
@@ -91,6 +105,9 @@ pub(super) fn alter_table(
     }
     for (column, source) in new_defaults {
         set_default(change, oid, column, Some(source))?;
+    }
+    for (column, is_always, options) in new_identities {
+        add_identity(change, oid, column, is_always, options)?;
     }
     add_constraints(change, oid, &[column_constraints, new_constraints].concat())
 }
@@ -149,5 +166,30 @@ fn drop_not_null(change: &mut Change<'_, '_>, oid: u32, name: &str) -> SqlResult
         return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message));
     }
     table.columns[position].is_not_null = false;
+    Ok(())
+}
+
+fn set_triggers(change: &mut Change<'_, '_>, oid: u32, are_enabled: bool) -> SqlResult<()> {
+    if !change.state.rights.is_superuser() {
+        let message = "permission denied: only a superuser may switch the triggers of foreign keys";
+        return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
+    }
+    change.table_mut(oid)?.has_disabled_triggers = !are_enabled;
+    Ok(())
+}
+
+fn set_deferral(
+    change: &mut Change<'_, '_>,
+    oid: u32,
+    name: &str,
+    deferral: Option<Deferral>,
+) -> SqlResult<()> {
+    let table = change.table_mut(oid)?;
+    let ConstraintPlace::ForeignKey(place) = require_constraint(table, name)? else {
+        let message =
+            format!("constraint \"{name}\" of relation \"{}\" is not a foreign key constraint", table.name);
+        return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
+    };
+    table.foreign_keys[place].deferral = deferral;
     Ok(())
 }

@@ -14,8 +14,8 @@ use crate::{
     interruption::RunResult,
     keys::{Claim, claim_key},
     schema::{
-        Column, DatabaseSchema, INFORMATION_SCHEMA, Index, PG_CATALOG, Relation, Sequence, StorageId, Table,
-        undefined_relation,
+        Column, DatabaseSchema, INFORMATION_SCHEMA, Index, Namespace, PG_CATALOG, PG_TEMP, PG_TEMP_NAME,
+        Relation, Sequence, StorageId, Table, is_temporary, names_temporary_namespace, undefined_relation,
     },
     schema_store::{oid_after, save_schema},
     system::{SessionState, find_relation},
@@ -25,6 +25,7 @@ use crate::{
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RelationId {
     Table(u32),
+    View(u32),
     Index { table: u32, index: u32 },
     Sequence(u32),
 }
@@ -33,6 +34,7 @@ impl RelationId {
     pub(super) fn kind(self) -> RelationKind {
         match self {
             RelationId::Table(_) => RelationKind::Table,
+            RelationId::View(_) => RelationKind::View,
             RelationId::Index { .. } => RelationKind::Index,
             RelationId::Sequence(_) => RelationKind::Sequence,
         }
@@ -47,6 +49,7 @@ pub(super) struct Change<'a, 'e> {
     pub(super) schema: DatabaseSchema,
     /// The mode in which the statement locks the definitions that it changes.
     pub(super) mode: LockMode,
+    pub(super) last_oid: Option<u32>,
     created_storages: Vec<StorageId>,
 }
 
@@ -54,14 +57,25 @@ impl<'a, 'e> Change<'a, 'e> {
     pub(super) fn new(executor: &'a mut Executor<'e>, mode: LockMode) -> Self {
         let state = executor.state;
         let schema = DatabaseSchema::clone(&state.schema);
-        Change { executor, state, schema, mode, created_storages: Vec::new() }
+        Change { executor, state, schema, mode, last_oid: None, created_storages: Vec::new() }
+    }
+
+    /// Returns an OID for a part of the namespace, the table or the type `whole`.
+    pub(super) fn new_oid(&mut self, whole: u32) -> RunResult<u32> {
+        let oid = if is_temporary(whole) {
+            let next = oid_after(self.schema.next_temporary_oid, u32::MAX)?;
+            std::mem::replace(&mut self.schema.next_temporary_oid, next)
+        } else {
+            self.claim_oid()?
+        };
+        Ok(*self.last_oid.insert(oid))
     }
 
     /// Returns the next OID that no open transaction has taken.
-    pub(super) fn new_oid(&mut self) -> RunResult<u32> {
+    fn claim_oid(&mut self) -> RunResult<u32> {
         for refusals in 0.. {
             let oid = self.schema.next_oid;
-            self.schema.next_oid = oid_after(oid)?;
+            self.schema.next_oid = oid_after(oid, PG_TEMP)?;
             if self.executor.try_claim(claim_key(self.schema.database.oid, &Claim::Oid(oid)))? {
                 break;
             }
@@ -126,9 +140,17 @@ impl<'a, 'e> Change<'a, 'e> {
     }
 
     /// Returns the namespace in which a relation with this name is created.
-    pub(super) fn creation_namespace(&self, name: &QualifiedName) -> SqlResult<u32> {
+    pub(super) fn creation_namespace(&mut self, name: &QualifiedName) -> SqlResult<u32> {
+        if name
+            .schema
+            .as_ref()
+            .or(self.state.search_path().first())
+            .is_some_and(|first| names_temporary_namespace(first))
+        {
+            let new = || Arc::new(Namespace { oid: PG_TEMP, name: PG_TEMP_NAME.to_owned(), comment: None });
+            return Ok(self.schema.namespaces.entry(PG_TEMP).or_insert_with(new).oid);
+        }
         let found = match name.schema.as_deref() {
-            Some("pg_temp") => Err(SqlError::unsupported("a temporary relation")),
             Some(namespace) => {
                 self.schema.namespace_oid(namespace).ok_or_else(|| undefined_namespace(namespace))
             }
@@ -175,13 +197,13 @@ impl<'a, 'e> Change<'a, 'e> {
                 return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
             }
             if let Some(relation) = self.schema.relation_in(namespace, &name.name) {
-                let definition = match relation {
-                    Relation::Table(table) | Relation::Index(table, _) => table.oid,
-                    Relation::Sequence(sequence) => sequence.oid,
-                };
-                self.executor.lock_after_failure(definition, self.mode);
+                // A user who may create only temporary tables must not keep writers from other tables.
+                if self.state.rights.may_change_schema(&self.schema) {
+                    self.executor.lock_after_failure(relation.definition(), self.mode);
+                }
                 return Ok(Some(match relation {
                     Relation::Table(table) => RelationId::Table(table.oid),
+                    Relation::View(view) => RelationId::View(view.oid),
                     Relation::Index(table, index) => RelationId::Index { table: table.oid, index: index.oid },
                     Relation::Sequence(sequence) => RelationId::Sequence(sequence.oid),
                 }));
@@ -198,7 +220,7 @@ impl<'a, 'e> Change<'a, 'e> {
 
     pub(super) fn require(&self, name: &QualifiedName) -> SqlResult<RelationId> {
         self.find(name)?.ok_or_else(|| {
-            self.missing_namespace(name).unwrap_or_else(|| without_position(undefined_relation(name)))
+            self.missing_namespace(name).unwrap_or_else(|| undefined_relation(name).without_position())
         })
     }
 
@@ -245,7 +267,11 @@ impl<'a, 'e> Change<'a, 'e> {
             self.executor.drop_storage(storage);
         }
         self.schema.version = self.state.entropy.u64();
-        save_schema(self.executor.transaction, old, &mut self.schema, self.executor.tier)
+        let changed = save_schema(self.executor.transaction, old, &mut self.schema, self.executor.tier)?;
+        if self.schema.stored_bytes > old.stored_bytes && changed.iter().any(|oid| is_temporary(*oid)) {
+            self.executor.check_free_memory(self.schema.stored_bytes - old.stored_bytes)?;
+        }
+        Ok(changed)
     }
 }
 
@@ -294,6 +320,7 @@ pub(super) fn undefined_namespace(name: &str) -> SqlError {
 pub(super) fn kind_with_article(kind: RelationKind) -> &'static str {
     match kind {
         RelationKind::Table => "a table",
+        RelationKind::View => "a view",
         RelationKind::Index => "an index",
         RelationKind::Sequence => "a sequence",
     }
@@ -302,11 +329,4 @@ pub(super) fn kind_with_article(kind: RelationKind) -> &'static str {
 pub(super) fn wrong_kind(name: &QualifiedName, expected: RelationKind) -> SqlError {
     let message = format!("\"{}\" is not {}", name.name, kind_with_article(expected));
     SqlError::new(SqlState::WRONG_OBJECT_TYPE, message)
-}
-
-/// Removes the position from an error, for example because it points into a stored text and not into the
-/// statement.
-pub(super) fn without_position(mut error: SqlError) -> SqlError {
-    error.position = None;
-    error
 }

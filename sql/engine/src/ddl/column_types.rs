@@ -19,7 +19,7 @@ use crate::{
     binder::{bind_row_expression, resolve_type},
     interruption::RunResult,
     plan::Scalar,
-    schema::{Column, ColumnDefault, Table},
+    schema::{Column, ColumnDefault, DatabaseSchema, Table},
 };
 
 /// One `ALTER COLUMN .. TYPE` of a statement.
@@ -53,7 +53,7 @@ pub(super) fn set_types(change: &mut Change<'_, '_>, oid: u32, changes: &[TypeCh
             return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).into());
         }
         check_default(change, &old, &column)?;
-        check_users(&old, position)?;
+        check_users(&change.schema, &old, position)?;
         *change.column_mut(oid, position)? = column;
     }
     check_indexes(change, oid)?;
@@ -133,9 +133,16 @@ fn check_default(change: &mut Change<'_, '_>, table: &Table, new: &Column) -> Ru
     Ok(())
 }
 
-/// Fails if a generated column uses the column.
-fn check_users(table: &Table, position: usize) -> SqlResult<()> {
+/// Fails if a view or a generated column uses the column.
+fn check_users(schema: &DatabaseSchema, table: &Table, position: usize) -> SqlResult<()> {
     let name = &table.columns[position].name;
+    if let Some(view) =
+        schema.views_with(|query| query.read_columns().any(|read| read == (table.oid, position))).next()
+    {
+        let message = "cannot alter type of a column used by a view or rule";
+        let detail = format!("rule _RETURN on view {} depends on column \"{name}\"", view.name);
+        return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).with_detail(detail));
+    }
     for (_, column) in table.live_columns() {
         if let ColumnDefault::Generated(stored) = &column.default
             && stored.columns().contains(&position)

@@ -19,7 +19,8 @@ use crate::{
     binder::{bind_stored, resolve_type, store_expression},
     interruption::RunResult,
     plan::Scalar,
-    schema::{Column, ColumnDefault, Table},
+    results::ResultColumn,
+    schema::{Column, ColumnDefault, Table, is_temporary},
     stored_expression::StoredExpression,
 };
 
@@ -59,11 +60,7 @@ pub(super) fn duplicate_column(table: &Table, name: &str) -> SqlError {
 }
 
 /// Appends a column that is nullable and has no default.
-pub(super) fn push_column(
-    table: &mut Table,
-    name: &str,
-    (sql_type, modifier): (SqlType, i32),
-) -> SqlResult<()> {
+fn push_column(table: &mut Table, name: &str, (sql_type, modifier): (SqlType, i32)) -> SqlResult<()> {
     if table.columns.len() >= MAX_COLUMNS {
         let message = format!("tables can have at most {MAX_COLUMNS} columns");
         return Err(SqlError::new(SqlState::TOO_MANY_COLUMNS, message));
@@ -86,6 +83,17 @@ pub(super) fn push_column(
         comment: None,
     });
     Ok(())
+}
+
+/// Appends the columns of a query's result. The first ones get `names`.
+pub(super) fn push_result_columns(
+    table: &mut Table,
+    names: &[String],
+    columns: &[ResultColumn],
+) -> SqlResult<()> {
+    columns.iter().enumerate().try_for_each(|(position, column)| {
+        push_column(table, names.get(position).unwrap_or(&column.name), (column.sql_type, column.modifier))
+    })
 }
 
 fn serial_type(name: &TypeName) -> Option<SqlType> {
@@ -183,6 +191,8 @@ pub(super) fn column_default(
     if let Some(name) = nextval_argument(source)
         && let Some(sequence) = find_sequence(change, name)
         && is_assignable(SqlType::INT8, column.sql_type)
+        // Any user may create a temporary table, so the call must check the privileges on another sequence.
+        && is_temporary(sequence) == is_temporary(table.oid)
     {
         return Ok(ColumnDefault::Sequence(sequence));
     }

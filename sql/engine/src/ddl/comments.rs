@@ -26,12 +26,15 @@ pub(super) fn comment(
         }
         CommentTarget::Relation(kind, name) => match change.require(name)? {
             relation if relation.kind() != *kind => return Err(wrong_kind(name, *kind)),
-            RelationId::Table(oid) => &mut change.table_mut(oid)?.comment,
+            RelationId::Table(oid) | RelationId::View(oid) => &mut change.table_mut(oid)?.comment,
             RelationId::Index { table, index } => &mut change.index_mut(table, index)?.comment,
             RelationId::Sequence(oid) => &mut change.sequence_mut(oid)?.comment,
         },
         CommentTarget::Column { table, column } => {
-            let table = change.require_table(table)?;
+            let table = match change.require(table)? {
+                RelationId::View(oid) => change.table(oid)?,
+                _ => change.require_table(table)?,
+            };
             &mut change.column_mut(table.oid, table.column(column)?)?.comment
         }
         CommentTarget::Constraint { table, constraint } => {

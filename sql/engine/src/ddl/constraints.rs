@@ -7,7 +7,7 @@ use super::{
     change::Change,
     expressions::{CONDITION, condition_error},
     foreign_keys::add_foreign_key,
-    indexes::add_key,
+    indexes::{Key, add_key},
     names::{NamedObject, check_constraint_name, default_name},
     table_rows::read_rows,
 };
@@ -31,21 +31,20 @@ pub(super) fn add_constraints(
         }
     }
     for key in keys(constraints, change.is_new(oid)) {
-        add_key(change, oid, key.name, key.columns, key.is_primary)?;
+        add_key(change, oid, &key)?;
     }
     for constraint in constraints {
         if let TableConstraintKind::ForeignKey(clause) = &constraint.kind {
-            add_foreign_key(change, oid, constraint.name.as_deref(), clause)?;
+            add_foreign_key(
+                change,
+                oid,
+                constraint.name.as_deref(),
+                clause,
+                constraint.deferral.map(Into::into),
+            )?;
         }
     }
     Ok(())
-}
-
-/// A primary key or a unique constraint of a statement.
-struct Key<'a> {
-    name: Option<&'a str>,
-    columns: &'a [String],
-    is_primary: bool,
 }
 
 /// Lists the primary key and then the unique constraints. `CREATE TABLE` merges those that have the same
@@ -54,15 +53,31 @@ fn keys<'a>(constraints: &[&'a TableConstraint], merges: bool) -> Vec<Key<'a>> {
     let mut keys = Vec::new();
     for constraint in constraints {
         if let TableConstraintKind::PrimaryKey(columns) = &constraint.kind {
-            keys.push(Key { name: constraint.name.as_deref(), columns, is_primary: true });
+            keys.push(Key {
+                name: constraint.name.as_deref(),
+                columns,
+                is_primary: true,
+                nulls_are_equal: false,
+                deferral: None,
+            });
         }
     }
     for constraint in constraints {
-        if let TableConstraintKind::Unique(columns) = &constraint.kind {
-            let name = constraint.name.as_deref();
-            match keys.iter_mut().find(|key| merges && key.columns == columns) {
+        if let TableConstraintKind::Unique { columns, nulls_are_equal } = &constraint.kind {
+            let (name, deferral) = (constraint.name.as_deref(), constraint.deferral.map(Into::into));
+            let rule = (&columns[..], *nulls_are_equal, deferral);
+            match keys
+                .iter_mut()
+                .find(|key| merges && (key.columns, key.nulls_are_equal, key.deferral) == rule)
+            {
                 Some(key) => key.name = key.name.or(name),
-                None => keys.push(Key { name, columns, is_primary: false }),
+                None => keys.push(Key {
+                    name,
+                    columns,
+                    is_primary: false,
+                    nulls_are_equal: *nulls_are_equal,
+                    deferral,
+                }),
             }
         }
     }
@@ -86,7 +101,7 @@ fn add_check(change: &mut Change<'_, '_>, oid: u32, name: Option<&str>, source: 
         }
         error
     })?;
-    let check = Check { oid: change.new_oid()?, name, expression, comment: None };
+    let check = Check { oid: change.new_oid(oid)?, name, expression, comment: None };
     validate_check(change, &table, &check)?;
     change.table_mut(oid)?.checks.push(check);
     Ok(())

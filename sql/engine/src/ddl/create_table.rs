@@ -2,18 +2,21 @@
 
 use std::sync::Arc;
 
-use sql_syntax::ast::{CreateTable, CreateTableAs, QualifiedName};
+use sql_syntax::ast::{CreateTable, CreateTableAs, OnCommit, QualifiedName};
 use sql_types::{SqlError, SqlState};
 
 use super::{
     change::Change,
-    columns::{define_columns, push_column},
+    columns::{define_columns, push_result_columns},
     constraints::add_constraints,
+    temporary::commit_action,
 };
 use crate::{binder::bind_query, interruption::RunResult, planner::complete_plan, schema::Table};
 
 pub(super) fn create_table(change: &mut Change<'_, '_>, create: &CreateTable) -> RunResult<()> {
-    let Some(oid) = add_table(change, &create.name, create.if_not_exists)? else { return Ok(()) };
+    let Some(oid) = add_table(change, &create.name, create.if_not_exists, create.on_commit)? else {
+        return Ok(());
+    };
     define_columns(change, oid, &create.columns)?;
     add_constraints(change, oid, &create.constraints.iter().collect::<Vec<_>>())
 }
@@ -25,18 +28,13 @@ pub(super) fn create_table_as(
 ) -> RunResult<Option<usize>> {
     let mut query = bind_query(change.state, &create.query)?;
     let columns = query.columns.clone().unwrap_or_default();
-    let Some(oid) = add_table(change, &create.name, create.if_not_exists)? else { return Ok(None) };
+    let Some(oid) = add_table(change, &create.name, create.if_not_exists, create.on_commit)? else {
+        return Ok(None);
+    };
     if create.columns.len() > columns.len() {
         return Err(SqlError::new(SqlState::SYNTAX_ERROR, "too many column names were specified").into());
     }
-    let table = change.table_mut(oid)?;
-    for (position, column) in columns.iter().enumerate() {
-        push_column(
-            table,
-            create.columns.get(position).unwrap_or(&column.name),
-            (column.sql_type, column.modifier),
-        )?;
-    }
+    push_result_columns(change.table_mut(oid)?, &create.columns, &columns)?;
     if !create.with_data {
         return Ok(None);
     }
@@ -51,17 +49,18 @@ pub(super) fn create_table_as(
 }
 
 /// Adds a table without columns and returns its OID, or `None` if the statement is skipped.
-fn add_table(
+pub(super) fn add_table(
     change: &mut Change<'_, '_>,
     name: &QualifiedName,
     if_not_exists: bool,
+    on_commit: Option<OnCommit>,
 ) -> RunResult<Option<u32>> {
     let namespace = change.creation_namespace(name)?;
     change.check_type_name(namespace, &name.name)?;
     if !change.is_name_free(namespace, &name.name, if_not_exists)? {
         return Ok(None);
     }
-    let oid = change.new_oid()?;
+    let oid = change.new_oid(namespace)?;
     let table = Table {
         oid,
         namespace,
@@ -71,6 +70,9 @@ fn add_table(
         indexes: Vec::new(),
         checks: Vec::new(),
         foreign_keys: Vec::new(),
+        has_disabled_triggers: false,
+        query: None,
+        on_commit: commit_action(namespace, on_commit)?,
         comment: None,
         grants: Default::default(),
     };

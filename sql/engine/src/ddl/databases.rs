@@ -10,7 +10,7 @@ use crate::{
     executor::Executor,
     interruption::RunResult,
     keys::NEXT_DATABASE_OID,
-    schema::Namespace,
+    schema::{Namespace, PUBLIC},
     schema_store::{
         DEFAULT_DATABASE_OID, add_database, find_database, load_schema, remove_database, undefined_database,
     },
@@ -65,7 +65,7 @@ pub(super) fn create_namespace(
         let error = SqlError::new(SqlState::DUPLICATE_SCHEMA, format!("schema \"{name}\" already exists"));
         return Ok(change.skip_or_fail(if_not_exists, error)?);
     }
-    let oid = change.new_oid()?;
+    let oid = change.new_oid(PUBLIC)?;
     change.schema.namespaces.insert(oid, Arc::new(Namespace { oid, name: name.into(), comment: None }));
     Ok(())
 }

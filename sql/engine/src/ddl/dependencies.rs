@@ -19,6 +19,7 @@ const MAX_LISTED_OBJECTS: usize = 100;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Object {
     Namespace(u32),
+    /// A table or a view.
     Table(u32),
     Sequence(u32),
     Type(u32),
@@ -146,6 +147,9 @@ fn dependents(change: &Change<'_, '_>, object: Object) -> SqlResult<Dependents> 
                 }
             }
             found.users.extend(references(oid, &|key| key.parent_columns.contains(&position)));
+            let views =
+                schema.views_with(|query| query.read_columns().any(|column| column == (oid, position)));
+            found.users.extend(views.map(|view| Object::Table(view.oid)));
         }
         Object::Sequence(oid) => found.users = expressions_with(change, oid),
         Object::Type(oid) => {
@@ -165,7 +169,7 @@ fn dependents(change: &Change<'_, '_>, object: Object) -> SqlResult<Dependents> 
     Ok(found)
 }
 
-/// Lists the defaults, generated columns, checks and indexes that name an enum type or a relation.
+/// Lists the defaults, generated columns, checks, indexes and views that name an enum type or a relation.
 fn expressions_with(change: &Change<'_, '_>, oid: u32) -> Vec<Object> {
     let names_it = |stored: &StoredExpression| stored.objects().any(|object| object == oid);
     let mut users = Vec::new();
@@ -185,6 +189,7 @@ fn expressions_with(change: &Change<'_, '_>, oid: u32) -> Vec<Object> {
         let indexes = table.indexes.iter().filter(|index| index.expressions().any(names_it));
         users.extend(indexes.map(|index| Object::Index(table.oid, index.oid)));
     }
+    users.extend(change.schema.views_with(names_it).map(|view| Object::Table(view.oid)));
     users
 }
 
@@ -219,7 +224,12 @@ pub(super) fn describe(change: &Change<'_, '_>, object: Object) -> SqlResult<Str
         Object::Namespace(oid) => format!("schema {}", schema.namespace_name(oid)),
         Object::Table(oid) => {
             let table = schema.table(oid)?;
-            format!("table {}", relation(RelationId::Table(oid), table.namespace, &table.name))
+            let (kind, id) = if table.is_view() {
+                ("view", RelationId::View(oid))
+            } else {
+                ("table", RelationId::Table(oid))
+            };
+            format!("{kind} {}", relation(id, table.namespace, &table.name))
         }
         Object::Sequence(oid) => {
             let sequence = change.sequence(oid)?;

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     interruption::RunResult,
-    schema::{ColumnDefault, INFORMATION_SCHEMA, IndexKind, PG_CATALOG},
+    schema::{ColumnDefault, INFORMATION_SCHEMA, Index, PG_CATALOG},
 };
 
 pub(super) fn drop_namespaces(
@@ -66,6 +66,7 @@ pub(super) fn drop_relations(
 fn noun(kind: RelationKind) -> &'static str {
     match kind {
         RelationKind::Table => "table",
+        RelationKind::View => "view",
         RelationKind::Index => "index",
         RelationKind::Sequence => "sequence",
     }
@@ -75,11 +76,9 @@ fn noun(kind: RelationKind) -> &'static str {
 /// identity.
 fn droppable(change: &Change<'_, '_>, relation: RelationId) -> SqlResult<Object> {
     let (object, owner) = match relation {
-        RelationId::Table(oid) => (Object::Table(oid), None),
+        RelationId::Table(oid) | RelationId::View(oid) => (Object::Table(oid), None),
         RelationId::Index { table, index } => {
-            let kind = change.schema.table(table)?.index(index).map(|index| index.kind);
-            let is_constraint =
-                matches!(kind, Some(IndexKind::PrimaryKey(_) | IndexKind::UniqueConstraint(_)));
+            let is_constraint = change.schema.table(table)?.index(index).is_some_and(Index::is_constraint);
             (Object::Index(table, index), is_constraint.then_some(Object::Constraint(table, index)))
         }
         RelationId::Sequence(oid) => {

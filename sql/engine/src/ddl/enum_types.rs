@@ -29,8 +29,8 @@ pub(super) fn create_enum(
     let namespace = change.creation_namespace(name)?;
     check_name(change, namespace, &name.name)?;
     // The type needs an even OID, and its array type the next one.
-    let mut oid = change.new_oid()?;
-    while let next = change.new_oid()?
+    let mut oid = change.new_oid(namespace)?;
+    while let next = change.new_oid(namespace)?
         && (oid % 2 == 1 || next != oid + 1)
     {
         oid = next;
@@ -41,7 +41,11 @@ pub(super) fn create_enum(
         if !seen.insert(text) {
             return Err(SqlError::new(SqlState::UNIQUE_VIOLATION, duplicate_label(text)).into());
         }
-        labels.push(EnumLabel { oid: change.new_oid()?, text: text.clone(), rank: number * RANK_STEP });
+        labels.push(EnumLabel {
+            oid: change.new_oid(namespace)?,
+            text: text.clone(),
+            rank: number * RANK_STEP,
+        });
     }
     change.schema.enums.insert(oid, Arc::new(EnumType { oid, namespace, name: name.name.clone(), labels }));
     Ok(())
@@ -82,7 +86,7 @@ pub(super) fn add_label(
         (Some(lower), Some(upper)) if upper.rank - lower.rank > 1 => lower.rank.midpoint(upper.rank),
         _ => return Err(SqlError::unsupported("adding so many enum labels at the same place").into()),
     };
-    labels.insert(place, EnumLabel { oid: change.new_oid()?, text: text.into(), rank });
+    labels.insert(place, EnumLabel { oid: change.new_oid(enum_type.oid)?, text: text.into(), rank });
     change.schema.enums.insert(enum_type.oid, Arc::new(enum_type));
     Ok(())
 }

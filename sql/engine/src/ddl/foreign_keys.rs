@@ -8,10 +8,11 @@ use super::{
     indexes::MAX_KEY_COLUMNS,
     names::{NamedObject, check_constraint_name, default_name},
     table_rows::read_rows,
+    temporary::check_reference,
 };
 use crate::{
     interruption::RunResult,
-    schema::{ColumnDefault, ForeignKey, ForeignKeyAction, Index, Table},
+    schema::{ColumnDefault, Deferral, ForeignKey, ForeignKeyAction, Index, Table},
 };
 
 pub(super) fn add_foreign_key(
@@ -19,6 +20,7 @@ pub(super) fn add_foreign_key(
     oid: u32,
     name: Option<&str>,
     clause: &ForeignKeyClause,
+    deferral: Option<Deferral>,
 ) -> RunResult<()> {
     let table = change.table(oid)?;
     if let Some(name) = name {
@@ -28,6 +30,7 @@ pub(super) fn add_foreign_key(
         let message = format!("referenced relation \"{}\" is not a table", clause.table.name);
         return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message).into());
     };
+    check_reference(oid, parent)?;
     let parent = change.table(parent)?;
     let columns = positions(&table, &clause.columns)?;
     let (parent_index, parent_columns) = referenced_key(&parent, &clause.referenced_columns)?;
@@ -43,13 +46,14 @@ pub(super) fn add_foreign_key(
     let default = || default_name(&change.schema, &table, &names, NamedObject::ForeignKey);
     let key = ForeignKey {
         name: name.map_or_else(default, str::to_owned),
-        oid: change.new_oid()?,
+        oid: change.new_oid(oid)?,
         columns,
         parent: parent.oid,
         parent_columns,
         parent_index,
         on_delete: action(clause.on_delete),
         on_update: action(clause.on_update),
+        deferral,
         comment: None,
     };
     check_types(&table, &key, &parent)?;

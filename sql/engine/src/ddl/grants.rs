@@ -50,7 +50,7 @@ fn targets(change: &Change<'_, '_>, statement: &GrantStatement) -> SqlResult<(BT
         GrantTarget::Named(names) => {
             for name in names {
                 match change.require(name)? {
-                    RelationId::Table(oid) if takes_tables => tables.insert(oid),
+                    RelationId::Table(oid) | RelationId::View(oid) if takes_tables => tables.insert(oid),
                     RelationId::Sequence(oid) => sequences.insert(oid),
                     _ => return Err(wrong_kind(name, statement.kind)),
                 };

@@ -14,7 +14,7 @@ use crate::{
     binder::{bind_stored, column_name, store_expression},
     executor::IndexBuild,
     interruption::RunResult,
-    schema::{Index, IndexKind, IndexValue, IndexedColumn, Table},
+    schema::{Deferral, Index, IndexKind, IndexValue, IndexedColumn, Table},
     stored_expression::{Piece, StoredExpression},
 };
 
@@ -29,9 +29,14 @@ pub(super) fn create_index(change: &mut Change<'_, '_>, create: &CreateIndex) ->
     let table = change.table(oid)?;
     check_column_count(create.columns.len() + create.included.len())?;
     let mut columns = Vec::new();
-    for ast::IndexedColumn { value, is_descending, nulls_first } in &create.columns {
+    for ast::IndexedColumn { value, operator_class, is_descending, nulls_first } in &create.columns {
         let value = index_value(change, &table, value)?;
-        columns.push(IndexedColumn { value, is_descending: *is_descending, nulls_first: *nulls_first });
+        columns.push(IndexedColumn {
+            value,
+            operator_class: operator_class.clone(),
+            is_descending: *is_descending,
+            nulls_first: *nulls_first,
+        });
     }
     let included = create.included.iter().map(|name| position_of(&table, name)).collect::<SqlResult<_>>()?;
     let store = |predicate| store_expression(change.state, &table, predicate, CONDITION, "index predicates");
@@ -49,9 +54,11 @@ pub(super) fn create_index(change: &mut Change<'_, '_>, create: &CreateIndex) ->
     let kind = if create.is_unique { IndexKind::Unique } else { IndexKind::Plain };
     let (is_building, storage, comment) = (create.is_concurrent, None, None);
     let mut index = Index {
-        oid: change.new_oid()?,
+        oid: change.new_oid(oid)?,
         name,
         kind,
+        nulls_are_equal: create.nulls_are_equal,
+        deferral: None,
         columns,
         included,
         predicate,
@@ -116,14 +123,17 @@ pub(super) fn end_build(change: &mut Change<'_, '_>, build: &IndexBuild, is_comp
     Ok(())
 }
 
-/// Adds a primary key or a unique constraint.
-pub(super) fn add_key(
-    change: &mut Change<'_, '_>,
-    oid: u32,
-    name: Option<&str>,
-    names: &[String],
-    is_primary: bool,
-) -> RunResult<()> {
+/// A primary key or a unique constraint of a statement.
+pub(super) struct Key<'a> {
+    pub(super) name: Option<&'a str>,
+    pub(super) columns: &'a [String],
+    pub(super) is_primary: bool,
+    pub(super) nulls_are_equal: bool,
+    pub(super) deferral: Option<Deferral>,
+}
+
+pub(super) fn add_key(change: &mut Change<'_, '_>, oid: u32, key: &Key<'_>) -> RunResult<()> {
+    let Key { name, columns: names, is_primary, nulls_are_equal, deferral } = *key;
     let table = change.table(oid)?;
     if is_primary && table.primary_key().is_some() {
         let message = format!("multiple primary keys for table \"{}\" are not allowed", table.name);
@@ -140,13 +150,15 @@ pub(super) fn add_key(
     };
     change.is_name_free(table.namespace, &name, false)?;
     check_constraint_name(&table, &name)?;
-    let (index_oid, constraint) = (change.new_oid()?, change.new_oid()?);
+    let (index_oid, constraint) = (change.new_oid(oid)?, change.new_oid(oid)?);
     let kind =
         if is_primary { IndexKind::PrimaryKey(constraint) } else { IndexKind::UniqueConstraint(constraint) };
     let index = Index {
         oid: index_oid,
         name,
         kind,
+        nulls_are_equal,
+        deferral,
         columns,
         included: Vec::new(),
         predicate: None,
@@ -188,6 +200,7 @@ fn key_columns(
         check_key_type(table.columns[position].sql_type)?;
         columns.push(IndexedColumn {
             value: IndexValue::Column(position),
+            operator_class: None,
             is_descending: false,
             nulls_first: false,
         });

@@ -12,12 +12,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kv::LockMode;
 use sql_syntax::ast::SchemaStatement;
+use sql_types::SqlError;
 
 use super::change::Change;
 use crate::{
     interruption::RunResult,
     keys::{Claim, claim_key},
-    schema::{DatabaseSchema, Index, Table},
+    schema::{DatabaseSchema, Index, Table, is_temporary},
     stored_expression::StoredExpression,
 };
 
@@ -38,8 +39,13 @@ pub(super) fn mode_of(statement: &SchemaStatement) -> LockMode {
 pub(super) fn lock_changes(change: &mut Change<'_, '_>, changed: &[u32]) -> RunResult<()> {
     let (old, database) = (&*change.state.schema, change.schema.database.oid);
     let (mut is_changed, mut claims) = (BTreeMap::new(), BTreeSet::new());
-    for &oid in changed {
+    for &oid in changed.iter().filter(|oid| !is_temporary(**oid)) {
         for used in used_by(&change.schema, oid) {
+            if is_temporary(used) {
+                return Err(
+                    SqlError::unsupported("a permanent definition that uses a temporary object").into()
+                );
+            }
             is_changed.entry(used).or_insert(false);
         }
         is_changed.insert(oid, true);
@@ -83,7 +89,7 @@ fn used_by_table(schema: &DatabaseSchema, table: &Table) -> Vec<u32> {
     for (_, column) in table.live_columns() {
         used.extend(column.default.objects().into_iter().chain(column.sql_type.enum_oid()));
     }
-    let checks = table.checks.iter().map(|check| &check.expression);
+    let checks = table.checks.iter().map(|check| &check.expression).chain(&table.query);
     used.extend(
         checks.chain(table.indexes.iter().flat_map(Index::expressions)).flat_map(StoredExpression::objects),
     );

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use sql_types::{MAX_NAME_BYTES, SqlError, SqlResult, SqlState};
 
-use crate::schema::{DatabaseSchema, IndexKind, Table};
+use crate::schema::{DatabaseSchema, Table};
 
 /// Identifies a constraint of a table by its place in the table's indexes, checks or foreign keys.
 #[derive(Clone, Copy, Debug)]
@@ -17,7 +17,7 @@ pub(super) enum ConstraintPlace {
 
 fn constraints(table: &Table) -> impl Iterator<Item = (&str, ConstraintPlace)> {
     let indexes = table.indexes.iter().enumerate();
-    let keys = indexes.filter(|(_, index)| !matches!(index.kind, IndexKind::Plain | IndexKind::Unique));
+    let keys = indexes.filter(|(_, index)| index.is_constraint());
     let checks = table.checks.iter().enumerate();
     let foreign_keys = table.foreign_keys.iter().enumerate();
     keys.map(|(place, index)| (&*index.name, ConstraintPlace::Key(place)))

@@ -8,7 +8,6 @@ use super::{
     columns::{check_column_name, duplicate_column},
     names::{ConstraintPlace, check_constraint_name, require_constraint},
 };
-use crate::schema::IndexKind;
 
 /// Renames a relation. As in PostgreSQL, `ALTER TABLE` and `ALTER INDEX` rename relations of any kind.
 pub(super) fn rename_relation(
@@ -20,10 +19,14 @@ pub(super) fn rename_relation(
 ) -> SqlResult<()> {
     match change.find_altered(name, if_exists)? {
         None => Ok(()),
+        Some(found)
+            if matches!(kind, RelationKind::View | RelationKind::Sequence) && found.kind() != kind =>
+        {
+            Err(wrong_kind(name, kind))
+        }
         Some(RelationId::Sequence(oid)) => rename_sequence(change, oid, new_name),
-        Some(_) if kind == RelationKind::Sequence => Err(wrong_kind(name, kind)),
         Some(RelationId::Index { table, index }) => rename_index(change, table, index, new_name),
-        Some(RelationId::Table(oid)) => {
+        Some(RelationId::Table(oid) | RelationId::View(oid)) => {
             change.is_name_free(change.table(oid)?.namespace, new_name, false)?;
             change.check_type_name(change.table(oid)?.namespace, new_name)?;
             change.table_mut(oid)?.name = new_name.into();
@@ -36,7 +39,7 @@ fn rename_index(change: &mut Change<'_, '_>, oid: u32, index: u32, new_name: &st
     let table = change.table(oid)?;
     change.is_name_free(table.namespace, new_name, false)?;
     let index = change.index_mut(oid, index)?;
-    if matches!(index.kind, IndexKind::PrimaryKey(_) | IndexKind::UniqueConstraint(_)) {
+    if index.is_constraint() {
         check_constraint_name(&table, new_name)?;
     }
     index.name = new_name.into();

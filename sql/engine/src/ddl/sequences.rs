@@ -61,7 +61,7 @@ fn add_sequence(
     let min = options.min_value.flatten().unwrap_or(if increment < 0 { lowest } else { 1 });
     let max = options.max_value.flatten().unwrap_or(if increment < 0 { -1 } else { highest });
     let start = options.start.unwrap_or(if increment < 0 { max } else { min });
-    let oid = change.new_oid()?;
+    let oid = change.new_oid(namespace)?;
     let sequence = Sequence {
         oid,
         namespace,

@@ -41,9 +41,8 @@ pub(crate) enum BuildStage {
 }
 
 impl IndexBuild {
-    /// Returns the first step for the object that was created last, which must be an index.
-    pub(crate) fn of_newest_index(schema: &DatabaseSchema) -> Option<IndexBuild> {
-        let index = schema.next_oid - 1;
+    /// Returns the first step for the index with this OID.
+    pub(crate) fn first(schema: &DatabaseSchema, index: u32) -> Option<IndexBuild> {
         let table = schema.tables.values().find(|table| table.index(index).is_some())?;
         let stage = BuildStage::Fill { from: storage_prefix(table.storage), is_blocked: false };
         Some(IndexBuild { table: table.oid, index, stage })

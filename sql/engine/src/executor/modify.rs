@@ -79,7 +79,7 @@ impl Executor<'_> {
     ) -> RunResult<Option<StoredRow>> {
         for index in conflict.indexes.iter().map(|position| &table.indexes[*position]) {
             let values =
-                self.index_values(table, index, row)?.filter(|values| !values.iter().any(Datum::is_null));
+                self.index_values(table, index, row)?.filter(|values| index.forbids_duplicates_of(values));
             let Some(key) = values.map(|values| index_prefix(table, index, &values)) else { continue };
             if let Some((row_key, stored)) = self.find_unique(table, index, key.clone())? {
                 match conflict.update {

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use kv::LockMode;
 use sql_types::{Datum, SqlError, SqlResult, SqlState};
 
-use super::{Executor, ReadCheck, frame::Flow, modify::rules_of};
+use super::{Executor, ReadCheck, deferred::DeferredCause, frame::Flow, modify::rules_of};
 use crate::{
     index_entries::index_prefix,
     interruption::RunResult,
@@ -135,25 +135,45 @@ impl Executor<'_> {
         while let Some(task) = queue.pop_front() {
             let state = self.state;
             let parent = state.schema.table(task.key.parent)?;
-            match task.event {
-                Event::ReferenceAdded => self.add_reference(&task, parent)?,
-                _ if has_null(&task.key.parent_columns, &task.row.values) => {}
-                _ => self.remove_parent(layout, &task, parent, &mut queue)?,
+            let ReferenceTask { child, key, row, event } = &task;
+            let is_deferred = state.constraint_modes.defers(key.oid, key.deferral);
+            match event {
+                Event::ReferenceAdded if child.has_disabled_triggers => {}
+                Event::ReferenceAdded if is_deferred => {
+                    self.defer_reference(child, key, &row.values, DeferredCause::Reference(row.key.clone()))?
+                }
+                Event::ReferenceAdded => self.add_reference(child, key, parent, row)?,
+                _ if parent.has_disabled_triggers || has_null(&key.parent_columns, &row.values) => {}
+                _ => {
+                    match if matches!(event, Event::ParentDeleted) { key.on_delete } else { key.on_update } {
+                        ForeignKeyAction::NoAction if is_deferred => {
+                            self.defer_reference(child, key, &row.values, DeferredCause::Removal)?
+                        }
+                        ForeignKeyAction::NoAction => {
+                            self.check_unreferenced(child, key, parent, &row.values, true)?
+                        }
+                        ForeignKeyAction::Restrict => {
+                            self.check_unreferenced(child, key, parent, &row.values, false)?
+                        }
+                        action => self.change_children(layout, &task, parent, action, &mut queue)?,
+                    }
+                }
             }
         }
         Ok(())
     }
 
-    fn add_reference(&mut self, task: &ReferenceTask<'_>, parent: &Table) -> RunResult<()> {
-        let ReferenceTask { child, key, row, .. } = task;
+    /// Keeps the parent of a child's row from being removed. Fails if the row still exists, and has no parent.
+    pub(super) fn add_reference(
+        &mut self,
+        child: &Table,
+        key: &ForeignKey,
+        parent: &Table,
+        row: &StoredRow,
+    ) -> RunResult<()> {
         let referenced = parent_key(parent, key, &key.columns, &row.values)?;
         let Some(entry) = self.read_key(&referenced)? else {
-            // An action of another foreign key may have changed the row since.
-            let current =
-                self.read_key(&row.key)?.map(|stored| StoredRow::decode(child, Bytes::new(), &stored));
-            let still_refers =
-                current.transpose()?.is_some_and(|now| !differ(&key.columns, &row.values, &now.values));
-            return if still_refers {
+            return if self.still_refers(child, key, parent, row)? {
                 Err(self.missing_parent(child, key, parent, row).into())
             } else {
                 Ok(())
@@ -171,6 +191,27 @@ impl Executor<'_> {
         self.lock_in(parent, &referenced, LockMode::KeyShare)?;
         self.check(ReadCheck::NotDeleted(referenced))?;
         self.write(marker, None)
+    }
+
+    /// Returns whether a row has kept the values of its foreign key. An action or a later statement may have changed it.
+    fn still_refers(
+        &self,
+        child: &Table,
+        key: &ForeignKey,
+        parent: &Table,
+        row: &StoredRow,
+    ) -> RunResult<bool> {
+        if !row.key.starts_with(&storage_prefix(child.storage)) {
+            // A schema change has given all rows new keys.
+            let mut missing = vec![Datum::Null; parent.columns.len()];
+            key.parent_columns
+                .iter()
+                .zip(&key.columns)
+                .for_each(|(to, from)| missing[*to] = row.values[*from].clone());
+            return Ok(!self.children(child, key, &missing, true)?.is_empty());
+        }
+        let current = self.read_key(&row.key)?.map(|stored| StoredRow::decode(child, Bytes::new(), &stored));
+        Ok(current.transpose()?.is_some_and(|now| !differ(&key.columns, &row.values, &now.values)))
     }
 
     /// Checks a row for a schema change that adds a foreign key. That change keeps writers of both tables out.
@@ -200,30 +241,44 @@ impl Executor<'_> {
             .with_constraint(&key.name)
     }
 
-    /// Applies the action of a foreign key to the children of a parent that was deleted or has a new key.
-    fn remove_parent<'p>(
+    /// Keeps others from adding references to the key of a parent's old row. Returns whether another row has that key now.
+    fn watch_removed_key(&self, key: &ForeignKey, parent: &Table, old: &[Datum]) -> RunResult<bool> {
+        let removed = parent_key(parent, key, &key.parent_columns, old)?;
+        let (from, to) = prefix_range(reference_key(&removed, &[]));
+        self.check(ReadCheck::Range(from, to))?;
+        Ok(self.read_key(&removed)?.is_some())
+    }
+
+    /// Fails if a row refers to a parent's old row. With `may_replace`, another parent with the same key is enough.
+    pub(super) fn check_unreferenced(
+        &self,
+        child: &Table,
+        key: &ForeignKey,
+        parent: &Table,
+        old: &[Datum],
+        may_replace: bool,
+    ) -> RunResult<()> {
+        if self.watch_removed_key(key, parent, old)? && may_replace {
+            return Ok(());
+        }
+        let Some(found) = self.children(child, key, old, true)?.pop() else { return Ok(()) };
+        // The statement fails because of this child, which another transaction may be changing.
+        self.lock_in(child, &found.key, LockMode::KeyShare)?;
+        Err(self.still_referenced(child, key, parent, old).into())
+    }
+
+    /// Deletes or changes the children of a parent that was deleted or has a new key.
+    fn change_children<'p>(
         &mut self,
         layout: &'p Layout,
         task: &ReferenceTask<'p>,
         parent: &Table,
+        action: ForeignKeyAction,
         queue: &mut ReferenceQueue<'p>,
     ) -> RunResult<()> {
         let ReferenceTask { child, key, row, event } = task;
-        let action = if matches!(event, Event::ParentDeleted) { key.on_delete } else { key.on_update };
-        let removed = parent_key(parent, key, &key.parent_columns, &row.values)?;
-        let (from, to) = prefix_range(reference_key(&removed, &[]));
-        self.check(ReadCheck::Range(from, to))?;
-        let is_replaced = self.read_key(&removed)?.is_some();
-        if action == ForeignKeyAction::NoAction && is_replaced {
-            return Ok(());
-        }
-        let only_checks = action.only_checks();
-        for old in self.children(task, only_checks)? {
-            // The statement may fail because of this child, which another transaction may be changing.
-            if only_checks {
-                self.lock_in(child, &old.key, LockMode::KeyShare)?;
-                return Err(self.still_referenced(task, parent).into());
-            }
+        let is_replaced = self.watch_removed_key(key, parent, &row.values)?;
+        for old in self.children(child, key, &row.values, false)? {
             let rules = rules_of(layout, child.oid)?;
             if action == ForeignKeyAction::Cascade && matches!(event, Event::ParentDeleted) {
                 self.delete_row(rules, old, queue)?;
@@ -243,7 +298,7 @@ impl Executor<'_> {
                 };
             }
             if !is_replaced && !differ(&key.columns, &old.values, &new) {
-                return Err(self.still_referenced(task, parent).into());
+                return Err(self.still_referenced(child, key, parent, &row.values).into());
             }
             self.complete_row(rules, &mut new)?;
             self.write_row(rules, Some(old), new, queue)?;
@@ -266,10 +321,14 @@ impl Executor<'_> {
     }
 
     /// Returns the rows that refer to the parent's old row. Without an index for the foreign key, it reads all rows.
-    fn children(&self, task: &ReferenceTask<'_>, needs_only_one: bool) -> RunResult<Vec<StoredRow>> {
-        let ReferenceTask { child, key, row: parent, .. } = task;
-        let usable =
-            |index| Some((index, key_for(child, index, &key.columns, &key.parent_columns, &parent.values)?));
+    fn children(
+        &self,
+        child: &Table,
+        key: &ForeignKey,
+        parent: &[Datum],
+        needs_only_one: bool,
+    ) -> RunResult<Vec<StoredRow>> {
+        let usable = |index| Some((index, key_for(child, index, &key.columns, &key.parent_columns, parent)?));
         let (index, prefix) =
             child.indexes.iter().filter(|index| !index.is_building).find_map(usable).unzip();
         let mut children = Vec::new();
@@ -280,7 +339,7 @@ impl Executor<'_> {
                 .columns
                 .iter()
                 .zip(&key.parent_columns)
-                .all(|(own, other)| row.values[*own] == parent.values[*other])
+                .all(|(own, other)| row.values[*own] == parent[*other])
             {
                 self.keep(&row)?;
                 children.push(row);
@@ -290,13 +349,12 @@ impl Executor<'_> {
         Ok(children)
     }
 
-    fn still_referenced(&self, task: &ReferenceTask<'_>, parent: &Table) -> SqlError {
-        let ReferenceTask { child, key, row, .. } = task;
+    fn still_referenced(&self, child: &Table, key: &ForeignKey, parent: &Table, old: &[Datum]) -> SqlError {
         let message = format!(
             "update or delete on table \"{}\" violates foreign key constraint \"{}\" on table \"{}\"",
             parent.name, key.name, child.name
         );
-        let values = self.describe_key(parent, key.parent_columns.iter().copied(), &row.values);
+        let values = self.describe_key(parent, key.parent_columns.iter().copied(), old);
         let detail = format!("{values} is still referenced from table \"{}\".", child.name);
         self.violation(SqlState::FOREIGN_KEY_VIOLATION, message, child)
             .with_detail(detail)

@@ -10,13 +10,13 @@ use crate::{
     keys::storage_prefix,
     plan::SpecialFunction,
     privileges::Protected,
-    schema::{Privilege, Sequence},
+    schema::{Privilege, Sequence, is_temporary},
     sequences::generation_of,
 };
 
 impl Executor<'_> {
     pub(super) fn next_value(&self, sequence: &Arc<Sequence>) -> RunResult<i64> {
-        if self.state.variables.is_read_only() {
+        if self.state.variables.is_read_only() && !is_temporary(sequence.oid) {
             return Err(read_only_error("nextval()").into());
         }
         let mut effects = self.effects.borrow_mut();
@@ -90,7 +90,7 @@ impl Executor<'_> {
     }
 
     fn set_value(&self, sequence: &Arc<Sequence>, number: i64, is_used: bool) -> RunResult<i64> {
-        if self.state.variables.is_read_only() {
+        if self.state.variables.is_read_only() && !is_temporary(sequence.oid) {
             return Err(read_only_error("setval()").into());
         }
         let Sequence { name, min, max, .. } = &**sequence;

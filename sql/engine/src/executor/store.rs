@@ -7,18 +7,18 @@
 use std::{collections::btree_map::Entry, rc::Rc};
 
 use bytes::Bytes;
-use kv::LockMode;
-use sql_types::{Datum, SqlError, SqlState, SqlType, quote_identifier, to_text};
+use kv::{LockMode, PRIVATE_KEYS};
+use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType, quote_identifier, to_text};
 
 use super::{Executor, ReadCheck};
 use crate::{
     binder::bind_index,
-    index_entries::{IndexEntry, split_value, unique_key},
+    index_entries::{IndexEntry, index_prefix, split_value, unique_key},
     interruption::RunResult,
     keys::{storage_prefix, summary_key},
     privileges::Protected,
     rows::{StoredRow, encode},
-    schema::{Index, Privilege, StorageId, Table},
+    schema::{Index, Privilege, StorageId, Table, is_temporary},
 };
 
 impl Executor<'_> {
@@ -33,12 +33,14 @@ impl Executor<'_> {
 
     pub(crate) fn drop_storage(&mut self, storage: StorageId) {
         self.transaction.drop_prefix(storage_prefix(storage));
-        self.transaction.drop_prefix(summary_key(storage));
+        if !is_temporary(storage.owner) {
+            self.transaction.drop_prefix(summary_key(storage));
+        }
     }
 
     /// Locks a key of a table or of one of its indexes, unless only this transaction can see the table.
     pub(super) fn lock_in(&self, table: &Table, key: &[u8], mode: LockMode) -> RunResult<()> {
-        if !self.writer.created.contains(&table.storage) {
+        if !self.writer.created.contains(&table.storage) && !is_temporary(table.oid) {
             self.memory.borrow_mut().add(64 + key.len())?;
             self.lock(key.to_vec(), mode);
         }
@@ -47,11 +49,19 @@ impl Executor<'_> {
 
     pub(super) fn write(&mut self, key: Vec<u8>, value: Option<Vec<u8>>) -> RunResult<()> {
         self.count_row()?;
+        if let Some(value) = value.as_ref().filter(|_| key.first() == Some(&PRIVATE_KEYS)) {
+            self.check_free_memory(key.len() + value.len())?;
+        }
         match value {
             Some(value) => self.transaction.put(key, value)?,
             None => self.transaction.delete(key)?,
         }
         Ok(self.writer.memory.resize(self.transaction.memory_bytes())?)
+    }
+
+    /// Fails unless a temporary object may grow. It stays after its transaction, so even a small change needs room.
+    pub(crate) fn check_free_memory(&self, bytes: usize) -> SqlResult<()> {
+        self.services.memory.check_free(bytes)
     }
 
     /// Returns the key for a row of a table without a primary key. Such keys ascend with the time.
@@ -183,12 +193,17 @@ impl Executor<'_> {
     pub(super) fn add_entry(&mut self, table: &Table, index: &Index, entry: IndexEntry) -> RunResult<()> {
         if entry.is_unique {
             self.claim_key(table, index, &entry.key, &entry.values)?;
+        } else if index.forbids_duplicates_of(&entry.values) {
+            self.admit_deferrable(table, index, &entry.values)?;
         }
         self.write(entry.key, Some(entry.value))
     }
 
     fn remove_entry(&mut self, table: &Table, index: &Index, entry: IndexEntry) -> RunResult<()> {
         if !entry.is_unique {
+            if index.forbids_duplicates_of(&entry.values) {
+                self.lock_in(table, &index_prefix(table, index, &entry.values), LockMode::Update)?;
+            }
             return self.write(entry.key, None);
         }
         // Until an index is complete, a row may lack its entry while a duplicate has that key.
@@ -218,17 +233,19 @@ impl Executor<'_> {
             return if is_new_index { Ok(()) } else { self.lock_in(table, key, LockMode::Update) };
         }
         self.lock_in(table, key, LockMode::Presence)?;
+        Err(self.duplicate_key(table, index, values).into())
+    }
+
+    pub(super) fn duplicate_key(&self, table: &Table, index: &Index, values: &[Datum]) -> SqlError {
         let message = format!("duplicate key value violates unique constraint \"{}\"", index.name);
         let names = index.columns.iter().map(|column| self.state.index_column_text(table, column, true));
         let types = index.columns.iter().map(|column| column.sql_type(table));
         let (names, values) =
             (Vec::from_iter(names).join(", "), self.describe_typed(table, values.iter().zip(types)));
         let detail = format!("Key ({names})={values} already exists.");
-        Err(self
-            .violation(SqlState::UNIQUE_VIOLATION, message, table)
+        self.violation(SqlState::UNIQUE_VIOLATION, message, table)
             .with_detail(detail)
             .with_constraint(&index.name)
-            .into())
     }
 
     pub(super) fn violation(&self, code: SqlState, message: String, table: &Table) -> SqlError {

@@ -51,7 +51,9 @@ impl SqlSession {
             tables.extend(if let Relation::Table(table) = relation { Some(table) } else { None });
         }
         tables.retain(|table| {
-            gathers && self.state.rights.has(&schema, Protected::table(table), Privilege::Select)
+            gathers
+                && !table.is_view()
+                && self.state.rights.has(&schema, Protected::table(table), Privilege::Select)
         });
         for table in tables {
             let gather = |executor: &Executor<'_>| {

@@ -103,6 +103,9 @@ impl SqlSession {
                     (self.state.rights.principal.clone(), name.as_ref().unwrap_or(&self.state.user));
                 Ok(StatementOutcome::ChangeRole { principal, name: name.clone(), action: action.clone() })
             }
+            Statement::SetConstraints { names, are_deferred } => {
+                self.set_constraints(names, *are_deferred).await
+            }
             Statement::Lock { tables, mode, waits } => self.lock_tables(tables, *mode, *waits).await,
             Statement::Vacuum { tables, analyzes } => {
                 self.require_alone("VACUUM")?;
@@ -227,7 +230,7 @@ impl SqlSession {
         }))
     }
 
-    fn warn_if_implicit(&mut self, command: &str) {
+    pub(super) fn warn_if_implicit(&mut self, command: &str) {
         if self.status() == TransactionStatus::Idle {
             self.warn(
                 SqlState::NO_ACTIVE_SQL_TRANSACTION,
@@ -243,6 +246,9 @@ impl SqlSession {
             self.cursors.clear();
             self.remove_all_prepared();
             self.state.variables.reset_all();
+        }
+        if matches!(target, DiscardTarget::All | DiscardTarget::Temporary) {
+            self.discard_temporary_objects()?;
         }
         if matches!(target, DiscardTarget::All | DiscardTarget::Sequences) {
             self.sequence_values = Arc::default();

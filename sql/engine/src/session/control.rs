@@ -7,8 +7,9 @@ use kv::{KvSavepoint, KvTransaction};
 use sql_syntax::ast::{IsolationLevel, TransactionModes};
 use sql_types::{SqlError, SqlResult, SqlState};
 
-use super::{SqlSession, StatementOutcome, TransactionStatus};
+use super::{SqlSession, StatementOutcome, TransactionStatus, constraints::DeferredChecks};
 use crate::{
+    constraint_modes::ConstraintModes,
     executor::WriterState,
     interruption::sql_error,
     schema_store::has_changed_schema,
@@ -33,7 +34,15 @@ pub(super) struct Block {
     /// Exists from the first statement that needs a snapshot.
     pub(super) open: Option<OpenTransaction>,
     variables_at_start: Variables,
+    pub(super) deferred_checks: DeferredChecks,
     savepoints: Vec<Savepoint>,
+}
+
+impl Block {
+    /// Returns the number of deferred checks that are older than the last savepoint.
+    pub(super) fn checks_before_savepoint(&self) -> usize {
+        self.savepoints.last().map_or(0, |last| last.deferred_checks)
+    }
 }
 
 pub(super) struct OpenTransaction {
@@ -47,6 +56,8 @@ struct Savepoint {
     /// `None` if the transaction had no snapshot yet.
     position: Option<KvSavepoint>,
     advisory_position: usize,
+    deferred_checks: usize,
+    constraint_modes: ConstraintModes,
     /// The number of cursors that the session had declared.
     declared_cursors: u64,
     variables: Variables,
@@ -65,6 +76,7 @@ impl SqlSession {
                 has_results: false,
                 open: None,
                 variables_at_start: self.state.variables.clone(),
+                deferred_checks: DeferredChecks::new(&self.services.memory),
                 savepoints: Vec::new(),
             }
         })
@@ -113,8 +125,20 @@ impl SqlSession {
         }
     }
 
-    /// Adds the new version of a changed schema to the transaction, and the check that its advisory locks are still held.
+    fn has_temporary_changes(&self) -> bool {
+        let open = self.block.as_ref().and_then(|block| block.open.as_ref());
+        open.is_some_and(|open| open.transaction.has_private_changes())
+    }
+
+    /// Runs the deferred checks and the actions of `ON COMMIT`. Adds the new version of a changed schema to the transaction, and the check that its
+    /// advisory locks are still held.
     async fn prepare_commit(&mut self) -> SqlResult<()> {
+        if self.block.as_ref().is_some_and(|block| block.deferred_checks.position() > 0) {
+            Box::pin(self.run_deferred_checks()).await?;
+        }
+        if self.has_temporary_changes() {
+            Box::pin(self.run_commit_actions()).await?;
+        }
         let Some(open) = self.block.as_mut().and_then(|block| block.open.as_mut()) else { return Ok(()) };
         let epochs = self.services.advisory_locks.lock().epochs();
         if !epochs.is_empty() {
@@ -133,9 +157,10 @@ impl SqlSession {
     }
 
     pub(super) async fn commit_block(&mut self) -> SqlResult<()> {
-        let prepared = self.prepare_commit().await;
+        let (has_temporary_changes, prepared) = (self.has_temporary_changes(), self.prepare_commit().await);
         let open = self.block.as_mut().and_then(|block| block.open.take()).filter(|_| prepared.is_ok());
-        self.has_committed_changes = open.as_ref().is_some_and(|open| open.transaction.has_changes());
+        self.has_committed_changes =
+            open.as_ref().is_some_and(|open| open.transaction.has_changes() || has_temporary_changes);
         let result = match open {
             Some(OpenTransaction { transaction, mut writer, .. }) => {
                 let (summaries, changes) =
@@ -146,6 +171,9 @@ impl SqlSession {
             }
             None => prepared,
         };
+        if has_temporary_changes {
+            self.temporary_memory.resize(self.client.private_bytes());
+        }
         self.end_block(result.is_ok());
         result
     }
@@ -157,6 +185,7 @@ impl SqlSession {
         }
         self.services.advisory_locks.lock().roll_back_to(0);
         self.state.variables.end_transaction();
+        self.state.constraint_modes = ConstraintModes::default();
         if self.variables_memory.bytes() > 0 {
             self.variables_memory.resize(VARIABLE_VERSIONS * self.state.variables.memory_bytes_beyond(None));
         }
@@ -253,19 +282,23 @@ impl SqlSession {
         let (variables, memory) = (self.state.variables.clone(), self.services.memory.clone());
         let (advisory_position, declared_cursors) =
             (self.services.advisory_locks.lock().position(), self.declared_cursors);
+        let constraint_modes = self.state.constraint_modes.clone();
         let block = self.require_explicit("SAVEPOINT")?;
         if block.savepoints.len() >= MAX_SAVEPOINTS {
             let message = format!("a transaction can have at most {MAX_SAVEPOINTS} savepoints");
             return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
         }
         let earlier = block.savepoints.last().map_or(&block.variables_at_start, |last| &last.variables);
-        let bytes = SAVEPOINT_BYTES + variables.memory_bytes_beyond(Some(earlier));
+        let bytes =
+            SAVEPOINT_BYTES + constraint_modes.memory_bytes() + variables.memory_bytes_beyond(Some(earlier));
         let memory = memory.keep(bytes, block.savepoints.len())?;
         let position = block.open.as_mut().map(|open| open.transaction.savepoint());
         block.savepoints.push(Savepoint {
             name: name.to_owned(),
             position,
             advisory_position,
+            deferred_checks: block.deferred_checks.position(),
+            constraint_modes,
             declared_cursors,
             variables,
             _memory: memory,
@@ -318,6 +351,8 @@ impl SqlSession {
         }
         self.services.advisory_locks.lock().roll_back_to(savepoint.advisory_position);
         self.cursors.retain(|_, cursor| cursor.number < savepoint.declared_cursors);
+        block.deferred_checks.roll_back_to(savepoint.deferred_checks);
+        self.state.constraint_modes = savepoint.constraint_modes.clone();
         self.state.variables = savepoint.variables.clone();
     }
 }

@@ -15,9 +15,11 @@ use crate::{
 impl SqlSession {
     pub(super) async fn build_index(&mut self, statement: &PreparedSql) -> SqlResult<StatementOutcome> {
         let first = match self.run_job(statement, Attempts::default(), true).await? {
-            JobOutput::SchemaChange(SchemaChangeOutcome { schema: Some(schema), .. }) => {
-                IndexBuild::of_newest_index(&schema)
-            }
+            JobOutput::SchemaChange(SchemaChangeOutcome {
+                schema: Some(schema),
+                last_oid: Some(index),
+                ..
+            }) => IndexBuild::first(&schema, index),
             _ => None,
         };
         if let Some(first) = first

@@ -15,7 +15,7 @@ use crate::{
     interruption::sql_error,
     keys::{Claim, claim_key, definition_key, prefix_range, storage_prefix},
     privileges::Protected,
-    schema::{Privilege, Relation, undefined_relation},
+    schema::{Privilege, Relation, is_temporary, undefined_relation},
     system::find_relation,
     variables::Isolation,
 };
@@ -177,12 +177,14 @@ impl SqlSession {
         Ok(StatementOutcome::done("LOCK TABLE"))
     }
 
-    /// Returns the OID of a table that the client may lock. Returns `None` for a system relation, which nobody changes.
+    /// Returns the OID of a table that the client may lock. Returns `None` for a system relation or a temporary one, which no other session changes.
     fn lockable_table(&self, name: &QualifiedName, mode: LockMode) -> SqlResult<Option<u32>> {
         let (schema, rights) = (&self.state.schema, &self.state.rights);
         for namespace in schema.namespaces_for(name, self.state.search_path()) {
             let table = match schema.relation_in(namespace, &name.name) {
+                Some(Relation::Table(table)) if is_temporary(table.oid) => return Ok(None),
                 Some(Relation::Table(table)) => table,
+                Some(Relation::View(_)) => return Err(SqlError::unsupported("LOCK TABLE of a view")),
                 Some(_) => {
                     let message = format!("cannot lock relation \"{}\"", name.name);
                     return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));

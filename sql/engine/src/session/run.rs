@@ -31,7 +31,8 @@ use crate::{
     keys::schema_key,
     plan::{Action, Plan},
     results::{CommandTag, Notice, ResultRows},
-    schema_store::{load_schema, merge_header, schema_version},
+    schema::is_temporary,
+    schema_store::{load_schema, merge_header, schema_version, temporary_version, with_temporary_objects},
     system::SessionState,
     variables::Isolation,
 };
@@ -44,6 +45,8 @@ enum Job {
     Plan(Arc<Plan>),
     SchemaChange(PreparedSql),
     IndexBuild(IndexBuild),
+    DeferredChecks,
+    CommitActions,
 }
 
 pub(super) enum JobOutput {
@@ -51,6 +54,7 @@ pub(super) enum JobOutput {
     IndexBuild(IndexBuild),
     Plan(Arc<Plan>, PlanOutput),
     SchemaChange(SchemaChangeOutcome),
+    DeferredChecks,
 }
 
 fn run_once(
@@ -74,6 +78,8 @@ fn run_once(
                 ddl::end_index_build(&mut executor, build, is_complete).map(JobOutput::SchemaChange)
             }
         },
+        Job::DeferredChecks => executor.run_checks(&attempts.due_checks).map(|()| JobOutput::DeferredChecks),
+        Job::CommitActions => ddl::run_commit_actions(&mut executor).map(JobOutput::SchemaChange),
         Job::SchemaChange(prepared) => match prepared.statement() {
             Some(Statement::Schema(change)) => ddl::run(&mut executor, change).map(JobOutput::SchemaChange),
             _ => Err(SqlError::internal("the statement is no schema change").into()),
@@ -94,7 +100,9 @@ impl SqlSession {
                 plan_outcome(&plan, output, self.block.is_none() && self.has_committed_changes)
             }
             JobOutput::SchemaChange(SchemaChangeOutcome { tag, .. }) => StatementOutcome::Done { tag },
-            JobOutput::IndexBuild(_) => return Err(SqlError::internal("the index is not complete")),
+            JobOutput::IndexBuild(_) | JobOutput::DeferredChecks => {
+                return Err(SqlError::internal("the statement is not complete"));
+            }
         })
     }
 
@@ -126,7 +134,7 @@ impl SqlSession {
         }
     }
 
-    async fn run_until_valid(
+    pub(super) async fn run_until_valid(
         &mut self,
         prepared: &PreparedSql,
         attempts: &mut Attempts,
@@ -152,6 +160,8 @@ impl SqlSession {
         loop {
             let job = match attempts.index_build.clone() {
                 Some(step) => Job::IndexBuild(step),
+                None if !attempts.due_checks.is_empty() => Job::DeferredChecks,
+                None if attempts.runs_commit_actions => Job::CommitActions,
                 None => self.job(prepared, attempts).await?,
             };
             self.state.deferred_settings.get_mut().clear();
@@ -246,10 +256,10 @@ impl SqlSession {
         let plan = self.plan(prepared, attempts).await?;
         match plan.action {
             _ if !self.state.variables.is_read_only() => Ok(Job::Plan(plan)),
-            Action::Select(_) if !plan.layout.locked_tables.is_empty() => {
+            Action::Select(_) if !plan.layout.locked_tables.iter().all(|oid| is_temporary(*oid)) => {
                 Err(read_only_error("SELECT FOR UPDATE"))
             }
-            Action::Select(_) => Ok(Job::Plan(plan)),
+            _ if plan.layout.rules.keys().all(|oid| is_temporary(*oid)) => Ok(Job::Plan(plan)),
             _ => Err(read_only_error(plan.command())),
         }
     }
@@ -301,9 +311,11 @@ impl SqlSession {
         self.load_schema().await
     }
 
-    async fn load_schema(&mut self) -> SqlResult<()> {
-        let known = self.state.schema.clone();
-        if schema_version(self.transaction()?, &known.database, ReadTier::Memory)
+    pub(super) async fn load_schema(&mut self) -> SqlResult<()> {
+        let (known, transaction) = (self.state.schema.clone(), self.transaction()?);
+        let version = schema_version(transaction, &known.database, ReadTier::Memory);
+        if version
+            .and_then(|shared| Ok(shared ^ temporary_version(transaction)?))
             .is_ok_and(|v| v == known.version)
         {
             return Ok(());
@@ -314,11 +326,11 @@ impl SqlSession {
             let read = || {
                 let version = schema_version(transaction, &known.database, tier)?;
                 if let Some(schema) = engine.cached_schema(known.database.oid, version) {
-                    return Ok(schema);
+                    return with_temporary_objects(transaction, schema);
                 }
                 let schema = Arc::new(load_schema(transaction, &known.database, tier)?);
                 engine.cache_schema(schema.clone());
-                Ok(schema)
+                with_temporary_objects(transaction, schema)
             };
             // All sessions share the schema, so it is not this user's memory.
             supervisor.attempt(tier == ReadTier::Memory, || unmeasured(read))?
@@ -349,6 +361,9 @@ impl SqlSession {
 
     /// Applies the effects of a complete statement. Its locks are taken already.
     async fn apply(&mut self, effects: Effects) -> SqlResult<()> {
+        if !effects.deferred_checks.is_empty() {
+            self.block().deferred_checks.add(effects.deferred_checks)?;
+        }
         for error in effects.notices {
             let is_warning = error.code == SqlState::WARNING;
             if is_warning || self.state.variables.shows_notices() {

@@ -3,7 +3,10 @@
 use sql_types::{quote_identifier, quote_literal};
 
 use super::{names::Names, session_state::SessionState};
-use crate::schema::{Check, Column, ColumnDefault, ForeignKey, ForeignKeyAction, Index, IndexKind, Table};
+use crate::{
+    schema::{Check, Column, ColumnDefault, Deferral, ForeignKey, ForeignKeyAction, Index, IndexKind, Table},
+    stored_expression::order_text,
+};
 
 /// A constraint of a table.
 #[derive(Clone, Copy)]
@@ -30,6 +33,14 @@ impl Rule<'_> {
             Rule::Unique(_) => "UNIQUE",
             Rule::Check(_) => "CHECK",
             Rule::ForeignKey(_) => "FOREIGN KEY",
+        }
+    }
+
+    pub(super) fn deferral(self) -> Option<Deferral> {
+        match self {
+            Rule::PrimaryKey(index) | Rule::Unique(index) => index.deferral,
+            Rule::Check(_) => None,
+            Rule::ForeignKey(key) => key.deferral,
         }
     }
 
@@ -87,7 +98,8 @@ pub(super) fn constraint_text(state: &SessionState, constraint: Constraint<'_>, 
         Rule::Check(check) => state.expression_text(table, &check.expression, is_pretty),
         _ => column_list(table, &rule.positions()),
     };
-    let mut text = format!("{} ({argument})", rule.keyword());
+    let nulls = if let Rule::Unique(index) = rule { nulls_clause(index) } else { "" };
+    let mut text = format!("{}{nulls} ({argument})", rule.keyword());
     if let Rule::ForeignKey(key) = rule
         && let Some(parent) = names.schema.tables.get(&key.parent)
     {
@@ -99,23 +111,27 @@ pub(super) fn constraint_text(state: &SessionState, constraint: Constraint<'_>, 
             }
         }
     }
-    text
+    text + match rule.deferral() {
+        None => "",
+        Some(Deferral::InitiallyImmediate) => " DEFERRABLE",
+        Some(Deferral::InitiallyDeferred) => " DEFERRABLE INITIALLY DEFERRED",
+    }
+}
+
+fn nulls_clause(index: &Index) -> &'static str {
+    if index.nulls_are_equal { " NULLS NOT DISTINCT" } else { "" }
 }
 
 pub(super) fn index_text(state: &SessionState, table: &Table, index: &Index, is_pretty: bool) -> String {
     let columns = index.columns.iter().map(|column| {
-        let order = match (column.is_descending, column.nulls_first) {
-            (false, false) => "",
-            (false, true) => " NULLS FIRST",
-            (true, false) => " DESC NULLS LAST",
-            (true, true) => " DESC",
-        };
-        state.index_column_text(table, column, is_pretty) + order
+        let order = order_text(column.is_descending, column.nulls_first);
+        let class = column.operator_class.as_ref().map_or(String::new(), |name| format!(" {name}"));
+        state.index_column_text(table, column, is_pretty) + &class + order
     });
     let spell = if is_pretty { Names::shortest } else { Names::qualified };
     let mut text = format!(
         "CREATE {}INDEX {} ON {} USING btree ({})",
-        if index.is_unique() { "UNIQUE " } else { "" },
+        if index.kind == IndexKind::Plain { "" } else { "UNIQUE " },
         quote_identifier(&index.name),
         spell(state.names(), table.namespace, &table.name),
         columns.collect::<Vec<_>>().join(", ")
@@ -123,6 +139,7 @@ pub(super) fn index_text(state: &SessionState, table: &Table, index: &Index, is_
     if !index.included.is_empty() {
         text += &format!(" INCLUDE ({})", column_list(table, &index.included));
     }
+    text += nulls_clause(index);
     text.extend(
         index
             .predicate

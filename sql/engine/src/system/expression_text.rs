@@ -2,7 +2,7 @@
 
 use sql_types::{BaseType, Datum, SqlType, quote_identifier, read_stored, to_text};
 
-use super::session_state::SessionState;
+use super::{names::Names, session_state::SessionState};
 use crate::{
     schema::{IndexValue, IndexedColumn, Table},
     stored_expression::{Piece, StoredExpression},
@@ -40,17 +40,52 @@ impl SessionState {
         is_pretty: bool,
         mut constant: impl FnMut(SqlType, Datum) -> String,
     ) -> String {
-        let text = |piece: &Piece| match piece {
+        let (mut text, mut last_start) = (String::new(), 0);
+        for piece in &expression.0 {
+            let spelled = match piece {
+                Piece::Optional(_) if is_pretty => continue,
+                Piece::Value(sql_type, stored) => {
+                    constant(*sql_type, read_stored(&mut &stored[..]).unwrap_or_default())
+                }
+                Piece::Alias(name) if self.piece_text(table, name) == text[last_start..] => continue,
+                _ => self.piece_text(table, piece),
+            };
+            last_start = text.len();
+            text += &spelled;
+        }
+        text
+    }
+
+    /// Spells a piece that is no value. A temporary view may name objects that another session has dropped.
+    fn piece_text(&self, table: &Table, piece: &Piece) -> String {
+        match piece {
             Piece::Text(text) => text.clone(),
-            Piece::Optional(_) if is_pretty => String::new(),
             Piece::Optional(parenthesis) => parenthesis.to_string(),
             Piece::Column(position) => quote_identifier(&table.columns[*position].name),
             Piece::Type(sql_type, modifier) => self.cast_name(*sql_type, *modifier),
-            Piece::Value(sql_type, stored) => {
-                constant(*sql_type, read_stored(&mut &stored[..]).unwrap_or_default())
+            Piece::Value(..) => String::new(),
+            Piece::Alias(name) => format!(" AS {}", self.piece_text(table, name)),
+            Piece::ColumnOf(oid, position) => {
+                let column = self.schema.tables.get(oid).and_then(|table| table.columns.get(*position));
+                quote_identifier(column.map_or("?column?", |column| &column.name))
             }
-        };
-        expression.0.iter().map(text).collect()
+            Piece::Relation { oid, alias, is_qualified } => {
+                let Some((namespace, name)) = self.names().relation(*oid) else {
+                    return format!("pg_catalog.{}", quote_identifier(&format!("{alias} (dropped)")));
+                };
+                let text = if *is_qualified { Names::qualified } else { Names::shortest }(
+                    self.names(),
+                    namespace,
+                    name,
+                );
+                if name == alias { text } else { format!("{text} {}", quote_identifier(alias)) }
+            }
+        }
+    }
+
+    /// Spells the query of a view as `pg_get_viewdef` does. A table has none.
+    pub(super) fn view_text(&self, view: &Table, is_pretty: bool) -> Option<String> {
+        view.query.as_ref().map(|query| format!(" {};", self.expression_text(view, query, is_pretty)))
     }
 
     /// Spells a type after `::`, where `character` alone would have the length 1.

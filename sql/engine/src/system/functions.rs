@@ -12,7 +12,7 @@ use super::{
     session_state::SessionState,
     type_facts::{COLLATIONS, procedures},
 };
-use crate::schema::PG_CATALOG;
+use crate::schema::{PG_CATALOG, PG_TEMP_NAME};
 
 /// PostgreSQL's number for the encoding UTF8.
 const UTF8: i64 = 6;
@@ -66,7 +66,7 @@ pub(crate) static FUNCTIONS: &[SystemFunction] = functions! {
     session_user() -> NAME = |state, _| Ok(state.user.as_str().into());
     pg_backend_pid() -> INT4 = |state, _| Ok(state.process_id.into());
     pg_is_in_recovery() -> BOOL = |_, _| Ok(false.into());
-    pg_my_temp_schema() -> OID = |_, _| Ok(0.into());
+    pg_my_temp_schema() -> OID = |state, _| Ok(state.schema.namespace_oid(PG_TEMP_NAME).unwrap_or(0).into());
     pg_is_other_temp_schema(OID) -> BOOL = |_, _| Ok(false.into());
     pg_relation_is_publishable(REGCLASS) -> BOOL = |_, _| Ok(false.into());
     version() -> TEXT = version;
@@ -96,6 +96,11 @@ pub(crate) static FUNCTIONS: &[SystemFunction] = functions! {
     pg_get_constraintdef(OID, BOOL) -> TEXT = constraint_definition;
     pg_get_indexdef(OID) -> TEXT = index_definition;
     pg_get_indexdef(OID, INT4, BOOL) -> TEXT = index_definition;
+    pg_get_viewdef(TEXT) -> TEXT = view_definition;
+    pg_get_viewdef(TEXT, BOOL) -> TEXT = view_definition;
+    pg_get_viewdef(OID) -> TEXT = view_definition;
+    pg_get_viewdef(OID, BOOL) -> TEXT = view_definition;
+    pg_get_viewdef(OID, INT4) -> TEXT = |state, values| view_definition(state, &[values[0].clone(), true.into()]);
     pg_get_serial_sequence(TEXT, TEXT) -> TEXT = serial_sequence;
     pg_get_userbyid(OID) -> NAME = user_name;
     has_table_privilege(REGCLASS, TEXT) -> BOOL =
@@ -123,8 +128,6 @@ pub(crate) static FUNCTIONS: &[SystemFunction] = functions! {
     pg_get_statisticsobjdef_columns(OID) -> TEXT = |_, _| Ok(Datum::Null);
     pg_get_triggerdef(OID) -> TEXT = |_, _| Ok(Datum::Null);
     pg_get_triggerdef(OID, BOOL) -> TEXT = |_, _| Ok(Datum::Null);
-    pg_get_viewdef(OID) -> TEXT = view_definition;
-    pg_get_viewdef(OID, BOOL) -> TEXT = view_definition;
 
     // Clients name these in queries that often never call them, so only a call is refused.
     pg_get_function_arguments(OID) -> TEXT = |_, _| refuse("describing a function");
@@ -280,11 +283,15 @@ fn index_definition(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> 
     Ok(text.into())
 }
 
-fn view_definition(_: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
-    if LAYOUTS.iter().any(|layout| layout.is_view && layout.oid == oid(values)) {
+/// Spells the query of a view that is given by its name or by its OID.
+fn view_definition(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
+    let view = values[0]
+        .as_str()
+        .map_or(Ok(oid(values)), |name| state.names().object_oid(BaseType::RegClass, name))?;
+    if LAYOUTS.iter().any(|layout| layout.is_view && layout.oid == view) {
         return refuse("showing the query of a system view");
     }
-    Ok(Datum::Null)
+    Ok(state.schema.tables.get(&view).and_then(|view| state.view_text(view, is_true(values, 1))).into())
 }
 
 fn serial_sequence(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {

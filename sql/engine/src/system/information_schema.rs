@@ -8,7 +8,7 @@ use super::{
     schema_rows::{is_identity, namespaces},
     session_state::SessionState,
 };
-use crate::schema::{Column, ColumnDefault, IndexKind, PG_CATALOG, Table};
+use crate::schema::{Column, ColumnDefault, Deferral, IndexKind, PG_CATALOG, Table, is_temporary};
 
 /// The modifier of `char` and `varchar` exceeds the length by this number.
 const LENGTH_OFFSET: i32 = 4;
@@ -70,7 +70,14 @@ pub(super) fn schemata(state: &SessionState, rows: &mut Rows) {
 pub(super) fn tables(state: &SessionState, rows: &mut Rows) {
     for table in state.schema.tables.values() {
         let mut row = add_named(rows, state, "table", table.namespace, &table.name);
-        row.set("table_type", "BASE TABLE").set("is_insertable_into", "YES");
+        let kind = if table.is_view() {
+            "VIEW"
+        } else if is_temporary(table.oid) {
+            "LOCAL TEMPORARY"
+        } else {
+            "BASE TABLE"
+        };
+        row.set("table_type", kind).set("is_insertable_into", yes_or_no(!table.is_view()));
     }
     for layout in LAYOUTS.iter() {
         let mut row = add_named(rows, state, "table", layout.namespace, layout.name);
@@ -79,14 +86,23 @@ pub(super) fn tables(state: &SessionState, rows: &mut Rows) {
     }
 }
 
-/// Lists the columns of the users' tables.
+/// Lists the users' views.
+pub(super) fn views(state: &SessionState, rows: &mut Rows) {
+    for view in state.schema.views_with(|_| true) {
+        add_named(rows, state, "table", view.namespace, &view.name)
+            .set("view_definition", state.view_text(view, false));
+    }
+}
+
+/// Lists the columns of the users' tables and views.
 pub(super) fn columns(state: &SessionState, rows: &mut Rows) {
     for table in state.schema.tables.values() {
         for (position, column) in table.live_columns() {
             let mut row = add_named(rows, state, "table", table.namespace, &table.name);
             row.set("column_name", column.name.as_str()).set("ordinal_position", column_number(position));
             row.set("dtd_identifier", (position + 1).to_string())
-                .set("is_nullable", yes_or_no(!column.is_not_null));
+                .set("is_nullable", yes_or_no(!column.is_not_null))
+                .set("is_updatable", yes_or_no(!table.is_view()));
             let (type_namespace, type_name) = state.names().type_entry(column.sql_type);
             set_name(&mut row, state, "udt", type_namespace, &type_name);
             set_type(&mut row, column.sql_type, column.modifier);
@@ -177,9 +193,14 @@ pub(super) fn sequences(state: &SessionState, rows: &mut Rows) {
 
 pub(super) fn table_constraints(state: &SessionState, rows: &mut Rows) {
     for constraint in constraints(state.names()) {
-        add_usage(rows, state, constraint, constraint.table)
-            .set("constraint_type", constraint.rule.keyword())
-            .set("nulls_distinct", matches!(constraint.rule, Rule::Unique(_)).then_some("YES"));
+        let (mut row, deferral) =
+            (add_usage(rows, state, constraint, constraint.table), constraint.rule.deferral());
+        row.set("constraint_type", constraint.rule.keyword())
+            .set("is_deferrable", yes_or_no(deferral.is_some()))
+            .set("initially_deferred", yes_or_no(deferral == Some(Deferral::InitiallyDeferred)));
+        if let Rule::Unique(index) = constraint.rule {
+            row.set("nulls_distinct", yes_or_no(!index.nulls_are_equal));
+        }
     }
     for (table, _, name) in not_null_checks(state) {
         let mut row = add_named(rows, state, "constraint", table.namespace, &name);

@@ -27,8 +27,8 @@ impl<'a> Names<'a> {
                 path.push(oid);
             }
         }
-        if includes_implicit && !path.contains(&PG_CATALOG) {
-            path.insert(0, PG_CATALOG);
+        if includes_implicit {
+            self.schema.add_implicit_namespaces(&mut path);
         }
         path
     }
@@ -56,9 +56,8 @@ impl<'a> Names<'a> {
             return find_layout(namespace, name).map(|layout| layout.oid);
         }
         Some(match self.schema.relation_in(namespace, name)? {
-            Relation::Table(table) => table.oid,
             Relation::Index(_, index) => index.oid,
-            Relation::Sequence(sequence) => sequence.oid,
+            other => other.definition(),
         })
     }
 
@@ -171,11 +170,8 @@ impl<'a> Names<'a> {
 }
 
 fn type_oid(names: Names<'_>, text: &str) -> SqlResult<u32> {
-    let name = sql_syntax::parse_type_name(text, &names.schema.database.name).map_err(|mut error| {
-        // The position would point into the value, and not into the statement.
-        error.position = None;
-        error
-    })?;
+    let name =
+        sql_syntax::parse_type_name(text, &names.schema.database.name).map_err(SqlError::without_position)?;
     let found = names.schema.find_type(&name.name, names.search_path);
     let found = found.map(|found| if name.is_array { found.array() } else { found });
     found.map(SqlType::oid).filter(|oid| *oid != 0).ok_or_else(|| {

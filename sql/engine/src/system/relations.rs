@@ -9,6 +9,7 @@ use super::{
     layouts::{LAYOUTS, Layout, Rows},
     roles, schema_rows, server_rows,
     session_state::SessionState,
+    views,
 };
 use crate::{interruption::RunResult, schema::Database};
 
@@ -82,6 +83,7 @@ fn row_source(name: &str) -> Option<fn(&SessionState, &mut Rows)> {
         "pg_namespace" => schema_rows::pg_namespace,
         "pg_opclass" => server_rows::pg_opclass,
         "pg_proc" => server_rows::pg_proc,
+        "pg_rewrite" => views::pg_rewrite,
         "pg_roles" => roles::pg_roles,
         "pg_sequence" => schema_rows::pg_sequence,
         "pg_sequences" => schema_rows::pg_sequences,
@@ -90,6 +92,7 @@ fn row_source(name: &str) -> Option<fn(&SessionState, &mut Rows)> {
         "pg_tablespace" => server_rows::pg_tablespace,
         "pg_type" => server_rows::pg_type,
         "pg_user" => roles::pg_user,
+        "pg_views" => views::pg_views,
         "check_constraints" => information_schema::check_constraints,
         "columns" => information_schema::columns,
         "constraint_column_usage" => information_schema::constraint_column_usage,
@@ -100,6 +103,7 @@ fn row_source(name: &str) -> Option<fn(&SessionState, &mut Rows)> {
         "table_constraints" => information_schema::table_constraints,
         "table_privileges" => roles::table_privileges,
         "tables" => information_schema::tables,
+        "views" => information_schema::views,
         _ => return None,
     })
 }

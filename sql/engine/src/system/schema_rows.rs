@@ -11,9 +11,11 @@ use super::{
     roles::VisibleRoles,
     session_state::SessionState,
     type_facts::{collation, collation_of_column, operator_class, storage},
+    views,
 };
 use crate::schema::{
-    ColumnDefault, DatabaseSchema, INFORMATION_SCHEMA, IndexKind, IndexedColumn, PG_CATALOG, Sequence,
+    ColumnDefault, DatabaseSchema, Deferral, INFORMATION_SCHEMA, IndexKind, IndexedColumn, PG_CATALOG,
+    Sequence, is_temporary,
 };
 
 /// OIDs of the access methods.
@@ -52,7 +54,9 @@ fn add_class<'a>(
 ) -> Row<'a> {
     let mut row = rows.add();
     row.set("oid", oid).set("relname", name).set("relnamespace", namespace);
-    row.set("relkind", kind).set("relnatts", columns as i64);
+    row.set("relkind", kind)
+        .set("relnatts", columns as i64)
+        .set("relpersistence", if is_temporary(oid) { "t" } else { "p" });
     row
 }
 
@@ -60,13 +64,15 @@ pub(super) fn pg_class(state: &SessionState, rows: &mut Rows) {
     let roles = VisibleRoles::new(state);
     let with_triggers = tables_with_triggers(&state.schema);
     for table in state.schema.tables.values() {
-        add_class(rows, table.oid, table.namespace, &table.name, "r", table.columns.len())
-            .set("relam", HEAP)
+        let (kind, method, identity) = if table.is_view() { ("v", 0, "n") } else { ("r", HEAP, "d") };
+        add_class(rows, table.oid, table.namespace, &table.name, kind, table.columns.len())
+            .set("relam", method)
+            .set("relhasrules", table.is_view())
             .set("relhasindex", !table.indexes.is_empty())
             .set("relchecks", table.checks.len() as i64)
             .set("relhastriggers", with_triggers.contains(&table.oid))
             .set("relacl", roles.access_list(&table.grants))
-            .set("relreplident", "d");
+            .set("relreplident", identity);
         for index in &table.indexes {
             add_class(
                 rows,
@@ -179,7 +185,9 @@ pub(super) fn pg_index(state: &SessionState, rows: &mut Rows) {
             .set("indrelid", table.oid)
             .set("indnatts", (index.columns.len() + index.included.len()) as i64)
             .set("indnkeyatts", index.columns.len() as i64)
-            .set("indisunique", index.is_unique())
+            .set("indisunique", index.kind != IndexKind::Plain)
+            .set("indnullsnotdistinct", index.nulls_are_equal)
+            .set("indimmediate", index.deferral.is_none())
             .set("indisvalid", !index.is_building)
             .set("indisprimary", matches!(index.kind, IndexKind::PrimaryKey(_)))
             .set(
@@ -189,7 +197,10 @@ pub(super) fn pg_index(state: &SessionState, rows: &mut Rows) {
             .set("indexprs", (!expressions.is_empty()).then(|| expressions.join(", ")))
             .set("indpred", index.predicate.as_ref().map(text))
             .set("indcollation", by_key(&collation_of))
-            .set("indclass", by_key(&|key| operator_class(key.sql_type(table))))
+            .set(
+                "indclass",
+                by_key(&|key| operator_class(key.sql_type(table), key.operator_class.as_deref())),
+            )
             .set("indoption", Datum::vector(options.map(Datum::Int).collect()));
     }
 }
@@ -201,6 +212,9 @@ pub(super) fn pg_constraint(state: &SessionState, rows: &mut Rows) {
         row.set("oid", constraint.oid).set("conname", constraint.name);
         row.set("connamespace", constraint.table.namespace).set("conrelid", constraint.table.oid);
         row.set("conkey", (!positions.is_empty()).then(|| column_numbers(&positions)));
+        let deferral = constraint.rule.deferral();
+        row.set("condeferrable", deferral.is_some())
+            .set("condeferred", deferral == Some(Deferral::InitiallyDeferred));
         row.set("confupdtype", " ").set("confdeltype", " ").set("confmatchtype", " ");
         match constraint.rule {
             Rule::PrimaryKey(index) => row.set("contype", "p").set("conindid", index.oid),
@@ -235,8 +249,9 @@ pub(super) fn pg_sequence(state: &SessionState, rows: &mut Rows) {
     }
 }
 
-/// Lists only the dependencies of sequences on the columns that own them.
+/// Lists only the dependencies of views on relations, and those of sequences on the columns that own them.
 pub(super) fn pg_depend(state: &SessionState, rows: &mut Rows) {
+    views::add_dependencies(state, rows);
     for sequence in state.schema.sequences.values() {
         if let Some((table, position)) = sequence.owner {
             rows.add()
@@ -268,7 +283,7 @@ pub(super) fn pg_description(state: &SessionState, rows: &mut Rows) {
 
 pub(super) fn pg_tables(state: &SessionState, rows: &mut Rows) {
     let with_triggers = tables_with_triggers(&state.schema);
-    let tables = state.schema.tables.values();
+    let tables = state.schema.tables.values().filter(|table| !table.is_view());
     let tables =
         tables.map(|table| (table.oid, table.namespace, table.name.as_str(), !table.indexes.is_empty()));
     let layouts = LAYOUTS.iter().filter(|layout| !layout.is_view);

@@ -8,7 +8,7 @@ use super::{
     session_state::SessionState,
     type_facts::{
         ARRAY_OPERATOR_CLASS, COLLATIONS, DEFAULT_COLLATION, ENUM_OPERATOR_CLASS, OPERATOR_CLASSES,
-        collation, io_functions, procedures, storage,
+        PATTERN_CLASSES, collation, io_functions, procedures, storage,
     },
 };
 use crate::variables::Domain;
@@ -72,12 +72,19 @@ pub(super) fn pg_am(_: &SessionState, rows: &mut Rows) {
 pub(super) fn pg_opclass(_: &SessionState, rows: &mut Rows) {
     const ANY_ARRAY: u32 = 2277;
     const ANY_ENUM: u32 = 3500;
-    let classes = OPERATOR_CLASSES.map(|(oid, name, family, sql_type)| (oid, name, family, sql_type.oid()));
-    for (oid, name, family, input) in classes.into_iter().chain([
-        (ARRAY_OPERATOR_CLASS, "array_ops", 397, ANY_ARRAY),
-        (ENUM_OPERATOR_CLASS, "enum_ops", 3522, ANY_ENUM),
-    ]) {
-        rows.add().set("oid", oid).set("opcname", name).set("opcfamily", family).set("opcintype", input);
+    let classes = OPERATOR_CLASSES.into_iter().chain(PATTERN_CLASSES);
+    for (oid, name, family, input) in
+        classes.map(|(oid, name, family, sql_type)| (oid, name, family, sql_type.oid())).chain([
+            (ARRAY_OPERATOR_CLASS, "array_ops", 397, ANY_ARRAY),
+            (ENUM_OPERATOR_CLASS, "enum_ops", 3522, ANY_ENUM),
+        ])
+    {
+        rows.add()
+            .set("oid", oid)
+            .set("opcname", name)
+            .set("opcfamily", family)
+            .set("opcintype", input)
+            .set("opcdefault", PATTERN_CLASSES.iter().all(|class| class.0 != oid));
     }
 }
 

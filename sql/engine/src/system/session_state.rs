@@ -8,7 +8,9 @@ use sql_types::{
 };
 
 use super::names::Names;
-use crate::{privileges::Rights, schema::DatabaseSchema, variables::Variables};
+use crate::{
+    constraint_modes::ConstraintModes, privileges::Rights, schema::DatabaseSchema, variables::Variables,
+};
 
 /// The start of the year 2000, from which SQL's times count, in microseconds since 1970.
 const EPOCH_MICROS: i64 = 946_684_800_000_000;
@@ -17,6 +19,7 @@ const EPOCH_MICROS: i64 = 946_684_800_000_000;
 pub(crate) struct SessionState {
     pub(crate) schema: Arc<DatabaseSchema>,
     pub(crate) variables: Variables,
+    pub(crate) constraint_modes: ConstraintModes,
     pub(crate) user: String,
     pub(crate) rights: Arc<Rights>,
     pub(crate) process_id: i32,

@@ -38,13 +38,23 @@ pub(super) const OPERATOR_CLASSES: [(u32, &str, u32, SqlType); 20] = [
     (3127, "timestamptz_ops", 434, SqlType::TIMESTAMPTZ),
     (10_065, "uuid_ops", 2968, SqlType::UUID),
 ];
+/// The operator classes that an index may name, in the form of [`OPERATOR_CLASSES`].
+pub(super) const PATTERN_CLASSES: [(u32, &str, u32, SqlType); 3] = [
+    (4217, "text_pattern_ops", 2095, SqlType::TEXT),
+    (4218, "varchar_pattern_ops", 2095, SqlType::TEXT),
+    (4219, "bpchar_pattern_ops", 2097, SqlType::BPCHAR),
+];
+
 /// OID of `array_ops`, the operator class of all arrays.
 pub(super) const ARRAY_OPERATOR_CLASS: u32 = 10_000;
 /// OID of `enum_ops`, the operator class of all enum types.
 pub(super) const ENUM_OPERATOR_CLASS: u32 = 10_069;
 
 /// Returns the OID of the operator class of an indexed column.
-pub(super) fn operator_class(sql_type: SqlType) -> u32 {
+pub(super) fn operator_class(sql_type: SqlType, name: Option<&str>) -> u32 {
+    if let Some((oid, ..)) = PATTERN_CLASSES.iter().find(|class| Some(class.1) == name) {
+        return *oid;
+    }
     let indexed_as = match sql_type {
         SqlType::VARCHAR => SqlType::TEXT,
         SqlType { base: BaseType::Enum(_), is_array: false } => return ENUM_OPERATOR_CLASS,

@@ -246,3 +246,38 @@ async fn a_user_who_has_taken_all_its_memory_leaves_some_to_others() {
     assert_eq!(ask(&mut ann, "SELECT 1").await, "1");
     assert_eq!(ask(&mut bob, "SELECT length(repeat('a', 2000000))").await, "2000000");
 }
+
+#[tokio::test]
+async fn a_view_needs_its_own_privilege_and_none_on_its_tables() {
+    let (_setup, mut admin, mut ann) = Setup::new().await;
+    run(&mut admin, "INSERT INTO t (a) VALUES (1), (2); CREATE VIEW v AS SELECT a FROM t WHERE a > 1").await;
+    assert_eq!(ask(&mut ann, "TABLE v").await, DENIED);
+    run(&mut admin, "GRANT SELECT ON v TO ann").await;
+    assert_eq!(ask(&mut ann, "TABLE v").await, "2");
+    assert_eq!(ask(&mut ann, "SELECT FROM v, t").await, DENIED);
+    assert_eq!(ask(&mut ann, "CREATE OR REPLACE VIEW v AS SELECT a FROM t").await, DENIED);
+}
+
+#[tokio::test]
+async fn temporary_objects_give_no_privileges_on_others() {
+    let (_setup, _admin, mut ann) = Setup::new().await;
+    run(
+        &mut ann,
+        "CREATE TEMP TABLE own (id serial, n int DEFAULT nextval('s')); CREATE TEMP VIEW v AS TABLE t",
+    )
+    .await;
+    run(&mut ann, "CREATE INDEX ON own (n); INSERT INTO own (n) VALUES (1); TRUNCATE own").await;
+    for statement in [
+        "TABLE v",
+        "INSERT INTO own DEFAULT VALUES",
+        "CREATE TEMP TABLE copy AS TABLE t",
+        "DROP TABLE own, t",
+        "TRUNCATE own, t",
+        "ALTER TABLE t ADD CHECK (a > 0)",
+        "CREATE INDEX ON t (a)",
+        "ALTER TABLE own DISABLE TRIGGER ALL",
+        "CREATE TABLE u (a int)",
+    ] {
+        assert_eq!(ask(&mut ann, statement).await, DENIED, "{statement}");
+    }
+}

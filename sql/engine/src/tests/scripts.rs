@@ -7,7 +7,7 @@
 use std::fmt::Write;
 
 use super::{TestEngine, execute, row_texts};
-use crate::{Settings, SqlSession, StatementOutcome};
+use crate::{Settings, SqlSession, StatementOutcome, TransactionStatus};
 
 #[derive(Default)]
 struct Case {
@@ -61,7 +61,7 @@ async fn answer(session: &mut SqlSession, statement: &str) -> (Vec<String>, Stri
 
 #[tokio::test]
 async fn scripts_get_the_answers_of_postgresql() {
-    run_scripts(&std::env::var("HOLDFAST_SCRIPT").unwrap_or_default(), "SELECT").await;
+    run_scripts(&std::env::var("HOLDFAST_SCRIPT").unwrap_or_default(), "SELECT", answer).await;
 }
 
 #[tokio::test]
@@ -72,14 +72,64 @@ async fn answers_do_not_depend_on_rules_and_methods() {
         "SET enable_seqscan = off; SET enable_sort = off; SET enable_hashjoin = off",
         "SET enable_indexscan = off; SET enable_nestloop = off",
     ] {
-        run_scripts("optimizer", settings).await;
-        run_scripts("random", settings).await;
-        run_scripts("rows", settings).await;
+        run_scripts("optimizer", settings, answer).await;
+        run_scripts("random", settings, answer).await;
+        run_scripts("rows", settings, answer).await;
     }
 }
 
+#[tokio::test]
+async fn queries_give_the_same_rows_as_views() {
+    for name in
+        ["arrays", "enums", "expressions", "optimizer", "queries", "random", "rows", "values", "windows"]
+    {
+        run_scripts(name, "SELECT", answer_through_view).await;
+    }
+}
+
+/// Works like [`answer`], but takes the rows of a query from a view, which is made from the shown text of another view.
+async fn answer_through_view(session: &mut SqlSession, statement: &str) -> (Vec<String>, String) {
+    let (direct, message) = answer(session, statement).await;
+    let is_query = ["SELECT", "WITH", "VALUES", "("].iter().any(|start| statement.starts_with(start));
+    // These statements have an effect, or read the catalog, in which the views are.
+    let is_unfit = ["nextval", "set_config", "pg_class", "pg_type ", "INSERT", "UPDATE", "DELETE"]
+        .iter()
+        .any(|word| statement.contains(word));
+    if !is_query
+        || is_unfit
+        || !direct[0].starts_with('[')
+        || direct[0].contains("record")
+        || session.status() != TransactionStatus::Idle
+    {
+        return (direct, message);
+    }
+    let Ok(StatementOutcome::Rows(rows)) = execute(session, statement).await else { unreachable!() };
+    let names: Vec<String> = (0..rows.columns().len()).map(|number| format!("c{number}")).collect();
+    let names = if names.is_empty() { String::new() } else { format!("({})", names.join(", ")) };
+    let created =
+        format!("CREATE TEMP VIEW first_view {names} AS {statement} SELECT pg_get_viewdef('first_view')");
+    let shown = match execute(session, &created).await {
+        Ok(StatementOutcome::Rows(mut rows)) => rows.next_row().unwrap()[0].as_str().unwrap().to_owned(),
+        other => return (vec![format!("{:?}", other.map(drop))], String::new()),
+    };
+    let read = format!("CREATE TEMP VIEW second_view {names} AS {shown} SELECT * FROM second_view");
+    let (mut lines, message) = answer(session, &read).await;
+    super::run(session, "DISCARD TEMP").await;
+    if !statement.to_uppercase().contains("ORDER BY") {
+        lines[1..].sort();
+    }
+    if lines[0].starts_with('[') {
+        lines[0].clone_from(&direct[0]);
+    }
+    (lines, format!("{message} {shown}"))
+}
+
 /// Runs the scripts whose names begin with `only`, each in a new database and after the statements `settings`.
-async fn run_scripts(only: &str, settings: &str) {
+async fn run_scripts(
+    only: &str,
+    settings: &str,
+    answer: impl AsyncFn(&mut SqlSession, &str) -> (Vec<String>, String),
+) {
     let (mut differences, mut count) = (String::new(), 0);
     for entry in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden")).unwrap() {
         let path = entry.unwrap().path();

@@ -279,10 +279,23 @@ pub enum FromItem {
     Join(Box<Join>),
 }
 
+impl FromItem {
+    /// Returns a position that no other item has. A join has that of its first item.
+    pub fn position(&self) -> usize {
+        match self {
+            FromItem::Table { name, .. } => name.position,
+            FromItem::Subquery { alias, .. } => alias.position,
+            FromItem::Function { call, .. } => call.name.position,
+            FromItem::Join(join) => join.left.position(),
+        }
+    }
+}
+
 #[derive(Clone, Debug, PartialEq)]
 pub struct TableAlias {
     pub name: String,
     pub columns: Vec<String>,
+    pub position: usize,
 }
 
 #[derive(Clone, Debug, PartialEq)]

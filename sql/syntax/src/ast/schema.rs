@@ -22,6 +22,7 @@ pub enum SchemaStatement {
     },
     CreateTable(CreateTable),
     CreateTableAs(CreateTableAs),
+    CreateView(CreateView),
     CreateIndex(CreateIndex),
     CreateSequence {
         name: QualifiedName,
@@ -57,19 +58,21 @@ pub enum SchemaStatement {
         if_exists: bool,
         cascade: bool,
     },
+    /// `ALTER TABLE`, or `ALTER VIEW .. RENAME COLUMN`.
     AlterTable {
+        kind: RelationKind,
         name: QualifiedName,
         if_exists: bool,
         actions: Vec<AlterTableAction>,
     },
-    /// `ALTER TABLE | INDEX | SEQUENCE .. RENAME TO`.
+    /// `ALTER TABLE | VIEW | INDEX | SEQUENCE .. RENAME TO`.
     Rename {
         kind: RelationKind,
         name: QualifiedName,
         if_exists: bool,
         new_name: String,
     },
-    /// `DROP TABLE | INDEX | SEQUENCE`.
+    /// `DROP TABLE | VIEW | INDEX | SEQUENCE`.
     Drop {
         kind: RelationKind,
         names: Vec<QualifiedName>,
@@ -92,8 +95,29 @@ pub enum SchemaStatement {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RelationKind {
     Table,
+    View,
     Index,
     Sequence,
+}
+
+/// The namespace that the parser gives to the name of a temporary relation.
+pub const TEMPORARY_NAMESPACE: &str = "pg_temp";
+
+/// Says what a commit does with a temporary table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OnCommit {
+    PreserveRows,
+    DeleteRows,
+    Drop,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct CreateView {
+    pub name: QualifiedName,
+    /// `true` after `OR REPLACE`.
+    pub may_replace: bool,
+    pub columns: Vec<String>,
+    pub query: Box<Query>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -103,6 +127,7 @@ pub struct CreateTable {
     pub columns: Vec<ColumnDefinition>,
     /// Holds the constraints of the columns and of the table, in the order of the text.
     pub constraints: Vec<TableConstraint>,
+    pub on_commit: Option<OnCommit>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -112,6 +137,7 @@ pub struct CreateTableAs {
     pub columns: Vec<String>,
     pub query: Box<Query>,
     pub with_data: bool,
+    pub on_commit: Option<OnCommit>,
 }
 
 /// Defines a column. Its keys, checks and references become table constraints.
@@ -141,13 +167,25 @@ pub enum DefaultClause {
 pub struct TableConstraint {
     pub name: Option<String>,
     pub kind: TableConstraintKind,
+    pub deferral: Option<Deferral>,
     pub position: usize,
+}
+
+/// Says when a constraint with `DEFERRABLE` is checked, unless `SET CONSTRAINTS` chooses another time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Deferral {
+    InitiallyImmediate,
+    InitiallyDeferred,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum TableConstraintKind {
     PrimaryKey(Vec<String>),
-    Unique(Vec<String>),
+    /// With `nulls_are_equal`, the constraint has `NULLS NOT DISTINCT`.
+    Unique {
+        columns: Vec<String>,
+        nulls_are_equal: bool,
+    },
     Check(Expr),
     ForeignKey(ForeignKeyClause),
 }
@@ -177,6 +215,8 @@ pub struct CreateIndex {
     pub name: Option<String>,
     pub table: QualifiedName,
     pub is_unique: bool,
+    /// `true` after `NULLS NOT DISTINCT`.
+    pub nulls_are_equal: bool,
     pub is_concurrent: bool,
     pub if_not_exists: bool,
     pub columns: Vec<IndexedColumn>,
@@ -189,6 +229,7 @@ pub struct CreateIndex {
 pub struct IndexedColumn {
     /// A column or any other expression.
     pub value: Expr,
+    pub operator_class: Option<String>,
     pub is_descending: bool,
     /// Has the default filled in, which equals `is_descending`.
     pub nulls_first: bool,
@@ -213,7 +254,6 @@ pub struct SequenceOptions {
 }
 
 #[derive(Clone, Debug, PartialEq)]
-#[expect(clippy::large_enum_variant, reason = "a statement has few actions")]
 pub enum AlterTableAction {
     AddColumn {
         column: ColumnDefinition,
@@ -245,7 +285,25 @@ pub enum AlterTableAction {
         collation: Option<String>,
         using: Option<Expr>,
     },
+    AddIdentity {
+        column: String,
+        is_always: bool,
+        options: SequenceOptions,
+    },
+    DropIdentity {
+        column: String,
+        if_exists: bool,
+    },
+    /// `ENABLE TRIGGER ALL` or `DISABLE TRIGGER ALL`.
+    SetTriggers {
+        are_enabled: bool,
+    },
     AddConstraint(TableConstraint),
+    /// `ALTER CONSTRAINT`.
+    SetDeferral {
+        constraint: String,
+        deferral: Option<Deferral>,
+    },
     DropConstraint {
         name: String,
         if_exists: bool,

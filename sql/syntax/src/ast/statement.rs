@@ -33,6 +33,11 @@ pub enum Statement {
         values: Vec<String>,
         is_local: bool,
     },
+    /// `SET CONSTRAINTS`. An empty list of names means `ALL`.
+    SetConstraints {
+        names: Vec<QualifiedName>,
+        are_deferred: bool,
+    },
     SetTransaction(TransactionModes),
     SetSessionCharacteristics(TransactionModes),
     /// `RESET name`, or `RESET ALL` with `None`.

@@ -1,14 +1,14 @@
-//! Parses `ALTER TABLE`, `ALTER INDEX` and `ALTER SEQUENCE`.
+//! Parses `ALTER TABLE`, `ALTER VIEW`, `ALTER INDEX` and `ALTER SEQUENCE`.
 
 use sql_types::SqlResult;
 
-use crate::ast::{AlterTableAction, RelationKind, SchemaStatement};
+use crate::ast::{AlterTableAction, DefaultClause, RelationKind, SchemaStatement};
 use crate::parser::Parser;
 
 /// Lists the first words of the unsupported actions on a whole relation.
 #[rustfmt::skip]
 const MISSING_ACTIONS: &[&str] = &[
-    "alter constraint", "attach partition", "cluster on", "depends on", "detach partition", "disable",
+    "attach partition", "cluster on", "depends on", "detach partition", "disable",
     "enable", "force row level security", "inherit", "no depends on", "no force row level security",
     "no inherit", "not of", "of", "owner to", "replica identity", "reset", "set schema", "set tablespace",
     "set", "validate constraint",
@@ -17,7 +17,7 @@ const MISSING_ACTIONS: &[&str] = &[
 /// Lists the first words of the unsupported actions on a column.
 #[rustfmt::skip]
 const MISSING_COLUMN_ACTIONS: &[&str] = &[
-    "add generated", "drop expression", "drop identity", "options", "reset", "restart", "set cache",
+    "drop expression", "options", "reset", "restart", "set cache",
     "set compression", "set cycle", "set generated", "set increment", "set maxvalue", "set minvalue",
     "set no", "set start", "set statistics", "set storage",
 ];
@@ -42,7 +42,18 @@ impl Parser<'_> {
                 } else {
                     self.parse_list(|parser| parser.parse_table_action(&name.name))?
                 };
-                Ok(SchemaStatement::AlterTable { name, if_exists, actions })
+                Ok(SchemaStatement::AlterTable { kind, name, if_exists, actions })
+            }
+            RelationKind::View => {
+                self.refuse_any("ALTER VIEW with ", MISSING_ACTIONS)?;
+                self.refuse("alter", "a default for a column of a view")?;
+                self.expect("rename")?;
+                Ok(SchemaStatement::AlterTable {
+                    kind,
+                    name,
+                    if_exists,
+                    actions: vec![self.parse_rename_action()?],
+                })
             }
             RelationKind::Sequence => {
                 self.refuse_any("ALTER SEQUENCE with ", MISSING_ACTIONS)?;
@@ -74,7 +85,18 @@ impl Parser<'_> {
     }
 
     fn parse_table_action(&mut self, table: &str) -> SqlResult<AlterTableAction> {
+        if self.is_at("enable trigger all") || self.is_at("disable trigger all") {
+            let are_enabled = self.advance() == "enable";
+            self.skip(2);
+            return Ok(AlterTableAction::SetTriggers { are_enabled });
+        }
         self.refuse_any("ALTER TABLE with ", MISSING_ACTIONS)?;
+        if self.eat_phrase("alter constraint") {
+            return Ok(AlterTableAction::SetDeferral {
+                constraint: self.parse_name()?,
+                deferral: self.parse_deferral()?,
+            });
+        }
         if self.eat("add") {
             if self.is_at_table_constraint() {
                 return self.parse_table_constraint().map(AlterTableAction::AddConstraint);
@@ -105,6 +127,16 @@ impl Parser<'_> {
     fn parse_column_action(&mut self, column: String) -> SqlResult<AlterTableAction> {
         self.refuse("set (", "ALTER COLUMN with SET of options")?;
         self.refuse_any("ALTER COLUMN with ", MISSING_COLUMN_ACTIONS)?;
+        if self.eat_phrase("drop identity") {
+            return Ok(AlterTableAction::DropIdentity { column, if_exists: self.eat_phrase("if exists") });
+        }
+        if self.is_at("add generated") {
+            self.skip(1);
+            let DefaultClause::Identity { is_always, options } = self.parse_default_clause()? else {
+                return Err(self.syntax_error());
+            };
+            return Ok(AlterTableAction::AddIdentity { column, is_always, options });
+        }
         if matches!(self.peek(), "set" | "drop") && !self.eat_phrase("set data") {
             let is_set = self.advance() == "set";
             if self.eat_clause("not", "null")? {

@@ -65,7 +65,7 @@ impl Parser<'_> {
         let target = if self.eat_clause("on", "constraint")? {
             Some(ConflictTarget::Constraint(self.parse_name()?))
         } else if self.peek() == "(" {
-            let keys = self.parse_enclosed_list(Self::parse_index_key)?;
+            let keys = self.parse_enclosed_list(|parser| Ok(parser.parse_index_key()?.0))?;
             Some(ConflictTarget::Index { keys, predicate: self.parse_expr_after("where")? })
         } else {
             None

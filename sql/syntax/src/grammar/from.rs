@@ -155,6 +155,7 @@ impl Parser<'_> {
         if !self.eat("as") && !self.is_name_at(0) {
             return Ok(None);
         }
-        Ok(Some(TableAlias { name: self.parse_name()?, columns: self.parse_optional_names()? }))
+        let position = self.position();
+        Ok(Some(TableAlias { name: self.parse_name()?, columns: self.parse_optional_names()?, position }))
     }
 }

@@ -62,7 +62,7 @@ impl Parser<'_> {
         Ok(query)
     }
 
-    pub(super) fn parse_query(&mut self) -> SqlResult<Box<Query>> {
+    pub(crate) fn parse_query(&mut self) -> SqlResult<Box<Query>> {
         self.nest(QUERY_LEVELS, |parser| {
             let with = parser.parse_with()?;
             parser.parse_query_after(with)

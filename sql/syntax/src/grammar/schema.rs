@@ -1,9 +1,10 @@
 //! Parses the statements that create, drop and describe objects, except for the definitions of tables.
 
-use sql_types::{SqlError, SqlResult};
+use sql_types::{SqlError, SqlResult, SqlState};
 
 use crate::ast::{
-    CommentTarget, CreateIndex, Expr, ExprKind, IndexedColumn, QualifiedName, RelationKind, SchemaStatement,
+    CommentTarget, CreateIndex, CreateView, Expr, ExprKind, IndexedColumn, QualifiedName, RelationKind,
+    SchemaStatement, TEMPORARY_NAMESPACE,
 };
 use crate::parser::Parser;
 
@@ -15,7 +16,7 @@ const MISSING_OBJECTS: &[&str] = &[
     "foreign data wrapper", "foreign table", "function", "group", "language", "large object",
     "materialized view", "operator", "owned", "policy", "procedural language", "procedure", "publication",
     "recursive view", "role", "routine", "rule", "server", "statistics", "subscription", "system",
-    "tablespace", "text search", "transform", "trigger", "trusted", "type", "user mapping", "user", "view",
+    "tablespace", "text search", "transform", "trigger", "trusted", "type", "user mapping", "user",
 ];
 
 impl Parser<'_> {
@@ -51,6 +52,7 @@ impl Parser<'_> {
     pub(super) fn parse_relation_kind(&mut self) -> Option<RelationKind> {
         let kind = match self.peek() {
             "table" => RelationKind::Table,
+            "view" => RelationKind::View,
             "index" => RelationKind::Index,
             "sequence" => RelationKind::Sequence,
             _ => return None,
@@ -61,32 +63,55 @@ impl Parser<'_> {
 
     fn parse_create(&mut self) -> SqlResult<SchemaStatement> {
         let is_replacing = self.eat_clause("or", "replace")?;
-        if matches!(self.peek(), "temp" | "temporary" | "local" | "global") {
+        let is_temporary = matches!(self.peek(), "temp" | "temporary" | "local" | "global");
+        if is_temporary {
             self.skip(usize::from(matches!(self.peek(), "local" | "global")));
             if !self.eat("temp") {
                 self.expect("temporary")?;
             }
-            self.refuse_any("CREATE TEMPORARY ", &["table", "sequence"])?;
-            return Err(self.unknown_object("CREATE TEMPORARY "));
         }
         // `UNLOGGED` is ignored: it allows a crash to lose data, but does not require that.
-        let is_unlogged = self.eat("unlogged");
+        let is_unlogged = !is_temporary && self.eat("unlogged");
         match self.peek() {
+            "view" if !is_unlogged => self.parse_create_view(is_replacing, is_temporary),
             _ if is_replacing => Err(self.unknown_object("CREATE ")),
-            "table" => self.parse_create_table(),
+            "table" => self.parse_create_table(is_temporary),
             "sequence" => {
                 self.skip(1);
                 let if_not_exists = self.parse_if_not_exists()?;
-                let name = self.parse_object_name()?;
+                let name = self.parse_new_name(is_temporary)?;
                 let options = self.parse_sequence_options(false)?;
                 Ok(SchemaStatement::CreateSequence { name, if_not_exists, options })
             }
+            _ if is_temporary => Err(self.unknown_object("CREATE TEMPORARY ")),
             "index" | "unique" if !is_unlogged => self.parse_create_index(),
             "type" if !is_unlogged => self.parse_create_type(),
             "schema" if !is_unlogged => self.parse_create_schema(),
             "database" if !is_unlogged => self.parse_create_database(),
             _ => Err(self.unknown_object("CREATE ")),
         }
+    }
+
+    /// Parses the name of a new relation, and gives a temporary one its namespace.
+    pub(super) fn parse_new_name(&mut self, is_temporary: bool) -> SqlResult<QualifiedName> {
+        let mut name = self.parse_object_name()?;
+        if is_temporary
+            && !name.schema.get_or_insert(TEMPORARY_NAMESPACE.to_owned()).starts_with(TEMPORARY_NAMESPACE)
+        {
+            let message = "cannot create temporary relation in non-temporary schema";
+            return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message).at(name.position));
+        }
+        Ok(name)
+    }
+
+    fn parse_create_view(&mut self, may_replace: bool, is_temporary: bool) -> SqlResult<SchemaStatement> {
+        self.expect("view")?;
+        let (name, columns) = (self.parse_new_name(is_temporary)?, self.parse_optional_names()?);
+        self.refuse("with", "an option of a view")?;
+        self.expect("as")?;
+        let query = self.parse_query()?;
+        self.refuse("with", "WITH CHECK OPTION")?;
+        Ok(SchemaStatement::CreateView(CreateView { name, may_replace, columns, query }))
     }
 
     fn parse_create_schema(&mut self) -> SqlResult<SchemaStatement> {
@@ -148,13 +173,13 @@ impl Parser<'_> {
             }
         }
         let columns = self.parse_enclosed_list(|parser| {
-            let value = parser.parse_index_key()?;
+            let (value, operator_class) = parser.parse_index_key()?;
             let (is_descending, nulls_first) = parser.parse_direction();
-            Ok(IndexedColumn { value, is_descending, nulls_first })
+            Ok(IndexedColumn { value, operator_class, is_descending, nulls_first })
         })?;
         let included =
             if self.eat("include") { self.parse_enclosed_list(Self::parse_name)? } else { Vec::new() };
-        self.parse_nulls_distinct()?;
+        let nulls_are_equal = self.parse_nulls_are_equal()?;
         self.parse_storage_parameters()?;
         self.refuse("tablespace", "TABLESPACE")?;
         let predicate = self.parse_expr_after("where")?.map(Box::new);
@@ -162,6 +187,7 @@ impl Parser<'_> {
             name,
             table,
             is_unique,
+            nulls_are_equal,
             is_concurrent,
             if_not_exists,
             columns,
@@ -171,8 +197,8 @@ impl Parser<'_> {
         Ok(SchemaStatement::CreateIndex(index))
     }
 
-    /// Parses a column or an expression of an index or of `ON CONFLICT`, without its direction.
-    pub(super) fn parse_index_key(&mut self) -> SqlResult<Expr> {
+    /// Parses a column or an expression of an index or of `ON CONFLICT`, and its operator class.
+    pub(super) fn parse_index_key(&mut self) -> SqlResult<(Expr, Option<String>)> {
         let position = self.position();
         let value = if self.peek() == "(" {
             self.parse_enclosed_expr()?
@@ -191,11 +217,11 @@ impl Parser<'_> {
         }
         // These operator classes compare bytes, as every index here does. Django asks for them.
         if matches!(self.peek(), "text_pattern_ops" | "varchar_pattern_ops" | "bpchar_pattern_ops") {
-            self.skip(1);
+            return Ok((value, Some(self.parse_label()?)));
         } else if self.is_name_at(0) && self.peek() != "nulls" {
             return Err(self.unsupported("an operator class"));
         }
-        Ok(value)
+        Ok((value, None))
     }
 
     fn parse_drop(&mut self) -> SqlResult<SchemaStatement> {

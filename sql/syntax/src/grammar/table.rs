@@ -2,11 +2,15 @@
 
 use sql_types::{SqlError, SqlResult};
 
-use crate::ast::{
-    ColumnDefinition, CreateTable, CreateTableAs, DefaultClause, Expr, ForeignKeyClause, QualifiedName,
-    ReferentialAction, SchemaStatement, SequenceOptions, TableConstraint, TableConstraintKind,
-};
 use crate::parser::{Parser, invalid};
+use crate::{
+    ast::{
+        ColumnDefinition, CreateTable, CreateTableAs, DefaultClause, Deferral, Expr, ForeignKeyClause,
+        OnCommit, QualifiedName, ReferentialAction, SchemaStatement, SequenceOptions, TableConstraint,
+        TableConstraintKind,
+    },
+    parser::set_once,
+};
 
 /// Lists the beginnings of the storage parameters that tune how PostgreSQL lays out and cleans its files.
 #[rustfmt::skip]
@@ -31,10 +35,10 @@ fn describe_second_default(first: &DefaultClause, second: &DefaultClause) -> &'s
 }
 
 impl Parser<'_> {
-    pub(super) fn parse_create_table(&mut self) -> SqlResult<SchemaStatement> {
+    pub(super) fn parse_create_table(&mut self, is_temporary: bool) -> SqlResult<SchemaStatement> {
         self.expect("table")?;
         let if_not_exists = self.parse_if_not_exists()?;
-        let name = self.parse_object_name()?;
+        let name = self.parse_new_name(is_temporary)?;
         self.refuse_any("CREATE TABLE ", &["of", "partition of"])?;
         if self.peek() != "(" || (self.is_name_at(1) && matches!(self.peek_at(2), "," | ")")) {
             return self.parse_create_table_as(name, if_not_exists);
@@ -54,8 +58,8 @@ impl Parser<'_> {
         }
         self.expect(")")?;
         self.refuse_any("", &["inherits", "partition by"])?;
-        self.parse_table_storage()?;
-        Ok(SchemaStatement::CreateTable(CreateTable { name, if_not_exists, columns, constraints }))
+        let on_commit = self.parse_table_storage()?;
+        Ok(SchemaStatement::CreateTable(CreateTable { name, if_not_exists, columns, constraints, on_commit }))
     }
 
     fn parse_create_table_as(
@@ -64,7 +68,7 @@ impl Parser<'_> {
         if_not_exists: bool,
     ) -> SqlResult<SchemaStatement> {
         let columns = self.parse_optional_names()?;
-        self.parse_table_storage()?;
+        let on_commit = self.parse_table_storage()?;
         self.expect("as")?;
         self.refuse("execute", "CREATE TABLE AS EXECUTE")?;
         let query = self.parse_query()?;
@@ -73,15 +77,32 @@ impl Parser<'_> {
             with_data = !self.eat("no");
             self.expect("data")?;
         }
-        Ok(SchemaStatement::CreateTableAs(CreateTableAs { name, if_not_exists, columns, query, with_data }))
+        Ok(SchemaStatement::CreateTableAs(CreateTableAs {
+            name,
+            if_not_exists,
+            columns,
+            query,
+            with_data,
+            on_commit,
+        }))
     }
 
-    fn parse_table_storage(&mut self) -> SqlResult<()> {
+    fn parse_table_storage(&mut self) -> SqlResult<Option<OnCommit>> {
         self.refuse("using", "a table access method")?;
         if !self.eat_clause("without", "oids")? {
             self.parse_storage_parameters()?;
         }
-        self.refuse_any("", &["on commit", "tablespace"])
+        let mut on_commit = None;
+        if self.eat_clause("on", "commit")? {
+            on_commit = Some(if self.eat_clause("preserve", "rows")? {
+                OnCommit::PreserveRows
+            } else if self.eat_clause("delete", "rows")? {
+                OnCommit::DeleteRows
+            } else {
+                self.expect("drop").map(|()| OnCommit::Drop)?
+            });
+        }
+        self.refuse_any("", &["tablespace"]).map(|()| on_commit)
     }
 
     /// Parses an optional `WITH (name = value, ..)`. No accepted parameter changes a result.
@@ -135,8 +156,7 @@ impl Parser<'_> {
                     default = Some(clause);
                 }
                 "primary" | "unique" | "check" | "references" => {
-                    let kind = self.parse_constraint_kind(Some(&name))?;
-                    constraints.push(TableConstraint { name: constraint, kind, position });
+                    constraints.push(self.parse_constraint(constraint, Some(&name), position)?);
                 }
                 _ if constraint.is_some() => return Err(self.syntax_error()),
                 "collate" => collation = Some(self.parse_collation()?),
@@ -149,7 +169,7 @@ impl Parser<'_> {
         Ok(ColumnDefinition { name, type_name, collation, is_not_null: is_not_null == Some(true), default })
     }
 
-    fn parse_default_clause(&mut self) -> SqlResult<DefaultClause> {
+    pub(super) fn parse_default_clause(&mut self) -> SqlResult<DefaultClause> {
         if self.advance() == "default" {
             return self.parse_expr_before_keyword().map(DefaultClause::Expression);
         }
@@ -194,16 +214,21 @@ impl Parser<'_> {
         let position = self.position();
         let name = if self.eat("constraint") { Some(self.parse_name()?) } else { None };
         self.refuse("exclude", "an exclusion constraint")?;
-        Ok(TableConstraint { name, kind: self.parse_constraint_kind(None)?, position })
+        self.parse_constraint(name, None, position)
     }
 
     /// Parses a constraint after its name. The constraint of a column has no list of columns.
-    fn parse_constraint_kind(&mut self, column: Option<&str>) -> SqlResult<TableConstraintKind> {
+    fn parse_constraint(
+        &mut self,
+        name: Option<String>,
+        column: Option<&str>,
+        position: usize,
+    ) -> SqlResult<TableConstraint> {
         let kind = if self.eat_clause("primary", "key")? {
             TableConstraintKind::PrimaryKey(self.parse_key(column)?)
         } else if self.eat("unique") {
-            self.parse_nulls_distinct()?;
-            TableConstraintKind::Unique(self.parse_key(column)?)
+            let nulls_are_equal = self.parse_nulls_are_equal()?;
+            TableConstraintKind::Unique { columns: self.parse_key(column)?, nulls_are_equal }
         } else if self.eat("check") {
             TableConstraintKind::Check(self.parse_enclosed_expr()?)
         } else {
@@ -213,12 +238,45 @@ impl Parser<'_> {
             let columns = self.parse_constrained_columns(column)?;
             TableConstraintKind::ForeignKey(self.parse_references(columns)?)
         };
-        while self.eat_phrase("not deferrable") || self.eat_phrase("initially immediate") {}
-        self.refuse_any(
-            "a constraint with ",
-            &["deferrable", "initially deferred", "not valid", "no inherit"],
-        )?;
-        Ok(kind)
+        let deferral = self.parse_deferral()?;
+        self.refuse_any("a constraint with ", &["not valid", "no inherit"])?;
+        match kind {
+            TableConstraintKind::PrimaryKey(_) if deferral.is_some() => {
+                Err(SqlError::unsupported("a deferrable primary key").at(position))
+            }
+            TableConstraintKind::Check(_) if deferral.is_some() => {
+                Err(SqlError::unsupported("a deferrable check constraint").at(position))
+            }
+            _ => Ok(TableConstraint { name, kind, deferral, position }),
+        }
+    }
+
+    /// Parses `[NOT] DEFERRABLE` and `INITIALLY`, both of which are optional.
+    pub(super) fn parse_deferral(&mut self) -> SqlResult<Option<Deferral>> {
+        let (mut is_deferrable, mut is_deferred) = (None, None);
+        loop {
+            let position = self.position();
+            if self.is_at("deferrable") || self.is_at("not deferrable") {
+                set_once(&mut is_deferrable, !self.eat("not"), position)?;
+                self.skip(1);
+            } else if self.eat("initially") {
+                set_once(&mut is_deferred, self.parse_is_deferred()?, position)?;
+            } else {
+                return match (is_deferrable, is_deferred) {
+                    (Some(false), Some(true)) => {
+                        Err(invalid("constraint declared INITIALLY DEFERRED must be DEFERRABLE", position))
+                    }
+                    (_, Some(true)) => Ok(Some(Deferral::InitiallyDeferred)),
+                    (Some(true), _) => Ok(Some(Deferral::InitiallyImmediate)),
+                    _ => Ok(None),
+                };
+            }
+        }
+    }
+
+    /// Parses `DEFERRED` or `IMMEDIATE`.
+    pub(super) fn parse_is_deferred(&mut self) -> SqlResult<bool> {
+        if self.eat("deferred") { Ok(true) } else { self.expect("immediate").map(|()| false) }
     }
 
     fn parse_constrained_columns(&mut self, column: Option<&str>) -> SqlResult<Vec<String>> {
@@ -237,9 +295,13 @@ impl Parser<'_> {
         Ok(columns)
     }
 
-    pub(super) fn parse_nulls_distinct(&mut self) -> SqlResult<()> {
-        self.refuse("nulls not distinct", "NULLS NOT DISTINCT")?;
-        self.eat_clause("nulls", "distinct").map(drop)
+    /// Parses an optional `NULLS [NOT] DISTINCT`.
+    pub(super) fn parse_nulls_are_equal(&mut self) -> SqlResult<bool> {
+        if !self.eat("nulls") {
+            return Ok(false);
+        }
+        let are_equal = self.eat("not");
+        self.expect("distinct").map(|()| are_equal)
     }
 
     fn parse_references(&mut self, columns: Vec<String>) -> SqlResult<ForeignKeyClause> {

@@ -1,0 +1,69 @@
+//! Records what the binder finds out about the text of a new definition, so that the printer can store it without names.
+//!
+//! Each note has the position of its part of the text as its key.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use sql_types::{MAX_NAME_BYTES, SqlType, quote_identifier};
+
+use super::{Output, Typed, scope::NamedRelation};
+use crate::{plan::Scalar, stored_expression::Piece};
+
+#[derive(Default)]
+pub(super) struct Notes {
+    /// The types between which a literal or a column was converted.
+    pub(super) conversions: BTreeMap<usize, Vec<(SqlType, SqlType)>>,
+    pub(super) columns: BTreeMap<usize, Typed>,
+    /// The position of the relation whose whole row is a value.
+    pub(super) whole_rows: BTreeMap<usize, usize>,
+    /// The columns of `*`, `t.*` or `(row).*` in a list.
+    pub(super) expansions: BTreeMap<usize, Vec<Output>>,
+    /// The place of the output that a key of `ORDER BY`, `GROUP BY` or `DISTINCT ON` names.
+    pub(super) outputs: BTreeMap<usize, usize>,
+    /// The columns that `USING` or `NATURAL` compares, at the position of the join's right side.
+    pub(super) merged_columns: BTreeMap<usize, Vec<[Typed; 2]>>,
+    pub(super) relations: BTreeMap<usize, NotedRelation>,
+    /// The column of a relation in each slot. This key is no position.
+    pub(super) slots: BTreeMap<usize, NotedColumn>,
+    aliases: BTreeSet<String>,
+}
+
+pub(super) struct NotedRelation {
+    /// A name that no other relation of the query has, so that no subquery hides it.
+    pub(super) alias: String,
+    /// `None` for a subquery, a function or a common table.
+    pub(super) oid: Option<u32>,
+    pub(super) column_names: Vec<String>,
+    /// `true` for a function whose name stands for its only column.
+    pub(super) is_scalar: bool,
+}
+
+pub(super) struct NotedColumn {
+    /// The position of the column's relation.
+    pub(super) relation: usize,
+    pub(super) name: Piece,
+    pub(super) sql_type: SqlType,
+}
+
+impl Notes {
+    /// Records an item of `FROM` with its columns, which have slots of their own.
+    pub(super) fn add_relation(&mut self, relation: &NamedRelation, oid: Option<u32>, columns: &[Output]) {
+        let NamedRelation { ref name, position, is_scalar, .. } = *relation;
+        let (mut alias, mut number) = (name.to_owned(), 0);
+        while !self.aliases.insert(alias.clone()) {
+            // Small numbers are PostgreSQL's choice. The number of relations ends the search at once.
+            number = if number < 9 { number + 1 } else { self.aliases.len().max(number + 1) };
+            alias = format!("{}_{number}", &name[..name.floor_char_boundary(MAX_NAME_BYTES - 10)]);
+        }
+        for Output { name, value, origin } in columns {
+            let Scalar::Slot(slot) = value.scalar else { continue };
+            let name = match oid {
+                Some(oid) if oid == origin.0 => Piece::ColumnOf(oid, origin.1 as usize - 1),
+                _ => Piece::Text(quote_identifier(name)),
+            };
+            self.slots.insert(slot, NotedColumn { relation: position, name, sql_type: value.sql_type });
+        }
+        let column_names = columns.iter().map(|column| column.name.clone()).collect();
+        self.relations.insert(position, NotedRelation { alias, oid, column_names, is_scalar });
+    }
+}

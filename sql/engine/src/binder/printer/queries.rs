@@ -1,0 +1,258 @@
+//! Prints the clauses of a view's query.
+//!
+//! The stored form does not depend on names that may change. It qualifies each column, expands each `*`, names outputs by
+//! their numbers, and has `ON` in place of `USING` and `NATURAL`.
+
+use sql_syntax::ast::{
+    CallExpr, Distinct, Expr, ExprKind, FromItem, Join, JoinCondition, JoinKind, OrderItem, Query, QueryBody,
+    Select, SetOperation, WithClause,
+};
+use sql_types::{SqlError, SqlResult, quote_identifier};
+
+use super::{Place, Printer, lacks_note};
+use crate::{
+    binder::{Output, expression::column_name},
+    stored_expression::{Piece, order_text},
+};
+
+/// A value of a select list or of `ROW(..)`, with its name.
+pub(super) enum Item<'a> {
+    Expression(&'a Expr, &'a str),
+    /// A column of `*` or `t.*`.
+    Column(&'a Output),
+    /// A field of `(row).*`.
+    Field(&'a Expr, &'a str),
+}
+
+fn name_list(names: &[String]) -> String {
+    let quoted: Vec<String> = names.iter().map(|name| quote_identifier(name)).collect();
+    if quoted.is_empty() { String::new() } else { format!("({})", quoted.join(", ")) }
+}
+
+impl<'a> Printer<'a> {
+    /// Prints a query. With `names_view`, its outputs are the columns of the view.
+    pub(super) fn query(&mut self, query: &Query, names_view: bool) -> SqlResult<()> {
+        self.binder.stack.check()?;
+        if !query.locking.is_empty() {
+            return Err(SqlError::unsupported("FOR UPDATE in a view"));
+        }
+        query.with.iter().try_for_each(|with| self.with_clause(with))?;
+        match &query.body {
+            QueryBody::Select(select) => self.select(select, names_view)?,
+            QueryBody::Values(rows) => {
+                for (place, row) in rows.iter().enumerate() {
+                    self.arguments(if place == 0 { "VALUES (" } else { ", (" }, row, ")")?;
+                }
+            }
+            QueryBody::SetOperations { first, rest } => self.set_operations(first, rest, names_view)?,
+        }
+        self.order("\n  ORDER BY ", &query.order_by)?;
+        self.clause("\n OFFSET ", query.offset.as_ref())?;
+        self.clause("\n LIMIT ", query.limit.as_ref())
+    }
+
+    /// Prints `start`, which ends with a parenthesis, then a query, and the closing parenthesis.
+    pub(super) fn subquery(&mut self, start: &str, query: &Query) -> SqlResult<()> {
+        self.text(&format!("{start} "));
+        self.query(query, false).map(|()| self.text(")"))
+    }
+
+    fn clause(&mut self, start: &str, value: Option<&Expr>) -> SqlResult<()> {
+        value.into_iter().try_for_each(|value| {
+            self.text(start);
+            self.bare(value, Place::Free)
+        })
+    }
+
+    fn with_clause(&mut self, with: &WithClause) -> SqlResult<()> {
+        self.has_common_tables = true;
+        self.text(if with.is_recursive { "WITH RECURSIVE " } else { "WITH " });
+        for (place, table) in with.tables.iter().enumerate() {
+            let (separator, kind) = (
+                if place == 0 { "" } else { ", " },
+                if table.is_materialized { "MATERIALIZED " } else { "" },
+            );
+            let start = format!(
+                "{separator}{}{} AS {kind}(",
+                quote_identifier(&table.name),
+                name_list(&table.columns)
+            );
+            self.subquery(&start, &table.query)?;
+        }
+        self.text("\n ");
+        Ok(())
+    }
+
+    /// Prints a chain of set operations. `INTERSECT` comes only before the others in a chain, so it needs no parentheses.
+    fn set_operations(&mut self, first: &Query, rest: &[SetOperation], names_view: bool) -> SqlResult<()> {
+        let side = |printer: &mut Self, query: &Query, names_view| {
+            let has_clauses = query.with.is_some()
+                || !query.order_by.is_empty()
+                || query.limit.is_some()
+                || query.offset.is_some();
+            match has_clauses || matches!(query.body, QueryBody::SetOperations { .. }) {
+                true => printer.enclosed(true, |printer| printer.query(query, names_view)),
+                false => printer.query(query, names_view),
+            }
+        };
+        side(self, first, names_view)?;
+        rest.iter().try_for_each(|SetOperation { operator, is_all, right }| {
+            self.text(&format!("\n{operator:?}{}\n ", if *is_all { " ALL" } else { "" }).to_uppercase());
+            side(self, right, false)
+        })
+    }
+
+    fn select(&mut self, select: &Select, names_view: bool) -> SqlResult<()> {
+        self.text(if select.distinct == Distinct::No { "SELECT" } else { "SELECT DISTINCT" });
+        if let Distinct::On(keys) = &select.distinct {
+            self.keys(" ON (", keys).map(|()| self.text(")"))?;
+        }
+        let items = self.items(select.items.iter().map(|item| (&item.expr, item.alias.as_deref())))?;
+        for (place, item) in items.iter().enumerate() {
+            self.text(if place == 0 { " " } else { ",\n    " });
+            self.item(item)?;
+            let name = match item {
+                _ if names_view => Piece::Column(place),
+                Item::Expression(_, name) | Item::Field(_, name) => Piece::Text(quote_identifier(name)),
+                Item::Column(column) => Piece::Text(quote_identifier(&column.name)),
+            };
+            self.pieces.push(Piece::Alias(Box::new(name)));
+        }
+        for (place, item) in select.from.iter().enumerate() {
+            self.text(if place == 0 { "\n   FROM " } else { ",\n    " });
+            self.source(item, false)?;
+        }
+        self.clause("\n  WHERE ", select.filter.as_ref())?;
+        self.keys("\n  GROUP BY ", &select.group_by)?;
+        self.clause("\n HAVING ", select.having.as_ref())
+    }
+
+    /// Lists the values of expressions with optional names. A star becomes the columns that it has now.
+    pub(super) fn items<'e>(
+        &self,
+        list: impl Iterator<Item = (&'e Expr, Option<&'e str>)>,
+    ) -> SqlResult<Vec<Item<'e>>>
+    where
+        'a: 'e,
+    {
+        let mut items = Vec::new();
+        for (expr, alias) in list {
+            let columns = || self.notes.expansions.get(&expr.position).ok_or_else(lacks_note);
+            match &expr.kind {
+                ExprKind::Star(_) => items.extend(columns()?.iter().map(Item::Column)),
+                ExprKind::Field { row, name: None } => {
+                    items.extend(columns()?.iter().map(|field| Item::Field(row, &field.name)))
+                }
+                _ => items.push(Item::Expression(expr, alias.unwrap_or_else(|| column_name(expr)))),
+            }
+        }
+        Ok(items)
+    }
+
+    pub(super) fn item(&mut self, item: &Item<'_>) -> SqlResult<()> {
+        match item {
+            Item::Expression(expr, _) => self.bare(expr, Place::Free),
+            Item::Column(Output { value, .. }) => self.column(&value.scalar, value.sql_type),
+            Item::Field(row, name) => self.field(row, name),
+        }
+    }
+
+    fn keys(&mut self, start: &str, keys: &[Expr]) -> SqlResult<()> {
+        keys.iter()
+            .enumerate()
+            .try_for_each(|(place, key)| self.key(if place == 0 { start } else { ", " }, key))
+    }
+
+    fn key(&mut self, start: &str, key: &Expr) -> SqlResult<()> {
+        let is_simple = matches!(key.kind, ExprKind::Column(_) | ExprKind::Literal(_));
+        match self.notes.outputs.get(&key.position).filter(|_| is_simple) {
+            Some(place) => self.text(&format!("{start}{}", place + 1)),
+            None => self.clause(start, Some(key))?,
+        }
+        Ok(())
+    }
+
+    fn order(&mut self, start: &str, items: &[OrderItem]) -> SqlResult<()> {
+        for (place, item) in items.iter().enumerate() {
+            self.key(if place == 0 { start } else { ", " }, &item.expr)?;
+            self.text(order_text(item.is_descending, item.nulls_first));
+        }
+        Ok(())
+    }
+
+    /// Prints what follows the arguments of a call.
+    pub(super) fn call_clauses(&mut self, call: &CallExpr) -> SqlResult<()> {
+        self.order(" ORDER BY ", &call.order_by)?;
+        self.clause(") FILTER (WHERE ", call.filter.as_ref())?;
+        if let Some(window) = &call.over {
+            self.text(") OVER (");
+            self.keys("PARTITION BY ", &window.partition_by)?;
+            self.order(
+                if window.partition_by.is_empty() { "ORDER BY " } else { " ORDER BY " },
+                &window.order_by,
+            )?;
+        }
+        self.text(")");
+        Ok(())
+    }
+
+    /// Prints an item of `FROM`. `is_right` says that it is the right side of a join.
+    fn source(&mut self, item: &FromItem, is_right: bool) -> SqlResult<()> {
+        let relation = self.notes.relations.get(&item.position()).ok_or_else(lacks_note)?;
+        let alias = |names: &[String]| format!(" {}{}", quote_identifier(&relation.alias), name_list(names));
+        match (item, relation.oid) {
+            (FromItem::Join(join), _) => self.enclosed(is_right, |printer| printer.join(join))?,
+            (FromItem::Table { .. }, Some(oid)) => self.pieces.push(Piece::Relation {
+                oid,
+                alias: relation.alias.clone(),
+                is_qualified: self.has_common_tables,
+            }),
+            (FromItem::Table { name, alias: given }, None) => {
+                self.text(&quote_identifier(&name.name));
+                if given.is_some() || relation.alias != name.name {
+                    self.text(&alias(given.as_ref().map_or(&[], |given| &given.columns)));
+                }
+            }
+            (FromItem::Subquery { query, alias: given, is_lateral }, _) => {
+                self.subquery(if *is_lateral { "LATERAL (" } else { "(" }, query)?;
+                self.text(&alias(&given.columns));
+            }
+            (FromItem::Function { call, with_ordinality, .. }, _) => {
+                self.call(call)?;
+                self.text(if *with_ordinality { " WITH ORDINALITY" } else { "" });
+                self.text(&alias(&relation.column_names));
+            }
+        }
+        Ok(())
+    }
+
+    fn join(&mut self, join: &Join) -> SqlResult<()> {
+        self.source(&join.left, false)?;
+        self.text(match join.kind {
+            _ if join.condition == JoinCondition::Cross => "\n     CROSS JOIN ",
+            JoinKind::Inner => "\n     JOIN ",
+            JoinKind::Left => "\n     LEFT JOIN ",
+            JoinKind::Right => "\n     RIGHT JOIN ",
+            JoinKind::Full => "\n     FULL JOIN ",
+        });
+        self.source(&join.right, true)?;
+        match (&join.condition, self.notes.merged_columns.get(&join.right.position())) {
+            (JoinCondition::Cross, _) => {}
+            (JoinCondition::On(condition), _) => {
+                self.text(" ON ");
+                self.enclosed(false, |printer| printer.bare(condition, Place::Free))?;
+            }
+            (_, None) => self.text(" ON true"),
+            (_, Some(pairs)) => {
+                for (place, pair) in pairs.iter().enumerate() {
+                    for (value, start) in pair.iter().zip([if place == 0 { " ON " } else { " AND " }, " = "])
+                    {
+                        self.text(start);
+                        self.column(&value.scalar, value.sql_type)?;
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+}

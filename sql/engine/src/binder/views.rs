@@ -1,0 +1,75 @@
+//! Brings the query of a view into its stored form, and binds it again in each statement that reads the view.
+
+use std::mem::{replace, take};
+
+use sql_syntax::{ast::Query, parse_query};
+use sql_types::{SqlError, SqlResult, SqlState};
+
+use super::{Binder, Output, definitions::with_parameters, printer::print_query, query::BoundQuery};
+use crate::{
+    results::ResultColumn,
+    schema::{Table, is_temporary},
+    stored_expression::StoredExpression,
+    system::SessionState,
+};
+
+/// Checks the query of a new view, and returns its stored form and its columns.
+pub(crate) fn store_query(
+    state: &SessionState,
+    query: &Query,
+) -> SqlResult<(StoredExpression, Vec<ResultColumn>)> {
+    let mut binder = Binder::new(state);
+    binder.notes = Some(Default::default());
+    let (_, columns) = binder.result(query, false)?;
+    let notes = binder.notes.take().unwrap_or_default();
+    Ok((print_query(&binder, &notes, query)?, columns.unwrap_or_default()))
+}
+
+/// Fails unless the stored query of a view can be bound.
+pub(crate) fn bind_view(state: &SessionState, view: &Table) -> SqlResult<()> {
+    Binder::new(state).view(view).map(drop)
+}
+
+impl Binder<'_> {
+    /// Binds the query of a view, which sees no names of the statement. The outputs are the view's columns.
+    pub(super) fn view(&mut self, view: &Table) -> SqlResult<BoundQuery> {
+        let stored = view.query.as_ref().ok_or_else(|| SqlError::internal("the relation is no view"))?;
+        if self.views.contains(&view.oid) {
+            let message = format!("infinite recursion detected in rules for relation \"{}\"", view.name);
+            return Err(SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, message));
+        }
+        let (text, constants) = with_parameters(self.state, view, stored)?;
+        let constant_bytes: usize = constants.iter().map(|constant| constant.scalar.memory_bytes()).sum();
+        self.count_work(stored.0.len() + (text.len() + constant_bytes) / 128)?;
+        let outer = (take(&mut self.levels), replace(&mut self.constants, constants), self.notes.take());
+        self.views.push(view.oid);
+        let bound = parse_query(&text)
+            .and_then(|query| self.query(&query))
+            .and_then(|bound| self.with_known_types(bound));
+        self.views.pop();
+        (self.levels, self.constants, self.notes) = outer;
+        let mut bound = bound.map_err(SqlError::without_position)?;
+        // Another session may have changed a table below a temporary view.
+        if !bound
+            .outputs
+            .iter()
+            .map(|output| output.value.sql_type)
+            .eq(view.columns.iter().map(|column| column.sql_type))
+        {
+            let message =
+                format!("the query of view \"{}\" no longer has the types of its columns", view.name);
+            return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message));
+        }
+        for ((Output { name, origin, .. }, column), number) in
+            bound.outputs.iter_mut().zip(&view.columns).zip(1..)
+        {
+            (*name, *origin) = (column.name.clone(), (view.oid, number));
+        }
+        Ok(bound)
+    }
+
+    /// Returns whether the client needs no privileges here, because a view that others may grant is being bound.
+    pub(super) fn is_in_permanent_view(&self) -> bool {
+        self.views.iter().any(|oid| !is_temporary(*oid))
+    }
+}

@@ -1,0 +1,81 @@
+//! Applies the rules for temporary objects, which any user may create, and which only their session knows.
+
+use sql_syntax::ast::{OnCommit, QualifiedName, SchemaStatement};
+use sql_types::{SqlError, SqlResult, SqlState};
+
+use super::{change::Change, dependencies::Object, drop::drop_objects, table_rows::replace_storage};
+use crate::{
+    interruption::RunResult,
+    schema::{CommitAction, is_temporary, names_temporary_namespace},
+    system::SessionState,
+};
+
+/// Returns whether a statement creates or changes only temporary relations.
+pub(super) fn changes_only_temporary(state: &SessionState, statement: &SchemaStatement) -> bool {
+    let is_new = |name: &QualifiedName| name.schema.as_deref().is_some_and(names_temporary_namespace);
+    let is_own = |name: &QualifiedName| {
+        state
+            .schema
+            .relation(name, state.search_path())
+            .is_none_or(|relation| is_temporary(relation.definition()))
+    };
+    match statement {
+        SchemaStatement::CreateTable(create) => is_new(&create.name),
+        SchemaStatement::CreateTableAs(create) => is_new(&create.name),
+        SchemaStatement::CreateView(create) => is_new(&create.name),
+        SchemaStatement::CreateSequence { name, .. } => is_new(name),
+        SchemaStatement::CreateIndex(create) => is_own(&create.table),
+        SchemaStatement::AlterTable { name, .. }
+        | SchemaStatement::AlterSequence { name, .. }
+        | SchemaStatement::Rename { name, .. } => is_own(name),
+        SchemaStatement::Drop { names, .. } | SchemaStatement::Truncate { tables: names, .. } => {
+            names.iter().all(is_own)
+        }
+        _ => false,
+    }
+}
+
+/// Returns what the definition of a new table in `namespace` keeps of its `ON COMMIT`.
+pub(super) fn commit_action(namespace: u32, clause: Option<OnCommit>) -> SqlResult<Option<CommitAction>> {
+    match clause {
+        Some(_) if !is_temporary(namespace) => Err(SqlError::new(
+            SqlState::INVALID_TABLE_DEFINITION,
+            "ON COMMIT can only be used on temporary tables",
+        )),
+        None | Some(OnCommit::PreserveRows) => Ok(None),
+        Some(OnCommit::DeleteRows) => Ok(Some(CommitAction::DeleteRows)),
+        Some(OnCommit::Drop) => Ok(Some(CommitAction::Drop)),
+    }
+}
+
+/// Fails unless the two tables of a foreign key are both temporary, or both permanent.
+pub(super) fn check_reference(child: u32, parent: u32) -> SqlResult<()> {
+    if is_temporary(child) != is_temporary(parent) {
+        let kind = if is_temporary(child) { "temporary" } else { "permanent" };
+        let message = format!("constraints on {kind} tables may reference only {kind} tables");
+        return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message));
+    }
+    Ok(())
+}
+
+pub(super) fn apply_commit_actions(change: &mut Change<'_, '_>) -> RunResult<()> {
+    let schema = &change.state.schema;
+    let with_action = |action| schema.temporary_tables().filter(move |table| table.on_commit == Some(action));
+    for table in with_action(CommitAction::DeleteRows) {
+        if let Some((child, _)) = schema.references_to(table.oid).find(|(child, _)| child.on_commit.is_none())
+        {
+            let message = "unsupported ON COMMIT and foreign key combination";
+            let detail = format!(
+                "Table \"{}\" references \"{}\", but they do not have the same ON COMMIT setting.",
+                child.name, table.name
+            );
+            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).with_detail(detail).into());
+        }
+        replace_storage(change, table.oid)?;
+    }
+    drop_objects(
+        change,
+        &Vec::from_iter(with_action(CommitAction::Drop).map(|table| Object::Table(table.oid))),
+        true,
+    )
+}

@@ -1,0 +1,88 @@
+//! Runs `CREATE VIEW`.
+
+use sql_syntax::ast::{CreateView, QualifiedName, RelationKind, TEMPORARY_NAMESPACE};
+use sql_types::{SqlError, SqlResult, SqlState};
+
+use super::{
+    change::{Change, wrong_kind},
+    columns::push_result_columns,
+    create_table::add_table,
+};
+use crate::{
+    binder::{bind_view, store_query},
+    interruption::RunResult,
+    schema::{Column, Relation, Table, is_temporary},
+};
+
+pub(super) fn create_view(change: &mut Change<'_, '_>, create: &CreateView) -> RunResult<()> {
+    let (query, columns) = store_query(change.state, &create.query)?;
+    let name = &view_name(change, &create.name, query.objects().any(is_temporary))?;
+    let namespace = change.creation_namespace(name)?;
+    let oid = match change.schema.relation_in(namespace, &name.name).filter(|_| create.may_replace) {
+        Some(Relation::View(view)) => view.oid,
+        Some(_) => return Err(wrong_kind(name, RelationKind::View).into()),
+        None => match add_table(change, name, false, None)? {
+            Some(oid) => oid,
+            None => return Ok(()),
+        },
+    };
+    if create.columns.len() > columns.len() {
+        return Err(SqlError::new(
+            SqlState::SYNTAX_ERROR,
+            "CREATE VIEW specifies more column names than columns",
+        )
+        .into());
+    }
+    let state = change.state;
+    let view = change.table_mut(oid)?;
+    let old_columns = std::mem::take(&mut view.columns);
+    push_result_columns(view, &create.columns, &columns)?;
+    keep_columns(view, old_columns)?;
+    view.query = Some(query);
+    // The stored form is longer than the statement, and may exceed a limit. It also shows a view that reads itself.
+    Ok(bind_view(state, view)?)
+}
+
+/// Returns the name of a new view. One that reads temporary relations is temporary too.
+fn view_name(
+    change: &Change<'_, '_>,
+    name: &QualifiedName,
+    reads_temporary: bool,
+) -> SqlResult<QualifiedName> {
+    match &name.schema {
+        None if reads_temporary => {
+            change.inform(format!("view \"{}\" will be a temporary view", name.name));
+            Ok(QualifiedName { schema: Some(TEMPORARY_NAMESPACE.to_owned()), ..name.clone() })
+        }
+        Some(namespace)
+            if reads_temporary && !change.schema.namespace_oid(namespace).is_none_or(is_temporary) =>
+        {
+            let message = "cannot create temporary relation in non-temporary schema";
+            Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message))
+        }
+        _ => Ok(name.clone()),
+    }
+}
+
+/// Fails unless a view begins with the columns that it had before. These keep their comments.
+fn keep_columns(view: &mut Table, old_columns: Vec<Column>) -> SqlResult<()> {
+    let refuse = |message: String| Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message));
+    if view.columns.len() < old_columns.len() {
+        return refuse("cannot drop columns from view".to_owned());
+    }
+    for (new, old) in view.columns.iter_mut().zip(old_columns) {
+        let name = &old.name;
+        if new.name != *name {
+            return refuse(format!("cannot change name of view column \"{name}\" to \"{}\"", new.name));
+        }
+        if (new.sql_type, new.modifier) != (old.sql_type, old.modifier) {
+            let [from, to] = [&old, new].map(|column| column.sql_type.display(column.modifier));
+            return refuse(format!("cannot change data type of view column \"{name}\" from {from} to {to}"));
+        }
+        if new.collation != old.collation {
+            return refuse(format!("cannot change collation of view column \"{name}\""));
+        }
+        new.comment = old.comment;
+    }
+    Ok(())
+}

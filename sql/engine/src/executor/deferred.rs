@@ -1,0 +1,161 @@
+//! Checks deferrable constraints, at the end of a statement or before the commit.
+//!
+//! A deferred check names only a key, and looks at the rows as they are when it runs. So it stays right after later
+//! changes of rows and definitions, and may run more than once.
+
+use bytes::Bytes;
+use kv::LockMode;
+use sql_types::Datum;
+
+use super::{Executor, ReadCheck};
+use crate::{
+    index_entries::index_prefix,
+    interruption::RunResult,
+    keys::prefix_range,
+    rows::StoredRow,
+    schema::{Deferral, ForeignKey, Index, Table},
+    system::SessionState,
+};
+
+/// A check of one key that has not run yet.
+#[derive(Clone)]
+pub(crate) struct DeferredCheck {
+    /// The OID of the table that has the constraint.
+    table: u32,
+    /// The OID of a foreign key, or of the index of a unique constraint.
+    constraint: u32,
+    deferral: Option<Deferral>,
+    /// The values of the key, in the order of the constraint's columns.
+    values: Vec<Datum>,
+    cause: DeferredCause,
+}
+
+#[derive(Clone)]
+pub(super) enum DeferredCause {
+    /// The row with this key has begun to refer to the values.
+    Reference(Bytes),
+    /// The parent's row with the values was removed.
+    Removal,
+    /// A second row has got the values of a unique constraint.
+    Duplicate,
+}
+
+impl DeferredCheck {
+    pub(crate) fn is_due(&self, state: &SessionState) -> bool {
+        !state.constraint_modes.defers(self.constraint, self.deferral)
+    }
+
+    pub(crate) fn memory_bytes(&self) -> usize {
+        let key_bytes = if let DeferredCause::Reference(key) = &self.cause { key.len() } else { 0 };
+        let values = self.values.iter().map(|value| size_of::<Datum>() + value.memory_bytes());
+        2 * size_of::<DeferredCheck>() + key_bytes + values.sum::<usize>()
+    }
+
+    /// Returns a row of `table` that has the key's values at `positions`, and NULL elsewhere.
+    fn row(&self, table: &Table, positions: &[usize]) -> Vec<Datum> {
+        let mut row = vec![Datum::Null; table.columns.len()];
+        positions.iter().zip(&self.values).for_each(|(position, value)| row[*position] = value.clone());
+        row
+    }
+}
+
+impl Executor<'_> {
+    /// Defers the check of a foreign key of `child`. `row` belongs to the parent if that was removed.
+    pub(super) fn defer_reference(
+        &self,
+        child: &Table,
+        key: &ForeignKey,
+        row: &[Datum],
+        cause: DeferredCause,
+    ) -> RunResult<()> {
+        let positions =
+            if matches!(cause, DeferredCause::Removal) { &key.parent_columns } else { &key.columns };
+        let values = positions.iter().map(|position| row[*position].clone()).collect();
+        self.defer(DeferredCheck {
+            table: child.oid,
+            constraint: key.oid,
+            deferral: key.deferral,
+            values,
+            cause,
+        })
+    }
+
+    fn defer(&self, check: DeferredCheck) -> RunResult<()> {
+        self.memory.borrow_mut().add(check.memory_bytes())?;
+        self.effects.borrow_mut().deferred_checks.push(check);
+        Ok(())
+    }
+
+    /// Prepares a new entry of a deferrable unique constraint. Only a schema change fails at once for a duplicate.
+    pub(super) fn admit_deferrable(&self, table: &Table, index: &Index, values: &[Datum]) -> RunResult<()> {
+        if !self.has_more_entries(table, index, values, 0)? {
+            return Ok(());
+        }
+        if !self.may_defer {
+            return Err(self.duplicate_key(table, index, values).into());
+        }
+        let (values, cause) = (values.to_vec(), DeferredCause::Duplicate);
+        self.defer(DeferredCheck {
+            table: table.oid,
+            constraint: index.oid,
+            deferral: index.deferral,
+            values,
+            cause,
+        })
+    }
+
+    /// Locks values of a deferrable unique constraint, and returns whether more than `count` rows have them.
+    fn has_more_entries(
+        &self,
+        table: &Table,
+        index: &Index,
+        values: &[Datum],
+        count: usize,
+    ) -> RunResult<bool> {
+        let (from, to) = prefix_range(index_prefix(table, index, values));
+        let has_more = self
+            .transaction
+            .scan(&from, &to, self.tier)?
+            .take(count + 1)
+            .collect::<Result<Vec<_>, _>>()?
+            .len()
+            > count;
+        if !index.storage.is_some_and(|storage| self.writer.created.contains(&storage)) {
+            self.lock_in(table, &from, LockMode::Update)?;
+            self.check(ReadCheck::Range(from, to))?;
+        }
+        Ok(has_more)
+    }
+
+    /// Runs the checks of this run that wait only for the end of their statement.
+    pub(super) fn run_due_checks(&mut self) -> RunResult<()> {
+        let checks = &mut self.effects.get_mut().deferred_checks;
+        let due: Vec<_> = checks.extract_if(.., |check| check.is_due(self.state)).collect();
+        self.run_checks(&due)
+    }
+
+    /// Fails if a constraint is violated. It skips the checks of constraints that were dropped.
+    pub(crate) fn run_checks(&mut self, checks: &[DeferredCheck]) -> RunResult<()> {
+        let schema = &self.state.schema;
+        for check in checks {
+            self.count_row()?;
+            let Some(table) = schema.tables.get(&check.table) else { continue };
+            if let Some(index) = table.index(check.constraint)
+                && self.has_more_entries(table, index, &check.values, 1)?
+            {
+                return Err(self.duplicate_key(table, index, &check.values).into());
+            }
+            let Some(key) = table.foreign_keys.iter().find(|key| key.oid == check.constraint) else {
+                continue;
+            };
+            let parent = schema.table(key.parent)?;
+            if let DeferredCause::Reference(row_key) = &check.cause {
+                let row = StoredRow { key: row_key.clone(), values: check.row(table, &key.columns) };
+                self.add_reference(table, key, parent, &row)?;
+            } else {
+                self.check_unreferenced(table, key, parent, &check.row(parent, &key.parent_columns), true)?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,122 @@
+//! Keeps the deferred checks of a transaction, and runs them for `SET CONSTRAINTS` and before the commit.
+
+use sql_syntax::ast::QualifiedName;
+use sql_types::{SqlError, SqlResult, SqlState};
+
+use super::{ParsedStatement, PreparedSql, SqlSession, StatementOutcome};
+use crate::{
+    executor::{Attempts, DeferredCheck},
+    limits::{QueryMemory, Reservation},
+    system::SessionState,
+};
+
+/// The checks that wait for the commit, in the order of their causes.
+pub(super) struct DeferredChecks {
+    list: Vec<DeferredCheck>,
+    bytes: usize,
+    memory: Reservation,
+}
+
+impl DeferredChecks {
+    pub(super) fn new(memory: &QueryMemory) -> DeferredChecks {
+        DeferredChecks { list: Vec::new(), bytes: 0, memory: memory.reservation() }
+    }
+
+    /// Returns the position for [`DeferredChecks::roll_back_to`].
+    pub(super) fn position(&self) -> usize {
+        self.list.len()
+    }
+
+    pub(super) fn add(&mut self, checks: Vec<DeferredCheck>) -> SqlResult<()> {
+        self.bytes += checks.iter().map(DeferredCheck::memory_bytes).sum::<usize>();
+        self.list.extend(checks);
+        self.memory.resize(self.bytes)
+    }
+
+    pub(super) fn roll_back_to(&mut self, position: usize) {
+        self.take(position, |_| true);
+    }
+
+    /// Removes and returns the checks from `first` on that pass `test`. The next addition returns their memory to the pool.
+    fn take(&mut self, first: usize, test: impl Fn(&DeferredCheck) -> bool) -> Vec<DeferredCheck> {
+        let taken: Vec<_> = self.list.extract_if(first.., |check| test(check)).collect();
+        self.bytes -= taken.iter().map(DeferredCheck::memory_bytes).sum::<usize>();
+        taken
+    }
+}
+
+impl SqlSession {
+    pub(super) async fn set_constraints(
+        &mut self,
+        names: &[QualifiedName],
+        are_deferred: bool,
+    ) -> SqlResult<StatementOutcome> {
+        self.warn_if_implicit("SET CONSTRAINTS");
+        if names.is_empty() {
+            self.state.constraint_modes.set_all(are_deferred);
+        } else {
+            self.take_snapshot().await?;
+        }
+        for name in names {
+            for constraint in deferrable_constraints(&self.state, name, are_deferred)? {
+                self.state.constraint_modes.set(constraint, are_deferred);
+            }
+        }
+        if let Some(block) = self.block.as_mut().filter(|_| !are_deferred) {
+            // The checks before the last savepoint stay, because a rollback may undo what lets them pass now.
+            let (kept, is_due) =
+                (block.checks_before_savepoint(), |check: &DeferredCheck| check.is_due(&self.state));
+            let mut due = Vec::from_iter(
+                block.deferred_checks.list[..kept].iter().filter(|check| is_due(check)).cloned(),
+            );
+            due.extend(block.deferred_checks.take(kept, is_due));
+            self.run_checks(due).await?;
+        }
+        Ok(StatementOutcome::done("SET CONSTRAINTS"))
+    }
+
+    pub(super) async fn run_deferred_checks(&mut self) -> SqlResult<()> {
+        let all = self.block().deferred_checks.take(0, |_| true);
+        self.run_checks(all).await
+    }
+
+    async fn run_checks(&mut self, due_checks: Vec<DeferredCheck>) -> SqlResult<()> {
+        if due_checks.is_empty() {
+            return Ok(());
+        }
+        let mut attempts = Attempts::default();
+        attempts.due_checks = due_checks;
+        self.run_until_valid(&PreparedSql::undescribed(ParsedStatement::empty()), &mut attempts)
+            .await
+            .map(drop)
+    }
+}
+
+/// Returns the OIDs of the deferrable constraints with this name, from the first namespace that has the name.
+fn deferrable_constraints(
+    state: &SessionState,
+    name: &QualifiedName,
+    are_deferred: bool,
+) -> SqlResult<Vec<u32>> {
+    for namespace in state.schema.namespaces_for(name, state.search_path()) {
+        let tables = state.schema.tables.values().filter(|table| table.namespace == namespace);
+        let all = tables.flat_map(|table| {
+            let keys = table
+                .indexes
+                .iter()
+                .filter(|index| index.is_constraint())
+                .map(|index| (&index.name, index.oid, index.deferral));
+            let foreign_keys = table.foreign_keys.iter().map(|key| (&key.name, key.oid, key.deferral));
+            keys.chain(foreign_keys).chain(table.checks.iter().map(|check| (&check.name, check.oid, None)))
+        });
+        let found: Vec<_> = all.filter(|(own, ..)| **own == name.name).collect();
+        if are_deferred && found.iter().any(|(.., deferral)| deferral.is_none()) {
+            let message = format!("constraint \"{}\" is not deferrable", name.name);
+            return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
+        }
+        if !found.is_empty() {
+            return Ok(found.into_iter().filter_map(|(_, oid, deferral)| deferral.map(|_| oid)).collect());
+        }
+    }
+    Err(SqlError::new(SqlState::UNDEFINED_OBJECT, format!("constraint \"{}\" does not exist", name.name)))
+}

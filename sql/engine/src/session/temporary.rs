@@ -1,0 +1,31 @@
+//! Ends the temporary objects of a session: those with `ON COMMIT`, and all of them for `DISCARD`.
+
+use sql_types::{SqlError, SqlResult};
+
+use super::{ParsedStatement, PreparedSql, SqlSession};
+use crate::executor::Attempts;
+
+impl SqlSession {
+    pub(super) async fn run_commit_actions(&mut self) -> SqlResult<()> {
+        // A rollback to a savepoint may have restored a table.
+        self.load_schema().await?;
+        if self.state.schema.temporary_tables().all(|table| table.on_commit.is_none()) {
+            return Ok(());
+        }
+        let mut attempts = Attempts::default();
+        attempts.runs_commit_actions = true;
+        self.run_until_valid(&PreparedSql::undescribed(ParsedStatement::empty()), &mut attempts)
+            .await
+            .map(drop)
+    }
+
+    pub(super) fn discard_temporary_objects(&mut self) -> SqlResult<()> {
+        let has_objects = self.state.schema.has_temporary_namespace() || self.client.private_bytes() > 0;
+        if has_objects && self.require_alone("DISCARD TEMP").is_err() {
+            return Err(SqlError::unsupported("DISCARD TEMP inside a transaction block"));
+        }
+        self.client.clear_private_keys();
+        self.temporary_memory.resize(0);
+        Ok(())
+    }
+}

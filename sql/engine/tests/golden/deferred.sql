@@ -1,0 +1,283 @@
+-- Definitions.
+CREATE TABLE p (id int PRIMARY KEY, n int);
+> CREATE TABLE
+CREATE TABLE e (a int REFERENCES p NOT DEFERRABLE INITIALLY DEFERRED);
+> ERROR 42601
+CREATE TABLE c (id int PRIMARY KEY, p int CONSTRAINT fk REFERENCES p DEFERRABLE INITIALLY DEFERRED NOT NULL, n int);
+> CREATE TABLE
+CREATE TABLE i (p int CONSTRAINT later REFERENCES p DEFERRABLE, q int CONSTRAINT never REFERENCES p);
+> CREATE TABLE
+SELECT conname, condeferrable, condeferred, pg_get_constraintdef(oid) FROM pg_constraint WHERE contype = 'f';
+> [conname name, condeferrable bool, condeferred bool, pg_get_constraintdef text]
+> fk|t|t|FOREIGN KEY (p) REFERENCES p(id) DEFERRABLE INITIALLY DEFERRED
+> later|t|f|FOREIGN KEY (p) REFERENCES p(id) DEFERRABLE
+> never|f|f|FOREIGN KEY (q) REFERENCES p(id)
+SELECT constraint_name, is_deferrable, initially_deferred FROM information_schema.table_constraints WHERE constraint_type = 'FOREIGN KEY';
+> [constraint_name name, is_deferrable varchar, initially_deferred varchar]
+> fk|YES|YES
+> later|YES|NO
+> never|NO|NO
+
+-- The commit checks the rows as they are then.
+INSERT INTO c VALUES (1, 1);
+> ERROR 23503
+BEGIN;
+> BEGIN
+INSERT INTO c VALUES (1, 1), (2, 2), (3, 3), (4, 4);
+> INSERT 0 4
+INSERT INTO p VALUES (1);
+> INSERT 0 1
+UPDATE c SET p = 1 WHERE id = 2;
+> UPDATE 1
+DELETE FROM c WHERE id = 3;
+> DELETE 1
+SAVEPOINT s;
+> SAVEPOINT
+INSERT INTO c VALUES (5, 5);
+> INSERT 0 1
+ROLLBACK TO s;
+> ROLLBACK
+INSERT INTO p VALUES (4);
+> INSERT 0 1
+COMMIT;
+> COMMIT
+BEGIN;
+> BEGIN
+INSERT INTO c VALUES (6, 6);
+> INSERT 0 1
+UPDATE c SET id = 7, n = 1 WHERE id = 6;
+> UPDATE 1
+COMMIT;
+> ERROR 23503
+BEGIN;
+> BEGIN
+DELETE FROM p;
+> DELETE 2
+INSERT INTO p VALUES (1);
+> INSERT 0 1
+COMMIT;
+> ERROR 23503
+BEGIN;
+> BEGIN
+DELETE FROM p;
+> DELETE 2
+INSERT INTO p VALUES (1);
+> INSERT 0 1
+DELETE FROM c WHERE p = 4;
+> DELETE 1
+COMMIT;
+> COMMIT
+UPDATE p SET id = 2;
+> ERROR 23503
+SELECT * FROM c;
+> [id int4, p int4, n int4]
+> 1|1|NULL
+> 2|1|NULL
+
+-- SET CONSTRAINTS.
+BEGIN;
+> BEGIN
+INSERT INTO c VALUES (6, 6);
+> INSERT 0 1
+SAVEPOINT s;
+> SAVEPOINT
+INSERT INTO p VALUES (6);
+> INSERT 0 1
+SET CONSTRAINTS ALL IMMEDIATE;
+> SET CONSTRAINTS
+INSERT INTO c VALUES (7, 7);
+> ERROR 23503
+ROLLBACK TO s;
+> ROLLBACK
+INSERT INTO c VALUES (7, 7);
+> INSERT 0 1
+INSERT INTO p VALUES (7);
+> INSERT 0 1
+COMMIT;
+> ERROR 23503
+BEGIN;
+> BEGIN
+INSERT INTO c VALUES (6, 6);
+> INSERT 0 1
+SET CONSTRAINTS later IMMEDIATE;
+> SET CONSTRAINTS
+SET CONSTRAINTS public.fk IMMEDIATE;
+> ERROR 23503
+ROLLBACK;
+> ROLLBACK
+INSERT INTO i VALUES (9);
+> ERROR 23503
+BEGIN;
+> BEGIN
+SET CONSTRAINTS ALL DEFERRED;
+> SET CONSTRAINTS
+INSERT INTO i VALUES (9);
+> INSERT 0 1
+INSERT INTO i VALUES (NULL, 9);
+> ERROR 23503
+ROLLBACK;
+> ROLLBACK
+BEGIN;
+> BEGIN
+SET CONSTRAINTS later DEFERRED;
+> SET CONSTRAINTS
+INSERT INTO i VALUES (9);
+> INSERT 0 1
+INSERT INTO p VALUES (9);
+> INSERT 0 1
+COMMIT;
+> COMMIT
+SET CONSTRAINTS never DEFERRED;
+> ERROR 42809
+SET CONSTRAINTS never, p_pkey IMMEDIATE;
+> SET CONSTRAINTS
+SET CONSTRAINTS nothing IMMEDIATE;
+> ERROR 42704
+ALTER TABLE i ALTER CONSTRAINT never DEFERRABLE INITIALLY DEFERRED;
+> ALTER TABLE
+ALTER TABLE p ALTER CONSTRAINT p_pkey DEFERRABLE;
+> ERROR 42809
+BEGIN;
+> BEGIN
+INSERT INTO i VALUES (NULL, 10);
+> INSERT 0 1
+INSERT INTO p VALUES (10);
+> INSERT 0 1
+COMMIT;
+> COMMIT
+
+-- Only NO ACTION waits.
+CREATE TABLE actions (r int REFERENCES p ON DELETE RESTRICT INITIALLY DEFERRED, c int REFERENCES p ON DELETE CASCADE INITIALLY DEFERRED);
+> CREATE TABLE
+INSERT INTO p VALUES (20), (21);
+> INSERT 0 2
+INSERT INTO actions VALUES (20, NULL), (NULL, 21);
+> INSERT 0 2
+BEGIN;
+> BEGIN
+DELETE FROM p WHERE id = 21;
+> DELETE 1
+SELECT * FROM actions;
+> [r int4, c int4]
+> 20|NULL
+DELETE FROM p WHERE id = 20;
+> ERROR 23503
+ROLLBACK;
+> ROLLBACK
+
+-- Disabled triggers.
+ALTER TABLE c DISABLE TRIGGER ALL;
+> ALTER TABLE
+INSERT INTO c VALUES (50, 50);
+> INSERT 0 1
+DELETE FROM p WHERE id = 1;
+> ERROR 23503
+ALTER TABLE p DISABLE TRIGGER ALL;
+> ALTER TABLE
+DELETE FROM p;
+> DELETE 5
+ALTER TABLE c ENABLE TRIGGER ALL;
+> ALTER TABLE
+INSERT INTO c VALUES (51, 51);
+> ERROR 23503
+SELECT * FROM actions;
+> [r int4, c int4]
+> 20|NULL
+> NULL|21
+
+-- Unique constraints.
+CREATE TABLE u (id int PRIMARY KEY, place int CONSTRAINT places UNIQUE DEFERRABLE);
+> CREATE TABLE
+INSERT INTO u VALUES (1, 1), (2, 2), (3, 3), (4, NULL), (5, NULL);
+> INSERT 0 5
+UPDATE u SET place = place + 1;
+> UPDATE 5
+UPDATE u SET place = 2 WHERE id = 3;
+> ERROR 23505
+BEGIN;
+> BEGIN
+SET CONSTRAINTS places DEFERRED;
+> SET CONSTRAINTS
+UPDATE u SET place = 2 WHERE id = 2;
+> UPDATE 1
+SELECT id FROM u WHERE place = 2;
+> [id int4]
+> 1
+> 2
+UPDATE u SET place = 3 WHERE id = 1;
+> UPDATE 1
+COMMIT;
+> COMMIT
+BEGIN;
+> BEGIN
+SET CONSTRAINTS places DEFERRED;
+> SET CONSTRAINTS
+UPDATE u SET place = 2;
+> UPDATE 5
+COMMIT;
+> ERROR 23505
+SELECT * FROM u;
+> [id int4, place int4]
+> 1|3
+> 2|2
+> 3|4
+> 4|NULL
+> 5|NULL
+ALTER TABLE u ALTER place TYPE bool USING place > 0;
+> ERROR 23505
+ALTER TABLE c ADD UNIQUE (p) DEFERRABLE INITIALLY DEFERRED;
+> ERROR 23505
+SELECT indisunique, indimmediate, pg_get_indexdef(indexrelid) FROM pg_index WHERE indexrelid = 'places'::regclass;
+> [indisunique bool, indimmediate bool, pg_get_indexdef text]
+> t|f|CREATE UNIQUE INDEX places ON public.u USING btree (place)
+
+-- NULLS NOT DISTINCT.
+ALTER TABLE u ADD UNIQUE NULLS NOT DISTINCT (place);
+> ERROR 23505
+CREATE TABLE n (a int, b int, c int, CONSTRAINT pairs UNIQUE NULLS NOT DISTINCT (a, b));
+> CREATE TABLE
+INSERT INTO n VALUES (1, NULL), (NULL, 1), (NULL, NULL);
+> INSERT 0 3
+INSERT INTO n VALUES (1, NULL);
+> ERROR 23505
+INSERT INTO n VALUES (NULL, NULL) ON CONFLICT (a, b) DO UPDATE SET c = 1;
+> INSERT 0 1
+SELECT * FROM n WHERE a IS NULL AND b IS NULL;
+> [a int4, b int4, c int4]
+> NULL|NULL|1
+CREATE UNIQUE INDEX partial ON n (c) NULLS NOT DISTINCT WHERE a IS NULL;
+> CREATE INDEX
+UPDATE n SET c = NULL;
+> ERROR 23505
+SELECT pg_get_indexdef('partial'::regclass), pg_get_constraintdef(oid) FROM pg_constraint WHERE conname = 'pairs';
+> [pg_get_indexdef text, pg_get_constraintdef text]
+> CREATE UNIQUE INDEX partial ON public.n USING btree (c) NULLS NOT DISTINCT WHERE (a IS NULL)|UNIQUE NULLS NOT DISTINCT (a, b)
+
+-- Identities of existing columns, and operator classes.
+CREATE TABLE g (id int NOT NULL, a int, b int NOT NULL DEFAULT 1, s varchar(5));
+> CREATE TABLE
+ALTER TABLE g ALTER a ADD GENERATED ALWAYS AS IDENTITY;
+> ERROR 55000
+ALTER TABLE g ALTER b ADD GENERATED ALWAYS AS IDENTITY;
+> ERROR 55000
+ALTER TABLE g ALTER id ADD GENERATED BY DEFAULT AS IDENTITY (START 5);
+> ALTER TABLE
+ALTER TABLE g ALTER id ADD GENERATED ALWAYS AS IDENTITY;
+> ERROR 55000
+INSERT INTO g DEFAULT VALUES RETURNING id, pg_get_serial_sequence('g', 'id');
+> [id int4, pg_get_serial_sequence text]
+> 5|public.g_id_seq
+ALTER TABLE g ALTER a DROP IDENTITY;
+> ERROR 55000
+ALTER TABLE g ALTER a DROP IDENTITY IF EXISTS, ALTER id DROP IDENTITY;
+> ALTER TABLE
+INSERT INTO g DEFAULT VALUES;
+> ERROR 23502
+SELECT to_regclass('g_id_seq');
+> [to_regclass regclass]
+> NULL
+CREATE INDEX pattern ON g (s varchar_pattern_ops DESC);
+> CREATE INDEX
+SELECT opcname, opcdefault, pg_get_indexdef(indexrelid) FROM pg_opclass o JOIN pg_index ON o.oid = ANY (indclass) WHERE indexrelid = 'pattern'::regclass;
+> [opcname name, opcdefault bool, pg_get_indexdef text]
+> varchar_pattern_ops|f|CREATE INDEX pattern ON public.g USING btree (s varchar_pattern_ops DESC)
