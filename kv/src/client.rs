@@ -15,6 +15,7 @@ use crate::{
     group_link::{GroupLink, LocalNode},
     lock_modes::LockMode,
     lock_notes::{LockNote, LockRequest},
+    lock_report::ReportedLock,
     machine::KvMachine,
     private_keys::{PrivateChanges, PrivateKeys},
     records::TransactionId,
@@ -49,6 +50,12 @@ impl KvStore {
         let snapshot =
             crate::snapshot::Snapshot { replica, timestamp: replica.newest(), tier: api::ReadTier::Disk };
         Ok(snapshot.scan(api::ScanDirection::Forward, from, to)?.next().transpose()?.is_some())
+    }
+
+    /// Lists the locks for which transactions of this node wait, and their locks of tables whose keys begin with one of
+    /// the bytes `prefixes`.
+    pub fn locks(&self, prefixes: &[u8]) -> Vec<ReportedLock> {
+        self.node.lock_report.list(prefixes)
     }
 
     /// Returns a client of the group that runs the state machine. This costs one allocation.
@@ -99,6 +106,11 @@ impl KvClient {
             session: Some(Arc::new(session)),
             private_keys: Some(Arc::default()),
         }
+    }
+
+    /// Returns the id of a transaction of this client's session, for [`session_of`](crate::session_of).
+    pub fn session(&self) -> Option<TransactionId> {
+        self.session.as_deref().map(|(first, _)| *first)
     }
 
     /// Returns the approximate memory use of the session's committed [private keys](crate::PRIVATE_KEYS), in bytes.

@@ -1,6 +1,6 @@
 //! Takes the row locks of one transaction, and remembers them.
 
-use std::{collections::BTreeMap, mem, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, mem, ops::Bound, sync::Arc, time::Duration};
 
 use api::ReadTier;
 use runtime::sync::Mutex;
@@ -12,6 +12,7 @@ use crate::{
     group_link::{GroupLink, Patience},
     lock_modes::{Conflicts, LockMode},
     lock_notes::{LockAnswer, LockNote, LockRequest},
+    lock_report::{LockSource, ReportedLock},
     lock_table::{MAX_OWNER_LOCKS, MAX_TABLE_LOCKS},
     records::{HistoryRecord, TransactionId},
 };
@@ -30,7 +31,7 @@ pub(crate) struct HeldLocks {
     link: Arc<GroupLink>,
     transaction: TransactionId,
     /// Has a mutex, so that a statement can take locks while its scans borrow the transaction.
-    state: Mutex<State>,
+    state: Arc<Mutex<State>>,
     is_committed: bool,
 }
 
@@ -39,6 +40,8 @@ struct State {
     held: BTreeMap<Arc<[u8]>, Conflicts>,
     /// For each granted lock: the number of its request, its key, and what was held before.
     journal: Vec<(u64, Arc<[u8]>, Option<Conflicts>)>,
+    /// The locks of tables in the request that waits, and then its first row.
+    awaited: Vec<ReportedLock>,
     requests: u64,
     bytes: usize,
 }
@@ -50,6 +53,7 @@ impl State {
 
     /// Records the locks of a request, except for those at the positions `refused`. Adds their keys to `refused_keys`.
     fn record(&mut self, request: &LockRequest<'_>, refused: &[u64], refused_keys: &mut Vec<Vec<u8>>) {
+        self.awaited.clear();
         for (position, &(key, mode)) in (0..).zip(&request.locks) {
             if refused.binary_search(&position).is_ok() {
                 refused_keys.push(key.to_vec());
@@ -63,14 +67,35 @@ impl State {
     }
 }
 
+impl LockSource for Mutex<State> {
+    fn report(&self, transaction: TransactionId, prefixes: &[u8], locks: &mut Vec<ReportedLock>) {
+        let state = self.lock();
+        for prefix in prefixes {
+            let from_prefix =
+                state.held.range::<[u8], _>((Bound::Included(&[*prefix][..]), Bound::Unbounded));
+            for (key, held) in from_prefix.take_while(|(key, _)| key.first() == Some(prefix)) {
+                let strongest =
+                    LockMode::ALL.into_iter().rfind(|mode| mode.is_of_table() && held.covers(*mode));
+                locks.extend(strongest.map(|mode| ReportedLock {
+                    transaction,
+                    key: key.to_vec(),
+                    mode,
+                    behind: None,
+                }));
+            }
+        }
+        locks.extend_from_slice(&state.awaited);
+    }
+}
+
 impl HeldLocks {
     pub(crate) fn new(link: Arc<GroupLink>, transaction: TransactionId) -> HeldLocks {
-        HeldLocks { link, transaction, state: Mutex::default(), is_committed: false }
+        HeldLocks { link, transaction, state: Arc::default(), is_committed: false }
     }
 
     /// Returns the number of the next request, for [`HeldLocks::release_from`].
     pub(crate) fn position(&mut self) -> u64 {
-        self.state.get_mut().requests
+        self.state.lock().requests
     }
 
     pub(crate) fn memory_bytes(&self) -> usize {
@@ -109,10 +134,13 @@ impl HeldLocks {
                 state.requests += 1;
                 state.requests - 1
             };
+            if number == 0 {
+                self.link.node.lock_report.add(self.transaction, self.state.clone());
+            }
             let request = LockRequest { transaction: self.transaction, number, waits, locks };
 
-            let unfinished = UnfinishedRequest { link: &self.link, request: &request };
-            let refused = ask_until_granted(&self.link, &request).await?;
+            let unfinished = UnfinishedRequest { link: &self.link, request: &request, state: &self.state };
+            let refused = ask_until_granted(&self.link, &request, &self.state).await?;
             mem::forget(unfinished);
             self.state.lock().record(&request, &refused, &mut refused_keys);
             if !rest.is_empty() {
@@ -124,7 +152,8 @@ impl HeldLocks {
 
     /// Undoes the requests from the number `first` on.
     pub(crate) fn release_from(&mut self, first: u64) {
-        let state = self.state.get_mut();
+        let mut guard = self.state.lock();
+        let state = &mut *guard;
         let steps = state.journal.len();
         while let Some((_, key, previous)) = state.journal.pop_if(|(number, ..)| *number >= first) {
             state.bytes -= LOCK_BYTES + key.len();
@@ -133,7 +162,9 @@ impl HeldLocks {
                 None => state.held.remove(&key),
             };
         }
-        if state.journal.len() < steps {
+        let has_released = state.journal.len() < steps;
+        drop(guard);
+        if has_released {
             self.link.release_locks(self.transaction, first);
         }
     }
@@ -143,6 +174,7 @@ impl Drop for HeldLocks {
     fn drop(&mut self) {
         if self.position() > 0 {
             self.link.node.locks.forget(self.transaction);
+            self.link.node.lock_report.remove(self.transaction);
             if !self.is_committed {
                 self.link.release_locks(self.transaction, 0);
             }
@@ -154,19 +186,37 @@ impl Drop for HeldLocks {
 struct UnfinishedRequest<'a> {
     link: &'a GroupLink,
     request: &'a LockRequest<'a>,
+    state: &'a Mutex<State>,
 }
 
 impl Drop for UnfinishedRequest<'_> {
     fn drop(&mut self) {
+        self.state.lock().awaited.clear();
         self.link.release_locks(self.request.transaction, self.request.number);
     }
 }
 
 /// Repeats `request` until the leader grants it. Returns the positions of the locks that were refused.
-async fn ask_until_granted(link: &GroupLink, request: &LockRequest<'_>) -> Result<Vec<u64>, KvError> {
+async fn ask_until_granted(
+    link: &GroupLink,
+    request: &LockRequest<'_>,
+    state: &Mutex<State>,
+) -> Result<Vec<u64>, KvError> {
     let (node, wakeup) = (&*link.node, Arc::new(Notify::new()));
     loop {
         let (answer, leader_timestamp) = ask(link, request, &wakeup).await?;
+        if let LockAnswer::Waiting { behind } = answer {
+            let of_kind =
+                |is_of_table| request.locks.iter().filter(move |(_, mode)| mode.is_of_table() == is_of_table);
+            let (transaction, behind) = (request.transaction, Some(behind));
+            let report = |(key, mode): &(&[u8], LockMode)| ReportedLock {
+                transaction,
+                key: key.to_vec(),
+                mode: *mode,
+                behind,
+            };
+            state.lock().awaited = of_kind(true).chain(of_kind(false).take(1)).map(report).collect();
+        }
         match (answer, leader_timestamp) {
             (LockAnswer::Deadlock, _) => return Err(KvError::Deadlock),
             (LockAnswer::Full, _) => {

@@ -11,6 +11,7 @@
 //! | `machine`, `garbage` | apply entries |
 //! | `lock_modes`, `lock_table`, `node_locks`, `held_locks` | the modes of locks, and the locks of the leader, of a node and of a transaction |
 //! | `transaction`, `changes`, `checks`, `commit` | a transaction, from its first read to its outcome |
+//! | `lock_report` | lists of locks, for monitoring |
 //! | `private_keys` | keys that only one session sees |
 //! | `client`, `group_link`, `background` | requests to the group, and periodic work |
 //!
@@ -40,6 +41,7 @@ mod group_link;
 mod held_locks;
 mod lock_modes;
 mod lock_notes;
+mod lock_report;
 mod lock_table;
 mod machine;
 mod node_locks;
@@ -59,6 +61,7 @@ mod window;
 pub use client::{KvClient, KvStore};
 pub use error::KvError;
 pub use lock_modes::LockMode;
+pub use lock_report::ReportedLock;
 pub use private_keys::PRIVATE_KEYS;
 pub use records::{MAX_KEY_BYTES, MAX_VALUE_BYTES, TransactionId, session_of};
 pub use settings::{InjectedKvBug, Settings};

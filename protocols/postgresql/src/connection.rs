@@ -8,6 +8,7 @@ use std::{sync::Arc, time::Duration};
 use protocol_common::{ConnectionContext, ConnectionHandler, Shutdown, spawn_request_task};
 use sql::with_statement_threads;
 use sql_types::SqlState;
+use tokio::sync::Notify;
 
 use crate::{
     backend,
@@ -28,16 +29,26 @@ pub(crate) fn start(context: ConnectionContext, service: Arc<Service>) -> Box<dy
     spawn_request_task(&context.clone(), splitter, |inbox| async move {
         let idle = inbox.wait_until_idle();
         let (shutdown, outbox) = (service.shutdown.clone(), context.outbox.clone());
+        let termination = Arc::new(Notify::new());
+        let terminated = termination.clone();
         let session = async move {
             let (mut input, mut output) = (Input::new(inbox, principal), Output::new(context.outbox.clone()));
-            if let Err(failure) = serve(&service, &context, &mut input, &mut output).await {
+            if let Err(failure) = serve(&service, &context, termination, &mut input, &mut output).await {
                 backend::error_response(&mut output.buffer, &Failure { is_fatal: true, ..failure });
             }
             output.finish();
         };
+        let end = || {
+            let failure = Failure::fatal(
+                SqlState::ADMIN_SHUTDOWN,
+                "terminating connection due to administrator command",
+            );
+            outbox.write(|out| backend::error_response(out, &failure));
+        };
         runtime::select! {
             _ = with_statement_threads(session) => {}
-            failure = wait_for_shutdown(shutdown, idle) => outbox.write(|out| backend::error_response(out, &failure)),
+            () = terminated.notified() => end(),
+            () = wait_for_shutdown(shutdown, idle) => end(),
         }
     })
 }
@@ -45,19 +56,19 @@ pub(crate) fn start(context: ConnectionContext, service: Arc<Service>) -> Box<dy
 async fn serve(
     service: &Service,
     context: &ConnectionContext,
+    termination: Arc<Notify>,
     input: &mut Input,
     output: &mut Output,
 ) -> Result<(), Failure> {
     // Both futures are boxed, so that a client needs the memory for statements only after its login.
-    match Box::pin(ops::start_up(service, context, input, output)).await? {
+    match Box::pin(ops::start_up(service, context, termination, input, output)).await? {
         Some(client) => Box::pin(ops::answer_all(client)).await,
         None => Ok(()),
     }
 }
 
 /// Waits until the node stops, and then until the session is idle or [`SHUTDOWN_GRACE`] has passed.
-async fn wait_for_shutdown(mut shutdown: Shutdown, idle: impl Future<Output = ()>) -> Failure {
+async fn wait_for_shutdown(mut shutdown: Shutdown, idle: impl Future<Output = ()>) {
     shutdown.wait().await;
     runtime::time::timeout(SHUTDOWN_GRACE, idle).await;
-    Failure::fatal(SqlState::ADMIN_SHUTDOWN, "terminating connection due to administrator command")
 }

@@ -3,6 +3,7 @@
 mod arrays;
 mod call;
 mod coercion;
+mod collations;
 mod comparison;
 mod definitions;
 mod expression;
@@ -17,21 +18,24 @@ mod rows;
 mod rules;
 mod scope;
 mod select;
+mod view_changes;
 mod views;
 mod window;
 mod witnesses;
+mod writable;
 
 use std::{cell::Cell, collections::BTreeSet, ops::Range};
 
 use sql_syntax::ast::{self, Statement};
 use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType, count_steps};
 
+use self::{collations::Derivation, notes::Notes, row_types::RowType, scope::Level};
 pub(crate) use self::{
+    collations::resolve_collation,
     definitions::{bind_index, bind_row_expression, bind_stored, store_expression},
     expression::column_name,
-    views::{bind_view, store_query},
+    views::{store_query, updatable_columns},
 };
-use self::{notes::Notes, row_types::RowType, scope::Level};
 use crate::{
     limits::StackLimit,
     plan::{Action, EXPRESSION_BYTES, Layout, Node, Plan, Rows, Scalar},
@@ -68,6 +72,8 @@ struct Binder<'a> {
     notes: Option<Notes>,
     /// The OIDs of the views whose queries are being bound, innermost last.
     views: Vec<u32>,
+    /// The collation of the operands so far of the expression that is being bound.
+    operand_collation: Derivation,
     /// The fields of the rows that are values so far.
     row_types: Vec<RowType>,
     /// The slots of the computed [witnesses] that no expression reads so far.
@@ -83,13 +89,14 @@ struct Typed {
     scalar: Scalar,
     sql_type: SqlType,
     modifier: i32,
+    collation: Derivation,
     /// Byte offset in the statement, for errors.
     position: usize,
 }
 
 impl Typed {
     fn new(scalar: Scalar, sql_type: SqlType, position: usize) -> Typed {
-        Typed { scalar, sql_type, modifier: -1, position }
+        Typed { scalar, sql_type, modifier: -1, collation: Derivation::Default, position }
     }
 }
 
@@ -163,37 +170,11 @@ pub(crate) fn resolve_type(state: &SessionState, name: &ast::TypeName) -> SqlRes
         .find_type(&name.name, state.search_path())
         .filter(|found| found.base != BaseType::Unknown)
         .ok_or_else(|| {
-            const MISSING: [&str; 21] = [
-                "bit",
-                "varbit",
-                "box",
-                "cidr",
-                "circle",
-                "daterange",
-                "inet",
-                "int4range",
-                "int8range",
-                "line",
-                "macaddr",
-                "money",
-                "numrange",
-                "point",
-                "polygon",
-                "timetz",
-                "tsquery",
-                "tsrange",
-                "tstzrange",
-                "tsvector",
-                "xml",
-            ];
-            match MISSING.contains(&name.name.as_str()) {
-                true => SqlError::unsupported(format_args!("the type {}", name.name)),
-                false => SqlError::new(
-                    SqlState::UNDEFINED_OBJECT,
-                    format!("type \"{}\" does not exist", name.name),
-                ),
-            }
-            .at(name.position)
+            error_at(
+                SqlState::UNDEFINED_OBJECT,
+                format!("type \"{}\" does not exist", name.name),
+                name.position,
+            )
         })?;
     let modifier = base.modifier(&name.modifiers).map_err(|error| error.at(name.position))?;
     Ok((if name.is_array { base.array() } else { base }, modifier))
@@ -212,6 +193,7 @@ impl<'a> Binder<'a> {
             constants: Vec::new(),
             notes: None,
             views: Vec::new(),
+            operand_collation: Derivation::Default,
             row_types: Vec::new(),
             unread_witnesses: BTreeSet::new(),
             work: Cell::new(0),
@@ -248,10 +230,20 @@ impl<'a> Binder<'a> {
     /// Splits outputs into their expressions and their descriptions.
     fn result_columns(&mut self, outputs: Vec<Output>) -> SqlResult<(Vec<Scalar>, Vec<ResultColumn>)> {
         let describe = |Output { name, value, origin: (table_oid, column_number) }| {
-            let Typed { scalar, sql_type, modifier, .. } = self.known(value)?;
+            let Typed { scalar, sql_type, modifier, collation, .. } = self.known(value)?;
             // The modifier of a row has a meaning only in the binder.
             let modifier = if sql_type.base == BaseType::Record { -1 } else { modifier };
-            Ok((scalar, ResultColumn { name, sql_type, modifier, table_oid, column_number }))
+            Ok((
+                scalar,
+                ResultColumn {
+                    name,
+                    sql_type,
+                    modifier,
+                    collation: collation.collation(),
+                    table_oid,
+                    column_number,
+                },
+            ))
         };
         outputs.into_iter().map(describe).collect()
     }

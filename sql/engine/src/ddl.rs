@@ -15,6 +15,7 @@ mod dependencies;
 mod drop;
 mod enum_types;
 mod expressions;
+mod extensions;
 mod foreign_keys;
 mod grants;
 mod identities;
@@ -33,7 +34,7 @@ use sql_types::{SqlError, SqlResult, SqlState};
 
 use self::change::Change;
 use crate::{
-    executor::{Executor, IndexBuild},
+    executor::{CommitStep, Executor, IndexBuild},
     interruption::RunResult,
     schema::DatabaseSchema,
     system::SessionState,
@@ -95,6 +96,12 @@ pub(crate) fn run(
         SchemaStatement::AlterSequence { name, if_exists, options } => {
             sequences::alter_sequence(&mut change, name, *if_exists, options)?;
         }
+        SchemaStatement::CreateExtension { name, if_not_exists, schema } => {
+            extensions::create_extension(&mut change, name, *if_not_exists, schema)?
+        }
+        SchemaStatement::DropExtension { names, if_exists } => {
+            extensions::drop_extensions(&mut change, names, *if_exists)?
+        }
         SchemaStatement::CreateEnum { name, labels } => enum_types::create_enum(&mut change, name, labels)?,
         SchemaStatement::AddEnumLabel { name, label, if_not_exists, neighbor, is_before } => {
             enum_types::add_label(&mut change, name, label, *if_not_exists, neighbor.as_deref(), *is_before)?;
@@ -134,10 +141,16 @@ fn finish(mut change: Change<'_, '_>, tag: String) -> RunResult<SchemaChangeOutc
     })
 }
 
-/// Empties or drops the temporary tables that have `ON COMMIT`.
-pub(crate) fn run_commit_actions(executor: &mut Executor<'_>) -> RunResult<SchemaChangeOutcome> {
-    let mut change = Change::new(executor, kv::LockMode::AccessExclusive);
-    temporary::apply_commit_actions(&mut change)?;
+/// Runs a schema change that a commit causes.
+pub(crate) fn run_before_commit(
+    executor: &mut Executor<'_>,
+    step: &CommitStep,
+) -> RunResult<SchemaChangeOutcome> {
+    let mut change = Change::new(executor, kv::LockMode::ShareRowExclusive);
+    match step {
+        CommitStep::TemporaryTables => temporary::apply_commit_actions(&mut change)?,
+        CommitStep::NewRoles(ids) => grants::replace_placeholders(&mut change, ids)?,
+    }
     finish(change, "COMMIT".to_owned())
 }
 
@@ -182,6 +195,8 @@ pub(crate) fn command_name(statement: &SchemaStatement) -> &'static str {
         SchemaStatement::CreateView(_) => "CREATE VIEW",
         SchemaStatement::Drop { kind: View, .. } => "DROP VIEW",
         SchemaStatement::CreateIndex(_) => "CREATE INDEX",
+        SchemaStatement::CreateExtension { .. } => "CREATE EXTENSION",
+        SchemaStatement::DropExtension { .. } => "DROP EXTENSION",
         SchemaStatement::CreateEnum { .. } => "CREATE TYPE",
         SchemaStatement::AddEnumLabel { .. } | SchemaStatement::RenameType { .. } => "ALTER TYPE",
         SchemaStatement::DropType { .. } => "DROP TYPE",

@@ -9,8 +9,8 @@ use replicated_state::GroupClient;
 use runtime::{Clock, Entropy, compute::ComputeQueue, sync::Mutex};
 
 use crate::{
-    advisory::AdvisoryLocks, privileges::resource, schema::DatabaseSchema, schema_store::MAX_SCHEMA_BYTES,
-    sequences::Sequences, statistics::Statistics,
+    activity::Activity, advisory::AdvisoryLocks, privileges::resource, schema::DatabaseSchema,
+    schema_store::MAX_SCHEMA_BYTES, sequences::Sequences, statistics::Statistics,
 };
 
 /// Number of statements that may run on threads of their own at the same time. Further ones wait.
@@ -52,6 +52,7 @@ pub struct SqlEngine {
     pub(crate) threads: Arc<ComputeQueue>,
     pub(crate) waiting_threads: Arc<ComputeQueue>,
     pub(crate) advisory_locks: Arc<AdvisoryLocks>,
+    pub(crate) activity: Arc<Activity>,
     /// The schema that was loaded last, by the OID of its database.
     schemas: Arc<Mutex<BTreeMap<u32, Arc<DatabaseSchema>>>>,
 }
@@ -60,8 +61,10 @@ impl SqlEngine {
     /// Creates an engine. It can open sessions once a Raft group runs its [state machine](Self::state_machine).
     pub fn new(clock: Clock, entropy: Entropy, settings: Settings) -> SqlEngine {
         let kv_settings = kv::Settings { history_ms: settings.history_ms, ..kv::Settings::default() };
+        let store = KvStore::new(clock.clone(), entropy.clone(), kv_settings);
         SqlEngine {
-            store: KvStore::new(clock.clone(), entropy.clone(), kv_settings),
+            activity: Arc::new(Activity::new(store.clone())),
+            store,
             advisory_locks: Arc::new(AdvisoryLocks::new(clock.clone(), entropy.clone())),
             statistics: Arc::new(Statistics::new(clock.clone())),
             waiting_threads: Arc::new(ComputeQueue::new(MAX_WAITING_THREADS)),

@@ -23,6 +23,7 @@ mod sequence_calls;
 mod sort;
 mod steps;
 mod store;
+mod stored_facts;
 mod window;
 
 use std::{
@@ -33,7 +34,7 @@ use std::{
     time::Duration,
 };
 
-use core_types::ReadTier;
+use core_types::{ReadTier, RoleId};
 use kv::{KvTransaction, LockMode};
 use runtime::{Clock, compute::ComputeQueue, sync::Mutex};
 use sql_functions::ResolvedFunction;
@@ -96,7 +97,7 @@ pub(crate) struct WriterState {
     next_row_id: u64,
     /// The storage that this transaction has created. Nobody else can see its rows, so they need no locks.
     created: BTreeSet<StorageId>,
-    /// Counts the changed rows of each table for the statistics, also those of runs that were undone.
+    /// Counts the changed rows of each table for the statistics, also those that a rollback to a savepoint has undone.
     pub(crate) row_changes: BTreeMap<StorageId, RowChanges>,
     /// The summaries that `ANALYZE` has made. Others get them after the commit.
     pub(crate) summaries: BTreeMap<StorageId, Arc<TableSummary>>,
@@ -124,6 +125,15 @@ pub(crate) struct SequenceValues {
     last_oid: Option<u32>,
 }
 
+/// A schema change that a commit causes.
+#[derive(Clone)]
+pub(crate) enum CommitStep {
+    /// Empties or drops the temporary tables that have `ON COMMIT`.
+    TemporaryTables,
+    /// Gives the grants of new roles their ids, which are listed by their placeholders.
+    NewRoles(BTreeMap<RoleId, RoleId>),
+}
+
 /// The input of a statement, and what it keeps from one run to the next.
 #[derive(Default)]
 pub(crate) struct Attempts {
@@ -134,8 +144,8 @@ pub(crate) struct Attempts {
     pub(crate) index_build: Option<IndexBuild>,
     /// The deferred checks that run instead of the statement.
     pub(crate) due_checks: Vec<DeferredCheck>,
-    /// `true` if the actions of `ON COMMIT` run instead of the statement.
-    pub(crate) runs_commit_actions: bool,
+    /// The schema change that runs instead of the statement.
+    pub(crate) commit_step: Option<CommitStep>,
     /// Rows that the statement leaves out, because other transactions have locked them.
     pub(crate) skipped: RefCell<BTreeSet<Vec<u8>>>,
     /// `true` once an optional lock was refused.
@@ -197,6 +207,7 @@ pub(crate) struct Effects {
     pub(crate) key_shared_rows: Vec<Vec<u8>>,
     pub(crate) notices: Vec<SqlError>,
     pub(crate) deferred_checks: Vec<DeferredCheck>,
+    pub(crate) row_changes: BTreeMap<StorageId, RowChanges>,
     /// Sum of the calls of `pg_sleep`.
     sleep: Duration,
     /// The calls of `setval`: the sequence, the number, and whether this number counts as used.
@@ -350,7 +361,11 @@ impl<'a> Executor<'a> {
         for oid in &layout.locked_tables {
             self.lock(self.definition_key(*oid), LockMode::RowShare);
         }
-        Ok(layout.rules.keys().try_for_each(|oid| self.protect_definition(*oid))?)
+        Ok(layout
+            .rules
+            .keys()
+            .chain(&layout.changed_view)
+            .try_for_each(|oid| self.protect_definition(*oid))?)
     }
 
     pub(crate) fn notice(&self, notice: SqlError) {

@@ -39,6 +39,9 @@ const UNCOMMITTED_HEADER: u8 = 7;
 const CLAIM: u8 = 8;
 const SUMMARY: u8 = 9;
 
+/// The first bytes of the keys of definitions and of advisory locks.
+pub(crate) const REPORTED_LOCKS: [u8; 2] = [SCHEMA, ADVISORY_LOCKS[0]];
+
 /// The key of the version of a session's temporary objects, and the prefix of their definitions. No database has the OID 0.
 pub(crate) const TEMPORARY_SCHEMA: [u8; 5] = [PRIVATE_KEYS, 0, 0, 0, 0];
 
@@ -125,4 +128,26 @@ pub(crate) fn claim_key(database: u32, claim: &Claim<'_>) -> Vec<u8> {
         Claim::TableLock(table) => (2, table, ""),
     };
     [&[CLAIM][..], &database.to_be_bytes(), &[kind], &oid.to_be_bytes(), name.as_bytes()].concat()
+}
+
+/// Says what the key of a lock stands for.
+pub(crate) enum LockTarget {
+    Definition { database: u32, oid: u32 },
+    Advisory { database: u32, numbers: Vec<i64> },
+    Other,
+}
+
+pub(crate) fn lock_target(key: &[u8]) -> LockTarget {
+    let Some((&[kind, ref database @ ..], rest)) = key.split_first_chunk::<5>() else {
+        return LockTarget::Other;
+    };
+    let database = u32::from_be_bytes(*database);
+    match rest.try_into() {
+        Ok(oid) if kind == SCHEMA => LockTarget::Definition { database, oid: u32::from_be_bytes(oid) },
+        _ if [kind] == ADVISORY_LOCKS => LockTarget::Advisory {
+            database,
+            numbers: rest.as_chunks().0.iter().copied().map(i64::from_be_bytes).collect(),
+        },
+        _ => LockTarget::Other,
+    }
 }

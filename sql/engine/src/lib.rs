@@ -14,6 +14,7 @@
 #![warn(missing_docs)]
 #![cfg_attr(test, allow(clippy::disallowed_methods, clippy::disallowed_types, clippy::unwrap_used))]
 
+mod activity;
 mod advisory;
 mod binder;
 mod consistency;
@@ -34,6 +35,7 @@ mod planner;
 mod privileges;
 mod results;
 mod rewrite;
+mod role_changes;
 mod rows;
 mod schema;
 mod schema_store;

@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use api::{AccessRules, Authorizer, Catalog, KeyInterval, Permission, Principal, ResourceName, Role, Store};
+use api::{AccessRules, KeyInterval, Permission, Principal, ResourceName, Role, Store};
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use crate::schema::{DatabaseSchema, Grant, Privilege, Sequence, Table, is_temporary};
@@ -77,31 +77,52 @@ impl<'a> Protected<'a> {
 }
 
 /// The client of a session. Every question is answered from the roles as they are now.
+#[derive(Clone)]
 pub(crate) struct Rights {
-    authorizer: Arc<Authorizer>,
-    catalog: Arc<dyn Catalog>,
+    pub(crate) store: Store,
     pub(crate) principal: Principal,
+    /// The role of `SET ROLE`, whose privileges replace those of the client.
+    pub(crate) role: Option<Arc<str>>,
 }
 
 impl Rights {
     pub(crate) fn new(store: &Store, principal: Principal) -> Rights {
-        Rights { authorizer: store.authorizer.clone(), catalog: store.catalog.clone(), principal }
+        Rights { store: store.clone(), principal, role: None }
     }
 
     pub(crate) fn roles(&self) -> Arc<AccessRules> {
-        self.catalog.schema().access.clone()
+        self.store.catalog.schema().access.clone()
     }
 
     pub(crate) fn is_valid(&self) -> bool {
-        self.authorizer.is_valid(&self.principal)
+        self.store.authorizer.is_valid(&self.principal)
     }
 
     pub(crate) fn is_superuser(&self) -> bool {
-        self.authorizer.is_superuser(&self.principal)
+        match &self.role {
+            None => self.store.authorizer.is_superuser(&self.principal),
+            Some(role) => self.may_become(&self.roles(), role) && self.roles().is_superuser(role),
+        }
+    }
+
+    /// Returns whether a role exists, and the client is a superuser or one of its members.
+    pub(crate) fn may_become(&self, roles: &AccessRules, role: &str) -> bool {
+        let is_member = |name| roles.with_memberships(name).iter().any(|own| own.name == role);
+        roles.roles.contains_key(role)
+            && (self.store.authorizer.is_superuser(&self.principal)
+                || self.login_name(roles).is_some_and(is_member))
+    }
+
+    /// Returns the name of the role whose privileges apply, if the client still has them.
+    fn own_name(&self, roles: &AccessRules) -> Option<&str> {
+        match &self.role {
+            None => self.login_name(roles),
+            Some(role) => self.may_become(roles, role).then_some(role),
+        }
     }
 
     /// Returns the name of the client's role, if its login is still valid.
-    fn own_name(&self, roles: &AccessRules) -> Option<&str> {
+    fn login_name(&self, roles: &AccessRules) -> Option<&str> {
         let Principal::User(login) = &self.principal else { return None };
         roles.roles.get(&login.name).filter(|role| role.id == login.role && role.can_login)?;
         Some(&login.name)
@@ -140,6 +161,9 @@ impl Rights {
     }
 
     pub(crate) fn require_schema_change(&self, schema: &DatabaseSchema) -> SqlResult<()> {
+        if self.may_change_schema(schema) {
+            return Ok(());
+        }
         self.check(Permission::Write, &whole_database(schema), "database", &schema.database.name)
     }
 
@@ -151,10 +175,15 @@ impl Rights {
         kind: &str,
         name: &str,
     ) -> SqlResult<()> {
-        self.authorizer.check(&self.principal, permission, resource).map_err(|cause| {
-            let message = format!("permission denied for {kind} {name}");
-            SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message).with_detail(cause.to_string())
-        })
+        let refusal = || {
+            SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, format!("permission denied for {kind} {name}"))
+        };
+        self.store
+            .authorizer
+            .check(&self.principal, permission, resource)
+            .map_err(|cause| refusal().with_detail(cause.to_string()))?;
+        // The authorizer knows only the client, and not the role that it has set.
+        self.role.as_ref().map_or(Ok(()), |_| Err(refusal()))
     }
 
     /// Returns the roles that the catalog may show: the client's own, and those that it may describe.

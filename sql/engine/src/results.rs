@@ -2,6 +2,7 @@
 
 use std::{collections::VecDeque, sync::Arc};
 
+use sql_functions::Collation;
 use sql_types::{Datum, SqlError, SqlType};
 
 use crate::limits::Reservation;
@@ -15,6 +16,8 @@ pub struct ResultColumn {
     pub sql_type: SqlType,
     /// Length or precision, as PostgreSQL encodes it; -1 if there is none.
     pub modifier: i32,
+    /// The collation of a text, unless it is the default one.
+    pub collation: Option<Collation>,
     /// OID of the table if the values are those of one of its columns, otherwise 0.
     pub table_oid: u32,
     /// Number of the column in that table, from 1; otherwise 0.
@@ -27,6 +30,7 @@ impl ResultColumn {
             name: name.into(),
             sql_type: SqlType::TEXT,
             modifier: -1,
+            collation: None,
             table_oid: 0,
             column_number: 0,
         }

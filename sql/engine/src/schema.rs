@@ -59,6 +59,22 @@ pub(crate) struct Namespace {
     pub(crate) oid: u32,
     pub(crate) name: String,
     pub(crate) comment: Option<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) extensions: Vec<Extension>,
+}
+
+/// Records that `CREATE EXTENSION` has named one of the [`EXTENSIONS`]. Their functions are built in, and work without it.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Extension {
+    pub(crate) oid: u32,
+    pub(crate) name: String,
+}
+
+/// The names and versions of the built-in extensions.
+pub(crate) const EXTENSIONS: [(&str, &str); 1] = [("uuid-ossp", "1.1")];
+
+pub(crate) fn find_extension(name: &str) -> Option<(&'static str, &'static str)> {
+    EXTENSIONS.into_iter().find(|(own, _)| *own == name)
 }
 
 /// A table or a view.
@@ -80,6 +96,9 @@ pub(crate) struct Table {
     /// The query of a view. A view has no rows, indexes or constraints.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) query: Option<StoredExpression>,
+    /// The positions of the columns that `UPDATE` can set, if the rows of a view can be changed. Only the catalog shows them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) updatable_columns: Option<Vec<usize>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) on_commit: Option<CommitAction>,
     pub(crate) comment: Option<String>,
@@ -99,7 +118,7 @@ pub(crate) struct Column {
     pub(crate) name: String,
     pub(crate) sql_type: SqlType,
     pub(crate) modifier: i32,
-    /// The name after `COLLATE`. Only the catalog shows it, because all collations sort by bytes.
+    /// The name of the collation, unless it is the default one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) collation: Option<String>,
     pub(crate) is_not_null: bool,
@@ -177,6 +196,9 @@ pub(crate) enum IndexValue {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct IndexedColumn {
     pub(crate) value: IndexValue,
+    /// The name after `COLLATE`, which only the catalog shows. Entries always have the order of their bytes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) collation: Option<String>,
     /// The name of an operator class such as `text_pattern_ops`, which only the catalog shows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) operator_class: Option<String>,
@@ -452,7 +474,7 @@ impl DatabaseSchema {
     /// Creates the schema of a new database, which has only the namespace `public`.
     pub(crate) fn new(database: Database) -> DatabaseSchema {
         let comment = Some("standard public schema".to_owned());
-        let public = Namespace { oid: PUBLIC, name: "public".into(), comment };
+        let public = Namespace { oid: PUBLIC, name: "public".into(), comment, extensions: Vec::new() };
         DatabaseSchema {
             database,
             version: 0,
@@ -464,6 +486,13 @@ impl DatabaseSchema {
             sequences: BTreeMap::new(),
             enums: BTreeMap::new(),
         }
+    }
+
+    /// Returns the OID of the namespace in which an extension was created.
+    pub(crate) fn extension(&self, name: &str) -> Option<u32> {
+        let has_it =
+            |namespace: &&Arc<Namespace>| namespace.extensions.iter().any(|extension| extension.name == name);
+        self.namespaces.values().find(has_it).map(|namespace| namespace.oid)
     }
 
     pub(crate) fn has_temporary_namespace(&self) -> bool {

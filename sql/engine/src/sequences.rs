@@ -96,6 +96,17 @@ impl Sequences {
         }
     }
 
+    /// Returns the last number that a sequence with this stored state has given, or that another node has reserved.
+    pub(crate) fn last_value(&self, sequence: &Sequence, stored: Option<&[u8]>) -> SqlResult<Option<i64>> {
+        let Some(stored) = stored.map(Position::decode).transpose()? else { return Ok(None) };
+        let position = self
+            .reserved()
+            .get(&sequence.storage)
+            .and_then(|reserved| reserved.given_back(stored))
+            .unwrap_or(stored);
+        Ok(position.is_used.then_some(position.number))
+    }
+
     pub(crate) fn take(&self, sequence: &Sequence) -> Option<i64> {
         let mut all = self.reserved();
         let reserved = all.get_mut(&sequence.storage).filter(|reserved| reserved.fits(sequence))?;

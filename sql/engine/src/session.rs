@@ -11,18 +11,21 @@ mod control;
 mod host;
 mod index_build;
 mod locks;
+mod monitoring;
 mod prepared;
+mod roles;
 mod run;
 mod supervisor;
 mod temporary;
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
 
 use api::{Principal, Store};
 use core_types::{GroupId, MemoryReservation, NodeId};
 use kv::KvClient;
 use sql_syntax::ast::{CopyOptions, RoleAction, Statement};
 use sql_types::{Datum, Environment, SqlError, SqlResult, SqlState};
+use tokio::sync::Notify;
 
 use self::{control::Block, prepared::StatementCache};
 pub use self::{
@@ -30,6 +33,7 @@ pub use self::{
     supervisor::Supervisor,
 };
 use crate::{
+    activity::{Registration, SessionActivity},
     engine::SqlEngine,
     executor::{Attempts, SequenceValues, Services},
     interruption::{read_with, sql_error},
@@ -55,6 +59,10 @@ pub struct SessionStart {
     pub parameters: Vec<(String, String)>,
     /// The number that `pg_backend_pid` returns.
     pub process_id: i32,
+    /// The client's end of the connection.
+    pub address: Option<SocketAddr>,
+    /// Gets a permit from `pg_terminate_backend`. The caller must then drop the session, and close its connection.
+    pub termination: Arc<Notify>,
 }
 
 /// Says whether a session is inside `BEGIN`.
@@ -84,10 +92,8 @@ pub enum StatementOutcome {
     CopyIn(CopyTarget),
     /// The rows must be sent in the format of `COPY`.
     CopyOut(ResultRows, CopyOptions),
-    /// The caller must change a role of the store, because only it can hash a password.
+    /// The caller must hash the password, if there is one, and call [`SqlSession::change_role`].
     ChangeRole {
-        /// The client, whose permission is not checked yet.
-        principal: Principal,
         /// Name of the role.
         name: String,
         /// The change.
@@ -149,6 +155,7 @@ pub struct SqlSession {
     cursors: BTreeMap<String, Cursor>,
     declared_cursors: u64,
     sequence_values: Arc<SequenceValues>,
+    registration: Registration,
     notices: Vec<Notice>,
     /// The variables as the client knows them.
     reported: Option<Variables>,
@@ -180,8 +187,10 @@ impl SqlEngine {
             variables,
             constraint_modes: Default::default(),
             user,
+            role_changes: Default::default(),
             rights: Arc::new(Rights::new(store, principal)),
             process_id,
+            activity: self.activity.clone(),
             transaction_time: 0,
             statement_time: 0,
             clock: self.clock.clone(),
@@ -201,7 +210,8 @@ impl SqlEngine {
         group: GroupId,
         start: SessionStart,
     ) -> SqlResult<SqlSession> {
-        let SessionStart { principal, user, database: name, parameters, process_id } = start;
+        let SessionStart { principal, user, database: name, parameters, process_id, address, termination } =
+            start;
         let variables = Variables::new(&user, store.authorizer.is_superuser(&principal), &parameters)?;
         let client = self.client(store, group).for_session();
         let find = move |transaction: &_, tier| {
@@ -209,7 +219,20 @@ impl SqlEngine {
         };
         let database = read_with(client.begin().await.map_err(sql_error)?, find).await?.1?;
         let (services, state) = self.session_parts(store, principal, (user, process_id), variables, database);
-        Ok(SqlSession {
+        state.variables.role().map(|role| roles::require_role(&state.rights, role)).transpose()?;
+        let activity = SessionActivity {
+            process_id,
+            user: state.user.clone(),
+            login: services.user.clone(),
+            database: state.schema.database.clone(),
+            address,
+            started_at: state.now(),
+            canceller: services.canceller.clone(),
+            termination,
+            status: Default::default(),
+        };
+        let mut session = SqlSession {
+            registration: self.activity.register(client.session().unwrap_or_default(), activity),
             engine: self.clone(),
             client,
             node: store.catalog.cluster().local,
@@ -227,7 +250,9 @@ impl SqlEngine {
             sequence_values: Arc::default(),
             notices: Vec::new(),
             reported: None,
-        })
+        };
+        session.show_idle();
+        Ok(session)
     }
 }
 
@@ -254,6 +279,7 @@ impl SqlSession {
         let Some(statement) = prepared.statement() else { return Ok(StatementOutcome::Empty) };
         self.supervisor().share_worker().await;
         self.begin_statement(statement)?;
+        self.show_active(prepared);
         let outcome = match statement {
             Statement::Query(_) | Statement::Insert(_) | Statement::Update(_) | Statement::Delete(_) => {
                 self.run_statement(prepared, Attempts::with(parameters, Vec::new()), is_last).await
@@ -299,6 +325,7 @@ impl SqlSession {
         if !ends_failure {
             self.services.canceller.check()?;
         }
+        self.adopt_role();
         self.state.statement_time = self.state.now();
         self.start_clock();
         self.block();

@@ -44,8 +44,28 @@ const ENTRY_BYTES: usize = 256;
 pub(crate) struct RowChanges {
     /// Number of rows that were inserted, updated or deleted.
     pub(crate) changed: u64,
+    pub(crate) inserted: u64,
     /// Number of inserted rows minus that of deleted ones.
     pub(crate) growth: i64,
+}
+
+impl RowChanges {
+    pub(crate) fn add(&mut self, other: RowChanges) {
+        self.changed += other.changed;
+        self.inserted += other.inserted;
+        self.growth += other.growth;
+    }
+}
+
+/// The numbers that the catalog shows of a table.
+#[derive(Clone, Copy)]
+pub(crate) struct TableCounts {
+    /// Estimated number of rows.
+    pub(crate) rows: f64,
+    pub(crate) summary_time_us: Option<u64>,
+    /// The changes through this node.
+    pub(crate) changes: RowChanges,
+    pub(crate) changed_since_summary: u64,
 }
 
 /// A summary, with the number of rows that the table probably has by now.
@@ -61,8 +81,11 @@ struct Entry {
     summary: Option<Arc<TableSummary>>,
     /// The time since boot at which the stored summary was last read.
     read_at: Option<Duration>,
+    /// Works like `read_at`, for reads of the catalog.
+    counted_at: Option<Duration>,
     /// Counts the rows that have changed since the table's summary was made.
     changes: RowChanges,
+    all_changes: RowChanges,
     /// `true` if `ANALYZE` has made the summary, and it is not stored yet.
     is_unstored: bool,
 }
@@ -145,6 +168,34 @@ impl Statistics {
             .map(|known| TableStatistics { rows: known.rows + changes.growth as f64, summary: Some(known) }))
     }
 
+    /// Returns the numbers of the table with this storage. Unlike [`Statistics::of`], it causes no new summary.
+    pub(crate) fn counts(
+        &self,
+        transaction: &KvTransaction,
+        storage: StorageId,
+        tier: ReadTier,
+    ) -> Result<TableCounts, KvError> {
+        let now = self.clock.time_since_boot();
+        if self
+            .tables
+            .lock()
+            .entry(storage)
+            .counted_at
+            .is_none_or(|counted_at| now >= counted_at + RECHECK_TIME)
+        {
+            self.load(transaction, storage, tier)?;
+            self.tables.lock().entry(storage).counted_at = Some(now);
+        }
+        let mut tables = self.tables.lock();
+        let Entry { summary, changes, all_changes, .. } = tables.entry(storage);
+        Ok(TableCounts {
+            rows: summary.as_ref().map_or(0.0, |summary| summary.rows) + changes.growth as f64,
+            summary_time_us: summary.as_ref().map(|summary| summary.time_us),
+            changes: *all_changes,
+            changed_since_summary: changes.changed,
+        })
+    }
+
     /// Takes the summaries that a transaction has made, and counts its changes after them. The background task stores the summaries.
     pub(crate) fn add_commit(
         &self,
@@ -158,10 +209,10 @@ impl Statistics {
                 (entry.is_unstored, entry.changes) = (true, RowChanges::default())
             });
         }
-        for (storage, RowChanges { changed, growth }) in changes {
+        for (storage, changes) in changes {
             self.update(database, storage, |entry| {
-                entry.changes.changed += changed;
-                entry.changes.growth += growth;
+                entry.changes.add(changes);
+                entry.all_changes.add(changes);
             });
         }
     }

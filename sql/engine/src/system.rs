@@ -14,6 +14,8 @@ mod roles;
 mod schema_rows;
 mod server_rows;
 mod session_state;
+mod sessions;
+mod stored_rows;
 mod type_facts;
 mod views;
 
@@ -21,6 +23,7 @@ mod views;
 pub(crate) use self::{functions::FUNCTIONS, relations::relation_names};
 pub(crate) use self::{
     functions::{SystemFunction, find_function},
-    relations::{CatalogView, SystemRelation, find_relation},
+    relations::{SystemRelation, find_relation},
     session_state::SessionState,
+    stored_rows::StoredFacts,
 };

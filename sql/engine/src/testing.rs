@@ -24,7 +24,17 @@ impl TestEngine {
 
     pub(crate) async fn session_of(&self, principal: Principal, user: &str, database: &str) -> SqlSession {
         let (user, database) = (user.to_owned(), database.to_owned());
-        let start = SessionStart { principal, user, database, parameters: Vec::new(), process_id: 1 };
+        let process_id =
+            1 + self.engine.activity.sessions().values().map(|other| other.process_id).max().unwrap_or(0);
+        let start = SessionStart {
+            principal,
+            user,
+            database,
+            parameters: Vec::new(),
+            process_id,
+            address: None,
+            termination: Default::default(),
+        };
         self.engine.open_session(&self.store, GroupId(9), start).await.expect("the session can be opened")
     }
 }

@@ -10,6 +10,7 @@ mod enum_types;
 mod lesson;
 mod limits;
 mod locks;
+mod monitoring;
 mod plans;
 mod privileges;
 mod schema_changes;

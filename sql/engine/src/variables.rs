@@ -46,6 +46,9 @@ struct Values {
     time_zone: SessionZone,
     interval_style: IntervalStyle,
     search_path: Arc<[String]>,
+    application_name: Arc<str>,
+    /// `None` unless `SET ROLE` has named another role than the session's user.
+    role: Option<Arc<str>>,
     shows_notices: bool,
     switches: Switches,
 }
@@ -65,6 +68,12 @@ impl Values {
         texts.chain(self.search_path.iter().map(String::len)).map(|bytes| ITEM_BYTES + bytes).sum()
     }
 
+    fn resolved_path(&self, path: &str) -> Arc<[String]> {
+        let user = self.role.as_deref().unwrap_or(self.text("session_authorization"));
+        let names = split_identifiers(path, ',').into_iter().flatten();
+        names.map(|name| if name == "$user" { user.to_owned() } else { name }).collect()
+    }
+
     /// Stores a value that has been checked.
     fn store(&mut self, name: &str, value: &str) {
         let timeout = || value.parse().ok().filter(|ms| *ms > 0).map(Duration::from_millis);
@@ -82,12 +91,13 @@ impl Values {
             "idle_in_transaction_session_timeout" => self.idle_in_transaction_timeout = timeout(),
             "TimeZone" => self.time_zone = SessionZone::parse(value).unwrap_or_else(|_| SessionZone::utc()),
             "IntervalStyle" => self.interval_style = IntervalStyle::from_name(value).unwrap_or_default(),
-            "search_path" => {
-                let user = self.text("session_authorization");
-                let names = split_identifiers(value, ',').into_iter().flatten();
-                self.search_path =
-                    names.map(|name| if name == "$user" { user.to_owned() } else { name }).collect();
+            "search_path" => self.search_path = self.resolved_path(value),
+            "role" => {
+                self.role =
+                    (!["none", self.text("session_authorization")].contains(&value)).then(|| value.into());
+                self.search_path = self.resolved_path(self.text("search_path"));
             }
+            "application_name" => self.application_name = value.into(),
             "client_min_messages" => self.shows_notices = !matches!(value, "warning" | "error"),
             _ => self.switches.apply(name, value),
         }
@@ -118,6 +128,8 @@ impl Variables {
             time_zone: SessionZone::utc(),
             interval_style: IntervalStyle::default(),
             search_path: Arc::new([user.to_owned(), "public".to_owned()]),
+            application_name: Arc::default(),
+            role: None,
             shows_notices: true,
             switches: Switches::default(),
         };
@@ -159,10 +171,7 @@ impl Variables {
         let default_name = PER_TRANSACTION.iter().find(|(own, _)| *own == name).map(|(_, default)| *default);
         let initial = default_name.map_or(self.initial.text(name), |default| self.current.text(default));
         let value = value.unwrap_or(initial);
-        // The session's own user is the only role that changes no privileges.
-        let is_own_role =
-            name == "role" && ["none", self.initial.text("session_authorization")].contains(&value);
-        let value = if is_own_role { value.to_owned() } else { definition.normalize(value, initial)? };
+        let value = definition.normalize(value, initial)?;
         self.assign(name, &value, is_local || default_name.is_some());
         if !is_local && let Some((own, _)) = PER_TRANSACTION.iter().find(|(_, default)| *default == name) {
             self.later_values().store(own, &value);
@@ -214,14 +223,16 @@ impl Variables {
         Arc::make_mut(self.after_transaction.get_or_insert_with(|| self.current.clone()))
     }
 
-    /// Executes `RESET ALL`, which leaves the modes of the running transaction as they are.
+    /// Executes `RESET ALL`, which leaves the role and the modes of the running transaction as they are.
     pub(crate) fn reset_all(&mut self) {
         let mut values = self.initial.clone();
         for name in self.custom_names().filter(|name| self.initial.get(name).is_none()) {
             Arc::make_mut(&mut values).store(name, "");
         }
         let earlier = std::mem::replace(&mut self.current, values);
-        self.after_transaction = None;
+        let later = self.after_transaction.take().unwrap_or_else(|| earlier.clone());
+        self.assign("role", later.text("role"), false);
+        self.assign("role", earlier.text("role"), true);
         for (name, _) in PER_TRANSACTION {
             self.assign(name, earlier.text(name), true);
         }
@@ -316,6 +327,14 @@ impl Variables {
 
     pub(crate) fn switches(&self) -> Switches {
         self.current.switches
+    }
+
+    pub(crate) fn role(&self) -> Option<&Arc<str>> {
+        self.current.role.as_ref()
+    }
+
+    pub(crate) fn application_name(&self) -> &Arc<str> {
+        &self.current.application_name
     }
 
     pub(crate) fn shows_notices(&self) -> bool {

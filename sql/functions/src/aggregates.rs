@@ -2,18 +2,21 @@
 
 use sql_types::{Datum, SqlArray, SqlError, SqlResult, check_value_size};
 
-use crate::call::{Accumulator, FunctionCall};
 use crate::signature::Declared::{Any, AnyArray, AnyEnum, AnyNonArray};
 use crate::signature::{
     BOOL, BPCHAR, BYTEA, DATE, FLOAT4, FLOAT8, INT2, INT4, INT8, INTERVAL, NUMERIC, OID, Signatures, TEXT,
     TIME, TIMESTAMP, TIMESTAMPTZ,
+};
+use crate::{
+    call::{Accumulator, FunctionCall},
+    signature::INET,
 };
 
 pub(crate) fn declare(table: &mut Signatures) {
     table.aggregate::<Count>("count", &[], INT8);
     table.aggregate::<Count>("count", &[Any], INT8);
     let numbers = [INT4, INT8, INT2, OID, FLOAT4, FLOAT8, NUMERIC];
-    let others = [TEXT, BPCHAR, DATE, TIME, TIMESTAMP, TIMESTAMPTZ, INTERVAL, AnyArray, AnyEnum];
+    let others = [TEXT, BPCHAR, DATE, TIME, TIMESTAMP, TIMESTAMPTZ, INTERVAL, INET, AnyArray, AnyEnum];
     for ordered in numbers.into_iter().chain(others) {
         table.aggregate::<Extreme<false>>("min", &[ordered], ordered);
         table.aggregate::<Extreme<true>>("max", &[ordered], ordered);

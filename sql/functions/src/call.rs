@@ -1,7 +1,7 @@
 //! A resolved function, and the call that the engine makes to it.
 
 use sql_types::{
-    Datum, Environment, Interval, Jsonb, Numeric, SessionZone, SqlError, SqlResult, SqlState, SqlType,
+    Datum, Environment, Inet, Interval, Jsonb, Numeric, SessionZone, SqlError, SqlResult, SqlState, SqlType,
 };
 
 /// The overload of a function or operator that fits the types of a call.
@@ -93,7 +93,12 @@ impl<'a> FunctionCall<'a> {
     accessor!(time -> i64, Datum::Time(value) => *value);
     accessor!(timestamp -> i64, Datum::Timestamp(value) => *value);
     accessor!(interval -> Interval, Datum::Interval(value) => *value);
+    accessor!(uuid -> [u8; 16], Datum::Uuid(value) => *value);
     accessor!(jsonb -> &'a Jsonb, Datum::Jsonb(value) => value);
+
+    pub(crate) fn inet(&self, index: usize) -> SqlResult<Inet> {
+        Inet::from_datum(self.value(index)).ok_or_else(|| wrong_argument(index))
+    }
 
     /// Returns the session's zone if the argument is a timestamp with time zone.
     pub(crate) fn zone_of(&self, index: usize) -> Option<&'a SessionZone> {

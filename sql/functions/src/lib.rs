@@ -8,6 +8,7 @@ mod arrays;
 mod binary;
 mod call;
 mod characters;
+mod collations;
 mod comparison;
 mod date_builders;
 mod date_fields;
@@ -24,6 +25,7 @@ mod jsonb;
 mod keywords;
 mod like;
 mod limits;
+mod networks;
 mod numerics;
 mod overloads;
 mod random;
@@ -41,8 +43,10 @@ mod statistics;
 mod strings;
 #[cfg(test)]
 mod tests;
+mod uuids;
 
 pub use call::{Accumulator, FunctionBody, FunctionCall, ResolvedFunction};
+pub use collations::{Collation, text_of_key_function};
 pub use comparison::{comparison_cast, comparison_type};
 pub use resolve::{
     function_names, is_aggregate, is_set_returning, operator_symbols, resolve_function, resolve_operator,

@@ -43,6 +43,8 @@ pub(crate) static SIGNATURES: LazyLock<Signatures> = LazyLock::new(|| {
     crate::statistics::declare(&mut table);
     crate::series::declare(&mut table);
     crate::random::declare(&mut table);
+    crate::uuids::declare(&mut table);
+    crate::networks::declare(&mut table);
     crate::aggregates::declare(&mut table);
     table.mark_all_cheap();
     crate::numerics::declare_powers(&mut table);

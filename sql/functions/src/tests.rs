@@ -319,6 +319,8 @@ fn extreme_values(of: SqlType, session: &Session) -> Vec<Datum> {
         (BaseType::Float4, _) => "0;-1;3e38;1e-45;NaN;-Infinity",
         (BaseType::Float8, _) => "0;-1;0.5;1.7e308;-1.7e308;5e-324;NaN;Infinity;-Infinity",
         (BaseType::Numeric, _) => "0;-1;1;0.5;1e40;-1e-40;NaN;Infinity;-Infinity",
+        (BaseType::Inet, _) => "0.0.0.0/0;255.255.255.255;::/127",
+        (BaseType::Uuid, _) => "00000000-0000-0000-0000-000000000000",
         (BaseType::Bytea, _) => ";\\x00;\\xff5c25",
         (BaseType::Date, _) => "4714-11-24 BC;2000-02-29;5874897-12-31;infinity;-infinity",
         (BaseType::Time, _) => "00:00;24:00",

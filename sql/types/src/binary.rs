@@ -1,8 +1,5 @@
 //! The binary format of values in PostgreSQL's protocol and in `COPY`.
 
-use crate::calendar::{
-    Interval, MICROS_PER_DAY, check_date, check_timestamp, is_finite_date, is_finite_timestamp,
-};
 use crate::datum::Datum;
 use crate::datum::array::{Dimension, SqlArray, check_dimension_count, element_count};
 use crate::datum::record::unreadable_record;
@@ -14,6 +11,10 @@ use crate::sql_state::SqlState;
 use crate::sql_type::{BaseType, SqlType};
 use crate::supervision::{check_value_size, count_bytes};
 use crate::text::{MAX_NAME_BYTES, byte_to_char, char_to_byte, string_value};
+use crate::{
+    Inet,
+    calendar::{Interval, MICROS_PER_DAY, check_date, check_timestamp, is_finite_date, is_finite_timestamp},
+};
 
 const JSONB_VERSION: u8 = 1;
 const NULL_LENGTH: i32 = -1;
@@ -45,6 +46,7 @@ pub fn parse_binary(sql_type: SqlType, bytes: &[u8]) -> SqlResult<Datum> {
         | BaseType::RegClass
         | BaseType::RegType
         | BaseType::RegProc
+        | BaseType::RegProcedure
         | BaseType::RegNamespace => u32::from_be_bytes(exactly(bytes)?).into(),
         BaseType::Float4 => Datum::Float(f32::from_be_bytes(exactly(bytes)?).into()),
         BaseType::Float8 => Datum::Float(f64::from_be_bytes(exactly(bytes)?)),
@@ -75,6 +77,9 @@ pub fn parse_binary(sql_type: SqlType, bytes: &[u8]) -> SqlResult<Datum> {
             })
         }
         BaseType::Uuid => Datum::Uuid(exactly(bytes)?),
+        BaseType::Inet => {
+            Inet::parse_binary(bytes).ok_or_else(|| invalid("invalid external \"inet\" value"))?.to_datum()
+        }
         BaseType::Json => {
             decode_utf8(bytes).and_then(|text| validate_json(text).map(|()| Datum::text(text)))?
         }
@@ -170,6 +175,9 @@ pub fn write_binary(datum: &Datum, sql_type: SqlType, out: &mut Vec<u8>) {
         (Datum::Text(text), BaseType::Char) => out.push(char_to_byte(text)),
         (Datum::Text(text), _) => out.extend_from_slice(text.as_bytes()),
         (Datum::Enum(value), _) => out.extend_from_slice(value.label.as_bytes()),
+        (Datum::Bytes(_), BaseType::Inet) => {
+            Inet::from_datum(datum).into_iter().for_each(|inet| inet.write_binary(out))
+        }
         (Datum::Bytes(bytes), _) => out.extend_from_slice(bytes),
         (Datum::Date(date), _) => out.extend(date.to_be_bytes()),
         (Datum::Interval(interval), _) => {

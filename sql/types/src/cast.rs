@@ -1,8 +1,5 @@
 //! Converts values from one type to another.
 
-use crate::calendar::{
-    Interval, add_to_time, date_to_timestamp, is_finite_timestamp, split_timestamp, timestamp_to_date,
-};
 use crate::coercion::{cast_context, cast_keeps_value};
 use crate::datum::Datum;
 use crate::environment::Environment;
@@ -13,6 +10,12 @@ use crate::sql_state::SqlState;
 use crate::sql_type::{BaseType, SqlType};
 use crate::supervision::check_value_size;
 use crate::text::{byte_to_char, char_to_byte, parse_float, parse_text, string_value, to_text};
+use crate::{
+    Inet,
+    calendar::{
+        Interval, add_to_time, date_to_timestamp, is_finite_timestamp, split_timestamp, timestamp_to_date,
+    },
+};
 
 /// Converts a value as an explicit cast does, without applying a modifier. NULL stays NULL.
 pub fn cast(datum: Datum, from: SqlType, to: SqlType, environment: &dyn Environment) -> SqlResult<Datum> {
@@ -32,6 +35,14 @@ pub fn cast(datum: Datum, from: SqlType, to: SqlType, environment: &dyn Environm
         (Datum::Bool(value), BaseType::Int4) => Ok(Datum::Int(value.into())),
         (Datum::Bool(value), BaseType::Text | BaseType::Varchar | BaseType::Bpchar) => {
             Ok(value.to_string().into())
+        }
+        (datum, BaseType::Text | BaseType::Varchar | BaseType::Bpchar) if from == SqlType::INET => {
+            Ok(Inet::from_datum(&datum).map(Inet::with_prefix).into())
+        }
+        (Datum::Array(oids), BaseType::OidVector)
+            if oids.dimensions().len() < 2 && !oids.contains(&Datum::Null) =>
+        {
+            Ok(Datum::vector(oids.to_vec()))
         }
         (datum, base) if base.is_string() || base == BaseType::Json => {
             let text = to_text(&datum, from, environment);

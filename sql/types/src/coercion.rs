@@ -23,6 +23,9 @@ pub fn cast_context(from: SqlType, to: SqlType) -> Option<CastContext> {
     let direct = match (from.element(), to.is_array) {
         (Some(element), true) => cast_context(element, to.base.into()),
         (None, false) => direct_context(from.base, to.base),
+        (Some(element), false) if to == SqlType::OIDVECTOR && element.base.is_oid() => {
+            Some(CastContext::Explicit)
+        }
         _ => None,
     };
     // Without a direct cast, a value converts through its text.
@@ -53,6 +56,8 @@ fn direct_context(from: BaseType, to: BaseType) -> Option<CastContext> {
         | (Text | Varchar, RegClass)
         | (Date, Timestamp | TimestampTz)
         | (Timestamp, TimestampTz)
+        | (RegProc, RegProcedure)
+        | (RegProcedure, RegProc)
         | (Time, Interval) => Implicit,
         (Text | Varchar | Bpchar, Char)
         | (Timestamp | TimestampTz, Date | Time | Timestamp)

@@ -148,7 +148,7 @@ impl Datum {
     }
 
     /// Replaces each element of an array that is not NULL. Other values stay as they are.
-    pub(crate) fn map_elements(self, mut change: impl FnMut(Self) -> SqlResult<Self>) -> SqlResult<Self> {
+    pub fn map_elements(self, mut change: impl FnMut(Self) -> SqlResult<Self>) -> SqlResult<Self> {
         let Self::Array(array) = self else { return Ok(self) };
         let mut total_bytes = 0;
         let elements = array.iter().map(|element| {

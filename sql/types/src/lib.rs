@@ -7,6 +7,7 @@ mod coercion;
 mod datum;
 mod environment;
 mod error;
+mod inet;
 mod interval_style;
 mod json;
 mod key;
@@ -33,6 +34,7 @@ pub use datum::record::{RecordField, SqlRecord};
 pub use datum::{Datum, EnumValue};
 pub use environment::Environment;
 pub use error::{ErrorFields, MAX_VALUE_BYTES, SqlError, SqlResult};
+pub use inet::Inet;
 pub use interval_style::IntervalStyle;
 pub use json::{
     JsonText, Jsonb, JsonbObject, MAX_JSON_DEPTH, validate_json, validate_json_escapes, write_json_string,

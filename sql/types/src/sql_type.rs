@@ -103,11 +103,13 @@ types! {
     TimestampTz TIMESTAMPTZ 1184 1185 "timestamptz" "timestamp with time zone" 8 b'D',
     Interval INTERVAL 1186 1187 "interval" "interval" 16 b'T',
     Uuid UUID 2950 2951 "uuid" "uuid" 16 b'U',
+    Inet INET 869 1041 "inet" "inet" -1 b'I',
     Json JSON 114 199 "json" "json" -1 b'U',
     Jsonb JSONB 3802 3807 "jsonb" "jsonb" -1 b'U',
     RegClass REGCLASS 2205 2210 "regclass" "regclass" 4 b'N',
     RegType REGTYPE 2206 2211 "regtype" "regtype" 4 b'N',
     RegProc REGPROC 24 1008 "regproc" "regproc" 4 b'N',
+    RegProcedure REGPROCEDURE 2202 2207 "regprocedure" "regprocedure" 4 b'N',
     RegNamespace REGNAMESPACE 4089 4090 "regnamespace" "regnamespace" 4 b'N',
     Int2Vector INT2VECTOR 22 1006 "int2vector" "int2vector" -1 b'A',
     OidVector OIDVECTOR 30 1013 "oidvector" "oidvector" -1 b'A',
@@ -131,7 +133,10 @@ impl BaseType {
 
     /// Returns true for the types whose values are OIDs that are shown as names.
     pub fn is_oid_alias(self) -> bool {
-        matches!(self, Self::RegClass | Self::RegType | Self::RegProc | Self::RegNamespace)
+        matches!(
+            self,
+            Self::RegClass | Self::RegType | Self::RegProc | Self::RegProcedure | Self::RegNamespace
+        )
     }
 }
 
@@ -197,7 +202,13 @@ impl SqlType {
     pub fn is_preferred(self) -> bool {
         matches!(
             self,
-            Self::BOOL | Self::OID | Self::FLOAT8 | Self::TEXT | Self::TIMESTAMPTZ | Self::INTERVAL
+            Self::BOOL
+                | Self::OID
+                | Self::FLOAT8
+                | Self::TEXT
+                | Self::TIMESTAMPTZ
+                | Self::INTERVAL
+                | Self::INET
         )
     }
 

@@ -15,7 +15,6 @@ use core_types::hex_digits;
 pub(crate) use self::float::parse_float;
 pub use self::interval_input::parse_zone_interval;
 pub(crate) use self::scalar::{byte_to_char, char_to_byte};
-use crate::datum::Datum;
 use crate::datum::record::unreadable_record;
 use crate::environment::Environment;
 use crate::error::{SqlError, SqlResult};
@@ -25,6 +24,7 @@ use crate::scan::{append, decode_utf8, is_space};
 use crate::sql_state::SqlState;
 use crate::sql_type::{BaseType, SqlType};
 use crate::supervision::count_bytes;
+use crate::{Inet, datum::Datum};
 
 /// Identifiers and values of the type `name` are cut to this length.
 pub const MAX_NAME_BYTES: usize = 63;
@@ -58,9 +58,14 @@ fn parse_checked(sql_type: SqlType, text: &str, environment: &dyn Environment) -
         }
         BaseType::Interval => Datum::Interval(interval_input::parse(text, environment.interval_style())?),
         BaseType::Uuid => Datum::Uuid(scalar::parse_uuid(text)?),
+        BaseType::Inet => Inet::parse(text)?.to_datum(),
         BaseType::Json => validate_json(text).map(|()| Datum::text(text))?,
         BaseType::Jsonb => Datum::Jsonb(Jsonb::parse(text)?.into()),
-        BaseType::RegClass | BaseType::RegType | BaseType::RegProc | BaseType::RegNamespace => match text {
+        BaseType::RegClass
+        | BaseType::RegType
+        | BaseType::RegProc
+        | BaseType::RegProcedure
+        | BaseType::RegNamespace => match text {
             "-" => Datum::Int(0),
             _ if scalar::is_digits(text) => Datum::Int(scalar::parse_integer(BaseType::Oid, text)?),
             _ => environment.object_oid(base, text)?.into(),
@@ -110,6 +115,9 @@ pub fn write_text(datum: &Datum, sql_type: SqlType, environment: &dyn Environmen
         Datum::Numeric(number) => append(out, number),
         Datum::Text(text) => out.extend_from_slice(text.as_bytes()),
         Datum::Enum(value) => out.extend_from_slice(value.label.as_bytes()),
+        Datum::Bytes(_) if base == BaseType::Inet => {
+            Inet::from_datum(datum).into_iter().for_each(|inet| append(out, inet))
+        }
         Datum::Bytes(bytes) => {
             out.extend_from_slice(b"\\x");
             out.extend(hex_digits(bytes).map(|digit| digit as u8));

@@ -65,8 +65,22 @@ expect(rows(connect(user="bob", password="second"), "SELECT rolname FROM pg_role
 check_rejected(["CREATE ROLE eve", "ALTER USER bob PASSWORD 'x'", "ALTER USER ann SUPERUSER", "DROP USER bob"])
 for statement, code in [("CREATE ROLE bob", "42710"), ("ALTER ROLE eve LOGIN", "42704"), ("DROP ROLE eve", "42704"),
                         ("CREATE ROLE public", "42939"), ("ALTER ROLE bob PASSWORD 'SCRAM-SHA-256$1'", "0A000"),
-                        ("SELECT 1; DROP ROLE bob", "25001")]:
+                        ("DROP ROLE bob; ALTER ROLE bob LOGIN", "42704")]:
     rejects(admin, statement, code)
+admin.execute("""BEGIN; CREATE USER eve PASSWORD 'third'; GRANT SELECT ON secret TO eve;
+                 SAVEPOINT s; CREATE ROLE undone; ROLLBACK TO s""")
+refused(lambda: connect(user="eve", password="third"), psycopg.OperationalError, "authentication failed")
+admin.execute("COMMIT; BEGIN; DROP ROLE eve; ROLLBACK")
+eve = connect(user="eve", password="third")
+expect(rows(eve, "SELECT * FROM secret"), [(1,)])
+rejects(admin, "DROP ROLE undone", "42704")
+
+eve.execute("BEGIN; LOCK secret IN ACCESS SHARE MODE")
+rejects(ann, f"SELECT pg_terminate_backend({eve.info.backend_pid})", "42501")
+expect(rows(admin, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'eve'"), [(True,)])
+admin.execute("BEGIN; LOCK secret; COMMIT")
+refused(lambda: eve.execute("SELECT 1"), psycopg.OperationalError, "administrator command")
+
 for statement in ["ALTER ROLE bob PASSWORD NULL", "DROP ROLE bob", "DROP ROLE IF EXISTS bob",
                   "CREATE ROLE bob PASSWORD 'second'"]:
     admin.execute(statement)

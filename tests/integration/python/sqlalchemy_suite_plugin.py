@@ -1,7 +1,7 @@
 """A pytest plugin that runs SQLAlchemy's suite for dialects with Holdfast instead of PostgreSQL.
 
 `cargo xtask suite` uses it, and starts the server. The tests themselves are unchanged. The plugin switches off the
-suite's flags for views and temporary tables, because fixtures that most tests share would create them."""
+suite's flag for materialized views, because fixtures that most tests share would create them."""
 
 import configparser
 import os
@@ -14,7 +14,7 @@ import pytest
 sys.path.insert(0, os.path.abspath("lib"))
 pytest.register_assert_rewrite("sqlalchemy.testing.assertions", "sqlalchemy.testing.plugin.pytestplugin")
 
-import sqlalchemy.dialects.postgresql.provision  # Registers the steps that this file replaces.
+import sqlalchemy.dialects.postgresql.provision  # Registers the step that this file replaces.
 from sqlalchemy.testing import exclusions, provision
 from sqlalchemy.testing.plugin import plugin_base
 from test.requirements import DefaultRequirements
@@ -43,9 +43,7 @@ def missing(feature):
 class Requirements(DefaultRequirements):
     """The features of PostgreSQL, without those that fixtures use and Holdfast refuses."""
 
-    views = view_reflection = view_column_reflection = materialized_views = temporary_views = missing("views")
-    temp_table_reflection = temp_table_reflect_indexes = missing("temporary tables")
-    temp_table_names = has_temp_table = missing("temporary tables")
+    materialized_views = missing("materialized views")
 
 
 def read_config(_):
@@ -65,9 +63,8 @@ def pytest_ignore_collect(collection_path):
 
 plugin_base.read_config = read_config
 
-# The first step creates extensions, and the second one looks for idle sessions in `pg_stat_activity`.
-for step in provision.post_configure_engine, provision.prepare_for_drop_tables:
-    step.for_db("postgresql")(lambda *_: None)
+# This step creates extensions.
+provision.post_configure_engine.for_db("postgresql")(lambda *_: None)
 
 with psycopg.connect(f"postgresql://{SERVER}/postgres", autocommit=True) as connection:
     connection.execute("CREATE DATABASE test")

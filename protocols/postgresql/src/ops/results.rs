@@ -29,8 +29,11 @@ pub(super) async fn complete_or_rows(
             return Ok(None);
         }
         StatementOutcome::Done { tag } => tag,
-        StatementOutcome::ChangeRole { principal, name, action } => {
-            Box::pin(roles::change(client, &principal, &name, &action)).await?;
+        StatementOutcome::ChangeRole { name, action } => {
+            Box::pin(roles::change(client, &name, &action)).await?;
+            if is_last {
+                client.session.sync().await?;
+            }
             action.command_name().to_owned()
         }
         StatementOutcome::CopyOut(rows, options) => {

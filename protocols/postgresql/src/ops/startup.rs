@@ -1,8 +1,11 @@
 //! Answers the first messages of a connection, logs the client in, and opens its session.
 
+use std::sync::Arc;
+
 use protocol_common::ConnectionContext;
 use sql::SessionStart;
 use sql_types::{SqlError, SqlResult, SqlState};
+use tokio::sync::Notify;
 
 use super::login::log_in;
 use crate::{
@@ -27,6 +30,7 @@ const EXTENSION_PREFIX: &str = "_pq_.";
 pub(crate) async fn start_up<'a>(
     service: &'a Service,
     context: &'a ConnectionContext,
+    termination: Arc<Notify>,
     input: &'a mut Input,
     output: &'a mut Output,
 ) -> Result<Option<Client<'a>>, Failure> {
@@ -43,7 +47,15 @@ pub(crate) async fn start_up<'a>(
     backend::authentication(&mut output.buffer, Authentication::Ok, &[]);
 
     let cancel_key = service.cancellations.register();
-    let start = SessionStart { principal, user, database, parameters, process_id: cancel_key.process_id };
+    let start = SessionStart {
+        principal,
+        user,
+        database,
+        parameters,
+        process_id: cancel_key.process_id,
+        address: Some(context.peer),
+        termination,
+    };
     let session = service.engine.open_session(&service.store, GROUP, start).await?;
     cancel_key.connect(session.canceller());
     backend::backend_key_data(&mut output.buffer, cancel_key.process_id, cancel_key.secret);

@@ -3,7 +3,7 @@
 use sql_syntax::ast::{Expr, ExprKind, Query, Subscript};
 use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType, check_dimension_count};
 
-use super::{Binder, Typed, error_at};
+use super::{Binder, Typed, collations::Derivation, error_at};
 use crate::plan::{Scalar, SpecialFunction, SubqueryKind};
 
 impl Binder<'_> {
@@ -26,6 +26,7 @@ impl Binder<'_> {
             values =
                 values.into_iter().map(|value| self.cast(value, (to, -1), at)).collect::<SqlResult<_>>()?;
         }
+        let collation = Derivation::of(&values)?;
         let (items, (item_type, modifier)) = match element_type {
             Some(to) if values.is_empty() => (Vec::new(), (to, -1)),
             None if values.is_empty() => {
@@ -42,7 +43,7 @@ impl Binder<'_> {
             scalar = Scalar::Special(SpecialFunction::Nest, vec![scalar]);
         }
         let modifier = if item_type.base == BaseType::Record { modifier } else { -1 };
-        Ok(Typed { scalar, sql_type: item_type.array(), modifier, position: at })
+        Ok(Typed { scalar, sql_type: item_type.array(), modifier, collation, position: at })
     }
 
     /// Binds `ARRAY(query)`.
@@ -61,7 +62,7 @@ impl Binder<'_> {
         subscripts: &[Subscript],
         at: usize,
     ) -> SqlResult<Typed> {
-        let Typed { scalar, sql_type, modifier, .. } = self.expression(array)?;
+        let Typed { scalar, sql_type, modifier, collation, .. } = self.expression(array)?;
         let Some(element) = sql_type.element() else {
             if sql_type == SqlType::JSONB {
                 return Err(SqlError::unsupported("a subscript of jsonb").at(at));
@@ -94,6 +95,12 @@ impl Binder<'_> {
         } else {
             (SpecialFunction::Subscript, element)
         };
-        Ok(Typed { scalar: Scalar::Special(function, arguments), sql_type, modifier, position: at })
+        Ok(Typed {
+            scalar: Scalar::Special(function, arguments),
+            sql_type,
+            modifier,
+            collation,
+            position: at,
+        })
     }
 }

@@ -7,24 +7,69 @@ use sql_types::{BaseType, CastContext, Datum, SqlError, SqlResult, SqlState, Sql
 use super::{
     Binder, Typed,
     coercion::is_allowed,
+    collations::{Derivation, chooses_key, order_arguments, text_of_key},
     error_at,
     from::column_in_slot,
     types_of,
     window::{AGGREGATE_ARGUMENTS, is_window_call},
 };
 use crate::{
-    plan::{AdvisoryCall, Aggregate, Call, CatalogFunction, Scalar, SortKey, SpecialFunction},
+    plan::{
+        AdvisoryCall, Aggregate, Call, CatalogFunction, Scalar, SortKey, SpecialFunction, StoredFunction,
+    },
     system::find_function,
 };
 
-/// Name, arguments and result of the functions that have effects on the session.
-const SESSION_FUNCTIONS: [(&str, SpecialFunction, &[SqlType], SqlType); 6] = [
+/// Name, arguments and result of the functions that have effects on the session, or read stored data.
+const SESSION_FUNCTIONS: [(&str, SpecialFunction, &[SqlType], SqlType); 13] = [
     ("nextval", SpecialFunction::NextValue, &[SqlType::REGCLASS], SqlType::INT8),
     ("currval", SpecialFunction::CurrentValue, &[SqlType::REGCLASS], SqlType::INT8),
     ("lastval", SpecialFunction::LastValue, &[], SqlType::INT8),
     ("setval", SpecialFunction::SetValue, &[SqlType::REGCLASS, SqlType::INT8], SqlType::INT8),
     ("setval", SpecialFunction::SetValue, &[SqlType::REGCLASS, SqlType::INT8, SqlType::BOOL], SqlType::INT8),
     ("pg_sleep", SpecialFunction::Sleep, &[SqlType::FLOAT8], SqlType::VOID),
+    (
+        "pg_relation_size",
+        SpecialFunction::Stored(StoredFunction::RelationSize),
+        &[SqlType::REGCLASS],
+        SqlType::INT8,
+    ),
+    (
+        "pg_table_size",
+        SpecialFunction::Stored(StoredFunction::RelationSize),
+        &[SqlType::REGCLASS],
+        SqlType::INT8,
+    ),
+    (
+        "pg_indexes_size",
+        SpecialFunction::Stored(StoredFunction::IndexesSize),
+        &[SqlType::REGCLASS],
+        SqlType::INT8,
+    ),
+    (
+        "pg_total_relation_size",
+        SpecialFunction::Stored(StoredFunction::TotalSize),
+        &[SqlType::REGCLASS],
+        SqlType::INT8,
+    ),
+    (
+        "pg_database_size",
+        SpecialFunction::Stored(StoredFunction::DatabaseSize),
+        &[SqlType::NAME],
+        SqlType::INT8,
+    ),
+    (
+        "pg_database_size",
+        SpecialFunction::Stored(StoredFunction::DatabaseSize),
+        &[SqlType::OID],
+        SqlType::INT8,
+    ),
+    (
+        "pg_sequence_last_value",
+        SpecialFunction::Stored(StoredFunction::LastValue),
+        &[SqlType::REGCLASS],
+        SqlType::INT8,
+    ),
 ];
 
 /// Returns the function of advisory locks with this name, the arguments that it can have, and its result.
@@ -164,7 +209,7 @@ impl Binder<'_> {
     ) -> SqlResult<Typed> {
         let sql_type = function.result;
         let (call, modifier) = self.bind_arguments(function, values)?;
-        Ok(Typed { scalar: Scalar::Call(Box::new(call)), sql_type, modifier, position: at })
+        Ok(Typed { modifier, ..Typed::new(Scalar::Call(Box::new(call)), sql_type, at) })
     }
 
     /// Returns a call, and the modifier of the rows that it passes from its arguments to its result.
@@ -174,7 +219,9 @@ impl Binder<'_> {
         }
         let modifier =
             if function.result.base == BaseType::Record { self.common_row_type(&values)? } else { -1 };
-        Ok((Call { arguments: self.convert_all(values, &function.arguments)?, function }, modifier))
+        let collation = Derivation::of(&values)?;
+        let call = Call { arguments: self.convert_all(values, &function.arguments)?, function };
+        Ok((order_arguments(call, collation)?, modifier))
     }
 
     /// Binds a call of a function of the crate `sql-functions`, and also returns the modifier of its result.
@@ -194,13 +241,18 @@ impl Binder<'_> {
             arguments.iter().try_for_each(|value| self.require_comparable(value))?;
             self.require_similar_rows(&arguments)?;
         }
+        let collation = Derivation::of(&arguments)?;
         let (arguments, (sql_type, modifier)) = self.unify(arguments, &name.to_uppercase())?;
-        let scalar = match name {
-            "coalesce" => Scalar::Coalesce(arguments),
-            "greatest" => Scalar::Special(SpecialFunction::Greatest, arguments),
-            _ => Scalar::Special(SpecialFunction::Least, arguments),
+        let function = if name == "greatest" { SpecialFunction::Greatest } else { SpecialFunction::Least };
+        let scalar = if name == "coalesce" {
+            Scalar::Coalesce(arguments)
+        } else if collation.needs_key() {
+            let keys = arguments.into_iter().map(|value| collation.sort_key(value, sql_type));
+            text_of_key(Scalar::Special(function, keys.collect::<SqlResult<_>>()?), sql_type)
+        } else {
+            Scalar::Special(function, arguments)
         };
-        Ok(Typed { scalar, sql_type, modifier, position: at })
+        Ok(Typed { scalar, sql_type, modifier, collation, position: at })
     }
 
     fn null_if(&mut self, mut arguments: Vec<Typed>, at: usize) -> SqlResult<Typed> {
@@ -221,7 +273,7 @@ impl Binder<'_> {
             let equal = binder.compare("=", first.clone(), second, at)?;
             Ok(Scalar::Case(vec![[equal, Scalar::NULL]], Box::new(first.scalar.clone())))
         })?;
-        Ok(Typed { scalar, sql_type, modifier, position: at })
+        Ok(Typed { modifier, ..Typed::new(scalar, sql_type, at) })
     }
 
     fn aggregate(&mut self, call: &CallExpr, at: usize) -> SqlResult<Typed> {
@@ -239,7 +291,7 @@ impl Binder<'_> {
             return Err(error_at(SqlState::GROUPING_ERROR, message, at));
         };
         self.count_work(aggregates.len())?;
-        let result = aggregate.call.function.result;
+        let (result, has_keys) = (aggregate.call.function.result, chooses_key(&aggregate.call));
         let is_same = |other: &&Aggregate| {
             (&other.call, other.is_distinct, &other.order, &other.filter)
                 == (&aggregate.call, aggregate.is_distinct, &aggregate.order, &aggregate.filter)
@@ -256,7 +308,8 @@ impl Binder<'_> {
         let level = self.level();
         (level.clause, level.set_calls) = outer;
         (level.aggregates, level.windows) = (Some(aggregates), windows);
-        Ok(Typed { modifier, ..Typed::new(Scalar::Slot(slot), result, at) })
+        let scalar = if has_keys { text_of_key(Scalar::Slot(slot), result) } else { Scalar::Slot(slot) };
+        Ok(Typed { modifier, ..Typed::new(scalar, result, at) })
     }
 
     /// Binds an aggregate, except for its slot, and also returns the modifier of its result.
@@ -264,17 +317,21 @@ impl Binder<'_> {
         let (bound, modifier) = self.resolve_call(call, at)?;
         let mut order = Vec::new();
         for item in &call.order_by {
-            let value = self.expression(&item.expr).and_then(|value| self.comparable(value))?;
+            let value = self.call_key(&item.expr)?;
             let is_argument = |argument: &Scalar| match argument {
-                Scalar::Cast { operand, .. } if **operand == value => true,
-                _ => *argument == value,
+                Scalar::Cast { operand, .. } if **operand == value.scalar => true,
+                _ => *argument == value.scalar,
             };
             if call.is_distinct && !bound.arguments.iter().any(is_argument) {
                 let message =
                     "in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list";
                 return Err(error_at(SqlState::INVALID_COLUMN_REFERENCE, message, item.expr.position));
             }
-            order.push(SortKey { value, is_descending: item.is_descending, nulls_first: item.nulls_first });
+            order.push(SortKey {
+                value: self.sort_value(value)?,
+                is_descending: item.is_descending,
+                nulls_first: item.nulls_first,
+            });
         }
         let filter = call.filter.as_ref().map(|filter| self.condition("FILTER", filter)).transpose()?;
         Ok((Aggregate { call: bound, is_distinct: call.is_distinct, order, filter, slot: 0 }, modifier))
@@ -315,7 +372,10 @@ impl Binder<'_> {
 pub(super) fn check_form(call: &CallExpr, at: usize) -> SqlResult<()> {
     let name = &call.name.name;
     let home = if name == "_pg_expandarray" { "information_schema" } else { "pg_catalog" };
-    if let Some(namespace) = call.name.schema.as_ref().filter(|namespace| *namespace != home) {
+    // The functions of `uuid-ossp` are in whichever namespace has the extension.
+    if let Some(namespace) =
+        call.name.schema.as_ref().filter(|namespace| *namespace != home && !name.starts_with("uuid_"))
+    {
         return Err(error_at(
             SqlState::UNDEFINED_FUNCTION,
             format!("function {namespace}.{name} does not exist"),

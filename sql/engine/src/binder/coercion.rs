@@ -4,16 +4,13 @@ use sql_types::{
     BaseType, CastContext, SqlResult, SqlState, SqlType, cast, cast_context, cast_keeps_value, common_type,
 };
 
-use super::{Binder, Typed, error_at, types_of};
+use super::{Binder, Typed, collations::Derivation, error_at, types_of};
 use crate::plan::Scalar;
 
 /// Returns whether a conversion to this type may depend on the session, the time or the schema.
 fn depends_on_session(sql_type: SqlType) -> bool {
-    use BaseType::{Date, RegClass, RegNamespace, RegProc, RegType, Time, Timestamp, TimestampTz};
-    matches!(
-        sql_type.base,
-        Date | Time | Timestamp | TimestampTz | RegClass | RegNamespace | RegProc | RegType
-    )
+    use BaseType::{Date, Time, Timestamp, TimestampTz};
+    matches!(sql_type.base, Date | Time | Timestamp | TimestampTz) || sql_type.base.is_oid_alias()
 }
 
 impl Binder<'_> {
@@ -56,8 +53,8 @@ impl Binder<'_> {
         if value.sql_type != SqlType::UNKNOWN {
             return Ok(value);
         }
-        let position = value.position;
-        Ok(Typed::new(self.convert(value, SqlType::TEXT)?, SqlType::TEXT, position))
+        let (collation, position) = (value.collation, value.position);
+        Ok(Typed { collation, ..Typed::new(self.convert(value, SqlType::TEXT)?, SqlType::TEXT, position) })
     }
 
     /// Converts a value for storing. `destination` names the column in the error.
@@ -91,7 +88,18 @@ impl Binder<'_> {
         } else {
             modifier
         };
-        Ok(Typed { scalar: self.convert_and_fit(value, target, true)?, sql_type, modifier, position })
+        let collation = if sql_type.base.is_string() || sql_type.base == BaseType::Record {
+            value.collation
+        } else {
+            Derivation::Default
+        };
+        Ok(Typed {
+            scalar: self.convert_and_fit(value, target, true)?,
+            sql_type,
+            modifier,
+            collation,
+            position,
+        })
     }
 
     fn convert_and_fit(
@@ -138,7 +146,7 @@ impl Binder<'_> {
         Ok((scalars, (to, modifier)))
     }
 
-    /// Returns the expression of a value that is sorted or grouped.
+    /// Returns the expression of a value that is grouped.
     pub(super) fn comparable(&mut self, value: Typed) -> SqlResult<Scalar> {
         self.require_comparable(&value)?;
         Ok(self.known(value)?.scalar)

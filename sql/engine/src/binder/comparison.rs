@@ -4,7 +4,12 @@ use sql_functions::{comparison_cast, comparison_type, resolve_operator};
 use sql_syntax::ast::{Expr, ExprKind, Quantifier, Query};
 use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType, common_type};
 
-use super::{Binder, Typed, error_at, query::BoundQuery};
+use super::{
+    Binder, Typed,
+    collations::{Derivation, check_quantified},
+    error_at,
+    query::BoundQuery,
+};
 use crate::plan::{Call, Comparison, ElementTest, Quantified, Rows, Scalar, SpecialFunction, SubqueryKind};
 
 fn is_row(expr: &Expr) -> bool {
@@ -98,9 +103,11 @@ impl Binder<'_> {
     ) -> SqlResult<[Scalar; 2]> {
         let to = comparison_type(symbol, left.sql_type, right.sql_type).map_err(|error| error.at(at))?;
         self.require_similar_rows([&left, &right])?;
+        let collation = Derivation::of([&left, &right]).map_err(|error| error.at(at))?;
         let mut convert = |value: Typed| match comparison_cast(value.sql_type, to) {
             Some(function) => Ok(Scalar::Call(Box::new(Call { function, arguments: vec![value.scalar] }))),
-            None => self.convert(value, to),
+            None if matches!(symbol, "=" | "<>") => self.convert(value, to),
+            None => collation.sort_key(self.convert(value, to)?, to),
         };
         Ok([convert(left)?, convert(right)?])
     }
@@ -259,6 +266,7 @@ impl Binder<'_> {
             let message = format!("could not find array type for data type {element_type}");
             return Err(error_at(SqlState::UNDEFINED_OBJECT, message, at));
         }
+        check_quantified(symbol, [&left, &array], at)?;
         self.require_similar_rows([&left, &array])?;
         // The values of `int2vector` and `oidvector` are arrays.
         let sql_type = if element == SqlType::UNKNOWN { element } else { element.array() };
@@ -289,7 +297,11 @@ impl Binder<'_> {
             for ((value, other), slot) in left.into_iter().zip(&right).zip(self.allocate(right.len())?) {
                 let to =
                     comparison_type(symbol, value.sql_type, other.sql_type).map_err(|error| error.at(at))?;
-                stored.push(Typed { modifier: value.modifier, ..Typed::new(Scalar::Slot(slot), to, at) });
+                stored.push(Typed {
+                    modifier: value.modifier,
+                    collation: value.collation,
+                    ..Typed::new(Scalar::Slot(slot), to, at)
+                });
                 values.push((slot, self.convert(value, to)?));
             }
             let test = self.compare_rows(symbol, stored, right, at)?;
@@ -299,6 +311,7 @@ impl Binder<'_> {
         }
         let (left, right) = (left.remove(0), right.remove(0));
         self.require_similar_rows([&left, &right])?;
+        check_quantified(symbol, [&left, &right], at)?;
         let (mut test, left_type, element_type) =
             Self::element_test(symbol, left.sql_type, right.sql_type).map_err(|error| error.at(at))?;
         if !is_all && test == ElementTest::Compare(Comparison::Equal) {

@@ -3,13 +3,26 @@
 use sql_syntax::ast::{Expr, ExprKind, IsTest, Literal, Query, QueryBody, TypeName};
 use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType, count_steps, parse_text};
 
-use super::{Binder, Output, Typed, error_at, query::BoundQuery, resolve_type};
+use super::{Binder, Output, Typed, collations::Derivation, error_at, query::BoundQuery, resolve_type};
 use crate::plan::{Rows, Scalar, Subplan, Subquery, SubqueryKind};
 
 impl Binder<'_> {
     pub(super) fn expression(&mut self, expr: &Expr) -> SqlResult<Typed> {
+        use ExprKind::{Array, Call, Cast, Operator, Subscript};
         self.stack.check()?;
         count_steps(32)?;
+        let outer = std::mem::take(&mut self.operand_collation);
+        let mut value = self.expression_of_kind(expr)?;
+        if matches!(expr.kind, Array(_) | Call(_) | Cast { .. } | Operator { .. } | Subscript { .. })
+            && value.sql_type.base.is_string()
+        {
+            value.collation = self.operand_collation.checked()?;
+        }
+        self.operand_collation = outer.with(value.collation);
+        Ok(value)
+    }
+
+    fn expression_of_kind(&mut self, expr: &Expr) -> SqlResult<Typed> {
         let at = expr.position;
         match &expr.kind {
             ExprKind::Literal(literal) => self.literal(literal, at),
@@ -29,6 +42,7 @@ impl Binder<'_> {
                 self.case(operand.as_deref(), branches, otherwise.as_deref(), at)
             }
             ExprKind::Cast { operand, type_name } => self.cast_expression(operand, type_name, at),
+            ExprKind::Collate { operand, name } => self.collate(operand, name, at),
             ExprKind::Array(elements) => self.array(elements, None, at),
             ExprKind::Subscript { array, subscripts } => self.subscript(array, subscripts, at),
             ExprKind::Subquery(query) => self.subquery_value(query, SubqueryKind::Value, at),
@@ -150,6 +164,7 @@ impl Binder<'_> {
         for (_, result) in branches {
             results.push(self.expression(result)?);
         }
+        let collation = Derivation::of(&results)?;
         let (mut results, (sql_type, modifier)) = self.unify(results, "CASE")?;
         let otherwise = Box::new(results.remove(0));
         let build = |binder: &mut Self, operand: Option<&Typed>| {
@@ -169,7 +184,7 @@ impl Binder<'_> {
             }
             None => build(self, None)?,
         };
-        Ok(Typed { scalar, sql_type, modifier, position: at })
+        Ok(Typed { scalar, sql_type, modifier, collation, position: at })
     }
 
     fn cast_expression(&mut self, operand: &Expr, type_name: &TypeName, at: usize) -> SqlResult<Typed> {
@@ -228,9 +243,9 @@ impl Binder<'_> {
         let Ok([Output { value, .. }]) = <[Output; 1]>::try_from(outputs) else {
             return Err(error_at(SqlState::SYNTAX_ERROR, "subquery must return only one column", at));
         };
-        let Typed { scalar, sql_type, modifier, .. } = self.known(value)?;
+        let Typed { scalar, sql_type, modifier, collation, .. } = self.known(value)?;
         let scalar = self.add_subquery(Rows { node, outputs: vec![scalar] }, outer_slots, kind);
-        Ok(Typed { scalar, sql_type, modifier, position: at })
+        Ok(Typed { scalar, sql_type, modifier, collation: collation.implicit(), position: at })
     }
 }
 
@@ -239,7 +254,9 @@ pub(crate) fn column_name(expr: &Expr) -> &str {
     own_name(expr).unwrap_or_else(|| match &expr.kind {
         ExprKind::Cast { type_name, .. } => type_name.name.rsplit('.').next().unwrap_or_default(),
         ExprKind::Case { .. } => "case",
-        ExprKind::Subscript { array, .. } => column_name(array),
+        ExprKind::Subscript { array: inner, .. } | ExprKind::Collate { operand: inner, .. } => {
+            column_name(inner)
+        }
         _ => "?column?",
     })
 }
@@ -252,6 +269,7 @@ fn own_name(expr: &Expr) -> Option<&str> {
         ExprKind::Row(_) => Some("row"),
         ExprKind::Call(call) => Some(&call.name.name),
         ExprKind::Cast { operand: inner, .. }
+        | ExprKind::Collate { operand: inner, .. }
         | ExprKind::Subscript { array: inner, .. }
         | ExprKind::Case { otherwise: Some(inner), .. } => own_name(inner),
         ExprKind::Array(_) | ExprKind::ArrayQuery(_) => Some("array"),

@@ -9,6 +9,7 @@ use sql_types::{SqlError, SqlResult, SqlState, SqlType};
 use super::{
     Binder, Output, Typed, bind_index,
     call::check_form,
+    collations::Derivation,
     error_at,
     query::BoundQuery,
     scope::{CommonSource, NamedRelation, find_column, in_slots, rename_columns, table_relation},
@@ -207,6 +208,7 @@ impl Binder<'_> {
     ) -> SqlResult<Node> {
         let (name, at) = (alias.map_or(&call.name.name, |alias| &alias.name), call.name.position);
         self.level().clause = "functions in FROM";
+        self.operand_collation = Derivation::Default;
         let (mut columns, kind) = if is_set_returning(&call.name.name) {
             check_form(call, at)?;
             if call.over.is_some() {
@@ -252,6 +254,9 @@ impl Binder<'_> {
         };
         if columns.iter().any(|column| column.value.sql_type == SqlType::RECORD) {
             return Err(SqlError::unsupported("a function in FROM that returns the type record").at(at));
+        }
+        for column in columns.iter_mut().filter(|column| column.value.sql_type.base.is_string()) {
+            column.value.collation = self.operand_collation.checked()?.implicit();
         }
         if has_ordinality {
             columns.push(column_in_slot("ordinality", SqlType::INT8, self.allocate(1)?.start));
@@ -328,6 +333,7 @@ impl Binder<'_> {
             };
             let (left, right) =
                 (find(&columns[..left_count], "left")?, find(&columns[left_count..], "right")?);
+            let collation = Derivation::of([&left, &right])?;
             let (mut both, (sql_type, modifier)) =
                 self.unify(vec![left.clone(), right.clone()], "JOIN/USING")?;
             if let Some(notes) = &mut self.notes {
@@ -345,7 +351,7 @@ impl Binder<'_> {
             };
             merged.push(Output {
                 name: name.clone(),
-                value: Typed { scalar, sql_type, modifier, position: 0 },
+                value: Typed { scalar, sql_type, modifier, collation, position: 0 },
                 origin: (0, 0),
             });
         }

@@ -1,7 +1,5 @@
 //! Binds `INSERT`, `UPDATE`, `DELETE` and `COPY FROM`.
 
-use std::sync::Arc;
-
 use sql_syntax::ast::{
     Assignment, ColumnName, ConflictAction, ConflictTarget, Delete, Expr, ExprKind, FromItem, Insert,
     OnConflict, Overriding, QualifiedName, Query, QueryBody, SelectItem, Update,
@@ -10,9 +8,9 @@ use sql_types::{SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
     Binder, Typed, bind_index, bind_row_expression, error_at,
-    from::Readable,
     query::{BoundQuery, values_width},
     scope::table_relation,
+    writable::Writable,
 };
 use crate::{
     plan::{
@@ -31,32 +29,23 @@ type Returning = (Option<Vec<Scalar>>, Option<Vec<ResultColumn>>);
 type Planned = (Action, Option<Vec<ResultColumn>>);
 
 impl Binder<'_> {
-    fn writable(&mut self, name: &QualifiedName, privileges: &[Privilege]) -> SqlResult<Arc<Table>> {
-        let Readable::Table(table) = self.readable(name)? else {
-            let message = format!("permission denied: \"{}\" is a system catalog", name.name);
-            return Err(error_at(SqlState::INSUFFICIENT_PRIVILEGE, message, name.position));
-        };
-        if table.is_view() {
-            return Err(SqlError::unsupported("changing rows through a view").at(name.position));
-        }
-        self.layout.accesses.extend(privileges.iter().map(|privilege| (table.clone(), *privilege)));
-        self.add_rules(&table, privileges != [Privilege::Insert])?;
-        Ok(table)
-    }
-
-    /// Makes the columns of the table that the statement changes visible.
-    fn add_target(&mut self, table: Arc<Table>, alias: Option<&str>) -> SqlResult<TableSlots> {
-        let (target, relation) = self.table_slots(table.clone(), alias.unwrap_or(&table.name))?;
-        self.add_relation(relation)?;
-        Ok(target)
-    }
-
     /// Binds `RETURNING`, which is the last clause.
-    fn returning(&mut self, items: &[SelectItem], target: &TableSlots) -> SqlResult<Returning> {
+    fn returning(
+        &mut self,
+        items: &[SelectItem],
+        writable: &Writable,
+        target: &TableSlots,
+    ) -> SqlResult<Returning> {
         self.level().clause = "RETURNING";
         let outputs = self.outputs(items)?;
-        if self.references.iter().any(|slot| target.columns().contains(slot)) {
-            self.layout.accesses.push((target.table.clone(), Privilege::Select));
+        // A column of a view may have a value from another table, without reading the target.
+        let has_other_columns = writable
+            .view
+            .iter()
+            .flat_map(|view| &view.columns)
+            .any(|column| !column.value.scalar.reads_slots());
+        if has_other_columns || self.references.iter().any(|slot| target.columns().contains(slot)) {
+            self.layout.accesses.push((writable.protected().clone(), Privilege::Select));
         }
         Ok(Some(self.result_columns(outputs)?).filter(|_| !items.is_empty()).unzip())
     }
@@ -71,13 +60,13 @@ impl Binder<'_> {
         self.with_clause(insert.with.as_ref())?;
         let common_reads = self.read_tables.len();
         let action = insert.on_conflict.as_ref().map(|on_conflict| &on_conflict.action);
-        let table = match action {
+        let writable = match action {
             Some(ConflictAction::Update { .. }) => {
                 self.writable(&insert.table, &[Privilege::Insert, Privilege::Update])?
             }
             _ => self.writable(&insert.table, &[Privilege::Insert])?,
         };
-        let mut positions = target_positions(&table, &insert.columns)?;
+        let (table, mut positions) = (writable.table.clone(), writable.positions(&insert.columns)?);
         let mut outputs: Vec<Scalar> =
             (0..table.columns.len()).map(|at| self.default_of(&table, at)).collect();
         let node = match insert.source.as_deref() {
@@ -110,14 +99,18 @@ impl Binder<'_> {
                 node
             }
         };
-        let target = self.add_target(table, insert.alias.as_deref())?;
+        let target = self.add_target(&writable, insert.alias.as_deref())?;
         self.read_tables.truncate(common_reads);
         let subplans = self.layout.subplans.len();
-        let on_conflict =
-            insert.on_conflict.as_ref().map(|clause| self.on_conflict(clause, &target)).transpose()?;
-        let (returning, columns) = self.returning(&insert.returning, &target)?;
-        let reads_target =
-            self.layout.subplans.len() > subplans && self.read_tables.contains(&target.table.oid);
+        let on_conflict = insert
+            .on_conflict
+            .as_ref()
+            .map(|clause| self.on_conflict(clause, &writable, &target))
+            .transpose()?;
+        let (returning, columns) = self.returning(&insert.returning, &writable, &target)?;
+        let has_subqueries = returning.iter().flatten().any(Scalar::has_subquery);
+        let reads_target = (writable.view.is_some() && has_subqueries)
+            || (self.layout.subplans.len() > subplans && self.read_tables.contains(&target.table.oid));
         let source = Rows { node, outputs };
         Ok((Action::Insert(InsertPlan { target, source, on_conflict, reads_target, returning }), columns))
     }
@@ -139,7 +132,15 @@ impl Binder<'_> {
         positions.iter().zip(row).map(value).collect()
     }
 
-    fn on_conflict(&mut self, clause: &OnConflict, target: &TableSlots) -> SqlResult<ConflictPlan> {
+    fn on_conflict(
+        &mut self,
+        clause: &OnConflict,
+        writable: &Writable,
+        target: &TableSlots,
+    ) -> SqlResult<ConflictPlan> {
+        if writable.view.is_some() && clause.target.is_some() {
+            return Err(SqlError::unsupported("ON CONFLICT with a key for a view"));
+        }
         let table = &target.table;
         let indexes = conflict_indexes(self.state, table, clause.target.as_ref())?;
         let ConflictAction::Update { assignments, filter } = &clause.action else {
@@ -148,7 +149,7 @@ impl Binder<'_> {
         let excluded = self.allocate(table.columns.len())?;
         let column_count = self.level().names.columns.len();
         self.add_relation(table_relation(self.state, table, "excluded", excluded.start))?;
-        let assignments = self.assignments(table, assignments)?;
+        let assignments = self.assignments(writable, assignments)?;
         let condition = filter.as_ref().map(|filter| self.condition("WHERE", filter)).transpose()?;
         let names = &mut self.level().names;
         names.relations.pop();
@@ -156,11 +157,12 @@ impl Binder<'_> {
         Ok(ConflictPlan { indexes, update: Some(ConflictUpdate { excluded, assignments, condition }) })
     }
 
-    fn assignments(&mut self, table: &Table, list: &[Assignment]) -> SqlResult<Vec<(usize, Scalar)>> {
+    fn assignments(&mut self, writable: &Writable, list: &[Assignment]) -> SqlResult<Vec<(usize, Scalar)>> {
+        let table = &writable.table;
         self.level().clause = "UPDATE";
         let mut assignments: Vec<(usize, Scalar)> = Vec::new();
-        for Assignment { column: ColumnName { name, position: at }, value } in list {
-            let position = table.column(name).map_err(|error| error.at(*at))?;
+        for Assignment { column: column @ ColumnName { name, position: at }, value } in list {
+            let position = writable.position(column)?;
             if assignments.iter().any(|(other, _)| *other == position) {
                 return Err(error_at(
                     SqlState::SYNTAX_ERROR,
@@ -189,51 +191,62 @@ impl Binder<'_> {
         alias: Option<&str>,
         others: &[FromItem],
         filter: Option<&Expr>,
-    ) -> SqlResult<(TableSlots, Node)> {
-        let table = self.writable(name, &[privilege])?;
-        let target = self.add_target(table, alias)?;
-        let sources = self.sources(Some(self.scan(target.clone())?), others)?;
-        Ok((target, sources.filtered(self.where_clause(filter)?)))
+    ) -> SqlResult<(Writable, TableSlots, Node)> {
+        let mut writable = self.writable(name, &[privilege])?;
+        let target = self.add_target(&writable, alias)?;
+        let rows = match &mut writable.view {
+            Some(view) => std::mem::take(&mut view.source),
+            None => self.scan(target.clone())?,
+        };
+        let sources = self.sources(Some(rows), others)?;
+        Ok((writable, target, sources.filtered(self.where_clause(filter)?)))
     }
 
     pub(super) fn update(&mut self, update: &Update) -> SqlResult<Planned> {
         self.push_level("FROM");
         self.with_clause(update.with.as_ref())?;
-        let (target, source) = self.changed_rows(
+        let (writable, target, source) = self.changed_rows(
             &update.table,
             Privilege::Update,
             update.alias.as_deref(),
             &update.from,
             update.filter.as_ref(),
         )?;
-        let assignments = Some(self.assignments(&target.table, &update.assignments)?);
-        let (returning, columns) = self.returning(&update.returning, &target)?;
+        let assignments = Some(self.assignments(&writable, &update.assignments)?);
+        let (returning, columns) = self.returning(&update.returning, &writable, &target)?;
         Ok((Action::Change(ChangePlan { target, source, assignments, returning }), columns))
     }
 
     pub(super) fn delete(&mut self, delete: &Delete) -> SqlResult<Planned> {
         self.push_level("FROM");
         self.with_clause(delete.with.as_ref())?;
-        let (target, source) = self.changed_rows(
+        let (writable, target, source) = self.changed_rows(
             &delete.table,
             Privilege::Delete,
             delete.alias.as_deref(),
             &delete.using,
             delete.filter.as_ref(),
         )?;
-        let (returning, columns) = self.returning(&delete.returning, &target)?;
+        let (returning, columns) = self.returning(&delete.returning, &writable, &target)?;
         Ok((Action::Change(ChangePlan { target, source, assignments: None, returning }), columns))
     }
 
     /// Binds `COPY FROM` as an `INSERT`. The plan's columns are those that the client sends.
     pub(super) fn copy_from(&mut self, name: &QualifiedName, columns: &[String]) -> SqlResult<Planned> {
         self.push_level("COPY");
-        let table = self.writable(name, &[Privilege::Insert])?;
+        let writable = self.writable(name, &[Privilege::Insert])?;
+        if writable.view.is_some() {
+            return Err(SqlError::new(
+                SqlState::WRONG_OBJECT_TYPE,
+                format!("cannot copy to view \"{}\"", name.name),
+            ));
+        }
+        let table = writable.table.clone();
         let names: Vec<_> = columns
             .iter()
             .map(|column| ColumnName { name: column.clone(), position: name.position })
             .collect();
-        let mut positions = target_positions(&table, &names)?;
+        let mut positions = writable.positions(&names)?;
         if columns.is_empty() {
             positions
                 .retain(|position| !matches!(table.columns[*position].default, ColumnDefault::Generated(_)));
@@ -251,7 +264,7 @@ impl Binder<'_> {
             described.push(ResultColumn { sql_type, modifier, ..ResultColumn::text(&column.name) });
         }
         let source = Rows { node: NodeKind::Input { slots }.into(), outputs };
-        let target = self.add_target(table, None)?;
+        let target = self.add_target(&writable, None)?;
         Ok((
             Action::Insert(InsertPlan {
                 target,
@@ -263,26 +276,6 @@ impl Binder<'_> {
             Some(described),
         ))
     }
-}
-
-/// Returns the positions of the named columns, or of all columns if none is named.
-fn target_positions(table: &Table, columns: &[ColumnName]) -> SqlResult<Vec<usize>> {
-    if columns.is_empty() {
-        return Ok(table.live_columns().map(|(position, _)| position).collect());
-    }
-    let mut positions = Vec::new();
-    for ColumnName { name, position: at } in columns {
-        let position = table.column(name).map_err(|error| error.at(*at))?;
-        if positions.contains(&position) {
-            return Err(error_at(
-                SqlState::DUPLICATE_COLUMN,
-                format!("column \"{name}\" specified more than once"),
-                *at,
-            ));
-        }
-        positions.push(position);
-    }
-    Ok(positions)
 }
 
 /// Keeps as many target columns as there are values. Only an `INSERT` without a column list may have fewer values.

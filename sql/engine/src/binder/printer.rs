@@ -265,6 +265,11 @@ impl Printer<'_> {
             ExprKind::Array(elements) => self.arguments("ARRAY[", elements, "]")?,
             ExprKind::Row(values) => self.row(values)?,
             ExprKind::Field { row, name: Some(name) } => self.field(row, name)?,
+            ExprKind::Collate { operand, name } => self.enclosed(place != Place::Free, |printer| {
+                printer
+                    .bare(operand, Place::Other)
+                    .map(|()| printer.text(&format!(" COLLATE {}", quote_identifier(name))))
+            })?,
             ExprKind::Exists(query) => self.subquery("EXISTS (", query)?,
             ExprKind::Subquery(query) => self.subquery("(", query)?,
             ExprKind::ArrayQuery(query) => self.subquery("ARRAY(", query)?,

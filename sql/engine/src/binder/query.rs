@@ -6,7 +6,9 @@ use sql_syntax::ast::{
 use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
-    Binder, Output, Typed, check_height, error_at,
+    Binder, Output, Typed, check_height,
+    collations::Derivation,
+    error_at,
     scope::{CommonSource, CommonTable, in_slots, rename_columns},
 };
 use crate::plan::{Combine, Node, NodeKind, Recursive, Rows, Scalar, SortKey, Subplan};
@@ -95,7 +97,7 @@ impl Binder<'_> {
                 Some(position) => bound.outputs[position].value.clone(),
                 None => self.expression(&item.expr)?,
             };
-            let value = self.comparable(value)?;
+            let value = self.sort_value(value)?;
             keys.push(SortKey { value, is_descending: item.is_descending, nulls_first: item.nulls_first });
         }
         Ok(BoundQuery { node: bound.node.sorted(keys), ..bound })
@@ -122,11 +124,14 @@ impl Binder<'_> {
         let mut planned: Vec<Vec<Scalar>> = rows.iter().map(|_| Vec::with_capacity(width)).collect();
         let mut outputs = Vec::new();
         for column in 0..width {
-            let values = rows.iter().map(|row| self.expression(&row[column])).collect::<SqlResult<_>>()?;
+            let values: Vec<_> =
+                rows.iter().map(|row| self.expression(&row[column])).collect::<SqlResult<_>>()?;
+            let collation = Derivation::of(&values)?.implicit();
             let (values, (sql_type, modifier)) = self.unify(values, "VALUES")?;
             planned.iter_mut().zip(values).for_each(|(row, value)| row.push(value));
             let position = rows[0][column].position;
-            let value = Typed { scalar: Scalar::Slot(slots.start + column), sql_type, modifier, position };
+            let value =
+                Typed { scalar: Scalar::Slot(slots.start + column), sql_type, modifier, collation, position };
             outputs.push(Output { name: format!("column{}", column + 1), value, origin: (0, 0) });
         }
         Ok(BoundQuery { node: NodeKind::Values { rows: planned, slots }.into(), outputs })
@@ -160,10 +165,10 @@ impl Binder<'_> {
         let mut sides = [left.node, right.node].map(|node| Rows { node, outputs: Vec::new() });
         let mut outputs = Vec::new();
         for ((left, right), slot) in left.outputs.into_iter().zip(right.outputs).zip(slots.clone()) {
-            let position = left.value.position;
+            let (position, collation) = (left.value.position, Derivation::of([&left.value, &right.value])?);
             let (values, (sql_type, modifier)) = self.unify(vec![left.value, right.value], &construct)?;
             sides.iter_mut().zip(values).for_each(|(side, value)| side.outputs.push(value));
-            let value = Typed { scalar: Scalar::Slot(slot), sql_type, modifier, position };
+            let value = Typed { scalar: Scalar::Slot(slot), sql_type, modifier, collation, position };
             if !(is_all && operator == SetOperator::Union) {
                 self.require_comparable(&value)?;
             }

@@ -3,10 +3,12 @@
 use std::sync::Arc;
 
 use sql_syntax::ast::{Expr, ExprKind};
-use sql_types::{RecordField, SqlError, SqlResult, SqlState, SqlType};
+use sql_types::{BaseType, RecordField, SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
-    Binder, Output, Typed, error_at,
+    Binder, Output, Typed,
+    collations::Derivation,
+    error_at,
     scope::{NamedRelation, find_column},
     select::MAX_OUTPUTS,
 };
@@ -59,6 +61,8 @@ impl Binder<'_> {
             let message = format!("a row can have at most {} fields", MAX_OUTPUTS);
             return Err(error_at(SqlState::TOO_MANY_COLUMNS, message, at));
         }
+        let has_locales = columns.iter().any(|column| column.value.collation.needs_key());
+        let collation = if has_locales { Derivation::Indeterminate } else { Derivation::Default };
         let (mut fields, mut values) = (Vec::new(), Vec::new());
         for Output { name, value, .. } in columns {
             let Typed { scalar, sql_type, modifier, .. } = self.known(value)?;
@@ -71,7 +75,7 @@ impl Binder<'_> {
             (Some(is_absent), row) => Scalar::Case(vec![[is_absent, Scalar::NULL]], Box::new(row)),
             (None, row) => row,
         };
-        Ok(Typed { scalar, sql_type: SqlType::RECORD, modifier, position: at })
+        Ok(Typed { scalar, sql_type: SqlType::RECORD, modifier, collation, position: at })
     }
 
     /// Binds the name of a relation as a value.
@@ -134,6 +138,9 @@ impl Binder<'_> {
             Scalar::Row(_, values) => values[position].clone(),
             other => Scalar::Special(SpecialFunction::Field(position), vec![other.clone()]),
         };
+        if field.value.sql_type.base.is_string() || field.value.sql_type.base == BaseType::Record {
+            field.value.collation = row.collation;
+        }
         self.count_work(field.value.scalar.size()).map(|()| field)
     }
 

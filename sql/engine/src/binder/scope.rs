@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use sql_types::{SqlError, SqlResult, SqlState};
 
-use super::{Binder, Output, Typed, error_at};
+use super::{Binder, Output, Typed, collations::Derivation, error_at};
 use crate::{
     plan::{Aggregate, Call, Scalar, TableSlots, Window},
     schema::Table,
@@ -101,7 +101,13 @@ pub(super) fn table_relation(
 ) -> NamedRelation {
     let columns = table.live_columns().map(|(position, column)| {
         let scalar = Scalar::Slot(first_slot + position);
-        let value = Typed { scalar, sql_type: column.sql_type, modifier: column.modifier, position: 0 };
+        let value = Typed {
+            scalar,
+            sql_type: column.sql_type,
+            modifier: column.modifier,
+            collation: Derivation::of_column(column.collation.as_deref()),
+            position: 0,
+        };
         Output { name: column.name.clone(), value, origin: (table.oid, position as i16 + 1) }
     });
     let namespace = (alias == table.name).then(|| state.schema.namespace_name(table.namespace).to_owned());
@@ -255,8 +261,11 @@ pub(super) fn rename_columns(columns: &mut [Output], relation: &str, names: &[St
 /// Returns columns with the same names and types whose values are in consecutive slots.
 pub(super) fn in_slots(columns: &[Output], first_slot: usize) -> Vec<Output> {
     let relocate = |(column, slot): (&Output, usize)| {
-        let Typed { sql_type, modifier, position, .. } = column.value;
-        let value = Typed { scalar: Scalar::Slot(slot), sql_type, modifier, position };
+        let value = Typed {
+            scalar: Scalar::Slot(slot),
+            collation: column.value.collation.implicit(),
+            ..column.value
+        };
         Output { name: column.name.clone(), value, origin: column.origin }
     };
     columns.iter().zip(first_slot..).map(relocate).collect()

@@ -3,9 +3,11 @@
 
 use kv::LockMode;
 use sql_syntax::ast::{Distinct, Expr, ExprKind, LockStrength, Query, Select, SelectItem};
-use sql_types::{SqlError, SqlResult, SqlState};
+use sql_types::{SqlError, SqlResult, SqlState, SqlType};
 
-use super::{Binder, Output, error_at, expression::column_name, query::BoundQuery};
+use super::{
+    Binder, Output, Typed, collations::Derivation, error_at, expression::column_name, query::BoundQuery,
+};
 use crate::{
     plan::{Expand, Node, NodeKind, RowLock, Scalar, Slots, SortKey, Window},
     schema::Privilege,
@@ -18,6 +20,8 @@ pub(super) const MAX_OUTPUTS: usize = 1664;
 pub(super) struct Clauses {
     pub(super) outputs: Vec<Output>,
     pub(super) order: Vec<SortKey>,
+    /// The collation and the type of each key of `order`.
+    order_types: Vec<(Derivation, SqlType)>,
     /// The keys of `DISTINCT ON`.
     pub(super) distinct_on: Vec<Scalar>,
     pub(super) having: Option<Scalar>,
@@ -114,11 +118,12 @@ impl Binder<'_> {
                 Some(position) => self.copy(&outputs[position].value)?,
                 None => self.expression(expr)?,
             };
-            self.comparable(value)
+            self.require_comparable(&value).and_then(|()| self.known(value))
         };
-        let mut order = Vec::new();
+        let (mut order, mut order_types) = (Vec::new(), Vec::new());
         for item in &query.order_by {
-            let value = key(&item.expr, "ORDER BY")?;
+            let Typed { scalar: value, sql_type, collation, .. } = key(&item.expr, "ORDER BY")?;
+            order_types.push((collation, sql_type));
             if select.distinct == Distinct::Rows && !outputs.iter().any(|output| output.value.scalar == value)
             {
                 let message = "for SELECT DISTINCT, ORDER BY expressions must appear in select list";
@@ -128,7 +133,8 @@ impl Binder<'_> {
         }
         let mut distinct_on = Vec::new();
         if let Distinct::On(list) = &select.distinct {
-            distinct_on = list.iter().map(|expr| key(expr, "DISTINCT ON")).collect::<SqlResult<_>>()?;
+            distinct_on =
+                list.iter().map(|expr| Ok(key(expr, "DISTINCT ON")?.scalar)).collect::<SqlResult<_>>()?;
             let leading = order.iter().take_while(|key| distinct_on.contains(&key.value)).count();
             let is_leading = |value: &Scalar| order[..leading].iter().any(|key| key.value == *value);
             if leading < order.len() && !distinct_on.iter().all(is_leading) {
@@ -136,7 +142,7 @@ impl Binder<'_> {
                 return Err(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message));
             }
         }
-        Ok(Clauses { outputs, order, distinct_on, having: None })
+        Ok(Clauses { outputs, order, order_types, distinct_on, having: None })
     }
 
     fn sort_and_distinct(
@@ -145,7 +151,7 @@ impl Binder<'_> {
         clauses: Clauses,
         is_distinct: bool,
     ) -> SqlResult<BoundQuery> {
-        let Clauses { mut outputs, mut order, distinct_on: mut keys, .. } = clauses;
+        let Clauses { mut outputs, mut order, order_types, distinct_on: mut keys, .. } = clauses;
         if is_distinct {
             outputs.iter().try_for_each(|output| self.require_comparable(&output.value))?;
             keys = outputs.iter().map(|output| output.value.scalar.clone()).collect();
@@ -162,6 +168,9 @@ impl Binder<'_> {
             }
         }
         node = node.computing(values);
+        for (key, (collation, sql_type)) in order.iter_mut().zip(order_types) {
+            key.value = collation.sort_key(std::mem::replace(&mut key.value, Scalar::NULL), sql_type)?;
+        }
         if !order.is_empty() {
             node = node.sorted(order);
         }

@@ -1,6 +1,9 @@
 //! Brings the query of a view into its stored form, and binds it again in each statement that reads the view.
 
-use std::mem::{replace, take};
+use std::{
+    mem::{replace, take},
+    sync::Arc,
+};
 
 use sql_syntax::{ast::Query, parse_query};
 use sql_types::{SqlError, SqlResult, SqlState};
@@ -25,9 +28,14 @@ pub(crate) fn store_query(
     Ok((print_query(&binder, &notes, query)?, columns.unwrap_or_default()))
 }
 
-/// Fails unless the stored query of a view can be bound.
-pub(crate) fn bind_view(state: &SessionState, view: &Table) -> SqlResult<()> {
-    Binder::new(state).view(view).map(drop)
+/// Fails unless the stored query of a view can be bound. Returns the positions of the columns that `UPDATE` can set, or
+/// `None` if the rows cannot be changed.
+pub(crate) fn updatable_columns(state: &SessionState, view: &Arc<Table>) -> SqlResult<Option<Vec<usize>>> {
+    Binder::new(state).view(view)?;
+    let found = Binder::new(state).updatable_view(view).ok().flatten();
+    Ok(found.map(|found| {
+        (0..found.columns.len()).filter(|at| found.table_position(&found.columns[*at]).is_some()).collect()
+    }))
 }
 
 impl Binder<'_> {

@@ -4,7 +4,12 @@ use sql_functions::{is_aggregate, resolve_function};
 use sql_syntax::ast::{CallExpr, WindowSpec};
 use sql_types::{CastContext, SqlError, SqlResult, SqlState, SqlType};
 
-use super::{Binder, Typed, coercion::is_allowed, error_at, types_of};
+use super::{
+    Binder, Typed,
+    coercion::is_allowed,
+    collations::{chooses_key, text_of_key},
+    error_at, types_of,
+};
 use crate::plan::{Node, Scalar, SortKey, Window, WindowCall, WindowFunction, WindowOrder};
 
 /// The name of the clause in which a window function is a grouping error.
@@ -51,6 +56,7 @@ impl Binder<'_> {
         let outer =
             (std::mem::replace(&mut level.clause, "a call of a window function"), level.set_calls.take());
         let (bound, result) = self.bind_window_call(call, at)?;
+        let has_keys = matches!(&bound, WindowCall::Aggregate { call, .. } if chooses_key(call));
         let order = self.window_order(spec)?;
         let place = windows.iter().position(|window| window.order == order).unwrap_or_else(|| {
             windows.push(Window { input: Node::default(), kept: Vec::new(), order, calls: Vec::new() });
@@ -72,16 +78,25 @@ impl Binder<'_> {
         let level = self.level();
         (level.clause, level.set_calls) = outer;
         level.windows = Some(windows);
-        Ok(Typed::new(Scalar::Slot(slot), result, at))
+        Ok(Typed::new(
+            if has_keys { text_of_key(Scalar::Slot(slot), result) } else { Scalar::Slot(slot) },
+            result,
+            at,
+        ))
     }
 
     fn window_order(&mut self, spec: &WindowSpec) -> SqlResult<WindowOrder> {
-        let partition = spec.partition_by.iter().map(|expr| (expr, false, false));
-        let order = spec.order_by.iter().map(|item| (&item.expr, item.is_descending, item.nulls_first));
         let mut keys = Vec::new();
-        for (expr, is_descending, nulls_first) in partition.chain(order) {
-            let value = self.expression(expr).and_then(|value| self.comparable(value))?;
-            keys.push(SortKey { value, is_descending, nulls_first });
+        for expr in &spec.partition_by {
+            keys.push(SortKey {
+                value: self.call_key(expr)?.scalar,
+                is_descending: false,
+                nulls_first: false,
+            });
+        }
+        for item in &spec.order_by {
+            let value = self.call_key(&item.expr).and_then(|value| self.sort_value(value))?;
+            keys.push(SortKey { value, is_descending: item.is_descending, nulls_first: item.nulls_first });
         }
         Ok(WindowOrder { keys, partition_keys: spec.partition_by.len() })
     }

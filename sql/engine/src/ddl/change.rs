@@ -147,7 +147,14 @@ impl<'a, 'e> Change<'a, 'e> {
             .or(self.state.search_path().first())
             .is_some_and(|first| names_temporary_namespace(first))
         {
-            let new = || Arc::new(Namespace { oid: PG_TEMP, name: PG_TEMP_NAME.to_owned(), comment: None });
+            let new = || {
+                Arc::new(Namespace {
+                    oid: PG_TEMP,
+                    name: PG_TEMP_NAME.to_owned(),
+                    comment: None,
+                    extensions: Vec::new(),
+                })
+            };
             return Ok(self.schema.namespaces.entry(PG_TEMP).or_insert_with(new).oid);
         }
         let found = match name.schema.as_deref() {

@@ -77,7 +77,7 @@ fn conversion(
     let column = Expr { kind: ExprKind::Column(vec![name.clone()]), position: 0 };
     let expression = using.unwrap_or(&column);
     // An expression may compute something else from the same value of another type, so its index must be built again.
-    let is_computed = old.sql_type != new.sql_type
+    let is_computed = (old.sql_type, &old.collation) != (new.sql_type, &new.collation)
         && table.indexes.iter().any(|index| !index.is_plain() && index.uses(position));
     if expression.kind == column.kind && keeps_values(old, new) && !is_computed {
         return Ok(None);

@@ -1,5 +1,6 @@
 //! Defines columns and their defaults, and fills a new column in the rows that exist.
 
+use sql_functions::Collation;
 use sql_syntax::{
     ast::{ColumnDefinition, DefaultClause, Expr, ExprKind, Literal, SequenceOptions, TypeName},
     parse_object_name,
@@ -16,7 +17,7 @@ use super::{
     table_rows::{check_no_nulls, read_rows, rewrite},
 };
 use crate::{
-    binder::{bind_stored, resolve_type, store_expression},
+    binder::{bind_stored, resolve_collation, resolve_type, store_expression},
     interruption::RunResult,
     plan::Scalar,
     results::ResultColumn,
@@ -45,13 +46,10 @@ pub(super) fn check_column_type(name: &str, sql_type: SqlType) -> SqlResult<()> 
     Ok(())
 }
 
-/// Returns the collation that a column of this type stores. Fails if a type other than text has one.
+/// Returns the name that a column of this type stores for its collation. The default one has none.
 pub(super) fn column_collation(sql_type: SqlType, name: Option<&str>) -> SqlResult<Option<String>> {
-    if name.is_some() && !sql_type.base.is_string() {
-        let message = format!("collations are not supported by type {sql_type}");
-        return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message));
-    }
-    Ok(name.map(str::to_owned))
+    let collation = name.map(|name| resolve_collation(name, sql_type)).transpose()?;
+    Ok(collation.filter(|collation| *collation != Collation::default()).map(Collation::name))
 }
 
 pub(super) fn duplicate_column(table: &Table, name: &str) -> SqlError {
@@ -85,15 +83,17 @@ fn push_column(table: &mut Table, name: &str, (sql_type, modifier): (SqlType, i3
     Ok(())
 }
 
-/// Appends the columns of a query's result. The first ones get `names`.
+/// Gives a table without columns those of a query's result. The first ones get `names`.
 pub(super) fn push_result_columns(
     table: &mut Table,
     names: &[String],
     columns: &[ResultColumn],
 ) -> SqlResult<()> {
-    columns.iter().enumerate().try_for_each(|(position, column)| {
-        push_column(table, names.get(position).unwrap_or(&column.name), (column.sql_type, column.modifier))
-    })
+    for (position, column) in columns.iter().enumerate() {
+        push_column(table, names.get(position).unwrap_or(&column.name), (column.sql_type, column.modifier))?;
+        table.columns[position].collation = column.collation.map(Collation::name);
+    }
+    Ok(())
 }
 
 fn serial_type(name: &TypeName) -> Option<SqlType> {

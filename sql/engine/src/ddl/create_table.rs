@@ -72,6 +72,7 @@ pub(super) fn add_table(
         foreign_keys: Vec::new(),
         has_disabled_triggers: false,
         query: None,
+        updatable_columns: None,
         on_commit: commit_action(namespace, on_commit)?,
         comment: None,
         grants: Default::default(),

@@ -66,6 +66,9 @@ pub(super) fn create_namespace(
         return Ok(change.skip_or_fail(if_not_exists, error)?);
     }
     let oid = change.new_oid(PUBLIC)?;
-    change.schema.namespaces.insert(oid, Arc::new(Namespace { oid, name: name.into(), comment: None }));
+    change
+        .schema
+        .namespaces
+        .insert(oid, Arc::new(Namespace { oid, name: name.into(), comment: None, extensions: Vec::new() }));
     Ok(())
 }

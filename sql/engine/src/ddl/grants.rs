@@ -1,6 +1,6 @@
 //! Runs `GRANT` and `REVOKE`, which change the definitions of tables and sequences.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use core_types::RoleId;
 use sql_syntax::ast::{GrantStatement, GrantTarget, Grantee, RelationKind};
@@ -8,6 +8,7 @@ use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::change::{Change, RelationId, undefined_namespace, wrong_kind};
 use crate::{
+    role_changes::undefined_role,
     schema::{Grant, INFORMATION_SCHEMA, PG_CATALOG, Privilege},
     system::SessionState,
 };
@@ -92,14 +93,34 @@ fn privileges(statement: &GrantStatement, known: &[Privilege], kind: &str) -> Sq
 fn role_id(state: &SessionState, grantee: &Grantee) -> SqlResult<Option<RoleId>> {
     let name = match grantee {
         Grantee::Public => return Ok(None),
-        Grantee::CurrentUser => &state.user,
+        Grantee::CurrentUser => state.current_user(),
         Grantee::Role(name) => name,
     };
-    state
-        .rights
-        .roles()
-        .roles
-        .get(name)
-        .map(|role| Some(role.id))
-        .ok_or_else(|| SqlError::new(SqlState::UNDEFINED_OBJECT, format!("role \"{name}\" does not exist")))
+    state.role_changes.find(&state.rights.roles(), name).map(Some).ok_or_else(|| undefined_role(name))
+}
+
+/// Replaces the placeholders of new roles in all grants. `ids` has the id of each placeholder.
+pub(super) fn replace_placeholders(
+    change: &mut Change<'_, '_>,
+    ids: &BTreeMap<RoleId, RoleId>,
+) -> SqlResult<()> {
+    let replaced = |old: &BTreeSet<Grant>| {
+        let replace = |grant: &Grant| Grant {
+            role: grant.role.map(|role| ids.get(&role).copied().unwrap_or(role)),
+            ..*grant
+        };
+        Some(BTreeSet::from_iter(old.iter().map(replace))).filter(|new| new != old)
+    };
+    let schema = &change.state.schema;
+    for (oid, grants) in
+        schema.tables.values().filter_map(|table| Some((table.oid, replaced(&table.grants)?)))
+    {
+        change.table_mut(oid)?.grants = grants;
+    }
+    for (oid, grants) in
+        schema.sequences.values().filter_map(|sequence| Some((sequence.oid, replaced(&sequence.grants)?)))
+    {
+        change.sequence_mut(oid)?.grants = grants;
+    }
+    Ok(())
 }

@@ -1,6 +1,7 @@
 //! Creates indexes, also those of primary keys and unique constraints, and builds them from the table's rows.
 
-use sql_syntax::ast::{self, CreateIndex, Expr};
+use sql_functions::Collation;
+use sql_syntax::ast::{self, CreateIndex, Expr, ExprKind};
 use sql_types::{SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
@@ -30,9 +31,10 @@ pub(super) fn create_index(change: &mut Change<'_, '_>, create: &CreateIndex) ->
     check_column_count(create.columns.len() + create.included.len())?;
     let mut columns = Vec::new();
     for ast::IndexedColumn { value, operator_class, is_descending, nulls_first } in &create.columns {
-        let value = index_value(change, &table, value)?;
+        let (value, collation) = index_value(change, &table, value)?;
         columns.push(IndexedColumn {
             value,
+            collation,
             operator_class: operator_class.clone(),
             is_descending: *is_descending,
             nulls_first: *nulls_first,
@@ -74,12 +76,22 @@ fn position_of(table: &Table, name: &str) -> SqlResult<usize> {
     table.column(name).map_err(|error| SqlError::new(error.code, format!("column \"{name}\" does not exist")))
 }
 
-/// Returns what a column of a new index holds. [`check_expressions`] finds the type of an expression.
-fn index_value(change: &Change<'_, '_>, table: &Table, value: &Expr) -> SqlResult<IndexValue> {
-    let stored = store_expression(change.state, table, value, None, "index expressions")?;
+/// Returns what a column of a new index holds, and its collation. [`check_expressions`] finds the type of an expression.
+fn index_value(
+    change: &Change<'_, '_>,
+    table: &Table,
+    value: &Expr,
+) -> SqlResult<(IndexValue, Option<String>)> {
+    let store = |value| store_expression(change.state, table, value, None, "index expressions");
+    let (stored, collation) = match (&value.kind, store(value)?) {
+        (ExprKind::Collate { operand, name }, _) => {
+            (store(operand)?, Collation::from_name(name).map(Collation::name))
+        }
+        (_, stored) => (stored, None),
+    };
     Ok(match stored.0[..] {
-        [Piece::Column(position)] => IndexValue::Column(position),
-        _ => IndexValue::Expression(stored, SqlType::UNKNOWN),
+        [Piece::Column(position)] => (IndexValue::Column(position), collation),
+        _ => (IndexValue::Expression(stored, SqlType::UNKNOWN), collation),
     })
 }
 
@@ -200,6 +212,7 @@ fn key_columns(
         check_key_type(table.columns[position].sql_type)?;
         columns.push(IndexedColumn {
             value: IndexValue::Column(position),
+            collation: None,
             operator_class: None,
             is_descending: false,
             nulls_first: false,

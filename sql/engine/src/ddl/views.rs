@@ -9,7 +9,7 @@ use super::{
     create_table::add_table,
 };
 use crate::{
-    binder::{bind_view, store_query},
+    binder::{store_query, updatable_columns},
     interruption::RunResult,
     schema::{Column, Relation, Table, is_temporary},
 };
@@ -33,14 +33,14 @@ pub(super) fn create_view(change: &mut Change<'_, '_>, create: &CreateView) -> R
         )
         .into());
     }
-    let state = change.state;
     let view = change.table_mut(oid)?;
     let old_columns = std::mem::take(&mut view.columns);
     push_result_columns(view, &create.columns, &columns)?;
     keep_columns(view, old_columns)?;
     view.query = Some(query);
     // The stored form is longer than the statement, and may exceed a limit. It also shows a view that reads itself.
-    Ok(bind_view(state, view)?)
+    change.table_mut(oid)?.updatable_columns = updatable_columns(change.state, &change.table(oid)?)?;
+    Ok(())
 }
 
 /// Returns the name of a new view. One that reads temporary relations is temporary too.

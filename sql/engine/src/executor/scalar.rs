@@ -335,6 +335,7 @@ impl Executor<'_> {
             SpecialFunction::Subscript | SpecialFunction::Slice | SpecialFunction::Field(_) => {
                 part(function, &values)?
             }
+            SpecialFunction::Stored(function) => self.call_stored(function, &values[0])?,
             SpecialFunction::Sleep => {
                 let seconds = if let Datum::Float(seconds) = values[0] { seconds.min(1e8) } else { 0.0 };
                 self.effects.borrow_mut().sleep += Duration::try_from_secs_f64(seconds).unwrap_or_default();

@@ -13,8 +13,7 @@ use super::{
 use crate::{
     interruption::RunResult,
     plan::{Combine, Expand, Measurement, Node, NodeKind, Recursive, Rows, Scalar, Subplan},
-    schema_store::databases,
-    system::{CatalogView, SystemRelation},
+    system::SystemRelation,
 };
 
 impl Executor<'_> {
@@ -134,9 +133,8 @@ impl Executor<'_> {
             return Ok(rows.clone());
         }
         count_long_work()?;
-        let view = CatalogView { state: self.state, databases: &|| databases(self.transaction, self.tier) };
         let mut buffer = RowBuffer::new(&self.services.memory);
-        relation.rows(&view)?.into_iter().try_for_each(|row| buffer.push(row))?;
+        relation.rows(self.state, self)?.into_iter().try_for_each(|row| buffer.push(row))?;
         Ok(frame.system_rows.entry(relation.oid).or_insert(Rc::new(buffer)).clone())
     }
 

@@ -134,8 +134,9 @@ impl Executor<'_> {
     }
 
     fn count_change(&mut self, table: &Table, growth: i64) {
-        let changes = self.writer.row_changes.entry(table.storage).or_default();
+        let changes = self.effects.get_mut().row_changes.entry(table.storage).or_default();
         (changes.changed, changes.growth) = (changes.changed + 1, changes.growth + growth);
+        changes.inserted += u64::from(growth > 0);
     }
 
     pub(super) fn remove_row(&mut self, table: &Table, row: &StoredRow) -> RunResult<()> {

@@ -147,6 +147,17 @@ pub(crate) enum SpecialFunction {
     LastValue,
     SetValue,
     Advisory(AdvisoryCall),
+    Stored(StoredFunction),
+}
+
+/// A function of the catalog that reads stored data.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum StoredFunction {
+    RelationSize,
+    IndexesSize,
+    TotalSize,
+    DatabaseSize,
+    LastValue,
 }
 
 /// Says what a function such as `pg_advisory_lock` does.
@@ -396,14 +407,19 @@ impl Scalar {
 
     /// Returns whether two evaluations in one statement may differ, or have an effect.
     pub(crate) fn is_volatile(&self) -> bool {
-        use SpecialFunction::{Advisory, CurrentValue, LastValue, NextValue, SetValue, Sleep};
+        use SpecialFunction::{Advisory, CurrentValue, LastValue, NextValue, SetValue, Sleep, Stored};
         self.any(&mut |part| match part {
             Scalar::Call(call) => call.function.is_volatile,
             Scalar::NextValue(_) => true,
-            Scalar::System(function, _) => function.0.name == "set_config",
+            Scalar::System(function, _) => {
+                matches!(function.0.name, "set_config" | "pg_cancel_backend" | "pg_terminate_backend")
+            }
             Scalar::Subquery(subquery) => subquery.is_volatile,
             Scalar::Special(function, _) => {
-                matches!(function, Sleep | NextValue | CurrentValue | LastValue | SetValue | Advisory(_))
+                matches!(
+                    function,
+                    Sleep | NextValue | CurrentValue | LastValue | SetValue | Advisory(_) | Stored(_)
+                )
             }
             _ => false,
         })
@@ -411,15 +427,11 @@ impl Scalar {
 
     /// Returns whether the value depends only on the slots, and not on the time, the schema or the session.
     pub(crate) fn is_immutable(&self) -> bool {
-        use BaseType::{
-            Date, Interval, Record, RegClass, RegNamespace, RegProc, RegType, Time, Timestamp, TimestampTz,
-        };
+        use BaseType::{Date, Interval, Record, Time, Timestamp, TimestampTz};
         // The texts of these types depend on the session, the time or the schema.
         let varies = |one: &SqlType, other: &SqlType| {
-            let has_text = matches!(
-                one.base,
-                Date | Time | Timestamp | Interval | Record | RegClass | RegNamespace | RegProc | RegType
-            );
+            let has_text =
+                matches!(one.base, Date | Time | Timestamp | Interval | Record) || one.base.is_oid_alias();
             one.base == TimestampTz || one.enum_oid().is_some() || (has_text && other.base.is_string())
         };
         !self.is_volatile()

@@ -52,7 +52,7 @@ fn databases_and_namespaces_keep_their_stored_form() {
         &Header { version: 1, next_oid: 2, has_new_public: false },
         "82a7 version 01a8 next_oid 02",
     );
-    let namespace = Namespace { oid: 7, name: "n".into(), comment: Some("c".into()) };
+    let namespace = Namespace { oid: 7, name: "n".into(), comment: Some("c".into()), extensions: Vec::new() };
     assert_stored_as(
         &Definition::Namespace(Cow::Owned(namespace)),
         "81a9 Namespace 83a3 oid 07a4 name a1 n a7 comment a1 c",
@@ -113,6 +113,7 @@ fn tables_keep_their_stored_form() {
             deferral: None,
             columns: vec![IndexedColumn {
                 value: IndexValue::Column(0),
+                collation: None,
                 operator_class: None,
                 is_descending: true,
                 nulls_first: false,
@@ -137,6 +138,7 @@ fn tables_keep_their_stored_form() {
         }],
         has_disabled_triggers: false,
         query: None,
+        updatable_columns: None,
         on_commit: None,
         comment: None,
         grants: Default::default(),

@@ -9,6 +9,7 @@ use super::{
     CopyTarget, Cursor, ParsedStatement, PreparedSql, SqlSession, StatementOutcome, TransactionStatus,
 };
 use crate::{
+    activity::shown_text,
     binder::{bind_arguments, resolve_type},
     ddl::must_run_alone,
     executor::{Attempts, Executor, read_only_error},
@@ -55,7 +56,7 @@ impl SqlSession {
                 self.prepare_named(
                     name,
                     parameter_types,
-                    ParsedStatement::new(Statement::clone(statement), text.len()),
+                    ParsedStatement::new(Statement::clone(statement), text.len(), shown_text(text)),
                 )
                 .await
             }
@@ -93,16 +94,7 @@ impl SqlSession {
                     "EXPLAIN",
                 )
             }
-            Statement::Role { name, action } => {
-                // Roles belong to the store, so no rollback could undo their changes.
-                self.require_alone(action.command_name())?;
-                if self.state.variables.is_read_only() {
-                    return Err(read_only_error(action.command_name()));
-                }
-                let (principal, name) =
-                    (self.state.rights.principal.clone(), name.as_ref().unwrap_or(&self.state.user));
-                Ok(StatementOutcome::ChangeRole { principal, name: name.clone(), action: action.clone() })
-            }
+            Statement::Role { name, action } => self.begin_role_change(name.as_deref(), action),
             Statement::SetConstraints { names, are_deferred } => {
                 self.set_constraints(names, *are_deferred).await
             }
@@ -245,6 +237,7 @@ impl SqlSession {
             self.services.advisory_locks.lock().unlock_all();
             self.cursors.clear();
             self.remove_all_prepared();
+            self.state.variables.set("role", None, false)?;
             self.state.variables.reset_all();
         }
         if matches!(target, DiscardTarget::All | DiscardTarget::Temporary) {

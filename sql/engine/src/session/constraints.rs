@@ -3,7 +3,7 @@
 use sql_syntax::ast::QualifiedName;
 use sql_types::{SqlError, SqlResult, SqlState};
 
-use super::{ParsedStatement, PreparedSql, SqlSession, StatementOutcome};
+use super::{SqlSession, StatementOutcome};
 use crate::{
     executor::{Attempts, DeferredCheck},
     limits::{QueryMemory, Reservation},
@@ -86,9 +86,7 @@ impl SqlSession {
         }
         let mut attempts = Attempts::default();
         attempts.due_checks = due_checks;
-        self.run_until_valid(&PreparedSql::undescribed(ParsedStatement::empty()), &mut attempts)
-            .await
-            .map(drop)
+        self.run_without_statement(attempts).await
     }
 }
 

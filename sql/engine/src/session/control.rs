@@ -57,6 +57,7 @@ struct Savepoint {
     position: Option<KvSavepoint>,
     advisory_position: usize,
     deferred_checks: usize,
+    role_changes: usize,
     constraint_modes: ConstraintModes,
     /// The number of cursors that the session had declared.
     declared_cursors: u64,
@@ -105,6 +106,7 @@ impl SqlSession {
         let outcome =
             if self.status() == TransactionStatus::Idle { self.commit_block().await } else { Ok(()) };
         self.release_advisory_locks().await;
+        self.show_idle();
         outcome
     }
 
@@ -130,11 +132,14 @@ impl SqlSession {
         open.is_some_and(|open| open.transaction.has_private_changes())
     }
 
-    /// Runs the deferred checks and the actions of `ON COMMIT`. Adds the new version of a changed schema to the transaction, and the check that its
-    /// advisory locks are still held.
+    /// Does what waits for the commit: deferred checks, changes of roles, and `ON COMMIT`. Adds the new version of a changed
+    /// schema to the transaction, and the check that its advisory locks are still held.
     async fn prepare_commit(&mut self) -> SqlResult<()> {
         if self.block.as_ref().is_some_and(|block| block.deferred_checks.position() > 0) {
             Box::pin(self.run_deferred_checks()).await?;
+        }
+        if !self.state.role_changes.0.is_empty() {
+            Box::pin(self.apply_role_changes()).await?;
         }
         if self.has_temporary_changes() {
             Box::pin(self.run_commit_actions()).await?;
@@ -186,6 +191,7 @@ impl SqlSession {
         self.services.advisory_locks.lock().roll_back_to(0);
         self.state.variables.end_transaction();
         self.state.constraint_modes = ConstraintModes::default();
+        self.state.role_changes.0.clear();
         if self.variables_memory.bytes() > 0 {
             self.variables_memory.resize(VARIABLE_VERSIONS * self.state.variables.memory_bytes_beyond(None));
         }
@@ -193,6 +199,7 @@ impl SqlSession {
             cursor.is_committed |= has_committed;
             cursor.is_committed && cursor.is_held
         });
+        self.count_transaction(has_committed);
         self.transaction_number += 1;
     }
 
@@ -244,6 +251,7 @@ impl SqlSession {
     ) -> SqlResult<()> {
         let mut changed = self.state.variables.clone();
         change(&mut changed)?;
+        self.check_role(&changed)?;
         let old = &self.state.variables;
         let is_late =
             self.block.as_ref().is_some_and(|block| block.has_results || !block.savepoints.is_empty());
@@ -282,7 +290,8 @@ impl SqlSession {
         let (variables, memory) = (self.state.variables.clone(), self.services.memory.clone());
         let (advisory_position, declared_cursors) =
             (self.services.advisory_locks.lock().position(), self.declared_cursors);
-        let constraint_modes = self.state.constraint_modes.clone();
+        let (constraint_modes, role_changes) =
+            (self.state.constraint_modes.clone(), self.state.role_changes.0.len());
         let block = self.require_explicit("SAVEPOINT")?;
         if block.savepoints.len() >= MAX_SAVEPOINTS {
             let message = format!("a transaction can have at most {MAX_SAVEPOINTS} savepoints");
@@ -298,6 +307,7 @@ impl SqlSession {
             position,
             advisory_position,
             deferred_checks: block.deferred_checks.position(),
+            role_changes,
             constraint_modes,
             declared_cursors,
             variables,
@@ -352,6 +362,7 @@ impl SqlSession {
         self.services.advisory_locks.lock().roll_back_to(savepoint.advisory_position);
         self.cursors.retain(|_, cursor| cursor.number < savepoint.declared_cursors);
         block.deferred_checks.roll_back_to(savepoint.deferred_checks);
+        self.state.role_changes.0.truncate(savepoint.role_changes);
         self.state.constraint_modes = savepoint.constraint_modes.clone();
         self.state.variables = savepoint.variables.clone();
     }

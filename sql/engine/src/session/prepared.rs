@@ -10,6 +10,7 @@ use sql_types::{SqlError, SqlResult, SqlState, SqlType, count_steps};
 
 use super::{SqlSession, control::OpenTransaction, run::lost_error};
 use crate::{
+    activity::shown_text,
     binder::bind_statement,
     executor::{Attempts, Executor, refuse_waits},
     limits::{QueryMemory, Reservation},
@@ -38,6 +39,7 @@ pub struct ParsedStatement(Option<Arc<Parsed>>);
 struct Parsed {
     statement: Statement,
     text_bytes: usize,
+    shown_text: Arc<str>,
     plan: ConnectionMutex<Option<CachedPlan>>,
 }
 
@@ -71,8 +73,13 @@ impl ParsedStatement {
         }
     }
 
-    pub(super) fn new(statement: Statement, text_bytes: usize) -> ParsedStatement {
-        ParsedStatement(Some(Arc::new(Parsed { statement, text_bytes, plan: ConnectionMutex::new(None) })))
+    pub(super) fn new(statement: Statement, text_bytes: usize, shown_text: Arc<str>) -> ParsedStatement {
+        ParsedStatement(Some(Arc::new(Parsed {
+            statement,
+            text_bytes,
+            shown_text,
+            plan: ConnectionMutex::new(None),
+        })))
     }
 }
 
@@ -106,6 +113,10 @@ impl PreparedSql {
 
     pub(super) fn statement(&self) -> Option<&Statement> {
         self.parsed.0.as_ref().map(|parsed| &parsed.statement)
+    }
+
+    pub(super) fn shown_text(&self) -> Option<Arc<str>> {
+        self.parsed.0.as_ref().map(|parsed| parsed.shown_text.clone())
     }
 
     fn memory_bytes(&self) -> usize {
@@ -176,8 +187,13 @@ impl SqlSession {
             sql_syntax::parse(text, database)
         };
         let statements = supervisor.run(parse).await?;
+        // The statements for roles may have passwords.
+        let role = statements
+            .iter()
+            .find_map(|one| if let Statement::Role { action, .. } = one { Some(action) } else { None });
+        let shown = shown_text(role.map_or(text, |action| action.command_name()));
         let statements: Vec<_> =
-            statements.into_iter().map(|one| ParsedStatement::new(one, text.len())).collect();
+            statements.into_iter().map(|one| ParsedStatement::new(one, text.len(), shown.clone())).collect();
         // A text without parameters has its values inside, and rarely comes again.
         if text.len() <= MAX_RECENT_BYTES / 4 && text.contains('$') {
             if cache.recent_bytes + text.len() > MAX_RECENT_BYTES {

@@ -18,14 +18,14 @@ use sql_syntax::ast::Statement;
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{
-    PreparedSql, SqlSession, StatementOutcome, control::OpenTransaction, host::StatementHost,
-    locks::EarlierLocks,
+    ParsedStatement, PreparedSql, SqlSession, StatementOutcome, control::OpenTransaction,
+    host::StatementHost, locks::EarlierLocks,
 };
 use crate::{
     ddl::{self, SchemaChangeOutcome},
     executor::{
-        Attempts, BuildStage, Effects, Executor, Host, IndexBuild, PlanOutput, Services, WriterState,
-        read_only_error,
+        Attempts, BuildStage, CommitStep, Effects, Executor, Host, IndexBuild, PlanOutput, Services,
+        WriterState, read_only_error,
     },
     interruption::{Interruption, RunResult, Wait, sql_error},
     keys::schema_key,
@@ -46,7 +46,7 @@ enum Job {
     SchemaChange(PreparedSql),
     IndexBuild(IndexBuild),
     DeferredChecks,
-    CommitActions,
+    BeforeCommit(CommitStep),
 }
 
 pub(super) enum JobOutput {
@@ -79,7 +79,7 @@ fn run_once(
             }
         },
         Job::DeferredChecks => executor.run_checks(&attempts.due_checks).map(|()| JobOutput::DeferredChecks),
-        Job::CommitActions => ddl::run_commit_actions(&mut executor).map(JobOutput::SchemaChange),
+        Job::BeforeCommit(step) => ddl::run_before_commit(&mut executor, step).map(JobOutput::SchemaChange),
         Job::SchemaChange(prepared) => match prepared.statement() {
             Some(Statement::Schema(change)) => ddl::run(&mut executor, change).map(JobOutput::SchemaChange),
             _ => Err(SqlError::internal("the statement is no schema change").into()),
@@ -134,7 +134,14 @@ impl SqlSession {
         }
     }
 
-    pub(super) async fn run_until_valid(
+    /// Runs what `attempts` has instead of a statement: deferred checks, or a step of the commit.
+    pub(super) async fn run_without_statement(&mut self, mut attempts: Attempts) -> SqlResult<()> {
+        self.run_until_valid(&PreparedSql::undescribed(ParsedStatement::empty()), &mut attempts)
+            .await
+            .map(drop)
+    }
+
+    async fn run_until_valid(
         &mut self,
         prepared: &PreparedSql,
         attempts: &mut Attempts,
@@ -160,8 +167,6 @@ impl SqlSession {
         loop {
             let job = match attempts.index_build.clone() {
                 Some(step) => Job::IndexBuild(step),
-                None if !attempts.due_checks.is_empty() => Job::DeferredChecks,
-                None if attempts.runs_commit_actions => Job::CommitActions,
                 None => self.job(prepared, attempts).await?,
             };
             self.state.deferred_settings.get_mut().clear();
@@ -250,6 +255,12 @@ impl SqlSession {
     }
 
     async fn job(&mut self, prepared: &PreparedSql, attempts: &mut Attempts) -> SqlResult<Job> {
+        if !attempts.due_checks.is_empty() {
+            return Ok(Job::DeferredChecks);
+        }
+        if let Some(step) = attempts.commit_step.clone() {
+            return Ok(Job::BeforeCommit(step));
+        }
         if matches!(prepared.statement(), Some(Statement::Schema(_))) {
             return Ok(Job::SchemaChange(prepared.clone()));
         }
@@ -361,6 +372,12 @@ impl SqlSession {
 
     /// Applies the effects of a complete statement. Its locks are taken already.
     async fn apply(&mut self, effects: Effects) -> SqlResult<()> {
+        if let Some(OpenTransaction { writer, .. }) = &mut self.block().open {
+            effects
+                .row_changes
+                .into_iter()
+                .for_each(|(storage, changes)| writer.row_changes.entry(storage).or_default().add(changes));
+        }
         if !effects.deferred_checks.is_empty() {
             self.block().deferred_checks.add(effects.deferred_checks)?;
         }

@@ -2,8 +2,8 @@
 
 use sql_types::{SqlError, SqlResult};
 
-use super::{ParsedStatement, PreparedSql, SqlSession};
-use crate::executor::Attempts;
+use super::SqlSession;
+use crate::executor::{Attempts, CommitStep};
 
 impl SqlSession {
     pub(super) async fn run_commit_actions(&mut self) -> SqlResult<()> {
@@ -13,10 +13,8 @@ impl SqlSession {
             return Ok(());
         }
         let mut attempts = Attempts::default();
-        attempts.runs_commit_actions = true;
-        self.run_until_valid(&PreparedSql::undescribed(ParsedStatement::empty()), &mut attempts)
-            .await
-            .map(drop)
+        attempts.commit_step = Some(CommitStep::TemporaryTables);
+        self.run_without_statement(attempts).await
     }
 
     pub(super) fn discard_temporary_objects(&mut self) -> SqlResult<()> {

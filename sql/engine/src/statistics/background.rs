@@ -103,7 +103,9 @@ impl Statistics {
             // The summary lacks the changes that were committed while the table was read.
             let changed = after.changed.saturating_sub(before.changed);
             let growth = if changed == 0 { 0 } else { after.growth - before.growth };
-            self.update(&schema.database, storage, |entry| entry.changes = RowChanges { changed, growth });
+            self.update(&schema.database, storage, |entry| {
+                entry.changes = RowChanges { changed, inserted: 0, growth }
+            });
         }
         let key = summary_key(storage);
         let is_stored = transaction.get(&key, ReadTier::Disk)?.is_some();

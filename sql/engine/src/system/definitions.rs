@@ -126,7 +126,11 @@ pub(super) fn index_text(state: &SessionState, table: &Table, index: &Index, is_
     let columns = index.columns.iter().map(|column| {
         let order = order_text(column.is_descending, column.nulls_first);
         let class = column.operator_class.as_ref().map_or(String::new(), |name| format!(" {name}"));
-        state.index_column_text(table, column, is_pretty) + &class + order
+        let collation = column
+            .collation
+            .as_ref()
+            .map_or(String::new(), |name| format!(" COLLATE {}", quote_identifier(name)));
+        state.index_column_text(table, column, is_pretty) + &collation + &class + order
     });
     let spell = if is_pretty { Names::shortest } else { Names::qualified };
     let mut text = format!(

@@ -1,5 +1,6 @@
 //! The functions that read the catalog or the session.
 
+use sql_functions::Collation;
 use sql_types::{
     BaseType, CastContext, Datum, SqlError, SqlResult, SqlState, SqlType, cast_context, quote_identifier,
 };
@@ -8,9 +9,10 @@ use super::{
     comments::comments,
     definitions::{constraint_text, constraints, index_text},
     layouts::{LAYOUTS, OWNER, PG_CLASS, find_layout},
-    roles::{VisibleRoles, has_schema_privilege, has_table_privilege},
+    roles::{VisibleRoles, has_database_privilege, has_schema_privilege, has_table_privilege},
     session_state::SessionState,
-    type_facts::{COLLATIONS, procedures},
+    sessions::{blocking_process_ids, signal},
+    type_facts::procedures,
 };
 use crate::schema::{PG_CATALOG, PG_TEMP_NAME};
 
@@ -55,6 +57,7 @@ macro_rules! functions {
         },)*]
     };
     (@type NAMES) => { NAMES };
+    (@type INTEGERS) => { SqlType::INT4.array() };
     (@type $result:ident) => { SqlType::$result };
 }
 
@@ -62,7 +65,7 @@ pub(crate) static FUNCTIONS: &[SystemFunction] = functions! {
     current_database() -> NAME = |state, _| Ok(state.schema.database.name.as_str().into());
     current_schema() -> NAME = |state, _| Ok(path_names(state, false).into_iter().next().into());
     current_schemas(BOOL) -> NAMES = |state, values| Ok(Datum::array(path_names(state, is_true(values, 0))));
-    current_user() -> NAME = |state, _| Ok(state.user.as_str().into());
+    current_user() -> NAME = |state, _| Ok(state.current_user().into());
     session_user() -> NAME = |state, _| Ok(state.user.as_str().into());
     pg_backend_pid() -> INT4 = |state, _| Ok(state.process_id.into());
     pg_is_in_recovery() -> BOOL = |_, _| Ok(false.into());
@@ -84,9 +87,9 @@ pub(crate) static FUNCTIONS: &[SystemFunction] = functions! {
     to_regtype(TEXT) -> REGTYPE = |state, values| find_object(state, BaseType::RegType, values);
     pg_table_is_visible(OID) -> BOOL = is_table_visible;
     pg_type_is_visible(OID) -> BOOL = is_type_visible;
-    pg_function_is_visible(OID) -> BOOL = |_, values| built_in(procedures().any(|own| own.0 == oid(values)));
+    pg_function_is_visible(OID) -> BOOL = |_, values| built_in(procedures().any(|own| own.oid == oid(values)));
     pg_collation_is_visible(OID) -> BOOL =
-        |_, values| built_in(COLLATIONS.iter().any(|own| own.0 == oid(values)));
+        |_, values| built_in(Collation::all().any(|own| own.oid() == oid(values)));
 
     format_type(OID, INT4) -> TEXT, strict false = format_type;
     oidvectortypes(OIDVECTOR) -> TEXT = vector_types;
@@ -115,6 +118,13 @@ pub(crate) static FUNCTIONS: &[SystemFunction] = functions! {
         |state, values| schema_privilege(state, after_own_name(state, values)?);
     has_schema_privilege(NAME, OID, TEXT) -> BOOL =
         |state, values| schema_privilege(state, after_own_name(state, values)?);
+    has_database_privilege(TEXT, TEXT) -> BOOL = database_privilege;
+    has_database_privilege(OID, TEXT) -> BOOL = database_privilege;
+    has_database_privilege(NAME, TEXT, TEXT) -> BOOL = |state, values| database_privilege(state, after_own_name(state, values)?);
+    has_database_privilege(NAME, OID, TEXT) -> BOOL = |state, values| database_privilege(state, after_own_name(state, values)?);
+    pg_blocking_pids(INT4) -> INTEGERS = |state, values| blocking_process_ids(state, integer(values, 0));
+    pg_cancel_backend(INT4) -> BOOL = |state, values| signal(state, integer(values, 0), false);
+    pg_terminate_backend(INT4) -> BOOL = |state, values| signal(state, integer(values, 0), true);
     pg_tablespace_location(OID) -> TEXT = |_, _| Ok("".into());
     obj_description(OID) -> TEXT = |state, values| Ok(comment(state, None, oid(values), 0));
     obj_description(OID, NAME) -> TEXT = object_comment;
@@ -133,14 +143,6 @@ pub(crate) static FUNCTIONS: &[SystemFunction] = functions! {
     pg_get_function_arguments(OID) -> TEXT = |_, _| refuse("describing a function");
     pg_get_function_identity_arguments(OID) -> TEXT = |_, _| refuse("describing a function");
     pg_get_function_result(OID) -> TEXT = |_, _| refuse("describing a function");
-    pg_database_size(NAME) -> INT8 = |_, _| refuse("measuring a database");
-    pg_database_size(OID) -> INT8 = |_, _| refuse("measuring a database");
-    pg_indexes_size(REGCLASS) -> INT8 = |_, _| refuse("measuring a relation");
-    pg_relation_size(REGCLASS) -> INT8 = |_, _| refuse("measuring a relation");
-    pg_table_size(REGCLASS) -> INT8 = |_, _| refuse("measuring a relation");
-    pg_total_relation_size(REGCLASS) -> INT8 = |_, _| refuse("measuring a relation");
-    has_database_privilege(TEXT, TEXT) -> BOOL = |_, _| refuse("asking for a privilege");
-    has_database_privilege(OID, TEXT) -> BOOL = |_, _| refuse("asking for a privilege");
 };
 
 /// Returns the first argument, which is an OID.
@@ -247,9 +249,9 @@ fn vector_types(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
     Ok(names.join(", ").into())
 }
 
-/// Returns the arguments after the name of a role, which must be the session's user.
+/// Returns the arguments after the name of a role, which must be the current user.
 fn after_own_name<'a>(state: &SessionState, values: &'a [Datum]) -> SqlResult<&'a [Datum]> {
-    if text(values, 0) != state.user {
+    if text(values, 0) != state.current_user() {
         return Err(SqlError::unsupported("asking for a privilege of another role"));
     }
     Ok(&values[1..])
@@ -259,6 +261,15 @@ fn after_own_name<'a>(state: &SessionState, values: &'a [Datum]) -> SqlResult<&'
 fn schema_privilege(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
     let namespace = values[0].as_str().map_or(Ok(oid(values)), |name| state.names().namespace_oid(name))?;
     has_schema_privilege(state, namespace, text(values, 1))
+}
+
+fn database_privilege(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
+    let own = &state.schema.database;
+    has_database_privilege(
+        state,
+        [own.name.as_str().into(), own.oid.into()].contains(&values[0]),
+        text(values, 1),
+    )
 }
 
 fn constraint_definition(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {

@@ -67,6 +67,10 @@ pub(super) fn schemata(state: &SessionState, rows: &mut Rows) {
     }
 }
 
+fn is_insertable(table: &Table) -> bool {
+    !table.is_view() || table.updatable_columns.as_ref().is_some_and(|columns| !columns.is_empty())
+}
+
 pub(super) fn tables(state: &SessionState, rows: &mut Rows) {
     for table in state.schema.tables.values() {
         let mut row = add_named(rows, state, "table", table.namespace, &table.name);
@@ -77,7 +81,7 @@ pub(super) fn tables(state: &SessionState, rows: &mut Rows) {
         } else {
             "BASE TABLE"
         };
-        row.set("table_type", kind).set("is_insertable_into", yes_or_no(!table.is_view()));
+        row.set("table_type", kind).set("is_insertable_into", yes_or_no(is_insertable(table)));
     }
     for layout in LAYOUTS.iter() {
         let mut row = add_named(rows, state, "table", layout.namespace, layout.name);
@@ -90,7 +94,9 @@ pub(super) fn tables(state: &SessionState, rows: &mut Rows) {
 pub(super) fn views(state: &SessionState, rows: &mut Rows) {
     for view in state.schema.views_with(|_| true) {
         add_named(rows, state, "table", view.namespace, &view.name)
-            .set("view_definition", state.view_text(view, false));
+            .set("view_definition", state.view_text(view, false))
+            .set("is_updatable", yes_or_no(is_insertable(view)))
+            .set("is_insertable_into", yes_or_no(is_insertable(view)));
     }
 }
 
@@ -102,12 +108,18 @@ pub(super) fn columns(state: &SessionState, rows: &mut Rows) {
             row.set("column_name", column.name.as_str()).set("ordinal_position", column_number(position));
             row.set("dtd_identifier", (position + 1).to_string())
                 .set("is_nullable", yes_or_no(!column.is_not_null))
-                .set("is_updatable", yes_or_no(!table.is_view()));
+                .set(
+                    "is_updatable",
+                    yes_or_no(
+                        !table.is_view()
+                            || table.updatable_columns.iter().flatten().any(|own| *own == position),
+                    ),
+                );
             let (type_namespace, type_name) = state.names().type_entry(column.sql_type);
             set_name(&mut row, state, "udt", type_namespace, &type_name);
             set_type(&mut row, column.sql_type, column.modifier);
             set_default(&mut row, state, table, column);
-            if let Some(name) = column.collation.as_deref().filter(|name| *name != "default") {
+            if let Some(name) = &column.collation {
                 set_name(&mut row, state, "collation", PG_CATALOG, name);
             }
         }

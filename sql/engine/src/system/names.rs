@@ -105,34 +105,55 @@ impl<'a> Names<'a> {
         }
     }
 
-    /// Returns the text of a `regclass`, `regtype`, `regproc` or `regnamespace`.
+    /// Returns the text of an alias of `oid`, such as `regclass`.
     pub(super) fn object_name(self, kind: BaseType, oid: u32) -> Option<String> {
         match kind {
             BaseType::RegClass => self.relation(oid).map(|(namespace, name)| self.shortest(namespace, name)),
             BaseType::RegType => self.schema.type_with_oid(oid).map(|sql_type| self.type_name(sql_type, -1)),
-            BaseType::RegProc => procedures().find(|(own, _)| *own == oid).map(|(_, name)| name),
+            BaseType::RegProc => procedures().find(|own| own.oid == oid).map(|own| own.name),
+            BaseType::RegProcedure => {
+                procedures().find(|own| own.oid == oid).map(|own| format!("{}({})", own.name, own.arguments))
+            }
             _ => Some(self.schema.namespace_name(oid)).filter(|name| !name.is_empty()).map(quote_identifier),
         }
     }
 
-    /// Finds the object that the text of a `regclass`, `regtype`, `regproc` or `regnamespace` names.
+    /// Finds the object that the text of an alias of `oid`, such as `regclass`, names.
     pub(super) fn object_oid(self, kind: BaseType, text: &str) -> SqlResult<u32> {
         match kind {
             BaseType::RegClass => self.relation_oid(text),
             BaseType::RegType => type_oid(self, text),
-            BaseType::RegProc => {
-                let (namespace, name) = self.split_name(text)?;
-                let is_built_in = namespace.is_none_or(|namespace| namespace == "pg_catalog");
-                let found = procedures().find(|(_, own)| is_built_in && *own == name);
-                found.map(|(oid, _)| oid).ok_or_else(|| {
-                    SqlError::new(SqlState::UNDEFINED_FUNCTION, format!("function \"{text}\" does not exist"))
-                })
+            BaseType::RegProc => self.procedure_oid(text, text, None),
+            BaseType::RegProcedure => {
+                let parts = text.trim_end().strip_suffix(')').and_then(|call| call.split_once('('));
+                let (name, arguments) = parts.ok_or_else(|| {
+                    SqlError::new(SqlState::INVALID_TEXT_REPRESENTATION, "expected a left parenthesis")
+                })?;
+                self.procedure_oid(text, name, Some(arguments))
             }
             _ => match self.split_name(text)? {
                 (None, name) => self.namespace_oid(&name),
                 _ => Err(invalid_name()),
             },
         }
+    }
+
+    fn procedure_oid(self, text: &str, name: &str, arguments: Option<&str>) -> SqlResult<u32> {
+        let (namespace, name) = self.split_name(name)?;
+        let spell = |given: &str| {
+            type_oid(self, given)
+                .ok()
+                .and_then(SqlType::from_oid)
+                .map_or(given.trim().to_owned(), |found| found.to_string())
+        };
+        let arguments = arguments.map(|list| Vec::from_iter(list.split(',').take(4).map(spell)).join(","));
+        let is_built_in = namespace.is_none_or(|namespace| namespace == "pg_catalog");
+        let found = procedures().find(|own| {
+            is_built_in && own.name == name && arguments.as_ref().is_none_or(|given| *given == own.arguments)
+        });
+        found.map(|own| own.oid).ok_or_else(|| {
+            SqlError::new(SqlState::UNDEFINED_FUNCTION, format!("function \"{text}\" does not exist"))
+        })
     }
 
     pub(super) fn namespace_oid(self, name: &str) -> SqlResult<u32> {

@@ -9,15 +9,11 @@ use super::{
     layouts::{LAYOUTS, Layout, Rows},
     roles, schema_rows, server_rows,
     session_state::SessionState,
+    sessions,
+    stored_rows::{self, StoredFacts},
     views,
 };
-use crate::{interruption::RunResult, schema::Database};
-
-/// The sources of the rows of system relations.
-pub(crate) struct CatalogView<'a> {
-    pub(crate) state: &'a SessionState,
-    pub(crate) databases: &'a dyn Fn() -> RunResult<Vec<Database>>,
-}
+use crate::interruption::RunResult;
 
 /// A relation of `pg_catalog` or `information_schema`, whose rows are computed for each scan.
 #[derive(Debug)]
@@ -48,21 +44,33 @@ pub(crate) fn find_relation(namespace: u32, name: &str) -> Option<&'static Syste
 #[cfg(test)]
 pub(crate) fn relation_names(namespace: u32, has_rows: bool) -> impl Iterator<Item = &'static str> {
     let names = LAYOUTS.iter().filter(move |layout| layout.namespace == namespace).map(|layout| layout.name);
-    names.filter(move |name| (*name == "pg_database" || row_source(name).is_some()) == has_rows)
+    names.filter(move |name| (stored_source(name).is_some() || row_source(name).is_some()) == has_rows)
 }
 
 impl SystemRelation {
-    pub(crate) fn rows(&self, view: &CatalogView<'_>) -> RunResult<Vec<Vec<Datum>>> {
+    pub(crate) fn rows(&self, state: &SessionState, facts: &dyn StoredFacts) -> RunResult<Vec<Vec<Datum>>> {
         let mut rows = Rows::new(self.layout);
-        if self.name == "pg_database" {
-            for database in (view.databases)()? {
-                rows.add().set("oid", database.oid).set("datname", database.name);
-            }
+        if let Some(add_rows) = stored_source(self.name) {
+            add_rows(state, facts, &mut rows)?;
         } else if let Some(add_rows) = row_source(self.name) {
-            add_rows(view.state, &mut rows);
+            add_rows(state, &mut rows);
         }
         Ok(rows.rows)
     }
+}
+
+type StoredSource = fn(&SessionState, &dyn StoredFacts, &mut Rows) -> RunResult<()>;
+
+/// Works like [`row_source`], for the relations that read stored data.
+fn stored_source(name: &str) -> Option<StoredSource> {
+    Some(match name {
+        "pg_class" => schema_rows::pg_class,
+        "pg_database" => stored_rows::pg_database,
+        "pg_sequences" => stored_rows::pg_sequences,
+        "pg_stat_all_tables" | "pg_stat_user_tables" => stored_rows::pg_stat_tables,
+        "pg_stat_database" => stored_rows::pg_stat_database,
+        _ => return None,
+    })
 }
 
 /// Returns the function that adds a relation's rows, or `None` if the relation is always empty.
@@ -72,22 +80,30 @@ fn row_source(name: &str) -> Option<fn(&SessionState, &mut Rows)> {
         "pg_attrdef" => schema_rows::pg_attrdef,
         "pg_attribute" => schema_rows::pg_attribute,
         "pg_auth_members" => roles::pg_auth_members,
-        "pg_class" => schema_rows::pg_class,
+        "pg_available_extensions" => server_rows::pg_available_extensions,
+        "pg_cast" => server_rows::pg_cast,
         "pg_collation" => server_rows::pg_collation,
         "pg_constraint" => schema_rows::pg_constraint,
         "pg_depend" => schema_rows::pg_depend,
         "pg_description" => schema_rows::pg_description,
         "pg_enum" => server_rows::pg_enum,
+        "pg_extension" => server_rows::pg_extension,
         "pg_index" => schema_rows::pg_index,
         "pg_indexes" => schema_rows::pg_indexes,
+        "pg_locks" => sessions::pg_locks,
         "pg_namespace" => schema_rows::pg_namespace,
         "pg_opclass" => server_rows::pg_opclass,
         "pg_proc" => server_rows::pg_proc,
         "pg_rewrite" => views::pg_rewrite,
         "pg_roles" => roles::pg_roles,
         "pg_sequence" => schema_rows::pg_sequence,
-        "pg_sequences" => schema_rows::pg_sequences,
         "pg_settings" => server_rows::pg_settings,
+        "pg_stat_activity" => sessions::pg_stat_activity,
+        "pg_stat_all_indexes"
+        | "pg_stat_user_indexes"
+        | "pg_statio_all_indexes"
+        | "pg_statio_user_indexes" => stored_rows::pg_stat_indexes,
+        "pg_statio_all_tables" | "pg_statio_user_tables" => stored_rows::pg_statio_tables,
         "pg_tables" => schema_rows::pg_tables,
         "pg_tablespace" => server_rows::pg_tablespace,
         "pg_type" => server_rows::pg_type,

@@ -45,7 +45,13 @@ impl<'a> VisibleRoles<'a> {
         let others = self.by_id.values().filter(|role| role.name != state.user);
         let others = others
             .map(move |role| (self.oid(role), &*role.name, all.is_superuser(&role.name), role.can_login));
-        std::iter::once((OWNER, &*state.user, state.rights.is_superuser(), true)).chain(others)
+        std::iter::once((
+            OWNER,
+            &*state.user,
+            state.rights.store.authorizer.is_superuser(&state.rights.principal),
+            true,
+        ))
+        .chain(others)
     }
 
     /// Lists the grants that the client may see, each with the name of its role. `PUBLIC` has none.
@@ -159,6 +165,28 @@ pub(super) fn has_schema_privilege(state: &SessionState, oid: u32, list: &str) -
         };
     }
     Ok((!state.schema.namespace_name(oid).is_empty()).then_some(has_one).into())
+}
+
+/// Answers whether the client has one of the listed privileges on a database. Every user may connect, and create temporary tables.
+pub(super) fn has_database_privilege(
+    state: &SessionState,
+    is_own_database: bool,
+    list: &str,
+) -> SqlResult<Datum> {
+    let mut has_one = false;
+    for name in list.split(',').map(str::trim) {
+        has_one |= match name.to_ascii_uppercase().as_str() {
+            "CONNECT" | "TEMP" | "TEMPORARY" => true,
+            "CREATE" if is_own_database || state.rights.is_superuser() => {
+                state.rights.may_change_schema(&state.schema)
+            }
+            "CREATE" => {
+                return Err(SqlError::unsupported("asking for the privilege CREATE on another database"));
+            }
+            _ => return Err(unknown_privilege(name)),
+        };
+    }
+    Ok(has_one.into())
 }
 
 fn unknown_privilege(name: &str) -> SqlError {

@@ -10,12 +10,16 @@ use super::{
     layouts::{LAYOUTS, PG_CLASS, Row, Rows, column_number},
     roles::VisibleRoles,
     session_state::SessionState,
-    type_facts::{collation, collation_of_column, operator_class, storage},
+    stored_rows::StoredFacts,
+    type_facts::{collation, collation_of_column, named_collation, operator_class, storage},
     views,
 };
-use crate::schema::{
-    ColumnDefault, DatabaseSchema, Deferral, INFORMATION_SCHEMA, IndexKind, IndexedColumn, PG_CATALOG,
-    Sequence, is_temporary,
+use crate::{
+    interruption::RunResult,
+    schema::{
+        ColumnDefault, DatabaseSchema, Deferral, INFORMATION_SCHEMA, IndexKind, IndexedColumn, PG_CATALOG,
+        Sequence, is_temporary,
+    },
 };
 
 /// OIDs of the access methods.
@@ -60,13 +64,18 @@ fn add_class<'a>(
     row
 }
 
-pub(super) fn pg_class(state: &SessionState, rows: &mut Rows) {
+pub(super) fn pg_class(state: &SessionState, facts: &dyn StoredFacts, rows: &mut Rows) -> RunResult<()> {
     let roles = VisibleRoles::new(state);
     let with_triggers = tables_with_triggers(&state.schema);
     for table in state.schema.tables.values() {
+        let counts = (!table.is_view()).then(|| facts.counts(table)).transpose()?;
+        let estimate = counts
+            .filter(|counts| counts.summary_time_us.is_some())
+            .map_or(-1.0, |counts| counts.rows.max(0.0));
         let (kind, method, identity) = if table.is_view() { ("v", 0, "n") } else { ("r", HEAP, "d") };
         add_class(rows, table.oid, table.namespace, &table.name, kind, table.columns.len())
             .set("relam", method)
+            .set("reltuples", f64::from(estimate as f32))
             .set("relhasrules", table.is_view())
             .set("relhasindex", !table.indexes.is_empty())
             .set("relchecks", table.checks.len() as i64)
@@ -94,6 +103,7 @@ pub(super) fn pg_class(state: &SessionState, rows: &mut Rows) {
         add_class(rows, layout.oid, layout.namespace, layout.name, kind, layout.columns.len())
             .set("relam", method);
     }
+    Ok(())
 }
 
 fn add_attribute<'a>(
@@ -168,9 +178,8 @@ pub(super) fn pg_index(state: &SessionState, rows: &mut Rows) {
             Datum::vector(index.columns.iter().map(|key| fact(key).into()).collect())
         };
         let collation_of = |key: &IndexedColumn| {
-            key.position().map_or(collation(key.sql_type(table)), |position| {
-                collation_of_column(&table.columns[position])
-            })
+            let of_column = key.position().map(|position| collation_of_column(&table.columns[position]));
+            named_collation(key.collation.as_deref()).or(of_column).unwrap_or(collation(key.sql_type(table)))
         };
         let keys = index.columns.iter().map(|key| key.position().map_or(Datum::Int(0), column_number));
         let text = |stored| state.expression_text(table, stored, false);
@@ -306,21 +315,5 @@ pub(super) fn pg_indexes(state: &SessionState, rows: &mut Rows) {
             .set("tablename", table.name.as_str())
             .set("indexname", index.name.as_str())
             .set("indexdef", index_text(state, table, index, false));
-    }
-}
-
-pub(super) fn pg_sequences(state: &SessionState, rows: &mut Rows) {
-    for sequence in state.schema.sequences.values() {
-        rows.add()
-            .set("schemaname", state.schema.namespace_name(sequence.namespace))
-            .set("sequencename", sequence.name.as_str())
-            .set("sequenceowner", state.user.as_str())
-            .set("data_type", sequence.sql_type.oid())
-            .set("start_value", sequence.start)
-            .set("min_value", sequence.min)
-            .set("max_value", sequence.max)
-            .set("increment_by", sequence.increment)
-            .set("cache_size", sequence.cache.unwrap_or(1))
-            .set("cycle", sequence.cycles);
     }
 }

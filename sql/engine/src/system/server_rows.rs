@@ -1,17 +1,23 @@
 //! Computes the relations of `pg_catalog` that describe the server and the session.
 
-use sql_types::{BaseType, Datum, SqlType};
+use std::collections::BTreeMap;
+
+use sql_functions::Collation;
+use sql_types::{BaseType, CastContext, Datum, SqlType, cast_context};
 
 use super::{
     layouts::Rows,
     schema_rows::{BTREE, HEAP},
     session_state::SessionState,
     type_facts::{
-        ARRAY_OPERATOR_CLASS, COLLATIONS, DEFAULT_COLLATION, ENUM_OPERATOR_CLASS, OPERATOR_CLASSES,
-        PATTERN_CLASSES, collation, io_functions, procedures, storage,
+        ARRAY_OPERATOR_CLASS, ENUM_OPERATOR_CLASS, OPERATOR_CLASSES, PATTERN_CLASSES, Procedure, collation,
+        io_functions, procedures, storage,
     },
 };
-use crate::variables::Domain;
+use crate::{
+    schema::{EXTENSIONS, find_extension},
+    variables::Domain,
+};
 
 pub(super) fn pg_type(state: &SessionState, rows: &mut Rows) {
     let enums = state.schema.enums.values().flat_map(|found| [found.sql_type(), found.sql_type().array()]);
@@ -56,10 +62,49 @@ pub(super) fn pg_enum(state: &SessionState, rows: &mut Rows) {
     }
 }
 
-/// Lists only the functions that `pg_type` refers to, without their signatures.
+/// Lists only the functions that have an OID. It has the arguments of those that take one value of a listed type.
 pub(super) fn pg_proc(_: &SessionState, rows: &mut Rows) {
-    for (oid, name) in procedures() {
-        rows.add().set("oid", oid).set("proname", name);
+    let types = BTreeMap::from_iter(SqlType::all().map(|sql_type| (sql_type.to_string(), sql_type.oid())));
+    for Procedure { oid, name, arguments } in procedures() {
+        let arguments = types.get(&arguments).map(|oid| Datum::vector(vec![(*oid).into()]));
+        rows.add().set("oid", oid).set("proname", name).set("proargtypes", arguments);
+    }
+}
+
+/// Lists the casts between built-in types, without those that only pass through the text of a value.
+pub(super) fn pg_cast(_: &SessionState, rows: &mut Rows) {
+    let types = || SqlType::all().filter(|sql_type| !sql_type.is_array && *sql_type != SqlType::UNKNOWN);
+    for (from, to) in
+        types().flat_map(|from| types().map(move |to| (from, to))).filter(|(from, to)| from != to)
+    {
+        let context = match cast_context(from, to) {
+            Some(CastContext::Implicit) => "i",
+            Some(_) if from.base.is_string() != to.base.is_string() => continue,
+            Some(CastContext::Assignment) => "a",
+            Some(CastContext::Explicit) => "e",
+            None => continue,
+        };
+        rows.add().set("castsource", from.oid()).set("casttarget", to.oid()).set("castcontext", context);
+    }
+}
+
+pub(super) fn pg_extension(state: &SessionState, rows: &mut Rows) {
+    for namespace in state.schema.namespaces.values() {
+        for extension in &namespace.extensions {
+            let version = find_extension(&extension.name).map(|(_, version)| version);
+            rows.add()
+                .set("oid", extension.oid)
+                .set("extname", extension.name.as_str())
+                .set("extnamespace", namespace.oid)
+                .set("extversion", version);
+        }
+    }
+}
+
+pub(super) fn pg_available_extensions(state: &SessionState, rows: &mut Rows) {
+    for (name, version) in EXTENSIONS {
+        let installed = state.schema.extension(name).map(|_| version);
+        rows.add().set("name", name).set("default_version", version).set("installed_version", installed);
     }
 }
 
@@ -89,13 +134,15 @@ pub(super) fn pg_opclass(_: &SessionState, rows: &mut Rows) {
 }
 
 pub(super) fn pg_collation(_: &SessionState, rows: &mut Rows) {
-    for (oid, name) in COLLATIONS {
-        let locale = (oid != DEFAULT_COLLATION).then_some(if name == "POSIX" { name } else { "C" });
-        let mut row = rows.add();
-        row.set("oid", oid)
-            .set("collname", name)
-            .set("collprovider", if locale.is_some() { "c" } else { "d" });
-        row.set("collcollate", locale).set("collctype", locale);
+    for collation in Collation::all() {
+        let (mut row, name) = (rows.add(), collation.name());
+        row.set("oid", collation.oid()).set("collname", name.as_str());
+        let locale = if name == "POSIX" { "POSIX" } else { "C" };
+        match collation.language_tag() {
+            Some(tag) => row.set("collprovider", "i").set("colliculocale", tag),
+            None if collation == Collation::default() => row.set("collprovider", "d"),
+            None => row.set("collprovider", "c").set("collcollate", locale).set("collctype", locale),
+        };
     }
 }
 

@@ -9,11 +9,17 @@ use sql_types::{
 
 use super::names::Names;
 use crate::{
-    constraint_modes::ConstraintModes, privileges::Rights, schema::DatabaseSchema, variables::Variables,
+    activity::Activity, constraint_modes::ConstraintModes, privileges::Rights, role_changes::RoleChanges,
+    schema::DatabaseSchema, variables::Variables,
 };
 
 /// The start of the year 2000, from which SQL's times count, in microseconds since 1970.
 const EPOCH_MICROS: i64 = 946_684_800_000_000;
+
+/// Converts microseconds since 1970 to those since 2000.
+pub(super) fn sql_time(wall_micros: u64) -> i64 {
+    i64::try_from(wall_micros).unwrap_or(i64::MAX) - EPOCH_MICROS
+}
 
 /// The parts of a session that expressions depend on. Times are microseconds since 2000.
 pub(crate) struct SessionState {
@@ -22,7 +28,10 @@ pub(crate) struct SessionState {
     pub(crate) constraint_modes: ConstraintModes,
     pub(crate) user: String,
     pub(crate) rights: Arc<Rights>,
+    /// The changes of roles that wait for the commit.
+    pub(crate) role_changes: RoleChanges,
     pub(crate) process_id: i32,
+    pub(crate) activity: Arc<Activity>,
     pub(crate) transaction_time: i64,
     pub(crate) statement_time: i64,
     pub(crate) clock: Clock,
@@ -37,13 +46,22 @@ impl SessionState {
         self.variables.search_path()
     }
 
+    /// Returns the name of the role whose privileges apply.
+    pub(crate) fn current_user(&self) -> &str {
+        self.rights.role.as_deref().unwrap_or(&self.user)
+    }
+
     pub(crate) fn now(&self) -> i64 {
-        i64::try_from(self.clock.wall_micros()).unwrap_or(i64::MAX) - EPOCH_MICROS
+        sql_time(self.clock.wall_micros())
     }
 
     /// Spells a type without a modifier, so that this session finds the type by that text.
     pub(crate) fn type_name(&self, sql_type: SqlType) -> String {
         self.names().type_name(sql_type, -1)
+    }
+
+    pub(crate) fn has_relation(&self, oid: u32) -> bool {
+        self.names().relation(oid).is_some()
     }
 
     pub(super) fn names(&self) -> Names<'_> {

@@ -1,22 +1,18 @@
 //! The facts about types that only the catalog shows: storage, operator classes and I/O functions.
 
+use sql_functions::Collation;
 use sql_types::{BaseType, SqlType};
 
 use crate::schema::Column;
 
-/// The OIDs of the collations `default` and `C`.
-pub(super) const DEFAULT_COLLATION: u32 = 100;
+/// The OID of the collation `C`, which values of the type `name` have.
 const C_COLLATION: u32 = 950;
-
-/// The OIDs and names of the collations, all of which sort by bytes.
-pub(super) const COLLATIONS: [(u32, &str); 4] =
-    [(DEFAULT_COLLATION, "default"), (C_COLLATION, "C"), (951, "POSIX"), (962, "ucs_basic")];
 
 /// The endings of the names of a type's I/O functions.
 const IO_SUFFIXES: [&str; 4] = ["in", "out", "recv", "send"];
 
 /// The OID, name and family of each operator class, with the type whose default it is.
-pub(super) const OPERATOR_CLASSES: [(u32, &str, u32, SqlType); 20] = [
+pub(super) const OPERATOR_CLASSES: [(u32, &str, u32, SqlType); 21] = [
     (10_003, "bool_ops", 424, SqlType::BOOL),
     (10_004, "bpchar_ops", 426, SqlType::BPCHAR),
     (10_006, "bytea_ops", 428, SqlType::BYTEA),
@@ -24,6 +20,7 @@ pub(super) const OPERATOR_CLASSES: [(u32, &str, u32, SqlType); 20] = [
     (3122, "date_ops", 434, SqlType::DATE),
     (10_012, "float4_ops", 1970, SqlType::FLOAT4),
     (3123, "float8_ops", 1970, SqlType::FLOAT8),
+    (10_015, "inet_ops", 1974, SqlType::INET),
     (1979, "int2_ops", 1976, SqlType::INT2),
     (1978, "int4_ops", 1976, SqlType::INT4),
     (3124, "int8_ops", 1976, SqlType::INT8),
@@ -65,14 +62,17 @@ pub(super) fn operator_class(sql_type: SqlType, name: Option<&str>) -> u32 {
 }
 
 pub(super) fn collation_of_column(column: &Column) -> u32 {
-    let named = COLLATIONS.iter().find(|(_, name)| column.collation.as_deref() == Some(name));
-    named.map_or(collation(column.sql_type), |(oid, _)| *oid)
+    named_collation(column.collation.as_deref()).unwrap_or(collation(column.sql_type))
+}
+
+pub(super) fn named_collation(name: Option<&str>) -> Option<u32> {
+    name.and_then(Collation::from_name).map(Collation::oid)
 }
 
 pub(super) fn collation(sql_type: SqlType) -> u32 {
     match sql_type.base {
         BaseType::Name => C_COLLATION,
-        base if base.is_string() => DEFAULT_COLLATION,
+        base if base.is_string() => Collation::default().oid(),
         _ => 0,
     }
 }
@@ -88,7 +88,7 @@ pub(super) fn storage(sql_type: SqlType) -> (bool, &'static str, &'static str) {
         _ => "c",
     };
     let strategy = match sql_type {
-        SqlType::NUMERIC => "m",
+        SqlType::NUMERIC | SqlType::INET => "m",
         SqlType::INT2VECTOR | SqlType::OIDVECTOR => "p",
         _ if sql_type.length() == -1 => "x",
         _ => "p",
@@ -126,23 +126,50 @@ pub(super) fn io_functions(sql_type: SqlType) -> (&'static str, [u32; 4]) {
         BaseType::TimestampTz => ("timestamptz_", [1150, 1151, 2476, 2477]),
         BaseType::Interval => ("interval_", [1160, 1161, 2478, 2479]),
         BaseType::Uuid => ("uuid_", [2952, 2953, 2961, 2962]),
+        BaseType::Inet => ("inet_", [910, 911, 2496, 2497]),
         BaseType::Json => ("json_", [321, 322, 323, 324]),
         BaseType::Jsonb => ("jsonb_", [3806, 3804, 3805, 3803]),
         BaseType::RegClass => ("regclass", [2218, 2219, 2452, 2453]),
         BaseType::RegType => ("regtype", [2220, 2221, 2454, 2455]),
         BaseType::RegProc => ("regproc", [44, 45, 2444, 2445]),
+        BaseType::RegProcedure => ("regprocedure", [2212, 2213, 2446, 2447]),
         BaseType::RegNamespace => ("regnamespace", [4084, 4085, 4087, 4088]),
         BaseType::Int2Vector => ("int2vector", [40, 41, 2410, 2411]),
         BaseType::OidVector => ("oidvector", [54, 55, 2420, 2421]),
     }
 }
 
-/// Lists the OIDs and names of all I/O functions. No other function has an OID.
-pub(super) fn procedures() -> impl Iterator<Item = (u32, String)> {
+/// A function that has an OID.
+pub(super) struct Procedure {
+    pub(super) oid: u32,
+    pub(super) name: String,
+    /// The types of the arguments, as `regprocedure` spells them.
+    pub(super) arguments: String,
+}
+
+/// Lists the I/O functions, and `lower`, which Rails looks for. No other function has an OID.
+pub(super) fn procedures() -> impl Iterator<Item = Procedure> {
     let types = SqlType::all()
         .filter(|sql_type| !sql_type.is_array)
         .chain([SqlType::TEXT.array(), BaseType::Enum(0).into()]);
-    types.map(io_functions).flat_map(|(prefix, oids)| {
-        oids.into_iter().zip(IO_SUFFIXES).map(move |(oid, suffix)| (oid, format!("{prefix}{suffix}")))
-    })
+    let of_types = types.flat_map(|sql_type| {
+        let (prefix, oids) = io_functions(sql_type);
+        let further = match sql_type.base {
+            BaseType::Enum(_) => ",oid",
+            base if sql_type.is_array || base == BaseType::Record || sql_type.modifier(&[1]).is_ok() => {
+                ",oid,integer"
+            }
+            _ => "",
+        };
+        let value =
+            if sql_type.is_array { "anyarray".to_owned() } else { sql_type.to_string().replace("(0)", "") };
+        let arguments = [format!("cstring{further}"), value.clone(), format!("internal{further}"), value];
+        let all = oids.into_iter().zip(IO_SUFFIXES).zip(arguments);
+        all.map(move |((oid, suffix), arguments)| Procedure {
+            oid,
+            name: format!("{prefix}{suffix}"),
+            arguments,
+        })
+    });
+    of_types.chain([Procedure { oid: 870, name: "lower".to_owned(), arguments: "text".to_owned() }])
 }

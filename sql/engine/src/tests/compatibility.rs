@@ -23,11 +23,10 @@ use crate::{
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
 /// Types of PostgreSQL that applications often use. The page lists those that are refused.
-const COMMON_TYPES: [&str; 14] = [
+const COMMON_TYPES: [&str; 13] = [
     "bit",
     "cidr",
     "daterange",
-    "inet",
     "int4range",
     "jsonpath",
     "macaddr",

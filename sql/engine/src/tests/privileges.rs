@@ -255,6 +255,10 @@ async fn a_view_needs_its_own_privilege_and_none_on_its_tables() {
     run(&mut admin, "GRANT SELECT ON v TO ann").await;
     assert_eq!(ask(&mut ann, "TABLE v").await, "2");
     assert_eq!(ask(&mut ann, "SELECT FROM v, t").await, DENIED);
+    assert_eq!(ask(&mut ann, "DELETE FROM v").await, DENIED);
+    run(&mut admin, "REVOKE SELECT ON v FROM ann; GRANT DELETE ON v TO ann").await;
+    assert_eq!(ask(&mut ann, "DELETE FROM v RETURNING a").await, DENIED);
+    assert_eq!(ask(&mut ann, "DELETE FROM v").await, "DELETE 1");
     assert_eq!(ask(&mut ann, "CREATE OR REPLACE VIEW v AS SELECT a FROM t").await, DENIED);
 }
 
@@ -269,6 +273,7 @@ async fn temporary_objects_give_no_privileges_on_others() {
     run(&mut ann, "CREATE INDEX ON own (n); INSERT INTO own (n) VALUES (1); TRUNCATE own").await;
     for statement in [
         "TABLE v",
+        "INSERT INTO v DEFAULT VALUES",
         "INSERT INTO own DEFAULT VALUES",
         "CREATE TEMP TABLE copy AS TABLE t",
         "DROP TABLE own, t",
@@ -280,4 +285,46 @@ async fn temporary_objects_give_no_privileges_on_others() {
     ] {
         assert_eq!(ask(&mut ann, statement).await, DENIED, "{statement}");
     }
+}
+
+#[tokio::test]
+async fn set_role_gives_exactly_the_privileges_of_a_role_of_the_client() {
+    let (setup, mut admin, mut ann) = Setup::new().await;
+    run(&mut admin, "GRANT SELECT ON t TO ann; GRANT INSERT ON t TO staff").await;
+    for attempt in
+        ["SET ROLE staff", "SET ROLE admin", "SET ROLE nobody", "SELECT set_config('role', 'admin', false)"]
+    {
+        assert_eq!(ask(&mut ann, attempt).await, DENIED, "{attempt}");
+    }
+    assert_eq!(ask(&mut admin, "SET ROLE nobody").await, "22023");
+    setup.put(Role { member_of: ["staff".to_owned()].into(), ..role(2, "ann") });
+    for (session, user) in [(&mut admin, "admin"), (&mut ann, "ann")] {
+        run(session, "SET ROLE staff; RESET ALL; INSERT INTO t VALUES (random() * 1e9)").await;
+        assert_eq!(ask(session, "SELECT current_user, session_user").await, format!("staff|{user}"));
+        for statement in ["TABLE t", "DROP TABLE t", "CREATE DATABASE d", "CREATE ROLE eve"] {
+            assert_eq!(ask(session, statement).await, DENIED, "{statement}");
+        }
+        run(session, "BEGIN; RESET ROLE; TABLE t; ROLLBACK").await;
+        assert_eq!(ask(session, "TABLE t").await, DENIED);
+    }
+    setup.put(role(2, "ann"));
+    assert_eq!(ask(&mut ann, "INSERT INTO t VALUES (-1)").await, DENIED);
+    run(&mut admin, "DISCARD ALL").await;
+    run(&mut admin, "BEGIN; SET LOCAL ROLE bob; COMMIT; TABLE t").await;
+}
+
+#[tokio::test]
+async fn a_user_sees_and_ends_only_its_own_sessions() {
+    let (setup, mut admin, mut ann) = Setup::new().await;
+    let _second = setup.log_in("ann").await;
+    let others = "FROM pg_stat_activity WHERE pid <> pg_backend_pid() ORDER BY pid";
+    assert_eq!(
+        ask(&mut ann, &format!("SELECT usename, query {others}")).await,
+        "NULL|<insufficient privilege>,ann|"
+    );
+    assert_eq!(ask(&mut ann, "SELECT pg_terminate_backend(1)").await, DENIED);
+    assert_eq!(ask(&mut ann, "SELECT pg_cancel_backend(3), pg_cancel_backend(4)").await, "t|f");
+    assert_eq!(ask(&mut admin, "ALTER ROLE nobody PASSWORD 'secret'").await, "42704");
+    let mut watcher = setup.log_in("admin").await;
+    assert_eq!(ask(&mut watcher, "SELECT query FROM pg_stat_activity WHERE pid = 1").await, "ALTER ROLE");
 }

@@ -96,6 +96,8 @@ async fn connect(test: &TestEngine, database: &str) -> SqlResult<SqlSession> {
         database,
         parameters: Vec::new(),
         process_id: 2,
+        address: None,
+        termination: Default::default(),
     };
     test.engine.open_session(&test.store, GroupId(9), start).await
 }

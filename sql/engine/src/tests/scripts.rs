@@ -80,9 +80,18 @@ async fn answers_do_not_depend_on_rules_and_methods() {
 
 #[tokio::test]
 async fn queries_give_the_same_rows_as_views() {
-    for name in
-        ["arrays", "enums", "expressions", "optimizer", "queries", "random", "rows", "values", "windows"]
-    {
+    for name in [
+        "arrays",
+        "collations",
+        "enums",
+        "expressions",
+        "optimizer",
+        "queries",
+        "random",
+        "rows",
+        "values",
+        "windows",
+    ] {
         run_scripts(name, "SELECT", answer_through_view).await;
     }
 }
@@ -92,7 +101,7 @@ async fn answer_through_view(session: &mut SqlSession, statement: &str) -> (Vec<
     let (direct, message) = answer(session, statement).await;
     let is_query = ["SELECT", "WITH", "VALUES", "("].iter().any(|start| statement.starts_with(start));
     // These statements have an effect, or read the catalog, in which the views are.
-    let is_unfit = ["nextval", "set_config", "pg_class", "pg_type ", "INSERT", "UPDATE", "DELETE"]
+    let is_unfit = ["nextval", "set_config", "pg_class", "pg_type ", "INSERT", "UPDATE", "DELETE", " SHARE"]
         .iter()
         .any(|word| statement.contains(word));
     if !is_query

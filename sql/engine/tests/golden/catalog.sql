@@ -295,11 +295,6 @@ SELECT spcname FROM pg_tablespace t JOIN pg_database ON dattablespace = t.oid WH
 SELECT version() LIKE 'PostgreSQL 15.%', pg_is_in_recovery(), pg_backend_pid() > 0, pg_client_encoding();
 > [?column? bool, pg_is_in_recovery bool, ?column? bool, pg_client_encoding name]
 > t|f|t|UTF8
--- The store does not know the size of one table.
-SELECT pg_table_size('parent');
-> [pg_table_size int8]
-> 0
-~ ERROR 0A000
 
 -- Django reads the columns of an index in this way.
 SELECT k.* FROM pg_index i, unnest(i.indkey, i.indoption) WITH ORDINALITY k(key, option, place)
@@ -336,3 +331,35 @@ SELECT has_schema_privilege('missing', 'usage');
 > ERROR 3F000
 SELECT has_schema_privilege('pg_catalog', 'select');
 > ERROR 22023
+
+-- What Rails and Liquibase ask.
+SELECT typname FROM pg_type WHERE typinput = 'array_in(cstring,oid,integer)'::regprocedure AND typelem = 23;
+> [typname name]
+> _int4
+SELECT 'lower(text)'::regprocedure, 'int4out(int4)'::regprocedure, 'numeric_in'::regproc::regprocedure;
+> [regprocedure regprocedure, regprocedure regprocedure, regprocedure regprocedure]
+> lower(text)|int4out(integer)|numeric_in(cstring,oid,integer)
+SELECT 'array_in(cstring)'::regprocedure;
+> ERROR 42883
+SELECT EXISTS (SELECT FROM pg_proc JOIN pg_cast ON ARRAY[casttarget]::oidvector = proargtypes WHERE proname = 'lower' AND castsource = 'varchar'::regtype);
+> [exists bool]
+> t
+SELECT EXISTS (SELECT FROM pg_proc WHERE proname = 'lower' AND proargtypes = ARRAY['integer'::regtype]::oidvector);
+> [exists bool]
+> f
+CREATE SEQUENCE last_values START 5;
+> CREATE SEQUENCE
+SELECT pg_sequence_last_value('last_values');
+> [pg_sequence_last_value int8]
+> NULL
+SELECT nextval('last_values'), nextval('last_values');
+> [nextval int8, nextval int8]
+> 5|6
+SELECT pg_sequence_last_value('last_values'), last_value FROM pg_sequences WHERE sequencename = 'last_values';
+> [pg_sequence_last_value int8, last_value int8]
+> 6|6
+SELECT pg_relation_size(0), has_database_privilege(current_database(), 'CONNECT, TEMP');
+> [pg_relation_size int8, has_database_privilege bool]
+> NULL|t
+SELECT pg_database_size('nothing');
+> ERROR 3D000

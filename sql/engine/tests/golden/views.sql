@@ -284,3 +284,72 @@ DROP TABLE t, t2, w CASCADE;
 > DROP TABLE
 SELECT viewname FROM pg_views WHERE schemaname = 'public';
 > [viewname name]
+
+-- Changes through views.
+CREATE TABLE base (id serial PRIMARY KEY, n int CHECK (n < 100), s text DEFAULT 'x', twice int GENERATED ALWAYS AS (2 * n) STORED);
+> CREATE TABLE
+CREATE VIEW small AS SELECT n AS number, id, upper(s) AS loud, twice, n::bigint AS wide FROM base WHERE n < 10 ORDER BY n;
+> CREATE VIEW
+CREATE VIEW odd (k, l) AS SELECT number, loud || '!' FROM small WHERE number % 2 = 1;
+> CREATE VIEW
+CREATE VIEW sums AS SELECT sum(n) FROM base;
+> CREATE VIEW
+CREATE VIEW limited AS SELECT * FROM base LIMIT 1;
+> CREATE VIEW
+CREATE VIEW with_subquery AS SELECT id, (SELECT count(*) FROM base b WHERE b.n < base.n) AS below FROM base WHERE n IN (SELECT k FROM odd);
+> CREATE VIEW
+INSERT INTO small VALUES (1), (2), (50) RETURNING *;
+> [number int4, id int4, loud text, twice int4, wide int8]
+> 1|1|X|2|1
+> 2|2|X|4|2
+> 50|3|X|100|50
+INSERT INTO odd SELECT 3 RETURNING l;
+> [l text]
+> X!
+INSERT INTO small (id, number) VALUES (1, 1) ON CONFLICT DO NOTHING;
+> INSERT 0 0
+INSERT INTO small (loud) VALUES ('a');
+> ERROR 0A000
+INSERT INTO small (n) VALUES (1);
+> ERROR 42703
+INSERT INTO small (number) VALUES (100);
+> ERROR 23514
+UPDATE small SET wide = 1;
+> ERROR 0A000
+UPDATE small SET twice = 1;
+> ERROR 428C9
+UPDATE small s SET number = s.number + 4 WHERE loud = 'X' AND EXISTS (SELECT FROM base WHERE id = s.id) RETURNING *;
+> [number int4, id int4, loud text, twice int4, wide int8]
+> 5|1|X|10|5
+> 6|2|X|12|6
+> 7|4|X|14|7
+UPDATE odd SET k = v.x FROM (VALUES (5, 9), (6, 0)) v (old, x) WHERE k = v.old RETURNING odd.*;
+> [k int4, l text]
+> 9|X!
+DELETE FROM with_subquery WHERE below = 1 RETURNING *;
+> [id int4, below int8]
+> 4|1
+DELETE FROM odd;
+> DELETE 1
+SELECT * FROM base;
+> [id int4, n int4, s text, twice int4]
+> 2|6|x|12
+> 3|50|x|100
+DELETE FROM sums;
+> ERROR 55000
+UPDATE limited SET n = 1;
+> ERROR 55000
+SELECT table_name, is_updatable, is_insertable_into FROM information_schema.views WHERE table_schema = 'public';
+> [table_name name, is_updatable varchar, is_insertable_into varchar]
+> limited|NO|NO
+> odd|YES|YES
+> small|YES|YES
+> sums|NO|NO
+> with_subquery|YES|YES
+SELECT column_name, is_updatable FROM information_schema.columns WHERE table_name = 'small';
+> [column_name name, is_updatable varchar]
+> id|YES
+> loud|NO
+> number|YES
+> twice|YES
+> wide|NO

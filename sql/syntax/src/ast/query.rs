@@ -104,6 +104,11 @@ pub enum ExprKind {
         operand: Box<Expr>,
         type_name: Box<TypeName>,
     },
+    /// `operand COLLATE name`.
+    Collate {
+        operand: Box<Expr>,
+        name: String,
+    },
     /// `array[1][2:3]`, with one subscript for each pair of brackets.
     Subscript {
         array: Box<Expr>,

@@ -34,6 +34,15 @@ pub enum SchemaStatement {
         if_exists: bool,
         options: SequenceOptions,
     },
+    CreateExtension {
+        name: String,
+        if_not_exists: bool,
+        schema: Option<String>,
+    },
+    DropExtension {
+        names: Vec<String>,
+        if_exists: bool,
+    },
     /// `CREATE TYPE .. AS ENUM`.
     CreateEnum {
         name: QualifiedName,

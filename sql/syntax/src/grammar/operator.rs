@@ -179,12 +179,14 @@ impl Parser<'_> {
     fn parse_infix(&mut self, left: Expr, precedence: Precedence, place: Place) -> SqlResult<Expr> {
         match precedence {
             Precedence::Or | Precedence::And => return self.parse_junction(left, precedence),
-            Precedence::Collate => return self.parse_collation().map(|_| left),
             _ => self.push_down(1)?,
         }
         let position = self.position();
         let kind = match precedence {
             Precedence::Is => self.parse_is(left, place),
+            Precedence::Collate => {
+                self.parse_collation().map(|name| ExprKind::Collate { operand: Box::new(left), name })
+            }
             Precedence::Pattern => self.parse_pattern(left),
             Precedence::TimeZone | Precedence::Cast => self.parse_conversion(left),
             _ => self.parse_binary(left, precedence, place),
@@ -210,15 +212,14 @@ impl Parser<'_> {
         Ok(Expr { kind, position })
     }
 
-    /// Parses `COLLATE name`. Text always sorts by its bytes, so only collations with that order pass.
+    /// Parses `COLLATE name`. All collations are in `pg_catalog`, so another namespace stays a part of the name.
     pub(super) fn parse_collation(&mut self) -> SqlResult<String> {
         self.expect("collate")?;
         let name = self.parse_object_name()?;
-        let is_built_in = name.schema.as_deref().is_none_or(|schema| schema == "pg_catalog");
-        if is_built_in && matches!(name.name.as_str(), "default" | "C" | "POSIX" | "ucs_basic") {
-            return Ok(name.name);
-        }
-        Err(SqlError::unsupported(format_args!("collation \"{}\"", name.name)).at(name.position))
+        Ok(match name.schema.filter(|schema| schema != "pg_catalog") {
+            Some(schema) => format!("{schema}.{}", name.name),
+            None => name.name,
+        })
     }
 
     /// Parses `::type` or `AT TIME ZONE zone`.

@@ -86,6 +86,7 @@ impl Parser<'_> {
             _ if is_temporary => Err(self.unknown_object("CREATE TEMPORARY ")),
             "index" | "unique" if !is_unlogged => self.parse_create_index(),
             "type" if !is_unlogged => self.parse_create_type(),
+            "extension" if !is_unlogged => self.parse_create_extension(),
             "schema" if !is_unlogged => self.parse_create_schema(),
             "database" if !is_unlogged => self.parse_create_database(),
             _ => Err(self.unknown_object("CREATE ")),
@@ -112,6 +113,16 @@ impl Parser<'_> {
         let query = self.parse_query()?;
         self.refuse("with", "WITH CHECK OPTION")?;
         Ok(SchemaStatement::CreateView(CreateView { name, may_replace, columns, query }))
+    }
+
+    fn parse_create_extension(&mut self) -> SqlResult<SchemaStatement> {
+        self.expect("extension")?;
+        let (if_not_exists, name) = (self.parse_if_not_exists()?, self.parse_name()?);
+        self.eat("with");
+        let schema = self.eat("schema").then(|| self.parse_name()).transpose()?;
+        self.refuse("version", "a version of an extension")?;
+        self.eat("cascade");
+        Ok(SchemaStatement::CreateExtension { name, if_not_exists, schema })
     }
 
     fn parse_create_schema(&mut self) -> SqlResult<SchemaStatement> {
@@ -200,7 +211,7 @@ impl Parser<'_> {
     /// Parses a column or an expression of an index or of `ON CONFLICT`, and its operator class.
     pub(super) fn parse_index_key(&mut self) -> SqlResult<(Expr, Option<String>)> {
         let position = self.position();
-        let value = if self.peek() == "(" {
+        let mut value = if self.peek() == "(" {
             self.parse_enclosed_expr()?
         } else if self.is_at_keyword_call() {
             self.parse_keyword_call()?
@@ -213,7 +224,11 @@ impl Parser<'_> {
             Expr { kind: ExprKind::Column(vec![self.parse_name()?]), position }
         };
         if self.peek() == "collate" {
-            self.parse_collation()?;
+            let position = self.position();
+            value = Expr {
+                kind: ExprKind::Collate { operand: Box::new(value), name: self.parse_collation()? },
+                position,
+            };
         }
         // These operator classes compare bytes, as every index here does. Django asks for them.
         if matches!(self.peek(), "text_pattern_ops" | "varchar_pattern_ops" | "bpchar_pattern_ops") {
@@ -240,6 +255,10 @@ impl Parser<'_> {
             let if_exists = self.eat_phrase("if exists");
             let names = self.parse_list(Self::parse_name)?;
             Ok(SchemaStatement::DropSchema { names, if_exists, cascade: self.parse_cascade() })
+        } else if self.eat("extension") {
+            let (if_exists, names) = (self.eat_phrase("if exists"), self.parse_list(Self::parse_name)?);
+            self.parse_cascade();
+            Ok(SchemaStatement::DropExtension { names, if_exists })
         } else if self.eat("database") {
             let if_exists = self.eat_phrase("if exists");
             let name = self.parse_name()?;

@@ -10,7 +10,7 @@ use crate::parser::{Parser, invalid};
 /// Refuses the types for user data that PostgreSQL has and `sql_types` lacks.
 fn refuse_missing(type_name: TypeName) -> SqlResult<TypeName> {
     match type_name.name.as_str() {
-        "bit" | "box" | "cidr" | "circle" | "datemultirange" | "daterange" | "inet" | "int4multirange"
+        "bit" | "box" | "cidr" | "circle" | "datemultirange" | "daterange" | "int4multirange"
         | "int4range" | "int8multirange" | "int8range" | "jsonpath" | "line" | "lseg" | "macaddr"
         | "macaddr8" | "money" | "nummultirange" | "numrange" | "path" | "pg_lsn" | "point" | "polygon"
         | "timetz" | "tsmultirange" | "tsquery" | "tsrange" | "tstzmultirange" | "tstzrange" | "tsvector"

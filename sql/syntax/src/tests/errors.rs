@@ -37,8 +37,8 @@ fn a_syntax_error_points_at_the_first_token_that_cannot_follow() {
 #[test]
 fn a_missing_feature_is_refused_by_name() {
     for (text, feature) in [
-        ("create or replace view v as select 1", "CREATE VIEW"),
-        ("create temp table t (a int)", "CREATE TEMPORARY TABLE"),
+        ("create or replace function f()", "CREATE FUNCTION"),
+        ("create temp recursive view v (a) as select 1", "CREATE TEMPORARY RECURSIVE VIEW"),
         ("drop materialized view v", "DROP MATERIALIZED VIEW"),
         ("create user u createdb", "CREATE ROLE .. CREATEDB"),
         ("alter role u set a = 1", "ALTER ROLE .. SET"),
@@ -50,13 +50,12 @@ fn a_missing_feature_is_refused_by_name() {
         ("revoke grant option for all on t from u", "REVOKE GRANT OPTION FOR"),
         ("listen c", "LISTEN"),
         ("create index on t (a int4_ops)", "an operator class"),
-        ("create table t (a int unique deferrable)", "a constraint with DEFERRABLE"),
+        ("create table t (a int primary key deferrable)", "a deferrable primary key"),
         ("create table t (a int) partition by hash (a)", "PARTITION BY"),
         ("create table t (a inet)", "type inet"),
         ("alter table t owner to u", "ALTER TABLE with OWNER TO"),
         ("select sum(a) over (rows 1 preceding)", "a window frame"),
         ("select 1 group by rollup (a)", "ROLLUP"),
-        ("select a collate \"de_DE\"", "collation \"de_DE\""),
         ("select interval '1.5' day", "an interval type with fields"),
         ("with w as (delete from t) select 1", "WITH containing DELETE"),
         ("explain (format xml) select 1", "EXPLAIN in XML or YAML"),

@@ -87,7 +87,7 @@ fn special_syntax_becomes_calls_and_operators() {
         ("a not in (select 1)", "not a = any (select 1)"),
         ("a in ((select 1))", "a = any (select 1)"),
         ("a at time zone b", "timezone(b, a)"),
-        ("a collate pg_catalog.default", "a"),
+        ("a collate pg_catalog.default || b", "(a collate \"default\") || b"),
         ("extract(YEAR from a)", r#""extract"('year', a)"#),
         ("position(a in b)", r#""position"(b, a)"#),
         ("substring(a for c from b)", "substring(a, b, c)"),

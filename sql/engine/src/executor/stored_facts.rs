@@ -1,0 +1,107 @@
+//! Reads what the catalog shows of the stored data: databases, counters, and the sizes of relations.
+//!
+//! A size is that of the current keys and values before compression. It is an estimate for a large table.
+
+use sql_types::{Datum, SqlError, SqlState, count_long_work};
+
+use super::Executor;
+use crate::{
+    interruption::RunResult,
+    keys::{prefix_range, storage_prefix},
+    plan::StoredFunction,
+    privileges::Protected,
+    schema::{Database, Index, Privilege, Sequence, Table},
+    schema_store::{databases, load_schema, undefined_database},
+    statistics::TableCounts,
+    system::StoredFacts,
+};
+
+/// Number of rows or entries from which the size of a large table or index is estimated.
+const SAMPLE_ENTRIES: usize = 1000;
+
+impl StoredFacts for Executor<'_> {
+    fn databases(&self) -> RunResult<Vec<Database>> {
+        databases(self.transaction, self.tier)
+    }
+
+    fn last_value(&self, sequence: &Sequence) -> RunResult<Option<i64>> {
+        let has =
+            |privilege| self.state.rights.has(&self.state.schema, Protected::sequence(sequence), privilege);
+        let stored = self.transaction.get(&storage_prefix(sequence.storage), self.tier)?;
+        Ok(self
+            .services
+            .sequences
+            .last_value(sequence, stored.as_deref())?
+            .filter(|_| has(Privilege::Select) || has(Privilege::Usage)))
+    }
+
+    fn counts(&self, table: &Table) -> RunResult<TableCounts> {
+        Ok(self.services.statistics.counts(self.transaction, table.storage, self.tier)?)
+    }
+}
+
+impl Executor<'_> {
+    /// Calls a function whose argument is the OID of a relation, or the name or the OID of a database.
+    pub(super) fn call_stored(&self, function: StoredFunction, argument: &Datum) -> RunResult<Datum> {
+        count_long_work()?;
+        let (schema, oid) = (&self.state.schema, argument.as_int().unwrap_or(0) as u32);
+        let index = || schema.tables.values().find_map(|table| Some((table, table.index(oid)?)));
+        Ok(match (function, schema.tables.get(&oid)) {
+            (StoredFunction::DatabaseSize, _) => self.database_size(argument)?.into(),
+            (StoredFunction::LastValue, _) => {
+                let message = || format!("the relation with OID {oid} is not a sequence");
+                let sequence = schema
+                    .sequences
+                    .get(&oid)
+                    .ok_or_else(|| SqlError::new(SqlState::WRONG_OBJECT_TYPE, message()))?;
+                self.last_value(sequence)?.into()
+            }
+            (StoredFunction::RelationSize, Some(table)) => self.size(table, None)?.into(),
+            (StoredFunction::IndexesSize, Some(table)) => self.indexes_size(table)?.into(),
+            (StoredFunction::TotalSize, Some(table)) => {
+                (self.size(table, None)? + self.indexes_size(table)?).into()
+            }
+            (_, None) => match index() {
+                Some((table, index)) if function != StoredFunction::IndexesSize => {
+                    self.size(table, Some(index))?.into()
+                }
+                _ => self.state.has_relation(oid).then_some(0).into(),
+            },
+        })
+    }
+
+    fn database_size(&self, name_or_oid: &Datum) -> RunResult<Option<i64>> {
+        let is_meant =
+            |database: &Database| [database.name.as_str().into(), database.oid.into()].contains(name_or_oid);
+        let Some(database) = self.databases()?.into_iter().find(is_meant) else {
+            return name_or_oid.as_str().map_or(Ok(None), |name| Err(undefined_database(name).into()));
+        };
+        let schema = load_schema(self.transaction, &database, self.tier)?;
+        let sizes =
+            schema.tables.values().map(|table| Ok(self.size(table, None)? + self.indexes_size(table)?));
+        Ok(Some(schema.stored_bytes as i64 + sizes.sum::<RunResult<i64>>()?))
+    }
+
+    fn indexes_size(&self, table: &Table) -> RunResult<i64> {
+        table.indexes.iter().map(|index| self.size(table, Some(index))).sum()
+    }
+
+    /// Returns the bytes of a table's rows, or of an index's entries. The primary key has none, because it is the rows.
+    fn size(&self, table: &Table, index: Option<&Index>) -> RunResult<i64> {
+        let Some(storage) = index.map_or(Some(table.storage), |index| index.storage) else { return Ok(0) };
+        let counts = self.counts(table)?;
+        let has_estimate = counts.summary_time_us.is_some()
+            && counts.rows > SAMPLE_ENTRIES as f64
+            && index.is_none_or(|index| index.predicate.is_none());
+        let ((from, to), mut bytes) = (prefix_range(storage_prefix(storage)), 0);
+        for (count, entry) in self.transaction.scan(&from, &to, self.tier)?.enumerate() {
+            if has_estimate && count == SAMPLE_ENTRIES {
+                return Ok((bytes as f64 * counts.rows / count as f64) as i64);
+            }
+            self.count_row()?;
+            let (key, value) = entry?;
+            bytes += (key.len() + value.len()) as i64;
+        }
+        Ok(bytes)
+    }
+}

@@ -1,0 +1,43 @@
+//! Keeps the changes of roles that a transaction has made. Roles belong to the store, so only the commit applies them.
+//!
+//! A new role has no id until then. So its grants name a placeholder, which the commit replaces.
+
+use api::{AccessChange, AccessRules};
+use core_types::RoleId;
+use sql_types::{SqlError, SqlResult, SqlState};
+
+/// Maximum number of changes in one transaction.
+const MAX_CHANGES: usize = 1000;
+
+#[derive(Default)]
+pub(crate) struct RoleChanges(pub(crate) Vec<AccessChange>);
+
+/// Returns the id that stands for the role which the change at this position creates.
+pub(crate) fn placeholder(position: usize) -> RoleId {
+    RoleId(u64::MAX - position as u64)
+}
+
+pub(crate) fn undefined_role(name: &str) -> SqlError {
+    SqlError::new(SqlState::UNDEFINED_OBJECT, format!("role \"{name}\" does not exist"))
+}
+
+impl RoleChanges {
+    /// Returns the id of a role as the transaction sees it.
+    pub(crate) fn find(&self, committed: &AccessRules, role: &str) -> Option<RoleId> {
+        let own = self.0.iter().enumerate().rev().find_map(|(position, change)| match change {
+            AccessChange::CreateRole { name, .. } if name == role => Some(Some(placeholder(position))),
+            AccessChange::DropRole { name } if name == role => Some(None),
+            _ => None,
+        });
+        own.unwrap_or_else(|| committed.roles.get(role).map(|found| found.id))
+    }
+
+    pub(crate) fn add(&mut self, change: AccessChange) -> SqlResult<()> {
+        if self.0.len() >= MAX_CHANGES {
+            let message = format!("a transaction can change roles at most {MAX_CHANGES} times");
+            return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
+        }
+        self.0.push(change);
+        Ok(())
+    }
+}

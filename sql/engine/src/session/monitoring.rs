@@ -1,0 +1,29 @@
+//! Shows other sessions what this one does.
+
+use super::{PreparedSql, SqlSession, TransactionStatus};
+
+impl SqlSession {
+    pub(super) fn show_active(&self, statement: &PreparedSql) {
+        let mut status = self.registration.session.status.lock();
+        (status.state, status.changed_at) = ("active", self.state.statement_time);
+        status.statement = statement.shown_text().map(|text| (text, self.state.statement_time));
+        status.transaction_time = Some(self.state.transaction_time);
+    }
+
+    pub(super) fn show_idle(&mut self) {
+        let mut status = self.registration.session.status.lock();
+        status.state = match self.status() {
+            TransactionStatus::Idle => "idle",
+            TransactionStatus::InTransaction => "idle in transaction",
+            TransactionStatus::Failed => "idle in transaction (aborted)",
+        };
+        status.changed_at = self.state.now();
+        status.transaction_time = self.block.as_ref().map(|_| self.state.transaction_time);
+        status.application = self.state.variables.application_name().clone();
+    }
+
+    pub(super) fn count_transaction(&self, has_committed: bool) {
+        let counts = &mut self.registration.session.status.lock().transactions;
+        *if has_committed { &mut counts.commits } else { &mut counts.rollbacks } += 1;
+    }
+}

@@ -1,0 +1,140 @@
+//! Computes the relations and the functions that show and end the sessions of this node.
+
+use std::collections::BTreeMap;
+
+use kv::{LockMode, ReportedLock, session_of};
+use sql_types::{Datum, Inet, SqlError, SqlResult, SqlState, count_long_work};
+
+use super::{
+    layouts::{PG_NAMESPACE, Row, Rows},
+    roles::VisibleRoles,
+    session_state::SessionState,
+};
+use crate::{
+    activity::SessionActivity,
+    keys::{LockTarget, lock_target},
+};
+
+/// Returns whether the client may see the statements of a session, and end it.
+fn is_own(state: &SessionState, session: &SessionActivity) -> bool {
+    state.rights.is_superuser() || state.rights.principal.user_name() == session.login.as_deref()
+}
+
+/// Returns the kind of a lock in `pg_locks`. Whoever waits for a row waits for the end of a transaction.
+fn lock_type(lock: &ReportedLock) -> &'static str {
+    match lock_target(&lock.key) {
+        LockTarget::Definition { .. } => "relation",
+        LockTarget::Advisory { .. } => "advisory",
+        LockTarget::Other => "transactionid",
+    }
+}
+
+pub(super) fn pg_stat_activity(state: &SessionState, rows: &mut Rows) {
+    let awaited = state.activity.locks().into_iter().filter(|lock| lock.behind.is_some());
+    let awaited = BTreeMap::from_iter(awaited.map(|lock| (session_of(lock.transaction), lock_type(&lock))));
+    let roles = VisibleRoles::new(state);
+    let role_oids = BTreeMap::from_iter(roles.summaries().map(|(oid, name, ..)| (name, oid)));
+    for (id, session) in state.activity.sessions() {
+        let (mut row, status) = (rows.add(), session.status.lock().clone());
+        row.set("pid", session.process_id)
+            .set("datid", session.database.oid)
+            .set("datname", session.database.name.as_str());
+        if !is_own(state, &session) {
+            row.set("query", "<insufficient privilege>");
+            continue;
+        }
+        let (text, began) = status.statement.unzip();
+        row.set("usename", session.user.as_str())
+            .set("usesysid", role_oids.get(session.user.as_str()).copied());
+        row.set("application_name", Datum::Text(status.application)).set("backend_type", "client backend");
+        row.set("state", status.state).set("query", Datum::Text(text.unwrap_or_default()));
+        let times = [
+            ("backend_start", Some(session.started_at)),
+            ("xact_start", status.transaction_time),
+            ("query_start", began),
+            ("state_change", Some(status.changed_at)),
+        ];
+        for (column, time) in times {
+            row.set(column, time.map(Datum::Timestamp));
+        }
+        if let Some(address) = session.address {
+            row.set("client_addr", Inet::new(address.ip(), None).map(Inet::to_datum))
+                .set("client_port", i32::from(address.port()));
+        }
+        let event = awaited
+            .get(&id)
+            .map(|kind| ("Lock", *kind))
+            .or((status.state != "active").then_some(("Client", "ClientRead")));
+        row.set("wait_event_type", event.map(|event| event.0)).set("wait_event", event.map(|event| event.1));
+    }
+}
+
+pub(super) fn pg_locks(state: &SessionState, rows: &mut Rows) {
+    let sessions = state.activity.sessions();
+    for lock in state.activity.locks() {
+        let Some(session) = sessions.get(&session_of(lock.transaction)) else { continue };
+        let mut row = rows.add();
+        row.set("locktype", lock_type(&lock)).set("pid", session.process_id);
+        row.set("mode", mode_name(lock.mode)).set("granted", lock.behind.is_none());
+        set_target(&mut row, state, lock_target(&lock.key));
+    }
+}
+
+fn set_target(row: &mut Row<'_>, state: &SessionState, target: LockTarget) {
+    match target {
+        LockTarget::Definition { database, oid }
+            if database == state.schema.database.oid && state.schema.namespaces.contains_key(&oid) =>
+        {
+            row.set("locktype", "object").set("database", database);
+            row.set("classid", PG_NAMESPACE).set("objid", oid).set("objsubid", 0);
+        }
+        LockTarget::Definition { database, oid } => _ = row.set("database", database).set("relation", oid),
+        LockTarget::Advisory { database, numbers } => {
+            let (first, last) = (numbers[0], numbers[numbers.len() - 1]);
+            let high = if numbers.len() == 1 { first >> 32 } else { first };
+            row.set("database", database).set("objsubid", numbers.len() as i64);
+            row.set("classid", high as u32).set("objid", last as u32);
+        }
+        LockTarget::Other => {}
+    }
+}
+
+fn mode_name(mode: LockMode) -> String {
+    if mode.is_of_table() && mode != LockMode::TableShare {
+        format!("{mode:?}Lock")
+    } else {
+        "ShareLock".to_owned()
+    }
+}
+
+/// Returns the process ids of this node's sessions for which a session waits.
+pub(super) fn blocking_process_ids(state: &SessionState, process_id: i64) -> SqlResult<Datum> {
+    count_long_work()?;
+    let sessions = state.activity.sessions();
+    let id_of =
+        |transaction| sessions.get(&session_of(transaction)).map(|session| i64::from(session.process_id));
+    let own = state.activity.locks().into_iter().filter(|lock| id_of(lock.transaction) == Some(process_id));
+    Ok(Datum::array(own.filter_map(|lock| id_of(lock.behind?)).map(Datum::Int).collect()))
+}
+
+/// Cancels the statement of a session, or closes its connection. Returns `false` if this node has no such session.
+pub(super) fn signal(state: &SessionState, process_id: i64, terminates: bool) -> SqlResult<Datum> {
+    // A short run could be abandoned after the effect.
+    count_long_work()?;
+    let mut sessions = state.activity.sessions().into_values();
+    let Some(session) = sessions.find(|session| i64::from(session.process_id) == process_id) else {
+        return Ok(false.into());
+    };
+    if !is_own(state, &session) {
+        return Err(SqlError::new(
+            SqlState::INSUFFICIENT_PRIVILEGE,
+            "must be a superuser or the same user to end a session or its statement",
+        ));
+    }
+    if terminates {
+        session.termination.notify_one()
+    } else {
+        session.canceller.cancel()
+    }
+    Ok(true.into())
+}

@@ -1,0 +1,105 @@
+//! Computes the system relations that need more than the schema: databases, sequences' numbers, and statistics.
+//!
+//! The counters are those of this node since its start. Columns that nothing counts are NULL.
+
+use sql_types::Datum;
+
+use super::{
+    layouts::{Row, Rows},
+    session_state::{SessionState, sql_time},
+};
+use crate::{
+    interruption::RunResult,
+    schema::{Database, Sequence, Table},
+    statistics::TableCounts,
+};
+
+/// Reads what the catalog shows of the stored data.
+pub(crate) trait StoredFacts {
+    fn databases(&self) -> RunResult<Vec<Database>>;
+
+    /// Returns the last number of a sequence, unless it has given none or the client may not know it.
+    fn last_value(&self, sequence: &Sequence) -> RunResult<Option<i64>>;
+
+    fn counts(&self, table: &Table) -> RunResult<TableCounts>;
+}
+
+pub(super) fn pg_database(_: &SessionState, facts: &dyn StoredFacts, rows: &mut Rows) -> RunResult<()> {
+    for database in facts.databases()? {
+        rows.add().set("oid", database.oid).set("datname", database.name);
+    }
+    Ok(())
+}
+
+pub(super) fn pg_stat_database(
+    state: &SessionState,
+    facts: &dyn StoredFacts,
+    rows: &mut Rows,
+) -> RunResult<()> {
+    for database in facts.databases()? {
+        let (sessions, counts) = state.activity.counts(database.oid);
+        let mut row = rows.add();
+        row.set("datid", database.oid).set("datname", database.name).set("numbackends", sessions as i64);
+        row.set("xact_commit", counts.commits as i64).set("xact_rollback", counts.rollbacks as i64);
+    }
+    Ok(())
+}
+
+pub(super) fn pg_sequences(state: &SessionState, facts: &dyn StoredFacts, rows: &mut Rows) -> RunResult<()> {
+    for sequence in state.schema.sequences.values() {
+        rows.add()
+            .set("schemaname", state.schema.namespace_name(sequence.namespace))
+            .set("sequencename", sequence.name.as_str())
+            .set("sequenceowner", state.user.as_str())
+            .set("data_type", sequence.sql_type.oid())
+            .set("start_value", sequence.start)
+            .set("min_value", sequence.min)
+            .set("max_value", sequence.max)
+            .set("increment_by", sequence.increment)
+            .set("cache_size", sequence.cache.unwrap_or(1))
+            .set("cycle", sequence.cycles)
+            .set("last_value", facts.last_value(sequence)?);
+    }
+    Ok(())
+}
+
+fn tables(state: &SessionState) -> impl Iterator<Item = &Table> {
+    state.schema.tables.values().map(AsRef::as_ref).filter(|table| !table.is_view())
+}
+
+fn add_table<'a>(rows: &'a mut Rows, state: &SessionState, table: &Table) -> Row<'a> {
+    let mut row = rows.add();
+    row.set("relid", table.oid).set("relname", table.name.as_str());
+    row.set("schemaname", state.schema.namespace_name(table.namespace));
+    row
+}
+
+pub(super) fn pg_stat_tables(
+    state: &SessionState,
+    facts: &dyn StoredFacts,
+    rows: &mut Rows,
+) -> RunResult<()> {
+    for table in tables(state) {
+        let TableCounts { rows: live, summary_time_us, changes, changed_since_summary } =
+            facts.counts(table)?;
+        let deleted = changes.inserted as i64 - changes.growth;
+        add_table(rows, state, table)
+            .set("n_live_tup", live.max(0.0) as i64)
+            .set("n_tup_ins", changes.inserted as i64)
+            .set("n_tup_del", deleted)
+            .set("n_tup_upd", (changes.changed - changes.inserted) as i64 - deleted)
+            .set("n_mod_since_analyze", changed_since_summary as i64)
+            .set("last_autoanalyze", summary_time_us.map(|time_us| Datum::Timestamp(sql_time(time_us))));
+    }
+    Ok(())
+}
+
+pub(super) fn pg_statio_tables(state: &SessionState, rows: &mut Rows) {
+    tables(state).for_each(|table| _ = add_table(rows, state, table));
+}
+
+pub(super) fn pg_stat_indexes(state: &SessionState, rows: &mut Rows) {
+    for (table, index) in state.names().indexes() {
+        add_table(rows, state, table).set("indexrelid", index.oid).set("indexrelname", index.name.as_str());
+    }
+}

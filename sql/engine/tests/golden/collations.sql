@@ -1,0 +1,265 @@
+CREATE TABLE w (id int, plain text, de text COLLATE "de-x-icu", sv varchar(9) COLLATE "sv-x-icu", c text COLLATE "C");
+> CREATE TABLE
+INSERT INTO w SELECT n, s, s, s, s FROM unnest(ARRAY['zebra', 'Äpfel', 'apple', 'Apple', 'öl', 'Orange', '_x', '10', '9', '', NULL]) WITH ORDINALITY u (s, n);
+> INSERT 0 11
+SELECT de FROM w ORDER BY de;
+> [de text]
+>
+> _x
+> 10
+> 9
+> Äpfel
+> apple
+> Apple
+> öl
+> Orange
+> zebra
+> NULL
+SELECT sv FROM w ORDER BY 1 DESC;
+> [sv varchar]
+> NULL
+> öl
+> Äpfel
+> zebra
+> Orange
+> Apple
+> apple
+> 9
+> 10
+> _x
+>
+SELECT plain FROM w ORDER BY plain COLLATE "und-x-icu", id;
+> [plain text]
+>
+> _x
+> 10
+> 9
+> Äpfel
+> apple
+> Apple
+> öl
+> Orange
+> zebra
+> NULL
+SELECT de FROM w ORDER BY de COLLATE "C";
+> [de text]
+>
+> 10
+> 9
+> Apple
+> Orange
+> _x
+> apple
+> zebra
+> Äpfel
+> öl
+> NULL
+SELECT de FROM w ORDER BY lower(de) || plain, id;
+> [de text]
+>
+> _x
+> 10
+> 9
+> Äpfel
+> apple
+> Apple
+> öl
+> Orange
+> zebra
+> NULL
+SELECT DISTINCT lower(de) FROM w ORDER BY 1;
+> [lower text]
+>
+> _x
+> 10
+> 9
+> äpfel
+> apple
+> öl
+> orange
+> zebra
+> NULL
+SELECT DISTINCT ON (lower(sv)) sv FROM w ORDER BY lower(sv), sv DESC;
+> [sv varchar]
+>
+> _x
+> 10
+> 9
+> Apple
+> Orange
+> zebra
+> Äpfel
+> öl
+> NULL
+SELECT de, count(*) FROM w GROUP BY de ORDER BY de LIMIT 6;
+> [de text, count int8]
+> |1
+> _x|1
+> 10|1
+> 9|1
+> Äpfel|1
+> apple|1
+SELECT x FROM (SELECT sv::text AS x FROM w UNION SELECT 'Zoo') s ORDER BY x;
+> [x text]
+>
+> _x
+> 10
+> 9
+> apple
+> Apple
+> Orange
+> zebra
+> Zoo
+> Äpfel
+> öl
+> NULL
+SELECT de FROM w UNION ALL SELECT 'b' ORDER BY 1;
+> [de text]
+>
+> _x
+> 10
+> 9
+> Äpfel
+> apple
+> Apple
+> b
+> öl
+> Orange
+> zebra
+> NULL
+WITH c AS MATERIALIZED (SELECT CASE WHEN sv > '' THEN de END AS x FROM w) SELECT x FROM c ORDER BY x;
+> [x text]
+> _x
+> 10
+> 9
+> Äpfel
+> apple
+> Apple
+> öl
+> Orange
+> zebra
+> NULL
+> NULL
+SELECT x FROM w, unnest(ARRAY[de]) x ORDER BY x;
+> [x text]
+>
+> _x
+> 10
+> 9
+> Äpfel
+> apple
+> Apple
+> öl
+> Orange
+> zebra
+> NULL
+SELECT de FROM w ORDER BY ARRAY[de];
+> [de text]
+>
+> _x
+> 10
+> 9
+> Äpfel
+> apple
+> Apple
+> öl
+> Orange
+> zebra
+> NULL
+SELECT id FROM w WHERE de BETWEEN 'a' AND 'b';
+> [id int4]
+> 2
+> 3
+> 4
+SELECT id FROM w WHERE (sv, id) > ('z', 0);
+> [id int4]
+> 1
+> 2
+> 5
+SELECT id FROM w WHERE de = 'apple' OR de IN ('öl', 'ZEBRA') OR de LIKE 'Or%';
+> [id int4]
+> 3
+> 5
+> 6
+SELECT min(de), max(de), max(sv), max(c), max(plain COLLATE "sv-x-icu") FROM w WHERE id < 7;
+> [min text, max text, max text, max text, max text]
+> Äpfel|zebra|öl|öl|öl
+SELECT greatest(de, 'B'), least(sv, 'B'), coalesce(de, '') < 'B' FROM w WHERE id IN (2, 3, 11);
+> [greatest text, least varchar, ?column? bool]
+> B|B|t
+> B|B|t
+> B|apple|t
+SELECT string_agg(plain, ',' ORDER BY sv), string_agg(DISTINCT de, ',' ORDER BY de) FROM w;
+> [string_agg text, string_agg text]
+> ,_x,10,9,apple,Apple,Orange,zebra,Äpfel,öl|,_x,10,9,Äpfel,apple,Apple,öl,Orange,zebra
+SELECT id, rank() OVER (ORDER BY de), max(de) OVER (ORDER BY id) FROM w ORDER BY id;
+> [id int4, rank int8, max text]
+> 1|10|zebra
+> 2|5|zebra
+> 3|6|zebra
+> 4|7|zebra
+> 5|8|zebra
+> 6|9|zebra
+> 7|2|zebra
+> 8|3|zebra
+> 9|4|zebra
+> 10|1|zebra
+> 11|11|zebra
+SELECT (SELECT de FROM w WHERE id = 2) < 'b', 'ch' COLLATE "cs-x-icu" > 'd', 'a' COLLATE "en-US-x-icu" < 'B';
+> [?column? bool, ?column? bool, ?column? bool]
+> t|t|t
+SELECT id FROM w WHERE de < plain;
+> [id int4]
+SELECT id FROM w WHERE de < sv;
+> ERROR 42P22
+SELECT max(de || sv) FROM w;
+> ERROR 42P22
+SELECT id FROM w WHERE de < sv COLLATE "C";
+> [id int4]
+SELECT 'a' COLLATE "C" < 'b' COLLATE "POSIX";
+> ERROR 42P21
+SELECT 'a' COLLATE "C" || 'b' COLLATE "POSIX";
+> ERROR 42P21
+SELECT 1 COLLATE "C";
+> ERROR 42804
+SELECT 'a' COLLATE nothing;
+> ERROR 42704
+
+-- An index never gives the order of bytes where a locale applies.
+CREATE INDEX i ON w (de);
+> CREATE INDEX
+CREATE UNIQUE INDEX j ON w (plain COLLATE "sv-x-icu" DESC);
+> CREATE INDEX
+SELECT de FROM w WHERE de > 'b' ORDER BY de LIMIT 2;
+> [de text]
+> öl
+> Orange
+SELECT min(de) FROM w WHERE de > 'A';
+> [min text]
+> Äpfel
+SELECT pg_get_indexdef(indexrelid), collname FROM pg_index JOIN pg_collation c ON c.oid = indcollation[0] WHERE indrelid = 'w'::regclass;
+> [pg_get_indexdef text, collname name]
+> CREATE INDEX i ON public.w USING btree (de)|de-x-icu
+> CREATE UNIQUE INDEX j ON public.w USING btree (plain COLLATE "sv-x-icu" DESC)|sv-x-icu
+ALTER TABLE w ADD CHECK (c COLLATE "de-x-icu" < 'Zz');
+> ALTER TABLE
+INSERT INTO w (c) VALUES ('zzz');
+> ERROR 23514
+ALTER TABLE w ALTER de TYPE text COLLATE "sv-x-icu";
+> ALTER TABLE
+CREATE TABLE copy AS SELECT de, plain FROM w;
+> SELECT 11
+SELECT max(de), max(plain) FROM copy;
+> [max text, max text]
+> öl|öl
+SELECT attname, collname, collisdeterministic FROM pg_attribute JOIN pg_collation c ON c.oid = attcollation WHERE attrelid = 'copy'::regclass;
+> [attname name, collname name, collisdeterministic bool]
+> de|sv-x-icu|t
+> plain|default|t
+SELECT column_name, collation_name FROM information_schema.columns WHERE table_name = 'w';
+> [column_name name, collation_name name]
+> c|C
+> de|sv-x-icu
+> id|NULL
+> plain|NULL
+> sv|sv-x-icu
