@@ -45,6 +45,11 @@ pub(super) fn pg_stat_database(
     Ok(())
 }
 
+/// Adds the only row of `pg_stat_bgwriter` or `pg_stat_archiver`. Monitors need the row, but these processes do not exist.
+pub(super) fn pg_stat_process(_: &SessionState, rows: &mut Rows) {
+    rows.add();
+}
+
 pub(super) fn pg_sequences(state: &SessionState, facts: &dyn StoredFacts, rows: &mut Rows) -> RunResult<()> {
     for sequence in state.schema.sequences.values() {
         rows.add()
