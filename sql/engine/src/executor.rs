@@ -57,7 +57,7 @@ use crate::{
     plan::{Action, BoundIndex, Layout, Measurements, Plan, Scalar},
     privileges::Protected,
     rows::StoredRow,
-    schema::{Sequence, StorageId},
+    schema::{Sequence, StorageId, is_temporary},
     sequences::Sequences,
     statistics::{RowChanges, Statistics, TableSummary},
     system::SessionState,
@@ -123,6 +123,13 @@ impl WriterState {
 pub(crate) struct SequenceValues {
     by_oid: BTreeMap<u32, i64>,
     last_oid: Option<u32>,
+}
+
+impl SequenceValues {
+    /// Removes the values of temporary sequences, whose OIDs will be used again.
+    pub(crate) fn remove_temporary(&mut self) {
+        self.by_oid.retain(|oid, _| !is_temporary(*oid));
+    }
 }
 
 /// A schema change that a commit causes.
@@ -364,7 +371,7 @@ impl<'a> Executor<'a> {
         Ok(layout
             .rules
             .keys()
-            .chain(&layout.changed_view)
+            .chain(&layout.changed_views)
             .try_for_each(|oid| self.protect_definition(*oid))?)
     }
 

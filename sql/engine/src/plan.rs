@@ -55,8 +55,8 @@ pub(crate) struct Layout {
     pub(crate) accesses: Vec<(Arc<Table>, Privilege)>,
     /// The OIDs of the tables and views that the statement reads through views. They need no privileges.
     pub(crate) tables_of_views: Vec<u32>,
-    /// The OID of the view through which the statement changes rows.
-    pub(crate) changed_view: Option<u32>,
+    /// The OIDs of the view through which the statement changes rows, and of the views that it reads.
+    pub(crate) changed_views: Vec<u32>,
     /// The rules of each table that the statement may change, by OID.
     pub(crate) rules: BTreeMap<u32, TableRules>,
     /// The OIDs of the tables whose rows a clause such as `FOR UPDATE` locks.

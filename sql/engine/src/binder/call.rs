@@ -7,7 +7,7 @@ use sql_types::{BaseType, CastContext, Datum, SqlError, SqlResult, SqlState, Sql
 use super::{
     Binder, Typed,
     coercion::is_allowed,
-    collations::{Derivation, chooses_key, order_arguments, text_of_key},
+    collations::{Derivation, chooses_key, distinct_order, order_arguments, text_of_key},
     error_at,
     from::column_in_slot,
     types_of,
@@ -316,6 +316,9 @@ impl Binder<'_> {
     fn aggregate_parts(&mut self, call: &CallExpr, at: usize) -> SqlResult<(Aggregate, i32)> {
         let (bound, modifier) = self.resolve_call(call, at)?;
         let mut order = Vec::new();
+        if call.is_distinct && call.order_by.is_empty() {
+            order = distinct_order(&bound, self.operand_collation)?;
+        }
         for item in &call.order_by {
             let value = self.call_key(&item.expr)?;
             let is_argument = |argument: &Scalar| match argument {

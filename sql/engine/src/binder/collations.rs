@@ -7,7 +7,7 @@ use sql_syntax::ast::Expr;
 use sql_types::{SqlError, SqlResult, SqlState, SqlType};
 
 use super::{Binder, Typed, error_at};
-use crate::plan::{Call, Scalar};
+use crate::plan::{Call, Scalar, SortKey};
 
 /// The collation of a value, and where it comes from.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -119,6 +119,19 @@ pub(super) fn order_arguments(mut call: Call, collation: Derivation) -> SqlResul
         sql_type.base = SqlType::BYTEA.base;
     }
     Ok(call)
+}
+
+/// Returns the order in which an aggregate with `DISTINCT` gets its arguments, unless that is the order of bytes.
+pub(super) fn distinct_order(call: &Call, collation: Derivation) -> SqlResult<Vec<SortKey>> {
+    if collation.collation().is_none() || !collation.needs_key() {
+        return Ok(Vec::new());
+    }
+    let key = |(argument, sql_type): (&Scalar, &SqlType)| {
+        let collation = if sql_type.base.is_string() { collation } else { Derivation::Default };
+        let value = collation.sort_key(argument.clone(), *sql_type)?;
+        Ok(SortKey { value, is_descending: false, nulls_first: false })
+    };
+    call.arguments.iter().zip(&call.function.arguments).map(key).collect()
 }
 
 /// Returns whether [`order_arguments`] has changed a call, so that its result is a sort key.

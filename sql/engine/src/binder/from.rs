@@ -333,7 +333,11 @@ impl Binder<'_> {
             };
             let (left, right) =
                 (find(&columns[..left_count], "left")?, find(&columns[left_count..], "right")?);
-            let collation = Derivation::of([&left, &right])?;
+            let collation = match join.kind {
+                JoinKind::Inner | JoinKind::Left => left.collation,
+                JoinKind::Right => right.collation,
+                JoinKind::Full => Derivation::of([&left, &right])?,
+            };
             let (mut both, (sql_type, modifier)) =
                 self.unify(vec![left.clone(), right.clone()], "JOIN/USING")?;
             if let Some(notes) = &mut self.notes {

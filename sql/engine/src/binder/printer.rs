@@ -306,6 +306,11 @@ impl Printer<'_> {
     }
 
     fn field(&mut self, row: &Expr, name: &str) -> SqlResult<()> {
+        // The name would not follow the renaming of a column.
+        let is_table = |position| self.notes.relations.get(position).is_some_and(|found| found.oid.is_some());
+        if self.notes.whole_rows.values().any(is_table) {
+            return Err(SqlError::unsupported("a field of a table's whole row in a view"));
+        }
         self.enclosed(true, |printer| printer.bare(row, Place::Free))?;
         self.text(&format!(".{}", quote_identifier(name)));
         Ok(())

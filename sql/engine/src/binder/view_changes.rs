@@ -68,6 +68,12 @@ impl Binder<'_> {
                         }
                         self.count_work(reader.size() * largest)?;
                         reader.substitute(&value_of);
+                        if reader.height() > 2 * sql_syntax::MAX_DEPTH {
+                            return Err(SqlError::new(
+                                SqlState::STATEMENT_TOO_COMPLEX,
+                                "the expressions of the views are nested too deeply",
+                            ));
+                        }
                     }
                     *input
                 }

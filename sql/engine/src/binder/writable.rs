@@ -72,7 +72,13 @@ impl Binder<'_> {
                 SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
                     .with_detail("Only views whose rows are rows of one table are updatable.")
             })?;
-            self.layout.changed_view = Some(named.oid);
+            let tables = &self.state.schema.tables;
+            let inner = self
+                .layout
+                .tables_of_views
+                .iter()
+                .filter(|oid| tables.get(oid).is_some_and(|inner| inner.is_view()));
+            self.layout.changed_views = inner.copied().chain([named.oid]).collect();
             Writable { table: view.target.table.clone(), view: Some(view) }
         } else {
             Writable { table: named, view: None }

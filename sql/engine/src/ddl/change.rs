@@ -9,13 +9,14 @@ use kv::LockMode;
 use sql_syntax::ast::{QualifiedName, RelationKind};
 use sql_types::{SqlError, SqlResult, SqlState};
 
+use super::temporary::is_new_temporary;
 use crate::{
     executor::Executor,
     interruption::RunResult,
     keys::{Claim, claim_key},
     schema::{
         Column, DatabaseSchema, INFORMATION_SCHEMA, Index, Namespace, PG_CATALOG, PG_TEMP, PG_TEMP_NAME,
-        Relation, Sequence, StorageId, Table, is_temporary, names_temporary_namespace, undefined_relation,
+        Relation, Sequence, StorageId, Table, is_temporary, undefined_relation,
     },
     schema_store::{oid_after, save_schema},
     system::{SessionState, find_relation},
@@ -141,12 +142,7 @@ impl<'a, 'e> Change<'a, 'e> {
 
     /// Returns the namespace in which a relation with this name is created.
     pub(super) fn creation_namespace(&mut self, name: &QualifiedName) -> SqlResult<u32> {
-        if name
-            .schema
-            .as_ref()
-            .or(self.state.search_path().first())
-            .is_some_and(|first| names_temporary_namespace(first))
-        {
+        if is_new_temporary(self.state, name) {
             let new = || {
                 Arc::new(Namespace {
                     oid: PG_TEMP,

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     interruption::RunResult,
-    schema::{ColumnDefault, INFORMATION_SCHEMA, Index, PG_CATALOG},
+    schema::{ColumnDefault, INFORMATION_SCHEMA, Index, PG_CATALOG, is_temporary},
 };
 
 pub(super) fn drop_namespaces(
@@ -22,7 +22,7 @@ pub(super) fn drop_namespaces(
 ) -> RunResult<()> {
     let mut targets = Vec::new();
     for name in names {
-        match change.schema.namespace_oid(name) {
+        match change.schema.namespace_oid(name).filter(|oid| !is_temporary(*oid)) {
             None => change.skip_or_fail(if_exists, undefined_namespace(name))?,
             Some(PG_CATALOG | INFORMATION_SCHEMA) => {
                 let message =

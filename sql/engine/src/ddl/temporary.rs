@@ -1,6 +1,6 @@
 //! Applies the rules for temporary objects, which any user may create, and which only their session knows.
 
-use sql_syntax::ast::{OnCommit, QualifiedName, SchemaStatement};
+use sql_syntax::ast::{CommentTarget, OnCommit, QualifiedName, SchemaStatement};
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{change::Change, dependencies::Object, drop::drop_objects, table_rows::replace_storage};
@@ -10,9 +10,14 @@ use crate::{
     system::SessionState,
 };
 
+/// Returns whether a new relation with this name is temporary.
+pub(super) fn is_new_temporary(state: &SessionState, name: &QualifiedName) -> bool {
+    name.schema.as_ref().or(state.search_path().first()).is_some_and(|first| names_temporary_namespace(first))
+}
+
 /// Returns whether a statement creates or changes only temporary relations.
 pub(super) fn changes_only_temporary(state: &SessionState, statement: &SchemaStatement) -> bool {
-    let is_new = |name: &QualifiedName| name.schema.as_deref().is_some_and(names_temporary_namespace);
+    let is_new = |name: &QualifiedName| is_new_temporary(state, name);
     let is_own = |name: &QualifiedName| {
         state
             .schema
@@ -27,7 +32,11 @@ pub(super) fn changes_only_temporary(state: &SessionState, statement: &SchemaSta
         SchemaStatement::CreateIndex(create) => is_own(&create.table),
         SchemaStatement::AlterTable { name, .. }
         | SchemaStatement::AlterSequence { name, .. }
-        | SchemaStatement::Rename { name, .. } => is_own(name),
+        | SchemaStatement::Rename { name, .. }
+        | SchemaStatement::Comment {
+            target: CommentTarget::Relation(_, name) | CommentTarget::Column { table: name, .. },
+            ..
+        } => is_own(name),
         SchemaStatement::Drop { names, .. } | SchemaStatement::Truncate { tables: names, .. } => {
             names.iter().all(is_own)
         }

@@ -327,6 +327,11 @@ impl Scalar {
         1 + self.own_slots().len() / 8 + self.children().into_iter().map(Scalar::size).sum::<usize>()
     }
 
+    /// Returns the number of expressions in the longest chain of operands.
+    pub(crate) fn height(&self) -> usize {
+        1 + self.children().into_iter().map(Scalar::height).max().unwrap_or(0)
+    }
+
     /// Estimates the memory of the expression and its constants.
     pub(crate) fn memory_bytes(&self) -> usize {
         let own = if let Scalar::Constant(value) = self { value.memory_bytes() } else { EXPRESSION_BYTES };

@@ -208,6 +208,9 @@ impl SqlSession {
                     false
                 }
                 Err(Interruption::NeedsNumbers(sequence, wanted)) => {
+                    if is_temporary(sequence.oid) {
+                        self.admit_temporary_sequence()?;
+                    }
                     Box::pin(self.engine.sequences.reserve(&self.client, sequence, wanted)).await?;
                     false
                 }

@@ -17,7 +17,9 @@ use crate::{
 
 /// Returns whether the client may see the statements of a session, and end it.
 fn is_own(state: &SessionState, session: &SessionActivity) -> bool {
-    state.rights.is_superuser() || state.rights.principal.user_name() == session.login.as_deref()
+    let rights = &state.rights;
+    rights.is_superuser()
+        || rights.role.as_deref().or(rights.principal.user_name()) == session.login.as_deref()
 }
 
 /// Returns the kind of a lock in `pg_locks`. Whoever waits for a row waits for the end of a transaction.

@@ -108,3 +108,12 @@ async fn the_namespace_public_stays_dropped() {
     run(&mut a, "COMMIT; BEGIN; CREATE SCHEMA r; ROLLBACK").await;
     assert_eq!(ask(&mut engine.session().await, text).await, "NULL|NULL");
 }
+
+#[tokio::test]
+async fn a_change_through_a_view_notices_that_an_inner_view_was_replaced() {
+    let (_engine, mut a, mut b) = two_sessions().await;
+    run(&mut a, "CREATE VIEW lower_view AS TABLE t; CREATE VIEW upper_view AS TABLE lower_view").await;
+    run(&mut b, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM t").await;
+    run(&mut a, "CREATE OR REPLACE VIEW lower_view AS SELECT * FROM t WHERE id = 1").await;
+    assert_eq!(ask(&mut b, "DELETE FROM upper_view; COMMIT").await, "40001");
+}

@@ -223,3 +223,17 @@ async fn flat_chains_work_and_plans_that_are_too_high_are_refused() {
         assert_eq!(ask(&mut session, &statement).await, expected, "{}", &statement[..80]);
     }
 }
+
+#[tokio::test]
+async fn a_change_through_many_views_with_deep_expressions_is_refused() {
+    let engine = TestEngine::new(Settings::default());
+    let mut session = engine.session().await;
+    run(&mut session, "CREATE TABLE t AS SELECT 1 AS id, 10 AS n; CREATE VIEW v0 AS TABLE t").await;
+    let deep = format!("{}n{}", "abs(".repeat(80), ")".repeat(80));
+    for level in 1..=12 {
+        run(&mut session, &format!("CREATE VIEW v{level} AS SELECT id, {deep} AS n FROM v{}", level - 1))
+            .await;
+    }
+    assert_eq!(ask(&mut session, "UPDATE v12 SET id = id WHERE n >= 0").await, "54001");
+    assert_eq!(ask(&mut session, "SELECT n FROM v12 WHERE id = 1").await, "10");
+}

@@ -101,7 +101,7 @@ async fn answer_through_view(session: &mut SqlSession, statement: &str) -> (Vec<
     let (direct, message) = answer(session, statement).await;
     let is_query = ["SELECT", "WITH", "VALUES", "("].iter().any(|start| statement.starts_with(start));
     // These statements have an effect, or read the catalog, in which the views are.
-    let is_unfit = ["nextval", "set_config", "pg_class", "pg_type ", "INSERT", "UPDATE", "DELETE", " SHARE"]
+    let is_unfit = ["nextval", "set_config", "pg_class", "pg_type ", "INSERT", "UPDATE", "DELETE"]
         .iter()
         .any(|word| statement.contains(word));
     if !is_query
@@ -119,6 +119,7 @@ async fn answer_through_view(session: &mut SqlSession, statement: &str) -> (Vec<
         format!("CREATE TEMP VIEW first_view {names} AS {statement} SELECT pg_get_viewdef('first_view')");
     let shown = match execute(session, &created).await {
         Ok(StatementOutcome::Rows(mut rows)) => rows.next_row().unwrap()[0].as_str().unwrap().to_owned(),
+        Err(error) if error.message.ends_with("in a view is not supported") => return (direct, message),
         other => return (vec![format!("{:?}", other.map(drop))], String::new()),
     };
     let read = format!("CREATE TEMP VIEW second_view {names} AS {shown} SELECT * FROM second_view");

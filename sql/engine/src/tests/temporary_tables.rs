@@ -53,3 +53,17 @@ async fn temporary_rows_count_as_query_memory_until_they_are_dropped() {
         assert!(used() < 100_000, "{end}");
     }
 }
+
+#[tokio::test]
+async fn sequences_that_were_rolled_back_count_as_query_memory() {
+    let engine = TestEngine::new(Settings::default());
+    let mut session = engine.session().await;
+    let used = || engine.engine.memory.of(None).used();
+    let before = used();
+    for _ in 0..100 {
+        run(&mut session, "BEGIN; CREATE TEMP SEQUENCE q; SELECT nextval('q'); ROLLBACK").await;
+    }
+    assert!(used() > before + 2000, "{}", used());
+    run(&mut session, "DISCARD TEMP").await;
+    assert!(used() <= before);
+}

@@ -263,3 +263,35 @@ SELECT column_name, collation_name FROM information_schema.columns WHERE table_n
 > id|NULL
 > plain|NULL
 > sv|sv-x-icu
+
+-- DISTINCT orders the arguments of an aggregate, and USING takes the collation of one side.
+CREATE TABLE letters (s text COLLATE "en-x-icu", p text);
+> CREATE TABLE
+INSERT INTO letters VALUES ('a', 'a'), ('B', 'B'), ('c', 'c'), ('A', 'A'), ('a', NULL), (NULL, NULL);
+> INSERT 0 6
+SELECT string_agg(DISTINCT s, ','), array_agg(DISTINCT s), count(DISTINCT s), max(DISTINCT s), json_agg(DISTINCT s) FROM letters;
+> [string_agg text, array_agg _text, count int8, max text, json_agg json]
+> a,A,B,c|{a,A,B,c,NULL}|4|c|["a", "A", "B", "c", null]
+SELECT s FROM (SELECT p AS s FROM letters) t JOIN letters USING (s) ORDER BY s;
+> [s text]
+> A
+> B
+> a
+> a
+> c
+SELECT s FROM (SELECT p AS s FROM letters) t RIGHT JOIN letters USING (s) ORDER BY s;
+> [s text]
+> a
+> a
+> A
+> B
+> c
+> NULL
+SELECT s FROM letters ORDER BY 1::int, s DESC;
+> [s text]
+> NULL
+> c
+> B
+> A
+> a
+> a

@@ -195,3 +195,20 @@ DISCARD ALL;
 SELECT * FROM t;
 > [id int4]
 > 7
+
+-- The OID of a discarded sequence is used again.
+DISCARD TEMP;
+> DISCARD TEMP
+CREATE TEMP SEQUENCE again;
+> CREATE SEQUENCE
+SELECT nextval('again');
+> [nextval int8]
+> 1
+DISCARD TEMP;
+> DISCARD TEMP
+CREATE TEMP SEQUENCE again;
+> CREATE SEQUENCE
+SELECT currval('again');
+> ERROR 55000
+DROP SCHEMA pg_temp CASCADE;
+> ERROR 3F000

@@ -7,7 +7,7 @@ use sql_syntax::ast::{
     CallExpr, Distinct, Expr, ExprKind, FromItem, Join, JoinCondition, JoinKind, OrderItem, Query, QueryBody,
     Select, SetOperation, WithClause,
 };
-use sql_types::{SqlError, SqlResult, quote_identifier};
+use sql_types::{SqlError, SqlResult, SqlType, quote_identifier};
 
 use super::{Place, Printer, lacks_note};
 use crate::{
@@ -35,6 +35,13 @@ impl<'a> Printer<'a> {
         self.binder.stack.check()?;
         if !query.locking.is_empty() {
             return Err(SqlError::unsupported("FOR UPDATE in a view"));
+        }
+        if !matches!(query.body, QueryBody::Select(_))
+            && query.order_by.iter().any(|item| self.named_output(&item.expr).is_none())
+        {
+            return Err(SqlError::unsupported(
+                "ordering VALUES or a set operation by an expression in a view",
+            ));
         }
         query.with.iter().try_for_each(|with| self.with_clause(with))?;
         match &query.body {
@@ -163,11 +170,21 @@ impl<'a> Printer<'a> {
             .try_for_each(|(place, key)| self.key(if place == 0 { start } else { ", " }, key))
     }
 
-    fn key(&mut self, start: &str, key: &Expr) -> SqlResult<()> {
+    /// Returns the place of the output that a key names.
+    fn named_output(&self, key: &Expr) -> Option<usize> {
         let is_simple = matches!(key.kind, ExprKind::Column(_) | ExprKind::Literal(_));
-        match self.notes.outputs.get(&key.position).filter(|_| is_simple) {
+        self.notes.outputs.get(&key.position).copied().filter(|_| is_simple)
+    }
+
+    fn key(&mut self, start: &str, key: &Expr) -> SqlResult<()> {
+        match self.named_output(key) {
             Some(place) => self.text(&format!("{start}{}", place + 1)),
             None => self.clause(start, Some(key))?,
+        }
+        // Without its cast, the shown number would name an output.
+        if let (ExprKind::Cast { .. }, Some(Piece::Value(SqlType::INT4, _))) = (&key.kind, self.pieces.last())
+        {
+            self.type_after_value(SqlType::INT4, -1);
         }
         Ok(())
     }
