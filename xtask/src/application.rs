@@ -1,4 +1,4 @@
-//! `cargo xtask application`: runs applications that use etcd, Cassandra, Kafka, S3 or HDFS on Holdfast instead.
+//! `cargo xtask application`: runs applications that use etcd, Cassandra, Kafka, PostgreSQL, S3 or HDFS on Holdfast.
 //!
 //! The applications are unchanged. For each one, a Python program starts it, uses it, and checks the results. With
 //! three nodes, programs that use etcd's protocol kill the leader in between.
@@ -12,6 +12,7 @@ mod patroni;
 mod s3_tools;
 mod several_protocols;
 mod spark;
+mod sql_frameworks;
 mod sql_speed;
 mod zipkin;
 
@@ -76,6 +77,7 @@ pub(crate) fn run(root: &Path, args: &[&str]) -> ExitCode {
         ["hbase", "--binary", binary] => return exit_code(hbase::run(root, Some(binary))),
         ["spark"] => return exit_code(spark::run(root, None)),
         ["spark", "--binary", binary] => return exit_code(spark::run(root, Some(binary))),
+        ["sql-frameworks", rest @ ..] => return exit_code(sql_frameworks::run(root, rest)),
         ["sql-speed", rest @ ..] => return exit_code(sql_speed::run(root, rest)),
         _ => {}
     }

@@ -12,9 +12,12 @@ use crate::run;
 ///
 /// Errors: what is missing on the machine.
 pub(crate) fn clients(root: &Path) -> Result<PathBuf, String> {
+    modules(&root.join("tests/integration/node"), &crate::target(root).join("node"))
+}
+
+/// Returns a folder in `home` with the dependencies of the package in `source`. Downloads them if necessary.
+pub(crate) fn modules(source: &Path, home: &Path) -> Result<PathBuf, String> {
     run::can_run("node", "--version")?;
-    let source = root.join("tests/integration/node");
-    let home = crate::target(root).join("node");
     let (modules, stamp) = (home.join("node_modules"), home.join("stamp"));
     let lock = fs::read_to_string(source.join("package-lock.json")).map_err(|error| error.to_string())?;
     if fs::read_to_string(&stamp).is_ok_and(|was| was == lock) {
@@ -22,12 +25,12 @@ pub(crate) fn clients(root: &Path) -> Result<PathBuf, String> {
     }
     run::can_run("npm", "--version")?;
     eprintln!("xtask: fetching the Node.js clients into {}", home.display());
-    fs::create_dir_all(&home).map_err(|error| error.to_string())?;
+    fs::create_dir_all(home).map_err(|error| error.to_string())?;
     for file in ["package.json", "package-lock.json"] {
         fs::copy(source.join(file), home.join(file)).map_err(|error| error.to_string())?;
     }
     let mut npm = Command::new("npm");
-    npm.current_dir(&home).args(["ci", "--ignore-scripts", "--no-audit", "--no-fund"]);
+    npm.current_dir(home).args(["ci", "--ignore-scripts", "--no-audit", "--no-fund"]);
     if !run::succeeds(&mut npm) {
         return Err("npm could not fetch them".to_owned());
     }

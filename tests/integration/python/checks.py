@@ -3,6 +3,7 @@
 import os
 import random
 import socket
+import subprocess
 import sys
 import time
 
@@ -10,6 +11,20 @@ import time
 def expect(got, wanted, what=""):
     if got != wanted:
         raise AssertionError(f"{what}: got {shown(got)}, wanted {shown(wanted)}")
+
+
+def expect_in(text, *parts):
+    for part in parts:
+        if part not in text:
+            raise AssertionError(f"{part!r} is not in:\n{text}")
+
+
+def output_of(*command, **options):
+    """Runs a program, which must succeed, and returns its standard output."""
+    done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, encoding="utf-8", **options)
+    if done.returncode != 0:
+        raise AssertionError(f"{' '.join(map(str, command))} fails:\n{done.stdout}{done.stderr}")
+    return done.stdout
 
 
 def shown(value):

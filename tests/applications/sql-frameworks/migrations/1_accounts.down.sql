@@ -1,0 +1,2 @@
+DROP TABLE holders, accounts, owners;
+DROP TYPE account_state;

@@ -1,0 +1,1 @@
+DROP INDEX CONCURRENTLY holders_of_account;

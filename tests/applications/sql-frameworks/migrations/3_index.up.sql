@@ -1,0 +1,1 @@
+CREATE INDEX CONCURRENTLY holders_of_account ON holders (account);

@@ -1,0 +1,3 @@
+class Tag < ActiveRecord::Base
+  has_and_belongs_to_many :posts
+end

@@ -1,0 +1,114 @@
+//! Installs frameworks and tools for PostgreSQL, and runs the projects in `tests/applications/sql-frameworks` with them.
+
+use std::{
+    error::Error,
+    fs,
+    path::{Path, PathBuf},
+    process::Command,
+    time::Instant,
+};
+
+use super::LIMIT;
+use crate::{
+    cluster::{ClientProtocol, Cluster},
+    java, node, python, run, target,
+    test::programs,
+};
+
+const POSTGRESQL: ClientProtocol = ClientProtocol { name: "postgresql", port: 0, settings: &[] };
+const PROJECTS: &str = "tests/applications/sql-frameworks";
+const GOLANG_MIGRATE: &str = "github.com/golang-migrate/migrate/v4/cmd/migrate@v4.20.1";
+
+/// Finds or installs a program. Returns the path that `postgresql_frameworks.py` needs for it.
+type Install = fn(root: &Path) -> Result<PathBuf, String>;
+
+const PROGRAMS: [(&str, Install); 9] = [
+    ("rails", |_| from_debian("rails", "ruby-railties ruby-activerecord ruby-pg")),
+    ("flyway", flyway),
+    ("golang-migrate", golang_migrate),
+    ("typeorm", node_modules),
+    ("sequelize", node_modules),
+    ("airflow", |root| python::environment_with(root, "airflow_requirements.txt", "airflow")),
+    ("dbt", |root| python::environment_with(root, "dbt_requirements.txt", "dbt")),
+    ("psql", |_| from_debian("psql", "postgresql-client")),
+    ("postgres-exporter", |_| from_debian("prometheus-postgres-exporter", "prometheus-postgres-exporter")),
+];
+
+enum Server<'a> {
+    /// Each program gets a new node of this binary.
+    Binary(PathBuf),
+    /// A running Holdfast or PostgreSQL has this address.
+    Running(&'a str),
+}
+
+/// Runs the programs that `args` names, or all of them. Builds the server, unless `args` ends with a binary or an address.
+pub(super) fn run(root: &Path, args: &[&str]) -> Result<(), Box<dyn Error>> {
+    let (names, server) = match args {
+        [names @ .., "--binary", binary] => (names, Some(Server::Binary(binary.into()))),
+        [names @ .., "--postgresql", address] => (names, Some(Server::Running(address))),
+        names => (names, None),
+    };
+    let known = PROGRAMS.map(|(name, _)| name);
+    if let Some(unknown) = names.iter().find(|name| !known.contains(name)) {
+        return Err(format!("`{unknown}` is none of the programs: {}", known.join(", ")).into());
+    }
+    let server = server.map_or_else(|| programs::build_release(root).map(Server::Binary), Ok)?;
+    let mut failed = Vec::new();
+    for (name, install) in PROGRAMS.into_iter().filter(|(name, _)| names.is_empty() || names.contains(name)) {
+        if let Err(why) = run_program(root, name, install, &server) {
+            println!("{name} fails: {why}");
+            failed.push(name);
+        }
+    }
+    if failed.is_empty() { Ok(()) } else { Err(format!("failed: {}", failed.join(", ")).into()) }
+}
+
+fn run_program(root: &Path, name: &str, install: Install, server: &Server<'_>) -> Result<(), Box<dyn Error>> {
+    let folder = target(root).join("applications/sql-frameworks").join(name);
+    crate::empty_folder(&folder)?;
+    let mut program = Command::new(python::environment(root)?);
+    program.arg(root.join(python::PROGRAMS).join("postgresql_frameworks.py"));
+    program.arg(name).arg(install(root)?).arg(&folder);
+    program.env("PYTHONDONTWRITEBYTECODE", "1").env("HOLDFAST_PROGRAM_LIMIT_S", LIMIT.as_secs().to_string());
+    let _cluster = match server {
+        Server::Binary(binary) => {
+            let cluster = Cluster::start(binary, &folder, &POSTGRESQL, 1)?;
+            program.envs(cluster.variables());
+            Some(cluster)
+        }
+        Server::Running(address) => {
+            program.env("HOLDFAST_POSTGRESQL", address);
+            None
+        }
+    };
+    let start = Instant::now();
+    if !run::succeeds(&mut program) {
+        return Err(format!("see {}", folder.display()).into());
+    }
+    println!("{name} passes in {:.1?}", start.elapsed());
+    Ok(())
+}
+
+/// Returns the name of a program that must already be installed.
+fn from_debian(program: &str, packages: &str) -> Result<PathBuf, String> {
+    run::can_run(program, "--version")
+        .map_err(|why| format!("{why}; on Debian: apt-get install {packages}"))?;
+    Ok(program.into())
+}
+
+fn flyway(root: &Path) -> Result<PathBuf, String> {
+    let pom = fs::read_to_string(root.join(PROJECTS).join("flyway/pom.xml"));
+    java::jars(&target(root).join("flyway"), &pom.map_err(|error| error.to_string())?)
+}
+
+fn golang_migrate(root: &Path) -> Result<PathBuf, String> {
+    let home = target(root).join("golang-migrate");
+    let mut go = Command::new("go");
+    go.env("GOMODCACHE", target(root).join("go")).env("GOBIN", &home).env("CGO_ENABLED", "0");
+    run::output(go.args(["install", "-modcacherw", "-trimpath", "-tags=postgres", GOLANG_MIGRATE]))?;
+    Ok(home.join("migrate"))
+}
+
+fn node_modules(root: &Path) -> Result<PathBuf, String> {
+    node::modules(&root.join(PROJECTS).join("node"), &target(root).join("node-frameworks"))
+}
