@@ -37,8 +37,8 @@ const USAGE: &str = "usage: cargo xtask test [--long | --record | fmt | clippy |
        cargo xtask diff etcd [--operations N] [--seed N] [--record]
        cargo xtask diff postgresql [--seeds N] [--seed N] [--binary FILE] [--record]
        cargo xtask suite cqlengine|python-driver|cqlsh|python-etcd3|etcd-client|etcd-auth|vitess|kafka-python
-                         |sqlalchemy|tokio-postgres|moto|minio-py|minio-go|object-store|gcs-retry|python-hdfs|opendal
-                         [--source FOLDER] [--record]
+                         |sqlalchemy|django|tokio-postgres|moto|minio-py|minio-go|object-store|gcs-retry|python-hdfs
+                         |opendal [--source FOLDER] [--record]
        cargo xtask application kubernetes|patroni [--nodes 3 | --etcd HOST:PORT]
        cargo xtask application zipkin [--nodes 3 | --cql HOST:PORT]
        cargo xtask application mirror-maker [--nodes 3 | --kafka HOST:PORT]

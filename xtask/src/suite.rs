@@ -5,6 +5,7 @@
 //! those in the list of the suite. The list also gives the reasons.
 
 mod crate_tests;
+mod django;
 mod go_tests;
 mod minio_go;
 mod object_store;
@@ -54,6 +55,7 @@ enum Tests {
     Pytest(Pytest),
     /// Has the arguments that select the test programs.
     Cargo(&'static [&'static str]),
+    Django,
     /// These tests start their own servers.
     Go(GoTests),
     MinioGo,
@@ -157,6 +159,17 @@ const SQLALCHEMY: Suite = Suite {
     tests: Tests::Pytest(Pytest { plugin: "sqlalchemy_suite_plugin", tests: "test/dialect" }),
     protocol: ClientProtocol { name: "postgresql", port: 0, settings: &[] },
     nodes: 1,
+};
+
+/// A part of Django's own tests, with psycopg 3. The version must be the one in `requirements.txt`.
+const DJANGO: Suite = Suite {
+    name: "django",
+    list: "django_not_passing.tsv",
+    repository: "https://github.com/django/django",
+    revision: "5.2.20",
+    folders: &["tests"],
+    tests: Tests::Django,
+    ..SQLALCHEMY
 };
 
 /// The tests of the Rust client `tokio-postgres`. They have no setting for the port. Cargo reads the manifests of all
@@ -270,7 +283,7 @@ const OPENDAL: Suite = Suite {
     nodes: 1,
 };
 
-const SUITES: [Suite; 21] = [
+const SUITES: [Suite; 22] = [
     Suite {
         name: "cqlengine",
         list: "cqlengine_not_passing.tsv",
@@ -309,6 +322,7 @@ const SUITES: [Suite; 21] = [
     VITESS,
     KAFKA_PYTHON,
     SQLALCHEMY,
+    DJANGO,
     TOKIO_POSTGRES,
     MOTO,
     MINIO_PY,
@@ -378,6 +392,7 @@ impl Suite {
                 let (protoc, _cluster) = (python::environment(root)?.with_file_name("protoc"), start()?);
                 crate_tests::run(root, &source, programs, &protoc)?
             }
+            Tests::Django => django::run(root, &source, &folder, &start()?)?,
             Tests::Go(go_tests) => go_tests.run(root, &source, &folder, &binary)?,
             Tests::MinioGo => minio_go::run(&source, &folder, &start()?)?,
             Tests::ObjectStore => object_store::run(root, &source, &folder, &start()?)?,

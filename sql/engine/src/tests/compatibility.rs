@@ -144,6 +144,7 @@ async fn page() -> String {
         ("variables without effect", variables("short_desc LIKE 'Has no effect%'").await),
         ("constant variables", variables("context = 'internal'").await),
         ("sqlalchemy", suite("sqlalchemy")),
+        ("django", suite("django")),
         ("tokio-postgres", suite("tokio_postgres")),
     ];
     let prose = include_str!("compatibility_page.txt").to_owned();
