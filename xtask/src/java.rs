@@ -38,6 +38,12 @@ pub(crate) fn clients(root: &Path) -> Result<PathBuf, String> {
     jars(&crate::target(root).join("java"), POM)
 }
 
+/// Returns the folder with Hibernate and Liquibase.
+pub(crate) fn hibernate(root: &Path) -> Result<PathBuf, String> {
+    let pom = fs::read_to_string(root.join("tests/integration/java/hibernate/pom.xml"));
+    jars(&crate::target(root).join("hibernate"), &pom.map_err(|error| error.to_string())?)
+}
+
 /// Version of Apache Hadoop, for its client and for the real HDFS that Holdfast is compared with.
 const HADOOP_VERSION: &str = "3.5.0";
 

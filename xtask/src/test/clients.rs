@@ -8,12 +8,13 @@ use crate::{go, in_ci, java, node, python, s3};
 type Install = fn(&Path) -> Result<PathBuf, String>;
 
 /// Each tool: its name, the variable that gives its path to the tests, its installation, and whether CI requires it.
-const TOOLS: [(&str, &str, Install, bool); 7] = [
+const TOOLS: [(&str, &str, Install, bool); 8] = [
     ("Python clients", "HOLDFAST_PYTHON", python::environment, true),
     ("moto", "HOLDFAST_MOTO", s3::moto, true),
     ("MinIO", "HOLDFAST_MINIO", s3::minio, false),
     ("Java clients", "HOLDFAST_JAVA", java::clients, false),
     ("Hadoop's client", "HOLDFAST_HADOOP", java::hadoop_client, false),
+    ("Hibernate", "HOLDFAST_HIBERNATE", java::hibernate, false),
     ("Node.js clients", "HOLDFAST_NODE", node::clients, false),
     ("Go clients", "HOLDFAST_GO", go::clients, false),
 ];

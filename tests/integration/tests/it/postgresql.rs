@@ -1,5 +1,5 @@
-//! Tests clients of PostgreSQL: psycopg, asyncpg, SQLAlchemy, Alembic, `psql` and `pgbench`, and messages without a
-//! client. `tls.rs` tests them with TLS.
+//! Tests clients of PostgreSQL: psycopg, asyncpg, SQLAlchemy, Alembic, Django, `psql` and `pgbench`, and messages
+//! without a client. `tls.rs` tests them with TLS.
 
 mod drivers;
 
@@ -41,6 +41,11 @@ fn sqlalchemy_stores_objects_and_reflects_the_schema() {
 #[test]
 fn alembic_migrates_up_and_down() {
     passes("postgresql_alembic.py");
+}
+
+#[test]
+fn django_migrates_and_runs_the_tests_of_a_project() {
+    passes("postgresql_django.py");
 }
 
 #[test]

@@ -12,6 +12,11 @@ pub(crate) fn hadoop_jars() -> Option<PathBuf> {
     super::optional_clients("java", "-version", "HOLDFAST_HADOOP", "target/hadoop/lib")
 }
 
+/// Works like [`jars`], for Hibernate and Liquibase.
+pub(crate) fn hibernate_jars() -> Option<PathBuf> {
+    super::optional_clients("java", "-version", "HOLDFAST_HIBERNATE", "target/hibernate/lib")
+}
+
 /// Returns a `java` command with all jars on its class path.
 pub(crate) fn java(jars: &std::path::Path) -> Command {
     let mut command = Command::new("java");

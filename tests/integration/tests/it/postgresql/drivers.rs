@@ -1,5 +1,6 @@
 //! Tests the PostgreSQL drivers for Java, Node.js, Go and Rust. Each uses parameters of the main types, prepared
 //! statements, batches, generated keys, savepoints, SQLSTATEs and cursors. The one for Rust also uses three nodes.
+//! Hibernate and Liquibase run on the driver for Java.
 
 use std::{
     collections::BTreeSet,
@@ -30,6 +31,14 @@ fn jdbc_works() {
     let mut command = java::java(&jars);
     command.arg(root().join("tests/integration/java/PostgresqlDriver.java"));
     passes("jdbc", command);
+}
+
+#[test]
+fn liquibase_migrates_and_hibernate_uses_the_tables() {
+    let Some(jars) = java::hibernate_jars() else { return };
+    let mut command = java::java(&jars);
+    command.current_dir(root().join("tests/integration/java/hibernate")).arg("Shop.java");
+    passes("hibernate", command);
 }
 
 #[test]

@@ -1,0 +1,9 @@
+"""Runs Django's commands for a small library. `postgresql_django.py` uses the project."""
+
+import os
+import sys
+
+from django.core.management import execute_from_command_line
+
+os.environ["DJANGO_SETTINGS_MODULE"] = "settings"
+execute_from_command_line(sys.argv)
