@@ -10,6 +10,7 @@ use crate::{
     entry::{Collect, Entry},
     garbage::plan_step,
     group_link::GroupLink,
+    snapshot_pins::MAX_HISTORY_FACTOR,
 };
 
 /// Time between two renewals, and between two searches for garbage.
@@ -32,6 +33,7 @@ pub(crate) async fn run(link: &GroupLink, is_stopped: impl Fn() -> bool + Send) 
             }
             if tick == 0 {
                 link.renew_locks();
+                link.report_pins();
                 link.node.replica.free_written_batch();
             }
             time::sleep(INTERVAL / STOP_CHECKS).await;
@@ -64,7 +66,9 @@ pub(crate) async fn collect_garbage(link: &GroupLink) -> bool {
     let (now_us, history_ms) = (node.clock.wall_micros(), node.settings.history_ms);
     let ago = |age_ms: u64| now_us.saturating_sub(age_ms.saturating_mul(1_000));
     let loads_until_us = ago(history_ms.max(MIN_LOAD_PATIENCE_MS));
-    let collect = Collect { history_until: ago(history_ms), loads_until_us, keys: STEP_KEYS };
+    let pinned = node.locks.pins.oldest(node.clock.time_since_boot()).unwrap_or(u64::MAX);
+    let history_until = pinned.clamp(ago(history_ms.saturating_mul(MAX_HISTORY_FACTOR)), ago(history_ms));
+    let collect = Collect { history_until, loads_until_us, keys: STEP_KEYS };
     // A step without keys only finds out whether there is garbage, so an idle node wakes no other thread.
     if plan_step(&node.replica, Collect { keys: 0, ..collect }, ReadTier::Memory)
         .is_ok_and(|step| !step.is_full)

@@ -165,6 +165,14 @@ impl GroupLink {
         }
     }
 
+    /// Tells the leader about the oldest snapshot that this node has pinned.
+    pub(crate) fn report_pins(&self) {
+        let locks = &self.node.locks;
+        if let Some(timestamp) = locks.pins.oldest_local().filter(|_| !locks.is_leader()) {
+            self.group.notify_leader(LockNote::Pin { timestamp }.encode(), completion().0);
+        }
+    }
+
     /// Undoes the requests for locks of `transaction` from the number `first` on. Does not wait for the
     /// leader.
     pub(crate) fn release_locks(&self, transaction: TransactionId, first: u64) {

@@ -8,7 +8,7 @@
 //! |---|---|
 //! | `records`, `entry`, `lock_notes` | formats of the stored state, of log entries and of notifications |
 //! | `replica`, `unwritten`, `window`, `snapshot` | read the local replica while entries are applied |
-//! | `machine`, `garbage` | apply entries |
+//! | `machine`, `garbage`, `snapshot_pins` | apply entries, and remove the versions that nobody needs |
 //! | `lock_modes`, `lock_table`, `node_locks`, `held_locks` | the modes of locks, and the locks of the leader, of a node and of a transaction |
 //! | `transaction`, `changes`, `checks`, `commit` | a transaction, from its first read to its outcome |
 //! | `client`, `group_link`, `background` | requests to the group, and periodic work |
@@ -19,7 +19,7 @@
 //! entry at once, in memory. It accepts any group id, and needs no background task:
 //!
 //! ```text
-//! let engine = SqlEngine::new(clock, entropy, Settings::default());
+//! let engine = SqlEngine::new(clock, entropy, disk, Settings::default());
 //! let store = kv::testing::store_of(engine.state_machine());
 //! let session = engine.open_session(&store, GroupId(9), start).await?;
 //! ```
@@ -46,6 +46,7 @@ mod records;
 mod replica;
 mod settings;
 mod snapshot;
+mod snapshot_pins;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 #[cfg(test)]
@@ -59,5 +60,6 @@ pub use error::KvError;
 pub use lock_modes::LockMode;
 pub use records::{MAX_KEY_BYTES, MAX_VALUE_BYTES, TransactionId, session_of};
 pub use settings::{InjectedKvBug, Settings};
+pub use snapshot_pins::SnapshotPin;
 pub use transaction::{KvSavepoint, KvTransaction};
 pub use window::MAX_WINDOW_BYTES;

@@ -30,6 +30,10 @@ pub(crate) enum LockNote<'a> {
         running: Vec<TransactionId>,
         ended: Vec<TransactionId>,
     },
+    /// Reports the oldest snapshot that the sender has pinned.
+    Pin {
+        timestamp: u64,
+    },
 }
 
 impl<'a> LockNote<'a> {
@@ -55,6 +59,10 @@ impl<'a> LockNote<'a> {
                 out.u8(3);
                 [running, ended].into_iter().for_each(|ids| out.list(ids, |out, id| out.u128(*id)));
             }
+            LockNote::Pin { timestamp } => {
+                out.u8(4);
+                out.u64(*timestamp);
+            }
         }
         out.into_vec().into()
     }
@@ -77,6 +85,7 @@ impl<'a> LockNote<'a> {
                 running: reader.list(WHAT, |reader| reader.u128(WHAT))?,
                 ended: reader.list(WHAT, |reader| reader.u128(WHAT))?,
             },
+            4 => LockNote::Pin { timestamp: reader.u64(WHAT)? },
             _ => return Err(DecodeError(WHAT)),
         };
         reader.end(WHAT)?;

@@ -21,6 +21,7 @@ use crate::{
     lock_notes::{LockAnswer, LockNote, LockRequest},
     lock_table::LockTable,
     records::TransactionId,
+    snapshot_pins::SnapshotPins,
 };
 
 /// Maximum number of failed releases that are sent again. The locks of further transactions expire.
@@ -50,11 +51,12 @@ impl State {
 pub(crate) struct NodeLocks {
     clock: Clock,
     state: Mutex<State>,
+    pub(crate) pins: Arc<SnapshotPins>,
 }
 
 impl NodeLocks {
     pub(crate) fn new(clock: Clock) -> NodeLocks {
-        NodeLocks { clock, state: Mutex::default() }
+        NodeLocks { clock, state: Mutex::default(), pins: Arc::default() }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -92,6 +94,7 @@ impl NodeLocks {
                 ended.into_iter().for_each(|transaction| table.release(transaction, 0));
                 table.renew(&running, now);
             }
+            LockNote::Pin { timestamp } => self.pins.add_report(timestamp, now),
         }
         Bytes::new()
     }

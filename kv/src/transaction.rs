@@ -16,6 +16,7 @@ use crate::{
     lock_modes::LockMode,
     records::{MAX_KEY_BYTES, TransactionId, shortened},
     snapshot::Snapshot,
+    snapshot_pins::SnapshotPin,
 };
 
 /// Number of keys that [`KvTransaction::validate_locked`] compares at once. More could be merged into ranges.
@@ -55,6 +56,20 @@ impl KvTransaction {
     /// Returns the id, which no other transaction has.
     pub fn id(&self) -> TransactionId {
         self.id
+    }
+
+    /// Returns a transaction that reads what this one reads now, for another thread. It must not lock or commit.
+    ///
+    /// While it exists, the next change or check of this transaction copies all earlier ones.
+    pub fn reader(&self) -> KvTransaction {
+        let KvTransaction { id, snapshot, validated_at, .. } = *self;
+        let (link, footprint) = (self.link.clone(), self.footprint.clone());
+        KvTransaction { locks: HeldLocks::new(link.clone(), id), link, id, snapshot, validated_at, footprint }
+    }
+
+    /// Keeps the current snapshot readable for up to six times [`history_ms`](crate::Settings::history_ms).
+    pub fn pin_snapshot(&self) -> SnapshotPin {
+        self.link.node.locks.pins.pin(self.snapshot)
     }
 
     fn snapshot(&self, tier: ReadTier) -> Snapshot<'_> {

@@ -58,6 +58,14 @@ pub struct DiskSpace {
     pub free_bytes: u64,
 }
 
+impl DiskSpace {
+    /// Returns the space for files that may be refused. The WAL and compactions need the rest: a twentieth of the device,
+    /// but at least 128 MiB and at most 2 GiB.
+    pub fn spare_bytes(&self) -> u64 {
+        self.free_bytes.saturating_sub((self.total_bytes / 20).clamp(128 << 20, 2 << 30))
+    }
+}
+
 /// An open file, for reading and writing at offsets.
 #[derive(Debug)]
 pub struct File {

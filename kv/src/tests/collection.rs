@@ -60,6 +60,28 @@ async fn a_snapshot_lasts_as_long_as_the_history_after_it() {
 }
 
 #[tokio::test]
+async fn a_pin_on_any_node_delays_the_collection_up_to_a_limit() {
+    for (node, is_dropped) in [(0, false), (0, true), (1, false), (1, true)] {
+        let cluster = TestCluster::new();
+        cluster.write(&[("a", "1")]).await;
+        let reader = cluster.begin(node).await;
+        let pin = reader.pin_snapshot();
+        cluster.write(&[("a", "2")]).await;
+        cluster.clock.advance(Duration::from_secs(3_000));
+        cluster.client(node).link.report_pins();
+        cluster.collect_after(1).await;
+        cluster.group().settle();
+        assert_eq!(contents(&reader), "a=1");
+        let _pin = (!is_dropped).then_some(pin);
+        cluster.clock.advance(Duration::from_secs(if is_dropped { 10 } else { 600 }));
+        cluster.client(node).link.report_pins();
+        cluster.collect_after(1).await;
+        cluster.group().settle();
+        assert_eq!(reader.get(b"a", ReadTier::Disk), Err(KvError::SnapshotTooOld));
+    }
+}
+
+#[tokio::test]
 async fn a_large_commit_is_collected_in_steps() {
     let cluster = TestCluster::new();
     for value in ["1", "2", ""] {

@@ -96,6 +96,7 @@ fn damaged_entries_and_notifications_do_no_harm() {
         LockNote::Acquire(LockRequest { transaction: 7, number: 1, waits: true, locks }),
         LockNote::Release { transaction: 7, first: 0 },
         LockNote::Renew { running: vec![7], ended: vec![8] },
+        LockNote::Pin { timestamp: 9 },
     ];
     let (entries, notes) =
         (Vec::from_iter(entries().iter().map(Entry::encode)), notes.map(|note| note.encode()));

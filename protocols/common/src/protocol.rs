@@ -73,8 +73,10 @@ pub struct ProtocolSetup {
     pub quota: ConnectionQuota,
     /// Host names that clients may use for this node, besides `localhost`.
     pub host_names: Vec<String>,
-    /// Folders of the node. A protocol may report their sizes, but owns no files.
+    /// Folders of the node. A protocol may report their sizes, but keeps no data in files of its own.
     pub folders: DataFolders,
+    /// The node's disk, for temporary files. It encrypts them if the node does.
+    pub disk: Disk,
     /// `true` if the node encrypts the files that it writes.
     pub is_encrypted: bool,
 }

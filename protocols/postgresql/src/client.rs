@@ -64,7 +64,8 @@ impl Client<'_> {
         let (supervisor, has_committed) = (self.session.supervisor(), rows.has_committed());
         let supervisor = if has_committed { supervisor.after_commit() } else { supervisor };
         let (columns, mut count, mut is_large) = (rows.columns().clone(), 0, false);
-        loop {
+        let explain = |error| if has_committed { lost_result(&error) } else { error };
+        while count < max_rows && supervisor.load_rows(rows).await.map_err(explain)? {
             let (environment, output) = (self.session.environment(), &mut *self.output);
             let encoder = RowEncoder { columns: &columns, environment, budget: self.budget };
             let fill_buffer = || {
@@ -80,16 +81,13 @@ impl Client<'_> {
                 }
                 Ok(())
             };
-            supervisor
-                .run(fill_buffer)
-                .await
-                .map_err(|error| if has_committed { lost_result(&error) } else { error })?;
-            if count == max_rows || !self.output.is_full() {
-                return Ok(count);
+            supervisor.run(fill_buffer).await.map_err(explain)?;
+            if count < max_rows && self.output.is_full() {
+                self.send_rows().await?;
+                is_large = true;
             }
-            self.send_rows().await?;
-            is_large = !rows.is_finished();
         }
+        Ok(count)
     }
 
     pub(crate) fn check_cancellation(&self) -> SqlResult<()> {

@@ -21,7 +21,7 @@ pub(crate) struct Portal {
 pub(crate) enum PortalState {
     /// The statement has not run yet. It will get these parameters.
     Bound(Vec<Datum>),
-    /// The statement has run, and the client may ask for further rows.
+    /// The statement has begun, and the client may ask for further rows.
     Suspended(ResultRows),
     /// The client has got all rows. A further Execute gets only this tag.
     Exhausted(String),

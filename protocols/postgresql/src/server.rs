@@ -46,8 +46,13 @@ impl ProtocolSettings for Settings {
     }
 
     fn create(self: Box<Self>, setup: ProtocolSetup) -> Arc<dyn ProtocolServer> {
+        let mut engine = self.engine;
+        if !setup.disk.is_real() {
+            // The files take memory too.
+            engine.temporary_file_bytes = engine.temporary_file_bytes.min(engine.query_memory_bytes);
+        }
         Arc::new(PostgresqlServer {
-            engine: SqlEngine::new(setup.clock, setup.entropy.clone(), self.engine),
+            engine: SqlEngine::new(setup.clock, setup.entropy.clone(), setup.disk, engine),
             limits: ConnectionLimits { quota: setup.quota, ..self.connections },
             tls: setup.tls,
             entropy: setup.entropy,

@@ -132,6 +132,7 @@ pub(crate) async fn prepare(
             quota: component_settings.client_quota.clone(),
             host_names: host_names.clone(),
             folders: folders.clone(),
+            disk: disk.clone(),
             is_encrypted: key_rotation.is_some(),
         })
     };

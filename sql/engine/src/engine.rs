@@ -1,16 +1,16 @@
 //! The engine of one node: its replica of all rows, and what its sessions share.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use api::{KeyInterval, StateMachine, Store};
 use core_types::{GroupId, MemoryPool, MemoryShares};
 use kv::{KvClient, KvStore};
 use replicated_state::GroupClient;
-use runtime::{Clock, Entropy, compute::ComputeQueue, sync::Mutex};
+use runtime::{Clock, Disk, Entropy, compute::ComputeQueue, sync::Mutex};
 
 use crate::{
     advisory::AdvisoryLocks, privileges::resource, schema::DatabaseSchema, schema_store::MAX_SCHEMA_BYTES,
-    sequences::Sequences, statistics::Statistics,
+    sequences::Sequences, spill::TemporaryFolder, statistics::Statistics,
 };
 
 /// Number of statements that may run on threads of their own at the same time. Further ones wait.
@@ -18,6 +18,12 @@ const MAX_THREADS: usize = 32;
 
 /// Number of further statements that may wait on their threads. Others wait without a thread, and then run again.
 const MAX_WAITING_THREADS: usize = 64;
+
+/// Number of queries that may wait on their threads until their clients read on. Others write their rows to files.
+const MAX_PARKED_THREADS: usize = 64;
+
+/// One step of a statement, such as a sort, spills beyond this part of the memory of all statements.
+const STEPS_PER_MEMORY: usize = 8;
 
 /// Number of databases whose schema a node keeps in memory while no session uses it.
 const MAX_CACHED_SCHEMAS: usize = 64;
@@ -30,13 +36,15 @@ const MAX_CACHED_BYTES: usize = 2 * MAX_SCHEMA_BYTES;
 pub struct Settings {
     /// Memory that all statements and open transactions of a node may use together, in bytes. Default 1 GiB.
     pub query_memory_bytes: usize,
+    /// Size that all temporary files of a node may have together, in bytes. Default 64 GiB.
+    pub temporary_file_bytes: usize,
     /// Time for which replaced versions of rows are kept for older snapshots, in milliseconds. Default 600,000.
     pub history_ms: u64,
 }
 
 impl Default for Settings {
     fn default() -> Settings {
-        Settings { query_memory_bytes: 1 << 30, history_ms: 600_000 }
+        Settings { query_memory_bytes: 1 << 30, temporary_file_bytes: 64 << 30, history_ms: 600_000 }
     }
 }
 
@@ -47,10 +55,16 @@ pub struct SqlEngine {
     pub(crate) clock: Clock,
     pub(crate) entropy: Entropy,
     pub(crate) memory: MemoryShares,
+    pub(crate) step_bytes: usize,
+    pub(crate) temporary_folder: Arc<TemporaryFolder>,
+    pub(crate) temporary_bytes: MemoryShares,
+    /// Time after its start at which a query stops waiting for its client, because it must not outlast its snapshot.
+    pub(crate) max_parked_time: Duration,
     pub(crate) sequences: Arc<Sequences>,
     pub(crate) statistics: Arc<Statistics>,
     pub(crate) threads: Arc<ComputeQueue>,
     pub(crate) waiting_threads: Arc<ComputeQueue>,
+    pub(crate) parked_threads: Arc<ComputeQueue>,
     pub(crate) advisory_locks: Arc<AdvisoryLocks>,
     /// The schema that was loaded last, by the OID of its database.
     schemas: Arc<Mutex<BTreeMap<u32, Arc<DatabaseSchema>>>>,
@@ -58,13 +72,19 @@ pub struct SqlEngine {
 
 impl SqlEngine {
     /// Creates an engine. It can open sessions once a Raft group runs its [state machine](Self::state_machine).
-    pub fn new(clock: Clock, entropy: Entropy, settings: Settings) -> SqlEngine {
+    /// It uses `disk` only for temporary files.
+    pub fn new(clock: Clock, entropy: Entropy, disk: Disk, settings: Settings) -> SqlEngine {
         let kv_settings = kv::Settings { history_ms: settings.history_ms, ..kv::Settings::default() };
         SqlEngine {
             store: KvStore::new(clock.clone(), entropy.clone(), kv_settings),
             advisory_locks: Arc::new(AdvisoryLocks::new(clock.clone(), entropy.clone())),
             statistics: Arc::new(Statistics::new(clock.clone())),
             waiting_threads: Arc::new(ComputeQueue::new(MAX_WAITING_THREADS)),
+            parked_threads: Arc::new(ComputeQueue::new(MAX_PARKED_THREADS)),
+            step_bytes: settings.query_memory_bytes / STEPS_PER_MEMORY,
+            temporary_folder: Arc::new(TemporaryFolder::new(disk, entropy.clone())),
+            temporary_bytes: MemoryShares::new(MemoryPool::new(settings.temporary_file_bytes)),
+            max_parked_time: Duration::from_millis(settings.history_ms),
             clock,
             entropy,
             memory: MemoryShares::new(MemoryPool::new(settings.query_memory_bytes)),

@@ -34,16 +34,16 @@ use std::{
 
 use core_types::ReadTier;
 use kv::{KvTransaction, LockMode};
-use runtime::{Clock, compute::ComputeQueue, sync::Mutex};
+use runtime::{Clock, compute::ComputeQueue, request_memory, sync::Mutex};
 use sql_functions::ResolvedFunction;
 use sql_types::{
-    BaseType, Datum, SqlError, SqlResult, SqlType, count_bytes, count_long_work, count_steps, pad,
-    resolve_labels,
+    BaseType, Datum, SqlError, SqlResult, SqlType, count_bytes, count_long_work, count_steps,
+    out_of_query_memory, pad, resolve_labels,
 };
 
 pub(crate) use self::index_build::{BuildStage, IndexBuild};
 use self::{
-    frame::{Flow, Frame, RowBuffer},
+    frame::{Flow, Frame},
     key_set::KeySet,
     large_values::{LARGE_BYTES, LargeValues},
 };
@@ -57,6 +57,7 @@ use crate::{
     rows::StoredRow,
     schema::{Sequence, StorageId},
     sequences::Sequences,
+    spill::{KeptRows, RowBuffer, SpillSpace},
     statistics::{RowChanges, Statistics, TableSummary},
     system::SessionState,
 };
@@ -67,6 +68,7 @@ const ROW_STEPS: usize = 32;
 /// Holds the handles that all statements of a session use.
 pub(crate) struct Services {
     pub(crate) memory: QueryMemory,
+    pub(crate) spill: SpillSpace,
     pub(crate) sequences: Arc<Sequences>,
     pub(crate) statistics: Arc<Statistics>,
     pub(crate) canceller: Canceller,
@@ -202,6 +204,17 @@ pub(crate) struct Effects {
 }
 
 impl Effects {
+    /// Lets the commit of `transaction` validate what the run has read.
+    pub(crate) fn pass_checks(&mut self, transaction: &mut KvTransaction) {
+        for check in self.checks.drain(..) {
+            match check {
+                ReadCheck::Key(key) => transaction.check_key(&key),
+                ReadCheck::Range(from, to) => transaction.check_range(&from, &to),
+                ReadCheck::NotDeleted(key) => transaction.check_not_deleted(&key),
+            }
+        }
+    }
+
     pub(crate) fn needs_locks(&self) -> bool {
         !(self.locks.is_empty() && self.immediate_locks.is_empty() && self.optional_locks.is_empty())
     }
@@ -209,11 +222,26 @@ impl Effects {
 
 /// The result of a plan.
 pub(crate) struct PlanOutput {
-    pub(crate) rows: Vec<Vec<Datum>>,
-    pub(crate) memory: Reservation,
+    pub(crate) rows: KeptRows,
     /// Number of rows that were inserted, updated or deleted.
     pub(crate) changed: u64,
     pub(crate) measurements: Option<Measurements>,
+}
+
+/// Consumes the rows of a result.
+pub(crate) type RowSink<'s> = &'s mut dyn FnMut(Vec<Datum>) -> RunResult<()>;
+
+/// Adds the trailing spaces that values of `char(n)` have only in results.
+fn padded(plan: &Plan, mut row: Vec<Datum>) -> SqlResult<Vec<Datum>> {
+    let columns = row.iter_mut().zip(plan.columns.as_deref().unwrap_or_default());
+    for (value, column) in columns.filter(|(_, column)| column.sql_type.base == BaseType::Bpchar) {
+        let elements = value.as_array().map_or(1, <[Datum]>::len);
+        let bytes = elements.saturating_mul(usize::try_from(column.modifier).unwrap_or(0));
+        request_memory::check_room(bytes).map_err(|_| out_of_query_memory())?;
+        count_bytes(bytes)?;
+        *value = pad(std::mem::take(value), column.modifier);
+    }
+    Ok(row)
 }
 
 /// One run of one statement.
@@ -267,58 +295,49 @@ impl<'a> Executor<'a> {
     /// tells the client something about the rows.
     pub(crate) fn finish(self) -> Effects {
         let mut effects = self.effects.into_inner();
-        for check in effects.checks.drain(..) {
-            match check {
-                ReadCheck::Key(key) => self.transaction.check_key(&key),
-                ReadCheck::Range(from, to) => self.transaction.check_range(&from, &to),
-                ReadCheck::NotDeleted(key) => self.transaction.check_not_deleted(&key),
-            }
-        }
+        effects.pass_checks(self.transaction);
         effects
     }
 
+    /// Ends a run that has read through a copy of its transaction.
+    pub(crate) fn into_effects(self) -> Effects {
+        self.effects.into_inner()
+    }
+
     pub(crate) fn run_plan(&mut self, plan: &Plan) -> RunResult<PlanOutput> {
-        self.begin_accesses(&plan.layout)?;
-        let frame = &mut Frame::new(&plan.layout);
         let began = self.measurements.as_ref().map(|_| self.services.clock.time_since_boot());
-        let (RowBuffer { mut rows, mut memory }, changed) = match &plan.action {
-            Action::Select(rows) if began.is_some() => {
-                self.run(&rows.node, frame, &mut |frame| {
-                    self.values(&rows.outputs, frame).map(|_| Flow::Continue)
-                })?;
-                (RowBuffer::new(&self.services.memory), 0)
-            }
-            Action::Select(rows) => (self.collect(rows, frame)?, 0),
-            Action::Insert(insert) => self.insert(insert, frame)?,
-            Action::Change(change) => self.change(change, frame)?,
+        let mut rows = RowBuffer::new(&self.services.spill);
+        let mut keep = |row| if began.is_some() { Ok(()) } else { Ok(rows.push(row)?) };
+        let mut keep_returned = |row| keep(padded(plan, row)?);
+        let changed = match &plan.action {
+            Action::Select(_) => self.run_query(plan, &mut keep).map(|()| 0)?,
+            Action::Insert(insert) => self.insert(insert, &mut self.begin(plan)?, &mut keep_returned)?,
+            Action::Change(change) => self.change(change, &mut self.begin(plan)?, &mut keep_returned)?,
         };
-        // Values of `char(n)` get their trailing spaces only in results.
-        let columns = plan.columns.iter().flat_map(|columns| columns.iter().enumerate());
-        for (position, column) in columns.filter(|(_, column)| column.sql_type.base == BaseType::Bpchar) {
-            for value in rows.iter_mut().map(|row| &mut row[position]) {
-                let elements = value.as_array().map_or(1, <[Datum]>::len);
-                let bytes = elements.saturating_mul(usize::try_from(column.modifier).unwrap_or(0));
-                memory.add(bytes)?;
-                count_bytes(bytes)?;
-                *value = pad(std::mem::take(value), column.modifier);
-            }
-        }
         let mut measurements = self.measurements.take().map(RefCell::into_inner);
         if let Some((measurements, began)) = measurements.as_mut().zip(began) {
             measurements.time = self.services.clock.time_since_boot().saturating_sub(began);
         }
-        Ok(PlanOutput { rows, memory, changed, measurements })
+        Ok(PlanOutput { rows: rows.finish()?, changed, measurements })
     }
 
-    /// Returns the rows of a query that is part of a schema change.
-    pub(crate) fn query_rows(&self, plan: &Plan) -> RunResult<Vec<Vec<Datum>>> {
+    /// Passes each row of a query's result to `sink`.
+    pub(crate) fn run_query(&self, plan: &Plan, sink: RowSink<'_>) -> RunResult<()> {
+        self.query_rows(plan, &mut |row| sink(padded(plan, row)?))
+    }
+
+    /// Passes each row of a query to `sink`, with the values as tables store them.
+    pub(crate) fn query_rows(&self, plan: &Plan, sink: RowSink<'_>) -> RunResult<()> {
         let Action::Select(query) = &plan.action else {
             return Err(SqlError::internal("the plan is no query").into());
         };
-        self.begin_accesses(&plan.layout)?;
-        let rows = self.collect(query, &mut Frame::new(&plan.layout))?.rows;
-        rows.iter().try_for_each(|row| self.memory.borrow_mut().add_row(row))?;
-        Ok(rows)
+        let pass =
+            &mut |frame: &mut Frame<'_>| sink(self.values(&query.outputs, frame)?).map(|()| Flow::Continue);
+        self.run(&query.node, &mut self.begin(plan)?, pass).map(drop)
+    }
+
+    fn begin<'p>(&self, plan: &'p Plan) -> RunResult<Frame<'p>> {
+        self.begin_accesses(&plan.layout).map(|()| Frame::new(&plan.layout))
     }
 
     /// Evaluates an expression of a table's definition.
@@ -346,9 +365,10 @@ impl<'a> Executor<'a> {
 
     fn check(&self, check: ReadCheck) -> SqlResult<()> {
         let (ReadCheck::Key(key) | ReadCheck::Range(key, _) | ReadCheck::NotDeleted(key)) = &check;
-        self.memory.borrow_mut().add(128 + 2 * key.len())?;
+        let bytes = 128 + 2 * key.len();
+        // The check counts even without memory, because the client may have got the rows already.
         self.effects.borrow_mut().checks.push(check);
-        Ok(())
+        self.memory.borrow_mut().add(bytes)
     }
 
     fn key_set(&self) -> KeySet {

@@ -43,9 +43,13 @@ thread_local! {
 }
 
 async fn new_session() -> SqlSession {
-    TestEngine::new(Settings { query_memory_bytes: QUERY_MEMORY_BYTES, ..Settings::default() })
-        .session()
-        .await
+    TestEngine::new(Settings {
+        query_memory_bytes: QUERY_MEMORY_BYTES,
+        temporary_file_bytes: QUERY_MEMORY_BYTES,
+        ..Settings::default()
+    })
+    .session()
+    .await
 }
 
 /// Returns the result of `work`, or `None` if it takes too many steps.

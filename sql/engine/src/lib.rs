@@ -9,7 +9,8 @@
 //!    undoes the statement and repeats it on a newer snapshot (ADR 38).
 //!
 //! Schema changes pass through the same stages, with `ddl` instead of planner and executor.
-//! A stage that is not short moves to one of the `statement_threads` (ADR 45).
+//! A stage that is not short moves to one of the `statement_threads` (ADR 45). A long query passes its rows through
+//! a `row_queue` while it runs, and rows that exceed their memory `spill` to files (ADR 51).
 
 #![warn(missing_docs)]
 #![cfg_attr(test, allow(clippy::disallowed_methods, clippy::disallowed_types, clippy::unwrap_used))]
@@ -33,11 +34,13 @@ mod planner;
 mod privileges;
 mod results;
 mod rewrite;
+mod row_queue;
 mod rows;
 mod schema;
 mod schema_store;
 mod sequences;
 mod session;
+mod spill;
 mod statement_threads;
 mod statistics;
 mod stored_expression;

@@ -45,6 +45,10 @@ impl QueryMemory {
         self.0.try_reserve(bytes).ok_or_else(out_of_query_memory)
     }
 
+    pub(crate) fn has_room(&self, bytes: usize) -> bool {
+        self.0.has_room(bytes)
+    }
+
     pub(crate) fn reservation(&self) -> Reservation {
         Reservation { used_bytes: 0, units: self.0.reserve(0) }
     }
@@ -83,6 +87,10 @@ impl Reservation {
         request_memory::exclude(-self.units.bytes().cast_signed());
         self.units.resize(0);
         self.used_bytes = 0;
+    }
+
+    pub(crate) fn used_bytes(&self) -> usize {
+        self.used_bytes
     }
 
     /// Returns the number of bytes that fill no whole unit.
@@ -173,6 +181,7 @@ impl Canceller {
 }
 
 /// Stops the work on a statement thread when nobody waits for its result any more.
+#[derive(Debug)]
 pub(crate) struct CloseOnDrop(pub(crate) Canceller);
 
 impl Drop for CloseOnDrop {

@@ -192,6 +192,13 @@ impl Plan {
         Ok(())
     }
 
+    /// Returns whether the plan is a query that locks nothing, never waits, and has no effects.
+    pub(crate) fn is_plain_query(&self) -> bool {
+        let Action::Select(rows) = &self.action else { return false };
+        let mut trees = self.layout.subplans.iter().map(|subplan| &subplan.rows).chain([rows]);
+        self.layout.locked_tables.is_empty() && !trees.any(Rows::is_volatile)
+    }
+
     /// Returns the command's keyword, such as `UPDATE`.
     pub(crate) fn command(&self) -> &'static str {
         match &self.action {

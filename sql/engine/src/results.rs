@@ -4,7 +4,11 @@ use std::{collections::VecDeque, sync::Arc};
 
 use sql_types::{Datum, SqlError, SqlType};
 
-use crate::limits::Reservation;
+use crate::{
+    limits::Reservation,
+    row_queue::RowReceiver,
+    spill::{Extent, KeptRows},
+};
 
 /// Describes a column of a result.
 #[derive(Clone, Debug, PartialEq)]
@@ -50,11 +54,27 @@ pub(crate) enum CommandTag {
     Fixed(String),
 }
 
-/// The rows of a result. They count towards the memory of the node's statements until this value is dropped.
+/// The rows of a result that are not loaded yet.
+#[derive(Debug, Default)]
+pub(crate) enum LaterRows {
+    #[default]
+    None,
+    Spilled(std::vec::IntoIter<Extent>),
+    /// The query sends the rows while it runs.
+    Streamed(RowReceiver),
+    /// Rows are missing after this error, so no further row may be returned.
+    Failed(SqlError),
+}
+
+/// The rows of a result. [`Supervisor::load_rows`](crate::Supervisor::load_rows) brings the next ones into memory.
+///
+/// The caller must read the rows before their transaction ends. Dropping this value stops their query.
 #[derive(Debug)]
 pub struct ResultRows {
     pub(crate) columns: Arc<[ResultColumn]>,
+    /// The loaded rows.
     pub(crate) rows: VecDeque<Vec<Datum>>,
+    pub(crate) later: LaterRows,
     pub(crate) tag: CommandTag,
     pub(crate) has_committed: bool,
     /// Shared by a cursor and the rows that were fetched from it.
@@ -62,12 +82,19 @@ pub struct ResultRows {
 }
 
 impl ResultRows {
+    pub(crate) fn new(columns: Arc<[ResultColumn]>, kept: KeptRows, tag: CommandTag) -> ResultRows {
+        let KeptRows { first, memory, spilled, .. } = kept;
+        let later =
+            if spilled.is_empty() { LaterRows::None } else { LaterRows::Spilled(spilled.into_iter()) };
+        ResultRows { columns, rows: first.into(), later, tag, has_committed: false, memory: Arc::new(memory) }
+    }
+
     /// Returns the columns of each row.
     pub fn columns(&self) -> &Arc<[ResultColumn]> {
         &self.columns
     }
 
-    /// Returns the next row, and keeps it.
+    /// Returns the next loaded row, and keeps it.
     pub fn peek_row(&self) -> Option<&[Datum]> {
         self.rows.front().map(Vec::as_slice)
     }
@@ -78,14 +105,19 @@ impl ResultRows {
         self.memory.unreserved_bytes() + 2 * size_of_val(&*self.columns)
     }
 
-    /// Removes and returns the next row.
+    /// Removes and returns the next loaded row.
     pub fn next_row(&mut self) -> Option<Vec<Datum>> {
         self.rows.pop_front()
     }
 
-    /// Returns whether all rows were taken.
-    pub fn is_finished(&self) -> bool {
-        self.rows.is_empty()
+    /// Returns whether all rows that are left are loaded.
+    pub(crate) fn is_loaded(&self) -> bool {
+        matches!(self.later, LaterRows::None)
+    }
+
+    /// Drops all rows that are left. Whoever asks for them gets `error`.
+    pub(crate) fn fail(&mut self, error: &SqlError) {
+        (self.rows, self.later) = (VecDeque::new(), LaterRows::Failed(error.clone()));
     }
 
     /// Returns whether the statement's transaction has already committed changes, so that no error can undo it.
@@ -101,10 +133,11 @@ impl ResultRows {
         }
     }
 
-    /// Removes up to `count` rows, and returns them as the result of `FETCH`.
-    pub(crate) fn fetch(&mut self, count: usize) -> ResultRows {
-        let rows = self.rows.drain(..count.min(self.rows.len())).collect();
+    /// Removes up to `count` loaded rows, or else all rows, and returns them as the result of `FETCH`.
+    pub(crate) fn fetch(&mut self, count: Option<usize>) -> ResultRows {
+        let rows = self.rows.drain(..count.unwrap_or(usize::MAX).min(self.rows.len())).collect();
+        let later = if count.is_none() { std::mem::take(&mut self.later) } else { LaterRows::None };
         let (columns, memory) = (self.columns.clone(), self.memory.clone());
-        ResultRows { columns, rows, tag: CommandTag::Counted("FETCH"), has_committed: false, memory }
+        ResultRows { columns, rows, later, tag: CommandTag::Counted("FETCH"), has_committed: false, memory }
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! `prepared` caches statements and plans, `control` begins and ends transactions, `run` runs statements that read or
 //! change data, and `commands` answers the others. `locks` takes the locks of a run, and `host` does its waits.
-//! `supervisor` applies the limits of time and memory.
+//! `supervisor` applies the limits of time and memory. `streams` runs long queries, and `result_reads` loads their rows.
 
 mod analysis;
 mod commands;
@@ -11,7 +11,9 @@ mod host;
 mod index_build;
 mod locks;
 mod prepared;
+mod result_reads;
 mod run;
+mod streams;
 mod supervisor;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -36,6 +38,7 @@ use crate::{
     results::{Notice, ResultColumn, ResultRows},
     schema::{Database, DatabaseSchema},
     schema_store::{find_database, undefined_database},
+    spill::SpillSpace,
     system::SessionState,
     variables::Variables,
 };
@@ -109,7 +112,7 @@ pub struct CopyTarget {
     statement: PreparedSql,
 }
 
-/// An open cursor. Its rows were all computed by `DECLARE`.
+/// An open cursor.
 struct Cursor {
     /// Counts the cursors of the session from 0.
     number: u64,
@@ -160,8 +163,15 @@ impl SqlEngine {
         variables: Variables,
         database: Database,
     ) -> (Services, SessionState) {
+        let memory = QueryMemory::new(self.memory.of(principal.user_name()));
         let services = Services {
-            memory: QueryMemory::new(self.memory.of(principal.user_name())),
+            spill: SpillSpace {
+                memory: memory.clone(),
+                step_bytes: self.step_bytes,
+                folder: self.temporary_folder.clone(),
+                quota: self.temporary_bytes.of(principal.user_name()),
+            },
+            memory,
             sequences: self.sequences.clone(),
             statistics: self.statistics.clone(),
             canceller: Canceller::default(),
@@ -238,7 +248,7 @@ impl SqlSession {
     /// Executes a prepared statement.
     ///
     /// `is_last` says that the next call is [`SqlSession::sync`]. Outside of `BEGIN`, the session then commits at once,
-    /// and repeats the statement after a conflict.
+    /// and repeats the statement after a conflict. Only a query that streams its rows leaves the commit to that call.
     pub async fn execute(
         &mut self,
         prepared: &PreparedSql,

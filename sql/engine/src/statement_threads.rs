@@ -75,15 +75,11 @@ where
             ControlFlow::Continue(handover) => handover,
         };
         close.get_or_insert_with(|| CloseOnDrop(canceller));
-        let job = compute::spawn(move || {
-            PERMIT.set(Some(permit));
-            let _end = TurnEnd;
-            panics::inject("postgresql statement thread");
-            match future.as_mut().poll(&mut Context::from_waker(&waker)) {
+        let job =
+            spawn_on_thread(permit, move || match future.as_mut().poll(&mut Context::from_waker(&waker)) {
                 Poll::Ready(output) => ControlFlow::Break(output),
                 Poll::Pending => ControlFlow::Continue(future),
-            }
-        });
+            });
         // The next round polls the future at once, so a wake-up during the job is not lost.
         future = match job.await.ok()? {
             ControlFlow::Break(output) => return Some(output),
@@ -100,6 +96,19 @@ pub(crate) async fn move_to_thread(permit: ComputePermit, canceller: Canceller) 
         }
     });
     task::yield_now().await;
+}
+
+/// Runs `body` on a statement thread, which holds `permit` except while it waits.
+pub(crate) fn spawn_on_thread<T: Send + 'static>(
+    permit: ComputePermit,
+    body: impl FnOnce() -> T + Send + 'static,
+) -> task::JoinHandle<T> {
+    compute::spawn(move || {
+        PERMIT.set(Some(permit));
+        let _end = TurnEnd;
+        panics::inject("postgresql statement thread");
+        body()
+    })
 }
 
 /// Waits for `future` on this statement thread. Meanwhile another statement may use its permit, because the holder of an

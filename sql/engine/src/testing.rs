@@ -1,11 +1,13 @@
 //! Runs an engine on a store in memory, for tests and fuzz targets.
 
+use std::collections::VecDeque;
+
 use api::{Principal, Store};
 use core_types::GroupId;
-use runtime::{Clock, Entropy};
+use runtime::{Clock, Disk, Entropy};
 use sql_types::SqlResult;
 
-use crate::{SessionStart, Settings, SqlEngine, SqlSession, StatementOutcome};
+use crate::{ResultRows, SessionStart, Settings, SqlEngine, SqlSession, StatementOutcome};
 
 pub(crate) struct TestEngine {
     pub(crate) engine: SqlEngine,
@@ -14,7 +16,11 @@ pub(crate) struct TestEngine {
 
 impl TestEngine {
     pub(crate) fn new(settings: Settings) -> TestEngine {
-        let engine = SqlEngine::new(Clock::real(), Entropy::seeded(1), settings);
+        TestEngine::on(Disk::in_memory(), settings)
+    }
+
+    pub(crate) fn on(disk: Disk, settings: Settings) -> TestEngine {
+        let engine = SqlEngine::new(Clock::real(), Entropy::seeded(1), disk, settings);
         TestEngine { store: kv::testing::store_of(engine.state_machine()), engine }
     }
 
@@ -29,6 +35,16 @@ impl TestEngine {
     }
 }
 
+/// Loads all rows of a result at once. Their memory is not counted.
+async fn load_all(session: &SqlSession, rows: &mut ResultRows) -> SqlResult<()> {
+    let (supervisor, mut all) = (session.supervisor(), VecDeque::new());
+    while supervisor.load_rows(rows).await? {
+        all.append(&mut rows.rows);
+    }
+    rows.rows = all;
+    Ok(())
+}
+
 /// Runs a text as a simple query, and returns the outcome of its last statement.
 pub(crate) async fn execute(session: &mut SqlSession, text: &str) -> SqlResult<StatementOutcome> {
     let result = async {
@@ -37,6 +53,9 @@ pub(crate) async fn execute(session: &mut SqlSession, text: &str) -> SqlResult<S
         let mut outcome = StatementOutcome::Empty;
         for (number, statement) in statements.iter().enumerate() {
             outcome = session.execute_parsed(statement.clone(), number + 1 == statements.len()).await?;
+            if let StatementOutcome::Rows(rows) | StatementOutcome::CopyOut(rows, _) = &mut outcome {
+                load_all(session, rows).await?;
+            }
         }
         session.sync().await.map(|()| outcome)
     }

@@ -14,6 +14,7 @@ mod privileges;
 mod schema_changes;
 mod scripts;
 mod statistics;
+mod streams;
 mod threads;
 
 use sql_types::to_text;

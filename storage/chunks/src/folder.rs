@@ -26,8 +26,6 @@ use crate::{
 
 /// End of the name of an unfinished file.
 const UNFINISHED: &str = ".new";
-/// Chunks leave a twentieth of the device free, within these limits. The WAL and compactions need that space.
-const RESERVE_BYTES: (u64, u64) = (128 << 20, 2 << 30);
 
 /// The chunks of one node. Clones refer to the same folder.
 #[derive(Clone, Debug)]
@@ -134,9 +132,7 @@ impl ChunkFolder {
     }
 
     fn check_space(&self, bytes: u64) -> Result<(), Error> {
-        let space = self.0.disk.space()?;
-        let reserve = (space.total_bytes / 20).clamp(RESERVE_BYTES.0, RESERVE_BYTES.1);
-        if space.free_bytes.saturating_sub(reserve) < bytes {
+        if self.0.disk.space()?.spare_bytes() < bytes {
             return Err(Error::busy("the disk of a node has no space for more objects"));
         }
         Ok(())

@@ -146,9 +146,7 @@ pub(super) async fn skip_rows(client: &mut Client<'_>, name: &str, count: Option
     let Some(mut portal) = has_rows.then(|| client.portals.remove(name)).flatten() else { return Ok(false) };
     let mut skipped = 0;
     if let StatementOutcome::Rows(mut rows) = take_outcome(client, name, &mut portal, false).await? {
-        while Some(skipped) != count && rows.next_row().is_some() {
-            skipped += 1;
-        }
+        skipped = client.session.supervisor().skip_rows(&mut rows, count).await?;
         portal.state = PortalState::Suspended(rows);
     }
     client.portals.insert(name, portal);

@@ -276,6 +276,7 @@ fn start_node(settings: ComponentSettings, disk: Disk, transport: Arc<dyn Transp
             quota: settings.client_quota.clone(),
             host_names: Vec::new(),
             folders: DataFolders { disk: env.disk.clone(), data: node::TREE_FOLDER, log: node::LOG_FOLDER },
+            disk: env.disk.clone(),
             is_encrypted: env.disk.master_key().is_some(),
         })
     };

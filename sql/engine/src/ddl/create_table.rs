@@ -42,7 +42,11 @@ pub(super) fn create_table_as(
     }
     let table = change.table(oid)?;
     complete_plan(&mut query, change.state.variables.switches(), change.executor)?;
-    let rows = change.executor.query_rows(&query)?;
+    let mut rows = Vec::new();
+    change.executor.query_rows(&query, &mut |row| {
+        rows.push(row);
+        Ok(())
+    })?;
     let count = rows.len();
     for row in rows {
         change.executor.store_row(&table, &row)?;

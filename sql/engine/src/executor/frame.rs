@@ -9,6 +9,7 @@ use crate::{
     interruption::RunResult,
     limits::{QueryMemory, Reservation},
     plan::{Layout, TableSlots},
+    spill::KeptRows,
 };
 
 /// Tells a step whether its consumer wants more rows.
@@ -35,11 +36,11 @@ pub(super) struct Frame<'p> {
     /// The values of subqueries that are not correlated, by subplan.
     pub(super) values: BTreeMap<usize, (Datum, Reservation)>,
     /// The rows of common tables that are still current, by subplan.
-    pub(super) common_rows: BTreeMap<usize, Rc<RowBuffer>>,
+    pub(super) common_rows: BTreeMap<usize, Rc<KeptRows>>,
     /// The rows of the last round of each recursive query, by marker.
-    pub(super) working_rows: BTreeMap<usize, Rc<RowBuffer>>,
+    pub(super) working_rows: BTreeMap<usize, Rc<KeptRows>>,
     /// The rows of system relations, by OID.
-    pub(super) system_rows: BTreeMap<u32, Rc<RowBuffer>>,
+    pub(super) system_rows: BTreeMap<u32, Rc<KeptRows>>,
 }
 
 impl<'p> Frame<'p> {
@@ -84,14 +85,14 @@ impl<'p> Frame<'p> {
 }
 
 /// Rows that count towards the memory of the node's statements.
-pub(super) struct RowBuffer {
+pub(super) struct RowList {
     pub(super) rows: Vec<Vec<Datum>>,
     pub(super) memory: Reservation,
 }
 
-impl RowBuffer {
-    pub(super) fn new(pool: &QueryMemory) -> RowBuffer {
-        RowBuffer { rows: Vec::new(), memory: pool.reservation() }
+impl RowList {
+    pub(super) fn new(pool: &QueryMemory) -> RowList {
+        RowList { rows: Vec::new(), memory: pool.reservation() }
     }
 
     pub(super) fn push(&mut self, row: Vec<Datum>) -> SqlResult<()> {

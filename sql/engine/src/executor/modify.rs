@@ -7,8 +7,8 @@ use kv::LockMode;
 use sql_types::{Datum, SqlError, SqlResult, SqlState};
 
 use super::{
-    Executor, ReadCheck,
-    frame::{Flow, Frame, RowBuffer},
+    Executor, ReadCheck, RowSink,
+    frame::{Flow, Frame},
     references::ReferenceQueue,
 };
 use crate::{
@@ -27,20 +27,25 @@ pub(super) fn rules_of(layout: &Layout, table: u32) -> SqlResult<&TableRules> {
 }
 
 impl Executor<'_> {
-    /// Returns the rows of `RETURNING`, and the number of changed rows.
-    pub(super) fn insert(&mut self, plan: &InsertPlan, frame: &mut Frame<'_>) -> RunResult<(RowBuffer, u64)> {
+    /// Passes the rows of `RETURNING` to `returned`, and returns the number of changed rows.
+    pub(super) fn insert(
+        &mut self,
+        plan: &InsertPlan,
+        frame: &mut Frame<'_>,
+        returned: RowSink<'_>,
+    ) -> RunResult<u64> {
         let layout = frame.layout;
         let rules = rules_of(layout, plan.target.table.oid)?;
-        let RowBuffer { rows, memory: _memory } = self.collect(&plan.source, frame)?;
-        if plan.reads_target && rows.len() > 1 {
+        let mut rows = self.collect(&plan.source, frame)?;
+        if plan.reads_target && rows.count > 1 {
             // The subquery would see the earlier rows of this statement, which it must not.
             let feature = "an INSERT of several rows that reads its table in ON CONFLICT or RETURNING";
             return Err(SqlError::unsupported(feature).into());
         }
-        let (mut returned, mut queue, mut count) =
-            (RowBuffer::new(&self.services.memory), ReferenceQueue::new(), 0);
+        let (mut queue, mut count) = (ReferenceQueue::new(), 0);
         let mut written = BTreeSet::new();
-        for mut row in rows {
+        for row in rows.drain() {
+            let mut row = row?;
             self.complete_row(rules, &mut row)?;
             let conflict = plan.on_conflict.as_ref();
             let old = conflict
@@ -59,7 +64,7 @@ impl Executor<'_> {
                 };
                 row = updated;
             }
-            self.add_returned(plan.returning.as_deref(), &plan.target, &mut row, frame, &mut returned)?;
+            self.add_returned(plan.returning.as_deref(), &plan.target, &mut row, frame, returned)?;
             let key = self.write_row(rules, old, row, &mut queue)?;
             if update.is_some() {
                 written.insert(key);
@@ -67,7 +72,7 @@ impl Executor<'_> {
             count += 1;
         }
         self.follow_references(layout, queue)?;
-        Ok((returned, count))
+        Ok(count)
     }
 
     /// Returns the row that has a unique key of `row`. Asks for its lock first, because `DO UPDATE` may fail on it.
@@ -132,20 +137,24 @@ impl Executor<'_> {
         target: &TableSlots,
         row: &mut [Datum],
         frame: &mut Frame<'_>,
-        returned: &mut RowBuffer,
+        returned: RowSink<'_>,
     ) -> RunResult<()> {
         let Some(returning) = returning else { return Ok(()) };
         frame.slots[target.columns()].swap_with_slice(row);
         let values = self.values(returning, frame);
         frame.slots[target.columns()].swap_with_slice(row);
-        Ok(returned.push(values?)?)
+        returned(values?)
     }
 
-    /// Returns the rows of `RETURNING`, and the number of changed rows.
-    pub(super) fn change(&mut self, plan: &ChangePlan, frame: &mut Frame<'_>) -> RunResult<(RowBuffer, u64)> {
+    /// Passes the rows of `RETURNING` to `returned`, and returns the number of changed rows.
+    pub(super) fn change(
+        &mut self,
+        plan: &ChangePlan,
+        frame: &mut Frame<'_>,
+        returned: RowSink<'_>,
+    ) -> RunResult<u64> {
         let (layout, target) = (frame.layout, &plan.target);
-        let (mut returned, mut changes, mut seen) =
-            (RowBuffer::new(&self.services.memory), Vec::new(), BTreeSet::new());
+        let (mut changes, mut seen) = (Vec::new(), BTreeSet::new());
         self.run(&plan.source, frame, &mut |frame| {
             let key = Bytes::copy_from_slice(frame.row_key(target));
             // A join can find a row several times.
@@ -157,7 +166,7 @@ impl Executor<'_> {
                     .map(|list| self.assigned_row(target, list, frame))
                     .transpose()?;
                 let shown = new.as_mut().unwrap_or(&mut old.values);
-                self.add_returned(plan.returning.as_deref(), target, shown, frame, &mut returned)?;
+                self.add_returned(plan.returning.as_deref(), target, shown, frame, returned)?;
                 self.keep(&old)?;
                 new.iter().try_for_each(|new| self.memory.borrow_mut().add_row(new))?;
                 changes.push((old, new));
@@ -173,7 +182,7 @@ impl Executor<'_> {
             }
         }
         self.follow_references(layout, queue)?;
-        Ok((returned, count as u64))
+        Ok(count as u64)
     }
 
     /// Computes the generated columns of a row, and checks the constraints that concern only this row.

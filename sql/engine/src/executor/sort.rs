@@ -6,7 +6,7 @@ use sql_types::{Datum, SqlResult, sort_in_steps};
 
 use super::{
     Executor,
-    frame::{Consumer, Flow, Frame, RowBuffer, for_each},
+    frame::{Consumer, Flow, Frame, RowList, for_each},
 };
 use crate::{
     interruption::RunResult,
@@ -24,7 +24,7 @@ pub(super) fn compare_keys(keys: &[SortKey], left: &[Datum], right: &[Datum]) ->
 }
 
 /// Sorts the rows, and keeps the first `needed`.
-fn sort_and_cut(buffer: &mut RowBuffer, keys: &[SortKey], needed: usize) -> SqlResult<()> {
+fn sort_and_cut(buffer: &mut RowList, keys: &[SortKey], needed: usize) -> SqlResult<()> {
     sort_in_steps(&mut buffer.rows, |left, right| compare_keys(keys, left, right))?;
     buffer.rows.truncate(needed);
     Ok(())
@@ -41,9 +41,9 @@ impl Executor<'_> {
     ) -> RunResult<Flow> {
         let (keys, presorted) = (&sort.keys, sort.presorted_keys);
         // Each row is its keys, and then its slots. `last_needed` has the keys after which no row is needed.
-        let (mut buffer, mut row) = (RowBuffer::new(&self.services.memory), Vec::new());
+        let (mut buffer, mut row) = (RowList::new(&self.services.memory), Vec::new());
         let mut last_needed: Option<Vec<Datum>> = None;
-        let mut flush = |buffer: &mut RowBuffer, frame: &mut Frame<'p>| {
+        let mut flush = |buffer: &mut RowList, frame: &mut Frame<'p>| {
             sort_and_cut(buffer, keys, needed)?;
             let flow = for_each(buffer.rows.drain(..), |row| {
                 self.count_row()?;

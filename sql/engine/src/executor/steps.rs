@@ -4,16 +4,17 @@ use std::{collections::BTreeSet, rc::Rc, time::Duration};
 
 use sql_functions::FunctionBody;
 use sql_syntax::ast::SetOperator;
-use sql_types::{Datum, SqlError, SqlState, count_long_work};
+use sql_types::{Datum, SqlError, SqlResult, SqlState, count_long_work};
 
 use super::{
     Executor,
-    frame::{Consumer, Flow, Frame, RowBuffer, for_each},
+    frame::{Consumer, Flow, Frame, for_each},
 };
 use crate::{
     interruption::RunResult,
     plan::{Combine, Expand, Measurement, Node, NodeKind, Recursive, Rows, Scalar, Subplan},
     schema_store::databases,
+    spill::{KeptRows, RowBuffer},
     system::{CatalogView, SystemRelation},
 };
 
@@ -60,17 +61,19 @@ impl Executor<'_> {
             NodeKind::OneRow => consume(frame),
             NodeKind::Values { rows, slots } => for_each(rows, |row| {
                 let values = self.values(row, frame)?;
-                self.produce([&values], slots.start, frame, consume)
+                self.produce([Ok(values)], slots.start, frame, consume)
             }),
-            NodeKind::Input { slots } => self.produce(&self.attempts.input, slots.start, frame, consume),
+            NodeKind::Input { slots } => {
+                self.produce(self.attempts.input.iter().map(Ok), slots.start, frame, consume)
+            }
             NodeKind::Scan(scan) => self.scan(scan, frame, consume),
             NodeKind::System { relation, slots } => {
-                self.produce(&self.system_rows(relation, frame)?.rows, slots.start, frame, consume)
+                self.produce(self.system_rows(relation, frame)?.iter(), slots.start, frame, consume)
             }
             NodeKind::Common { subplan, slots, .. } => self.common(*subplan, slots.start, frame, consume),
             NodeKind::Working { marker, slots } => {
                 let working = frame.working_rows.get(marker).cloned();
-                self.produce(working.iter().flat_map(|working| &working.rows), slots.start, frame, consume)
+                self.produce(working.iter().flat_map(|working| working.iter()), slots.start, frame, consume)
             }
             NodeKind::Filter { input, conditions } => self.run(input, frame, &mut |frame| {
                 if self.holds(conditions, frame)? { consume(frame) } else { Ok(Flow::Continue) }
@@ -105,39 +108,39 @@ impl Executor<'_> {
         }
     }
 
-    pub(super) fn collect(&self, rows: &Rows, frame: &mut Frame<'_>) -> RunResult<RowBuffer> {
-        let mut buffer = RowBuffer::new(&self.services.memory);
+    pub(super) fn collect(&self, rows: &Rows, frame: &mut Frame<'_>) -> RunResult<KeptRows> {
+        let mut buffer = RowBuffer::new(&self.services.spill);
         self.run(&rows.node, frame, &mut |frame| {
             buffer.push(self.values(&rows.outputs, frame)?)?;
             Ok(Flow::Continue)
         })?;
-        Ok(buffer)
+        Ok(buffer.finish()?)
     }
 
     /// Puts each of `rows` into the slots, and passes it on.
-    fn produce<'r, 'p>(
+    fn produce<'p>(
         &self,
-        rows: impl IntoIterator<Item = &'r Vec<Datum>>,
+        rows: impl IntoIterator<Item = SqlResult<impl AsRef<[Datum]>>>,
         first_slot: usize,
         frame: &mut Frame<'p>,
         consume: Consumer<'_, 'p>,
     ) -> RunResult<Flow> {
         for_each(rows, |row| {
             self.count_row()?;
-            frame.set_row(first_slot, row);
+            frame.set_row(first_slot, row?.as_ref());
             consume(frame)
         })
     }
 
-    fn system_rows(&self, relation: &SystemRelation, frame: &mut Frame<'_>) -> RunResult<Rc<RowBuffer>> {
+    fn system_rows(&self, relation: &SystemRelation, frame: &mut Frame<'_>) -> RunResult<Rc<KeptRows>> {
         if let Some(rows) = frame.system_rows.get(&relation.oid) {
             return Ok(rows.clone());
         }
         count_long_work()?;
         let view = CatalogView { state: self.state, databases: &|| databases(self.transaction, self.tier) };
-        let mut buffer = RowBuffer::new(&self.services.memory);
+        let mut buffer = RowBuffer::new(&self.services.spill);
         relation.rows(&view)?.into_iter().try_for_each(|row| buffer.push(row))?;
-        Ok(frame.system_rows.entry(relation.oid).or_insert(Rc::new(buffer)).clone())
+        Ok(frame.system_rows.entry(relation.oid).or_insert(Rc::new(buffer.finish()?)).clone())
     }
 
     /// Produces the rows of a common table. If they are locked or recursive, their only reader computes those that it takes.
@@ -149,20 +152,22 @@ impl Executor<'_> {
         consume: Consumer<'_, 'p>,
     ) -> RunResult<Flow> {
         if let Some(known) = frame.common_rows.get(&position).cloned() {
-            return self.produce(&known.rows, first_slot, frame, consume);
+            return self.produce(known.iter(), first_slot, frame, consume);
         }
         let Subplan { rows, is_correlated, is_lazy, is_renewed, readers, .. } =
             &frame.layout.subplans[position];
-        let (is_lazy, mut buffer) = (*readers == 1 && *is_lazy, RowBuffer::new(&self.services.memory));
+        let (is_lazy, mut buffer) = (*readers == 1 && *is_lazy, RowBuffer::new(&self.services.spill));
         let flow = self.run(&rows.node, frame, &mut |frame| {
-            buffer.push(self.values(&rows.outputs, frame)?)?;
-            self.produce(buffer.rows.last().filter(|_| is_lazy), first_slot, frame, consume)
+            let row = self.values(&rows.outputs, frame)?;
+            let flow = self.produce(is_lazy.then_some(Ok(&row)), first_slot, frame, consume)?;
+            buffer.push(row)?;
+            Ok(flow)
         })?;
-        let buffer = Rc::new(buffer);
+        let buffer = Rc::new(buffer.finish()?);
         if (!is_correlated || *is_renewed) && flow == Flow::Continue {
             frame.common_rows.insert(position, buffer.clone());
         }
-        if is_lazy { Ok(flow) } else { self.produce(&buffer.rows, first_slot, frame, consume) }
+        if is_lazy { Ok(flow) } else { self.produce(buffer.iter(), first_slot, frame, consume) }
     }
 
     fn expand<'p>(
@@ -311,11 +316,19 @@ impl Executor<'_> {
         let mut round = self.collect(&recursive.initial, frame)?;
         loop {
             if !recursive.is_all {
-                round.rows.retain(|row| self.count_row().is_ok() && seen.insert(row.clone()));
-                round.rows.iter().try_for_each(|row| memory.add_row(row))?;
+                let mut unseen = RowBuffer::new(&self.services.spill);
+                for row in round.drain() {
+                    self.count_row()?;
+                    let row = row?;
+                    if seen.insert(row.clone()) {
+                        memory.add_row(&row)?;
+                        unseen.push(row)?;
+                    }
+                }
+                round = unseen.finish()?;
             }
-            let flow = self.produce(&round.rows, recursive.slots.start, frame, consume)?;
-            if flow == Flow::Stop || round.rows.is_empty() {
+            let flow = self.produce(round.iter(), recursive.slots.start, frame, consume)?;
+            if flow == Flow::Stop || round.count == 0 {
                 return Ok(flow);
             }
             frame.working_rows.insert(recursive.marker, Rc::new(round));

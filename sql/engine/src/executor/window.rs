@@ -9,7 +9,7 @@ use sql_types::{Datum, SqlError, SqlResult, SqlState, count_bytes, sort_in_steps
 
 use super::{
     Executor,
-    frame::{Consumer, Flow, Frame, RowBuffer, for_each},
+    frame::{Consumer, Flow, Frame, RowList, for_each},
     sort::compare_keys,
 };
 use crate::{
@@ -46,7 +46,7 @@ impl Executor<'_> {
         let (keys, partition_keys) = (&window.order.keys, window.order.partition_keys);
         let inputs = window.calls.iter().flat_map(|(call, _)| call.inputs());
         let scalars: Vec<_> = keys.iter().map(|key| &key.value).chain(inputs).collect();
-        let mut buffer = RowBuffer::new(&self.services.memory);
+        let mut buffer = RowList::new(&self.services.memory);
         self.run(&window.input, frame, &mut |frame| {
             let (mut row, mut memory) = (Vec::new(), self.services.memory.reservation());
             for scalar in &scalars {

@@ -13,7 +13,7 @@ use crate::{
     ddl::must_run_alone,
     executor::{Attempts, Executor, read_only_error},
     interruption::Interruption,
-    results::{CommandTag, ResultColumn, ResultRows},
+    results::{CommandTag, LaterRows, ResultColumn, ResultRows},
 };
 
 /// Maximum number of open cursors of a session.
@@ -69,6 +69,16 @@ impl SqlSession {
             }
             Statement::Declare { name, with_hold, .. } => {
                 self.declare(name, *with_hold, prepared, attempts).await
+            }
+            Statement::Fetch { cursor, count, is_move } => {
+                prepared.check_columns(self.command_columns(statement)?.as_deref())?;
+                let supervisor = self.supervisor();
+                let rows = &mut self.cursors.get_mut(cursor).ok_or_else(|| undefined_cursor(cursor))?.rows;
+                if *is_move {
+                    let count = supervisor.skip_rows(rows, *count).await?;
+                    return Ok(StatementOutcome::Done { tag: format!("MOVE {count}") });
+                }
+                supervisor.fetch(rows, *count).await.map(StatementOutcome::Rows)
             }
             Statement::CopyTo { options, .. } => {
                 let mut rows = into_rows(self.run_statement(prepared, attempts, is_last).await?)?;
@@ -167,13 +177,6 @@ impl SqlSession {
                 self.remove_all_prepared();
                 Ok(StatementOutcome::done("DEALLOCATE ALL"))
             }
-            Statement::Fetch { cursor, count, is_move } => {
-                let cursor = self.cursors.get_mut(cursor).ok_or_else(|| undefined_cursor(cursor))?;
-                let rows =
-                    cursor.rows.fetch(count.and_then(|count| count.try_into().ok()).unwrap_or(usize::MAX));
-                let moved = || StatementOutcome::Done { tag: format!("MOVE {}", rows.rows.len()) };
-                Ok(if *is_move { moved() } else { StatementOutcome::Rows(rows) })
-            }
             Statement::Close(Some(name)) => self
                 .cursors
                 .remove(name)
@@ -221,6 +224,7 @@ impl SqlSession {
         Ok(StatementOutcome::Rows(ResultRows {
             columns,
             rows: rows.into(),
+            later: LaterRows::None,
             tag,
             has_committed: false,
             memory: Arc::new(memory),
@@ -315,6 +319,9 @@ impl SqlSession {
             return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
         }
         let rows = into_rows(self.run_statement(query, attempts, false).await?)?;
+        if let Some(stream) = self.running_stream() {
+            stream.is_held = is_held;
+        }
         let memory = self.services.memory.keep(rows.unreserved_bytes(), self.cursors.len())?;
         let number = self.declared_cursors;
         self.declared_cursors += 1;

@@ -7,7 +7,7 @@ use kv::{KvSavepoint, KvTransaction};
 use sql_syntax::ast::{IsolationLevel, TransactionModes};
 use sql_types::{SqlError, SqlResult, SqlState};
 
-use super::{SqlSession, StatementOutcome, TransactionStatus};
+use super::{SqlSession, StatementOutcome, TransactionStatus, streams::Stream};
 use crate::{
     executor::WriterState,
     interruption::sql_error,
@@ -40,6 +40,7 @@ pub(super) struct OpenTransaction {
     pub(super) transaction: KvTransaction,
     pub(super) writer: WriterState,
     pub(super) start: KvSavepoint,
+    pub(super) stream: Option<Stream>,
 }
 
 struct Savepoint {
@@ -115,6 +116,9 @@ impl SqlSession {
 
     /// Adds the new version of a changed schema to the transaction, and the check that its advisory locks are still held.
     async fn prepare_commit(&mut self) -> SqlResult<()> {
+        if self.running_stream().is_some() {
+            Box::pin(self.end_stream(true)).await?;
+        }
         let Some(open) = self.block.as_mut().and_then(|block| block.open.as_mut()) else { return Ok(()) };
         let epochs = self.services.advisory_locks.lock().epochs();
         if !epochs.is_empty() {

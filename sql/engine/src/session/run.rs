@@ -51,6 +51,8 @@ pub(super) enum JobOutput {
     IndexBuild(IndexBuild),
     Plan(Arc<Plan>, PlanOutput),
     SchemaChange(SchemaChangeOutcome),
+    /// The rows of a query that may still be running.
+    Stream(ResultRows),
 }
 
 fn run_once(
@@ -94,6 +96,7 @@ impl SqlSession {
                 plan_outcome(&plan, output, self.block.is_none() && self.has_committed_changes)
             }
             JobOutput::SchemaChange(SchemaChangeOutcome { tag, .. }) => StatementOutcome::Done { tag },
+            JobOutput::Stream(rows) => StatementOutcome::Rows(rows),
             JobOutput::IndexBuild(_) => return Err(SqlError::internal("the index is not complete")),
         })
     }
@@ -117,6 +120,7 @@ impl SqlSession {
                 self.state.schema = Arc::new(schema.clone());
             }
             self.apply(effects).await?;
+            let commits = commits && !matches!(output, JobOutput::Stream(_));
             match if commits { self.commit_block().await } else { Ok(()) } {
                 Err(error) if error.code == SqlState::SERIALIZATION_FAILURE && may_retry => {
                     self.notices.clear()
@@ -158,6 +162,17 @@ impl SqlSession {
             self.services.advisory_locks.lock().undo_run(advisory_start);
             let is_plan = matches!(job, Job::Plan(_));
             earlier.is_query = matches!(&job, Job::Plan(plan) if matches!(plan.action, Action::Select(_)));
+            let is_long = tier == ReadTier::Disk || is_compute_thread();
+            if let Job::Plan(plan) = &job
+                && is_long
+                && !attempts.is_measured
+                && plan.is_plain_query()
+            {
+                let parameters = Attempts::with(std::mem::take(&mut attempts.parameters), Vec::new());
+                let rows = Box::pin(self.stream(plan.clone(), parameters)).await?;
+                return Ok((JobOutput::Stream(rows), Effects::default()));
+            }
+            let _pin = if is_long { Some(self.transaction()?.pin_snapshot()) } else { None };
             if tier == ReadTier::Disk {
                 self.supervisor().leave_worker().await?;
             }
@@ -279,12 +294,15 @@ impl SqlSession {
 
     /// Gives the transaction the snapshot for its next statement, and the session the schema of that snapshot.
     pub(super) async fn take_snapshot(&mut self) -> SqlResult<()> {
+        if self.running_stream().is_some() {
+            Box::pin(self.end_stream(false)).await?;
+        }
         let supervisor = self.supervisor();
         if self.block().open.is_none() {
             let mut transaction = supervisor.wait_for(self.client.begin(), None).await?.map_err(sql_error)?;
             let (start, writer) =
                 (transaction.savepoint(), WriterState::new(&self.state, &self.services.memory));
-            self.block().open = Some(OpenTransaction { transaction, writer, start });
+            self.block().open = Some(OpenTransaction { transaction, writer, start, stream: None });
         } else if self.state.variables.isolation() == Isolation::ReadCommitted || !self.block().has_results {
             supervisor.wait_for(self.transaction()?.barrier(), None).await?.map_err(sql_error)?;
             return self.refresh().await;
@@ -386,7 +404,7 @@ pub(super) fn lost_error() -> SqlError {
 }
 
 fn plan_outcome(plan: &Plan, output: PlanOutput, has_committed: bool) -> StatementOutcome {
-    let PlanOutput { rows, memory, changed, .. } = output;
+    let PlanOutput { rows, changed, .. } = output;
     let tag = match plan.action {
         Action::Select(_) => CommandTag::Counted("SELECT"),
         Action::Insert(_) => CommandTag::Fixed(format!("INSERT 0 {changed}")),
@@ -396,11 +414,5 @@ fn plan_outcome(plan: &Plan, output: PlanOutput, has_committed: bool) -> Stateme
         (None, CommandTag::Fixed(tag)) => return StatementOutcome::done(tag),
         (columns, _) => columns.unwrap_or_default(),
     };
-    StatementOutcome::Rows(ResultRows {
-        columns,
-        rows: rows.into(),
-        tag,
-        has_committed,
-        memory: Arc::new(memory),
-    })
+    StatementOutcome::Rows(ResultRows { has_committed, ..ResultRows::new(columns, rows, tag) })
 }

@@ -10,7 +10,7 @@ use sql_types::{LONG_WORK_STEPS, SqlError, SqlResult, SqlState, WorkStop, superv
 use crate::{
     executor::Services,
     interruption::Interruption,
-    limits::timeout_error,
+    limits::{Canceller, timeout_error},
     statement_threads::{is_turn_over, move_to_thread},
 };
 
@@ -22,7 +22,9 @@ const MAX_WORKER_TIME: Duration = Duration::from_millis(5);
 /// Applies the limits of one statement or message: its time, its memory, and requests to cancel it.
 #[derive(Clone)]
 pub struct Supervisor {
-    services: Arc<Services>,
+    pub(super) services: Arc<Services>,
+    /// Replaces the canceller of the session for a query that runs beside the session's statements.
+    own_canceller: Option<Canceller>,
     /// The time since boot at which the work must stop.
     deadline: Option<Duration>,
     /// `false` if only the end of the connection stops the work.
@@ -31,7 +33,16 @@ pub struct Supervisor {
 
 impl Supervisor {
     pub(super) fn new(services: Arc<Services>, deadline: Option<Duration>) -> Supervisor {
-        Supervisor { services, deadline, is_cancellable: true }
+        Supervisor { services, own_canceller: None, deadline, is_cancellable: true }
+    }
+
+    /// Returns the supervisor of a query that only `canceller` stops. The statements that read its rows have the timeouts.
+    pub(super) fn of_stream(services: Arc<Services>, canceller: Canceller) -> Supervisor {
+        Supervisor { own_canceller: Some(canceller), ..Supervisor::new(services, None) }
+    }
+
+    fn canceller(&self) -> &Canceller {
+        self.own_canceller.as_ref().unwrap_or(&self.services.canceller)
     }
 
     /// Returns the supervisor for work after a commit, which neither a timeout nor a request to cancel may stop.
@@ -50,6 +61,14 @@ impl Supervisor {
             Err(WorkStop::Error(error)) => return Err(error.into()),
             Err(WorkStop::NeedsThread) => {}
         }
+        self.run_once(work).await
+    }
+
+    /// Runs `work`, which cannot be repeated, on a statement thread.
+    pub(super) async fn run_once<T, E: From<SqlError>>(
+        &self,
+        work: impl FnOnce() -> Result<T, E>,
+    ) -> Result<T, E> {
         self.leave_worker().await?;
         self.attempt(false, work).unwrap_or_else(|stop| Err(Interruption::from(stop).into_error().into()))
     }
@@ -93,7 +112,7 @@ impl Supervisor {
 
     /// Fails if the statement must stop.
     pub(super) fn check_stop(&self) -> SqlResult<()> {
-        let Services { canceller, clock, .. } = &*self.services;
+        let (canceller, clock) = (self.canceller(), &self.services.clock);
         if self.is_cancellable {
             canceller.check()?
         } else {
@@ -120,7 +139,7 @@ impl Supervisor {
         let time_left = self.deadline.map(|deadline| self.services.clock.time_until(deadline));
         runtime::select! {
             output = future => Ok(output),
-            error = self.services.canceller.cancelled(), if self.is_cancellable => Err(error),
+            error = self.canceller().cancelled(), if self.is_cancellable => Err(error),
             () = after(time_left) => Err(timeout_error()),
             () = after(lock_timeout) => {
                 Err(SqlError::new(SqlState::LOCK_NOT_AVAILABLE, "canceling statement due to lock timeout"))

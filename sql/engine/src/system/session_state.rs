@@ -30,6 +30,20 @@ pub(crate) struct SessionState {
 }
 
 impl SessionState {
+    /// Returns the state for a query that goes on while the session runs other statements.
+    pub(crate) fn copy(&self) -> SessionState {
+        SessionState {
+            schema: self.schema.clone(),
+            variables: self.variables.clone(),
+            user: self.user.clone(),
+            rights: self.rights.clone(),
+            clock: self.clock.clone(),
+            entropy: self.entropy.clone(),
+            deferred_settings: Default::default(),
+            ..*self
+        }
+    }
+
     pub(crate) fn search_path(&self) -> &[String] {
         self.variables.search_path()
     }

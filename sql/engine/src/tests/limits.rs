@@ -9,15 +9,14 @@ async fn a_statement_that_needs_too_much_memory_fails_and_returns_what_it_took()
     let mut session = engine.session().await;
     run(&mut session, "CREATE TABLE t (line text)").await;
     for statement in [
-        "SELECT x FROM many",
         "SELECT count(*) FROM (SELECT x FROM many ORDER BY -x) s",
         "SELECT count(*) FROM (SELECT DISTINCT x FROM many) s",
         "SELECT count(*) FROM (SELECT x FROM many GROUP BY x) s",
         "SELECT length(string_agg(repeat('a', 100), '')) FROM many",
         "SELECT count(*) FROM (VALUES (1)) one (x) FULL JOIN many USING (x)",
         "SELECT 0 IN (SELECT x FROM many)",
-        "WITH RECURSIVE r (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM r) SELECT count(*) FROM r",
-        "INSERT INTO t SELECT 'a' FROM many",
+        "WITH RECURSIVE r (x) AS (SELECT 1 UNION SELECT x + 1 FROM r) SELECT count(*) FROM r",
+        "INSERT INTO t SELECT 'a' FROM generate_series(1, 100000)",
     ] {
         let statement = statement.replace("many", "generate_series(1, 100000000) x");
         assert_eq!(ask(&mut session, &statement).await, "53200", "{statement}");
@@ -80,7 +79,7 @@ async fn large_values_count_wherever_they_are() {
     let mut session = engine.session().await;
     let list = |item: &str| vec![item; 40].join(", ");
     for statement in [
-        "SELECT 'a'::char(1000000) FROM generate_series(1, 40)".to_owned(),
+        format!("SELECT {}", list("'a'::char(1000000)")),
         format!("SELECT {}", list("(SELECT octet_length(a) FROM repeat('x', 1000000) a)")),
         format!("SELECT count(*) FROM (SELECT 1 ORDER BY {}) s", list("repeat('x', 1000000)")),
     ] {

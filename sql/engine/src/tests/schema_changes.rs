@@ -139,7 +139,12 @@ async fn the_definitions_of_a_database_are_limited() {
 
 #[test]
 fn the_cache_of_schemas_is_limited_by_their_size() {
-    let engine = SqlEngine::new(Clock::simulated(0), Entropy::seeded(1), Settings::default());
+    let engine = SqlEngine::new(
+        Clock::simulated(0),
+        Entropy::seeded(1),
+        runtime::Disk::in_memory(),
+        Settings::default(),
+    );
     for oid in [1, 2, 2, 3] {
         assert_eq!(engine.cached_schema(1, 0).is_some(), oid > 1);
         let empty = DatabaseSchema::new(Database { oid, name: "d".into() });

@@ -1,0 +1,42 @@
+//! Moves rows to temporary files when they exceed their share of the memory (ADR 51).
+
+mod blocks;
+mod files;
+mod row_buffer;
+
+use std::sync::Arc;
+
+use core_types::MemoryPool;
+use sql_types::SqlResult;
+
+use self::files::TemporaryFile;
+pub(crate) use self::{
+    blocks::{BLOCK_BYTES, RowWriter, read_row, write_row},
+    files::{Extent, TemporaryFolder},
+    row_buffer::{KeptRows, RowBuffer},
+};
+use crate::limits::QueryMemory;
+
+/// Size up to which rows stay in memory even if little of it is free. Smaller pieces would need more for their buffers.
+const MIN_STEP_BYTES: usize = 256 << 10;
+
+/// Decides when the steps of a session's statements spill, and creates their files.
+pub(crate) struct SpillSpace {
+    pub(crate) memory: QueryMemory,
+    /// Memory that one step, such as a sort, may fill with rows.
+    pub(crate) step_bytes: usize,
+    pub(crate) folder: Arc<TemporaryFolder>,
+    /// The user's share of the bytes of all temporary files.
+    pub(crate) quota: MemoryPool,
+}
+
+impl SpillSpace {
+    /// Returns whether a step that has `used_bytes` must spill. It leaves as much memory free as it has, for other steps.
+    pub(crate) fn is_full(&self, used_bytes: usize) -> bool {
+        used_bytes > self.step_bytes || (used_bytes > MIN_STEP_BYTES && !self.memory.has_room(used_bytes))
+    }
+
+    fn create_file(&self) -> SqlResult<Arc<TemporaryFile>> {
+        self.folder.create_file(&self.quota)
+    }
+}
