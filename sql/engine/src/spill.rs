@@ -3,6 +3,8 @@
 mod blocks;
 mod files;
 mod row_buffer;
+mod sorted_file;
+mod sorter;
 
 use std::sync::Arc;
 
@@ -14,6 +16,8 @@ pub(crate) use self::{
     blocks::{BLOCK_BYTES, RowWriter, read_row, write_row},
     files::{Extent, TemporaryFolder},
     row_buffer::{KeptRows, RowBuffer},
+    sorted_file::{SortedFile, SortedFileWriter},
+    sorter::{KeySorter, RowOrder, SortedRows, Sorter, key_of},
 };
 use crate::limits::QueryMemory;
 

@@ -13,6 +13,7 @@ mod plans;
 mod privileges;
 mod schema_changes;
 mod scripts;
+mod spilling;
 mod statistics;
 mod streams;
 mod threads;

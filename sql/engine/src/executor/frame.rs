@@ -2,12 +2,12 @@
 
 use std::{collections::BTreeMap, rc::Rc};
 
-use sql_types::{Datum, SqlResult};
+use sql_types::Datum;
 
 use super::hash_table::HashState;
 use crate::{
     interruption::RunResult,
-    limits::{QueryMemory, Reservation},
+    limits::Reservation,
     plan::{Layout, TableSlots},
     spill::KeptRows,
 };
@@ -81,24 +81,6 @@ impl<'p> Frame<'p> {
 
     pub(super) fn set_null(&mut self, slots: impl Iterator<Item = usize>) {
         slots.for_each(|slot| self.slots[slot] = Datum::Null);
-    }
-}
-
-/// Rows that count towards the memory of the node's statements.
-pub(super) struct RowList {
-    pub(super) rows: Vec<Vec<Datum>>,
-    pub(super) memory: Reservation,
-}
-
-impl RowList {
-    pub(super) fn new(pool: &QueryMemory) -> RowList {
-        RowList { rows: Vec::new(), memory: pool.reservation() }
-    }
-
-    pub(super) fn push(&mut self, row: Vec<Datum>) -> SqlResult<()> {
-        self.memory.add_row(&row)?;
-        self.rows.push(row);
-        Ok(())
     }
 }
 

@@ -2,12 +2,12 @@
 
 use std::rc::Rc;
 
-use sql_types::SqlError;
+use sql_types::{Datum, SqlError};
 
 use super::{
     Executor,
     frame::{Consumer, Flow, Frame, for_each},
-    hash_table::{HashState, HashedRows},
+    hash_table::{HashBuilder, HashState, HashedRows, SpilledRows},
 };
 use crate::{
     interruption::RunResult,
@@ -17,6 +17,22 @@ use crate::{
 /// Identifies the table of a step within a run.
 fn address(hash: &Hash) -> usize {
     std::ptr::from_ref(hash).addr()
+}
+
+/// Calls `body` with the number and the values of rows of a table, first for those in memory.
+#[inline]
+fn for_each_row<'t>(
+    rows: impl Iterator<Item = (usize, &'t [Datum])>,
+    spilled: Option<SpilledRows<'_>>,
+    mut body: impl FnMut(usize, &[Datum]) -> RunResult<Flow>,
+) -> RunResult<Flow> {
+    match (for_each(rows, |(number, row)| body(number, row))?, spilled) {
+        (Flow::Continue, Some(spilled)) => for_each(spilled, |found| {
+            let (number, row) = found?;
+            body(number, &row)
+        }),
+        (flow, _) => Ok(flow),
+    }
 }
 
 impl Executor<'_> {
@@ -68,21 +84,17 @@ impl Executor<'_> {
         let mut is_matched = vec![false; table.len()];
         let flow = self.run(&join.left, frame, &mut |frame| {
             let mut has_match = false;
-            let rows = self
-                .holds(&hash.preconditions, frame)?
-                .then(|| self.matching_rows(hash, &table, frame))
-                .transpose()?;
-            let flow = for_each(rows.into_iter().flatten(), |row| {
-                self.count_row()?;
-                frame.restore(&hash.kept, table.row(row));
-                if !self.holds(&join.conditions, frame)? {
-                    return Ok(Flow::Continue);
+            if self.holds(&hash.preconditions, frame)? {
+                let flow = self.for_each_match(hash, &table, frame, |number, frame| {
+                    if !self.holds(&join.conditions, frame)? {
+                        return Ok(Flow::Continue);
+                    }
+                    (has_match, is_matched[number]) = (true, true);
+                    consume(frame)
+                })?;
+                if has_match {
+                    return Ok(flow);
                 }
-                (has_match, is_matched[row]) = (true, true);
-                consume(frame)
-            })?;
-            if has_match {
-                return Ok(flow);
             }
             frame.set_null(join.kept[1].iter().copied());
             consume(frame)
@@ -90,10 +102,13 @@ impl Executor<'_> {
         if flow == Flow::Stop {
             return Ok(flow);
         }
-        for_each((0..table.len()).filter(|row| !is_matched[*row]), |row| {
+        for_each_row(table.rows(), table.spilled_rows(None), |number, row| {
             self.count_row()?;
+            if is_matched[number] {
+                return Ok(Flow::Continue);
+            }
             frame.set_null(join.kept[0].iter().copied());
-            frame.restore(&hash.kept, table.row(row));
+            frame.restore(&hash.kept, row);
             consume(frame)
         })
     }
@@ -120,11 +135,7 @@ impl Executor<'_> {
                 table
             }
         };
-        for_each(self.matching_rows(hash, &table, frame)?, |row| {
-            self.count_row()?;
-            frame.restore(&hash.kept, table.row(row));
-            consume(frame)
-        })
+        self.for_each_match(hash, &table, frame, |_, frame| consume(frame))
     }
 
     fn search_input<'p>(
@@ -147,7 +158,7 @@ impl Executor<'_> {
     /// Reads the input. A key with a NULL matches nothing, so its row is kept only with `keeps_all`.
     fn build_table(&self, hash: &Hash, keeps_all: bool, frame: &mut Frame<'_>) -> RunResult<HashedRows> {
         let (mut table, mut key) =
-            (HashedRows::new(self.key_set(), hash.kept.len(), &self.services.memory), Vec::new());
+            (HashBuilder::new(&self.services.spill, self.key_set(), hash.kept.len()), Vec::new());
         self.run(&hash.input, frame, &mut |frame| {
             let is_known = self.write_key(hash.keys.iter().map(|[_, key]| key), frame, &mut key)?;
             if is_known || keeps_all {
@@ -155,20 +166,27 @@ impl Executor<'_> {
             }
             Ok(Flow::Continue)
         })?;
-        Ok(table)
+        Ok(table.finish()?)
     }
 
-    fn matching_rows<'t>(
+    /// Puts each row whose keys have the current values into the slots, and calls `body` with its number.
+    fn for_each_match<'p>(
         &self,
         hash: &Hash,
-        table: &'t HashedRows,
-        frame: &mut Frame<'_>,
-    ) -> RunResult<impl Iterator<Item = usize> + use<'t>> {
+        table: &HashedRows,
+        frame: &mut Frame<'p>,
+        mut body: impl FnMut(usize, &mut Frame<'p>) -> RunResult<Flow>,
+    ) -> RunResult<Flow> {
         let mut key = std::mem::take(&mut frame.key);
         let is_known =
             table.len() > 0 && self.write_key(hash.keys.iter().map(|[wanted, _]| wanted), frame, &mut key)?;
-        let rows = table.rows_of(is_known.then_some(&key));
+        let found = is_known.then(|| (table.rows_of(&key), table.spilled_rows(Some(&key))));
         frame.key = key;
-        Ok(rows)
+        let Some((rows, spilled)) = found else { return Ok(Flow::Continue) };
+        for_each_row(rows, spilled, |number, row| {
+            self.count_row()?;
+            frame.restore(&hash.kept, row);
+            body(number, frame)
+        })
     }
 }

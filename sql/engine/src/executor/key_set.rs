@@ -32,12 +32,20 @@ impl KeySet {
         self.offsets.len() - 1
     }
 
+    pub(super) fn memory_bytes(&self) -> usize {
+        self.memory.used_bytes()
+    }
+
+    pub(super) fn hash(&self, key: &[u8]) -> u64 {
+        self.hasher.hash_one(key)
+    }
+
     pub(super) fn key(&self, number: usize) -> &[u8] {
         &self.bytes[self.offsets[number]..self.offsets[number + 1]]
     }
 
     pub(super) fn find(&self, key: &[u8]) -> Option<usize> {
-        self.numbers.find(self.hasher.hash_one(key), |number| self.key(*number) == key).copied()
+        self.numbers.find(self.hash(key), |number| self.key(*number) == key).copied()
     }
 
     /// Returns the number of a key, and `true` if the key is new.

@@ -2,15 +2,16 @@
 
 use std::cmp::Ordering;
 
-use sql_types::{Datum, SqlResult, sort_in_steps};
+use sql_types::Datum;
 
 use super::{
     Executor,
-    frame::{Consumer, Flow, Frame, RowList, for_each},
+    frame::{Consumer, Flow, Frame, for_each},
 };
 use crate::{
     interruption::RunResult,
     plan::{Sort, SortKey},
+    spill::{RowOrder, Sorter},
 };
 
 /// Compares the values of sort keys.
@@ -23,11 +24,9 @@ pub(super) fn compare_keys(keys: &[SortKey], left: &[Datum], right: &[Datum]) ->
     each.find(|ordering| ordering.is_ne()).unwrap_or(Ordering::Equal)
 }
 
-/// Sorts the rows, and keeps the first `needed`.
-fn sort_and_cut(buffer: &mut RowList, keys: &[SortKey], needed: usize) -> SqlResult<()> {
-    sort_in_steps(&mut buffer.rows, |left, right| compare_keys(keys, left, right))?;
-    buffer.rows.truncate(needed);
-    Ok(())
+/// Returns the order of rows that begin with the values of `keys`.
+pub(super) fn order_of(keys: &[SortKey]) -> impl RowOrder {
+    move |left: &[Datum], right: &[Datum]| compare_keys(keys, left, right)
 }
 
 impl Executor<'_> {
@@ -40,18 +39,16 @@ impl Executor<'_> {
         consume: Consumer<'_, 'p>,
     ) -> RunResult<Flow> {
         let (keys, presorted) = (&sort.keys, sort.presorted_keys);
+        let new_sorter = || Sorter::new(&self.services.spill, order_of(keys));
         // Each row is its keys, and then its slots. `last_needed` has the keys after which no row is needed.
-        let (mut buffer, mut row) = (RowList::new(&self.services.memory), Vec::new());
-        let mut last_needed: Option<Vec<Datum>> = None;
-        let mut flush = |buffer: &mut RowList, frame: &mut Frame<'p>| {
-            sort_and_cut(buffer, keys, needed)?;
-            let flow = for_each(buffer.rows.drain(..), |row| {
+        let (mut sorter, mut row) = (new_sorter(), Vec::new());
+        let (mut part, mut last_needed): (Vec<Datum>, Option<Vec<Datum>>) = (Vec::new(), None);
+        let mut flush = |sorter: Sorter<'_, _>, frame: &mut Frame<'p>| {
+            for_each(sorter.finish()?.take(needed), |row| {
                 self.count_row()?;
-                frame.restore(&sort.kept, &row[keys.len()..]);
+                frame.restore(&sort.kept, &row?[keys.len()..]);
                 consume(frame)
-            });
-            buffer.memory.clear();
-            flow
+            })
         };
         let flow = self.run(&sort.input, frame, &mut |frame| {
             row.clear();
@@ -59,28 +56,26 @@ impl Executor<'_> {
             for key in keys {
                 row.push(self.value(&key.value, frame)?);
             }
-            let is_new_part = buffer.rows.last().is_some_and(|last| last[..presorted] != row[..presorted]);
+            let is_new_part = part != row[..presorted];
             if !is_new_part && last_needed.as_ref().is_some_and(|last| compare_keys(keys, &row, last).is_ge())
             {
                 return Ok(Flow::Continue);
             }
             row.extend(frame.save(&sort.kept));
             if is_new_part {
-                if flush(&mut buffer, frame)? == Flow::Stop {
+                row[..presorted].clone_into(&mut part);
+                if flush(std::mem::replace(&mut sorter, new_sorter()), frame)? == Flow::Stop {
                     return Ok(Flow::Stop);
                 }
                 // The input may go on with some slots of its current row.
                 frame.restore(&sort.kept, &row[keys.len()..]);
             }
-            buffer.push(std::mem::take(&mut row))?;
-            if buffer.rows.len() > needed.saturating_mul(2).saturating_add(256) {
-                sort_and_cut(&mut buffer, keys, needed)?;
-                last_needed = buffer.rows.last().map(|last| last[..keys.len()].to_vec());
-                buffer.memory.clear();
-                buffer.rows.iter().try_for_each(|row| buffer.memory.add_row(row))?;
+            sorter.push(std::mem::take(&mut row))?;
+            if let Some(last) = sorter.cut(needed)? {
+                last_needed = Some(last[..keys.len()].to_vec());
             }
             Ok(Flow::Continue)
         })?;
-        if flow == Flow::Stop { Ok(flow) } else { flush(&mut buffer, frame) }
+        if flow == Flow::Stop { Ok(flow) } else { flush(sorter, frame) }
     }
 }

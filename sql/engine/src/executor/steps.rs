@@ -1,6 +1,6 @@
 //! Runs the steps of a plan. Scans, joins, sorts, groups and windows have files of their own.
 
-use std::{collections::BTreeSet, rc::Rc, time::Duration};
+use std::{cell::LazyCell, collections::BTreeSet, rc::Rc, time::Duration};
 
 use sql_functions::FunctionBody;
 use sql_syntax::ast::SetOperator;
@@ -8,6 +8,7 @@ use sql_types::{Datum, SqlError, SqlResult, SqlState, count_long_work};
 
 use super::{
     Executor,
+    duplicates::DuplicateFilter,
     frame::{Consumer, Flow, Frame, for_each},
 };
 use crate::{
@@ -218,10 +219,22 @@ impl Executor<'_> {
         frame: &mut Frame<'p>,
         consume: Consumer<'_, 'p>,
     ) -> RunResult<Flow> {
-        let (mut seen, mut key) = (self.key_set(), Vec::new());
-        self.run(input, frame, &mut |frame| {
+        let mut filter =
+            DuplicateFilter::new(&self.services.spill, self.key_set(), SetOperator::Union, false);
+        // Finding the slots takes a walk over the input, which most runs do not need.
+        let (slots, mut key) = (LazyCell::new(|| Vec::from_iter(input.slots().iter())), Vec::new());
+        let flow = self.run(input, frame, &mut |frame| {
             self.write_key(keys, frame, &mut key)?;
-            if seen.insert(&key)?.1 { consume(frame) } else { Ok(Flow::Continue) }
+            let values = std::iter::once(&slots).flat_map(|slots| frame.save(slots));
+            if filter.admit(&key, values)? { consume(frame) } else { Ok(Flow::Continue) }
+        })?;
+        if flow == Flow::Stop {
+            return Ok(flow);
+        }
+        for_each(filter.finish()?, |row| {
+            self.count_row()?;
+            frame.restore(&slots, &row?);
+            consume(frame)
         })
     }
 
@@ -270,19 +283,16 @@ impl Executor<'_> {
         let Combine { operator, is_all, sides, slots } = combine;
         let (sides, subtracted) =
             sides.split_at(if *operator == SetOperator::Union { sides.len() } else { 1 });
-        // Counts how often each row of the right side of `INTERSECT` or `EXCEPT` can still match.
-        let (mut right_rows, mut unmatched, mut key) = (self.key_set(), Vec::new(), Vec::new());
+        let mut filter = DuplicateFilter::new(&self.services.spill, self.key_set(), *operator, *is_all);
+        let (results, mut key) = (Vec::from_iter(slots.clone().map(Scalar::Slot)), Vec::new());
         for right in subtracted {
             self.run(&right.node, frame, &mut |frame| {
                 self.write_key(&right.outputs, frame, &mut key)?;
-                let (number, _) = right_rows.insert(&key)?;
-                unmatched.resize(right_rows.len(), 0usize);
-                unmatched[number] += 1;
+                filter.add_right(&key)?;
                 Ok(Flow::Continue)
             })?;
         }
-        let (mut seen, results) = (self.key_set(), Vec::from_iter(slots.clone().map(Scalar::Slot)));
-        for_each(sides, |side| {
+        let flow = for_each(sides, |side| {
             self.run(&side.node, frame, &mut |frame| {
                 self.count_row()?;
                 for (slot, output) in slots.clone().zip(&side.outputs) {
@@ -292,18 +302,15 @@ impl Executor<'_> {
                     return consume(frame);
                 }
                 self.write_key(&results, frame, &mut key)?;
-                if !is_all && !seen.insert(&key)?.1 {
-                    return Ok(Flow::Continue);
-                }
-                let count = right_rows.find(&key).map(|number| &mut unmatched[number]);
-                let has_match = count.filter(|count| **count > 0).map(|count| *count -= 1).is_some();
-                if has_match == (*operator == SetOperator::Intersect) {
-                    consume(frame)
-                } else {
-                    Ok(Flow::Continue)
-                }
+                let values = frame.slots[slots.clone()].iter().cloned();
+                if filter.admit(&key, values)? { consume(frame) } else { Ok(Flow::Continue) }
             })
-        })
+        })?;
+        if flow == Flow::Stop {
+            Ok(flow)
+        } else {
+            self.produce(filter.finish()?, slots.start, frame, consume)
+        }
     }
 
     fn recursive<'p>(

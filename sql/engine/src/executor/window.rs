@@ -1,21 +1,22 @@
 //! Computes window functions.
 //!
-//! The frame only grows within a partition, so each aggregate sees each row once.
+//! The frame only grows within a partition, so each aggregate sees each row once. One partition must fit into memory.
 
 use std::ops::Range;
 
 use sql_functions::{Accumulator, FunctionBody};
-use sql_types::{Datum, SqlError, SqlResult, SqlState, count_bytes, sort_in_steps};
+use sql_types::{Datum, SqlError, SqlResult, SqlState, count_bytes};
 
 use super::{
     Executor,
-    frame::{Consumer, Flow, Frame, RowList, for_each},
-    sort::compare_keys,
+    frame::{Consumer, Flow, Frame, for_each},
+    sort::order_of,
 };
 use crate::{
     interruption::RunResult,
     limits::Reservation,
     plan::{Call, Window, WindowCall, WindowFunction},
+    spill::Sorter,
 };
 
 /// The state of one call within a partition.
@@ -46,7 +47,7 @@ impl Executor<'_> {
         let (keys, partition_keys) = (&window.order.keys, window.order.partition_keys);
         let inputs = window.calls.iter().flat_map(|(call, _)| call.inputs());
         let scalars: Vec<_> = keys.iter().map(|key| &key.value).chain(inputs).collect();
-        let mut buffer = RowList::new(&self.services.memory);
+        let mut sorter = Sorter::new(&self.services.spill, order_of(keys));
         self.run(&window.input, frame, &mut |frame| {
             let (mut row, mut memory) = (Vec::new(), self.services.memory.reservation());
             for scalar in &scalars {
@@ -56,15 +57,23 @@ impl Executor<'_> {
             }
             drop(memory);
             row.extend(frame.save(&window.kept));
-            buffer.push(row)?;
+            sorter.push(row)?;
             Ok(Flow::Continue)
         })?;
-        sort_in_steps(&mut buffer.rows, |left, right| compare_keys(keys, left, right))?;
-        let partitions =
-            buffer.rows.chunk_by(|left, right| left[..partition_keys] == right[..partition_keys]);
-        for_each(partitions, |partition| {
-            self.window_partition(window, partition, scalars.len(), frame, consume)
-        })
+        let mut rows = sorter.finish()?;
+        while let Some(first) = rows.next().transpose()? {
+            let (mut partition, mut memory) = (vec![first], self.services.memory.reservation());
+            while let Some(row) =
+                rows.next_if(|row| row[..partition_keys] == partition[0][..partition_keys])?
+            {
+                memory.add_row(&row)?;
+                partition.push(row);
+            }
+            if self.window_partition(window, &partition, scalars.len(), frame, consume)? == Flow::Stop {
+                return Ok(Flow::Stop);
+            }
+        }
+        Ok(Flow::Continue)
     }
 
     /// Produces the rows of one partition. The saved slots of each row begin at `first_saved`.

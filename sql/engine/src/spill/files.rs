@@ -10,7 +10,7 @@ use std::sync::{
 
 use core_types::{MemoryPool, MemoryReservation};
 use metrics::{counter, gauge};
-use runtime::{Disk, DiskError, Entropy, File, sync::ConnectionMutex};
+use runtime::{Disk, DiskError, Entropy, File, request_memory::unmeasured, sync::ConnectionMutex};
 use sql_types::{SqlError, SqlResult, SqlState, count_long_work};
 
 const FOLDER: &str = "sql-temporary";
@@ -73,7 +73,8 @@ impl TemporaryFile {
         }
         let offset = self.extend(padded)?;
         bytes.resize(padded, 0);
-        self.file.write_at(bytes, offset).map_err(file_error)?;
+        // The quota counts the pages of a disk in memory.
+        unmeasured(|| self.file.write_at(bytes, offset)).map_err(file_error)?;
         bytes.clear();
         Ok(Extent { file: self.clone(), offset, length })
     }

@@ -9,12 +9,9 @@ async fn a_statement_that_needs_too_much_memory_fails_and_returns_what_it_took()
     let mut session = engine.session().await;
     run(&mut session, "CREATE TABLE t (line text)").await;
     for statement in [
-        "SELECT count(*) FROM (SELECT x FROM many ORDER BY -x) s",
-        "SELECT count(*) FROM (SELECT DISTINCT x FROM many) s",
-        "SELECT count(*) FROM (SELECT x FROM many GROUP BY x) s",
         "SELECT length(string_agg(repeat('a', 100), '')) FROM many",
-        "SELECT count(*) FROM (VALUES (1)) one (x) FULL JOIN many USING (x)",
-        "SELECT 0 IN (SELECT x FROM many)",
+        "SELECT cardinality(ARRAY(SELECT x FROM many))",
+        "SELECT max(n) FROM (SELECT row_number() OVER () n FROM generate_series(1, 100000)) s",
         "WITH RECURSIVE r (x) AS (SELECT 1 UNION SELECT x + 1 FROM r) SELECT count(*) FROM r",
         "INSERT INTO t SELECT 'a' FROM generate_series(1, 100000)",
     ] {

@@ -61,7 +61,12 @@ async fn answer(session: &mut SqlSession, statement: &str) -> (Vec<String>, Stri
 
 #[tokio::test]
 async fn scripts_get_the_answers_of_postgresql() {
-    run_scripts(&std::env::var("HOLDFAST_SCRIPT").unwrap_or_default(), "SELECT").await;
+    run_scripts(&std::env::var("HOLDFAST_SCRIPT").unwrap_or_default(), "SELECT", None).await;
+}
+
+#[tokio::test]
+async fn answers_do_not_depend_on_the_memory() {
+    run_scripts("", "SELECT", Some(300)).await;
 }
 
 #[tokio::test]
@@ -72,14 +77,15 @@ async fn answers_do_not_depend_on_rules_and_methods() {
         "SET enable_seqscan = off; SET enable_sort = off; SET enable_hashjoin = off",
         "SET enable_indexscan = off; SET enable_nestloop = off",
     ] {
-        run_scripts("optimizer", settings).await;
-        run_scripts("random", settings).await;
-        run_scripts("rows", settings).await;
+        run_scripts("optimizer", settings, None).await;
+        run_scripts("random", settings, None).await;
+        run_scripts("rows", settings, None).await;
     }
 }
 
 /// Runs the scripts whose names begin with `only`, each in a new database and after the statements `settings`.
-async fn run_scripts(only: &str, settings: &str) {
+/// `step_bytes` replaces the memory beyond which a step spills.
+async fn run_scripts(only: &str, settings: &str, step_bytes: Option<usize>) {
     let (mut differences, mut count) = (String::new(), 0);
     for entry in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden")).unwrap() {
         let path = entry.unwrap().path();
@@ -87,7 +93,8 @@ async fn run_scripts(only: &str, settings: &str) {
         if !name.ends_with(".sql") || !name.starts_with(only) {
             continue;
         }
-        let engine = TestEngine::new(Settings::default());
+        let mut engine = TestEngine::new(Settings::default());
+        engine.engine.step_bytes = step_bytes.unwrap_or(engine.engine.step_bytes);
         let mut session = engine.session().await;
         super::run(&mut session, settings).await;
         for Case { line, statement, recorded, replaced } in cases(&std::fs::read_to_string(&path).unwrap()) {
