@@ -6,6 +6,7 @@ use std::{
     sync::Arc,
 };
 
+use api::ReadTier;
 use bytes::Bytes;
 use core_types::ScanDirection;
 use replicated_state::Merge;
@@ -13,6 +14,7 @@ use replicated_state::Merge;
 use crate::{
     error::KvError,
     records::{MAX_KEY_BYTES, MAX_VALUE_BYTES},
+    sorted_keys::SortedKeys,
 };
 
 /// Maximum size of a transaction's changes outside new prefixes, in bytes. The rest of a log record of 16 MiB
@@ -39,6 +41,19 @@ pub(crate) struct WriteMap {
 
 fn entry_bytes(key: &[u8], value: &Value) -> usize {
     FRAMING_BYTES + key.len() + value.as_ref().map_or(0, |value| value.len())
+}
+
+/// Checks a key and its value against their limits.
+///
+/// # Errors
+/// `TooLarge` if one of them exceeds its limit.
+pub fn check_sizes(key: &[u8], value: &[u8]) -> Result<(), KvError> {
+    for (what, bytes, limit) in [("key", key.len(), MAX_KEY_BYTES), ("value", value.len(), MAX_VALUE_BYTES)] {
+        if bytes > limit {
+            return Err(KvError::TooLarge(format!("a {what} has {bytes} bytes; the maximum is {limit}")));
+        }
+    }
+    Ok(())
 }
 
 impl WriteMap {
@@ -74,6 +89,7 @@ enum Undo {
     Write { key: Key, previous: Option<Value> },
     NewKey { key: Key, previous: Option<Value> },
     Create(Key),
+    Fill(Key),
     Drop(Key),
 }
 
@@ -84,6 +100,8 @@ pub(crate) struct Changes {
     pub(crate) writes: WriteMap,
     /// Changes under `created`.
     pub(crate) new_keys: WriteMap,
+    /// The first content of some of the `created` prefixes. `new_keys` has their later changes.
+    pub(crate) filled: BTreeMap<Key, Arc<dyn SortedKeys>>,
     pub(crate) created: BTreeSet<Key>,
     pub(crate) dropped: BTreeSet<Key>,
     journal: Vec<Undo>,
@@ -98,12 +116,25 @@ impl Changes {
         before.map(|prefix| &**prefix).filter(|prefix| key.starts_with(prefix))
     }
 
-    /// Returns the value of `key` if the changes alone decide it.
+    /// Returns the change of `key` that is in memory.
     pub(crate) fn get(&self, key: &[u8]) -> Option<Option<&[u8]>> {
-        if self.new_prefix_of(key).is_some() {
-            return Some(self.new_keys.values.get(key).and_then(Option::as_deref));
+        let map = if self.new_prefix_of(key).is_some() { &self.new_keys } else { &self.writes };
+        map.values.get(key).map(Option::as_deref)
+    }
+
+    /// Returns the value with which `key` was filled under the new `prefix`.
+    pub(crate) fn filled_value(
+        &self,
+        prefix: &[u8],
+        key: &[u8],
+        tier: ReadTier,
+    ) -> Result<Option<Bytes>, KvError> {
+        let Some(keys) = self.filled.get(prefix) else { return Ok(None) };
+        if tier == ReadTier::Memory {
+            return Err(KvError::WouldBlock);
         }
-        self.writes.values.get(key).map(Option::as_deref)
+        let found = keys.scan(ScanDirection::Forward, key, &[key, &[0]].concat()).next();
+        Ok(found.transpose().map_err(KvError::Failed)?.map(|(_, value)| value))
     }
 
     /// Returns the changes with `from <= key < to`.
@@ -112,23 +143,27 @@ impl Changes {
         direction: ScanDirection,
         from: &[u8],
         to: &[u8],
-    ) -> impl Iterator<Item = Result<(Bytes, Option<Bytes>), KvError>> + use<'a> {
-        Merge::in_direction(
+        tier: ReadTier,
+    ) -> Result<impl Iterator<Item = Result<(Bytes, Option<Bytes>), KvError>> + use<'a>, KvError> {
+        let overlaps = |prefix: &[u8]| prefix < to && (from <= prefix || from.starts_with(prefix));
+        let overlapping = direction.arrange(self.filled.iter()).filter(|(prefix, _)| overlaps(prefix));
+        let scans: Vec<_> = overlapping.map(|(_, keys)| keys.scan(direction, from, to)).collect();
+        if !scans.is_empty() && tier == ReadTier::Memory {
+            return Err(KvError::WouldBlock);
+        }
+        let filled = scans.into_iter().flatten();
+        let filled =
+            filled.map(|found| found.map(|(key, value)| (key, Some(value))).map_err(KvError::Failed));
+        let in_memory = Merge::in_direction(
             direction,
             self.new_keys.range(direction, from, to),
             self.writes.range(direction, from, to),
-        )
+        );
+        Ok(Merge::in_direction(direction, in_memory, filled))
     }
 
     pub(crate) fn set(&mut self, key: &[u8], value: Value) -> Result<(), KvError> {
-        let value_bytes = value.as_ref().map_or(0, |value| value.len());
-        for (what, bytes, limit) in
-            [("key", key.len(), MAX_KEY_BYTES), ("value", value_bytes, MAX_VALUE_BYTES)]
-        {
-            if bytes > limit {
-                return Err(KvError::TooLarge(format!("a {what} has {bytes} bytes; the maximum is {limit}")));
-            }
-        }
+        check_sizes(key, value.as_deref().unwrap_or_default())?;
         let key = Key::from(key);
         let bytes = CHANGE_BYTES + entry_bytes(&key, &value);
         let undo = if self.new_prefix_of(&key).is_some() {
@@ -155,6 +190,12 @@ impl Changes {
         }
     }
 
+    pub(crate) fn fill_prefix(&mut self, prefix: Key, keys: Arc<dyn SortedKeys>) {
+        self.filled.insert(prefix.clone(), keys);
+        self.bytes += CHANGE_BYTES + prefix.len();
+        self.journal.push(Undo::Fill(prefix));
+    }
+
     pub(crate) fn drop_prefix(&mut self, prefix: Key) {
         if self.dropped.insert(prefix.clone()) {
             self.bytes += CHANGE_BYTES + prefix.len();
@@ -178,13 +219,18 @@ impl Changes {
                 Undo::Write { key, previous } => restore(&mut self.writes, key, previous),
                 Undo::NewKey { key, previous } => restore(&mut self.new_keys, key, previous),
                 Undo::Create(prefix) => self.created.take(&prefix).map_or(0, |prefix| prefix.len()),
+                Undo::Fill(prefix) => self.filled.remove(&prefix).map_or(0, |_| prefix.len()),
                 Undo::Drop(prefix) => self.dropped.take(&prefix).map_or(0, |prefix| prefix.len()),
             };
         }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.writes.values.is_empty() && self.new_keys.values.is_empty() && self.dropped.is_empty()
+        self.writes.values.is_empty() && !self.has_new_keys() && self.dropped.is_empty()
+    }
+
+    pub(crate) fn has_new_keys(&self) -> bool {
+        !(self.new_keys.values.is_empty() && self.filled.is_empty())
     }
 
     pub(crate) fn memory_bytes(&self) -> usize {

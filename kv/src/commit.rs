@@ -3,7 +3,8 @@
 use std::{collections::BTreeMap, ops::Bound, sync::Arc};
 
 use api::{Proposal, ReadError, ReadTier};
-use core_types::{Error, ErrorKind};
+use bytes::Bytes;
+use core_types::{Error, ErrorKind, ScanDirection};
 use replicated_state::read_blocking;
 
 use crate::{
@@ -32,6 +33,9 @@ const MAX_DROP_BYTES: usize = 64 << 10;
 /// Number of times that a commit with merged checks is proposed again after a conflict that may be false.
 const MAX_FALSE_CONFLICTS: u32 = 8;
 
+/// The keys and values of one `Load` entry, and their size including the first key that is left for the next entry.
+type Part = (Vec<(Bytes, Bytes)>, usize);
+
 /// The write set and the checked read set of a transaction.
 #[derive(Clone, Default)]
 pub(crate) struct Footprint {
@@ -48,6 +52,27 @@ impl Footprint {
 
     fn is_written(&self, key: &[u8]) -> bool {
         self.changes.writes.values.contains_key(key)
+    }
+
+    /// Returns the next keys of a new prefix, from the key `from` on: as many as fit into `part_bytes`, but at least one.
+    fn next_part(
+        &self,
+        prefix: &[u8],
+        from: &[u8],
+        part_bytes: usize,
+        tier: ReadTier,
+    ) -> Result<Part, KvError> {
+        let end = [prefix, &[u8::MAX; MAX_KEY_BYTES + 1]].concat();
+        let (mut part, mut bytes) = (Vec::new(), 0);
+        for found in self.changes.range(ScanDirection::Forward, from, &end, tier)? {
+            let (key, Some(value)) = found? else { continue };
+            bytes += FRAMING_BYTES + key.len() + value.len();
+            if bytes > part_bytes && !part.is_empty() {
+                break;
+            }
+            part.push((key, value));
+        }
+        Ok((part, bytes))
     }
 
     fn read_written_keys(&self, replica: &Replica, tier: ReadTier) -> Result<(), ReadError> {
@@ -115,7 +140,10 @@ impl<'a> Committer<'a> {
         loop {
             // Replicas then have to check only the commits that are in flight now.
             self.checked_at = validate(&node.replica, self.footprint, self.checked_at).await?;
-            if self.loaded.is_none() && self.footprint.changes.new_keys.entry_bytes > self.part_bytes {
+            let Changes { new_keys, filled, .. } = &self.footprint.changes;
+            if self.loaded.is_none() && (new_keys.entry_bytes > self.part_bytes || !filled.is_empty()) {
+                // The next validation needs the history of the time that the entries take.
+                let _pin = node.locks.pins.pin(self.checked_at);
                 self.loaded = Some(self.load_prefixes().await?);
                 continue;
             }
@@ -175,7 +203,7 @@ impl<'a> Committer<'a> {
         changes.created.difference(&changes.dropped).map(|prefix| &**prefix)
     }
 
-    fn new_keys(&self, prefix: &'a [u8]) -> impl Iterator<Item = (&'a [u8], &'a [u8])> + Clone + use<'a> {
+    fn new_keys(&self, prefix: &'a [u8]) -> impl Iterator<Item = (&'a [u8], &'a [u8])> + use<'a> {
         let values = &self.footprint.changes.new_keys.values;
         let from_prefix = values.range::<[u8], _>((Bound::Included(prefix), Bound::Unbounded));
         let within = from_prefix.take_while(move |(key, _)| key.starts_with(prefix));
@@ -186,18 +214,11 @@ impl<'a> Committer<'a> {
     async fn load_prefixes(&mut self) -> Result<BTreeMap<&'a [u8], u64>, KvError> {
         let mut loaded = BTreeMap::new();
         for prefix in self.created().collect::<Vec<_>>() {
-            let mut part = 0;
-            let mut rest = self.new_keys(prefix);
+            let (mut part, mut from) = (0, prefix.to_vec());
             loop {
-                let (mut new_keys, mut bytes) = (Vec::new(), 0);
-                for (key, value) in rest.clone() {
-                    bytes += FRAMING_BYTES + key.len() + value.len();
-                    if bytes > self.part_bytes && !new_keys.is_empty() {
-                        break;
-                    }
-                    new_keys.push((key, value));
-                }
-                let Some(last) = new_keys.len().checked_sub(1) else { break };
+                let (keys, bytes) = self.read_part(prefix, &from).await?;
+                let Some((last, _)) = keys.last() else { break };
+                let new_keys = keys.iter().map(|(key, value)| (&key[..], &value[..])).collect();
                 let (node, transaction) = (&self.link.node, self.attempt.transaction);
                 let (time_us, checked_at) = (node.clock.wall_micros(), node.replica.newest());
                 let entry =
@@ -206,7 +227,7 @@ impl<'a> Committer<'a> {
                     Err(cause) if cause.kind == ErrorKind::Invalid => self.shrink_parts(bytes, cause)?,
                     verdict => {
                         result_of(verdict?)?;
-                        rest.nth(last);
+                        from = [&last[..], &[0]].concat();
                         part += 1;
                     }
                 }
@@ -214,6 +235,20 @@ impl<'a> Committer<'a> {
             loaded.insert(prefix, part);
         }
         Ok(loaded)
+    }
+
+    async fn read_part(&self, prefix: &[u8], from: &[u8]) -> Result<Part, KvError> {
+        let (footprint, part_bytes) = (self.footprint.clone(), self.part_bytes);
+        match footprint.next_part(prefix, from, part_bytes, ReadTier::Memory) {
+            Err(KvError::WouldBlock) => {
+                let (store, prefix, from) = (self.link.node.replica.store(), prefix.to_vec(), from.to_vec());
+                read_blocking(&store, move |_| {
+                    footprint.next_part(&prefix, &from, part_bytes, ReadTier::Disk)
+                })
+                .await?
+            }
+            outcome => outcome,
+        }
     }
 
     fn next_attempt(&self) -> Attempt {
@@ -244,8 +279,7 @@ impl<'a> Committer<'a> {
             commit.new_keys = self.created().flat_map(|prefix| self.new_keys(prefix)).collect();
             shrinkable_bytes = shrinkable_bytes.max(changes.new_keys.entry_bytes);
         }
-        let only_deletes =
-            changes.new_keys.values.is_empty() && commit.writes.iter().all(|(_, value)| value.is_none());
+        let only_deletes = !changes.has_new_keys() && commit.writes.iter().all(|(_, value)| value.is_none());
         let drops_prefix = !commit.dropped.is_empty();
         let entry = Entry::Commit(commit).encode();
         let frees_memory = only_deletes || (drops_prefix && entry.len() <= MAX_DROP_BYTES);

@@ -10,7 +10,7 @@
 //! | `replica`, `unwritten`, `window`, `snapshot` | read the local replica while entries are applied |
 //! | `machine`, `garbage`, `snapshot_pins` | apply entries, and remove the versions that nobody needs |
 //! | `lock_modes`, `lock_table`, `node_locks`, `held_locks` | the modes of locks, and the locks of the leader, of a node and of a transaction |
-//! | `transaction`, `changes`, `checks`, `commit` | a transaction, from its first read to its outcome |
+//! | `transaction`, `changes`, `sorted_keys`, `checks`, `commit` | a transaction, from its first read to its outcome |
 //! | `client`, `group_link`, `background` | requests to the group, and periodic work |
 //!
 //! # Tests of other crates
@@ -47,6 +47,7 @@ mod replica;
 mod settings;
 mod snapshot;
 mod snapshot_pins;
+mod sorted_keys;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 #[cfg(test)]
@@ -55,11 +56,13 @@ mod transaction;
 mod unwritten;
 mod window;
 
+pub use changes::check_sizes;
 pub use client::{KvClient, KvStore};
 pub use error::KvError;
 pub use lock_modes::LockMode;
 pub use records::{MAX_KEY_BYTES, MAX_VALUE_BYTES, TransactionId, session_of};
 pub use settings::{InjectedKvBug, Settings};
 pub use snapshot_pins::SnapshotPin;
+pub use sorted_keys::{KeyIterator, SortedKeys};
 pub use transaction::{KvSavepoint, KvTransaction};
 pub use window::MAX_WINDOW_BYTES;

@@ -17,6 +17,7 @@ use crate::{
     records::{MAX_KEY_BYTES, TransactionId, shortened},
     snapshot::Snapshot,
     snapshot_pins::SnapshotPin,
+    sorted_keys::SortedKeys,
 };
 
 /// Number of keys that [`KvTransaction::validate_locked`] compares at once. More could be merged into ranges.
@@ -93,13 +94,15 @@ impl KvTransaction {
     /// `WouldBlock` only with `ReadTier::Memory`. `SnapshotTooOld` if garbage collection has passed the
     /// snapshot.
     pub fn get(&self, key: &[u8], tier: ReadTier) -> Result<Option<Bytes>, KvError> {
-        match self.footprint.changes.get(key) {
-            Some(value) => Ok(value.map(Bytes::copy_from_slice)),
-            None => self.snapshot(tier).get(key),
+        let changes = &self.footprint.changes;
+        match (changes.get(key), changes.new_prefix_of(key)) {
+            (Some(value), _) => Ok(value.map(Bytes::copy_from_slice)),
+            (None, Some(prefix)) => changes.filled_value(prefix, key, tier),
+            (None, None) => self.snapshot(tier).get(key),
         }
     }
 
-    /// Returns the value that this transaction has given to `key`. It does not read the snapshot.
+    /// Returns the value that this transaction has put for `key`. It does not read the snapshot.
     pub fn written_value(&self, key: &[u8]) -> Option<&[u8]> {
         self.footprint.changes.get(key).flatten()
     }
@@ -126,7 +129,7 @@ impl KvTransaction {
         let stored = self.snapshot(tier).scan(direction, from, to)?;
         let stored = stored.map(|found| found.map(|(key, value)| (key, Some(value))));
         let mut merged =
-            Merge::in_direction(direction, self.footprint.changes.range(direction, from, to), stored)
+            Merge::in_direction(direction, self.footprint.changes.range(direction, from, to, tier)?, stored)
                 .filter_map(|found| found.map(|(key, value)| Some((key, value?))).transpose());
         let mut has_failed = false;
         Ok(std::iter::from_fn(move || {
@@ -181,6 +184,12 @@ impl KvTransaction {
     /// after a failed commit, whose keys may still wait for garbage collection.
     pub fn create_prefix(&mut self, prefix: Vec<u8>) {
         Arc::make_mut(&mut self.footprint).changes.create_prefix(prefix.into());
+    }
+
+    /// Gives a [new prefix](KvTransaction::create_prefix) without keys its content. All `keys` must begin with `prefix`.
+    /// They stay outside of the transaction's memory, and the commit reads them in parts.
+    pub fn fill_prefix(&mut self, prefix: Vec<u8>, keys: Arc<dyn SortedKeys>) {
+        Arc::make_mut(&mut self.footprint).changes.fill_prefix(prefix.into(), keys);
     }
 
     /// Declares that nobody uses `prefix` after this commit. Its keys are removed once no snapshot needs

@@ -14,6 +14,7 @@ mod join;
 mod key_ranges;
 mod key_set;
 mod large_values;
+mod loader;
 mod locks;
 mod modify;
 mod references;
@@ -42,11 +43,15 @@ use sql_types::{
     out_of_query_memory, pad, resolve_labels,
 };
 
-pub(crate) use self::index_build::{BuildStage, IndexBuild};
 use self::{
     frame::{Flow, Frame},
     key_set::KeySet,
     large_values::{LARGE_BYTES, LargeValues},
+    store::RowIds,
+};
+pub(crate) use self::{
+    index_build::{BuildStage, IndexBuild},
+    loader::Loader,
 };
 pub(crate) use self::{references::referenced_key, sequence_calls::read_only_error};
 use crate::{
@@ -95,7 +100,7 @@ pub(crate) fn refuse_waits(_: &KvTransaction, wait: &Wait) -> RunResult<bool> {
 pub(crate) struct WriterState {
     /// A random number, which makes the transaction's row ids and reference keys unique.
     id: u64,
-    next_row_id: u64,
+    row_ids: RowIds,
     /// The storage that this transaction has created. Nobody else can see its rows, so they need no locks.
     created: BTreeSet<StorageId>,
     /// Counts the changed rows of each table for the statistics, also those of runs that were undone.
@@ -108,9 +113,10 @@ pub(crate) struct WriterState {
 
 impl WriterState {
     pub(crate) fn new(state: &SessionState, memory: &QueryMemory) -> WriterState {
+        let id = state.entropy.u64();
         WriterState {
-            id: state.entropy.u64(),
-            next_row_id: 0,
+            id,
+            row_ids: RowIds::new(id),
             created: BTreeSet::new(),
             row_changes: BTreeMap::new(),
             summaries: BTreeMap::new(),
@@ -255,7 +261,7 @@ pub(crate) struct Executor<'a> {
     attempts: &'a Attempts,
     host: Host<'a>,
     effects: RefCell<Effects>,
-    /// Accounts for the effects, and for the rows that a schema change holds.
+    /// Accounts for the effects, and for the rows that a statement is about to change.
     memory: RefCell<Reservation>,
     large_values: RefCell<LargeValues>,
     /// The expressions of the indexes that the run has needed so far.

@@ -13,7 +13,7 @@ use super::{
     foreign_keys::{check_parents_exist, check_types},
     indexes::check_indexes,
     sequences::set_identity_type,
-    table_rows::{read_rows, rewrite},
+    table_rows::rewrite,
 };
 use crate::{
     binder::{bind_row_expression, resolve_type},
@@ -60,8 +60,7 @@ pub(super) fn set_types(change: &mut Change<'_, '_>, oid: u32, changes: &[TypeCh
     let computed: Vec<_> =
         conversions.iter().filter_map(|(position, scalar)| Some((*position, scalar.as_ref()?))).collect();
     if !computed.is_empty() {
-        let rows = read_rows(change, &old)?;
-        rewrite(change, oid, rows, &computed)?;
+        rewrite(change, &old, &computed)?;
     }
     validate_constraints(change, oid, &conversions)
 }

@@ -12,14 +12,14 @@ use sql_types::{
 use super::{
     change::{Change, RelationId},
     expressions::{nextval_argument, reworded},
-    sequences::{create_owned_sequence, take_first_numbers},
-    table_rows::{check_no_nulls, read_rows, rewrite},
+    sequences::{create_owned_sequence, take_first_number},
+    table_rows::{check_no_nulls, rewrite, rewrite_with},
 };
 use crate::{
     binder::{bind_stored, resolve_type, store_expression},
     interruption::RunResult,
     plan::Scalar,
-    schema::{Column, ColumnDefault, Table},
+    schema::{Column, ColumnDefault, Sequence, Table},
     stored_expression::StoredExpression,
 };
 
@@ -290,25 +290,26 @@ pub(super) fn add_column(
         let value = change.executor.evaluate(&scalar, &[])?;
         return set_missing_value(change, &table, position, &value);
     }
-    let rows = read_rows(change, &table)?;
-    rewrite(change, oid, rows, &[(position, &scalar)])
+    rewrite(change, &table, &[(position, &scalar)])
 }
 
 /// Fills a new column with the numbers of a sequence.
 fn number_rows(change: &mut Change<'_, '_>, table: &Table, position: usize, sequence: u32) -> RunResult<()> {
-    let mut rows = read_rows(change, table)?;
-    let numbers = if change.state.schema.sequences.contains_key(&sequence) {
-        let next = Scalar::NextValue(change.sequence(sequence)?);
-        rows.iter().map(|_| change.executor.evaluate(&next, &[])).collect::<RunResult<_>>()?
-    } else {
-        take_first_numbers(change.sequence_mut(sequence)?, rows.len())?
-    };
-    let Column { sql_type, modifier, .. } = table.columns[position];
-    for (row, number) in rows.iter_mut().zip(numbers) {
-        let value = cast(number, SqlType::INT8, sql_type, change.state)?;
-        row.values[position] = apply_modifier(value, sql_type, modifier, false)?;
+    let (definition, Column { sql_type, modifier, .. }) =
+        (change.sequence(sequence)?, &table.columns[position]);
+    let is_new = !change.state.schema.sequences.contains_key(&sequence);
+    let (mut advanced, next) = (Sequence::clone(&definition), Scalar::NextValue(definition));
+    rewrite_with(change, table, |executor, mut row| {
+        let number =
+            if is_new { take_first_number(&mut advanced)? } else { executor.evaluate(&next, &[])? };
+        let value = cast(number, SqlType::INT8, *sql_type, executor.state)?;
+        row[position] = apply_modifier(value, *sql_type, *modifier, false)?;
+        Ok(row)
+    })?;
+    if is_new {
+        change.sequence_mut(sequence)?.first = advanced.first;
     }
-    rewrite(change, table.oid, rows, &[])
+    Ok(())
 }
 
 /// Gives all rows that exist the same value in a new column.

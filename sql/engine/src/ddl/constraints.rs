@@ -9,7 +9,7 @@ use super::{
     foreign_keys::add_foreign_key,
     indexes::add_key,
     names::{NamedObject, check_constraint_name, default_name},
-    table_rows::read_rows,
+    table_rows::for_each_row,
 };
 use crate::{
     binder::{bind_stored, store_expression},
@@ -96,7 +96,7 @@ fn add_check(change: &mut Change<'_, '_>, oid: u32, name: Option<&str>, source: 
 pub(super) fn validate_check(change: &Change<'_, '_>, table: &Table, check: &Check) -> RunResult<()> {
     let (condition, _) = bind_stored(change.state, table, &check.expression, CONDITION)
         .map_err(|error| condition_error(error, "CHECK", CLAUSE))?;
-    for row in read_rows(change, table)? {
+    for_each_row(change, table, |row| {
         if change.executor.evaluate(&condition, &row.values)?.as_bool() == Some(false) {
             let message = format!(
                 "check constraint \"{}\" of relation \"{}\" is violated by some row",
@@ -107,6 +107,6 @@ pub(super) fn validate_check(change: &Change<'_, '_>, table: &Table, check: &Che
                 .with_constraint(&check.name)
                 .into());
         }
-    }
-    Ok(())
+        Ok(())
+    })
 }

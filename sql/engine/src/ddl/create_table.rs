@@ -19,10 +19,7 @@ pub(super) fn create_table(change: &mut Change<'_, '_>, create: &CreateTable) ->
 }
 
 /// Creates a table from a query. Returns the number of rows if the query has run.
-pub(super) fn create_table_as(
-    change: &mut Change<'_, '_>,
-    create: &CreateTableAs,
-) -> RunResult<Option<usize>> {
+pub(super) fn create_table_as(change: &mut Change<'_, '_>, create: &CreateTableAs) -> RunResult<Option<u64>> {
     let mut query = bind_query(change.state, &create.query)?;
     let columns = query.columns.clone().unwrap_or_default();
     let Some(oid) = add_table(change, &create.name, create.if_not_exists)? else { return Ok(None) };
@@ -42,16 +39,10 @@ pub(super) fn create_table_as(
     }
     let table = change.table(oid)?;
     complete_plan(&mut query, change.state.variables.switches(), change.executor)?;
-    let mut rows = Vec::new();
-    change.executor.query_rows(&query, &mut |row| {
-        rows.push(row);
-        Ok(())
-    })?;
-    let count = rows.len();
-    for row in rows {
-        change.executor.store_row(&table, &row)?;
-    }
-    Ok(Some(count))
+    change
+        .executor
+        .load(&table, |loader| loader.executor.query_rows(&query, &mut |row| loader.add_row(&row)))
+        .map(Some)
 }
 
 /// Adds a table without columns and returns its OID, or `None` if the statement is skipped.

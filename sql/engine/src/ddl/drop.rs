@@ -7,7 +7,7 @@ use super::{
     change::{Change, RelationId, kind_with_article, undefined_namespace, wrong_kind},
     dependencies::{Object, describe, objects_to_drop},
     sequences::identity_column,
-    table_rows::{read_rows, rewrite},
+    table_rows::rewrite,
 };
 use crate::{
     interruption::RunResult,
@@ -144,8 +144,7 @@ pub(super) fn drop_objects(change: &mut Change<'_, '_>, targets: &[Object], casc
         }
     }
     for table in without_key {
-        let rows = read_rows(change, &table)?;
-        rewrite(change, table.oid, rows, &[])?;
+        rewrite(change, &table, &[])?;
     }
     Ok(())
 }

@@ -7,7 +7,7 @@ use super::{
     change::{Change, RelationId},
     indexes::MAX_KEY_COLUMNS,
     names::{NamedObject, check_constraint_name, default_name},
-    table_rows::read_rows,
+    table_rows::for_each_row,
 };
 use crate::{
     interruption::RunResult,
@@ -157,8 +157,11 @@ pub(super) fn check_parents_exist(
     key: &ForeignKey,
 ) -> RunResult<()> {
     let parent = change.table(key.parent)?;
-    for row in read_rows(change, table)? {
-        change.executor.check_parent(table, key, &parent, &row)?;
-    }
-    Ok(())
+    let mut is_first = true;
+    for_each_row(change, table, |row| {
+        if std::mem::take(&mut is_first) {
+            change.executor.protect_rows(&parent)?;
+        }
+        change.executor.check_parent(table, key, &parent, &row)
+    })
 }

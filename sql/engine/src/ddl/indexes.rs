@@ -8,11 +8,11 @@ use super::{
     columns::check_column_type,
     expressions::{CONDITION, condition_error},
     names::{NamedObject, check_constraint_name, default_name},
-    table_rows::{as_failed_build, read_rows, rewrite},
+    table_rows::{as_failed_build, rewrite},
 };
 use crate::{
     binder::{bind_stored, column_name, store_expression},
-    executor::IndexBuild,
+    executor::{IndexBuild, Loader},
     interruption::RunResult,
     schema::{Index, IndexKind, IndexValue, IndexedColumn, Table},
     stored_expression::{Piece, StoredExpression},
@@ -157,12 +157,11 @@ pub(super) fn add_key(
     if !is_primary {
         return add_secondary_index(change, oid, index);
     }
-    let rows = read_rows(change, &table)?;
     for position in index.positions() {
         change.column_mut(oid, position)?.is_not_null = true;
     }
     change.table_mut(oid)?.indexes.push(index);
-    rewrite(change, oid, rows, &[])
+    rewrite(change, &table, &[])
 }
 
 fn key_columns(
@@ -198,14 +197,14 @@ fn key_columns(
 fn add_secondary_index(change: &mut Change<'_, '_>, oid: u32, index: Index) -> RunResult<()> {
     let index = Index { storage: Some(change.new_storage(oid)), ..index };
     change.table_mut(oid)?.indexes.push(index.clone());
-    if index.is_building {
+    if index.is_building || change.is_new(oid) {
         return Ok(());
     }
     let table = change.table(oid)?;
-    for row in read_rows(change, &table)? {
-        change.executor.store_entry(&table, &index, &row).map_err(as_failed_build)?;
-    }
-    Ok(())
+    let add_entries = |loader: &mut Loader<'_>| {
+        loader.executor.for_each_row(&table, |row| loader.add_entry(&index, &row.values, &row.key))
+    };
+    change.executor.load(&table, add_entries).map(drop).map_err(as_failed_build)
 }
 
 fn check_column_count(count: usize) -> SqlResult<()> {

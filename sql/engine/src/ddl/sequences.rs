@@ -84,28 +84,22 @@ fn add_sequence(
     Ok(oid)
 }
 
-/// Takes numbers from a sequence that this statement has created, by moving its first number.
+/// Takes a number from a sequence that this statement has created, by moving its first number.
 ///
 /// `nextval` cannot do this. It runs the statement again after it has reserved numbers, and each run creates
 /// another sequence.
-pub(super) fn take_first_numbers(sequence: &mut Sequence, count: usize) -> SqlResult<Vec<Datum>> {
+pub(super) fn take_first_number(sequence: &mut Sequence) -> SqlResult<Datum> {
     let Sequence { min, max, increment, .. } = *sequence;
     let (start, end, limit) = if increment > 0 { (min, max, "maximum") } else { (max, min, "minimum") };
     let exhausted = || {
         let message = format!("nextval: reached {limit} value of sequence \"{}\" ({end})", sequence.name);
         SqlError::new(SqlState::SEQUENCE_GENERATOR_LIMIT_EXCEEDED, message)
     };
-    let mut numbers = Vec::with_capacity(count);
-    let mut next = sequence.first;
-    for _ in 0..count {
-        if !(min..=max).contains(&next) {
-            next = sequence.cycles.then_some(start).ok_or_else(exhausted)?;
-        }
-        numbers.push(Datum::Int(next));
-        next = next.checked_add(increment).or(sequence.cycles.then_some(start)).ok_or_else(exhausted)?;
-    }
-    sequence.first = next;
-    Ok(numbers)
+    let restart = sequence.cycles.then_some(start);
+    let number =
+        Some(sequence.first).filter(|first| (min..=max).contains(first)).or(restart).ok_or_else(exhausted)?;
+    sequence.first = number.checked_add(increment).or(restart).ok_or_else(exhausted)?;
+    Ok(Datum::Int(number))
 }
 
 pub(super) fn alter_sequence(

@@ -4,15 +4,20 @@ use sql_types::{Datum, SqlError, SqlResult, SqlState};
 
 use super::change::Change;
 use crate::{
+    executor::{Executor, Loader},
     interruption::{Interruption, RunResult},
     plan::Scalar,
     rows::StoredRow,
-    schema::Table,
+    schema::{DatabaseSchema, Table},
 };
 
-/// Returns all rows. The transaction commits only if no other transaction changes them.
-pub(super) fn read_rows(change: &Change<'_, '_>, table: &Table) -> RunResult<Vec<StoredRow>> {
-    if change.is_new(table.oid) { Ok(Vec::new()) } else { change.executor.all_rows(table) }
+/// Visits all rows. The transaction commits only if no other transaction changes them.
+pub(super) fn for_each_row(
+    change: &Change<'_, '_>,
+    table: &Table,
+    visit: impl FnMut(StoredRow) -> RunResult<()>,
+) -> RunResult<()> {
+    if change.is_new(table.oid) { Ok(()) } else { change.executor.for_each_row(table, visit) }
 }
 
 /// Gives a table and its indexes new storage without any rows.
@@ -29,50 +34,63 @@ pub(super) fn replace_storage(change: &mut Change<'_, '_>, oid: u32) -> SqlResul
     Ok(())
 }
 
-/// Replaces the content of a table by `rows`, which have a value for each column of the current definition.
-/// `computed` gives some columns, by position, new values from the old row. It checks `NOT NULL` and
-/// uniqueness.
+/// Copies the rows of a table to new storage, and checks `NOT NULL` and uniqueness. `old` is the definition by which the rows
+/// are read, and has all columns of the current one. `computed` gives some columns, by position, new values from the old row.
 pub(super) fn rewrite(
     change: &mut Change<'_, '_>,
-    oid: u32,
-    rows: Vec<StoredRow>,
+    old: &Table,
     computed: &[(usize, &Scalar)],
 ) -> RunResult<()> {
-    if change.is_new(oid) {
+    rewrite_with(change, old, |executor, row| {
+        let mut values = row.clone();
+        for (position, scalar) in computed {
+            values[*position] = executor.evaluate(scalar, &row)?;
+        }
+        Ok(values)
+    })
+}
+
+/// Works like [`rewrite`], but `convert` makes each new row from the old one.
+pub(super) fn rewrite_with(
+    change: &mut Change<'_, '_>,
+    old: &Table,
+    mut convert: impl FnMut(&Executor<'_>, Vec<Datum>) -> RunResult<Vec<Datum>>,
+) -> RunResult<()> {
+    if change.is_new(old.oid) {
         return Ok(());
     }
-    replace_storage(change, oid)?;
-    let table = change.table(oid)?;
-    for row in rows {
-        let mut values = row.values.clone();
-        for (position, scalar) in computed {
-            values[*position] = change.executor.evaluate(scalar, &row.values)?;
-        }
-        for (position, (value, column)) in values.iter_mut().zip(&table.columns).enumerate() {
-            if column.is_dropped {
-                *value = Datum::Null;
-            } else if column.is_not_null && value.is_null() {
-                return Err(contains_nulls(change, &table, position).into());
+    replace_storage(change, old.oid)?;
+    let (table, schema) = (change.table(old.oid)?, &change.schema);
+    let copy = |loader: &mut Loader<'_>| {
+        let executor = loader.executor;
+        executor.for_each_row(old, |row| {
+            let mut values = convert(executor, row.values)?;
+            for (position, (value, column)) in values.iter_mut().zip(&table.columns).enumerate() {
+                if column.is_dropped {
+                    *value = Datum::Null;
+                } else if column.is_not_null && value.is_null() {
+                    return Err(contains_nulls(schema, &table, position).into());
+                }
             }
-        }
-        change.executor.store_row(&table, &values).map_err(as_failed_build)?;
-    }
-    Ok(())
+            loader.add_row(&values)
+        })
+    };
+    change.executor.load(&table, copy).map(drop).map_err(as_failed_build)
 }
 
 /// Fails if a row has NULL in the column.
 pub(super) fn check_no_nulls(change: &Change<'_, '_>, table: &Table, position: usize) -> RunResult<()> {
-    if read_rows(change, table)?.iter().any(|row| row.values[position].is_null()) {
-        return Err(contains_nulls(change, table, position).into());
-    }
-    Ok(())
+    for_each_row(change, table, |row| match row.values[position] {
+        Datum::Null => Err(contains_nulls(&change.schema, table, position).into()),
+        _ => Ok(()),
+    })
 }
 
-fn contains_nulls(change: &Change<'_, '_>, table: &Table, position: usize) -> SqlError {
+fn contains_nulls(schema: &DatabaseSchema, table: &Table, position: usize) -> SqlError {
     let column = &table.columns[position].name;
     let message = format!("column \"{column}\" of relation \"{}\" contains null values", table.name);
     SqlError::new(SqlState::NOT_NULL_VIOLATION, message)
-        .with_table(change.schema.namespace_name(table.namespace), &table.name)
+        .with_table(schema.namespace_name(table.namespace), &table.name)
         .with_column(column)
 }
 

@@ -122,7 +122,7 @@ impl HashedRows {
         let (from, to) =
             hash.map_or((Vec::new(), vec![u8::MAX; 9]), |hash| (hash.into(), [&hash[..], &[0]].concat()));
         let key = key.map(<[u8]>::to_vec);
-        let rows = file.scan(ScanDirection::Forward, from, to).map(move |entry| {
+        let rows = file.entries(ScanDirection::Forward, from, to).map(move |entry| {
             let entry = entry?;
             let mut row = read_row(&mut &entry.value[..])?;
             let is_wanted = key.as_ref().is_none_or(|key| key == key_of(&row));

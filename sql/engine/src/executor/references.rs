@@ -173,19 +173,19 @@ impl Executor<'_> {
         self.write(marker, None)
     }
 
-    /// Checks a row for a schema change that adds a foreign key. That change keeps writers of both tables out.
+    /// Checks a row for a schema change that adds a foreign key. That change must protect the rows of both tables.
     pub(crate) fn check_parent(
-        &mut self,
+        &self,
         table: &Table,
         key: &ForeignKey,
         parent: &Table,
         row: &StoredRow,
     ) -> RunResult<()> {
         let Some(referenced) = referenced_key(parent, key, &row.values)? else { return Ok(()) };
-        if self.read_key(&referenced)?.is_none() {
+        if self.transaction.get(&referenced, self.tier)?.is_none() {
             return Err(self.missing_parent(table, key, parent, row).into());
         }
-        Ok(self.check(ReadCheck::NotDeleted(referenced))?)
+        Ok(())
     }
 
     fn missing_parent(&self, child: &Table, key: &ForeignKey, parent: &Table, row: &StoredRow) -> SqlError {

@@ -107,18 +107,22 @@ impl Executor<'_> {
         })
     }
 
-    /// Returns all rows of a table for a schema change. The transaction commits only if they stay as they are.
-    pub(crate) fn all_rows(&self, table: &Table) -> RunResult<Vec<StoredRow>> {
+    /// Lets the transaction commit only if no other one changes a row of the table.
+    pub(crate) fn protect_rows(&self, table: &Table) -> RunResult<()> {
         let (from, to) = prefix_range(storage_prefix(table.storage));
-        self.check(ReadCheck::Range(from.clone(), to.clone()))?;
-        let mut rows = Vec::new();
-        self.read_range((from, to), ScanDirection::Forward, &mut |key, stored| {
-            let row = StoredRow::decode(table, key, &stored)?;
-            self.keep(&row)?;
-            rows.push(row);
-            Ok(Flow::Continue)
-        })?;
-        Ok(rows)
+        Ok(self.check(ReadCheck::Range(from, to))?)
+    }
+
+    /// Visits and [protects](Executor::protect_rows) all rows of a table, for a schema change.
+    pub(crate) fn for_each_row(
+        &self,
+        table: &Table,
+        mut visit: impl FnMut(StoredRow) -> RunResult<()>,
+    ) -> RunResult<()> {
+        self.protect_rows(table)?;
+        let decode =
+            &mut |key, stored: Bytes| visit(StoredRow::decode(table, key, &stored)?).map(|()| Flow::Continue);
+        self.read_range(prefix_range(storage_prefix(table.storage)), ScanDirection::Forward, decode).map(drop)
     }
 
     pub(super) fn scan<'p>(

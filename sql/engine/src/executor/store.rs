@@ -8,6 +8,7 @@ use std::{collections::btree_map::Entry, rc::Rc};
 
 use bytes::Bytes;
 use kv::LockMode;
+use runtime::Clock;
 use sql_types::{Datum, SqlError, SqlState, SqlType, quote_identifier, to_text};
 
 use super::{Executor, ReadCheck};
@@ -20,6 +21,25 @@ use crate::{
     rows::{StoredRow, encode},
     schema::{Index, Privilege, StorageId, Table},
 };
+
+/// Makes the keys for the rows of tables without a primary key. Such keys ascend with the time.
+#[derive(Clone, Copy)]
+pub(super) struct RowIds {
+    writer: u64,
+    next: u64,
+}
+
+impl RowIds {
+    pub(super) fn new(writer: u64) -> RowIds {
+        RowIds { writer, next: 0 }
+    }
+
+    pub(super) fn next_key(&mut self, table: &Table, clock: &Clock) -> Vec<u8> {
+        let number = self.next.max(clock.wall_micros() << 10);
+        self.next = number.wrapping_add(1);
+        [&storage_prefix(table.storage)[..], &number.to_be_bytes(), &self.writer.to_be_bytes()].concat()
+    }
+}
 
 impl Executor<'_> {
     pub(crate) fn create_storage(&mut self, owner: u32) -> StorageId {
@@ -54,18 +74,6 @@ impl Executor<'_> {
         Ok(self.writer.memory.resize(self.transaction.memory_bytes())?)
     }
 
-    /// Returns the key for a row of a table without a primary key. Such keys ascend with the time.
-    fn new_row_key(&mut self, table: &Table) -> Vec<u8> {
-        let number = self.writer.next_row_id.max(self.state.clock.wall_micros() << 10);
-        self.writer.next_row_id = number.wrapping_add(1);
-        [&storage_prefix(table.storage)[..], &number.to_be_bytes(), &self.writer.id.to_be_bytes()].concat()
-    }
-
-    /// Writes a new row for a schema change. It checks only the unique keys.
-    pub(crate) fn store_row(&mut self, table: &Table, values: &[Datum]) -> RunResult<()> {
-        self.replace_row(table, None, values).map(drop)
-    }
-
     /// Writes a row in place of `old`, and returns its key.
     pub(super) fn replace_row(
         &mut self,
@@ -96,7 +104,7 @@ impl Executor<'_> {
                 )?;
                 old.key.to_vec()
             }
-            (_, None) => self.new_row_key(table),
+            (_, None) => self.writer.row_ids.next_key(table, &self.state.clock),
         };
         for index in table.indexes.iter().filter(|index| index.storage.is_some()) {
             let is_same =
@@ -119,17 +127,17 @@ impl Executor<'_> {
             after.map(|entry| self.add_entry(table, index, entry)).transpose()?;
         }
         self.write(key.clone(), Some(encode(values)?))?;
-        self.count_change(table, old.is_none().into());
+        self.count_changes(table, 1, old.is_none().into());
         Ok(key.into())
     }
 
-    fn count_change(&mut self, table: &Table, growth: i64) {
+    pub(super) fn count_changes(&mut self, table: &Table, rows: u64, growth: i64) {
         let changes = self.writer.row_changes.entry(table.storage).or_default();
-        (changes.changed, changes.growth) = (changes.changed + 1, changes.growth + growth);
+        (changes.changed, changes.growth) = (changes.changed + rows, changes.growth + growth);
     }
 
     pub(super) fn remove_row(&mut self, table: &Table, row: &StoredRow) -> RunResult<()> {
-        self.count_change(table, -1);
+        self.count_changes(table, 1, -1);
         self.remove_key(table, row.key.to_vec())?;
         for index in table.indexes.iter().filter(|index| index.storage.is_some()) {
             if let Some(entry) = self.entry_of(table, index, &row.values, &row.key)? {
@@ -174,12 +182,6 @@ impl Executor<'_> {
         Ok(values.map(|values| IndexEntry::new(table, index, values, row, row_key)).transpose()?)
     }
 
-    /// Writes a row's entry of a new secondary index.
-    pub(crate) fn store_entry(&mut self, table: &Table, index: &Index, row: &StoredRow) -> RunResult<()> {
-        self.entry_of(table, index, &row.values, &row.key)?
-            .map_or(Ok(()), |entry| self.add_entry(table, index, entry))
-    }
-
     pub(super) fn add_entry(&mut self, table: &Table, index: &Index, entry: IndexEntry) -> RunResult<()> {
         if entry.is_unique {
             self.claim_key(table, index, &entry.key, &entry.values)?;
@@ -218,17 +220,19 @@ impl Executor<'_> {
             return if is_new_index { Ok(()) } else { self.lock_in(table, key, LockMode::Update) };
         }
         self.lock_in(table, key, LockMode::Presence)?;
+        Err(self.duplicate_key(table, index, values).into())
+    }
+
+    pub(super) fn duplicate_key(&self, table: &Table, index: &Index, values: &[Datum]) -> SqlError {
         let message = format!("duplicate key value violates unique constraint \"{}\"", index.name);
         let names = index.columns.iter().map(|column| self.state.index_column_text(table, column, true));
         let types = index.columns.iter().map(|column| column.sql_type(table));
         let (names, values) =
             (Vec::from_iter(names).join(", "), self.describe_typed(table, values.iter().zip(types)));
         let detail = format!("Key ({names})={values} already exists.");
-        Err(self
-            .violation(SqlState::UNIQUE_VIOLATION, message, table)
+        self.violation(SqlState::UNIQUE_VIOLATION, message, table)
             .with_detail(detail)
             .with_constraint(&index.name)
-            .into())
     }
 
     pub(super) fn violation(&self, code: SqlState, message: String, table: &Table) -> SqlError {

@@ -1,16 +1,18 @@
 //! Keeps sorted keys with their values in a temporary file. Only the first key of each block stays in memory.
 
 use bytes::Bytes;
-use core_types::{DecodeError, Decoder, Encoder, ScanDirection};
+use core_types::{DecodeError, Decoder, Encoder, Error, ScanDirection};
+use kv::{KeyIterator, SortedKeys};
 use sql_types::{SqlError, SqlResult};
 
 use super::{Extent, RowWriter, SpillSpace};
 use crate::limits::Reservation;
 
-/// The value of a key.
+/// A key and its value.
 pub(crate) struct FileEntry {
     /// Counts the entries of the file from 0.
     pub(crate) number: usize,
+    pub(crate) key: Bytes,
     pub(crate) value: Bytes,
 }
 
@@ -79,7 +81,7 @@ impl SortedFile {
     }
 
     /// Returns the entries with `from <= key < to`. After an error, the caller must not read on.
-    pub(crate) fn scan(
+    pub(crate) fn entries(
         &self,
         direction: ScanDirection,
         from: Vec<u8>,
@@ -97,6 +99,15 @@ impl SortedFile {
     }
 }
 
+impl SortedKeys for SortedFile {
+    fn scan(&self, direction: ScanDirection, from: &[u8], to: &[u8]) -> KeyIterator<'_> {
+        let convert = |found: SqlResult<FileEntry>| {
+            found.map(|entry| (entry.key, entry.value)).map_err(|error| Error::corrupt(error.message.clone()))
+        };
+        Box::new(self.entries(direction, from.to_vec(), to.to_vec()).map(convert))
+    }
+}
+
 impl Block {
     fn read(&self, from: &[u8], to: &[u8]) -> SqlResult<Vec<FileEntry>> {
         const WHAT: &str = "temporary file";
@@ -109,7 +120,7 @@ impl Block {
                 break;
             }
             if key >= from {
-                entries.push(FileEntry { number, value: bytes.slice_ref(value) });
+                entries.push(FileEntry { number, key: bytes.slice_ref(key), value: bytes.slice_ref(value) });
             }
             number += 1;
         }

@@ -114,3 +114,47 @@ async fn a_cancelled_sort_frees_its_files() {
     run(&mut session, "ROLLBACK TO s; SELECT").await;
     assert_no_files(&engine, &disk, 1 << 40);
 }
+
+#[tokio::test]
+async fn schema_changes_handle_far_more_rows_than_the_memory_holds() {
+    let engine = TestEngine::new(small_memory());
+    let mut session = engine.session().await;
+    for statement in [
+        "CREATE TABLE t AS SELECT x id, x parent, x || repeat('a', 1000) v FROM generate_series(1, 6000) x",
+        "ALTER TABLE t ADD PRIMARY KEY (id)",
+        "CREATE UNIQUE INDEX ON t (v)",
+        "ALTER TABLE t ADD FOREIGN KEY (parent) REFERENCES t, ALTER v SET NOT NULL, ADD CHECK (id > 0)",
+        "ALTER TABLE t ADD number serial",
+    ] {
+        run(&mut session, statement).await;
+    }
+    assert_eq!(ask(&mut session, "SELECT number FROM t WHERE v = 5999 || repeat('a', 1000)").await, "5999");
+    assert_eq!(ask(&mut session, "CREATE UNIQUE INDEX ON t (replace(v, '5999', '1'))").await, "23505");
+    assert_eq!(engine.engine.temporary_bytes.of(None).used(), 0);
+}
+
+#[tokio::test]
+async fn a_transaction_reads_changes_and_undoes_the_rows_that_it_keeps_in_files() {
+    let mut engine = TestEngine::new(Settings::default());
+    engine.engine.step_bytes = 4_000;
+    let (mut session, mut other) = (engine.session().await, engine.session().await);
+    run(&mut session, SETUP).await;
+    run(&mut session, "BEGIN; ALTER TABLE t ALTER a TYPE int8; CREATE UNIQUE INDEX i ON t (b, id)").await;
+    assert!(engine.engine.temporary_bytes.of(None).used() > 0);
+    run(&mut session, "DELETE FROM t WHERE id > 1498; UPDATE t SET b = 'z' WHERE id = 7; SAVEPOINT s").await;
+    run(&mut session, "ALTER TABLE t ALTER b TYPE varchar USING 'y'; ROLLBACK TO s").await;
+    assert_eq!(ask(&mut session, "INSERT INTO t VALUES (700)").await, "23505");
+    run(&mut session, "ROLLBACK TO s; INSERT INTO t VALUES (1500, 0, 'a')").await;
+    for end in ["COMMIT", "SELECT"] {
+        for (query, expected) in [
+            ("SELECT count(*) FROM t", "1499"),
+            ("SELECT id FROM t ORDER BY id DESC LIMIT 3", "1500,1498,1497"),
+            ("SELECT id FROM t WHERE b = 'b7' ORDER BY id LIMIT 2", "104,201"),
+            ("SELECT min(b), max(b) FROM t", "a|z"),
+        ] {
+            assert_eq!(ask(&mut session, query).await, expected, "{query} before {end}");
+        }
+        run(&mut session, end).await;
+    }
+    assert_eq!(ask(&mut other, "SELECT count(*) FROM t WHERE b >= 'a'").await, "1499");
+}
