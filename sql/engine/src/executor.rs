@@ -146,6 +146,8 @@ pub(crate) struct Attempts {
     pub(crate) was_refused: bool,
     /// `true` for `EXPLAIN ANALYZE`, which measures each step and keeps no rows.
     pub(crate) is_measured: bool,
+    /// `true` if a cursor takes the [skipping locks](Plan::skipping_locks) later. Each row then ends with their keys.
+    pub(crate) leaves_locks: bool,
     refused_advisory_locks: RefCell<BTreeSet<LockName>>,
     /// Time for which the runs have slept. A later run does not sleep for it again.
     slept: Cell<Duration>,
@@ -338,9 +340,14 @@ impl<'a> Executor<'a> {
         let Action::Select(query) = &plan.action else {
             return Err(SqlError::internal("the plan is no query").into());
         };
-        let pass =
-            &mut |frame: &mut Frame<'_>| sink(self.values(&query.outputs, frame)?).map(|()| Flow::Continue);
-        self.run(&query.node, &mut self.begin(plan)?, pass).map(drop)
+        let left = self.attempts.leaves_locks.then(|| plan.skipping_locks()).flatten();
+        let (node, locks) = left.unwrap_or((&query.node, &[]));
+        let pass = &mut |frame: &mut Frame<'_>| {
+            let mut row = self.values(&query.outputs, frame)?;
+            row.extend(locks.iter().map(|lock| frame.slots[lock.target.key_slot()].clone()));
+            sink(row).map(|()| Flow::Continue)
+        };
+        self.run(node, &mut self.begin(plan)?, pass).map(drop)
     }
 
     fn begin<'p>(&self, plan: &'p Plan) -> RunResult<Frame<'p>> {

@@ -18,6 +18,7 @@ use std::{
     sync::Arc,
 };
 
+use sql_syntax::ast::LockWait;
 use sql_types::{SqlResult, SqlType};
 
 pub(crate) use self::{
@@ -195,8 +196,20 @@ impl Plan {
     /// Returns whether the plan is a query that locks nothing, never waits, and has no effects.
     pub(crate) fn is_plain_query(&self) -> bool {
         let Action::Select(rows) = &self.action else { return false };
-        let mut trees = self.layout.subplans.iter().map(|subplan| &subplan.rows).chain([rows]);
-        self.layout.locked_tables.is_empty() && !trees.any(Rows::is_volatile)
+        self.layout.locked_tables.is_empty() && !rows.is_volatile() && !self.has_volatile_subplans()
+    }
+
+    /// Returns the input and the locks of a query's last step, if that step is `SKIP LOCKED` and nothing else has effects.
+    pub(crate) fn skipping_locks(&self) -> Option<(&Node, &[RowLock])> {
+        let Action::Select(Rows { node, outputs }) = &self.action else { return None };
+        let NodeKind::Lock { input, locks } = &node.kind else { return None };
+        let is_volatile =
+            input.is_volatile() || outputs.iter().any(Scalar::is_volatile) || self.has_volatile_subplans();
+        (!is_volatile && locks.iter().all(|lock| lock.wait == LockWait::SkipLocked)).then_some((input, locks))
+    }
+
+    fn has_volatile_subplans(&self) -> bool {
+        self.layout.subplans.iter().any(|subplan| subplan.rows.is_volatile())
     }
 
     /// Returns the command's keyword, such as `UPDATE`.

@@ -7,6 +7,7 @@
 mod analysis;
 mod commands;
 mod control;
+mod cursor_locks;
 mod host;
 mod index_build;
 mod locks;
@@ -24,7 +25,7 @@ use kv::KvClient;
 use sql_syntax::ast::{CopyOptions, RoleAction, Statement};
 use sql_types::{Datum, Environment, SqlError, SqlResult, SqlState};
 
-use self::{control::Block, prepared::StatementCache};
+use self::{control::Block, cursor_locks::CursorLocks, prepared::StatementCache};
 pub use self::{
     prepared::{ParsedStatement, PreparedSql},
     supervisor::Supervisor,
@@ -117,6 +118,8 @@ struct Cursor {
     /// Counts the cursors of the session from 0.
     number: u64,
     rows: ResultRows,
+    /// The locks that `FETCH` takes, if `DECLARE` has left them.
+    locks: Option<CursorLocks>,
     /// `true` once the transaction that declared the cursor has committed.
     is_committed: bool,
     /// `true` if the cursor stays open after the commit.

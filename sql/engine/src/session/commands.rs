@@ -7,6 +7,7 @@ use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
     CopyTarget, Cursor, ParsedStatement, PreparedSql, SqlSession, StatementOutcome, TransactionStatus,
+    cursor_locks::CursorLocks, run::JobOutput,
 };
 use crate::{
     binder::{bind_arguments, resolve_type},
@@ -14,6 +15,7 @@ use crate::{
     executor::{Attempts, Executor, read_only_error},
     interruption::Interruption,
     results::{CommandTag, LaterRows, ResultColumn, ResultRows},
+    variables::Isolation,
 };
 
 /// Maximum number of open cursors of a session.
@@ -72,13 +74,12 @@ impl SqlSession {
             }
             Statement::Fetch { cursor, count, is_move } => {
                 prepared.check_columns(self.command_columns(statement)?.as_deref())?;
-                let supervisor = self.supervisor();
-                let rows = &mut self.cursors.get_mut(cursor).ok_or_else(|| undefined_cursor(cursor))?.rows;
-                if *is_move {
-                    let count = supervisor.skip_rows(rows, *count).await?;
-                    return Ok(StatementOutcome::Done { tag: format!("MOVE {count}") });
-                }
-                supervisor.fetch(rows, *count).await.map(StatementOutcome::Rows)
+                let (name, mut open) =
+                    self.cursors.remove_entry(cursor).ok_or_else(|| undefined_cursor(cursor))?;
+                let outcome =
+                    self.fetch(&mut open, *count, *is_move).await.inspect_err(|error| open.rows.fail(error));
+                self.cursors.insert(name, open);
+                outcome
             }
             Statement::CopyTo { options, .. } => {
                 let mut rows = into_rows(self.run_statement(prepared, attempts, is_last).await?)?;
@@ -298,12 +299,28 @@ impl SqlSession {
         self.with_executor(&mut Attempts::default(), evaluate).await
     }
 
+    async fn fetch(
+        &mut self,
+        cursor: &mut Cursor,
+        count: Option<u64>,
+        is_move: bool,
+    ) -> SqlResult<StatementOutcome> {
+        let mut locked = self.lock_next_rows(cursor, count).await?;
+        let (supervisor, rows) = (self.supervisor(), locked.as_mut().unwrap_or(&mut cursor.rows));
+        if is_move {
+            return Ok(StatementOutcome::Done {
+                tag: format!("MOVE {}", supervisor.skip_rows(rows, count).await?),
+            });
+        }
+        supervisor.fetch(rows, count).await.map(StatementOutcome::Rows)
+    }
+
     async fn declare(
         &mut self,
         name: &str,
         is_held: bool,
         query: &PreparedSql,
-        attempts: Attempts,
+        mut attempts: Attempts,
     ) -> SqlResult<StatementOutcome> {
         if !is_held {
             self.require_explicit("DECLARE CURSOR")?;
@@ -318,15 +335,29 @@ impl SqlSession {
             let message = format!("a session can have at most {MAX_CURSORS} open cursors");
             return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
         }
-        let rows = into_rows(self.run_statement(query, attempts, false).await?)?;
+        // At the other levels, a row that has changed would fail the transaction.
+        let leaves_locks = !is_held && self.state.variables.isolation() == Isolation::ReadCommitted;
+        attempts.leaves_locks = leaves_locks;
+        let output = self.run_job(query, attempts, false).await?;
+        let transaction = self.transaction()?;
+        let locks = match &output {
+            JobOutput::Plan(plan, _) if leaves_locks => {
+                plan.skipping_locks().map(|(_, locks)| CursorLocks::new(locks, transaction))
+            }
+            _ => None,
+        };
+        let rows = into_rows(self.outcome_of(output)?)?;
         if let Some(stream) = self.running_stream() {
             stream.is_held = is_held;
         }
-        let memory = self.services.memory.keep(rows.unreserved_bytes(), self.cursors.len())?;
+        let bytes = rows.unreserved_bytes() + locks.as_ref().map_or(0, |locks| locks.declared.memory_bytes());
+        let memory = self.services.memory.keep(bytes, self.cursors.len())?;
         let number = self.declared_cursors;
         self.declared_cursors += 1;
-        self.cursors
-            .insert(name.to_owned(), Cursor { number, rows, is_committed: false, is_held, _memory: memory });
+        self.cursors.insert(
+            name.to_owned(),
+            Cursor { number, rows, locks, is_committed: false, is_held, _memory: memory },
+        );
         Ok(StatementOutcome::done("DECLARE CURSOR"))
     }
 }

@@ -65,7 +65,7 @@ impl Supervisor {
         self.load_rows(cursor).await?;
         match count.map(|count| usize::try_from(count).unwrap_or(usize::MAX)) {
             Some(count) if count > cursor.rows.len() && !cursor.is_loaded() => {
-                self.collect_rows(cursor, count).await.inspect_err(|error| cursor.fail(error))
+                self.collect_rows(cursor, count).await
             }
             count => Ok(cursor.fetch(count)),
         }

@@ -91,7 +91,12 @@ impl SqlSession {
         attempts: Attempts,
         is_last: bool,
     ) -> SqlResult<StatementOutcome> {
-        Ok(match self.run_job(prepared, attempts, is_last).await? {
+        let output = self.run_job(prepared, attempts, is_last).await?;
+        self.outcome_of(output)
+    }
+
+    pub(super) fn outcome_of(&self, output: JobOutput) -> SqlResult<StatementOutcome> {
+        Ok(match output {
             JobOutput::Plan(plan, output) => {
                 plan_outcome(&plan, output, self.block.is_none() && self.has_committed_changes)
             }

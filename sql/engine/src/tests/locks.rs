@@ -5,10 +5,11 @@ use std::{pin::pin, time::Duration};
 use runtime::time::timeout;
 
 use super::{
-    ask,
+    TestEngine, ask,
     concurrency::{after_waiting, begin, two_sessions},
     run,
 };
+use crate::Settings;
 
 /// Polls a statement until it waits for a lock.
 pub(super) async fn until_it_waits(statement: &mut (impl Future<Output = String> + Unpin)) {
@@ -174,4 +175,27 @@ async fn pg_sleep_waits_in_the_middle_of_its_statement() {
     let (_engine, mut session, _) = two_sessions().await;
     let text = "SELECT clock_timestamp() - now() > '50 ms' FROM pg_sleep(0.1)";
     assert_eq!(ask(&mut session, text).await, "t");
+}
+
+#[tokio::test]
+async fn cursors_with_skip_locked_share_the_rows_of_a_queue() {
+    let engine = TestEngine::new(Settings::default());
+    let (mut one, mut other, mut writer) =
+        (engine.session().await, engine.session().await, engine.session().await);
+    run(&mut writer, "CREATE TABLE jobs (id int PRIMARY KEY, state char(2)); SET lock_timeout = 50").await;
+    run(&mut writer, "INSERT INTO jobs SELECT x, 'a' FROM generate_series(1, 7) x").await;
+    let declare =
+        "BEGIN; DECLARE c CURSOR FOR SELECT id * 10, state FROM jobs WHERE state = 'a' ORDER BY -id";
+    for session in [&mut one, &mut other] {
+        run(session, &format!("{declare} FOR UPDATE SKIP LOCKED")).await;
+    }
+    assert_eq!(ask(&mut one, "FETCH 2 c").await, "70|a ,60|a ");
+    assert_eq!(ask(&mut writer, "UPDATE jobs SET state = 'b' WHERE id = 6").await, "55P03");
+    assert_eq!(ask(&mut writer, "UPDATE jobs SET state = 'b' WHERE id = 5").await, "UPDATE 1");
+    assert_eq!(ask(&mut other, "FETCH c").await, "40|a ");
+    assert_eq!(ask(&mut writer, "DELETE FROM jobs WHERE id = 5").await, "DELETE 1");
+    assert_eq!(ask(&mut other, "UPDATE jobs SET state = 'c' WHERE id = 4; MOVE 1 c").await, "MOVE 1");
+    assert_eq!(ask(&mut one, "FETCH ALL c").await, "20|a ,10|a ");
+    assert_eq!(ask(&mut other, "FETCH ALL c").await, "");
+    assert_eq!(ask(&mut other, "COMMIT").await, "COMMIT");
 }
