@@ -255,6 +255,40 @@ def measure_key(server, query):
     return Result(statistics.median(rounds[1:]) / KEY_STATEMENTS_PER_ROUND, rows)
 
 
+def measure_large(server, query):
+    """Runs a statement once. The rows of a query are read through a cursor, and only their number and checksum are kept."""
+
+    def work():
+        if not query.text.startswith("SELECT"):
+            return [server.execute(query.text).statusmessage]
+        count = checksum = 0
+        with server.connection.transaction(), server.connection.cursor("rows") as cursor:
+            cursor.execute(query.text)
+            while rows := cursor.fetchmany(10_000):
+                count, checksum = count + len(rows), hash((checksum, *rows))
+        return [(count, checksum)]
+
+    server.execute("SET statement_timeout = 0")
+    return Result(*server.cpu_ms_of(work))
+
+
+def large_queries():
+    columns = "x id, (x::int8 * 7919 % 10000000 + 1)::int parent, md5(x::text) note"
+    for name, text in [
+        ("drop-earlier", "DROP TABLE IF EXISTS large"),
+        ("create-table-as", f"CREATE TABLE large AS SELECT {columns} FROM generate_series(1, 10000000) x"),
+        ("add-primary-key", "ALTER TABLE large ADD PRIMARY KEY (id)"),
+        ("create-index", "CREATE INDEX ON large (note)"),
+        ("set-not-null", "ALTER TABLE large ALTER note SET NOT NULL"),
+        ("add-foreign-key", "ALTER TABLE large ADD FOREIGN KEY (parent) REFERENCES large"),
+        ("cursor", "SELECT * FROM large ORDER BY id"),
+        ("sort", "SELECT * FROM large ORDER BY parent"),
+        ("group", "SELECT count(*), max(n) FROM (SELECT count(*) n FROM large GROUP BY parent / 2) s"),
+        ("join", "SELECT count(*), sum(a.id - b.id) FROM large a JOIN large b ON b.parent + 1 = a.parent + 2"),
+    ]:
+        yield workloads.Query(name, text)
+
+
 def keys_queries():
     for name, text in [
         ("read", "SELECT note FROM accounts WHERE id = %(id)s"),
@@ -280,7 +314,11 @@ SECTIONS = {
     "tpch": Section(f"scale {workloads.TPCH_SCALE}", workloads.TPCH_TABLES, workloads.tpch_queries, measure_query, 10, 2),
     "copy": Section("100,000 rows in five transactions", [], lambda: workloads.COPY_TABLES, measure_copy, 2),
     "keys": Section("one client; the aim is no higher ratio than before", workloads.KEYS_TABLES, keys_queries, measure_key, None),
+    "large": Section("10,000,000 rows", [], large_queries, measure_large, None),
 }
+# The section `large` takes many minutes, and its node gets only this much query memory.
+DEFAULT_SECTIONS = [name for name in SECTIONS if name != "large"]
+LARGE_SETTING = f"postgresql.query_memory_bytes={256 << 20}"
 
 
 def shown_number(number):
@@ -353,7 +391,7 @@ def run_section(name, section, holdfast, postgresql):
 def parse_options():
     parser = argparse.ArgumentParser(description=__doc__)
     add = parser.add_argument
-    add("sections", nargs="*", help=f"some of {', '.join(SECTIONS)}; by default all")
+    add("sections", nargs="*", help=f"some of {', '.join(SECTIONS)}; by default all but large")
     add("--binary", help="start this binary of Holdfast")
     add("--set", action="append", default=[], metavar="NAME=VALUE", help="give a setting to the started node")
     add("--folder", type=Path, help="keep the data of the started servers here; as root, the user postgres needs access")
@@ -369,6 +407,8 @@ def parse_options():
     options = parser.parse_intermixed_args()
     if unknown := set(options.sections) - set(SECTIONS):
         parser.error(f"there is no section {unknown.pop()}")
+    if "large" in options.sections:
+        options.set.insert(0, LARGE_SETTING)
     if not (options.holdfast_pid if options.holdfast else options.binary):
         parser.error("give --binary, or --holdfast with --holdfast-pid")
     return options
@@ -391,7 +431,7 @@ def main():
         postgresql = Server("PostgreSQL", their_dsn, None, max(OPTIONS.timeout, DEFAULT_TIMEOUT_S))
         for server in [holdfast, postgresql]:
             stack.callback(lambda server=server: server.connection and server.connection.close())
-        return sum(run_section(name, SECTIONS[name], holdfast, postgresql) for name in OPTIONS.sections or SECTIONS)
+        return sum(run_section(name, SECTIONS[name], holdfast, postgresql) for name in OPTIONS.sections or DEFAULT_SECTIONS)
 
 
 OPTIONS = parse_options()

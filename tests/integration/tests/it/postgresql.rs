@@ -2,6 +2,7 @@
 //! client. `tls.rs` tests them with TLS.
 
 mod drivers;
+mod streams;
 
 use std::{process::Command, time::Duration};
 
