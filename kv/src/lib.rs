@@ -8,9 +8,9 @@
 //! |---|---|
 //! | `records`, `entry`, `lock_notes` | formats of the stored state, of log entries and of notifications |
 //! | `replica`, `unwritten`, `window`, `snapshot` | read the local replica while entries are applied |
-//! | `machine`, `garbage` | apply entries |
+//! | `machine`, `garbage`, `snapshot_pins` | apply entries, and remove the versions that nobody needs |
 //! | `lock_modes`, `lock_table`, `node_locks`, `held_locks` | the modes of locks, and the locks of the leader, of a node and of a transaction |
-//! | `transaction`, `changes`, `checks`, `commit` | a transaction, from its first read to its outcome |
+//! | `transaction`, `changes`, `sorted_keys`, `checks`, `commit` | a transaction, from its first read to its outcome |
 //! | `lock_report` | lists of locks, for monitoring |
 //! | `private_keys` | keys that only one session sees |
 //! | `client`, `group_link`, `background` | requests to the group, and periodic work |
@@ -21,7 +21,7 @@
 //! entry at once, in memory. It accepts any group id, and needs no background task:
 //!
 //! ```text
-//! let engine = SqlEngine::new(clock, entropy, Settings::default());
+//! let engine = SqlEngine::new(clock, entropy, disk, Settings::default());
 //! let store = kv::testing::store_of(engine.state_machine());
 //! let session = engine.open_session(&store, GroupId(9), start).await?;
 //! ```
@@ -50,6 +50,8 @@ mod records;
 mod replica;
 mod settings;
 mod snapshot;
+mod snapshot_pins;
+mod sorted_keys;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 #[cfg(test)]
@@ -58,6 +60,7 @@ mod transaction;
 mod unwritten;
 mod window;
 
+pub use changes::check_sizes;
 pub use client::{KvClient, KvStore};
 pub use error::KvError;
 pub use lock_modes::LockMode;
@@ -65,5 +68,7 @@ pub use lock_report::ReportedLock;
 pub use private_keys::PRIVATE_KEYS;
 pub use records::{MAX_KEY_BYTES, MAX_VALUE_BYTES, TransactionId, session_of};
 pub use settings::{InjectedKvBug, Settings};
+pub use snapshot_pins::SnapshotPin;
+pub use sorted_keys::{KeyIterator, SortedKeys};
 pub use transaction::{KvSavepoint, KvTransaction};
 pub use window::MAX_WINDOW_BYTES;

@@ -60,8 +60,8 @@ enum Step {
 /// The changes of private keys that one transaction has made.
 pub(crate) struct PrivateChanges {
     committed: Option<Arc<Mutex<PrivateKeys>>>,
-    /// `None` stands for a deletion.
-    values: BTreeMap<Bytes, Option<Bytes>>,
+    /// `None` stands for a deletion. Shared with readers.
+    values: Arc<BTreeMap<Bytes, Option<Bytes>>>,
     journal: Vec<Step>,
     bytes: usize,
 }
@@ -69,7 +69,12 @@ pub(crate) struct PrivateChanges {
 impl PrivateChanges {
     /// Without `committed`, the transaction is the only one of its session.
     pub(crate) fn new(committed: Option<Arc<Mutex<PrivateKeys>>>) -> PrivateChanges {
-        PrivateChanges { committed, values: BTreeMap::new(), journal: Vec::new(), bytes: 0 }
+        PrivateChanges { committed, values: Arc::default(), journal: Vec::new(), bytes: 0 }
+    }
+
+    /// Returns the same keys for another thread, which only reads them.
+    pub(crate) fn reader(&self) -> PrivateChanges {
+        PrivateChanges { values: self.values.clone(), ..PrivateChanges::new(self.committed.clone()) }
     }
 
     pub(crate) fn get(&self, key: &[u8]) -> Option<Bytes> {
@@ -109,7 +114,7 @@ impl PrivateChanges {
         let (key, value) =
             (Bytes::from(key.into_boxed_slice()), value.map(|value| Bytes::from(value.into_boxed_slice())));
         self.bytes += entry_bytes(&key, value.as_ref());
-        let earlier = self.values.insert(key.clone(), value);
+        let earlier = Arc::make_mut(&mut self.values).insert(key.clone(), value);
         self.journal.push(Step::Set(key, earlier));
     }
 
@@ -126,8 +131,8 @@ impl PrivateChanges {
         for step in self.journal.drain(position.min(self.journal.len())..).rev() {
             let Step::Set(key, earlier) = step else { continue };
             let undone = match earlier {
-                Some(value) => self.values.insert(key.clone(), value),
-                None => self.values.remove(&key),
+                Some(value) => Arc::make_mut(&mut self.values).insert(key.clone(), value),
+                None => Arc::make_mut(&mut self.values).remove(&key),
             };
             self.bytes -= entry_bytes(&key, undone.flatten().as_ref());
         }
@@ -140,7 +145,7 @@ impl PrivateChanges {
     pub(crate) fn commit(self) {
         let Some(committed) = self.committed.filter(|_| !self.journal.is_empty()) else { return };
         let mut committed = committed.lock();
-        self.values.into_iter().for_each(|(key, value)| committed.set(&key, value));
+        Arc::unwrap_or_clone(self.values).into_iter().for_each(|(key, value)| committed.set(&key, value));
         for step in self.journal {
             if let Step::DropPrefix(prefix) = step {
                 committed.remove_prefix(&prefix);

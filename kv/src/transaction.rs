@@ -18,6 +18,8 @@ use crate::{
     private_keys::{PrivateChanges, is_private},
     records::{MAX_KEY_BYTES, TransactionId, shortened},
     snapshot::Snapshot,
+    snapshot_pins::SnapshotPin,
+    sorted_keys::SortedKeys,
 };
 
 /// Number of keys that [`KvTransaction::validate_locked`] compares at once. More could be merged into ranges.
@@ -69,6 +71,21 @@ impl KvTransaction {
         self.id
     }
 
+    /// Returns a transaction that reads what this one reads now, for another thread. It must not lock or commit.
+    ///
+    /// While it exists, the next change or check of this transaction copies all earlier ones.
+    pub fn reader(&self) -> KvTransaction {
+        let KvTransaction { id, snapshot, validated_at, .. } = *self;
+        let (link, footprint) = (self.link.clone(), self.footprint.clone());
+        let (locks, private) = (HeldLocks::new(link.clone(), id), self.private.reader());
+        KvTransaction { locks, link, id, snapshot, validated_at, footprint, private }
+    }
+
+    /// Keeps the current snapshot readable for up to six times [`history_ms`](crate::Settings::history_ms).
+    pub fn pin_snapshot(&self) -> SnapshotPin {
+        self.link.node.locks.pins.pin(self.snapshot)
+    }
+
     fn snapshot(&self, tier: ReadTier) -> Snapshot<'_> {
         Snapshot { replica: &self.link.node.replica, timestamp: self.snapshot, tier }
     }
@@ -93,13 +110,15 @@ impl KvTransaction {
         if is_private(key) {
             return Ok(self.private.get(key));
         }
-        match self.footprint.changes.get(key) {
-            Some(value) => Ok(value.map(Bytes::copy_from_slice)),
-            None => self.snapshot(tier).get(key),
+        let changes = &self.footprint.changes;
+        match (changes.get(key), changes.new_prefix_of(key)) {
+            (Some(value), _) => Ok(value.map(Bytes::copy_from_slice)),
+            (None, Some(prefix)) => changes.filled_value(prefix, key, tier),
+            (None, None) => self.snapshot(tier).get(key),
         }
     }
 
-    /// Returns the value that this transaction has given to `key`. It does not read the snapshot.
+    /// Returns the value that this transaction has put for `key`. It does not read the snapshot.
     pub fn written_value(&self, key: &[u8]) -> Option<&[u8]> {
         self.footprint.changes.get(key).flatten()
     }
@@ -130,7 +149,7 @@ impl KvTransaction {
             let stored = stored.map(|found| found.map(|(key, value)| (key, Some(value))));
             shared = Some(Merge::in_direction(
                 direction,
-                self.footprint.changes.range(direction, from, to),
+                self.footprint.changes.range(direction, from, to, tier)?,
                 stored,
             ));
         }
@@ -190,7 +209,8 @@ impl KvTransaction {
 
     fn set(&mut self, key: Vec<u8>, value: Option<Vec<u8>>) -> Result<(), KvError> {
         if is_private(&key) {
-            return check_sizes(&key, value.as_deref()).map(|()| self.private.set(key, value));
+            return check_sizes(&key, value.as_deref().unwrap_or_default())
+                .map(|()| self.private.set(key, value));
         }
         self.extend_footprint().changes.set(&key, value.map(Into::into))
     }
@@ -204,6 +224,12 @@ impl KvTransaction {
         if !is_private(&prefix) {
             Arc::make_mut(&mut self.footprint).changes.create_prefix(prefix.into());
         }
+    }
+
+    /// Gives a [new prefix](KvTransaction::create_prefix) without keys its content. All `keys` must begin with `prefix`.
+    /// They stay outside of the transaction's memory, and the commit reads them in parts.
+    pub fn fill_prefix(&mut self, prefix: Vec<u8>, keys: Arc<dyn SortedKeys>) {
+        Arc::make_mut(&mut self.footprint).changes.fill_prefix(prefix.into(), keys);
     }
 
     /// Declares that nobody uses `prefix` after this commit. Its keys are removed once no snapshot needs

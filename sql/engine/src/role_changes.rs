@@ -9,7 +9,7 @@ use sql_types::{SqlError, SqlResult, SqlState};
 /// Maximum number of changes in one transaction.
 const MAX_CHANGES: usize = 1000;
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct RoleChanges(pub(crate) Vec<AccessChange>);
 
 /// Returns the id that stands for the role which the change at this position creates.

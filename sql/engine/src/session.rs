@@ -2,19 +2,22 @@
 //!
 //! `prepared` caches statements and plans, `control` begins and ends transactions, `run` runs statements that read or
 //! change data, and `commands` answers the others. `locks` takes the locks of a run, and `host` does its waits.
-//! `supervisor` applies the limits of time and memory.
+//! `supervisor` applies the limits of time and memory. `streams` runs long queries, and `result_reads` loads their rows.
 
 mod analysis;
 mod commands;
 mod constraints;
 mod control;
+mod cursor_locks;
 mod host;
 mod index_build;
 mod locks;
 mod monitoring;
 mod prepared;
+mod result_reads;
 mod roles;
 mod run;
+mod streams;
 mod supervisor;
 mod temporary;
 
@@ -27,7 +30,7 @@ use sql_syntax::ast::{CopyOptions, RoleAction, Statement};
 use sql_types::{Datum, Environment, SqlError, SqlResult, SqlState};
 use tokio::sync::Notify;
 
-use self::{control::Block, prepared::StatementCache};
+use self::{control::Block, cursor_locks::CursorLocks, prepared::StatementCache};
 pub use self::{
     prepared::{ParsedStatement, PreparedSql},
     supervisor::Supervisor,
@@ -42,6 +45,7 @@ use crate::{
     results::{Notice, ResultColumn, ResultRows},
     schema::{Database, DatabaseSchema},
     schema_store::{find_database, undefined_database},
+    spill::SpillSpace,
     system::SessionState,
     variables::Variables,
 };
@@ -117,11 +121,13 @@ pub struct CopyTarget {
     statement: PreparedSql,
 }
 
-/// An open cursor. Its rows were all computed by `DECLARE`.
+/// An open cursor.
 struct Cursor {
     /// Counts the cursors of the session from 0.
     number: u64,
     rows: ResultRows,
+    /// The locks that `FETCH` takes, if `DECLARE` has left them.
+    locks: Option<CursorLocks>,
     /// `true` once the transaction that declared the cursor has committed.
     is_committed: bool,
     /// `true` if the cursor stays open after the commit.
@@ -171,8 +177,15 @@ impl SqlEngine {
         variables: Variables,
         database: Database,
     ) -> (Services, SessionState) {
+        let memory = QueryMemory::new(self.memory.of(principal.user_name()));
         let services = Services {
-            memory: QueryMemory::new(self.memory.of(principal.user_name())),
+            spill: SpillSpace {
+                memory: memory.clone(),
+                step_bytes: self.step_bytes,
+                folder: self.temporary_folder.clone(),
+                quota: self.temporary_bytes.of(principal.user_name()),
+            },
+            memory,
             sequences: self.sequences.clone(),
             statistics: self.statistics.clone(),
             canceller: Canceller::default(),
@@ -269,7 +282,7 @@ impl SqlSession {
     /// Executes a prepared statement.
     ///
     /// `is_last` says that the next call is [`SqlSession::sync`]. Outside of `BEGIN`, the session then commits at once,
-    /// and repeats the statement after a conflict.
+    /// and repeats the statement after a conflict. Only a query that streams its rows leaves the commit to that call.
     pub async fn execute(
         &mut self,
         prepared: &PreparedSql,

@@ -15,7 +15,9 @@ mod plans;
 mod privileges;
 mod schema_changes;
 mod scripts;
+mod spilling;
 mod statistics;
+mod streams;
 mod temporary_tables;
 mod threads;
 

@@ -86,13 +86,10 @@ impl Executor<'_> {
         Ok(())
     }
 
-    /// Prepares a new entry of a deferrable unique constraint. Only a schema change fails at once for a duplicate.
+    /// Prepares a new entry of a deferrable unique constraint. A duplicate is checked again later.
     pub(super) fn admit_deferrable(&self, table: &Table, index: &Index, values: &[Datum]) -> RunResult<()> {
         if !self.has_more_entries(table, index, values, 0)? {
             return Ok(());
-        }
-        if !self.may_defer {
-            return Err(self.duplicate_key(table, index, values).into());
         }
         let (values, cause) = (values.to_vec(), DeferredCause::Duplicate);
         self.defer(DeferredCheck {

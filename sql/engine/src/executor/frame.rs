@@ -2,13 +2,14 @@
 
 use std::{collections::BTreeMap, rc::Rc};
 
-use sql_types::{Datum, SqlResult};
+use sql_types::Datum;
 
 use super::hash_table::HashState;
 use crate::{
     interruption::RunResult,
-    limits::{QueryMemory, Reservation},
+    limits::Reservation,
     plan::{Layout, TableSlots},
+    spill::KeptRows,
 };
 
 /// Tells a step whether its consumer wants more rows.
@@ -35,11 +36,11 @@ pub(super) struct Frame<'p> {
     /// The values of subqueries that are not correlated, by subplan.
     pub(super) values: BTreeMap<usize, (Datum, Reservation)>,
     /// The rows of common tables that are still current, by subplan.
-    pub(super) common_rows: BTreeMap<usize, Rc<RowBuffer>>,
+    pub(super) common_rows: BTreeMap<usize, Rc<KeptRows>>,
     /// The rows of the last round of each recursive query, by marker.
-    pub(super) working_rows: BTreeMap<usize, Rc<RowBuffer>>,
+    pub(super) working_rows: BTreeMap<usize, Rc<KeptRows>>,
     /// The rows of system relations, by OID.
-    pub(super) system_rows: BTreeMap<u32, Rc<RowBuffer>>,
+    pub(super) system_rows: BTreeMap<u32, Rc<KeptRows>>,
 }
 
 impl<'p> Frame<'p> {
@@ -80,24 +81,6 @@ impl<'p> Frame<'p> {
 
     pub(super) fn set_null(&mut self, slots: impl Iterator<Item = usize>) {
         slots.for_each(|slot| self.slots[slot] = Datum::Null);
-    }
-}
-
-/// Rows that count towards the memory of the node's statements.
-pub(super) struct RowBuffer {
-    pub(super) rows: Vec<Vec<Datum>>,
-    pub(super) memory: Reservation,
-}
-
-impl RowBuffer {
-    pub(super) fn new(pool: &QueryMemory) -> RowBuffer {
-        RowBuffer { rows: Vec::new(), memory: pool.reservation() }
-    }
-
-    pub(super) fn push(&mut self, row: Vec<Datum>) -> SqlResult<()> {
-        self.memory.add_row(&row)?;
-        self.rows.push(row);
-        Ok(())
     }
 }
 

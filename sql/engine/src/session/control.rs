@@ -7,7 +7,7 @@ use kv::{KvSavepoint, KvTransaction};
 use sql_syntax::ast::{IsolationLevel, TransactionModes};
 use sql_types::{SqlError, SqlResult, SqlState};
 
-use super::{SqlSession, StatementOutcome, TransactionStatus, constraints::DeferredChecks};
+use super::{SqlSession, StatementOutcome, TransactionStatus, constraints::DeferredChecks, streams::Stream};
 use crate::{
     constraint_modes::ConstraintModes,
     executor::WriterState,
@@ -49,6 +49,7 @@ pub(super) struct OpenTransaction {
     pub(super) transaction: KvTransaction,
     pub(super) writer: WriterState,
     pub(super) start: KvSavepoint,
+    pub(super) stream: Option<Stream>,
 }
 
 struct Savepoint {
@@ -135,6 +136,9 @@ impl SqlSession {
     /// Does what waits for the commit: deferred checks, changes of roles, and `ON COMMIT`. Adds the new version of a changed
     /// schema to the transaction, and the check that its advisory locks are still held.
     async fn prepare_commit(&mut self) -> SqlResult<()> {
+        if self.running_stream().is_some() {
+            Box::pin(self.end_stream(true)).await?;
+        }
         if self.block.as_ref().is_some_and(|block| block.deferred_checks.position() > 0) {
             Box::pin(self.run_deferred_checks()).await?;
         }

@@ -61,7 +61,12 @@ async fn answer(session: &mut SqlSession, statement: &str) -> (Vec<String>, Stri
 
 #[tokio::test]
 async fn scripts_get_the_answers_of_postgresql() {
-    run_scripts(&std::env::var("HOLDFAST_SCRIPT").unwrap_or_default(), "SELECT", answer).await;
+    run_scripts(&std::env::var("HOLDFAST_SCRIPT").unwrap_or_default(), "SELECT", None, answer).await;
+}
+
+#[tokio::test]
+async fn answers_do_not_depend_on_the_memory() {
+    run_scripts("", "SELECT", Some(300), answer).await;
 }
 
 #[tokio::test]
@@ -72,9 +77,9 @@ async fn answers_do_not_depend_on_rules_and_methods() {
         "SET enable_seqscan = off; SET enable_sort = off; SET enable_hashjoin = off",
         "SET enable_indexscan = off; SET enable_nestloop = off",
     ] {
-        run_scripts("optimizer", settings, answer).await;
-        run_scripts("random", settings, answer).await;
-        run_scripts("rows", settings, answer).await;
+        run_scripts("optimizer", settings, None, answer).await;
+        run_scripts("random", settings, None, answer).await;
+        run_scripts("rows", settings, None, answer).await;
     }
 }
 
@@ -92,7 +97,7 @@ async fn queries_give_the_same_rows_as_views() {
         "values",
         "windows",
     ] {
-        run_scripts(name, "SELECT", answer_through_view).await;
+        run_scripts(name, "SELECT", None, answer_through_view).await;
     }
 }
 
@@ -135,9 +140,11 @@ async fn answer_through_view(session: &mut SqlSession, statement: &str) -> (Vec<
 }
 
 /// Runs the scripts whose names begin with `only`, each in a new database and after the statements `settings`.
+/// `step_bytes` replaces the memory beyond which a step spills.
 async fn run_scripts(
     only: &str,
     settings: &str,
+    step_bytes: Option<usize>,
     answer: impl AsyncFn(&mut SqlSession, &str) -> (Vec<String>, String),
 ) {
     let (mut differences, mut count) = (String::new(), 0);
@@ -147,7 +154,8 @@ async fn run_scripts(
         if !name.ends_with(".sql") || !name.starts_with(only) {
             continue;
         }
-        let engine = TestEngine::new(Settings::default());
+        let mut engine = TestEngine::new(Settings::default());
+        engine.engine.step_bytes = step_bytes.unwrap_or(engine.engine.step_bytes);
         let mut session = engine.session().await;
         super::run(&mut session, settings).await;
         for Case { line, statement, recorded, replaced } in cases(&std::fs::read_to_string(&path).unwrap()) {

@@ -67,3 +67,14 @@ async fn sequences_that_were_rolled_back_count_as_query_memory() {
     run(&mut session, "DISCARD TEMP").await;
     assert!(used() <= before);
 }
+
+#[tokio::test]
+async fn a_cursor_reads_the_temporary_rows_of_its_start() {
+    let engine = TestEngine::new(Settings::default());
+    let mut session = engine.session().await;
+    run(&mut session, "CREATE TEMP TABLE own AS SELECT generate_series(1, 20000) AS n").await;
+    run(&mut session, "BEGIN; DELETE FROM own WHERE n <= 10; DECLARE c CURSOR FOR TABLE own").await;
+    assert_eq!(ask(&mut session, "FETCH c").await, "11");
+    run(&mut session, "DELETE FROM own").await;
+    assert_eq!(ask(&mut session, "MOVE 19988 c; FETCH ALL c").await, "20000");
+}

@@ -2,6 +2,7 @@
 //! without a client. `tls.rs` tests them with TLS.
 
 mod drivers;
+mod streams;
 
 use std::{process::Command, time::Duration};
 
