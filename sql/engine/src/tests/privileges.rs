@@ -327,4 +327,5 @@ async fn a_user_sees_and_ends_only_its_own_sessions() {
     assert_eq!(ask(&mut admin, "ALTER ROLE nobody PASSWORD 'secret'").await, "42704");
     let mut watcher = setup.log_in("admin").await;
     assert_eq!(ask(&mut watcher, "SELECT query FROM pg_stat_activity WHERE pid = 1").await, "ALTER ROLE");
+    assert_eq!(ask(&mut watcher, "SET ROLE ann; SELECT pg_terminate_backend(1)").await, DENIED);
 }
