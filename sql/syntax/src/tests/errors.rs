@@ -52,7 +52,7 @@ fn a_missing_feature_is_refused_by_name() {
         ("create index on t (a int4_ops)", "an operator class"),
         ("create table t (a int primary key deferrable)", "a deferrable primary key"),
         ("create table t (a int) partition by hash (a)", "PARTITION BY"),
-        ("create table t (a inet)", "type inet"),
+        ("create table t (a cidr)", "type cidr"),
         ("alter table t owner to u", "ALTER TABLE with OWNER TO"),
         ("select sum(a) over (rows 1 preceding)", "a window frame"),
         ("select 1 group by rollup (a)", "ROLLUP"),

@@ -1,5 +1,5 @@
 // Migrates an empty database with Liquibase, lets Hibernate validate the tables, uses them, and undoes the migrations.
-// The argument is the address of the server. `changelog.yaml` must be in the working directory.
+// The arguments are the folder of `changelog.yaml` and the address of the server.
 
 import jakarta.persistence.*;
 import java.io.ByteArrayOutputStream;
@@ -39,10 +39,12 @@ public class Shop {
         @ManyToMany Set<Product> products = new HashSet<>();
     }
 
+    static Path folder;
     static String url;
 
     public static void main(String[] args) throws Exception {
-        url = "jdbc:postgresql://" + args[0] + "/" + System.getenv().getOrDefault("PGDATABASE", "postgres") + "?user=postgres";
+        folder = Path.of(args[0]);
+        url = "jdbc:postgresql://" + args[1] + "/" + System.getenv().getOrDefault("PGDATABASE", "postgres") + "?user=postgres";
         // Hibernate loads the entities by name, and only this loader knows the classes of a source file.
         Thread.currentThread().setContextClassLoader(Shop.class.getClassLoader());
         liquibase("update", Map.of());
@@ -75,7 +77,7 @@ public class Shop {
         var output = new ByteArrayOutputStream();
         var command = new CommandScope(name).addArgumentValue("url", url).addArgumentValue("changelogFile", "changelog.yaml");
         arguments.forEach(command::addArgumentValue);
-        var files = new DirectoryResourceAccessor(Path.of("."));
+        var files = new DirectoryResourceAccessor(folder);
         Scope.child(Scope.Attr.resourceAccessor, files, () -> command.setOutput(output).execute());
         return output.toString();
     }

@@ -37,7 +37,8 @@ fn jdbc_works() {
 fn liquibase_migrates_and_hibernate_uses_the_tables() {
     let Some(jars) = java::hibernate_jars() else { return };
     let mut command = java::java(&jars);
-    command.current_dir(root().join("tests/integration/java/hibernate")).arg("Shop.java");
+    let folder = root().join("tests/integration/java/hibernate");
+    command.arg(folder.join("Shop.java")).arg(folder);
     passes("hibernate", command);
 }
 
