@@ -52,7 +52,7 @@ impl PrivateKeys {
 }
 
 enum Step {
-    /// Has the key's earlier change, if it had one.
+    /// Sets a key. It holds the key's earlier change, if there was one, for an undo.
     Set(Bytes, Option<Option<Bytes>>),
     DropPrefix(Vec<u8>),
 }

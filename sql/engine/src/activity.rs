@@ -1,4 +1,4 @@
-//! Knows what the sessions of this node do, for `pg_stat_activity`, `pg_locks` and `pg_terminate_backend`.
+//! Tracks the sessions of this node, for `pg_stat_activity`, `pg_locks` and `pg_terminate_backend`.
 
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 
@@ -8,15 +8,15 @@ use tokio::sync::Notify;
 
 use crate::{keys::REPORTED_LOCKS, limits::Canceller, schema::Database};
 
-/// Number of bytes of a statement that others see, as in PostgreSQL.
+/// Maximum number of bytes of a statement in `pg_stat_activity`, as in PostgreSQL.
 const MAX_TEXT_BYTES: usize = 1023;
 
-/// Returns the part of a text that others see.
+/// Truncates a text to the length that `pg_stat_activity` shows.
 pub(crate) fn shown_text(text: &str) -> Arc<str> {
     text[..text.floor_char_boundary(MAX_TEXT_BYTES)].into()
 }
 
-/// The part of a session that others see. Times are microseconds since 2000.
+/// Describes a session for `pg_stat_activity`. Times are microseconds since 2000.
 pub(crate) struct SessionActivity {
     pub(crate) process_id: i32,
     pub(crate) user: String,

@@ -68,11 +68,11 @@ struct Binder<'a> {
     without_subqueries: Option<&'static str>,
     /// The values of a stored expression, whose text has parameters in their places.
     constants: Vec<Typed>,
-    /// What the names and the literals have turned out to mean. Only a new definition needs this.
+    /// Records the resolved names and the types of literals. Only a new definition needs this.
     notes: Option<Notes>,
     /// The OIDs of the views whose queries are being bound, innermost last.
     views: Vec<u32>,
-    /// The collation of the operands so far of the expression that is being bound.
+    /// Combines the collations of the current expression's operands that are already bound.
     operand_collation: Derivation,
     /// The fields of the rows that are values so far.
     row_types: Vec<RowType>,

@@ -148,7 +148,7 @@ impl SequenceValues {
 pub(crate) enum CommitStep {
     /// Empties or drops the temporary tables that have `ON COMMIT`.
     TemporaryTables,
-    /// Gives the grants of new roles their ids, which are listed by their placeholders.
+    /// Replaces the placeholders of new roles in grants. The map has the role id for each placeholder.
     NewRoles(BTreeMap<RoleId, RoleId>),
 }
 

@@ -130,7 +130,7 @@ pub(crate) fn claim_key(database: u32, claim: &Claim<'_>) -> Vec<u8> {
     [&[CLAIM][..], &database.to_be_bytes(), &[kind], &oid.to_be_bytes(), name.as_bytes()].concat()
 }
 
-/// Says what the key of a lock stands for.
+/// Names the object that the key of a lock protects.
 pub(crate) enum LockTarget {
     Definition { database: u32, oid: u32 },
     Advisory { database: u32, numbers: Vec<i64> },

@@ -47,7 +47,7 @@ impl QueryMemory {
 
     /// Fails unless the pool has this much room.
     pub(crate) fn check_free(&self, bytes: usize) -> SqlResult<()> {
-        self.0.try_reserve(bytes).map(drop).ok_or_else(out_of_query_memory)
+        if self.has_room(bytes) { Ok(()) } else { Err(out_of_query_memory()) }
     }
 
     pub(crate) fn has_room(&self, bytes: usize) -> bool {

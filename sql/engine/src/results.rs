@@ -119,7 +119,7 @@ impl ResultRows {
         matches!(self.later, LaterRows::None)
     }
 
-    /// Drops all rows that are left. Whoever asks for them gets `error`.
+    /// Drops all rows that are left. Each later read returns `error`.
     pub(crate) fn fail(&mut self, error: &SqlError) {
         (self.rows, self.later) = (VecDeque::new(), LaterRows::Failed(error.clone()));
     }

@@ -19,7 +19,7 @@ const ICU_SUFFIX: &str = "-x-icu";
 /// Work of computing the key of one byte, in comparison with copying it.
 const KEY_WORK: usize = 64;
 
-/// Has `None` if ICU knows no order for the locale.
+/// Holds the collator of a locale, or `None` if ICU has none.
 type LazyCollator = OnceLock<Option<CollatorBorrowed<'static>>>;
 
 /// The language tags for which PostgreSQL 15 has collations, each with its collator once that is needed.

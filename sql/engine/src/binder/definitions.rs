@@ -67,7 +67,7 @@ pub(crate) fn store_expression(
     print_expression(&binder, &notes, expr)
 }
 
-/// Spells a stored expression or query with parameters in the places of its constants, and also returns these.
+/// Returns the SQL text of a stored expression or query, with a parameter for each constant, and the list of the constants.
 pub(super) fn with_parameters(
     state: &SessionState,
     table: &Table,

@@ -12,7 +12,7 @@ use crate::plan::{Scalar, SpecialFunction};
 
 pub(super) struct RowType {
     pub(super) fields: Arc<[RecordField]>,
-    /// Is equal for row types whose fields have the same types. `None` if an inner row has unknown fields.
+    /// Identifies the list of field types, so row types with equal lists share it. `None` if an inner row has unknown fields.
     class: Option<usize>,
     is_comparable: bool,
 }

@@ -43,7 +43,7 @@ pub(super) fn create_view(change: &mut Change<'_, '_>, create: &CreateView) -> R
     Ok(())
 }
 
-/// Returns the name of a new view. One that reads temporary relations is temporary too.
+/// Returns the name of a new view. A view that reads temporary relations goes into the temporary namespace.
 fn view_name(
     change: &Change<'_, '_>,
     name: &QualifiedName,

@@ -9,7 +9,7 @@ use sql_types::{Datum, SqlResult};
 use super::key_set::KeySet;
 use crate::spill::{KeySorter, SpillSpace, key_of};
 
-/// What is known about the rows with one key.
+/// Holds the state of a set operation for one key.
 #[derive(Clone, Default)]
 struct KeyState {
     /// Counts the rows of the right side of `INTERSECT` or `EXCEPT` that can still match.

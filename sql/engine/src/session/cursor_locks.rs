@@ -13,7 +13,7 @@ use crate::{interruption::sql_error, plan::RowLock, results::ResultRows, spill::
 /// Describes the locks that each row of a cursor needs.
 pub(super) struct CursorLocks {
     modes: Vec<LockMode>,
-    /// Has the snapshot of the cursor's rows.
+    /// Holds the snapshot at which `DECLARE` has read the rows.
     pub(super) declared: KvTransaction,
 }
 

@@ -1,4 +1,4 @@
-//! Shows other sessions what this one does.
+//! Publishes the state of this session for `pg_stat_activity`.
 
 use super::{PreparedSql, SqlSession, TransactionStatus};
 

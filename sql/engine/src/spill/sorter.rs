@@ -23,7 +23,7 @@ pub(crate) struct Sorter<'s, O> {
     memory: Reservation,
     writer: RowWriter<'s>,
     runs: Vec<Vec<Extent>>,
-    /// Memory that the last run has had. The merge takes no more.
+    /// Size in memory of the last sorted run, which also limits the memory of the merge.
     run_bytes: usize,
     largest_row_bytes: usize,
 }

@@ -139,7 +139,7 @@ pub(super) fn io_functions(sql_type: SqlType) -> (&'static str, [u32; 4]) {
     }
 }
 
-/// A function that has an OID.
+/// Describes a built-in function for `pg_proc` and `regprocedure`.
 pub(super) struct Procedure {
     pub(super) oid: u32,
     pub(super) name: String,

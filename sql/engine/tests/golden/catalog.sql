@@ -332,7 +332,7 @@ SELECT has_schema_privilege('missing', 'usage');
 SELECT has_schema_privilege('pg_catalog', 'select');
 > ERROR 22023
 
--- What Rails and Liquibase ask.
+-- Rails and Liquibase send these queries.
 SELECT typname FROM pg_type WHERE typinput = 'array_in(cstring,oid,integer)'::regprocedure AND typelem = 23;
 > [typname name]
 > _int4
