@@ -42,6 +42,8 @@ pub(crate) struct ComponentSettings {
     pub(crate) protocols: Vec<Box<dyn ProtocolSettings>>,
     /// Connections that the clients of all protocols share.
     pub(crate) client_quota: ConnectionQuota,
+    /// Number of temporary files that may be open at once.
+    pub(crate) max_temporary_files: usize,
     /// Limits for connections to the HTTP API.
     pub(crate) http: ConnectionLimits,
     /// Limits for connections to other nodes.
@@ -177,6 +179,7 @@ impl Settings {
             node,
             protocols,
             client_quota: ConnectionQuota::default(),
+            max_temporary_files: usize::MAX,
             http: ConnectionLimits::default(),
             transport: transport::Settings::default(),
             audit_bytes: self.audit_bytes,

@@ -77,6 +77,8 @@ pub struct ProtocolSetup {
     pub folders: DataFolders,
     /// The node's disk, for temporary files. It encrypts them if the node does.
     pub disk: Disk,
+    /// Number of temporary files that may be open at once. Further ones could take the descriptors that the node needs.
+    pub max_temporary_files: usize,
     /// `true` if the node encrypts the files that it writes.
     pub is_encrypted: bool,
 }

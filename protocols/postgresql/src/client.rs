@@ -61,6 +61,15 @@ impl Client<'_> {
         max_rows: u64,
         put_row: impl Fn(&mut Vec<u8>, &RowEncoder<'_>, &[Datum], u64) -> SqlResult<()> + Sync,
     ) -> SqlResult<u64> {
+        self.send_until_error(rows, max_rows, put_row).await.inspect_err(|error| rows.fail(error))
+    }
+
+    async fn send_until_error(
+        &mut self,
+        rows: &mut ResultRows,
+        max_rows: u64,
+        put_row: impl Fn(&mut Vec<u8>, &RowEncoder<'_>, &[Datum], u64) -> SqlResult<()> + Sync,
+    ) -> SqlResult<u64> {
         let (supervisor, has_committed) = (self.session.supervisor(), rows.has_committed());
         let supervisor = if has_committed { supervisor.after_commit() } else { supervisor };
         let (columns, mut count, mut is_large) = (rows.columns().clone(), 0, false);

@@ -31,7 +31,7 @@ pub(crate) async fn answer_all(mut client: Client<'_>) -> Result<(), Failure> {
         // A request that arrives between two messages has nothing to cancel.
         client.cancel_key.take_request();
         client.session.begin_request();
-        client.portals.enter_transaction(client.session.transaction_number());
+        client.portals.remove_closed(&mut client.session);
         let is_extended = !matches!(tag, b'Q' | b'F');
         if let Err(failure) = answer(&mut client, &message).await {
             client.report(failure)?;

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use core_types::MemoryReservation;
-use sql::{PreparedSql, ResultRows};
+use sql::{PreparedSql, ResultRows, SqlSession};
 use sql_types::{Datum, SqlError, SqlResult, SqlState};
 
 use crate::frontend::Formats;
@@ -11,6 +11,8 @@ use crate::frontend::Formats;
 const MAX_PORTALS: usize = 1_000;
 
 pub(crate) struct Portal {
+    /// Says whether the portal is older than a savepoint.
+    pub(crate) number: u64,
     pub(crate) prepared: Arc<PreparedSql>,
     pub(crate) result_formats: Formats,
     pub(crate) state: PortalState,
@@ -39,10 +41,15 @@ pub(crate) struct Portals {
 }
 
 impl Portals {
-    /// Removes all portals if their transaction has ended.
-    pub(crate) fn enter_transaction(&mut self, transaction_number: u64) {
+    /// Removes the portals whose transaction has ended, or that are newer than a savepoint to which it has returned.
+    pub(crate) fn remove_closed(&mut self, session: &mut SqlSession) {
+        let transaction_number = session.transaction_number();
         if self.transaction_number != transaction_number {
             *self = Portals { transaction_number, ..Portals::default() };
+        }
+        if let Some(first) = session.take_first_closed_portal() {
+            self.unnamed.take_if(|portal| portal.number >= first);
+            self.named.retain(|_, portal| portal.number < first);
         }
     }
 

@@ -46,7 +46,7 @@ impl ProtocolSettings for Settings {
     }
 
     fn create(self: Box<Self>, setup: ProtocolSetup) -> Arc<dyn ProtocolServer> {
-        let mut engine = self.engine;
+        let mut engine = sql::Settings { max_temporary_files: setup.max_temporary_files, ..self.engine };
         if !setup.disk.is_real() {
             // The files take memory too.
             engine.temporary_file_bytes = engine.temporary_file_bytes.min(engine.query_memory_bytes);

@@ -21,7 +21,9 @@ pub(crate) fn divide(limit: u64, components: &mut ComponentSettings) {
     // An upload or download of an object needs a file in addition to its connection.
     let chunk_files = (limit - own) / 8;
     components.node.objects.iter_mut().for_each(|objects| objects.max_open_files = chunk_files);
-    components.client_quota = ConnectionQuota::new(limit - own - chunk_files);
+    components.max_temporary_files = (limit - own) / 8;
+    components.client_quota =
+        ConnectionQuota::new(limit - own - chunk_files - components.max_temporary_files);
     components.http.quota = ConnectionQuota::new(HTTP_MAX.min(own / 8));
     let tree = &mut components.node.tree;
     tree.max_open_files = tree.max_open_files.min(own / 4).max(1);

@@ -130,6 +130,7 @@ pub(crate) async fn prepare(
             entropy: entropy.clone(),
             tls: offer(Protocol::Client(index)),
             quota: component_settings.client_quota.clone(),
+            max_temporary_files: component_settings.max_temporary_files,
             host_names: host_names.clone(),
             folders: folders.clone(),
             disk: disk.clone(),

@@ -38,13 +38,20 @@ pub struct Settings {
     pub query_memory_bytes: usize,
     /// Size that all temporary files of a node may have together, in bytes. Default 64 GiB.
     pub temporary_file_bytes: usize,
+    /// Number of temporary files that a node may have at once. Default 1,024.
+    pub max_temporary_files: usize,
     /// Time for which replaced versions of rows are kept for older snapshots, in milliseconds. Default 600,000.
     pub history_ms: u64,
 }
 
 impl Default for Settings {
     fn default() -> Settings {
-        Settings { query_memory_bytes: 1 << 30, temporary_file_bytes: 64 << 30, history_ms: 600_000 }
+        Settings {
+            query_memory_bytes: 1 << 30,
+            temporary_file_bytes: 64 << 30,
+            max_temporary_files: 1024,
+            history_ms: 600_000,
+        }
     }
 }
 
@@ -58,6 +65,8 @@ pub struct SqlEngine {
     pub(crate) step_bytes: usize,
     pub(crate) temporary_folder: Arc<TemporaryFolder>,
     pub(crate) temporary_bytes: MemoryShares,
+    /// Counts files instead of bytes.
+    pub(crate) temporary_files: MemoryShares,
     /// Time after its start at which a query stops waiting for its client, because it must not outlast its snapshot.
     pub(crate) max_parked_time: Duration,
     pub(crate) sequences: Arc<Sequences>,
@@ -87,6 +96,7 @@ impl SqlEngine {
             step_bytes: settings.query_memory_bytes / STEPS_PER_MEMORY,
             temporary_folder: Arc::new(TemporaryFolder::new(disk, entropy.clone())),
             temporary_bytes: MemoryShares::new(MemoryPool::new(settings.temporary_file_bytes)),
+            temporary_files: MemoryShares::new(MemoryPool::new(settings.max_temporary_files)),
             max_parked_time: Duration::from_millis(settings.history_ms),
             clock,
             entropy,

@@ -160,10 +160,6 @@ pub(crate) struct Attempts {
     pub(crate) input: Vec<Vec<Datum>>,
     /// The step of `CREATE INDEX CONCURRENTLY` that runs instead of the statement.
     pub(crate) index_build: Option<IndexBuild>,
-    /// The deferred checks that run instead of the statement.
-    pub(crate) due_checks: Vec<DeferredCheck>,
-    /// The schema change that runs instead of the statement.
-    pub(crate) commit_step: Option<CommitStep>,
     /// Rows that the statement leaves out, because other transactions have locked them.
     pub(crate) skipped: RefCell<BTreeSet<Vec<u8>>>,
     /// `true` once an optional lock was refused.

@@ -15,7 +15,7 @@ use tokio::sync::Notify;
 
 /// Unit in which a reservation takes memory from the pool. The first unit of each reservation is not counted, so small
 /// statements still run while a large one has emptied the pool.
-const UNIT_BYTES: usize = 64 << 10;
+pub(crate) const UNIT_BYTES: usize = 64 << 10;
 
 /// Number of small prepared statements, cursors or savepoints that a session may keep even if the pool is empty.
 const GRANTED_ITEMS: usize = 16;

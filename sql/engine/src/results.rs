@@ -1,12 +1,15 @@
 //! The results that a statement returns to its client: columns, rows and notices.
 
-use std::{collections::VecDeque, sync::Arc};
+use std::{
+    collections::VecDeque,
+    sync::{Arc, OnceLock},
+};
 
 use sql_functions::Collation;
 use sql_types::{Datum, SqlError, SqlType};
 
 use crate::{
-    limits::Reservation,
+    limits::{Reservation, UNIT_BYTES},
     row_queue::RowReceiver,
     spill::{Extent, KeptRows},
 };
@@ -83,6 +86,8 @@ pub struct ResultRows {
     pub(crate) has_committed: bool,
     /// Shared by a cursor and the rows that were fetched from it.
     pub(crate) memory: Arc<Reservation>,
+    /// For the result of `FETCH`, the place in which its cursor learns that these rows were lost.
+    pub(crate) cursor_failure: Option<Arc<OnceLock<SqlError>>>,
 }
 
 impl ResultRows {
@@ -90,7 +95,8 @@ impl ResultRows {
         let KeptRows { first, memory, spilled, .. } = kept;
         let later =
             if spilled.is_empty() { LaterRows::None } else { LaterRows::Spilled(spilled.into_iter()) };
-        ResultRows { columns, rows: first.into(), later, tag, has_committed: false, memory: Arc::new(memory) }
+        let (rows, memory) = (first.into(), Arc::new(memory));
+        ResultRows { columns, rows, later, tag, has_committed: false, memory, cursor_failure: None }
     }
 
     /// Returns the columns of each row.
@@ -106,7 +112,9 @@ impl ResultRows {
     /// Returns the memory that the engine does not count, because small results must not fail. The owner of many
     /// results must count it.
     pub fn unreserved_bytes(&self) -> usize {
-        self.memory.unreserved_bytes() + 2 * size_of_val(&*self.columns)
+        // Each block that is loaded later may leave up to one unit unreserved.
+        let row_bytes = if self.is_loaded() { self.memory.unreserved_bytes() } else { UNIT_BYTES };
+        row_bytes + 2 * size_of_val(&*self.columns)
     }
 
     /// Removes and returns the next loaded row.
@@ -119,8 +127,9 @@ impl ResultRows {
         matches!(self.later, LaterRows::None)
     }
 
-    /// Drops all rows that are left. Each later read returns `error`.
-    pub(crate) fn fail(&mut self, error: &SqlError) {
+    /// Drops all rows that are left. Each later read returns `error`, also one of the cursor that these rows are from.
+    pub fn fail(&mut self, error: &SqlError) {
+        self.cursor_failure.iter().for_each(|failure| drop(failure.set(error.clone())));
         (self.rows, self.later) = (VecDeque::new(), LaterRows::Failed(error.clone()));
     }
 
@@ -141,7 +150,8 @@ impl ResultRows {
     pub(crate) fn fetch(&mut self, count: Option<usize>) -> ResultRows {
         let rows = self.rows.drain(..count.unwrap_or(usize::MAX).min(self.rows.len())).collect();
         let later = if count.is_none() { std::mem::take(&mut self.later) } else { LaterRows::None };
-        let (columns, memory) = (self.columns.clone(), self.memory.clone());
-        ResultRows { columns, rows, later, tag: CommandTag::Counted("FETCH"), has_committed: false, memory }
+        let (columns, memory, tag) =
+            (self.columns.clone(), self.memory.clone(), CommandTag::Counted("FETCH"));
+        ResultRows { columns, rows, later, tag, has_committed: false, memory, cursor_failure: None }
     }
 }

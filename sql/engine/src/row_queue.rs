@@ -3,11 +3,14 @@
 //! Only a few blocks are in memory. If the sender may not wait for room, it passes further blocks through a file. The rows
 //! are encoded, so that each thread frees what it has allocated and the meters of both stay right.
 
-use std::sync::Arc;
+use std::{collections::VecDeque, sync::Arc};
 
 use core_types::MemoryReservation;
-use runtime::request_memory::{exclude, unmeasured};
-use sql_types::{Datum, SqlError, SqlResult, count_steps};
+use runtime::{
+    request_memory::{exclude, unmeasured},
+    sync::ConnectionMutex,
+};
+use sql_types::{Datum, SqlError, SqlResult, SqlState, count_steps};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 
 use crate::{
@@ -38,8 +41,18 @@ impl RowBlock {
     }
 }
 
-/// A block, the end of the rows, or the error of the query.
-type Message = SqlResult<Option<RowBlock>>;
+#[derive(Debug)]
+enum Message {
+    Block(RowBlock),
+    /// The next block is the first one in the [`Overflow`]. It has a place if it has only lacked memory.
+    Overflow {
+        _place: Option<OwnedSemaphorePermit>,
+    },
+    End(SqlResult<()>),
+}
+
+/// The blocks that wait in a file, or the error for which they were dropped.
+type Overflow = Arc<ConnectionMutex<SqlResult<VecDeque<Extent>>>>;
 
 /// Counts the blocks that a queue can still take in memory.
 #[derive(Clone)]
@@ -61,6 +74,7 @@ impl QueueRoom {
 /// The end of a queue that a query writes to.
 pub(crate) struct RowSender {
     messages: mpsc::UnboundedSender<Message>,
+    overflow: Overflow,
     pub(crate) room: QueueRoom,
 }
 
@@ -68,6 +82,7 @@ pub(crate) struct RowSender {
 #[derive(Debug)]
 pub(crate) struct RowReceiver {
     messages: mpsc::UnboundedReceiver<Message>,
+    overflow: Overflow,
     _stop: CloseOnDrop,
 }
 
@@ -75,19 +90,43 @@ pub(crate) struct RowReceiver {
 pub(crate) fn row_queue(canceller: Canceller) -> (RowSender, RowReceiver) {
     let (sender, receiver) = mpsc::unbounded_channel();
     let room = QueueRoom(Arc::new(Semaphore::new(QUEUED_BLOCKS)));
-    (RowSender { messages: sender, room }, RowReceiver { messages: receiver, _stop: CloseOnDrop(canceller) })
+    let overflow = Arc::new(ConnectionMutex::new(Ok(VecDeque::new())));
+    let receiver =
+        RowReceiver { messages: receiver, overflow: overflow.clone(), _stop: CloseOnDrop(canceller) };
+    (RowSender { messages: sender, overflow, room }, receiver)
 }
 
 impl RowReceiver {
-    pub(crate) async fn receive(&mut self) -> Message {
-        self.messages.recv().await.unwrap_or_else(|| Err(SqlError::internal("the query has ended early")))
+    /// Returns the next block, `None` at the end of the rows, or the error of the query.
+    pub(crate) async fn receive(&mut self) -> SqlResult<Option<RowBlock>> {
+        let missing = || SqlError::internal("the query has ended early");
+        match self.messages.recv().await.ok_or_else(missing)? {
+            Message::Block(block) => Ok(Some(block)),
+            Message::Overflow { .. } => match &mut *self.overflow.lock() {
+                Ok(extents) => Ok(Some(RowBlock::File(extents.pop_front().ok_or_else(missing)?))),
+                Err(error) => Err(error.clone()),
+            },
+            Message::End(outcome) => outcome.map(|()| None),
+        }
     }
 }
 
 impl RowSender {
-    /// Ends the rows, with the outcome of their query.
+    /// Ends the rows, with the outcome of their query. If the query has lacked room for its file, that file is freed at once.
     pub(crate) fn end(self, outcome: SqlResult<()>) {
-        self.send(outcome.map(|()| None));
+        if let Err(error) = &outcome
+            && [SqlState::DISK_FULL, SqlState::CONFIGURATION_LIMIT_EXCEEDED].contains(&error.code)
+        {
+            *self.overflow.lock() = Err(error.clone());
+        }
+        self.send(Message::End(outcome));
+    }
+
+    fn send_overflow(&self, extent: Extent, _place: Option<OwnedSemaphorePermit>) {
+        if let Ok(extents) = &mut *self.overflow.lock() {
+            unmeasured(|| extents.push_back(extent));
+        }
+        self.send(Message::Overflow { _place });
     }
 
     fn send(&self, message: Message) {
@@ -106,11 +145,19 @@ pub(crate) struct BlockSender<'a> {
     wait_for_room: RoomWaiter<'a>,
     block: Vec<u8>,
     overflow: RowWriter<'a>,
+    has_sent: bool,
 }
 
 impl<'a> BlockSender<'a> {
     pub(crate) fn new(queue: &'a RowSender, space: &'a SpillSpace, wait_for_room: RoomWaiter<'a>) -> Self {
-        BlockSender { queue, space, wait_for_room, block: Vec::new(), overflow: RowWriter::new(space) }
+        BlockSender {
+            queue,
+            space,
+            wait_for_room,
+            block: Vec::new(),
+            overflow: RowWriter::new(space),
+            has_sent: false,
+        }
     }
 
     pub(crate) fn push(&mut self, row: &[Datum]) -> SqlResult<()> {
@@ -125,15 +172,17 @@ impl<'a> BlockSender<'a> {
         // Work that was stopped may have left incomplete values in the block.
         count_steps(0)?;
         let place = (self.wait_for_room)(self.block.len())?;
-        let block = match place.map(|place| (place, self.space.memory.keep(self.block.len(), 0))) {
-            Some((_place, Ok(_memory))) => {
+        // The session takes the first block at once. So a small result needs no file, even if no memory is free.
+        let others = if std::mem::replace(&mut self.has_sent, true) { usize::MAX } else { 0 };
+        match (place, self.space.memory.keep(self.block.len(), others)) {
+            (Some(_place), Ok(_memory)) => {
                 self.block.shrink_to_fit();
                 exclude(self.block.capacity().cast_signed());
-                RowBlock::Memory { bytes: std::mem::take(&mut self.block), _memory, _place }
+                let bytes = std::mem::take(&mut self.block);
+                self.queue.send(Message::Block(RowBlock::Memory { bytes, _memory, _place }));
             }
-            _ => RowBlock::File(self.overflow.write_block(&mut self.block)?),
-        };
-        self.queue.send(Ok(Some(block)));
+            (place, _) => self.queue.send_overflow(self.overflow.write_block(&mut self.block)?, place),
+        }
         Ok(())
     }
 }

@@ -21,7 +21,12 @@ mod streams;
 mod supervisor;
 mod temporary;
 
-use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    net::SocketAddr,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
 use api::{Principal, Store};
 use core_types::{GroupId, MemoryReservation, NodeId};
@@ -45,7 +50,7 @@ use crate::{
     results::{Notice, ResultColumn, ResultRows},
     schema::{Database, DatabaseSchema},
     schema_store::{find_database, undefined_database},
-    spill::SpillSpace,
+    spill::{FileQuota, SpillSpace},
     system::SessionState,
     variables::Variables,
 };
@@ -123,9 +128,11 @@ pub struct CopyTarget {
 
 /// An open cursor.
 struct Cursor {
-    /// Counts the cursors of the session from 0.
+    /// Counts the cursors and portals of the session from 0.
     number: u64,
     rows: ResultRows,
+    /// The error after which fetched rows have not reached the client.
+    failure: Arc<OnceLock<SqlError>>,
     /// The locks that `FETCH` takes, if `DECLARE` has left them.
     locks: Option<CursorLocks>,
     /// `true` once the transaction that declared the cursor has committed.
@@ -160,6 +167,8 @@ pub struct SqlSession {
     statements: StatementCache,
     cursors: BTreeMap<String, Cursor>,
     declared_cursors: u64,
+    /// The lowest number of a cursor or portal that a rollback has closed, until the caller has learned it.
+    first_closed_portal: Option<u64>,
     sequence_values: Arc<SequenceValues>,
     registration: Registration,
     notices: Vec<Notice>,
@@ -183,7 +192,10 @@ impl SqlEngine {
                 memory: memory.clone(),
                 step_bytes: self.step_bytes,
                 folder: self.temporary_folder.clone(),
-                quota: self.temporary_bytes.of(principal.user_name()),
+                quota: FileQuota {
+                    bytes: self.temporary_bytes.of(principal.user_name()),
+                    files: self.temporary_files.of(principal.user_name()),
+                },
             },
             memory,
             sequences: self.sequences.clone(),
@@ -232,7 +244,7 @@ impl SqlEngine {
         };
         let database = read_with(client.begin().await.map_err(sql_error)?, find).await?.1?;
         let (services, state) = self.session_parts(store, principal, (user, process_id), variables, database);
-        state.variables.role().map(|role| roles::require_role(&state.rights, role)).transpose()?;
+        roles::authorize_variables(&state.rights, None, &state.variables)?;
         let activity = SessionActivity {
             process_id,
             user: state.user.clone(),
@@ -260,6 +272,7 @@ impl SqlEngine {
             services: Arc::new(services),
             cursors: BTreeMap::new(),
             declared_cursors: 0,
+            first_closed_portal: None,
             sequence_values: Arc::default(),
             notices: Vec::new(),
             reported: None,
@@ -393,6 +406,17 @@ impl SqlSession {
     /// Returns the columns of an open cursor.
     pub fn cursor_columns(&self, name: &str) -> Option<Arc<[ResultColumn]>> {
         self.cursors.get(name).map(|cursor| cursor.rows.columns.clone())
+    }
+
+    /// Returns the number for a new cursor or portal.
+    pub fn next_cursor_number(&mut self) -> u64 {
+        self.declared_cursors += 1;
+        self.declared_cursors - 1
+    }
+
+    /// Returns the number from which a return to a savepoint has closed all portals, if there was one since the last call.
+    pub fn take_first_closed_portal(&mut self) -> Option<u64> {
+        self.first_closed_portal.take()
     }
 
     /// Closes a cursor if it is open.

@@ -8,13 +8,12 @@ mod sorter;
 
 use std::sync::Arc;
 
-use core_types::MemoryPool;
 use sql_types::SqlResult;
 
 use self::files::TemporaryFile;
 pub(crate) use self::{
     blocks::{BLOCK_BYTES, RowWriter, read_row, write_row},
-    files::{Extent, TemporaryFolder},
+    files::{Extent, FileQuota, TemporaryFolder},
     row_buffer::{KeptRows, RowBuffer},
     sorted_file::{SortedFile, SortedFileWriter},
     sorter::{KeySorter, RowOrder, SortedRows, Sorter, key_of},
@@ -30,8 +29,7 @@ pub(crate) struct SpillSpace {
     /// Memory that one step, such as a sort, may fill with rows.
     pub(crate) step_bytes: usize,
     pub(crate) folder: Arc<TemporaryFolder>,
-    /// The user's share of the bytes of all temporary files.
-    pub(crate) quota: MemoryPool,
+    pub(crate) quota: FileQuota,
 }
 
 impl SpillSpace {

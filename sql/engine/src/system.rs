@@ -23,7 +23,7 @@ mod views;
 pub(crate) use self::{functions::FUNCTIONS, relations::relation_names};
 pub(crate) use self::{
     functions::{SystemFunction, find_function},
-    relations::{SystemRelation, find_relation},
+    relations::{SystemRelation, find_relation, is_missing_relation},
     session_state::SessionState,
     stored_rows::StoredFacts,
 };

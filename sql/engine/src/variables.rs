@@ -50,6 +50,8 @@ struct Values {
     /// `None` unless `SET ROLE` has named another role than the session's user.
     role: Option<Arc<str>>,
     shows_notices: bool,
+    escapes_bytes: bool,
+    skips_foreign_keys: bool,
     switches: Switches,
 }
 
@@ -98,6 +100,8 @@ impl Values {
                 self.search_path = self.resolved_path(self.text("search_path"));
             }
             "application_name" => self.application_name = value.into(),
+            "bytea_output" => self.escapes_bytes = value == "escape",
+            "session_replication_role" => self.skips_foreign_keys = value == "replica",
             "client_min_messages" => self.shows_notices = !matches!(value, "warning" | "error"),
             _ => self.switches.apply(name, value),
         }
@@ -131,6 +135,8 @@ impl Variables {
             application_name: Arc::default(),
             role: None,
             shows_notices: true,
+            escapes_bytes: false,
+            skips_foreign_keys: false,
             switches: Switches::default(),
         };
         values.store("session_authorization", user);
@@ -314,6 +320,14 @@ impl Variables {
 
     pub(crate) fn time_zone(&self) -> &SessionZone {
         &self.current.time_zone
+    }
+
+    pub(crate) fn skips_foreign_keys(&self) -> bool {
+        self.current.skips_foreign_keys
+    }
+
+    pub(crate) fn escapes_bytes(&self) -> bool {
+        self.current.escapes_bytes
     }
 
     pub(crate) fn interval_style(&self) -> IntervalStyle {

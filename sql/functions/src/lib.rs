@@ -43,6 +43,7 @@ mod statistics;
 mod strings;
 #[cfg(test)]
 mod tests;
+mod text_hashes;
 mod uuids;
 
 pub use call::{Accumulator, FunctionBody, FunctionCall, ResolvedFunction};

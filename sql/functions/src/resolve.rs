@@ -11,16 +11,12 @@ use crate::signature::{Signature, Signatures};
 /// PostgreSQL's limit for the arguments of one call.
 const MAX_ARGUMENTS: usize = 100;
 
-/// Well-known functions of PostgreSQL that are refused as unsupported, rather than as undefined.
-const MISSING_FUNCTIONS: &str = "\
-    convert corr covar_pop covar_samp current_time factorial get_bit json_object \
-    json_populate_record json_populate_recordset json_strip_nulls json_to_record json_to_recordset \
-    jsonb_object jsonb_path_exists jsonb_path_match jsonb_path_query jsonb_path_query_array \
-    jsonb_path_query_first jsonb_populate_record jsonb_populate_recordset jsonb_set_lax jsonb_to_record \
-    jsonb_to_recordset mode normalize parse_ident percentile_cont percentile_disc \
-    pg_current_xact_id pg_notify phraseto_tsquery plainto_tsquery regexp_instr set_bit setseed \
-    timeofday to_ascii to_date to_number to_tsquery to_tsvector trim_array ts_rank txid_current unistr \
-    websearch_to_tsquery";
+/// Returns whether PostgreSQL has a function with this name that is missing here, or lacks some of its overloads.
+fn is_missing(name: &str) -> bool {
+    let matches =
+        |entry: &str| entry.strip_suffix('*').map_or(entry == name, |prefix| name.starts_with(prefix));
+    include_str!("missing.txt").split_ascii_whitespace().any(matches)
+}
 
 pub(crate) static SIGNATURES: LazyLock<Signatures> = LazyLock::new(|| {
     let mut table = Signatures::default();
@@ -30,6 +26,7 @@ pub(crate) static SIGNATURES: LazyLock<Signatures> = LazyLock::new(|| {
     crate::strings::declare(&mut table);
     crate::formatting::declare(&mut table);
     crate::binary::declare(&mut table);
+    crate::text_hashes::declare(&mut table);
     crate::like::declare(&mut table);
     crate::arrays::declare(&mut table);
     crate::datetimes::declare(&mut table);
@@ -70,9 +67,7 @@ pub fn resolve_function(name: &str, arguments: &[SqlType]) -> SqlResult<Resolved
     };
     match choice {
         Choice::One(overload) => instantiate(overload, arguments),
-        Choice::None if MISSING_FUNCTIONS.split(' ').any(|missing| missing == name) => {
-            Err(SqlError::unsupported(format!("function {name}")))
-        }
+        Choice::None if is_missing(name) => Err(SqlError::unsupported(format!("function {name}"))),
         Choice::None => cast_function(name, arguments).ok_or_else(|| {
             SqlError::new(SqlState::UNDEFINED_FUNCTION, format!("{} does not exist", call()))
                 .with_hint("No function has this name and these argument types. A cast may help.")

@@ -13,6 +13,10 @@ use crate::sql_type::BaseType;
 pub trait Environment: Send + Sync {
     fn time_zone(&self) -> &SessionZone;
     fn interval_style(&self) -> IntervalStyle;
+    /// Returns whether the text of a `bytea` has the format `escape` instead of `hex`.
+    fn escapes_bytes(&self) -> bool {
+        false
+    }
     fn transaction_time(&self) -> i64;
     fn statement_time(&self) -> i64;
     fn current_time(&self) -> i64;

@@ -118,6 +118,15 @@ pub fn write_text(datum: &Datum, sql_type: SqlType, environment: &dyn Environmen
         Datum::Bytes(_) if base == BaseType::Inet => {
             Inet::from_datum(datum).into_iter().for_each(|inet| append(out, inet))
         }
+        Datum::Bytes(bytes) if environment.escapes_bytes() => {
+            for &byte in bytes.iter() {
+                match byte {
+                    b'\\' => out.extend_from_slice(b"\\\\"),
+                    b' '..=b'~' => out.push(byte),
+                    _ => append(out, format_args!("\\{byte:03o}")),
+                }
+            }
+        }
         Datum::Bytes(bytes) => {
             out.extend_from_slice(b"\\x");
             out.extend(hex_digits(bytes).map(|digit| digit as u8));

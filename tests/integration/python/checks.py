@@ -1,11 +1,17 @@
 """Helpers of the test programs that need nothing but Python: checks of results, waiting, and free ports."""
 
+import faulthandler
 import os
 import random
 import socket
 import subprocess
 import sys
 import time
+
+
+def end_if_hanging():
+    """Ends this program shortly before the limit in `harness/program.rs`, and prints where it hangs."""
+    faulthandler.dump_traceback_later(float(os.environ.get("HOLDFAST_PROGRAM_LIMIT_S", "390")), exit=True)
 
 
 def expect(got, wanted, what=""):

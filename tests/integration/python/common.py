@@ -1,6 +1,5 @@
 """Helpers of the test programs: connections to the server under test, a time limit, and the helpers of `checks`."""
 
-import faulthandler
 import os
 import sys
 import time
@@ -8,11 +7,10 @@ import time
 from cassandra import WriteType
 from cassandra.cluster import EXEC_PROFILE_DEFAULT, Cluster, ExecutionProfile
 from cassandra.policies import RetryPolicy
-from checks import expect, refused, say, soon, wait_for_line  # noqa: F401 (for the programs that import this module)
+from checks import end_if_hanging, expect, refused, say, soon, wait_for_line  # noqa: F401 (for the programs that import this module)
 from kazoo.client import KazooClient
 
-# Ends a program that hangs, and prints where it hangs.
-faulthandler.dump_traceback_later(float(os.environ.get("HOLDFAST_PROGRAM_LIMIT_S", "110")), exit=True)
+end_if_hanging()
 
 
 class PatientRetryPolicy(RetryPolicy):

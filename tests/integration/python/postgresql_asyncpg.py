@@ -70,6 +70,33 @@ async def check_portals_and_savepoints(db):
         expect(len([row async for row in db.cursor("SELECT generate_series(1, 100)", prefetch=10)]), 100)
 
 
+async def check_a_portal_keeps_the_rows_of_its_bind(db):
+    async with db.transaction():
+        await db.execute("CREATE TEMP TABLE bound ON COMMIT DROP AS SELECT generate_series(1, 10) n")
+        portal = await db.cursor("SELECT * FROM bound")
+        await db.execute("DELETE FROM bound WHERE n > 3")
+        expect(len(await portal.fetch(100)), 10)
+
+
+async def check_a_rollback_closes_the_portals_after_its_savepoint(db):
+    async with db.transaction():
+        older = await db.cursor("SELECT generate_series(1, 5)")
+        await db.execute("SAVEPOINT s")
+        newer = await db.cursor("SELECT generate_series(1, 5)")
+        await newer.fetch(1)
+        await db.execute("ROLLBACK TO s")
+        expect(len(await older.fetch(9)), 5)
+        await fails(newer.fetch(1), asyncpg.InvalidCursorNameError)
+
+
+async def check_a_cursor_never_goes_on_after_fetched_rows_were_lost(db):
+    async with db.transaction():
+        await db.execute("DECLARE c CURSOR FOR SELECT 1 / (50000 - n) FROM generate_series(1, 60000) n; SAVEPOINT s")
+        await fails(db.execute("FETCH ALL c"), asyncpg.DivisionByZeroError)
+        await db.execute("ROLLBACK TO s")
+        await fails(db.execute("FETCH c"), asyncpg.PostgresError)
+
+
 async def check_copy(db):
     await db.execute("CREATE TABLE records (id int PRIMARY KEY, name text)")
     expect(await db.copy_records_to_table("records", records=[(1, "a,b"), (2, None)]), "COPY 2")

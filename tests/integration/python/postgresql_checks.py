@@ -3,7 +3,6 @@
 Most programs also pass on a real PostgreSQL. `HOLDFAST_POSTGRESQL` then has its address, and `PGDATABASE` names an
 empty database."""
 
-import faulthandler
 import os
 import socket
 import struct
@@ -11,10 +10,9 @@ import sys
 import traceback
 
 import psycopg
-from checks import expect, refused, say
+from checks import end_if_hanging, expect, refused, say
 
-# Ends a program that hangs, and prints where it hangs.
-faulthandler.dump_traceback_later(float(os.environ.get("HOLDFAST_PROGRAM_LIMIT_S", "110")), exit=True)
+end_if_hanging()
 
 HOST, PORT = os.environ["HOLDFAST_POSTGRESQL"].rsplit(":", 1)
 DATABASE = os.environ.get("PGDATABASE", "postgres")

@@ -32,6 +32,15 @@ def check_a_portal_returns_its_rows_in_parts():
     expect(wire.ask(message("Q", "COMMIT")), "C Z")
 
 
+def check_the_next_statement_does_not_wait_for_the_rest_of_an_unnamed_portal():
+    wire = Wire()
+    wire.ask(message("Q", "BEGIN"))
+    for query, answers in [(ENDLESS, "1 2 D s Z"), ("SELECT WHERE false", "1 2 C Z")]:
+        parse, bind = message("P", "", query, bytes(2)), message("B", "", "", bytes(6))
+        expect(wire.ask(parse, bind, message("E", "", struct.pack(">i", 1)), SYNC), answers)
+    wire.close()
+
+
 def check_copy_sends_a_sorted_result():
     with connect().cursor().copy(f"COPY ({LARGE} ORDER BY v, -x) TO STDOUT") as copy:
         expect([int(row[0]) for row in copy.rows()], list(range(20000, 0, -1)))

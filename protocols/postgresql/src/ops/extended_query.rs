@@ -87,7 +87,18 @@ pub(super) async fn bind(client: &mut Client<'_>, bind: Bind<'_>) -> Result<(), 
         Ok::<_, Failure>(parameters)
     };
     let state = PortalState::Bound(client.session.supervisor().run(parse_all).await?);
-    client.portals.insert(bind.portal, Portal { prepared, result_formats, state, reservation });
+    let number = client.session.next_cursor_number();
+    let mut portal = Portal { number, prepared, result_formats, state, reservation };
+    // Other statements may run before the first Execute of a named portal. Its query must not see their changes.
+    if !bind.portal.is_empty()
+        && client.session.status() == TransactionStatus::InTransaction
+        && portal.prepared.is_plain_query()
+        && let StatementOutcome::Rows(rows) =
+            Box::pin(take_outcome(client, bind.portal, &mut portal, false)).await?
+    {
+        portal.state = PortalState::Suspended(rows);
+    }
+    client.portals.insert(bind.portal, portal);
     backend::signal(&mut client.output.buffer, Signal::BindComplete);
     Ok(())
 }
@@ -141,7 +152,7 @@ async fn run_portal(
 
 /// Executes the statement `MOVE` on a portal that returns rows. Returns false if there is no such portal.
 pub(super) async fn skip_rows(client: &mut Client<'_>, name: &str, count: Option<u64>) -> SqlResult<bool> {
-    client.portals.enter_transaction(client.session.transaction_number());
+    client.portals.remove_closed(&mut client.session);
     let has_rows = client.portals.get(name).is_some_and(|portal| portal.prepared.columns().is_some());
     let Some(mut portal) = has_rows.then(|| client.portals.remove(name)).flatten() else { return Ok(false) };
     let mut skipped = 0;

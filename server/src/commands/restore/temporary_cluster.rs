@@ -274,6 +274,7 @@ fn start_node(settings: ComponentSettings, disk: Disk, transport: Arc<dyn Transp
             entropy: env.entropy.clone(),
             tls: TlsPolicy::Off,
             quota: settings.client_quota.clone(),
+            max_temporary_files: settings.max_temporary_files,
             host_names: Vec::new(),
             folders: DataFolders { disk: env.disk.clone(), data: node::TREE_FOLDER, log: node::LOG_FOLDER },
             disk: env.disk.clone(),

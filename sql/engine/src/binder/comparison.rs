@@ -9,6 +9,7 @@ use super::{
     collations::{Derivation, check_quantified},
     error_at,
     query::BoundQuery,
+    rows::check_width,
 };
 use crate::plan::{Call, Comparison, ElementTest, Quantified, Rows, Scalar, SpecialFunction, SubqueryKind};
 
@@ -71,15 +72,12 @@ impl Binder<'_> {
         at: usize,
     ) -> SqlResult<Typed> {
         if let Some(left) = left.filter(|_| Comparison::from_symbol(symbol).is_some()) {
-            let (left, right) = if is_row(left) && matches!(right.kind, ExprKind::Subquery(_)) {
-                let values = self.row_values(left)?;
-                if values.len() > 1 {
-                    return Err(SqlError::unsupported("a comparison of a row with a subquery").at(at));
-                }
-                (values, vec![self.expression(right)?])
-            } else {
-                self.sides(left, right)?
-            };
+            if is_row(left)
+                && let ExprKind::Subquery(query) = &right.kind
+            {
+                return Ok(Typed::new(self.compare_with_query(symbol, left, query, at)?, SqlType::BOOL, at));
+            }
+            let (left, right) = self.sides(left, right)?;
             return Ok(Typed::new(self.compare_rows(symbol, left, right, at)?, SqlType::BOOL, at));
         }
         let mut left = left.map(|left| self.expression(left)).transpose()?;
@@ -153,6 +151,22 @@ impl Binder<'_> {
             Comparison::Equal => Scalar::And(pairs.into_iter().map(compare).collect()),
             Comparison::NotEqual => Scalar::Or(pairs.into_iter().map(compare).collect()),
             _ => Scalar::CompareRows(comparison, pairs),
+        })
+    }
+
+    /// Compares a row constructor with the only row of a query.
+    fn compare_with_query(
+        &mut self,
+        symbol: &str,
+        left: &Expr,
+        query: &Query,
+        at: usize,
+    ) -> SqlResult<Scalar> {
+        let left = self.row_values(left)?;
+        let right = self.subquery_row(query, left.len(), at)?;
+        self.sharing(right, |binder, right| {
+            let right = binder.field_values(right)?.into_iter().map(|field| field.value).collect();
+            binder.compare_rows(symbol, left, right, at)
         })
     }
 
@@ -286,10 +300,7 @@ impl Binder<'_> {
         let is_all = quantifier == Quantifier::All;
         let mut left = self.row_values(left)?;
         let (BoundQuery { node, outputs }, outer_slots) = self.inner_query(query, at)?;
-        if outputs.len() != left.len() {
-            let amount = if outputs.len() > left.len() { "many" } else { "few" };
-            return Err(error_at(SqlState::SYNTAX_ERROR, format!("subquery has too {amount} columns"), at));
-        }
+        check_width(outputs.len(), left.len(), at)?;
         let mut right: Vec<_> =
             outputs.into_iter().map(|output| self.known(output.value)).collect::<SqlResult<_>>()?;
         if left.len() != 1 {

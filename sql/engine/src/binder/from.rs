@@ -17,7 +17,7 @@ use super::{
 use crate::{
     plan::{self, BoundIndex, Expand, Node, NodeKind, Scalar, TableSlots},
     schema::{Privilege, Relation, Table, undefined_relation},
-    system::{SystemRelation, find_relation},
+    system::{SystemRelation, find_relation, is_missing_relation},
 };
 
 /// A relation that has rows.
@@ -75,6 +75,11 @@ impl Binder<'_> {
                 }
                 Some(Relation::Sequence(_)) => {
                     return Err(SqlError::unsupported("a sequence as a table").at(name.position));
+                }
+                None if is_missing_relation(namespace, &name.name) => {
+                    return Err(
+                        SqlError::unsupported(format!("the system relation {}", name.name)).at(name.position)
+                    );
                 }
                 None => {}
             }

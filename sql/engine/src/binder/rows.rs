@@ -2,17 +2,27 @@
 
 use std::sync::Arc;
 
-use sql_syntax::ast::{Expr, ExprKind};
+use sql_syntax::ast::{Expr, ExprKind, Query};
 use sql_types::{BaseType, RecordField, SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
     Binder, Output, Typed,
     collations::Derivation,
     error_at,
+    query::BoundQuery,
     scope::{NamedRelation, find_column},
     select::MAX_OUTPUTS,
 };
-use crate::plan::{Scalar, SpecialFunction};
+use crate::plan::{Rows, Scalar, SpecialFunction, SubqueryKind};
+
+/// Fails unless a subquery has the `wanted` number of columns.
+pub(super) fn check_width(width: usize, wanted: usize, at: usize) -> SqlResult<()> {
+    if width == wanted {
+        return Ok(());
+    }
+    let amount = if width > wanted { "many" } else { "few" };
+    Err(error_at(SqlState::SYNTAX_ERROR, format!("subquery has too {amount} columns"), at))
+}
 
 impl Binder<'_> {
     /// Returns the columns that `t.*` or `(row).*` stands for in a list. Other expressions give `None`.
@@ -21,8 +31,7 @@ impl Binder<'_> {
             ExprKind::Star(qualifier) => self.star(qualifier, expr.position)?,
             ExprKind::Field { row, name: None } => {
                 let row = self.expression(row)?;
-                let fields = self.fields(&row)?.into_iter();
-                fields.map(|field| self.select_field(&row, field)).collect::<SqlResult<_>>()?
+                self.field_values(&row)?
             }
             _ => return Ok(None),
         };
@@ -76,6 +85,23 @@ impl Binder<'_> {
             (None, row) => row,
         };
         Ok(Typed { scalar, sql_type: SqlType::RECORD, modifier, collation, position: at })
+    }
+
+    /// Binds a query with `width` columns and at most one row as a value.
+    pub(super) fn subquery_row(&mut self, query: &Query, width: usize, at: usize) -> SqlResult<Typed> {
+        let (BoundQuery { node, outputs }, outer_slots) = self.inner_query(query, at)?;
+        check_width(outputs.len(), width, at)?;
+        let mut row = self.row(outputs, None, at)?;
+        let outputs = vec![std::mem::replace(&mut row.scalar, Scalar::NULL)];
+        Ok(Typed {
+            scalar: self.add_subquery(Rows { node, outputs }, outer_slots, SubqueryKind::Value),
+            ..row
+        })
+    }
+
+    /// Returns all fields of a row with their values.
+    pub(super) fn field_values(&self, row: &Typed) -> SqlResult<Vec<Output>> {
+        self.fields(row)?.into_iter().map(|field| self.select_field(row, field)).collect()
     }
 
     /// Binds the name of a relation as a value.

@@ -60,7 +60,7 @@ impl Binder<'_> {
         // As in PostgreSQL, a sorted `DISTINCT ON` chooses its rows before they are expanded, unless a key needs those rows.
         let mut keys = clauses.order.iter().map(|key| &key.value).chain(&clauses.distinct_on);
         let is_late = !clauses.distinct_on.is_empty()
-            && !clauses.order.is_empty()
+            && !query.order_by.is_empty()
             && !keys.any(|key| key.reads(&expanded));
         let (early_calls, late_calls) = if is_late { (Vec::new(), calls) } else { (calls, Vec::new()) };
         let expand = |input, calls: Vec<_>| match calls.is_empty() {
@@ -133,13 +133,20 @@ impl Binder<'_> {
         }
         let mut distinct_on = Vec::new();
         if let Distinct::On(list) = &select.distinct {
-            distinct_on =
-                list.iter().map(|expr| Ok(key(expr, "DISTINCT ON")?.scalar)).collect::<SqlResult<_>>()?;
+            let keys = list.iter().map(|expr| key(expr, "DISTINCT ON")).collect::<SqlResult<Vec<_>>>()?;
+            distinct_on = keys.iter().map(|key| key.scalar.clone()).collect();
             let leading = order.iter().take_while(|key| distinct_on.contains(&key.value)).count();
             let is_leading = |value: &Scalar| order[..leading].iter().any(|key| key.value == *value);
             if leading < order.len() && !distinct_on.iter().all(is_leading) {
                 let message = "SELECT DISTINCT ON expressions must match initial ORDER BY expressions";
                 return Err(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message));
+            }
+            // PostgreSQL always sorts by all keys, and programs rely on that order.
+            for Typed { scalar: value, sql_type, collation, .. } in keys {
+                if order.iter().all(|key| key.value != value) {
+                    order_types.push((collation, sql_type));
+                    order.push(SortKey { value, is_descending: false, nulls_first: false });
+                }
             }
         }
         Ok(Clauses { outputs, order, order_types, distinct_on, having: None })

@@ -10,7 +10,7 @@ use super::{
     constraints::add_constraints,
     dependencies::Object,
     drop::drop_objects,
-    identities::{add_identity, drop_identity},
+    identities::{add_identity, alter_identity, drop_identity},
     names::{ConstraintPlace, find_constraint, require_constraint},
     rename::{rename_column, rename_constraint},
     table_rows::check_no_nulls,
@@ -40,6 +40,7 @@ pub(super) fn alter_table(
     let mut not_null_columns = Vec::new();
     let mut new_defaults = Vec::new();
     let mut new_identities = Vec::new();
+    let mut identity_changes = Vec::new();
     let mut new_constraints = Vec::new();
     for action in actions {
         match action {
@@ -80,6 +81,11 @@ pub(super) fn alter_table(
             AlterTableAction::DropIdentity { column, if_exists } => {
                 drop_identity(change, oid, column, *if_exists)?
             }
+            AlterTableAction::AlterIdentity { column, is_always, options } => {
+                identity_changes.push((column, *is_always, options))
+            }
+            AlterTableAction::Tune { column: Some(column) } => change.table(oid)?.column(column).map(drop)?,
+            AlterTableAction::Tune { column: None } => {}
             AlterTableAction::SetTriggers { are_enabled } => set_triggers(change, oid, *are_enabled)?,
             AlterTableAction::SetDeferral { constraint, deferral } => {
                 set_deferral(change, oid, constraint, deferral.map(Into::into))?
@@ -108,6 +114,9 @@ pub(super) fn alter_table(
     }
     for (column, is_always, options) in new_identities {
         add_identity(change, oid, column, is_always, options)?;
+    }
+    for (column, is_always, options) in identity_changes {
+        alter_identity(change, oid, column, is_always, options)?;
     }
     add_constraints(change, oid, &[column_constraints, new_constraints].concat())
 }

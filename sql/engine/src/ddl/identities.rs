@@ -1,9 +1,14 @@
-//! Turns an existing column into an identity column, and back.
+//! Turns an existing column into an identity column, changes its options, and turns it back.
 
 use sql_syntax::ast::SequenceOptions;
 use sql_types::{SqlError, SqlState};
 
-use super::{change::Change, dependencies::Object, drop::drop_objects, sequences::create_owned_sequence};
+use super::{
+    change::Change,
+    dependencies::Object,
+    drop::drop_objects,
+    sequences::{apply_options, create_owned_sequence},
+};
 use crate::{
     interruption::RunResult,
     schema::{ColumnDefault, Table},
@@ -35,6 +40,23 @@ pub(super) fn add_identity(
         _ => "already has a default value",
     };
     Err(unfit_column(&table, name, problem).into())
+}
+
+pub(super) fn alter_identity(
+    change: &mut Change<'_, '_>,
+    oid: u32,
+    name: &str,
+    is_always: Option<bool>,
+    options: &SequenceOptions,
+) -> RunResult<()> {
+    let table = change.table(oid)?;
+    let position = table.column(name)?;
+    let ColumnDefault::Identity { sequence, is_always: was_always } = table.columns[position].default else {
+        return Err(unfit_column(&table, name, "is not an identity column").into());
+    };
+    let is_always = is_always.unwrap_or(was_always);
+    change.column_mut(oid, position)?.default = ColumnDefault::Identity { sequence, is_always };
+    apply_options(change, sequence, None, options)
 }
 
 pub(super) fn drop_identity(

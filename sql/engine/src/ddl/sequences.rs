@@ -43,7 +43,15 @@ pub(super) fn create_owned_sequence(
         return Err(SqlError::new(SqlState::SYNTAX_ERROR, "conflicting or redundant options").into());
     }
     check_identity_type(column.sql_type)?;
-    let name = default_name(&change.schema, table, &[&column.name], NamedObject::Sequence);
+    let name = match &options.name {
+        None => default_name(&change.schema, table, &[&column.name], NamedObject::Sequence),
+        Some(name) if name.schema.is_some() && change.creation_namespace(name)? != table.namespace => {
+            return Err(
+                SqlError::unsupported("an identity's sequence in another schema than its table").into()
+            );
+        }
+        Some(name) => change.is_name_free(table.namespace, &name.name, false).map(|_| name.name.clone())?,
+    };
     let oid = add_sequence(change, table.namespace, name, column.sql_type, options)?;
     change.sequence_mut(oid)?.owner = Some((table.oid, position));
     Ok(oid)
@@ -133,7 +141,7 @@ pub(super) fn restart(change: &mut Change<'_, '_>, oid: u32, first: Option<i64>)
     Ok(())
 }
 
-fn apply_options(
+pub(super) fn apply_options(
     change: &mut Change<'_, '_>,
     oid: u32,
     new_type: Option<SqlType>,
@@ -241,6 +249,9 @@ pub(super) fn identity_column<'a>(
 }
 
 fn set_owner(change: &mut Change<'_, '_>, oid: u32, options: &SequenceOptions) -> SqlResult<()> {
+    if options.name.is_some() {
+        return Err(SqlError::new(SqlState::SYNTAX_ERROR, "invalid sequence option SEQUENCE NAME"));
+    }
     let Some(owned_by) = &options.owned_by else { return Ok(()) };
     let sequence = change.sequence(oid)?;
     let mut owner = None;

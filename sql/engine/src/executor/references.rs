@@ -138,6 +138,7 @@ impl Executor<'_> {
             let ReferenceTask { child, key, row, event } = &task;
             let is_deferred = state.constraint_modes.defers(key.oid, key.deferral);
             match event {
+                _ if state.variables.skips_foreign_keys() => {}
                 Event::ReferenceAdded if child.has_disabled_triggers => {}
                 Event::ReferenceAdded if is_deferred => {
                     self.defer_reference(child, key, &row.values, DeferredCause::Reference(row.key.clone()))?

@@ -77,8 +77,12 @@ impl SqlSession {
                 prepared.check_columns(self.command_columns(statement)?.as_deref())?;
                 let (name, mut open) =
                     self.cursors.remove_entry(cursor).ok_or_else(|| undefined_cursor(cursor))?;
-                let outcome =
+                open.failure.get().inspect(|error| open.rows.fail(error));
+                let mut outcome =
                     self.fetch(&mut open, *count, *is_move).await.inspect_err(|error| open.rows.fail(error));
+                if let Ok(StatementOutcome::Rows(rows)) = &mut outcome {
+                    rows.cursor_failure = Some(open.failure.clone());
+                }
                 self.cursors.insert(name, open);
                 outcome
             }
@@ -221,6 +225,7 @@ impl SqlSession {
             columns,
             rows: rows.into(),
             later: LaterRows::None,
+            cursor_failure: None,
             tag,
             has_committed: false,
             memory: Arc::new(memory),
@@ -351,11 +356,10 @@ impl SqlSession {
         }
         let bytes = rows.unreserved_bytes() + locks.as_ref().map_or(0, |locks| locks.declared.memory_bytes());
         let memory = self.services.memory.keep(bytes, self.cursors.len())?;
-        let number = self.declared_cursors;
-        self.declared_cursors += 1;
+        let (number, failure) = (self.next_cursor_number(), Arc::default());
         self.cursors.insert(
             name.to_owned(),
-            Cursor { number, rows, locks, is_committed: false, is_held, _memory: memory },
+            Cursor { number, rows, failure, locks, is_committed: false, is_held, _memory: memory },
         );
         Ok(StatementOutcome::done("DECLARE CURSOR"))
     }

@@ -3,9 +3,9 @@
 use sql_syntax::ast::QualifiedName;
 use sql_types::{SqlError, SqlResult, SqlState};
 
-use super::{SqlSession, StatementOutcome};
+use super::{SqlSession, StatementOutcome, run::Job};
 use crate::{
-    executor::{Attempts, DeferredCheck},
+    executor::DeferredCheck,
     limits::{QueryMemory, Reservation},
     system::SessionState,
 };
@@ -84,9 +84,7 @@ impl SqlSession {
         if due_checks.is_empty() {
             return Ok(());
         }
-        let mut attempts = Attempts::default();
-        attempts.due_checks = due_checks;
-        self.run_without_statement(attempts).await
+        self.run_without_statement(Job::DeferredChecks(due_checks.into())).await
     }
 }
 

@@ -7,7 +7,10 @@ use kv::{KvSavepoint, KvTransaction};
 use sql_syntax::ast::{IsolationLevel, TransactionModes};
 use sql_types::{SqlError, SqlResult, SqlState};
 
-use super::{SqlSession, StatementOutcome, TransactionStatus, constraints::DeferredChecks, streams::Stream};
+use super::{
+    SqlSession, StatementOutcome, TransactionStatus, constraints::DeferredChecks, roles::authorize_variables,
+    streams::Stream,
+};
 use crate::{
     constraint_modes::ConstraintModes,
     executor::WriterState,
@@ -255,7 +258,7 @@ impl SqlSession {
     ) -> SqlResult<()> {
         let mut changed = self.state.variables.clone();
         change(&mut changed)?;
-        self.check_role(&changed)?;
+        authorize_variables(&self.state.rights, Some(&self.state.variables), &changed)?;
         let old = &self.state.variables;
         let is_late =
             self.block.as_ref().is_some_and(|block| block.has_results || !block.savepoints.is_empty());
@@ -365,6 +368,8 @@ impl SqlSession {
         }
         self.services.advisory_locks.lock().roll_back_to(savepoint.advisory_position);
         self.cursors.retain(|_, cursor| cursor.number < savepoint.declared_cursors);
+        self.first_closed_portal =
+            self.first_closed_portal.into_iter().chain([savepoint.declared_cursors]).min();
         block.deferred_checks.roll_back_to(savepoint.deferred_checks);
         self.state.role_changes.0.truncate(savepoint.role_changes);
         self.state.constraint_modes = savepoint.constraint_modes.clone();

@@ -111,6 +111,13 @@ impl PreparedSql {
         self.columns.as_deref()
     }
 
+    /// Returns whether the statement is a query that locks nothing, never waits, and has no effects.
+    pub fn is_plain_query(&self) -> bool {
+        let Some(parsed) = &self.parsed.0 else { return false };
+        matches!(parsed.statement, Statement::Query(_))
+            && parsed.plan.lock().as_ref().is_some_and(|known| known.plan.is_plain_query())
+    }
+
     pub(super) fn statement(&self) -> Option<&Statement> {
         self.parsed.0.as_ref().map(|parsed| &parsed.statement)
     }
@@ -230,7 +237,12 @@ impl SqlSession {
         self.begin_statement(statement)?;
         prepared.columns = self.command_columns(statement)?;
         if has_plan(statement) {
-            self.take_snapshot().await?;
+            // A new snapshot would wait for all rows of a query that the client may have given up.
+            if self.running_stream().is_some() {
+                self.load_schema().await?
+            } else {
+                self.take_snapshot().await?
+            }
             let mut oids = prepared.parameter_types.iter().map(|declared| declared.oid());
             if let Some(oid) =
                 oids.find(|oid| *oid >= FIRST_USER_OID && self.state.schema.type_with_oid(*oid).is_none())

@@ -7,9 +7,9 @@ use core_types::{Error, ErrorKind};
 use sql_syntax::ast::{RoleAction, RoleOptions};
 use sql_types::{SqlError, SqlResult, SqlState};
 
-use super::{SqlSession, StatementOutcome};
+use super::{SqlSession, StatementOutcome, run::Job};
 use crate::{
-    executor::{Attempts, CommitStep, read_only_error},
+    executor::{CommitStep, read_only_error},
     privileges::Rights,
     results::Notice,
     role_changes::{placeholder, undefined_role},
@@ -92,17 +92,7 @@ impl SqlSession {
         if ids.is_empty() || self.block().open.is_none() {
             return Ok(());
         }
-        let mut attempts = Attempts::default();
-        attempts.commit_step = Some(CommitStep::NewRoles(ids));
-        self.run_without_statement(attempts).await
-    }
-
-    /// Fails if `changed` names a new role that the client may not become.
-    pub(super) fn check_role(&self, changed: &Variables) -> SqlResult<()> {
-        changed
-            .role()
-            .filter(|_| changed.role() != self.state.variables.role())
-            .map_or(Ok(()), |role| require_role(&self.state.rights, role))
+        self.run_without_statement(Job::BeforeCommit(CommitStep::NewRoles(ids))).await
     }
 
     /// Gives the next statement the privileges of the variable `role`, which a rollback may have changed.
@@ -113,7 +103,22 @@ impl SqlSession {
     }
 }
 
-pub(super) fn require_role(rights: &Rights, role: &str) -> SqlResult<()> {
+/// Fails if the client may not give its variables the values `new`. It has had the values `old`, unless it is just connecting.
+pub(super) fn authorize_variables(
+    rights: &Rights,
+    old: Option<&Variables>,
+    new: &Variables,
+) -> SqlResult<()> {
+    if new.skips_foreign_keys() && !old.is_some_and(Variables::skips_foreign_keys) && !rights.is_superuser() {
+        let message = "permission denied to set parameter \"session_replication_role\"";
+        return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
+    }
+    new.role()
+        .filter(|_| new.role() != old.and_then(Variables::role))
+        .map_or(Ok(()), |role| require_role(rights, role))
+}
+
+fn require_role(rights: &Rights, role: &str) -> SqlResult<()> {
     let roles = rights.roles();
     if rights.may_become(&roles, role) {
         Ok(())

@@ -18,14 +18,14 @@ use sql_syntax::ast::Statement;
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{
-    ParsedStatement, PreparedSql, SqlSession, StatementOutcome, control::OpenTransaction,
-    host::StatementHost, locks::EarlierLocks,
+    PreparedSql, SqlSession, StatementOutcome, control::OpenTransaction, host::StatementHost,
+    locks::EarlierLocks,
 };
 use crate::{
     ddl::{self, SchemaChangeOutcome},
     executor::{
-        Attempts, BuildStage, CommitStep, Effects, Executor, Host, IndexBuild, PlanOutput, Services,
-        WriterState, read_only_error,
+        Attempts, BuildStage, CommitStep, DeferredCheck, Effects, Executor, Host, IndexBuild, PlanOutput,
+        Services, WriterState, read_only_error,
     },
     interruption::{Interruption, RunResult, Wait, sql_error},
     keys::schema_key,
@@ -41,12 +41,20 @@ use crate::{
 const PLACE_PATIENCE: Duration = Duration::from_millis(100);
 
 /// The work that one run executes.
-enum Job {
+#[derive(Clone)]
+pub(super) enum Job {
     Plan(Arc<Plan>),
     SchemaChange(PreparedSql),
     IndexBuild(IndexBuild),
-    DeferredChecks,
+    DeferredChecks(Arc<[DeferredCheck]>),
     BeforeCommit(CommitStep),
+}
+
+/// Says what the runs execute.
+enum Work<'a> {
+    /// Each run makes its job from the statement, because the schema may have changed.
+    Statement(&'a PreparedSql),
+    Job(Job),
 }
 
 pub(super) enum JobOutput {
@@ -80,7 +88,7 @@ fn run_once(
                 ddl::end_index_build(&mut executor, build, is_complete).map(JobOutput::SchemaChange)
             }
         },
-        Job::DeferredChecks => executor.run_checks(&attempts.due_checks).map(|()| JobOutput::DeferredChecks),
+        Job::DeferredChecks(checks) => executor.run_checks(checks).map(|()| JobOutput::DeferredChecks),
         Job::BeforeCommit(step) => ddl::run_before_commit(&mut executor, step).map(JobOutput::SchemaChange),
         Job::SchemaChange(prepared) => match prepared.statement() {
             Some(Statement::Schema(change)) => ddl::run(&mut executor, change).map(JobOutput::SchemaChange),
@@ -125,7 +133,7 @@ impl SqlSession {
         let commits = is_last && !self.block().is_explicit;
         let may_retry = commits && !self.block().has_statements;
         loop {
-            let result = self.run_until_valid(prepared, &mut attempts).await;
+            let result = self.run_until_valid(Work::Statement(prepared), &mut attempts).await;
             let block = self.block();
             block.has_results |= block.open.is_some();
             let (output, effects) = result?;
@@ -143,40 +151,46 @@ impl SqlSession {
         }
     }
 
-    /// Runs what `attempts` has instead of a statement: deferred checks, or a step of the commit.
-    pub(super) async fn run_without_statement(&mut self, mut attempts: Attempts) -> SqlResult<()> {
-        self.run_until_valid(&PreparedSql::undescribed(ParsedStatement::empty()), &mut attempts)
-            .await
-            .map(drop)
+    /// Runs deferred checks or a step of the commit.
+    pub(super) async fn run_without_statement(&mut self, job: Job) -> SqlResult<()> {
+        self.run_until_valid(Work::Job(job), &mut Attempts::default()).await.map(drop)
     }
 
-    async fn run_until_valid(
-        &mut self,
-        prepared: &PreparedSql,
-        attempts: &mut Attempts,
-    ) -> SqlResult<(JobOutput, Effects)> {
-        self.take_snapshot().await?;
+    /// Does what precedes the first run of a statement, and returns the tier from which that run may read.
+    async fn admit(&mut self, prepared: &PreparedSql, attempts: &mut Attempts) -> SqlResult<ReadTier> {
         let types = prepared.parameter_types();
         if types.iter().any(|sql_type| sql_type.enum_oid().is_some()) {
             self.supervisor().run(|| attempts.resolve_labels(types, &self.state)).await?;
         }
-        let (mut tier, mut has_waited, mut place) = (ReadTier::Memory, false, None);
         let fills_index =
             matches!(attempts.index_build, Some(IndexBuild { stage: BuildStage::Fill { .. }, .. }));
-        if let Some(Statement::Schema(change)) = prepared.statement().filter(|_| !fills_index) {
-            if self.state.variables.is_read_only() {
-                return Err(read_only_error(ddl::command_name(change)));
-            }
-            // A client that may not change the schema must not take a thread.
-            ddl::authorize(&self.state, change)?;
-            tier = ReadTier::Disk;
+        let Some(Statement::Schema(change)) = prepared.statement().filter(|_| !fills_index) else {
+            return Ok(ReadTier::Memory);
+        };
+        if self.state.variables.is_read_only() {
+            return Err(read_only_error(ddl::command_name(change)));
         }
+        // A client that may not change the schema must not take a thread.
+        ddl::authorize(&self.state, change).map(|()| ReadTier::Disk)
+    }
+
+    async fn run_until_valid(
+        &mut self,
+        work: Work<'_>,
+        attempts: &mut Attempts,
+    ) -> SqlResult<(JobOutput, Effects)> {
+        self.take_snapshot().await?;
+        let mut tier = match work {
+            Work::Statement(prepared) => self.admit(prepared, attempts).await?,
+            Work::Job(_) => ReadTier::Memory,
+        };
+        let (mut has_waited, mut place) = (false, None);
         let mut earlier = EarlierLocks::new(self.transaction()?.savepoint());
         let advisory_start = self.services.advisory_locks.lock().position();
         loop {
-            let job = match attempts.index_build.clone() {
-                Some(step) => Job::IndexBuild(step),
-                None => self.job(prepared, attempts).await?,
+            let job = match &work {
+                Work::Statement(prepared) => self.job(prepared, attempts).await?,
+                Work::Job(job) => job.clone(),
             };
             self.state.deferred_settings.get_mut().clear();
             self.services.advisory_locks.lock().undo_run(advisory_start);
@@ -278,11 +292,8 @@ impl SqlSession {
     }
 
     async fn job(&mut self, prepared: &PreparedSql, attempts: &mut Attempts) -> SqlResult<Job> {
-        if !attempts.due_checks.is_empty() {
-            return Ok(Job::DeferredChecks);
-        }
-        if let Some(step) = attempts.commit_step.clone() {
-            return Ok(Job::BeforeCommit(step));
+        if let Some(step) = attempts.index_build.clone() {
+            return Ok(Job::IndexBuild(step));
         }
         if matches!(prepared.statement(), Some(Statement::Schema(_))) {
             return Ok(Job::SchemaChange(prepared.clone()));

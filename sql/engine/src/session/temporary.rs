@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use sql_types::{SqlError, SqlResult};
 
-use super::SqlSession;
-use crate::executor::{Attempts, CommitStep};
+use super::{SqlSession, run::Job};
+use crate::executor::CommitStep;
 
 impl SqlSession {
     pub(super) async fn run_commit_actions(&mut self) -> SqlResult<()> {
@@ -14,9 +14,7 @@ impl SqlSession {
         if self.state.schema.temporary_tables().all(|table| table.on_commit.is_none()) {
             return Ok(());
         }
-        let mut attempts = Attempts::default();
-        attempts.commit_step = Some(CommitStep::TemporaryTables);
-        self.run_without_statement(attempts).await
+        self.run_without_statement(Job::BeforeCommit(CommitStep::TemporaryTables)).await
     }
 
     /// Fails if there is no memory for the state of a temporary sequence. That state stays after a rollback.

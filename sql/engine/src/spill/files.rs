@@ -25,12 +25,22 @@ pub(crate) struct TemporaryFolder {
     exists: AtomicBool,
 }
 
+/// One user's share of all temporary files.
+pub(crate) struct FileQuota {
+    pub(crate) bytes: MemoryPool,
+    /// Counts the files, because each has a file descriptor.
+    pub(crate) files: MemoryPool,
+}
+
 #[derive(Debug)]
 pub(super) struct TemporaryFile {
     disk: Disk,
     file: File,
     /// Counts the length of the file in its user's quota.
     length: ConnectionMutex<MemoryReservation>,
+    _descriptor: MemoryReservation,
+    /// The bytes of all files of the same user.
+    quota: MemoryPool,
 }
 
 /// Bytes in a temporary file. The file exists as long as one of its extents does.
@@ -49,8 +59,12 @@ impl TemporaryFolder {
         TemporaryFolder { disk, entropy, exists: AtomicBool::new(false) }
     }
 
-    pub(super) fn create_file(&self, quota: &MemoryPool) -> SqlResult<Arc<TemporaryFile>> {
+    pub(super) fn create_file(&self, quota: &FileQuota) -> SqlResult<Arc<TemporaryFile>> {
         count_long_work()?;
+        let _descriptor = quota.files.try_reserve(1).ok_or_else(|| {
+            SqlError::new(SqlState::CONFIGURATION_LIMIT_EXCEEDED, "too many temporary files")
+                .with_hint("Close cursors, or start the node with a higher limit for open files.")
+        })?;
         if !self.exists.load(Ordering::SeqCst) {
             self.disk.make_folder(FOLDER).map_err(file_error)?;
             self.exists.store(true, Ordering::SeqCst);
@@ -58,8 +72,14 @@ impl TemporaryFolder {
         let name = format!("{FOLDER}/{:016x}", self.entropy.u64());
         let file = self.disk.create(&name, 0).map_err(file_error)?;
         self.disk.remove(&name).map_err(file_error)?;
-        let length = ConnectionMutex::new(quota.reserve(0));
-        Ok(Arc::new(TemporaryFile { disk: self.disk.clone(), file, length }))
+        let length = ConnectionMutex::new(quota.bytes.reserve(0));
+        Ok(Arc::new(TemporaryFile {
+            disk: self.disk.clone(),
+            file,
+            length,
+            _descriptor,
+            quota: quota.bytes.clone(),
+        }))
     }
 }
 
@@ -68,7 +88,8 @@ impl TemporaryFile {
     pub(super) fn append(self: &Arc<Self>, bytes: &mut Vec<u8>) -> SqlResult<Extent> {
         count_long_work()?;
         let (length, padded) = (bytes.len(), bytes.len().next_multiple_of(ALIGNMENT_BYTES));
-        if self.disk.space().map_err(file_error)?.spare_bytes() < padded as u64 {
+        // One user leaves a quarter of the spare space to the others, and to objects.
+        if self.disk.space().map_err(file_error)?.spare_bytes() < (padded + self.quota.used() / 3) as u64 {
             return Err(disk_full());
         }
         let offset = self.extend(padded)?;

@@ -13,7 +13,10 @@ use super::{
     stored_rows::{self, StoredFacts},
     views,
 };
-use crate::interruption::RunResult;
+use crate::{
+    interruption::RunResult,
+    schema::{INFORMATION_SCHEMA, PG_CATALOG},
+};
 
 /// A relation of `pg_catalog` or `information_schema`, whose rows are computed for each scan.
 #[derive(Debug)]
@@ -38,6 +41,12 @@ static RELATIONS: LazyLock<Vec<SystemRelation>> = LazyLock::new(|| {
 
 pub(crate) fn find_relation(namespace: u32, name: &str) -> Option<&'static SystemRelation> {
     RELATIONS.iter().find(|relation| relation.namespace == namespace && relation.name == name)
+}
+
+/// Returns whether PostgreSQL has this system relation, which is missing here.
+pub(crate) fn is_missing_relation(namespace: u32, name: &str) -> bool {
+    namespace == if name.starts_with("pg_") { PG_CATALOG } else { INFORMATION_SCHEMA }
+        && include_str!("missing.txt").split_ascii_whitespace().any(|missing| missing == name)
 }
 
 /// Lists the relations of a namespace that can have rows, or those that are always empty.

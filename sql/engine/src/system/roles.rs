@@ -95,7 +95,7 @@ pub(super) fn pg_roles(state: &SessionState, rows: &mut Rows) {
     for (oid, name, is_superuser, can_login) in VisibleRoles::new(state).summaries() {
         let mut row = rows.add();
         row.set("oid", oid).set("rolname", name).set("rolcanlogin", can_login);
-        row.set("rolsuper", is_superuser).set("rolcreatedb", is_superuser);
+        row.set("rolsuper", is_superuser).set("rolcreatedb", is_superuser).set("rolcreaterole", is_superuser);
     }
 }
 

@@ -112,6 +112,10 @@ impl Environment for SessionState {
         self.variables.time_zone()
     }
 
+    fn escapes_bytes(&self) -> bool {
+        self.variables.escapes_bytes()
+    }
+
     fn interval_style(&self) -> IntervalStyle {
         self.variables.interval_style()
     }

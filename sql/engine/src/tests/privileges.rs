@@ -281,6 +281,8 @@ async fn temporary_objects_give_no_privileges_on_others() {
         "ALTER TABLE t ADD CHECK (a > 0)",
         "CREATE INDEX ON t (a)",
         "ALTER TABLE own DISABLE TRIGGER ALL",
+        "SET session_replication_role = replica",
+        "SELECT set_config('session_replication_role', 'replica', false)",
         "CREATE TABLE u (a int)",
     ] {
         assert_eq!(ask(&mut ann, statement).await, DENIED, "{statement}");

@@ -91,6 +91,9 @@ async fn a_full_disk_fails_the_statement_and_frees_its_files() {
     let mut session = engine.session().await;
     assert_eq!(ask(&mut session, ENDLESS).await, "53100");
     assert_no_files(&engine, &disk, capacity_bytes);
+    run(&mut session, "DECLARE c CURSOR WITH HOLD FOR SELECT generate_series(1, 100000000000)").await;
+    assert_no_files(&engine, &disk, capacity_bytes);
+    assert_eq!(ask(&mut session, "MOVE ALL c").await, "53100");
     let smaller = ENDLESS.replace("100000000000", "1000");
     assert_eq!(ask(&mut session, &format!("SELECT count(*) FROM ({smaller} OFFSET 0) s")).await, "1000");
 }

@@ -8,7 +8,7 @@ use runtime::{
 };
 
 use super::{TestEngine, ask, run};
-use crate::{Settings, SqlSession};
+use crate::{Settings, SqlSession, spill::BLOCK_BYTES};
 
 /// A query with more rows than any test could compute.
 const ENDLESS: &str = "SELECT x, repeat('a', 100) FROM generate_series(1, 100000000000) x";
@@ -74,6 +74,41 @@ async fn a_held_cursor_outlasts_its_transaction() {
     assert_eq!(next(&mut session, "c").await, "5001");
     assert_eq!(ask(&mut session, "FETCH ALL c").await.split(',').count(), 4999);
     assert_eq!(temporary_bytes(&engine), 0);
+}
+
+#[tokio::test]
+async fn without_memory_a_short_queue_is_in_a_file() {
+    let engine = TestEngine::new(Settings::default());
+    let (mut session, pool) = (engine.session().await, engine.engine.memory.of(None));
+    run(&mut session, &format!("BEGIN; DECLARE c CURSOR FOR {ENDLESS}")).await;
+    until(|| pool.used() > 8 * BLOCK_BYTES).await;
+    let _others = pool.reserve(Settings::default().query_memory_bytes - pool.used() + 4 * BLOCK_BYTES);
+    assert_eq!(ask(&mut session, "MOVE 600 c").await, "MOVE 600");
+    until(|| temporary_bytes(&engine) > 0).await;
+    sleep(Duration::from_millis(100)).await;
+    assert!(temporary_bytes(&engine) < 8 * BLOCK_BYTES);
+}
+
+#[tokio::test]
+async fn a_cursor_reserves_the_memory_for_the_rows_that_it_loads_later() {
+    let engine = TestEngine::new(Settings::default());
+    let mut session = engine.session().await;
+    let query =
+        "SELECT repeat('x', (ARRAY[66000, 1, 64000])[n]) FROM generate_series(1, 3) n WHERE n::text ~ '.'";
+    run(&mut session, &format!("DECLARE c CURSOR WITH HOLD FOR {query}; MOVE 2 c")).await;
+    assert!(engine.engine.memory.of(None).used() > 64_000);
+}
+
+#[tokio::test]
+async fn the_number_of_temporary_files_is_limited() {
+    let engine = TestEngine::new(Settings { max_temporary_files: 2, ..Settings::default() });
+    let mut session = engine.session().await;
+    for name in ["a", "b", "c"] {
+        run(&mut session, &format!("DECLARE {name} CURSOR WITH HOLD FOR {LONG}")).await;
+    }
+    assert_eq!(ask(&mut session, "MOVE ALL c").await, "53400");
+    run(&mut session, &format!("CLOSE a; DECLARE d CURSOR WITH HOLD FOR {LONG}")).await;
+    assert_eq!(ask(&mut session, "MOVE ALL d").await, "MOVE 10000");
 }
 
 #[tokio::test]

@@ -62,6 +62,7 @@ const SEVERITY: Domain = Domain::Words(
     &[],
 );
 const COMMIT_LEVEL: Domain = Domain::Words(&["local", "remote_write", "remote_apply", "on", "off"], &[]);
+const REPLICATION_ROLE: Domain = Domain::Words(&["origin", "replica", "local"], &[]);
 const PLAN_CACHE: Domain = Domain::Words(&["auto", "force_generic_plan", "force_custom_plan"], &[]);
 const INTERVAL_STYLE: Domain =
     Domain::Words(&["postgres", "postgres_verbose", "sql_standard", "iso_8601"], &[]);
@@ -80,7 +81,7 @@ macro_rules! definitions {
 pub(super) static DEFINITIONS: &[Definition] = definitions! {
     "application_name" = "", Text, "Names the client's program.";
     "array_nulls" = "on", DefaultBool, "Reads NULL in an array as a null value.";
-    "bytea_output" = "hex", Words(&["hex"], &["escape"]), "Selects the text format of bytea.";
+    "bytea_output" = "hex", Words(&["hex", "escape"], &[]), "Selects the text format of bytea.";
     "check_function_bodies" = "on", Bool, NO_EFFECT;
     "client_encoding" = "UTF8", Encoding, "Names the client's character set.";
     "client_min_messages" = "notice", SEVERITY, "Hides messages of a lower severity.";
@@ -128,7 +129,7 @@ pub(super) static DEFINITIONS: &[Definition] = definitions! {
     "server_version" = "15.0", Constant, "Names the version of PostgreSQL that the server follows.";
     "server_version_num" = "150000", Constant, "Gives server_version as a number.";
     "session_authorization" = "", DefaultText, "Names the session's user.";
-    "session_replication_role" = "origin", Words(&["origin"], &["replica", "local"]), "Enables foreign keys.";
+    "session_replication_role" = "origin", REPLICATION_ROLE, "Skips foreign keys if it is replica.";
     "standard_conforming_strings" = "on", DefaultBool, "Reads a backslash in a string as itself.";
     "statement_timeout" = "0", Milliseconds, "Limits the duration of a statement.";
     "synchronize_seqscans" = "on", Bool, NO_EFFECT;

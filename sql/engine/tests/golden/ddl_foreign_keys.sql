@@ -198,3 +198,27 @@ CREATE TABLE f2 (a varchar REFERENCES f1, b float4 REFERENCES f1 (b));
 CREATE TABLE f3 (a int REFERENCES f1 (n));
 > CREATE TABLE
 ~ ERROR 42804
+
+-- A replica neither checks foreign keys nor takes their actions.
+CREATE TABLE replicated_parent (id int PRIMARY KEY);
+> CREATE TABLE
+CREATE TABLE replicated_child (parent int REFERENCES replicated_parent ON DELETE CASCADE);
+> CREATE TABLE
+INSERT INTO replicated_parent VALUES (1);
+> INSERT 0 1
+SET session_replication_role = replica;
+> SET
+INSERT INTO replicated_child VALUES (1), (2);
+> INSERT 0 2
+DELETE FROM replicated_parent;
+> DELETE 1
+TABLE replicated_child;
+> [parent int4]
+> 1
+> 2
+SET session_replication_role = local;
+> SET
+INSERT INTO replicated_child VALUES (3);
+> ERROR 23503
+RESET session_replication_role;
+> RESET

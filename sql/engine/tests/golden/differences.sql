@@ -59,11 +59,6 @@ INSERT INTO item VALUES (5, 1), (6, 1) RETURNING (SELECT count(*) FROM item othe
 > 5
 ~ ERROR 0A000
 
--- Holdfast does not compare a row with a subquery.
-SELECT (1, 2) = (SELECT 1, 2);
-> [?column? bool]
-> t
-~ ERROR 0A000
 -- Constants that are equal in SQL may still give different results.
 SELECT max(d + interval '1 mon') AS a, max(d + interval '30 days') AS b, sum(1.0) AS c, sum(1.000) AS d FROM (VALUES (date '2026-01-01')) v (d);
 > [a timestamp, b timestamp, c numeric, d numeric]
@@ -73,3 +68,23 @@ SELECT (SELECT count(*) FILTER (WHERE v.x > 0)) FROM (VALUES (1), (2)) v (x);
 > [count int8]
 > 2
 ~ ERROR 0A000
+
+-- Functions and system relations that only PostgreSQL has are missing features, and not wrong names.
+SELECT count(*) FROM pg_ts_parser;
+> [count int8]
+> 1
+~ ERROR 0A000
+SELECT count(*) > 0 FROM information_schema.sql_parts;
+> [?column? bool]
+> t
+~ ERROR 0A000
+SELECT sind(30);
+> [sind float8]
+> 0.5
+~ ERROR 0A000
+SELECT pg_stat_get_numscans(0);
+> [pg_stat_get_numscans int8]
+> 0
+~ ERROR 0A000
+TABLE sql_parts;
+> ERROR 42P01

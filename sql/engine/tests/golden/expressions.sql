@@ -94,3 +94,15 @@ SELECT generate_series(1, 3), unnest(ARRAY['a', 'b']);
 > 3|NULL
 SELECT 1 WHERE generate_series(1, 2) = 1;
 > ERROR 0A000
+
+SELECT n, hashtext(left('a name of a lock with ümlauts', n)), hashtextextended(left('a name of a lock with ümlauts', n), (n % 3 - 1) * 5000000000) FROM unnest(ARRAY[0, 1, 4, 8, 9, 11, 12, 13, 29]) n;
+> [n int4, hashtext int4, hashtextextended int8]
+> 0|-1477818771|-75021989419856627
+> 11|-1948397587|3235275292014689747
+> 12|928601687|410286960437827805
+> 13|1038803443|5148792961393943027
+> 1|1075015857|3591986179850072241
+> 29|1950326678|7836848969260117113
+> 4|1757170010|-2785985179662136998
+> 8|-367711799|-8413601124482227900
+> 9|-1860106397|395281503690985016

@@ -448,3 +448,14 @@ SELECT (SELECT n FROM generate_series(1, 9) n WHERE kind = 'number' AND n = v::i
 > [n int4]
 > 7
 > NULL
+
+-- `DISTINCT ON` sorts by all its keys.
+SELECT array(SELECT DISTINCT ON (a) a FROM (VALUES (NULL::int), (2), (1), (2)) v(a));
+> [array _int4]
+> {1,2,NULL}
+SELECT DISTINCT ON (b, a) a, b FROM (VALUES (1, 3), (1, 2), (2, 9), (2, 1)) v(a, b) ORDER BY a DESC;
+> [a int4, b int4]
+> 2|1
+> 2|9
+> 1|2
+> 1|3

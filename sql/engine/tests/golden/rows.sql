@@ -332,3 +332,18 @@ WITH RECURSIVE w (n, r) AS (SELECT 1, NULL::record UNION ALL SELECT n + 1, ROW(r
 > [count int8]
 > 29
 ~ ERROR 54000
+
+-- A row constructor and a subquery.
+SELECT (1, 2) = (SELECT 1, 2), (1, 2) <> (SELECT 1, NULL::int), (1, 'b') < (SELECT 1.0, 'c'), (1, 2) = (SELECT 1, 2 WHERE false), ROW(1) = (SELECT 1);
+> [?column? bool, ?column? bool, ?column? bool, ?column? bool, ?column? bool]
+> t|NULL|t|NULL|t
+SELECT n FROM generate_series(1, 4) n WHERE (n, n + 1) >= (SELECT max(m), n FROM generate_series(1, 3) m);
+> [n int4]
+> 3
+> 4
+SELECT (1, 2) = (SELECT 1, 2 UNION ALL SELECT 1, 2);
+> ERROR 21000
+SELECT (1, 2) = (SELECT 1, 2, 3);
+> ERROR 42601
+SELECT (1, 2) = (SELECT 1);
+> ERROR 42601

@@ -201,3 +201,11 @@ RESET ALL;
 SELECT current_setting('transaction_isolation'), current_setting('transaction_read_only');
 > [current_setting text, current_setting text]
 > read committed|off
+
+SET bytea_output TO escape;
+> SET
+SELECT '\x00415c1f207e7fff'::bytea, ARRAY['\x005c'::bytea], to_json('\x0041'::bytea), '\x0a'::bytea::text;
+> [bytea bytea, array _bytea, to_json json, text text]
+> \000A\\\037 ~\177\377|{"\\000\\\\"}|"\\000A"|\012
+RESET bytea_output;
+> RESET

@@ -166,7 +166,7 @@ pub enum DefaultClause {
     Expression(Expr),
     Identity {
         is_always: bool,
-        options: SequenceOptions,
+        options: Box<SequenceOptions>,
     },
     /// `GENERATED ALWAYS AS (..) STORED`.
     Generated(Expr),
@@ -247,6 +247,8 @@ pub struct IndexedColumn {
 /// The options of a sequence. The outer `None` means that the statement does not mention the option.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct SequenceOptions {
+    /// `SEQUENCE NAME`, which only a new identity column may have.
+    pub name: Option<QualifiedName>,
     pub type_name: Option<TypeName>,
     pub increment: Option<i64>,
     /// `Some(None)` is `NO MINVALUE`.
@@ -302,6 +304,16 @@ pub enum AlterTableAction {
     DropIdentity {
         column: String,
         if_exists: bool,
+    },
+    /// `SET GENERATED`, `RESTART`, and `SET` with an option of a sequence.
+    AlterIdentity {
+        column: String,
+        is_always: Option<bool>,
+        options: SequenceOptions,
+    },
+    /// A setting of the table or of a column that only tunes PostgreSQL, such as `SET STATISTICS`.
+    Tune {
+        column: Option<String>,
     },
     /// `ENABLE TRIGGER ALL` or `DISABLE TRIGGER ALL`.
     SetTriggers {

@@ -17,10 +17,11 @@ impl Parser<'_> {
         Ok(options)
     }
 
-    fn parse_sequence_option(&mut self, options: &mut SequenceOptions) -> SqlResult<bool> {
+    pub(super) fn parse_sequence_option(&mut self, options: &mut SequenceOptions) -> SqlResult<bool> {
         let position = self.position();
-        self.refuse("sequence name", "SEQUENCE NAME")?;
-        if self.eat("as") {
+        if self.eat_phrase("sequence name") {
+            set_once(&mut options.name, self.parse_object_name()?, position)?;
+        } else if self.eat("as") {
             set_once(&mut options.type_name, self.parse_type()?, position)?;
         } else if self.eat("increment") {
             self.eat("by");

@@ -12,10 +12,10 @@ use crate::{
     parser::set_once,
 };
 
-/// Lists the beginnings of the storage parameters that tune how PostgreSQL lays out and cleans its files.
+/// Lists the beginnings of the storage parameters that tune how PostgreSQL keeps and samples its files.
 #[rustfmt::skip]
 const TUNING_PARAMETERS: &[&str] = &[
-    "autovacuum_", "deduplicate_items", "fillfactor", "log_autovacuum_", "parallel_workers", "toast",
+    "autovacuum_", "deduplicate_items", "fillfactor", "log_autovacuum_", "n_distinct", "parallel_workers", "toast",
     "vacuum_",
 ];
 
@@ -107,9 +107,10 @@ impl Parser<'_> {
 
     /// Parses an optional `WITH (name = value, ..)`. No accepted parameter changes a result.
     pub(super) fn parse_storage_parameters(&mut self) -> SqlResult<()> {
-        if !self.eat("with") {
-            return Ok(());
-        }
+        if self.eat("with") { self.parse_tuning_parameters() } else { Ok(()) }
+    }
+
+    pub(super) fn parse_tuning_parameters(&mut self) -> SqlResult<()> {
         let parameters = self.parse_enclosed_list(|parser| {
             let position = parser.position();
             let first = parser.parse_label()?;
@@ -185,7 +186,7 @@ impl Parser<'_> {
                 options = self.parse_sequence_options(true)?;
                 self.expect(")")?;
             }
-            return Ok(DefaultClause::Identity { is_always, options });
+            return Ok(DefaultClause::Identity { is_always, options: Box::new(options) });
         }
         let expression = self.parse_enclosed_expr()?;
         self.expect("stored")?;

@@ -92,4 +92,23 @@ def unread_results(target):
     send_and_leave(target, [f"SELECT {listed('v', 60)} FROM (SELECT repeat('v', 1000000) v) z"] * 12)
 
 
-ATTACKS = [patterns_and_exponents, long_calls, uncounted_memory, wide_rows, session_state, unread_results]
+def cursors_and_files(target):
+    """Endless sorts, and cursors that keep a queue or a temporary file each."""
+    endless = "SELECT repeat('a', 1000) || x FROM generate_series(1, 100000000000) x"
+    send_and_leave(target, [f"{endless} ORDER BY 1", f"DECLARE c CURSOR WITH HOLD FOR {endless}"] * 2)
+    with connect(target) as db:
+        wide = "SELECT repeat('x', 40000) FROM generate_series(1, 10) x WHERE x::text ~ '.'"
+        errors = {attempt(db, f"DECLARE c{number} CURSOR WITH HOLD FOR {wide}") for number in range(100)}
+        assert errors <= {None, "53200"}, errors
+
+
+def nested_views(target):
+    """Each temporary view reads the one before it twice."""
+    with connect(target) as db:
+        db.execute("CREATE TEMP VIEW costly0 AS SELECT 1 x")
+        views = (f"CREATE TEMP VIEW costly{n + 1} AS SELECT a.x FROM costly{n} a, costly{n} b" for n in range(40))
+        assert next(filter(None, (attempt(db, view) for view in views))) in ("53200", "54000", "54001")
+
+
+ATTACKS = [patterns_and_exponents, long_calls, uncounted_memory, wide_rows, session_state, unread_results,
+           cursors_and_files, nested_views]

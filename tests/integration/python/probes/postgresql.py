@@ -1,4 +1,4 @@
-"""Stores items as rows of SQL, with psycopg."""
+"""Stores items as rows of SQL, with psycopg. It reads them through a view, sorted by a query that streams."""
 
 import threading
 
@@ -24,6 +24,7 @@ class Probe:
 
     def create(self):
         self.execute(f"CREATE TABLE IF NOT EXISTS {MARKER} (number bigint PRIMARY KEY, value text)")
+        self.execute(f"CREATE OR REPLACE VIEW {MARKER}_view AS TABLE {MARKER}")
         self.execute("CREATE TABLE IF NOT EXISTS probe_lock (id int PRIMARY KEY)")
         self.execute("INSERT INTO probe_lock VALUES (1) ON CONFLICT DO NOTHING")
 
@@ -32,10 +33,7 @@ class Probe:
             self.execute(f"INSERT INTO {MARKER} VALUES (%s, %s)", (number, value))
 
     def read(self):
-        last = -1
-        while page := self.execute(f"SELECT * FROM {MARKER} WHERE number > %s ORDER BY 1 LIMIT 100", (last,)).fetchall():
-            yield from page
-            last = page[-1][0]
+        return self.db.cursor().stream(f"SELECT * FROM {MARKER}_view ORDER BY value")
 
     def try_lock(self):
         with self.turn:

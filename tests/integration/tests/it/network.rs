@@ -38,7 +38,7 @@ fn passes(name: &str, program: &str, arguments: &[&Path]) {
     command.arg(python.join(program)).arg(binary()).args(arguments).current_dir(test_dir.path());
     command.env("PYTHONPATH", &python).env("PYTHONDONTWRITEBYTECODE", "1").env("TMPDIR", test_dir.path());
     // Raises the time limit that every test program sets for itself.
-    let output = command.env("HOLDFAST_PROGRAM_LIMIT_S", "400").output().unwrap();
+    let output = command.output().unwrap();
     let [text, errors] =
         [output.stdout, output.stderr].map(|text| String::from_utf8_lossy(&text).into_owned());
     assert!(output.status.success() && text.ends_with("done\n"), "{text}{errors}");

@@ -12,8 +12,8 @@ use std::{
 
 use super::{Process, Server, TestDir, root, skip};
 
-/// Default time limit for a program.
-const LIMIT: Duration = Duration::from_secs(120);
+/// Default time limit for a program. It only ends a hang: beside other tests, a program can take ten times its own time.
+const LIMIT: Duration = Duration::from_secs(400);
 
 /// Returns the Python interpreter that has the client libraries. If there is no such interpreter, marks the test as
 /// skipped and returns `None`, or panics in CI.
@@ -47,6 +47,7 @@ pub(crate) struct Program {
     lines: Receiver<String>,
     seen: Vec<String>,
     errors: PathBuf,
+    started: Instant,
     _scratch: TestDir,
 }
 
@@ -82,7 +83,8 @@ impl Program {
         let mut process = Process::start(command);
         let input = process.child().stdin.take();
         let lines = lines_of(process.child().stdout.take().unwrap());
-        Program { name: name.to_owned(), process, input, lines, seen: Vec::new(), errors, _scratch: test_dir }
+        let (name, started) = (name.to_owned(), Instant::now());
+        Program { name, process, input, lines, seen: Vec::new(), errors, started, _scratch: test_dir }
     }
 
     /// Runs a program to its end and returns the lines that it printed. The program must succeed.
@@ -154,7 +156,7 @@ impl Program {
         }
         let status = self.process.child().wait().unwrap();
         if !status.success() {
-            self.fail(&format!("ended with {status}"));
+            self.fail(&format!("ended with {status} after {:.0?}", self.started.elapsed()));
         }
         std::mem::take(&mut self.seen)
     }

@@ -2,8 +2,6 @@
 //! recipes (`java/Recipes.java`). The recipes need containers, znodes with a time to live, protected names,
 //! transactions, and persistent recursive watches.
 
-use std::time::Duration;
-
 use crate::harness::{Program, ServerOptions, java, root};
 
 #[test]
@@ -12,6 +10,6 @@ fn curators_recipes_work() {
     let server = ServerOptions::new("curator").flags(&["--set", "zookeeper.expiry_check_ms=100"]).start();
     let mut command = java::java(&jars);
     command.arg(root().join("tests/integration/java/Recipes.java")).arg(server.zookeeper().to_string());
-    let output = Program::start_command("Recipes.java", command).finish_within(Duration::from_secs(180));
+    let output = Program::start_command("Recipes.java", command).finish();
     assert_eq!(output.last().map(String::as_str), Some("done"), "{output:?}");
 }
