@@ -50,6 +50,13 @@ pub struct KvTransaction {
     locks: HeldLocks,
 }
 
+/// Leaves out a key that the transaction has deleted.
+fn without_deletion(
+    found: Result<(Bytes, Option<Bytes>), KvError>,
+) -> Option<Result<(Bytes, Bytes), KvError>> {
+    found.map(|(key, value)| Some((key, value?))).transpose()
+}
+
 impl KvTransaction {
     /// Begins a transaction at the newest snapshot of the local replica.
     pub(crate) fn new(link: Arc<GroupLink>, id: TransactionId, private: PrivateChanges) -> KvTransaction {
@@ -118,6 +125,11 @@ impl KvTransaction {
         }
     }
 
+    /// Works like [`KvTransaction::get`] for a key that only other transactions write, also in a prefix that this one creates.
+    pub fn get_committed(&self, key: &[u8], tier: ReadTier) -> Result<Option<Bytes>, KvError> {
+        if is_private(key) { Ok(self.private.get(key)) } else { self.snapshot(tier).get(key) }
+    }
+
     /// Returns the value that this transaction has put for `key`. It does not read the snapshot.
     pub fn written_value(&self, key: &[u8]) -> Option<&[u8]> {
         self.footprint.changes.get(key).flatten()
@@ -142,28 +154,24 @@ impl KvTransaction {
         to: &[u8],
         tier: ReadTier,
     ) -> Result<impl Iterator<Item = Result<(Bytes, Bytes), KvError>> + use<'a>, KvError> {
-        let mut private = is_private(from).then(|| Box::new(self.private.scan(direction, from, to)));
-        let mut shared = None;
-        if private.is_none() {
+        let mut keys: Box<dyn Iterator<Item = Result<(Bytes, Bytes), KvError>> + 'a> = if is_private(from) {
+            Box::new(self.private.scan(direction, from, to).filter_map(without_deletion))
+        } else {
             let stored = self.snapshot(tier).scan(direction, from, to)?;
-            let stored = stored.map(|found| found.map(|(key, value)| (key, Some(value))));
-            shared = Some(Merge::in_direction(
-                direction,
-                self.footprint.changes.range(direction, from, to, tier)?,
-                stored,
-            ));
-        }
-        Ok(std::iter::from_fn(move || {
-            loop {
-                match if let Some(shared) = &mut shared { shared.next() } else { private.as_mut()?.next() }? {
-                    Ok((key, Some(value))) => return Some(Ok((key, value))),
-                    Ok((_, None)) => {}
-                    Err(error) => {
-                        (shared, private) = (None, None);
-                        return Some(Err(error));
-                    }
-                }
+            let mut changes = self.footprint.changes.range(direction, from, to, tier)?.peekable();
+            if changes.peek().is_none() {
+                Box::new(stored)
+            } else {
+                let stored = stored.map(|found| found.map(|(key, value)| (key, Some(value))));
+                Box::new(Merge::in_direction(direction, changes, stored).filter_map(without_deletion))
             }
+        };
+        Ok(std::iter::from_fn(move || {
+            let found = keys.next();
+            if let Some(Err(_)) = found {
+                keys = Box::new(std::iter::empty());
+            }
+            found
         }))
     }
 

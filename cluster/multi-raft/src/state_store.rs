@@ -16,7 +16,7 @@ use std::sync::{
 };
 
 use api::{BlockingTask, ReadError, ReadTier, StateChanges, StateIterator, StateStore};
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 use core_types::{Decoder, Error, GroupId, Lsn, ScanDirection, is_injected};
 use lsm::{
     TableStore,
@@ -124,14 +124,14 @@ impl LsmStateStore {
     /// Returns the index of the last entry whose changes the tree contains, or 0 if there is none.
     pub fn applied(&self) -> Result<u64, Error> {
         let Some(value) = self.lsm.get(self.tree, APPLIED)? else { return Ok(0) };
-        let Some(index) = decode_overwrite(&value)? else { return Ok(0) };
+        let Some(index) = decode_overwrite(value)? else { return Ok(0) };
         Ok(Decoder::new(&index).u64("applied index")?)
     }
 
     /// Returns the value that the replica has stored under `key`. The first byte of `key` is 0.
     pub fn replica_value(&self, key: &[u8]) -> Result<Option<Bytes>, Error> {
         let Some(value) = self.lsm.get(self.tree, key)? else { return Ok(None) };
-        Ok(decode_overwrite(&value)?)
+        Ok(decode_overwrite(value)?)
     }
 
     /// Returns the keys that begin with `prefix`, and their values. `prefix` begins with [`REPLICA_PREFIX`] and does
@@ -145,7 +145,7 @@ impl LsmStateStore {
         let (from, to) = (Bytes::copy_from_slice(prefix), Some(end.into()));
         for found in self.lsm.scan(self.tree, from, to, false)? {
             let (key, value) = found?;
-            if let Some(value) = decode_overwrite(&value)? {
+            if let Some(value) = decode_overwrite(value)? {
                 all.push((key, value));
             }
         }
@@ -200,7 +200,7 @@ impl StateStore for LsmStateStore {
         // The check must follow the read, because the tree may have been replaced and dropped during the read.
         self.check()?;
         let Some(value) = value else { return Ok(None) };
-        decode_overwrite(&value).map_err(|error| ReadError::Failed(error.into()))
+        decode_overwrite(value).map_err(|error| ReadError::Failed(error.into()))
     }
 
     fn scan_in(
@@ -222,9 +222,11 @@ impl StateStore for LsmStateStore {
         self.check()?;
         let damaged = self.damaged.clone();
         Ok(Box::new(scan.filter_map(move |found| {
-            let live = |(key, value): (Bytes, Bytes)| {
-                let value = decode_overwrite(&value).map_err(|error| ReadError::Failed(error.into()))?;
-                Ok(value.map(|value| (key.slice(1..), value)))
+            let live = |(mut key, value): (Bytes, Bytes)| {
+                let value = decode_overwrite(value).map_err(|error| ReadError::Failed(error.into()))?;
+                // Unlike a slice, this needs no counter of references.
+                key.advance(1);
+                Ok(value.map(|value| (key, value)))
             };
             found.map_err(|error| read_error(&damaged, error)).and_then(live).transpose()
         })))

@@ -34,6 +34,9 @@ use crate::{
     schema::{Privilege, Table},
 };
 
+/// Estimated cost from which a plan begins on a statement thread. A worker thread gives up after about half as many rows.
+const LONG_COST: f64 = 8_000.0;
+
 /// The plan of one statement. It is valid only for the version of the schema that it was made for.
 #[derive(Debug)]
 pub(crate) struct Plan {
@@ -195,6 +198,16 @@ impl Plan {
             *self.tree(position).0 = change(node, position, &mut self.layout.subplans)?;
         }
         Ok(())
+    }
+
+    /// Returns whether a run will probably be too long for a worker thread, so that an attempt there would be wasted.
+    pub(crate) fn is_long(&self) -> bool {
+        let node = match &self.action {
+            Action::Select(Rows { node, .. })
+            | Action::Insert(InsertPlan { source: Rows { node, .. }, .. }) => node,
+            Action::Change(change) => &change.source,
+        };
+        node.estimate.total_cost > LONG_COST
     }
 
     /// Returns whether the plan is a query that locks nothing, never waits, and has no effects.

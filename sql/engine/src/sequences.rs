@@ -68,6 +68,18 @@ impl Reserved {
         (is_last && self.has_given).then_some(Position { number: before, ..stored })
     }
 
+    /// Returns the last number that was taken, unless `stored` is later than this reservation. An old snapshot has an earlier state.
+    fn last_given(&self, stored: Option<Position>) -> Option<i64> {
+        let increment = i128::from(self.definition.increment);
+        let given = i128::from(self.next.wrapping_sub(self.definition.increment));
+        let is_later = |stored: Position| {
+            let ahead = (i128::from(stored.number) - given) * increment.signum()
+                - self.count as i128 * increment.abs();
+            (stored.generation, ahead) > (self.generation, 0)
+        };
+        (self.has_given && !stored.is_some_and(is_later)).then_some(given as i64)
+    }
+
     fn fits(&self, sequence: &Sequence) -> bool {
         let own = &self.definition;
         self.count > 0
@@ -98,13 +110,9 @@ impl Sequences {
 
     /// Returns the last number that a sequence with this stored state has given, or that another node has reserved.
     pub(crate) fn last_value(&self, sequence: &Sequence, stored: Option<&[u8]>) -> SqlResult<Option<i64>> {
-        let Some(stored) = stored.map(Position::decode).transpose()? else { return Ok(None) };
-        let position = self
-            .reserved()
-            .get(&sequence.storage)
-            .and_then(|reserved| reserved.given_back(stored))
-            .unwrap_or(stored);
-        Ok(position.is_used.then_some(position.number))
+        let stored = stored.map(Position::decode).transpose()?;
+        let own = self.reserved().get(&sequence.storage).and_then(|reserved| reserved.last_given(stored));
+        Ok(own.or(stored.filter(|stored| stored.is_used).map(|stored| stored.number)))
     }
 
     pub(crate) fn take(&self, sequence: &Sequence) -> Option<i64> {

@@ -196,7 +196,7 @@ impl<'a> Parser<'a> {
         Err(error.with_detail(format!("The limit is {MAX_DEPTH} levels.")).at(self.position()))
     }
 
-    /// Takes back the level of a pair of parentheses, which adds no node to the tree.
+    /// Takes back the level of something that adds no node to the tree, such as a pair of parentheses.
     pub(crate) fn pull_up(&mut self) {
         self.deepest -= 1;
     }

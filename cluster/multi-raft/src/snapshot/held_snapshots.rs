@@ -154,7 +154,7 @@ pub fn read_chunk(
     let (mut last, mut gathered) = (true, 0);
     for found in snapshot_tree.snapshot.scan(snapshot_tree.tree, chunk_request.from.clone(), None, false)? {
         let (key, value) = found?;
-        if decode_overwrite(&value)?.is_none() {
+        if decode_overwrite(value.clone())?.is_none() {
             continue;
         }
         if gathered >= bytes {

@@ -1,7 +1,7 @@
 //! Binds operators and the constructs that compare: `BETWEEN`, `IN`, `ANY`, `ALL` and `IS DISTINCT FROM`.
 
 use sql_functions::{comparison_cast, comparison_type, resolve_operator};
-use sql_syntax::ast::{Expr, ExprKind, Quantifier, Query};
+use sql_syntax::ast::{ChainLink, Expr, ExprKind, Quantifier, Query};
 use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType, common_type};
 
 use super::{
@@ -80,7 +80,30 @@ impl Binder<'_> {
             let (left, right) = self.sides(left, right)?;
             return Ok(Typed::new(self.compare_rows(symbol, left, right, at)?, SqlType::BOOL, at));
         }
-        let mut left = left.map(|left| self.expression(left)).transpose()?;
+        let left = left.map(|left| self.expression(left)).transpose()?;
+        self.apply_operator(symbol, left, right, at)
+    }
+
+    pub(super) fn chain(&mut self, first: &Expr, links: &[ChainLink]) -> SqlResult<Typed> {
+        let (mut value, mut steps) = (self.expression(first)?, Vec::new());
+        for (number, ChainLink { symbol, right, position }) in links.iter().enumerate() {
+            // The first operand may be a literal, which takes its type from the operator.
+            if number > 0 {
+                steps.push(std::mem::replace(&mut value.scalar, Scalar::Operand));
+            }
+            value = self.apply_operator(symbol, Some(value), right, *position)?;
+        }
+        steps.push(value.scalar);
+        Ok(Typed { scalar: Scalar::Let(steps), ..value })
+    }
+
+    fn apply_operator(
+        &mut self,
+        symbol: &str,
+        mut left: Option<Typed>,
+        right: &Expr,
+        at: usize,
+    ) -> SqlResult<Typed> {
         // Patterns see the trailing spaces of a `char(n)`.
         if matches!(symbol.trim_start_matches('!'), "~~" | "~~*" | "~" | "~*") {
             left = left.map(|left| self.padded(left)).transpose()?;

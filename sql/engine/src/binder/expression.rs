@@ -8,13 +8,15 @@ use crate::plan::{Rows, Scalar, Subplan, Subquery, SubqueryKind};
 
 impl Binder<'_> {
     pub(super) fn expression(&mut self, expr: &Expr) -> SqlResult<Typed> {
-        use ExprKind::{Array, Call, Cast, Operator, Subscript};
+        use ExprKind::{Array, Call, Cast, Chain, Operator, Subscript};
         self.stack.check()?;
         count_steps(32)?;
         let outer = std::mem::take(&mut self.operand_collation);
         let mut value = self.expression_of_kind(expr)?;
-        if matches!(expr.kind, Array(_) | Call(_) | Cast { .. } | Operator { .. } | Subscript { .. })
-            && value.sql_type.base.is_string()
+        if matches!(
+            expr.kind,
+            Array(_) | Call(_) | Cast { .. } | Chain { .. } | Operator { .. } | Subscript { .. }
+        ) && value.sql_type.base.is_string()
         {
             value.collation = self.operand_collation.checked()?;
         }
@@ -38,6 +40,7 @@ impl Binder<'_> {
                 Err(error_at(SqlState::SYNTAX_ERROR, "DEFAULT is not allowed in this context", at))
             }
             ExprKind::Operator { symbol, left, right } => self.operator(symbol, left.as_deref(), right, at),
+            ExprKind::Chain { first, links } => self.chain(first, links),
             ExprKind::Case { operand, branches, otherwise } => {
                 self.case(operand.as_deref(), branches, otherwise.as_deref(), at)
             }
@@ -147,7 +150,7 @@ impl Binder<'_> {
             return body(self, &value);
         }
         let body = body(self, &Typed { scalar: Scalar::Operand, ..value })?;
-        Ok(Scalar::Let(Box::new([value.scalar, body])))
+        Ok(Scalar::Let(vec![value.scalar, body]))
     }
 
     fn case(

@@ -101,7 +101,7 @@ fn needs_parentheses(kind: &ExprKind, place: Place<'_>) -> bool {
 
 fn has_operator(kind: &ExprKind) -> bool {
     use ExprKind::*;
-    matches!(kind, Operator { .. } | And(_) | Or(_) | Not(_) | Is { .. } | IsDistinct { .. })
+    matches!(kind, Operator { .. } | Chain { .. } | And(_) | Or(_) | Not(_) | Is { .. } | IsDistinct { .. })
         || matches!(kind, Between { .. } | InList { .. } | QuantifiedArray { .. } | QuantifiedQuery { .. })
 }
 
@@ -349,6 +349,13 @@ impl Printer<'_> {
             ExprKind::Operator { symbol, right, .. } => {
                 self.text(&format!("{symbol} "));
                 self.operand(right, Place::Other)
+            }
+            ExprKind::Chain { first, links } => {
+                self.operand(first, Place::Other)?;
+                links.iter().try_for_each(|link| {
+                    self.text(&format!(" {} ", link.symbol));
+                    self.operand(&link.right, Place::Other)
+                })
             }
             ExprKind::And(list) => self.list(list, " AND ", Place::Condition(1)),
             ExprKind::Or(list) => self.list(list, " OR ", Place::Condition(0)),

@@ -71,12 +71,13 @@ impl Executor<'_> {
 
     fn composite_value(&self, scalar: &Scalar, frame: &mut Frame<'_>) -> RunResult<Datum> {
         match scalar {
-            Scalar::Let(pair) => {
-                let operand = self.value(&pair[0], frame)?;
-                let outer = std::mem::replace(&mut frame.operand, operand);
-                let result = self.value(&pair[1], frame);
-                frame.operand = outer;
-                result
+            Scalar::Let(steps) => {
+                let outer = frame.operand.clone();
+                let outcome = steps
+                    .iter()
+                    .try_for_each(|step| self.value(step, frame).map(|value| frame.operand = value));
+                let last = std::mem::replace(&mut frame.operand, outer);
+                outcome.map(|()| last)
             }
             Scalar::System(function, arguments) => {
                 let values = self.values(arguments, frame)?;
@@ -313,7 +314,9 @@ impl Executor<'_> {
     fn special(&self, function: SpecialFunction, values: Vec<Datum>) -> RunResult<Datum> {
         let known = |values: Vec<Datum>| values.into_iter().filter(|value| !value.is_null());
         Ok(match function {
-            SpecialFunction::Greatest => known(values).max().unwrap_or_default(),
+            SpecialFunction::Greatest => {
+                known(values).reduce(|best, next| next.max(best)).unwrap_or_default()
+            }
             SpecialFunction::Least => known(values).min().unwrap_or_default(),
             SpecialFunction::Array => {
                 check_value_size(values.iter().map(Datum::memory_bytes).sum())?;

@@ -27,7 +27,7 @@ impl StoredFacts for Executor<'_> {
     fn last_value(&self, sequence: &Sequence) -> RunResult<Option<i64>> {
         let has =
             |privilege| self.state.rights.has(&self.state.schema, Protected::sequence(sequence), privilege);
-        let stored = self.transaction.get(&storage_prefix(sequence.storage), self.tier)?;
+        let stored = self.transaction.get_committed(&storage_prefix(sequence.storage), self.tier)?;
         Ok(self
             .services
             .sequences

@@ -18,8 +18,8 @@ pub(crate) enum Scalar {
     Slot(usize),
     /// A parameter of the statement, counted from 0.
     Parameter(usize),
-    /// Evaluates the first expression once, and then the second, which reads that value as [`Scalar::Operand`].
-    Let(Box<[Scalar; 2]>),
+    /// Evaluates the expressions in order, and gives the last value. Each reads the one before as [`Scalar::Operand`].
+    Let(Vec<Scalar>),
     Operand,
     /// An expression whose value is the same for all rows, with a number of its own. It is evaluated when it is first needed.
     Once(usize, Box<Scalar>),
@@ -275,7 +275,8 @@ macro_rules! children {
             use Scalar::*;
             match self {
                 Constant(_) | Slot(_) | Parameter(_) | Operand | NextValue(_) => Vec::new(),
-                Let(pair) | Compare(_, pair) | IsDistinct(pair) => pair.$iter().collect(),
+                Let(steps) => steps.$iter().collect(),
+                Compare(_, pair) | IsDistinct(pair) => pair.$iter().collect(),
                 Call(call) => call.arguments.$iter().collect(),
                 System(_, list) | Special(_, list) | Row(_, list) => list.$iter().collect(),
                 And(list) | Or(list) | Coalesce(list) => list.$iter().collect(),

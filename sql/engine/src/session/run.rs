@@ -196,6 +196,9 @@ impl SqlSession {
             self.services.advisory_locks.lock().undo_run(advisory_start);
             let is_plan = matches!(job, Job::Plan(_));
             earlier.is_query = matches!(&job, Job::Plan(plan) if matches!(plan.action, Action::Select(_)));
+            if matches!(&job, Job::Plan(plan) if plan.is_long()) {
+                tier = ReadTier::Disk;
+            }
             let is_long = tier == ReadTier::Disk || is_compute_thread();
             if let Job::Plan(plan) = &job
                 && is_long

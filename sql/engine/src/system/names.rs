@@ -11,6 +11,9 @@ use crate::{
     variables::split_identifiers,
 };
 
+/// OID of the type `trigger`, which has no values. Consoles name it when they list functions.
+const TRIGGER_TYPE: u32 = 2279;
+
 /// Resolves and spells the names of a schema's objects with one session's search path.
 #[derive(Clone, Copy)]
 pub(super) struct Names<'a> {
@@ -109,6 +112,7 @@ impl<'a> Names<'a> {
     pub(super) fn object_name(self, kind: BaseType, oid: u32) -> Option<String> {
         match kind {
             BaseType::RegClass => self.relation(oid).map(|(namespace, name)| self.shortest(namespace, name)),
+            BaseType::RegType if oid == TRIGGER_TYPE => Some("trigger".to_owned()),
             BaseType::RegType => self.schema.type_with_oid(oid).map(|sql_type| self.type_name(sql_type, -1)),
             BaseType::RegProc => procedures().find(|own| own.oid == oid).map(|own| own.name),
             BaseType::RegProcedure => {
@@ -193,6 +197,9 @@ impl<'a> Names<'a> {
 fn type_oid(names: Names<'_>, text: &str) -> SqlResult<u32> {
     let name =
         sql_syntax::parse_type_name(text, &names.schema.database.name).map_err(SqlError::without_position)?;
+    if name.name == "trigger" && !name.is_array {
+        return Ok(TRIGGER_TYPE);
+    }
     let found = names.schema.find_type(&name.name, names.search_path);
     let found = found.map(|found| if name.is_array { found.array() } else { found });
     found.map(SqlType::oid).filter(|oid| *oid != 0).ok_or_else(|| {

@@ -80,10 +80,10 @@ async fn a_held_cursor_outlasts_its_transaction() {
 async fn without_memory_a_short_queue_is_in_a_file() {
     let engine = TestEngine::new(Settings::default());
     let (mut session, pool) = (engine.session().await, engine.engine.memory.of(None));
-    run(&mut session, &format!("BEGIN; DECLARE c CURSOR FOR {ENDLESS}")).await;
+    run(&mut session, &format!("BEGIN; DECLARE c CURSOR FOR {}", ENDLESS.replace("100)", "33000)"))).await;
     until(|| pool.used() > 8 * BLOCK_BYTES).await;
     let _others = pool.reserve(Settings::default().query_memory_bytes - pool.used() + 4 * BLOCK_BYTES);
-    assert_eq!(ask(&mut session, "MOVE 600 c").await, "MOVE 600");
+    assert_eq!(ask(&mut session, "MOVE 3 c").await, "MOVE 3");
     until(|| temporary_bytes(&engine) > 0).await;
     sleep(Duration::from_millis(100)).await;
     assert!(temporary_bytes(&engine) < 8 * BLOCK_BYTES);

@@ -363,3 +363,6 @@ SELECT pg_relation_size(0), has_database_privilege(current_database(), 'CONNECT,
 > NULL|t
 SELECT pg_database_size('nothing');
 > ERROR 3D000
+SELECT 'trigger'::regtype, 'pg_catalog.trigger'::regtype::oid;
+> [regtype regtype, oid oid]
+> trigger|2279

@@ -266,3 +266,29 @@ ALTER TABLE ticket SET (autovacuum_enabled = false, fillfactor = 70), RESET (fil
 > ALTER TABLE
 ALTER TABLE ticket ALTER missing SET STATISTICS 10;
 > ERROR 42703
+
+-- The last value of a sequence belongs to no transaction.
+BEGIN ISOLATION LEVEL REPEATABLE READ;
+> BEGIN
+CREATE SEQUENCE fresh INCREMENT -3;
+> CREATE SEQUENCE
+SELECT nextval('fresh'), nextval('fresh');
+> [nextval int8, nextval int8]
+> -1|-4
+SELECT pg_sequence_last_value('fresh');
+> [pg_sequence_last_value int8]
+> -4
+COMMIT;
+> COMMIT
+BEGIN;
+> BEGIN
+CREATE SEQUENCE adjusted;
+> CREATE SEQUENCE
+SELECT setval('adjusted', 40);
+> [setval int8]
+> 40
+SELECT last_value FROM pg_sequences WHERE sequencename = 'adjusted';
+> [last_value int8]
+> 40
+COMMIT;
+> COMMIT

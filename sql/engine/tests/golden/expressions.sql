@@ -106,3 +106,6 @@ SELECT n, hashtext(left('a name of a lock with ümlauts', n)), hashtextextended(
 > 4|1757170010|-2785985179662136998
 > 8|-367711799|-8413601124482227900
 > 9|-1860106397|395281503690985016
+SELECT greatest(0, 0.000), greatest(1.0, 1, 0), least(0, 0.000), least(1.0, 1);
+> [greatest numeric, greatest numeric, least numeric, least numeric]
+> 0|1.0|0|1.0

@@ -44,6 +44,11 @@ pub enum ExprKind {
         left: Option<Box<Expr>>,
         right: Box<Expr>,
     },
+    /// Many binary operators in a row, such as `a || b || c`, which apply from the left. None is a comparison.
+    Chain {
+        first: Box<Expr>,
+        links: Vec<ChainLink>,
+    },
     And(Vec<Expr>),
     Or(Vec<Expr>),
     Not(Box<Expr>),
@@ -399,6 +404,14 @@ pub enum ConflictTarget {
 pub enum ConflictAction {
     Nothing,
     Update { assignments: Vec<Assignment>, filter: Option<Expr> },
+}
+
+/// An operator of an [`ExprKind::Chain`], with its right operand.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ChainLink {
+    pub symbol: String,
+    pub right: Expr,
+    pub position: usize,
 }
 
 /// `column = value` after `SET`. The form `(a, b) = (x, y)` becomes several of these.

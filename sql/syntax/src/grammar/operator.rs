@@ -3,7 +3,7 @@
 use sql_types::{SqlError, SqlResult};
 
 use super::build::{build_call, build_cast};
-use crate::ast::{Expr, ExprKind, IsTest, Literal, Quantifier};
+use crate::ast::{ChainLink, Expr, ExprKind, IsTest, Literal, Quantifier};
 use crate::lexer::TokenKind;
 use crate::parser::Parser;
 
@@ -58,6 +58,32 @@ fn build_binary(symbol: String, left: Expr, right: Expr) -> ExprKind {
     ExprKind::Operator { symbol, left: Some(Box::new(left)), right: Box::new(right) }
 }
 
+/// Number of operators from which they form an [`ExprKind::Chain`], so that their number has no limit.
+const MIN_CHAIN_LINKS: usize = 16;
+
+/// Returns whether an operator that was parsed with this precedence can be part of a chain.
+fn is_link(expr: &Expr, precedence: Precedence) -> bool {
+    precedence >= Precedence::Other
+        && matches!(&expr.kind, ExprKind::Operator { symbol, .. } if classify_symbol(symbol) == precedence)
+}
+
+/// Turns the last `count` operators of an expression into links. A single one joins the chain on its left.
+fn into_chain(mut rest: Expr, count: usize) -> Expr {
+    let (position, mut last) = (rest.position, Vec::new());
+    while last.len() < count
+        && let ExprKind::Operator { symbol, left: Some(left), right } = rest.kind
+    {
+        last.push(ChainLink { symbol, right: *right, position: rest.position });
+        rest = *left;
+    }
+    let (first, mut links) = match rest.kind {
+        ExprKind::Chain { first, links } if count == 1 => (first, links),
+        _ => (Box::new(rest), Vec::new()),
+    };
+    links.extend(last.into_iter().rev());
+    Expr { kind: ExprKind::Chain { first, links }, position }
+}
+
 impl Parser<'_> {
     pub(crate) fn parse_expr(&mut self) -> SqlResult<Expr> {
         self.parse_above(Precedence::Lowest, Place::Anywhere)
@@ -81,8 +107,20 @@ impl Parser<'_> {
     fn parse_above(&mut self, floor: Precedence, place: Place) -> SqlResult<Expr> {
         self.nest(1, |parser| {
             let mut left = parser.parse_prefixed(place.of_operands())?;
+            let mut links = 0;
             while let Some(precedence) = parser.peek_operator(place).filter(|next| *next > floor) {
+                // A link of a chain adds no level.
+                let is_chain = links >= MIN_CHAIN_LINKS;
+                if is_chain {
+                    parser.pull_up();
+                }
                 left = parser.parse_infix(left, precedence, place.of_operands())?;
+                links = if is_link(&left, precedence) { links + 1 } else { 0 };
+                if links >= MIN_CHAIN_LINKS {
+                    left = into_chain(left, if is_chain { 1 } else { links });
+                } else if is_chain {
+                    parser.push_down(1)?;
+                }
             }
             Ok(left)
         })

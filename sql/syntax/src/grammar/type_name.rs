@@ -7,14 +7,16 @@ use crate::ast::{Expr, Literal, QualifiedName, TypeName};
 use crate::lexer::TokenKind;
 use crate::parser::{Parser, invalid};
 
-/// Refuses the types for user data that PostgreSQL has and `sql_types` lacks.
+/// Refuses the types that PostgreSQL has and `sql_types` lacks.
 fn refuse_missing(type_name: TypeName) -> SqlResult<TypeName> {
     match type_name.name.as_str() {
         "bit" | "box" | "cidr" | "circle" | "datemultirange" | "daterange" | "int4multirange"
         | "int4range" | "int8multirange" | "int8range" | "jsonpath" | "line" | "lseg" | "macaddr"
         | "macaddr8" | "money" | "nummultirange" | "numrange" | "path" | "pg_lsn" | "point" | "polygon"
         | "timetz" | "tsmultirange" | "tsquery" | "tsrange" | "tstzmultirange" | "tstzrange" | "tsvector"
-        | "varbit" | "xml" => {
+        | "varbit" | "xml" | "aclitem" | "cid" | "pg_snapshot" | "refcursor" | "regcollation"
+        | "regconfig" | "regdictionary" | "regoper" | "regoperator" | "regrole" | "tid" | "txid_snapshot"
+        | "xid" | "xid8" => {
             Err(SqlError::unsupported(format_args!("type {}", type_name.name)).at(type_name.position))
         }
         _ => Ok(type_name),

@@ -11,7 +11,8 @@ const SHAPES: &[[&str; 4]] = &[
     ["select ", "(", "1", ")"],
     ["select ", "not ", "a", ""],
     ["select ", "- ", "a", ""],
-    ["select ", "", "1", " + 1"],
+    ["select ", "", "1", " operator(pg_catalog.+) 1"],
+    ["select ", "1+1+1+1+1+1+1+1+1+1+1+1+1+1+1+1+1+(", "1", ") is null"],
     ["select ", "", "1", "::int"],
     ["select ", "", "1", " is null"],
     ["select ", "", "1", " at time zone 'a'"],
@@ -67,7 +68,7 @@ fn the_highest_trees_need_at_most_half_of_a_stack() {
 
 #[test]
 fn the_heights_of_chains_add_up() {
-    let chain = " + 1".repeat(MAX_DEPTH * 2 / 3);
+    let chain = "::int".repeat(MAX_DEPTH * 2 / 3);
     parse_one(&format!("select (1{chain}) * (1{chain}), 1{chain}"));
     for text in [
         format!("select (1{chain}){chain}"),
@@ -82,6 +83,7 @@ fn the_heights_of_chains_add_up() {
 #[test]
 fn flat_lists_are_limited_only_by_the_number_of_tokens() {
     parse_one(&format!("select where a{}", " or a = 1 and b".repeat(5000)));
+    parse_one(&format!("select 1{}", " + 1 || a * 2".repeat(5000)));
     parse_one(&format!("select{}", " union all select".repeat(5000)));
     parse_one(&format!("insert into t values (1){}", ", (1)".repeat(5000)));
     assert_eq!(parse_error(&";".repeat(MAX_TOKENS + 1)).code, SqlState::PROGRAM_LIMIT_EXCEEDED);

@@ -120,7 +120,7 @@ fn state_machines_have_separate_trees() {
     assert_eq!(everything(&store).partitions.len(), 1);
     assert_eq!(store.tables(), [TABLE]);
     let value = store.lsm().get(state_tree, b"applied").unwrap().unwrap();
-    assert_eq!(decode_overwrite(&value).unwrap().as_deref(), Some(&b"7"[..]));
+    assert_eq!(decode_overwrite(value).unwrap().as_deref(), Some(&b"7"[..]));
 }
 
 /// Changes without effect create neither a row nor a tree.

@@ -3,7 +3,7 @@
 
 use std::borrow::Cow;
 
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 use core_types::DecodeError;
 
 use super::{
@@ -28,8 +28,10 @@ pub fn encode_overwrite(value: Option<&[u8]>) -> Bytes {
 }
 
 /// Decodes a value that [`encode_overwrite`] has encoded. The result shares the memory of `value`.
-pub fn decode_overwrite(value: &Bytes) -> Result<Option<Bytes>, DecodeError> {
-    Ok(if is_value(value)? { Some(value.slice(1..)) } else { None })
+pub fn decode_overwrite(mut value: Bytes) -> Result<Option<Bytes>, DecodeError> {
+    let is_value = is_value(&value)?;
+    value.advance(1);
+    Ok(is_value.then_some(value))
 }
 
 /// Returns true for a value, and false for a tombstone.

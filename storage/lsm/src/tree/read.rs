@@ -94,6 +94,12 @@ impl ReadView {
     /// Merges the values of a key that this view sees, and applies the range deletion at `deleted_at`. `version_list`
     /// must be ordered from oldest to newest.
     fn resolve(&self, version_list: &mut VersionList, deleted_at: i64) -> Result<Option<Bytes>, TreeError> {
+        // Most keys of a scan have one version, and no deletion.
+        if matches!(version_list[..], [(sequence, _)] if sequence <= self.sequence)
+            && deleted_at == MIN_TIMESTAMP
+        {
+            return Ok(version_list.pop().map(|version| version.1));
+        }
         let seen =
             version_list.drain(..).filter(|version| version.0 <= self.sequence).map(|version| version.1);
         let rule = self.super_version.merge_operator.as_ref();

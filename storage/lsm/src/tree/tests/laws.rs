@@ -197,6 +197,6 @@ fn overwrite_satisfies_the_laws() {
     let values = prop::option::of(any::<[u8; 2]>())
         .prop_map(|value| encode_overwrite(value.as_ref().map(|value| &value[..])).to_vec());
     check_laws(&Overwrite, values, any::<Vec<u8>>(), |value, _| {
-        decode_overwrite(&Bytes::copy_from_slice(value)).unwrap()
+        decode_overwrite(Bytes::copy_from_slice(value)).unwrap()
     });
 }

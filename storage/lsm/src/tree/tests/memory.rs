@@ -113,7 +113,7 @@ fn a_write_frees_the_previous_hidden_value() {
     assert_eq!((write(&store, 3), write(&store, 4)), (steady, steady));
     let snapshot = store.snapshot();
     assert!(write(&store, 5) == steady && write(&store, 6) > steady);
-    let read = |value: Option<Bytes>| decode_overwrite(&value.unwrap()).unwrap().unwrap()[0];
+    let read = |value: Option<Bytes>| decode_overwrite(value.unwrap()).unwrap().unwrap()[0];
     assert_eq!((read(snapshot.get(LATE, &[7]).unwrap()), read(store.get(LATE, &[7]).unwrap())), (4, 6));
     drop(snapshot);
     assert_eq!(write(&store, 7), steady, "the versions kept for the snapshot must be freed");

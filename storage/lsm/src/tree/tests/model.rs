@@ -89,7 +89,7 @@ pub(super) fn batch_of(changes: &[(TreeId, Change)]) -> WriteBatch {
 pub(super) fn seen(tree: TreeId, value: &[u8], now: u32) -> Option<Vec<u8>> {
     let dead = match tree {
         LIST => false,
-        LATE => decode_overwrite(&Bytes::copy_from_slice(value)).unwrap().is_none(),
+        LATE => decode_overwrite(Bytes::copy_from_slice(value)).unwrap().is_none(),
         _ => !decode_cell(value).unwrap().is_live(now),
     };
     (!dead).then(|| value.to_vec())

@@ -24,7 +24,7 @@ fn a_flushed_batch_is_read_from_its_sst() -> Result<(), TreeError> {
     assert_eq!(store.oldest_unflushed(|_| true), None);
 
     let store = LsmStore::open(disk, TreeSettings::default(), merge_operators)?;
-    let value = store.get(TreeId(1), b"key")?.map(|value| decode_overwrite(&value));
+    let value = store.get(TreeId(1), b"key")?.map(decode_overwrite);
     assert_eq!(value, Some(Ok(Some("value".into()))));
     Ok(())
 }
