@@ -99,6 +99,7 @@ fn row_source(name: &str) -> Option<fn(&SessionState, &mut Rows)> {
         "pg_extension" => server_rows::pg_extension,
         "pg_index" => schema_rows::pg_index,
         "pg_indexes" => schema_rows::pg_indexes,
+        "pg_language" => server_rows::pg_language,
         "pg_locks" => sessions::pg_locks,
         "pg_namespace" => schema_rows::pg_namespace,
         "pg_opclass" => server_rows::pg_opclass,

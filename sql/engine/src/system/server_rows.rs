@@ -114,6 +114,11 @@ pub(super) fn pg_am(_: &SessionState, rows: &mut Rows) {
     }
 }
 
+/// Lists the language of the built-in functions.
+pub(super) fn pg_language(_: &SessionState, rows: &mut Rows) {
+    rows.add().set("oid", 12).set("lanname", "internal");
+}
+
 pub(super) fn pg_opclass(_: &SessionState, rows: &mut Rows) {
     const ANY_ARRAY: u32 = 2277;
     const ANY_ENUM: u32 = 3500;

@@ -366,3 +366,6 @@ SELECT pg_database_size('nothing');
 SELECT 'trigger'::regtype, 'pg_catalog.trigger'::regtype::oid;
 > [regtype regtype, oid oid]
 > trigger|2279
+SELECT DISTINCT lanname, lanispl FROM pg_proc p JOIN pg_language l ON l.oid = prolang WHERE proname = 'int4in';
+> [lanname name, lanispl bool]
+> internal|f

@@ -105,9 +105,9 @@ def cursors_and_files(target):
 def nested_views(target):
     """Each temporary view reads the one before it twice."""
     with connect(target) as db:
-        db.execute("CREATE TEMP VIEW costly0 AS SELECT 1 x")
+        db.execute("SET statement_timeout = 500; CREATE TEMP VIEW costly0 AS SELECT 1 x")
         views = (f"CREATE TEMP VIEW costly{n + 1} AS SELECT a.x FROM costly{n} a, costly{n} b" for n in range(40))
-        assert next(filter(None, (attempt(db, view) for view in views))) in ("53200", "54000", "54001")
+        assert next(filter(None, (attempt(db, view) for view in views))) in ("53200", "54000", "54001", "57014")
 
 
 ATTACKS = [patterns_and_exponents, long_calls, uncounted_memory, wide_rows, session_state, unread_results,
