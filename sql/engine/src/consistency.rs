@@ -155,7 +155,7 @@ impl Snapshot<'_> {
         let mut indexes: Vec<_> =
             table.indexes.iter().filter_map(|index| Some((index, index.storage?, 0))).collect();
         checked.rows = self.scan(table.storage, |key, stored| {
-            let Ok(row) = StoredRow::decode(table, key.clone(), &stored) else {
+            let Ok(row) = StoredRow::decode(schema, table, key.clone(), &stored) else {
                 checked.add_fault("row", &key, format_args!("cannot be decoded"));
                 return Ok(());
             };
@@ -174,7 +174,9 @@ impl Snapshot<'_> {
             let entries = self.scan(storage, |_, _| Ok(()))?;
             checked.entries += entries;
             if entries != found {
-                self.scan(storage, |key, value| self.check_entry(table, index, &key, &value, &mut checked))?;
+                self.scan(storage, |key, value| {
+                    self.check_entry(schema, table, index, &key, &value, &mut checked)
+                })?;
             }
         }
         Ok(checked)
@@ -209,6 +211,7 @@ impl Snapshot<'_> {
 
     fn check_entry(
         &self,
+        schema: &DatabaseSchema,
         table: &Table,
         index: &Index,
         key: &[u8],
@@ -216,7 +219,8 @@ impl Snapshot<'_> {
         checked: &mut CheckedSqlTable,
     ) -> RunResult<()> {
         let row_key = Bytes::from([&storage_prefix(table.storage), split_value(index, value).0].concat());
-        let row = self.get(&row_key)?.and_then(|stored| StoredRow::decode(table, row_key, &stored).ok());
+        let row =
+            self.get(&row_key)?.and_then(|stored| StoredRow::decode(schema, table, row_key, &stored).ok());
         let entry =
             row.map(|row| self.executor.entry_of(table, index, &row.values, &row.key)).transpose()?.flatten();
         if entry.is_none_or(|entry| entry.key != key) {

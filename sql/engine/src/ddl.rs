@@ -106,6 +106,9 @@ pub(crate) fn run(
         SchemaStatement::AddEnumLabel { name, label, if_not_exists, neighbor, is_before } => {
             enum_types::add_label(&mut change, name, label, *if_not_exists, neighbor.as_deref(), *is_before)?;
         }
+        SchemaStatement::RenameEnumLabel { name, label, new_label } => {
+            enum_types::rename_label(&mut change, name, label, new_label)?
+        }
         SchemaStatement::RenameType { name, new_name } => {
             enum_types::rename_type(&mut change, name, new_name)?
         }
@@ -198,7 +201,9 @@ pub(crate) fn command_name(statement: &SchemaStatement) -> &'static str {
         SchemaStatement::CreateExtension { .. } => "CREATE EXTENSION",
         SchemaStatement::DropExtension { .. } => "DROP EXTENSION",
         SchemaStatement::CreateEnum { .. } => "CREATE TYPE",
-        SchemaStatement::AddEnumLabel { .. } | SchemaStatement::RenameType { .. } => "ALTER TYPE",
+        SchemaStatement::AddEnumLabel { .. }
+        | SchemaStatement::RenameEnumLabel { .. }
+        | SchemaStatement::RenameType { .. } => "ALTER TYPE",
         SchemaStatement::DropType { .. } => "DROP TYPE",
         SchemaStatement::CreateSequence { .. } => "CREATE SEQUENCE",
         SchemaStatement::AlterTable { kind: View, .. } | SchemaStatement::Rename { kind: View, .. } => {

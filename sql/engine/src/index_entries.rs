@@ -6,12 +6,12 @@
 
 use core_types::key_encoding::invert;
 use kv::MAX_KEY_BYTES;
-use sql_types::{Datum, SqlResult, read_key, read_stored, write_key};
+use sql_types::{Datum, SqlResult, read_key, write_key};
 
 use crate::{
     keys::{STORAGE_PREFIX_BYTES, storage_prefix},
-    rows::encode,
-    schema::{Index, Table},
+    rows::{encode, read_value},
+    schema::{DatabaseSchema, Index, Table},
 };
 
 /// The keys of NULL where it comes first, and where it follows descending values.
@@ -99,6 +99,7 @@ pub(crate) fn split_value<'v>(index: &Index, value: &'v [u8]) -> (&'v [u8], &'v 
 
 /// Takes the needed columns of a row from the key and the value of its entry in a secondary index.
 pub(crate) fn decode_entry(
+    schema: &DatabaseSchema,
     table: &Table,
     index: &Index,
     (key, value): (&[u8], &[u8]),
@@ -114,10 +115,10 @@ pub(crate) fn decode_entry(
     if let Some(primary_key) = table.primary_key().filter(|key| key.positions().any(is_missing)) {
         decode_key(primary_key, id, row)?;
     }
-    index
-        .included
-        .iter()
-        .try_for_each(|position| read_stored(&mut included).map(|value| row[*position] = value))
+    index.included.iter().try_for_each(|position| {
+        read_value(schema, table.columns[*position].sql_type, &mut included)
+            .map(|value| row[*position] = value)
+    })
 }
 
 fn decode_key(index: &Index, mut key: &[u8], row: &mut [Datum]) -> SqlResult<()> {

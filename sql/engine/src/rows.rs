@@ -1,10 +1,14 @@
 //! Encodes a row as the value of its key: the stored form of each column, in the order of the table's columns.
+//!
+//! A value of an enum type is stored without its label, so that the label can be renamed.
 
 use bytes::Bytes;
 use kv::MAX_VALUE_BYTES;
-use sql_types::{Datum, SqlError, SqlResult, SqlState, count_bytes, read_stored, skip_stored, write_stored};
+use sql_types::{
+    Datum, SqlError, SqlResult, SqlState, SqlType, count_bytes, read_stored, skip_stored, write_stored,
+};
 
-use crate::schema::Table;
+use crate::schema::{DatabaseSchema, Table};
 
 /// A row with its key. It has one value for each column of its table, also for dropped ones.
 #[derive(Clone, Debug)]
@@ -14,9 +18,14 @@ pub(crate) struct StoredRow {
 }
 
 impl StoredRow {
-    pub(crate) fn decode(table: &Table, key: Bytes, stored: &[u8]) -> SqlResult<StoredRow> {
+    pub(crate) fn decode(
+        schema: &DatabaseSchema,
+        table: &Table,
+        key: Bytes,
+        stored: &[u8],
+    ) -> SqlResult<StoredRow> {
         let mut values = vec![Datum::Null; table.columns.len()];
-        decode_into(table, stored, &mut values, |position| !table.columns[position].is_dropped)?;
+        decode_into(schema, table, stored, &mut values, |position| !table.columns[position].is_dropped)?;
         Ok(StoredRow { key, values })
     }
 }
@@ -25,7 +34,13 @@ impl StoredRow {
 pub(crate) fn encode(values: &[Datum]) -> SqlResult<Vec<u8>> {
     let mut stored = Vec::with_capacity(16 * values.len());
     for value in values {
-        write_stored(value, &mut stored);
+        let first = value
+            .as_array()
+            .map_or(Some(value), |elements| elements.iter().find(|element| !element.is_null()));
+        match first {
+            Some(Datum::Enum(_)) => write_stored(&without_labels(value.clone())?, &mut stored),
+            _ => write_stored(value, &mut stored),
+        }
         if stored.len() > MAX_VALUE_BYTES {
             let message = format!("a row may have at most {MAX_VALUE_BYTES} bytes");
             return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
@@ -34,8 +49,37 @@ pub(crate) fn encode(values: &[Datum]) -> SqlResult<Vec<u8>> {
     count_bytes(stored.len()).map(|()| stored)
 }
 
+fn without_labels(value: Datum) -> SqlResult<Datum> {
+    match value {
+        Datum::Enum(value) => Ok(Datum::enum_value(value.rank, "")),
+        other => other.map_elements(without_labels),
+    }
+}
+
+/// Reads a stored value of this type, and moves the slice past it. Values of enum types get their present labels.
+#[inline]
+pub(crate) fn read_value(schema: &DatabaseSchema, sql_type: SqlType, stored: &mut &[u8]) -> SqlResult<Datum> {
+    match sql_type.enum_oid() {
+        None => read_stored(stored),
+        Some(oid) => with_labels(schema, oid, read_stored(stored)?),
+    }
+}
+
+fn with_labels(schema: &DatabaseSchema, type_oid: u32, value: Datum) -> SqlResult<Datum> {
+    let Datum::Enum(value) = value else {
+        return value.map_elements(|element| with_labels(schema, type_oid, element));
+    };
+    let labels = schema.enums.get(&type_oid).map_or(&[][..], |enum_type| &enum_type.labels);
+    // Another session can drop the type of a temporary table.
+    let missing =
+        |_| SqlError::new(SqlState::UNDEFINED_OBJECT, format!("type with OID {type_oid} does not exist"));
+    let place = labels.binary_search_by_key(&value.rank, |label| label.rank).map_err(missing)?;
+    count_bytes(labels[place].text.len()).map(|()| Datum::enum_value(value.rank, &labels[place].text))
+}
+
 /// Decodes the columns for which `is_needed` returns `true`. A row lacks the columns that were added after it.
 pub(crate) fn decode_into(
+    schema: &DatabaseSchema,
     table: &Table,
     mut stored: &[u8],
     values: &mut [Datum],
@@ -44,11 +88,12 @@ pub(crate) fn decode_into(
     count_bytes(stored.len())?;
     for (position, (column, value)) in table.columns.iter().zip(values).enumerate() {
         match (stored.is_empty(), is_needed(position)) {
-            (false, true) => *value = read_stored(&mut stored)?,
+            (false, true) => *value = read_value(schema, column.sql_type, &mut stored)?,
             (false, false) => skip_stored(&mut stored)?,
             (true, true) => {
                 let missing = column.missing_value.as_deref();
-                *value = missing.map_or(Ok(Datum::Null), |mut bytes| read_stored(&mut bytes))?;
+                *value = missing
+                    .map_or(Ok(Datum::Null), |mut bytes| read_value(schema, column.sql_type, &mut bytes))?;
             }
             (true, false) => {}
         }

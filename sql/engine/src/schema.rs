@@ -300,7 +300,7 @@ pub(crate) struct EnumType {
     pub(crate) labels: Vec<EnumLabel>,
 }
 
-/// A label of an enum type. Rows hold its text and its rank, and keys hold its rank, so neither may change.
+/// A label of an enum type. Rows and keys hold its rank, which therefore never changes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct EnumLabel {
     pub(crate) oid: u32,

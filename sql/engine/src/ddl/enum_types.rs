@@ -72,12 +72,7 @@ pub(super) fn add_label(
     check_label(text, labels.len())?;
     let place = match neighbor {
         None => labels.len(),
-        Some(neighbor) => {
-            let message = format!("\"{neighbor}\" is not an existing enum label");
-            let found =
-                find(neighbor).ok_or_else(|| SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
-            found? + usize::from(!is_before)
-        }
+        Some(neighbor) => find(neighbor).ok_or_else(|| undefined_label(neighbor))? + usize::from(!is_before),
     };
     let rank = match (labels[..place].last(), labels.get(place)) {
         (None, None) => 0,
@@ -87,6 +82,24 @@ pub(super) fn add_label(
         _ => return Err(SqlError::unsupported("adding so many enum labels at the same place").into()),
     };
     labels.insert(place, EnumLabel { oid: change.new_oid(enum_type.oid)?, text: text.into(), rank });
+    change.schema.enums.insert(enum_type.oid, Arc::new(enum_type));
+    Ok(())
+}
+
+pub(super) fn rename_label(
+    change: &mut Change<'_, '_>,
+    name: &QualifiedName,
+    text: &str,
+    new_text: &str,
+) -> SqlResult<()> {
+    let mut enum_type = require(change, name)?.clone();
+    check_label(new_text, 0)?;
+    let find = |text: &str| enum_type.labels.iter().position(|label| label.text == text);
+    let place = find(text).ok_or_else(|| undefined_label(text))?;
+    if find(new_text).is_some() {
+        return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, duplicate_label(new_text)));
+    }
+    enum_type.labels[place].text = new_text.into();
     change.schema.enums.insert(enum_type.oid, Arc::new(enum_type));
     Ok(())
 }
@@ -152,6 +165,10 @@ fn check_label(text: &str, count: usize) -> SqlResult<()> {
         return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
     }
     Ok(())
+}
+
+fn undefined_label(text: &str) -> SqlError {
+    SqlError::new(SqlState::INVALID_PARAMETER_VALUE, format!("\"{text}\" is not an existing enum label"))
 }
 
 fn duplicate_label(text: &str) -> String {

@@ -77,7 +77,7 @@ impl Executor<'_> {
                 return Ok(Flow::Stop);
             }
             bytes += key.len() + stored.len();
-            rows.push(StoredRow::decode(table, key, &stored)?);
+            rows.push(StoredRow::decode(&self.state.schema, table, key, &stored)?);
             Ok(Flow::Continue)
         })?;
         for row in rows {

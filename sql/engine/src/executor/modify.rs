@@ -91,7 +91,7 @@ impl Executor<'_> {
                     Some(_) => self.lock_in(table, &row_key, LockMode::NoKeyUpdate)?,
                     None => self.lock_in(table, &key, LockMode::Presence)?,
                 }
-                return Ok(Some(StoredRow::decode(table, row_key, &stored)?));
+                return Ok(Some(StoredRow::decode(&self.state.schema, table, row_key, &stored)?));
             }
         }
         Ok(None)

@@ -211,7 +211,9 @@ impl Executor<'_> {
                 .for_each(|(to, from)| missing[*to] = row.values[*from].clone());
             return Ok(!self.children(child, key, &missing, true)?.is_empty());
         }
-        let current = self.read_key(&row.key)?.map(|stored| StoredRow::decode(child, Bytes::new(), &stored));
+        let current = self
+            .read_key(&row.key)?
+            .map(|stored| StoredRow::decode(&self.state.schema, child, Bytes::new(), &stored));
         Ok(current.transpose()?.is_some_and(|now| !differ(&key.columns, &row.values, &now.values)))
     }
 
@@ -335,7 +337,7 @@ impl Executor<'_> {
         let mut children = Vec::new();
         let range = prefix_range(prefix.unwrap_or_else(|| storage_prefix(child.storage)));
         self.visit_rows(child, index, range, &mut |row_key, stored| {
-            let row = StoredRow::decode(child, row_key, &stored)?;
+            let row = StoredRow::decode(&self.state.schema, child, row_key, &stored)?;
             if key
                 .columns
                 .iter()

@@ -120,8 +120,9 @@ impl Executor<'_> {
         mut visit: impl FnMut(StoredRow) -> RunResult<()>,
     ) -> RunResult<()> {
         self.protect_rows(table)?;
-        let decode =
-            &mut |key, stored: Bytes| visit(StoredRow::decode(table, key, &stored)?).map(|()| Flow::Continue);
+        let decode = &mut |key, stored: Bytes| {
+            visit(StoredRow::decode(&self.state.schema, table, key, &stored)?).map(|()| Flow::Continue)
+        };
         self.read_range(prefix_range(storage_prefix(table.storage)), ScanDirection::Forward, decode).map(drop)
     }
 
@@ -161,6 +162,7 @@ impl Executor<'_> {
                 let (key, stored) = match secondary {
                     Some(index) if path.is_index_only => {
                         decode_entry(
+                            &self.state.schema,
                             table,
                             index,
                             (&key, &value),
@@ -172,9 +174,13 @@ impl Executor<'_> {
                     Some(index) => self.row_of_entry(table, index, key, value)?,
                     None => (key, value),
                 };
-                decode_into(table, &stored, &mut frame.slots[decoded.clone()], |position| {
-                    is_needed[position]
-                })?;
+                decode_into(
+                    &self.state.schema,
+                    table,
+                    &stored,
+                    &mut frame.slots[decoded.clone()],
+                    |position| is_needed[position],
+                )?;
                 if stored.len() >= LARGE_BYTES {
                     frame.slots[decoded.clone()].iter().try_for_each(|value| self.count_value(value))?;
                 }

@@ -97,7 +97,7 @@ impl Statistics {
         let (mut summary, before) = (entry.summary.clone().filter(|_| is_unstored), entry.changes);
         drop(tables);
         if is_outdated {
-            let gathered = Arc::new(TableSummary::gather(transaction, table, entropy, now_us)?);
+            let gathered = Arc::new(TableSummary::gather(transaction, schema, table, entropy, now_us)?);
             let after = self.tables.lock().entry(storage).changes;
             self.keep_if_newer(storage, summary.insert(gathered).clone());
             // The summary lacks the changes that were committed while the table was read.

@@ -11,7 +11,7 @@ use crate::{
     interruption::RunResult,
     keys::{prefix_range, storage_prefix},
     rows::StoredRow,
-    schema::Table,
+    schema::{DatabaseSchema, Table},
 };
 
 /// Maximum number of rows of a sample, and of its values in all columns.
@@ -46,6 +46,7 @@ impl TableSummary {
     /// Reads all rows that the transaction sees. Waits for the disk.
     pub(crate) fn gather(
         transaction: &KvTransaction,
+        schema: &DatabaseSchema,
         table: &Table,
         entropy: &Entropy,
         time_us: u64,
@@ -61,8 +62,11 @@ impl TableSummary {
             let place = if sample.len() < size { sample.len() } else { random.below(rows) as usize };
             if place < size {
                 sample.resize(sample.len().max(place + 1), Vec::new());
-                sample[place] =
-                    StoredRow::decode(table, key, &stored)?.values.into_iter().map(shortened).collect();
+                sample[place] = StoredRow::decode(schema, table, key, &stored)?
+                    .values
+                    .into_iter()
+                    .map(shortened)
+                    .collect();
             }
         }
         let column = |position: usize| {

@@ -1,9 +1,10 @@
 //! Spells a stored expression with the names and the formats of one session.
 
-use sql_types::{BaseType, Datum, SqlType, quote_identifier, read_stored, to_text};
+use sql_types::{BaseType, Datum, SqlType, quote_identifier, to_text};
 
 use super::{names::Names, session_state::SessionState};
 use crate::{
+    rows::read_value,
     schema::{IndexValue, IndexedColumn, Table},
     stored_expression::{Piece, StoredExpression},
 };
@@ -44,9 +45,10 @@ impl SessionState {
         for piece in &expression.0 {
             let spelled = match piece {
                 Piece::Optional(_) if is_pretty => continue,
-                Piece::Value(sql_type, stored) => {
-                    constant(*sql_type, read_stored(&mut &stored[..]).unwrap_or_default())
-                }
+                Piece::Value(sql_type, stored) => constant(
+                    *sql_type,
+                    read_value(&self.schema, *sql_type, &mut &stored[..]).unwrap_or_default(),
+                ),
                 Piece::Alias(name) if self.piece_text(table, name) == text[last_start..] => continue,
                 _ => self.piece_text(table, piece),
             };

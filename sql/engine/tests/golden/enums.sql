@@ -237,3 +237,67 @@ SELECT typname FROM pg_type WHERE typtype = 'e';
 > state
 SELECT * FROM pg_partition_ancestors('jobs');
 > [relid regclass]
+
+-- A renamed label shows in rows, indexes and definitions.
+CREATE TYPE phase AS ENUM ('new', 'open', 'done');
+> CREATE TYPE
+CREATE TABLE task (id int PRIMARY KEY, now phase DEFAULT 'open' CHECK (now <> 'new'), past phase[]);
+> CREATE TABLE
+CREATE INDEX task_covering ON task (id) INCLUDE (now);
+> CREATE INDEX
+CREATE INDEX task_open ON task (now) WHERE now = 'open';
+> CREATE INDEX
+CREATE VIEW open_task AS SELECT id, now, ARRAY['open']::phase[] AS wanted FROM task WHERE now = 'open';
+> CREATE VIEW
+INSERT INTO task VALUES (1, DEFAULT, '{NULL,new,open}'), (2, 'done', '{}');
+> INSERT 0 2
+ALTER TABLE task ADD added phase DEFAULT 'open';
+> ALTER TABLE
+BEGIN;
+> BEGIN
+ALTER TYPE phase RENAME VALUE 'open' TO 'active';
+> ALTER TYPE
+TABLE task;
+> [id int4, now enum, past enum, added enum]
+> 1|active|{NULL,new,active}|active
+> 2|done|{}|active
+ROLLBACK;
+> ROLLBACK
+TABLE task;
+> [id int4, now enum, past enum, added enum]
+> 1|open|{NULL,new,open}|open
+> 2|done|{}|open
+ALTER TYPE phase RENAME VALUE 'open' TO 'active';
+> ALTER TYPE
+ALTER TYPE phase RENAME VALUE 'done' TO 'open';
+> ALTER TYPE
+INSERT INTO task (id) VALUES (3), (1) ON CONFLICT (id) DO UPDATE SET past = task.past || task.now RETURNING *;
+> [id int4, now enum, past enum, added enum]
+> 1|active|{NULL,new,active,active}|active
+> 3|active|NULL|active
+SET enable_seqscan = off;
+> SET
+SELECT id, now::text FROM task WHERE id < 3;
+> [id int4, now text]
+> 1|active
+> 2|open
+TABLE open_task;
+> [id int4, now enum, wanted enum]
+> 1|active|{active}
+> 3|active|{active}
+RESET enable_seqscan;
+> RESET
+SELECT pg_get_indexdef('task_open'::regclass), pg_get_constraintdef(oid), enum_range(NULL::phase) FROM pg_constraint WHERE conname = 'task_now_check';
+> [pg_get_indexdef text, pg_get_constraintdef text, enum_range enum]
+> CREATE INDEX task_open ON public.task USING btree (now) WHERE (now = 'active'::phase)|CHECK ((now <> 'new'::phase))|{new,active,open}
+ALTER TABLE task ALTER added DROP DEFAULT, ALTER added TYPE text;
+> ALTER TABLE
+SELECT added FROM task;
+> [added text]
+> active
+> active
+> active
+ALTER TYPE phase RENAME VALUE 'done' TO 'other';
+> ERROR 22023
+ALTER TYPE phase RENAME VALUE 'new' TO 'open';
+> ERROR 42710

@@ -57,6 +57,12 @@ pub enum SchemaStatement {
         neighbor: Option<String>,
         is_before: bool,
     },
+    /// `ALTER TYPE .. RENAME VALUE`.
+    RenameEnumLabel {
+        name: QualifiedName,
+        label: String,
+        new_label: String,
+    },
     /// `ALTER TYPE .. RENAME TO`.
     RenameType {
         name: QualifiedName,

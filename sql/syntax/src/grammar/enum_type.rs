@@ -8,7 +8,7 @@ use crate::parser::Parser;
 /// Lists the first words of the unsupported actions on a type.
 #[rustfmt::skip]
 const MISSING_ACTIONS: &[&str] = &[
-    "add attribute", "alter attribute", "drop attribute", "owner to", "rename attribute", "rename value",
+    "add attribute", "alter attribute", "drop attribute", "owner to", "rename attribute",
     "set schema", "set",
 ];
 
@@ -29,6 +29,11 @@ impl Parser<'_> {
         let name = self.parse_object_name()?;
         if self.eat_phrase("rename to") {
             return Ok(SchemaStatement::RenameType { name, new_name: self.parse_name()? });
+        }
+        if self.eat_phrase("rename value") {
+            let label = self.parse_string()?;
+            self.expect("to")?;
+            return Ok(SchemaStatement::RenameEnumLabel { name, label, new_label: self.parse_string()? });
         }
         self.refuse_any("ALTER TYPE with ", MISSING_ACTIONS)?;
         self.expect("add")?;

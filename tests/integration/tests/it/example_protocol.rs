@@ -28,7 +28,7 @@ fn notes_are_replicated_and_expire_although_the_first_node_has_no_listener() {
     cluster.grow(|options| with_notes(options).flags(&["--set", "notes.ttl_ms=86400000"]));
     let (is_healthy, status) = tool(&["status", "--wait", "60"], cluster.nodes[0].http());
     assert!(is_healthy && status.contains("notes"), "{status}");
-    assert!(cluster.nodes[1].said().contains("curl --data hello"), "{}", cluster.nodes[1].said());
+    assert!(cluster.nodes[1].banner().contains("curl --data hello"), "{}", cluster.nodes[1].said());
 
     let write = |at: usize, path| (ask(&cluster.nodes[at], "", path, Some("hello")).0 == 200).then_some(());
     eventually("a note is written", LIMIT, || write(2, "/kept"));

@@ -30,7 +30,7 @@ fn a_server_starts_on_an_empty_directory_and_prints_its_addresses() {
     let ports: std::collections::BTreeSet<u16> =
         server.listeners().values().map(|address| address.port()).collect();
     assert_eq!(ports.len(), open.len());
-    let output = server.said();
+    let output = server.banner();
     for (listener, address) in server.listeners() {
         let row = output.lines().find(|line| line.starts_with(listener.as_str()));
         assert!(
@@ -38,7 +38,6 @@ fn a_server_starts_on_an_empty_directory_and_prints_its_addresses() {
             "{listener} {address} in:\n{output}"
         );
     }
-    assert!(output.contains("try it"), "{output}");
     for path in ["/health", "/ready"] {
         assert_eq!(http::get(server.http(), path).unwrap().0, 200, "{path}");
     }
@@ -173,7 +172,7 @@ fn a_listener_can_be_disabled() {
     let server = ServerOptions::new("start-off").listen("zookeeper", "off").start();
     let open: Vec<&str> = server.listeners().keys().map(String::as_str).collect();
     assert_eq!(open, ["cql", "etcd", "gcs", "hdfs", "http", "kafka", "node", "postgresql", "s3", "webhdfs"]);
-    assert!(!server.said().lines().any(|line| line.starts_with("zookeeper")));
+    assert!(!server.banner().lines().any(|line| line.starts_with("zookeeper")));
     let mut connection = RawCqlConnection::open(server.cql());
     std::io::Write::write_all(&mut connection.0, &frame(3, OPTIONS, &[])).unwrap();
     let answer = connection.recv().unwrap();

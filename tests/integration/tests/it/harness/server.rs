@@ -329,6 +329,12 @@ impl Server {
         output_in(&self.log)
     }
 
+    /// Returns the output once it has the table of addresses, which the server prints just after it begins to serve.
+    pub(crate) fn banner(&self) -> String {
+        let printed = || Some(self.said()).filter(|output| output.contains("try it"));
+        super::eventually("the server prints its addresses", STOP_LIMIT, printed)
+    }
+
     /// Returns whether the process still runs.
     pub(crate) fn runs(&mut self) -> bool {
         self.process.as_mut().is_some_and(|process| process.ended().is_none())
