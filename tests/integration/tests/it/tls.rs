@@ -79,18 +79,21 @@ fn kazoo_is_authenticated_by_its_certificate() {
 /// byte afterwards.
 #[test]
 fn an_idle_unencrypted_session_needs_little_memory_if_tls_is_optional() {
-    let (launch, _) = launch("tls-idle", "[zookeeper]\ntls = \"optional\"\n");
-    let server = launch.start();
-    let open = |count| {
-        (0..count)
-            .map(|_| raw_zookeeper::RawZooKeeperConnection::open(server.zookeeper()))
-            .collect::<Vec<_>>()
-    };
-    let _warm = open(200);
-    let before = server.resident_bytes();
-    let sessions = open(600);
-    let each = server.resident_bytes().saturating_sub(before) / sessions.len() as u64;
-    assert!(each < 6 << 10, "{each} bytes per session");
+    let [optional, off] = ["optional", "off"].map(|tls| {
+        let server = launch("tls-idle", &format!("[zookeeper]\ntls = \"{tls}\"\n")).0.start();
+        let open = |count| {
+            Vec::from_iter(
+                (0..count).map(|_| raw_zookeeper::RawZooKeeperConnection::open(server.zookeeper())),
+            )
+        };
+        let _warm = open(200);
+        let before = server.resident_bytes();
+        let sessions = open(600);
+        server.resident_bytes().saturating_sub(before) / sessions.len() as u64
+    });
+    println!("bytes per session: {optional}, and {off} without TLS");
+    // Both figures vary by about 500 bytes.
+    assert!(optional < off + (2 << 10));
 }
 
 #[test]
