@@ -52,7 +52,7 @@ impl PrivateKeys {
 }
 
 enum Step {
-    /// Sets a key. It holds the key's earlier change, if there was one, for an undo.
+    /// Sets a key. The variant keeps the key's previous change, if any, so that a rollback can restore it.
     Set(Bytes, Option<Option<Bytes>>),
     DropPrefix(Vec<u8>),
 }

@@ -125,7 +125,8 @@ impl KvTransaction {
         }
     }
 
-    /// Works like [`KvTransaction::get`] for a key that only other transactions write, also in a prefix that this one creates.
+    /// Reads the committed value of a shared key, and ignores this transaction's changes and new prefixes.
+    /// A private key is read as by [`KvTransaction::get`].
     pub fn get_committed(&self, key: &[u8], tier: ReadTier) -> Result<Option<Bytes>, KvError> {
         if is_private(key) { Ok(self.private.get(key)) } else { self.snapshot(tier).get(key) }
     }

@@ -11,7 +11,7 @@ use crate::frontend::Formats;
 const MAX_PORTALS: usize = 1_000;
 
 pub(crate) struct Portal {
-    /// Says whether the portal is older than a savepoint.
+    /// Numbers the portals and cursors of a session in the order of their creation, for `ROLLBACK TO`.
     pub(crate) number: u64,
     pub(crate) prepared: Arc<PreparedSql>,
     pub(crate) result_formats: Formats,

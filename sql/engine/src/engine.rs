@@ -65,7 +65,7 @@ pub struct SqlEngine {
     pub(crate) step_bytes: usize,
     pub(crate) temporary_folder: Arc<TemporaryFolder>,
     pub(crate) temporary_bytes: MemoryShares,
-    /// Counts files instead of bytes.
+    /// Limits the number of open temporary files for each user. Its unit is one file.
     pub(crate) temporary_files: MemoryShares,
     /// Time after its start at which a query stops waiting for its client, because it must not outlast its snapshot.
     pub(crate) max_parked_time: Duration,

@@ -34,7 +34,7 @@ use crate::{
     schema::{Privilege, Table},
 };
 
-/// Estimated cost from which a plan begins on a statement thread. A worker thread gives up after about half as many rows.
+/// Plans with a higher estimated cost start on a statement thread. A worker thread gives up after about half as many rows.
 const LONG_COST: f64 = 8_000.0;
 
 /// The plan of one statement. It is valid only for the version of the schema that it was made for.

@@ -86,7 +86,7 @@ pub struct ResultRows {
     pub(crate) has_committed: bool,
     /// Shared by a cursor and the rows that were fetched from it.
     pub(crate) memory: Arc<Reservation>,
-    /// For the result of `FETCH`, the place in which its cursor learns that these rows were lost.
+    /// Passes an error in the result of `FETCH` to its cursor, so that later fetches fail too.
     pub(crate) cursor_failure: Option<Arc<OnceLock<SqlError>>>,
 }
 
@@ -127,7 +127,7 @@ impl ResultRows {
         matches!(self.later, LaterRows::None)
     }
 
-    /// Drops all rows that are left. Each later read returns `error`, also one of the cursor that these rows are from.
+    /// Discards the remaining rows. Later reads return `error`, and so does the cursor that supplied the rows.
     pub fn fail(&mut self, error: &SqlError) {
         self.cursor_failure.iter().for_each(|failure| drop(failure.set(error.clone())));
         (self.rows, self.later) = (VecDeque::new(), LaterRows::Failed(error.clone()));

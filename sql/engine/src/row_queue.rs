@@ -44,14 +44,14 @@ impl RowBlock {
 #[derive(Debug)]
 enum Message {
     Block(RowBlock),
-    /// The next block is the first one in the [`Overflow`]. It has a place if it has only lacked memory.
+    /// Tells the receiver to take the next block from the [`Overflow`]. The permit counts that block in the length of the queue.
     Overflow {
         _place: Option<OwnedSemaphorePermit>,
     },
     End(SqlResult<()>),
 }
 
-/// The blocks that wait in a file, or the error for which they were dropped.
+/// Holds the blocks that were spilled to a file, or the error that has discarded them.
 type Overflow = Arc<ConnectionMutex<SqlResult<VecDeque<Extent>>>>;
 
 /// Counts the blocks that a queue can still take in memory.
@@ -112,7 +112,7 @@ impl RowReceiver {
 }
 
 impl RowSender {
-    /// Ends the rows, with the outcome of their query. If the query has lacked room for its file, that file is freed at once.
+    /// Sends the outcome of the query as the last message. After a full disk or an exceeded quota, it also frees the overflow file.
     pub(crate) fn end(self, outcome: SqlResult<()>) {
         if let Err(error) = &outcome
             && [SqlState::DISK_FULL, SqlState::CONFIGURATION_LIMIT_EXCEEDED].contains(&error.code)

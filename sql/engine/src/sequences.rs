@@ -68,7 +68,7 @@ impl Reserved {
         (is_last && self.has_given).then_some(Position { number: before, ..stored })
     }
 
-    /// Returns the last number that was taken, unless `stored` is later than this reservation. An old snapshot has an earlier state.
+    /// Returns the last number that this node has handed out, unless `stored` shows a later reservation or `setval`.
     fn last_given(&self, stored: Option<Position>) -> Option<i64> {
         let increment = i128::from(self.definition.increment);
         let given = i128::from(self.next.wrapping_sub(self.definition.increment));

@@ -131,7 +131,7 @@ struct Cursor {
     /// Counts the cursors and portals of the session from 0.
     number: u64,
     rows: ResultRows,
-    /// The error after which fetched rows have not reached the client.
+    /// Holds the error that has kept fetched rows from reaching the client.
     failure: Arc<OnceLock<SqlError>>,
     /// The locks that `FETCH` takes, if `DECLARE` has left them.
     locks: Option<CursorLocks>,
@@ -167,7 +167,7 @@ pub struct SqlSession {
     statements: StatementCache,
     cursors: BTreeMap<String, Cursor>,
     declared_cursors: u64,
-    /// The lowest number of a cursor or portal that a rollback has closed, until the caller has learned it.
+    /// Holds the lowest portal number that `ROLLBACK TO` has closed, until the protocol removes those portals.
     first_closed_portal: Option<u64>,
     sequence_values: Arc<SequenceValues>,
     registration: Registration,
@@ -414,7 +414,7 @@ impl SqlSession {
         self.declared_cursors - 1
     }
 
-    /// Returns the number from which a return to a savepoint has closed all portals, if there was one since the last call.
+    /// Returns the lowest portal number that a rollback to a savepoint has closed since the last call.
     pub fn take_first_closed_portal(&mut self) -> Option<u64> {
         self.first_closed_portal.take()
     }

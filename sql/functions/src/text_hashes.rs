@@ -6,7 +6,7 @@ use sql_types::Datum;
 
 use crate::signature::{INT4, INT8, Signatures, TEXT};
 
-/// The value of each word of the state, before the length of the text is added.
+/// Initializes each word of the hash state, together with the length of the text.
 const START: u32 = 0x9e37_79b9 + 3_923_095;
 
 pub(crate) fn declare(table: &mut Signatures) {

@@ -103,7 +103,7 @@ impl SqlSession {
     }
 }
 
-/// Fails if the client may not give its variables the values `new`. It has had the values `old`, unless it is just connecting.
+/// Checks that the client may change its variables from `old` to `new`. A new session has no `old`.
 pub(super) fn authorize_variables(
     rights: &Rights,
     old: Option<&Variables>,

@@ -50,7 +50,7 @@ pub(super) enum Job {
     BeforeCommit(CommitStep),
 }
 
-/// Says what the runs execute.
+/// Selects what `run_until_valid` executes: a statement, or a fixed job.
 enum Work<'a> {
     /// Each run makes its job from the statement, because the schema may have changed.
     Statement(&'a PreparedSql),
@@ -156,7 +156,7 @@ impl SqlSession {
         self.run_until_valid(Work::Job(job), &mut Attempts::default()).await.map(drop)
     }
 
-    /// Does what precedes the first run of a statement, and returns the tier from which that run may read.
+    /// Resolves enum parameters and authorizes a schema change. Returns the tier from which the first run may read.
     async fn admit(&mut self, prepared: &PreparedSql, attempts: &mut Attempts) -> SqlResult<ReadTier> {
         let types = prepared.parameter_types();
         if types.iter().any(|sql_type| sql_type.enum_oid().is_some()) {

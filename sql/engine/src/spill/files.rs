@@ -25,7 +25,7 @@ pub(crate) struct TemporaryFolder {
     exists: AtomicBool,
 }
 
-/// One user's share of all temporary files.
+/// Limits the total size and the number of one user's temporary files.
 pub(crate) struct FileQuota {
     pub(crate) bytes: MemoryPool,
     /// Counts the files, because each has a file descriptor.
@@ -39,7 +39,7 @@ pub(super) struct TemporaryFile {
     /// Counts the length of the file in its user's quota.
     length: ConnectionMutex<MemoryReservation>,
     _descriptor: MemoryReservation,
-    /// The bytes of all files of the same user.
+    /// Counts the bytes of all temporary files of this file's user.
     quota: MemoryPool,
 }
 

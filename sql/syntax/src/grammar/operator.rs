@@ -58,7 +58,7 @@ fn build_binary(symbol: String, left: Expr, right: Expr) -> ExprKind {
     ExprKind::Operator { symbol, left: Some(Box::new(left)), right: Box::new(right) }
 }
 
-/// Number of operators from which they form an [`ExprKind::Chain`], so that their number has no limit.
+/// Minimum number of consecutive operators that the parser flattens into an [`ExprKind::Chain`].
 const MIN_CHAIN_LINKS: usize = 16;
 
 /// Returns whether an operator that was parsed with this precedence can be part of a chain.
