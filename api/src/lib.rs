@@ -50,7 +50,7 @@ pub use files::{
 pub use index_entries::{EntryOrigin, IndexEntryBuilder};
 pub use key_interval::KeyInterval;
 pub use logs::{
-    AppendOutcome, BatchSelection, CompactionPolicy, FoundBatches, LOGS_LISTENER, Logs, NewBatch,
+    AppendOutcome, BatchSelection, CompactionPolicy, Delivery, FoundBatches, LOGS_LISTENER, Logs, NewBatch,
     NewPartitions, PartitionBounds, PartitionLeader, Retention, Topic, TopicChange, Topics, TransactionEnd,
     TransactionStep,
 };

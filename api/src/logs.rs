@@ -2,7 +2,7 @@
 
 use std::{
     collections::BTreeMap,
-    ops::Range,
+    ops::{Range, RangeInclusive},
     sync::{Arc, Weak},
 };
 
@@ -11,7 +11,7 @@ use core_types::{Error, GroupId, NodeId};
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 
-use crate::{Completion, Permit, ReplicaSet};
+use crate::{Completion, KeyInterval, Permit, ReplicaSet, ResourceName};
 
 /// Name of the listener that a node needs to get partitions.
 pub const LOGS_LISTENER: &str = "kafka";
@@ -23,7 +23,7 @@ pub struct Topic {
     pub name: String,
     /// Random id. A topic that is created again has another one.
     pub id: u128,
-    /// Settings that the user has given. Only the protocol knows their meaning.
+    /// Settings that the user has given, with the names of Kafka's configs.
     pub settings: BTreeMap<String, String>,
     /// Number of replicas that each partition should have. `None` means three, or all nodes of a smaller cluster.
     pub replication_factor: Option<usize>,
@@ -31,6 +31,13 @@ pub struct Topic {
     pub is_assigned: bool,
     /// Partitions, by their numbers.
     pub partitions: Vec<ReplicaSet>,
+}
+
+impl Topic {
+    /// Returns the resource on which operators grant permissions for the topic with this name.
+    pub fn resource(name: &str) -> ResourceName {
+        ResourceName::Data(LOGS_LISTENER.to_owned(), KeyInterval::single(format!("topic/{name}").as_bytes()))
+    }
 }
 
 /// The leader of a partition, as it has announced itself.
@@ -161,6 +168,17 @@ pub struct NewBatch<'a> {
     /// `true` if the partition must already know the producer, because its first batch may have been rejected. Otherwise
     /// an unknown producer may begin with any sequence number.
     pub follows_first: bool,
+}
+
+/// A batch of records from the outbox of SQL, in which each record has a position. Positions rise, and are never 0.
+///
+/// The sender must know that the partition has taken all earlier records for it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Delivery {
+    /// Positions of the first and the last record.
+    pub positions: RangeInclusive<u128>,
+    /// Exactly one batch, without a producer id.
+    pub batch: Bytes,
 }
 
 /// Result of appending a batch.
@@ -318,6 +336,15 @@ pub trait Logs: Send + Sync {
         batch: NewBatch<'_>,
         completion: Completion<AppendOutcome>,
     );
+
+    /// Returns the maximum size of a batch, in bytes.
+    fn max_batch_bytes(&self) -> usize;
+
+    /// Appends a batch of the outbox, unless the partition has already taken its first record. The leader may be on another
+    /// node. Needs a `Write` permit.
+    ///
+    /// The answer is the position of the last record that the partition has taken. After an error, the outcome is unknown.
+    fn deliver(&self, permit: Permit, partition: GroupId, delivery: Delivery, completion: Completion<u128>);
 
     /// Opens or ends a transaction durably. The leader may be on another node. Needs a `Write` permit. After an error, the
     /// outcome is unknown, and the caller should repeat the step.

@@ -91,6 +91,7 @@ enum Undo {
     Create(Key),
     Fill(Key),
     Drop(Key),
+    Enqueue,
 }
 
 /// The changes of a transaction.
@@ -104,6 +105,10 @@ pub(crate) struct Changes {
     pub(crate) filled: BTreeMap<Key, Arc<dyn SortedKeys>>,
     pub(crate) created: BTreeSet<Key>,
     pub(crate) dropped: BTreeSet<Key>,
+    /// Values for the ends of queues, in order, each after the name of its queue.
+    pub(crate) enqueued: Vec<(Key, Box<[u8]>)>,
+    /// Size of `enqueued` in an entry.
+    enqueued_bytes: usize,
     journal: Vec<Undo>,
     /// Memory use of all steps in the journal. A replaced value moves to the journal, so it still counts.
     bytes: usize,
@@ -170,16 +175,34 @@ impl Changes {
             Undo::NewKey { previous: self.new_keys.replace(&key, Some(value)), key }
         } else {
             let previous = self.writes.replace(&key, Some(value));
-            if self.writes.entry_bytes > MAX_CHANGED_BYTES {
+            if let Err(error) = self.check_room(0) {
                 self.writes.replace(&key, previous);
-                let message =
-                    format!("the changes of a transaction may have at most {MAX_CHANGED_BYTES} bytes");
-                return Err(KvError::TooLarge(message));
+                return Err(error);
             }
             Undo::Write { key, previous }
         };
         self.journal.push(undo);
         self.bytes += bytes;
+        Ok(())
+    }
+
+    pub(crate) fn enqueue(&mut self, queue: &[u8], value: Vec<u8>) -> Result<(), KvError> {
+        check_sizes(queue, &value)?;
+        let bytes = FRAMING_BYTES + queue.len() + value.len();
+        self.check_room(bytes)?;
+        self.enqueued.push((queue.into(), value.into()));
+        self.journal.push(Undo::Enqueue);
+        self.enqueued_bytes += bytes;
+        self.bytes += CHANGE_BYTES + bytes;
+        Ok(())
+    }
+
+    /// Fails unless the entry of the commit has room for `bytes` more.
+    fn check_room(&self, bytes: usize) -> Result<(), KvError> {
+        if self.writes.entry_bytes + self.enqueued_bytes + bytes > MAX_CHANGED_BYTES {
+            let message = format!("the changes of a transaction may have at most {MAX_CHANGED_BYTES} bytes");
+            return Err(KvError::TooLarge(message));
+        }
         Ok(())
     }
 
@@ -221,12 +244,21 @@ impl Changes {
                 Undo::Create(prefix) => self.created.take(&prefix).map_or(0, |prefix| prefix.len()),
                 Undo::Fill(prefix) => self.filled.remove(&prefix).map_or(0, |_| prefix.len()),
                 Undo::Drop(prefix) => self.dropped.take(&prefix).map_or(0, |prefix| prefix.len()),
+                Undo::Enqueue => {
+                    let last = self.enqueued.pop();
+                    let bytes = last.map_or(0, |(queue, value)| FRAMING_BYTES + queue.len() + value.len());
+                    self.enqueued_bytes -= bytes;
+                    bytes
+                }
             };
         }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.writes.values.is_empty() && !self.has_new_keys() && self.dropped.is_empty()
+        self.writes.values.is_empty()
+            && !self.has_new_keys()
+            && self.dropped.is_empty()
+            && self.enqueued.is_empty()
     }
 
     pub(crate) fn has_new_keys(&self) -> bool {

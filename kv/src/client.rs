@@ -18,6 +18,7 @@ use crate::{
     lock_report::ReportedLock,
     machine::KvMachine,
     private_keys::{PrivateChanges, PrivateKeys},
+    queues::Queues,
     records::TransactionId,
     settings::Settings,
     transaction::KvTransaction,
@@ -128,6 +129,11 @@ impl KvClient {
     pub async fn restore_lock(&self, holder: TransactionId, key: &[u8], mode: LockMode) {
         let request = LockRequest { transaction: holder, number: 0, waits: false, locks: vec![(key, mode)] };
         let _ = self.link.request_locks(LockNote::Acquire(request).encode()).await;
+    }
+
+    /// Returns the reader of all queues.
+    pub fn queues(&self) -> Queues {
+        Queues { link: self.link.clone() }
     }
 
     /// Renews the locks of all clients of this node, and collects garbage while this node is the leader. Each

@@ -271,6 +271,7 @@ impl<'a> Committer<'a> {
             created: self.created().map(|prefix| (prefix, parts(prefix))).collect(),
             new_keys: Vec::new(),
             dropped: changes.dropped.difference(&changes.created).map(|prefix| &**prefix).collect(),
+            enqueued: changes.enqueued.iter().map(|(queue, value)| (&**queue, &**value)).collect(),
         };
         // No key begins with a longer prefix.
         commit.created.retain(|(prefix, _)| prefix.len() <= MAX_KEY_BYTES);
@@ -279,7 +280,9 @@ impl<'a> Committer<'a> {
             commit.new_keys = self.created().flat_map(|prefix| self.new_keys(prefix)).collect();
             shrinkable_bytes = shrinkable_bytes.max(changes.new_keys.entry_bytes);
         }
-        let only_deletes = !changes.has_new_keys() && commit.writes.iter().all(|(_, value)| value.is_none());
+        let only_deletes = !changes.has_new_keys()
+            && changes.enqueued.is_empty()
+            && commit.writes.iter().all(|(_, value)| value.is_none());
         let drops_prefix = !commit.dropped.is_empty();
         let entry = Entry::Commit(commit).encode();
         let frees_memory = only_deletes || (drops_prefix && entry.len() <= MAX_DROP_BYTES);

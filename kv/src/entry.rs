@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use core_types::{DecodeError, Decoder, Encoder};
 
-use crate::records::{AttemptId, KeyChange, MAX_KEY_BYTES, MAX_VALUE_BYTES, TransactionId};
+use crate::records::{AttemptId, KeyChange, MAX_KEY_BYTES, MAX_VALUE_BYTES, QueuePosition, TransactionId};
 
 /// Latest time that an entry may contain, in microseconds. Timestamps can therefore not overflow.
 const MAX_TIME_US: u64 = 1 << 62;
@@ -47,6 +47,8 @@ pub(crate) struct Commit<'a> {
     /// Keys and values under `created` that no `Load` entry has written.
     pub(crate) new_keys: Vec<(&'a [u8], &'a [u8])>,
     pub(crate) dropped: Vec<&'a [u8]>,
+    /// Values for the ends of queues, in order, each after the name of its queue.
+    pub(crate) enqueued: Vec<(&'a [u8], &'a [u8])>,
 }
 
 impl Commit<'_> {
@@ -98,6 +100,8 @@ pub(crate) enum Entry<'a> {
     },
     Load(Load<'a>),
     Collect(Collect),
+    /// Removes a limited number of values from queues, each up to a position. The names ascend.
+    Dequeue(Vec<(&'a [u8], QueuePosition)>),
 }
 
 impl<'a> Entry<'a> {
@@ -122,6 +126,7 @@ impl<'a> Entry<'a> {
                 });
                 out.list(&commit.new_keys, put_pair);
                 out.list(&commit.dropped, |out, prefix| out.bytes(prefix));
+                out.list(&commit.enqueued, put_pair);
             }
             Entry::Outcome { attempt, time_us, checked_at } => {
                 out.u8(2);
@@ -144,6 +149,13 @@ impl<'a> Entry<'a> {
                 out.u64(collect.loads_until_us);
                 out.u32(collect.keys);
             }
+            Entry::Dequeue(queues) => {
+                out.u8(5);
+                out.list(queues, |out, (queue, until)| {
+                    out.bytes(queue);
+                    out.u128(until.0);
+                });
+            }
         }
         out.into_vec().into()
     }
@@ -161,8 +173,9 @@ impl<'a> Entry<'a> {
                 writes: take_writes(reader)?,
                 created: reader
                     .list("prefixes", |reader| Ok((take_key(reader)?, reader.varint("parts")?)))?,
-                new_keys: take_new_keys(reader)?,
+                new_keys: take_pairs(reader)?,
                 dropped: reader.list("prefixes", take_key)?,
+                enqueued: take_pairs(reader)?,
             }),
             2 => Entry::Outcome {
                 attempt: AttemptId::decode(reader)?,
@@ -175,13 +188,14 @@ impl<'a> Entry<'a> {
                 checked_at: take_time(reader)?,
                 prefix: take_key(reader)?,
                 part: reader.varint("part")?,
-                new_keys: take_new_keys(reader)?,
+                new_keys: take_pairs(reader)?,
             }),
             4 => Entry::Collect(Collect {
                 history_until: take_time(reader)?,
                 loads_until_us: take_time(reader)?,
                 keys: reader.u32("keys")?,
             }),
+            5 => Entry::Dequeue(take_queues(reader)?),
             _ => return Err(DecodeError("kind of entry")),
         };
         reader.end("entry")?;
@@ -224,8 +238,15 @@ fn take_writes<'a>(reader: &mut Decoder<'a>) -> Result<Vec<Write<'a>>, DecodeErr
 /// Keys with their values.
 type Pairs<'a> = Vec<(&'a [u8], &'a [u8])>;
 
-fn take_new_keys<'a>(reader: &mut Decoder<'a>) -> Result<Pairs<'a>, DecodeError> {
-    reader.list("new keys", |reader| Ok((take_key(reader)?, take_value(reader)?)))
+fn take_pairs<'a>(reader: &mut Decoder<'a>) -> Result<Pairs<'a>, DecodeError> {
+    reader.list("keys and values", |reader| Ok((take_key(reader)?, take_value(reader)?)))
+}
+
+fn take_queues<'a>(reader: &mut Decoder<'a>) -> Result<Vec<(&'a [u8], QueuePosition)>, DecodeError> {
+    let queues =
+        reader.list("queues", |reader| Ok((take_key(reader)?, QueuePosition(reader.u128("position")?))))?;
+    let is_ascending = queues.is_sorted_by(|first, second| first.0 < second.0);
+    if is_ascending { Ok(queues) } else { Err(DecodeError("order of queues")) }
 }
 
 /// Result of an entry.

@@ -98,6 +98,23 @@ impl<'a> Patience<'a> {
     }
 }
 
+/// Repeats a request while its error is temporary, for up to ten seconds. So it survives an election.
+///
+/// # Errors
+/// The last one of `request`.
+pub async fn with_patience<T, F: Future<Output = Result<T, Error>>>(
+    clock: &Clock,
+    request: impl Fn() -> F,
+) -> Result<T, Error> {
+    let mut patience = Patience::new(clock);
+    loop {
+        match request().await {
+            Ok(answer) => return Ok(answer),
+            Err(cause) => patience.pause(cause).await?,
+        }
+    }
+}
+
 /// Sends the requests of the local node to the Raft group.
 pub(crate) struct GroupLink {
     pub(crate) node: Arc<LocalNode>,
@@ -107,15 +124,12 @@ pub(crate) struct GroupLink {
 impl GroupLink {
     /// Returns when the local replica has every commit that was acknowledged before the call.
     pub(crate) async fn barrier(&self) -> Result<(), KvError> {
-        let mut patience = Patience::new(&self.node.clock);
-        loop {
+        let barrier = || {
             let (completion, reached) = completion();
             self.group.barrier(&Principal::Node, completion);
-            match reached.await {
-                Ok(()) => return Ok(()),
-                Err(cause) => patience.pause(cause).await?,
-            }
-        }
+            reached
+        };
+        Ok(with_patience(&self.node.clock, barrier).await?)
     }
 
     /// Returns when the local replica has reached `timestamp`, which the leader has reached already.
@@ -139,13 +153,7 @@ impl GroupLink {
 
     /// Proposes an entry until it has an answer. The entry may be applied more than once.
     pub(crate) async fn propose_repeatedly(&self, proposal: Proposal) -> Result<Verdict, Error> {
-        let mut patience = Patience::new(&self.node.clock);
-        loop {
-            match self.propose(proposal.clone()).await {
-                Ok(verdict) => return Ok(verdict),
-                Err(cause) => patience.pause(cause).await?,
-            }
-        }
+        with_patience(&self.node.clock, || self.propose(proposal.clone())).await
     }
 
     /// Sends a request for locks to the leader once, and returns the encoded answer.

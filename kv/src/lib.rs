@@ -13,6 +13,7 @@
 //! | `transaction`, `changes`, `sorted_keys`, `checks`, `commit` | a transaction, from its first read to its outcome |
 //! | `lock_report` | lists of locks, for monitoring |
 //! | `private_keys` | keys that only one session sees |
+//! | `queue_changes`, `queues` | values that commits append, and that the leader reads and removes |
 //! | `client`, `group_link`, `background` | requests to the group, and periodic work |
 //!
 //! # Tests of other crates
@@ -46,6 +47,8 @@ mod lock_table;
 mod machine;
 mod node_locks;
 mod private_keys;
+mod queue_changes;
+mod queues;
 mod records;
 mod replica;
 mod settings;
@@ -63,10 +66,12 @@ mod window;
 pub use changes::check_sizes;
 pub use client::{KvClient, KvStore};
 pub use error::KvError;
+pub use group_link::with_patience;
 pub use lock_modes::LockMode;
 pub use lock_report::ReportedLock;
 pub use private_keys::PRIVATE_KEYS;
-pub use records::{MAX_KEY_BYTES, MAX_VALUE_BYTES, TransactionId, session_of};
+pub use queues::Queues;
+pub use records::{MAX_KEY_BYTES, MAX_VALUE_BYTES, QueueBounds, QueuePosition, TransactionId, session_of};
 pub use settings::{InjectedKvBug, Settings};
 pub use snapshot_pins::SnapshotPin;
 pub use sorted_keys::{KeyIterator, SortedKeys};

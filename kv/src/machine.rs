@@ -14,6 +14,7 @@ use crate::{
     error::KvError,
     garbage::plan_step,
     node_locks::NodeLocks,
+    queue_changes::{plan_dequeue, plan_enqueue},
     records::{
         AttemptId, HistoryRecord, KeyChange, PrefixState, Progress, TransactionId, Version, current_end,
         current_key, prefix_key, replaced_key,
@@ -52,6 +53,10 @@ impl KvMachine {
             Entry::Load(load) => self.load(load),
             Entry::Collect(collect) => {
                 self.replica.publish(plan_step(&self.replica, *collect, ReadTier::Disk)?.update);
+                Ok(Verdict::Done)
+            }
+            Entry::Dequeue(queues) => {
+                self.replica.publish(plan_dequeue(&self.replica, queues)?);
                 Ok(Verdict::Done)
             }
         }
@@ -99,9 +104,13 @@ impl KvMachine {
         for prefix in &commit.dropped {
             update.put(prefix_key(prefix), PrefixState::Dropped { timestamp }.encode());
         }
+        plan_enqueue(&self.replica, &commit.enqueued, timestamp, &mut update);
         update.set_history(HistoryRecord::parts(timestamp, commit.attempt, true, &changes));
         self.replica.publish(update);
         self.locks.on_commit(commit.attempt.transaction);
+        if !commit.enqueued.is_empty() && self.locks.is_leader() {
+            self.replica.queues_changed.notify_one();
+        }
         Ok(Verdict::Done)
     }
 
@@ -198,6 +207,7 @@ impl StateMachine for KvMachine {
 
     fn on_role_change(&mut self, raft_role: RaftRole) {
         self.locks.set_leader(raft_role.is_leader());
+        self.replica.queues_changed.notify_one();
     }
 
     fn on_notification(&mut self, note: &[u8]) -> Bytes {

@@ -6,6 +6,8 @@
 //! 2 | escaped key | replacing timestamp     replaced version, in the same format
 //! 3 | timestamp | part                      history: the attempt, its outcome, and the keys that it changed
 //! 4 | prefix                                state of a prefix whose keys are not, or no longer, in use
+//! 5 | queue                                 bounds of a queue that is not empty
+//! 6 | escaped queue | position              a value in a queue
 //! ```
 //!
 //! A deletion stays as the current version until the horizon has passed it. So the current versions name
@@ -32,6 +34,8 @@ const CURRENT: u8 = 1;
 const REPLACED: u8 = 2;
 const HISTORY: u8 = 3;
 pub(crate) const PREFIXES: u8 = 4;
+pub(crate) const QUEUES: u8 = 5;
+const QUEUED: u8 = 6;
 
 /// Identifies a transaction. The low [`SESSION_BITS`] count the transactions of a session, and the others identify it.
 pub type TransactionId = u128;
@@ -76,6 +80,72 @@ pub(crate) fn history_key(timestamp: u64, part: u32) -> Vec<u8> {
 
 pub(crate) fn prefix_key(prefix: &[u8]) -> Vec<u8> {
     [&[PREFIXES], prefix].concat()
+}
+
+pub(crate) fn queue_key(queue: &[u8]) -> Vec<u8> {
+    [&[QUEUES], queue].concat()
+}
+
+pub(crate) fn queued_key(queue: &[u8], position: QueuePosition) -> Vec<u8> {
+    let mut out = Vec::with_capacity(queue.len() + 32);
+    out.push(QUEUED);
+    put_escaped(&mut out, queue);
+    out.extend_from_slice(&position.0.to_be_bytes());
+    out
+}
+
+/// Orders the values of a queue: by the timestamp of their commit, and then as their transaction has added them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct QueuePosition(pub u128);
+
+impl QueuePosition {
+    pub(crate) fn new(timestamp: u64, number: u64) -> QueuePosition {
+        QueuePosition(u128::from(timestamp) << 64 | u128::from(number))
+    }
+
+    pub(crate) fn of_key(key: &[u8]) -> Result<QueuePosition, DecodeError> {
+        Ok(QueuePosition(u128::from_be_bytes(*key.last_chunk().ok_or(DecodeError("position"))?)))
+    }
+
+    /// Returns the timestamp of the commit, in microseconds since 1970.
+    pub fn timestamp_us(self) -> u64 {
+        (self.0 >> 64) as u64
+    }
+
+    /// Returns the lowest position after this one.
+    pub fn next(self) -> QueuePosition {
+        QueuePosition(self.0.saturating_add(1))
+    }
+}
+
+/// Describes a queue that is not empty.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct QueueBounds {
+    /// No value has a lower position. A scan from here passes none of the values that were removed.
+    pub first: QueuePosition,
+    /// Position of the newest value.
+    pub last: QueuePosition,
+    /// Size of all values, with [`QueueBounds::VALUE_BYTES`] more for each.
+    pub bytes: usize,
+}
+
+impl QueueBounds {
+    /// Approximate size that a value takes besides its own bytes.
+    pub const VALUE_BYTES: usize = 64;
+
+    pub(crate) fn encode(&self) -> Bytes {
+        let mut out = Encoder::with_capacity(40);
+        [self.first, self.last].into_iter().for_each(|position| out.u128(position.0));
+        out.u64(self.bytes as u64);
+        out.into_vec().into()
+    }
+
+    pub(crate) fn decode(record: &[u8]) -> Result<QueueBounds, DecodeError> {
+        const WHAT: &str = "bounds of a queue";
+        let mut reader = Decoder::new(record);
+        let (first, last) = (QueuePosition(reader.u128(WHAT)?), QueuePosition(reader.u128(WHAT)?));
+        Ok(QueueBounds { first, last, bytes: reader.u64(WHAT)? as usize })
+    }
 }
 
 /// Timestamps that describe the whole state.

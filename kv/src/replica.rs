@@ -5,6 +5,7 @@
 //! reader needs, so a reader compares its snapshot with the horizon *after* it has read.
 
 use std::{
+    collections::BTreeMap,
     mem,
     sync::{
         Arc,
@@ -20,7 +21,7 @@ use tokio::sync::Notify;
 
 use crate::{
     error::KvError,
-    records::{HistoryRecord, PROGRESS_KEY, Progress, history_key},
+    records::{HistoryRecord, PROGRESS_KEY, Progress, QUEUES, QueueBounds, history_key, queue_key},
     settings::{InjectedKvBug, Settings},
     unwritten::Unwritten,
     window::ConflictWindow,
@@ -34,6 +35,8 @@ const CHANGES_PER_LOCK: usize = 1_024;
 pub(crate) struct Update {
     records: Vec<(Bytes, Option<Bytes>)>,
     history: Vec<HistoryRecord>,
+    /// The new bounds of queues. `None` stands for an empty one.
+    queues: Vec<(Bytes, Option<QueueBounds>)>,
     /// The new horizon, or 0 if it stays.
     pub(crate) horizon: u64,
 }
@@ -55,6 +58,11 @@ impl Update {
         self.history = parts;
     }
 
+    pub(crate) fn set_queue(&mut self, queue: &[u8], bounds: Option<QueueBounds>) {
+        self.records.push((queue_key(queue).into(), bounds.as_ref().map(QueueBounds::encode)));
+        self.queues.push((Bytes::copy_from_slice(queue), bounds));
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.records.is_empty()
     }
@@ -64,6 +72,8 @@ struct State {
     store: Arc<dyn StateStore>,
     unwritten: Unwritten,
     window: ConflictWindow,
+    /// The queues that are not empty.
+    queues: BTreeMap<Bytes, QueueBounds>,
 }
 
 /// The records of this node, as they are after the last applied entry.
@@ -74,13 +84,22 @@ pub(crate) struct Replica {
     horizon: AtomicU64,
     /// Wakes the tasks that wait for a newer timestamp.
     pub(crate) advanced: Notify,
+    /// Wakes the one task that reads the queues.
+    pub(crate) queues_changed: Notify,
 }
 
 impl Replica {
     pub(crate) fn new() -> Replica {
         let (store, window) = (Arc::new(EmptyStateStore), ConflictWindow::new(0, 0));
-        let state = RwLock::new(State { store, unwritten: Unwritten::default(), window });
-        Replica { state, newest: AtomicU64::new(0), horizon: AtomicU64::new(0), advanced: Notify::new() }
+        let state =
+            RwLock::new(State { store, unwritten: Unwritten::default(), window, queues: BTreeMap::new() });
+        Replica {
+            state,
+            newest: AtomicU64::new(0),
+            horizon: AtomicU64::new(0),
+            advanced: Notify::new(),
+            queues_changed: Notify::new(),
+        }
     }
 
     fn read(&self) -> RwLockReadGuard<'_, State> {
@@ -107,6 +126,14 @@ impl Replica {
 
     pub(crate) fn store(&self) -> Arc<dyn StateStore> {
         self.read().store.clone()
+    }
+
+    pub(crate) fn queue(&self, queue: &[u8]) -> Option<QueueBounds> {
+        self.read().queues.get(queue).copied()
+    }
+
+    pub(crate) fn queues(&self) -> BTreeMap<Bytes, QueueBounds> {
+        self.read().queues.clone()
     }
 
     /// Fails unless the records that were read before this call were complete for `snapshot`.
@@ -217,6 +244,12 @@ impl Replica {
             self.newest.store(last.timestamp, SeqCst);
         }
         update.history.into_iter().for_each(|record| state.window.push(record));
+        for (queue, bounds) in update.queues {
+            match bounds {
+                Some(bounds) => state.queues.insert(queue, bounds),
+                None => state.queues.remove(&queue),
+            };
+        }
         drop(state);
         self.advanced.notify_waiters();
     }
@@ -242,7 +275,7 @@ impl Replica {
         }
     }
 
-    /// Replaces the whole state by `store`, and reads the window back from its history.
+    /// Replaces the whole state by `store`, and reads the window and the bounds of queues back from it.
     pub(crate) fn restore(&self, store: Arc<dyn StateStore>, settings: &Settings) -> Result<(), Error> {
         let stored = store.get(PROGRESS_KEY, ReadTier::Disk)?;
         let progress = stored.map(|record| Progress::decode(&record)).transpose()?.unwrap_or_default();
@@ -255,8 +288,14 @@ impl Replica {
                 window.push(HistoryRecord::decode(&key, Bytes::copy_from_slice(&value))?);
             }
         }
+        let mut queues = BTreeMap::new();
+        for record in store.scan(&[QUEUES], Some(&[QUEUES + 1]), ReadTier::Disk)? {
+            let (key, value) = record?;
+            queues.insert(Bytes::copy_from_slice(&key[1..]), QueueBounds::decode(&value)?);
+        }
         let mut state = self.write();
-        let replaced = mem::replace(&mut *state, State { store, unwritten: Unwritten::default(), window });
+        let replaced =
+            mem::replace(&mut *state, State { store, unwritten: Unwritten::default(), window, queues });
         self.newest.store(progress.newest, SeqCst);
         self.horizon.store(progress.horizon, SeqCst);
         drop((state, replaced));

@@ -7,4 +7,5 @@ mod formats;
 mod locks;
 mod model;
 mod outcomes;
+mod queues;
 mod transactions;

@@ -224,6 +224,19 @@ impl KvTransaction {
         self.extend_footprint().changes.set(&key, value.map(Into::into))
     }
 
+    /// Lets the commit add `value` to the end of `queue`. Transactions never conflict because of queues, and cannot read them.
+    ///
+    /// # Errors
+    /// As for [`KvTransaction::put`].
+    pub fn enqueue(&mut self, queue: &[u8], value: Vec<u8>) -> Result<(), KvError> {
+        Arc::make_mut(&mut self.footprint).changes.enqueue(queue, value)
+    }
+
+    /// Returns the [size](crate::QueueBounds::bytes) that a queue has now on this node, without the values of this transaction.
+    pub fn queue_bytes(&self, queue: &[u8]) -> usize {
+        self.link.node.replica.queue(queue).map_or(0, |bounds| bounds.bytes)
+    }
+
     /// Declares a prefix that has never had keys, and that no other transaction knows before the commit.
     ///
     /// Its keys need no checks or locks, and their total size has no limit. The prefix must be declared

@@ -49,6 +49,7 @@ const USAGE: &str = "usage: cargo xtask test [--long | --record | fmt | clippy |
        cargo xtask application sql-frameworks [NAMES] [--binary FILE | --postgresql HOST:PORT]
        cargo xtask sim [--seeds N | --hours N | --seed N [--explain] | --table]
        cargo xtask sim --servers [--objects | --files] [--seeds N | --hours N | --seed N]
+       cargo xtask sim --commits [--seeds N | --omissions | --without RULE | --lesson]
 
 test    builds everything and runs all tests, or those of one part; the last line counts them; --long also
         checks the tests with clippy, gives the release build to the clients, and tries new seeds; --record writes
@@ -75,7 +76,7 @@ application
         --kafka and --s3 use another server; sql-speed measures the CPU time of statements next to PostgreSQL 15;
         sql-frameworks runs Rails, Airflow, dbt and other programs that use PostgreSQL
 sim     runs whole nodes under random faults; --table searches seeds for each injected bug and writes docs/sim.md;
-        --servers runs whole servers with simulated sockets";
+        --servers runs whole servers with simulated sockets, and --commits the model of two-phase commit";
 
 fn main() -> ExitCode {
     let args: Vec<String> = std::env::args().skip(1).collect();

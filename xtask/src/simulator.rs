@@ -17,7 +17,7 @@ const END: &str = "<!-- end of the table -->";
 /// Time limit of the search for all injected bugs.
 const TABLE_LIMIT: Duration = Duration::from_secs(30 * 60);
 
-/// Returns the command that builds and starts one of the two simulators.
+/// Returns the command that builds and starts one of the simulators.
 fn program(root: &Path, package: &str) -> Command {
     let mut cargo = run::cargo(root);
     cargo.args(["run", "--quiet", "--profile", "sim", "--package", package, "--"]);
@@ -29,6 +29,7 @@ pub(crate) fn run(root: &Path, args: &[&str]) -> ExitCode {
     let passed = match args {
         ["--table"] => write_table(root),
         ["--servers", rest @ ..] => run::succeeds(program(root, "simulated-servers").args(rest)),
+        ["--commits", rest @ ..] => run::succeeds(program(root, "commit-model").args(rest)),
         _ => run::succeeds(program(root, "simulator").args(args)),
     };
     if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }

@@ -45,9 +45,9 @@ pub struct LogsSettings {
 }
 
 impl LogsSettings {
-    /// Returns the maximum size of a batch. Entry and record add up to 128 bytes to it in the WAL.
+    /// Returns the maximum size of a batch. Entry and record add up to 160 bytes to it in the WAL.
     pub(crate) fn max_batch_bytes(&self) -> usize {
-        self.max_record_bytes.saturating_sub(128)
+        self.max_record_bytes.saturating_sub(160)
     }
 }
 
@@ -102,7 +102,7 @@ pub(crate) enum Event {
     Append(PendingEntry),
     /// An entry that removes records. It need not wait for appends, or for space on the disk.
     Trim(PendingEntry),
-    /// A step of a transaction, for the leader on this node or another one.
+    /// A step of a transaction or a batch of the outbox, for the leader on this node or another one.
     Forward(NodeId, PendingEntry),
     /// See [`api::Logs::compact`]. The answer is an encoded offset.
     Compact(GroupId, CompactionPolicy, Completion<Bytes>),

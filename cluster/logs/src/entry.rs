@@ -7,10 +7,14 @@
 //!        | 4 | number u32                                        says that the members follow this move from now on
 //!        | 5 | time u64 | producer i64 | epoch u32 | number u64 | 0 or (1 | committed u8 | marker)    a step of a transaction
 //!        | 6 | state of compaction                               lets the replicas compact further
+//!        | 7 | time u64 | first u128 | last u128 | batch         appends a batch with these positions of the outbox
 //! result = offset i64; -1 if a batch is out of sequence, -2 if its epoch is old, -3 if its transaction is not open
+//!          for 7, the last position that the partition has taken, u128
 //! ```
 
-use api::{AppendOutcome, NewBatch, TransactionEnd, TransactionStep};
+use std::ops::RangeInclusive;
+
+use api::{AppendOutcome, Delivery, NewBatch, TransactionEnd, TransactionStep};
 use bytes::Bytes;
 use core_types::{DecodeError, Decoder, Encoder};
 use record_batch::RecordBatchHeader;
@@ -23,6 +27,7 @@ const APPEND_IF_KNOWN: u8 = 3;
 const BEGIN_MOVE: u8 = 4;
 const TRANSACTION: u8 = 5;
 const COMPACT: u8 = 6;
+const DELIVER: u8 = 7;
 const OUT_OF_SEQUENCE: i64 = -1;
 const OLD_EPOCH: i64 = -2;
 const NOT_IN_TRANSACTION: i64 = -3;
@@ -33,6 +38,7 @@ pub(crate) enum Entry<'a> {
     BeginMove { number: u32 },
     Transaction { time_ms: u64, step: TransactionStep },
     Compact(CompactionState),
+    Deliver { time_ms: u64, positions: RangeInclusive<u128>, header: RecordBatchHeader, batch: &'a [u8] },
 }
 
 impl Entry<'_> {
@@ -58,6 +64,11 @@ impl Entry<'_> {
                     step: TransactionStep { producer_id, producer_epoch, number, end },
                 })
             }
+            DELIVER => {
+                let time_ms = reader.u64("time")?;
+                let (positions, batch) = (reader.u128("position")?..=reader.u128("position")?, reader.rest());
+                Ok(Entry::Deliver { time_ms, positions, header: header_of(batch)?, batch })
+            }
             BEGIN_MOVE => Ok(Entry::BeginMove { number: reader.u32("move")? }),
             COMPACT => Ok(Entry::Compact(CompactionState::decode(&mut reader)?)),
             TRIM => Ok(Entry::Trim { offset: reader.i64("offset")? }),
@@ -73,7 +84,7 @@ pub(crate) fn header_of(batch: &[u8]) -> Result<RecordBatchHeader, DecodeError> 
 }
 
 pub(crate) fn is_append(entry: &[u8]) -> bool {
-    matches!(entry.first(), Some(&(APPEND | APPEND_IF_KNOWN)))
+    matches!(entry.first(), Some(&(APPEND | APPEND_IF_KNOWN | DELIVER)))
 }
 
 pub(crate) fn encode_append(time_ms: u64, leader_epoch: i32, batch: NewBatch<'_>) -> Bytes {
@@ -81,6 +92,16 @@ pub(crate) fn encode_append(time_ms: u64, leader_epoch: i32, batch: NewBatch<'_>
     out.u8(if batch.follows_first { APPEND_IF_KNOWN } else { APPEND });
     out.u64(time_ms);
     put_batch(&mut out, leader_epoch, batch.bytes);
+    out.into_vec().into()
+}
+
+pub(crate) fn encode_delivery(time_ms: u64, leader_epoch: i32, delivery: &Delivery) -> Bytes {
+    let mut out = Encoder::with_capacity(41 + delivery.batch.len());
+    out.u8(DELIVER);
+    out.u64(time_ms);
+    out.u128(*delivery.positions.start());
+    out.u128(*delivery.positions.end());
+    put_batch(&mut out, leader_epoch, &delivery.batch);
     out.into_vec().into()
 }
 
@@ -126,6 +147,14 @@ pub(crate) fn encode_offset(offset: i64) -> Bytes {
 
 pub(crate) fn decode_offset(result: &[u8]) -> Result<i64, DecodeError> {
     Decoder::new(result).i64("result of an entry")
+}
+
+pub(crate) fn encode_position(position: u128) -> Bytes {
+    Bytes::copy_from_slice(&position.to_le_bytes())
+}
+
+pub(crate) fn decode_position(result: &[u8]) -> Result<u128, DecodeError> {
+    Decoder::new(result).u128("result of an entry")
 }
 
 pub(crate) fn encode_outcome(outcome: AppendOutcome) -> Bytes {

@@ -3,9 +3,9 @@
 use std::sync::{Arc, Weak, atomic::Ordering};
 
 use api::{
-    Action, AppendOutcome, BatchSelection, CompactionPolicy, Completion, FoundBatches, Logs, NewBatch,
-    NewPartitions, PartitionBounds, PartitionLeader, Permit, ReplicaSet, Resource, Retention, TopicChange,
-    Topics, TransactionStep, on_completion,
+    Action, AppendOutcome, BatchSelection, CompactionPolicy, Completion, Delivery, FoundBatches, Logs,
+    NewBatch, NewPartitions, PartitionBounds, PartitionLeader, Permit, ReplicaSet, Resource, Retention,
+    TopicChange, Topics, TransactionStep, on_completion,
 };
 use bytes::Bytes;
 use catalog::{CatalogCommand, replica_placement};
@@ -34,16 +34,34 @@ impl LogsHandle {
         self.context.led(partition)
     }
 
-    /// Returns the leader epoch, if the batch may be appended.
-    fn check_append(&self, permit: Permit, partition: GroupId, batch: &[u8]) -> Result<i32, Error> {
-        let epoch = self.open(permit, Action::Write, partition)?.epoch;
-        let limit = self.context.settings.max_batch_bytes();
+    fn check_batch(&self, batch: &[u8]) -> Result<(), Error> {
+        let limit = self.max_batch_bytes();
         if batch.len() > limit {
             return Err(Error::invalid(format!("a batch may have at most {limit} bytes")));
         }
-        entry::header_of(batch)
-            .map(|_| epoch)
-            .map_err(|_| Error::invalid("the bytes are not exactly one batch"))
+        entry::header_of(batch).map(drop).map_err(|_| Error::invalid("the bytes are not exactly one batch"))
+    }
+
+    /// Passes an entry to the leader, on any node. `encode` gets the wall time in milliseconds, and the leader's epoch.
+    fn forward(
+        &self,
+        permit: Permit,
+        group: GroupId,
+        encode: impl FnOnce(u64, i32) -> Result<Bytes, Error>,
+        completion: Completion<Bytes>,
+    ) {
+        let prepared = permit.check(Action::Write, Resource::StateMachine(group)).and_then(|()| {
+            let cluster = self.context.published.cluster();
+            let leader = self.context.leader(group).filter(|leader| cluster.is_live(leader.node));
+            let leader = leader.ok_or_else(|| Error::busy("the partition has no leader"))?;
+            Ok((encode(self.context.env.clock.wall_millis(), leader.epoch)?, leader))
+        });
+        match prepared {
+            Ok((entry, PartitionLeader { node, epoch, .. })) => {
+                self.context.post(Event::Forward(node, PendingEntry { group, epoch, entry, completion }));
+            }
+            Err(cause) => completion.complete(Err(cause)),
+        }
     }
 }
 
@@ -95,13 +113,25 @@ impl Logs for LogsHandle {
         batch: NewBatch<'_>,
         completion: Completion<AppendOutcome>,
     ) {
-        let epoch = match self.check_append(permit, group, batch.bytes) {
+        let led = self.open(permit, Action::Write, group);
+        let epoch = match led.and_then(|led| self.check_batch(batch.bytes).map(|()| led.epoch)) {
             Ok(epoch) => epoch,
             Err(cause) => return completion.complete(Err(cause)),
         };
         let entry = entry::encode_append(self.context.env.clock.wall_millis(), epoch, batch);
         let completion = decoding(completion, entry::decode_outcome);
         self.context.post(Event::Append(PendingEntry { group, epoch, entry, completion }));
+    }
+
+    fn max_batch_bytes(&self) -> usize {
+        self.context.settings.max_batch_bytes()
+    }
+
+    fn deliver(&self, permit: Permit, group: GroupId, delivery: Delivery, completion: Completion<u128>) {
+        let encode = |time_ms, epoch| {
+            self.check_batch(&delivery.batch).map(|()| entry::encode_delivery(time_ms, epoch, &delivery))
+        };
+        self.forward(permit, group, encode, decoding(completion, entry::decode_position));
     }
 
     fn step_transaction(
@@ -111,17 +141,11 @@ impl Logs for LogsHandle {
         step: TransactionStep,
         completion: Completion<()>,
     ) {
-        let leader = permit.check(Action::Write, Resource::StateMachine(group)).and_then(|()| {
+        let encode = |time_ms, epoch| {
             step.end.as_ref().map(|end| entry::header_of(&end.marker)).transpose()?;
-            self.context.leader(group).ok_or_else(|| Error::busy("the partition has no leader"))
-        });
-        let PartitionLeader { node, epoch, .. } = match leader {
-            Ok(leader) => leader,
-            Err(cause) => return completion.complete(Err(cause)),
+            Ok(entry::encode_transaction(time_ms, epoch, &step))
         };
-        let entry = entry::encode_transaction(self.context.env.clock.wall_millis(), epoch, &step);
-        let completion = decoding(completion, |_| Ok(()));
-        self.context.post(Event::Forward(node, PendingEntry { group, epoch, entry, completion }));
+        self.forward(permit, group, encode, decoding(completion, |_| Ok(())));
     }
 
     fn barrier(&self, permit: Permit, partition: GroupId, completion: Completion<()>) {

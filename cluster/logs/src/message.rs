@@ -5,7 +5,7 @@
 //!         | 2 | offset i64                                            asks for the batches from an offset on
 //!         | 3 | requested offset i64 | first offset i64 | compacted i64 | runs | 0 or (1 | Raft checkpoint | state)
 //!         | 4 | request | leader epoch | entry                        asks the leader to propose an entry
-//!         | 5 | request | applied u8                                  answers such a request
+//!         | 5 | request | 0 or (1 | result)                           answers such a request
 //!         | 6                                                         asks how far a replica is compacted
 //!         | 7 | move that has added the replica u32 | compacted i64    answers this question
 //! run     = time of the append | length | batches
@@ -31,6 +31,9 @@ const PROPOSED: u8 = 5;
 const ASK_COMPACTED: u8 = 6;
 const COMPACTED: u8 = 7;
 
+/// Size above which a message would delay the votes and heartbeats behind it, in bytes.
+const MAX_URGENT_BYTES: usize = 64 << 10;
+
 #[derive(Debug, PartialEq)]
 pub(crate) enum PartitionMessage {
     /// See [`api::PartitionLeader`].
@@ -43,7 +46,7 @@ pub(crate) enum PartitionMessage {
         offset: i64,
     },
     Fetched(Box<FetchedRuns>),
-    /// Asks the leader of `epoch` to propose a step of a transaction.
+    /// Asks the leader of `epoch` to propose a step of a transaction, or a batch of the outbox.
     Propose {
         request: u64,
         epoch: i32,
@@ -51,7 +54,8 @@ pub(crate) enum PartitionMessage {
     },
     Proposed {
         request: u64,
-        is_applied: bool,
+        /// `None` if the leader does not know that the entry was applied.
+        result: Option<Bytes>,
     },
     AskCompacted,
     /// The sender's replica is compacted up to `offset`, durably.
@@ -97,10 +101,10 @@ impl PartitionMessage {
                 [*request, *epoch as u64].into_iter().for_each(|number| out.varint(number));
                 out.bytes(entry);
             }
-            PartitionMessage::Proposed { request, is_applied } => {
+            PartitionMessage::Proposed { request, result } => {
                 out.u8(PROPOSED);
                 out.varint(*request);
-                out.u8((*is_applied).into());
+                out.option(result.as_ref(), |out, result| out.bytes(result));
             }
             PartitionMessage::AskCompacted => out.u8(ASK_COMPACTED),
             PartitionMessage::Compacted { added_by, offset } => {
@@ -109,7 +113,7 @@ impl PartitionMessage {
                 out.i64(*offset);
             }
         }
-        let is_bulk = matches!(self, PartitionMessage::Fetched(_));
+        let is_bulk = matches!(self, PartitionMessage::Fetched(_)) || out.len() > MAX_URGENT_BYTES;
         GroupMessage::ForOwner { is_bulk, content: out.into_vec().into() }
     }
 
@@ -131,7 +135,8 @@ impl PartitionMessage {
             }
             PROPOSED => PartitionMessage::Proposed {
                 request: reader.varint("request")?,
-                is_applied: reader.u8("result")? != 0,
+                result: reader
+                    .option("result", |reader| reader.bytes("result").map(Bytes::copy_from_slice))?,
             },
             ASK_COMPACTED => PartitionMessage::AskCompacted,
             COMPACTED => {
@@ -227,7 +232,7 @@ mod tests {
             PartitionMessage::AskCompacted,
             PartitionMessage::Compacted { added_by: 2, offset: 3 },
             PartitionMessage::Propose { request: 9, epoch: 7, entry: entry::encode_trim(1) },
-            PartitionMessage::Proposed { request: 9, is_applied: true },
+            PartitionMessage::Proposed { request: 9, result: Some(Bytes::from_static(b"result")) },
             PartitionMessage::Fetched(Box::new(FetchedRuns {
                 requested: 3,
                 first_offset: 5,

@@ -20,7 +20,7 @@ use tokio::sync::Notify;
 
 use crate::{
     compaction_state::{self, CompactionProgress},
-    entry::{Entry, encode_offset, encode_outcome, header_of},
+    entry::{Entry, encode_offset, encode_outcome, encode_position, header_of},
     partition_state::PartitionState,
     run::{Place, Run},
 };
@@ -289,6 +289,15 @@ impl StateMachine for SharedLog {
             Entry::Transaction { time_ms, step } => {
                 self.lock().step_transaction(time_ms, &step)?;
                 Bytes::new()
+            }
+            Entry::Deliver { time_ms, positions, header, batch } => {
+                let mut log = self.lock();
+                // Another sender may have delivered only some of these records. The result tells this one where to go on.
+                if *positions.start() > log.state.delivered {
+                    log.store(time_ms, &header, batch);
+                    log.state.delivered = *positions.end();
+                }
+                encode_position(log.state.delivered)
             }
             Entry::BeginMove { number } => {
                 let state = &mut self.lock().state;

@@ -16,6 +16,8 @@ pub(crate) struct PartitionState {
     pub(crate) compaction: CompactionState,
     /// Number of the last move that a leader has worked on. Leaders with an older catalog must not change the members.
     pub(crate) move_number: u32,
+    /// Position of the last record from the outbox, or 0. Unlike the state of a producer, it never expires.
+    pub(crate) delivered: u128,
 }
 
 impl PartitionState {
@@ -28,6 +30,7 @@ impl PartitionState {
         out.i64(self.offsets.start);
         out.i64(self.offsets.end);
         out.u32(self.move_number);
+        out.u128(self.delivered);
         self.producers.encode(out);
         self.transactions.encode(out);
         self.compaction.encode(out);
@@ -41,6 +44,7 @@ impl PartitionState {
         Ok(PartitionState {
             offsets,
             move_number: reader.u32("move")?,
+            delivered: reader.u128("position")?,
             producers: Producers::decode(reader)?,
             transactions: Transactions::decode(reader)?,
             compaction: CompactionState::decode(reader)?,

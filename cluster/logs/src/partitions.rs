@@ -7,7 +7,7 @@
 //! - `catch_up` fetches batches for followers that are behind, and `run_repair` for damaged files.
 //! - `compaction` decides how far partitions are compacted, and runs the passes. `rewrite` stores their new runs.
 //! - `moves` brings the replicas to the nodes that the catalog has chosen.
-//! - `forwarding` passes the steps of transactions to the leaders on other nodes.
+//! - `forwarding` passes the steps of transactions and the batches of the outbox to the leaders on other nodes.
 //!
 //! This file admits appends, and connects the replicas with their [`RaftDriver`].
 
@@ -199,13 +199,7 @@ impl Partitions {
     /// Handles an event. The caller must call [`Partitions::advance`] after the last one.
     pub fn react(&mut self, LogsEvent(event): LogsEvent) {
         match event {
-            Event::Append(append) if self.waiting_bytes >= MAX_WAITING_BYTES => {
-                append.completion.complete(Err(Error::busy("too many batches wait for the disk")));
-            }
-            Event::Append(append) => {
-                self.waiting_bytes += append.entry.len();
-                self.appends.push_back(append);
-            }
+            Event::Append(append) => self.queue_append(append),
             Event::Trim(trim) => self.propose(trim),
             Event::Forward(leader, step) => self.forward(leader, step),
             Event::Barrier(group, completion) => match self.touch(group) {
@@ -335,6 +329,14 @@ impl Partitions {
         let partition = self.replicas.get_mut(&group).filter(|partition| partition.install.is_none())?;
         self.driver.touch(group);
         Some(partition)
+    }
+
+    fn queue_append(&mut self, append: PendingEntry) {
+        if self.waiting_bytes >= MAX_WAITING_BYTES {
+            return append.completion.complete(Err(Error::busy("too many batches wait for the disk")));
+        }
+        self.waiting_bytes += append.entry.len();
+        self.appends.push_back(append);
     }
 
     /// Proposes the appends for which the WAL and the memory have room. Rejects all if the disk is full.

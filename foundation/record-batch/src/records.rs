@@ -64,14 +64,42 @@ fn put_field(out: &mut Encoder, field: Option<&[u8]>) {
     out.raw(field.unwrap_or_default());
 }
 
+/// The name and the value of a header of a record.
+pub type Header<'a> = (&'a str, Option<&'a [u8]>);
+
+/// Appends the part of a record that does not depend on its batch: the key, the value and the headers.
+pub fn put_content(out: &mut Encoder, key: Option<&[u8]>, value: Option<&[u8]>, headers: &[Header<'_>]) {
+    [key, value].into_iter().for_each(|field| put_field(out, field));
+    put_signed(out, headers.len() as i64);
+    for (name, value) in headers {
+        [Some(name.as_bytes()), *value].into_iter().for_each(|field| put_field(out, field));
+    }
+}
+
+/// Appends a record with the `content` from [`put_content`]. The deltas are relative to the header of its batch.
+pub fn put(out: &mut Encoder, offset_delta: i64, timestamp_delta: i64, content: &[u8]) {
+    let mut start = Encoder::new();
+    start.u8(0);
+    put_signed(&mut start, timestamp_delta);
+    put_signed(&mut start, offset_delta);
+    put_signed(out, (start.len() + content.len()) as i64);
+    out.raw(&start.into_vec());
+    out.raw(content);
+}
+
+/// Returns the size of a batch whose only record has a content of `content_bytes`.
+pub fn single_batch_bytes(content_bytes: usize) -> usize {
+    // The attributes and both deltas take one byte each.
+    let (mut length, record_bytes) = (Encoder::new(), 3 + content_bytes);
+    put_signed(&mut length, record_bytes as i64);
+    RecordBatchHeader::BYTES + length.len() + record_bytes
+}
+
 /// Returns a record without headers, which has the base timestamp of its batch.
 pub fn encode(offset_delta: i64, key: Option<&[u8]>, value: Option<&[u8]>) -> Vec<u8> {
-    let (mut record, mut out) = (Encoder::new(), Encoder::new());
-    record.raw(&[0, 0]);
-    put_signed(&mut record, offset_delta);
-    [key, value].into_iter().for_each(|field| put_field(&mut record, field));
-    record.u8(0);
-    put_field(&mut out, Some(&record.into_vec()));
+    let (mut content, mut out) = (Encoder::new(), Encoder::new());
+    put_content(&mut content, key, value, &[]);
+    put(&mut out, offset_delta, 0, &content.into_vec());
     out.into_vec()
 }
 

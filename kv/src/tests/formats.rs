@@ -8,7 +8,7 @@ use crate::{
     LockMode,
     entry::{Collect, Commit, Entry, Load, Span, Verdict},
     lock_notes::{LockNote, LockRequest},
-    records::AttemptId,
+    records::{AttemptId, QueuePosition},
 };
 
 const ID: &str = "07000000000000000000000000000000";
@@ -43,12 +43,14 @@ fn entries() -> Vec<Entry<'static>> {
             not_deleted: vec![Span { from: b"e", to: b"" }],
             writes: vec![(b"a\0", None)],
             dropped: vec![b"n"],
+            enqueued: vec![(b"q", b"5"), (b"q", b"6")],
             ..Commit::default()
         }),
         Entry::Outcome { attempt: attempt(3), time_us: 0x20, checked_at: 0x11 },
         Entry::Load(load(b"l", vec![(b"l1", b"3"), (b"l2", b"4")])),
         Entry::Collect(Collect { history_until: 0x10, loads_until_us: 0x30, keys: 1 }),
         Entry::Load(load(b"m", Vec::new())),
+        Entry::Dequeue(vec![(b"q", QueuePosition::new(0x11, 0))]),
     ]
 }
 
@@ -57,12 +59,13 @@ fn entries_and_records_keep_their_formats() {
     let cluster = TestCluster::new();
     let mut group = cluster.group();
     let expected = [
-        "01 ID 01 1000000000000000 0000000000000000 00 00 02 026100010131 01620100 01016e00 01026e310132 00",
-        "01 ID 02 0000000000000000 1000000000000000 01 0163 0164 01 0165 00 01 026100 00 00 00 01 016e",
+        "01 ID 01 1000000000000000 0000000000000000 00 00 02 026100010131 01620100 01016e00 01026e310132 00 00",
+        "01 ID 02 0000000000000000 1000000000000000 01 0163 0164 01 0165 00 01 026100 00 00 00 01 016e 02 0171 0135 0171 0136",
         "02 ID 03 2000000000000000 1100000000000000",
         "03 ID 3000000000000000 1000000000000000 016c 00 02 026c31 0133 026c32 0134",
         "04 1000000000000000 3000000000000000 01000000",
         "03 ID 3000000000000000 1000000000000000 016d 00 00",
+        "05 01 0171 0000000000000000 1100000000000000",
     ];
     for (entry, expected) in entries().into_iter().zip(expected) {
         let encoded = entry.encode();
@@ -85,6 +88,8 @@ fn entries_and_records_keep_their_formats() {
         "04 6c = 02 026c32",
         "04 6d = 00 ID 01 3000000000000000",
         "04 6e = 01 1100000000000000",
+        "05 71 = 0100000000000000 1100000000000000 0100000000000000 1100000000000000 4100000000000000",
+        "06 710001 0000000000000011 0000000000000001 = 36",
     ];
     assert_eq!(records, expected.map(|record| record.replace(' ', "")));
 }

@@ -4,7 +4,7 @@
 
 use bytes::Bytes;
 use core_types::DecodeError;
-use record_batch::{RecordBatchHeader, compression, records};
+use record_batch::{RecordBatchHeader, compression, records, rules::TopicRules};
 
 use crate::{
     codec_threads::Allowance,
@@ -50,17 +50,9 @@ impl From<DecodeError> for Rejection {
 /// The limits and conversions that apply to a batch, from its topic and its request.
 #[derive(Clone, Copy)]
 pub(crate) struct BatchRules {
-    pub(crate) max_bytes: usize,
+    pub(crate) topic: TopicRules,
     pub(crate) allows_zstd: bool,
     pub(crate) allows_transaction: bool,
-    /// `true` if the topic is compacted.
-    pub(crate) needs_keys: bool,
-    /// Codec that replaces that of the producer.
-    pub(crate) codec: Option<u16>,
-    /// Time that replaces the producer's timestamps, in milliseconds since 1970.
-    pub(crate) append_time: Option<i64>,
-    /// Lowest and highest timestamp that a record may have, unless `append_time` replaces it.
-    pub(crate) timestamps: (i64, i64),
 }
 
 /// Returns the header of exactly one batch that is not damaged.
@@ -87,12 +79,12 @@ pub(crate) fn check(batch: &Bytes, rules: BatchRules, allowance: &mut Allowance)
     allowance.spend_on_check(batch)?;
     let header = parse(batch, rules)?;
     let sent_codec = compression::codec(header.attributes);
-    let codec = rules.codec.unwrap_or(sent_codec);
+    let codec = rules.topic.codec.unwrap_or(sent_codec);
     let attributes = (header.attributes - sent_codec + codec) & !RecordBatchHeader::APPEND_TIME;
     let (mut stored, body) = (RecordBatchHeader { attributes, ..header }, &batch[RecordBatchHeader::BYTES..]);
     let records = allowance.open(&header, batch)?;
     stored.max_timestamp = check_records(&stored, &records, rules)?;
-    if let Some(now) = rules.append_time {
+    if let Some(now) = rules.topic.append_time {
         (stored.attributes, stored.max_timestamp) = (attributes | RecordBatchHeader::APPEND_TIME, now);
     }
     if codec == sent_codec {
@@ -109,24 +101,26 @@ fn invalid(why: &str) -> KafkaError {
 }
 
 fn check_size(bytes: usize, rules: BatchRules) -> Result<(), KafkaError> {
-    if bytes <= rules.max_bytes {
+    if bytes <= rules.topic.max_batch_bytes {
         return Ok(());
     }
-    let why = format!("the batch has {bytes} bytes, but max.message.bytes is {}", rules.max_bytes);
+    let why =
+        format!("the batch has {bytes} bytes, but max.message.bytes is {}", rules.topic.max_batch_bytes);
     Err(KafkaError::new(ErrorCode::MessageTooLarge, why))
 }
 
 /// Checks uncompressed records. Returns their highest timestamp, which some producers leave out of the header.
 fn check_records(header: &RecordBatchHeader, records: &[u8], rules: BatchRules) -> Result<i64, Rejection> {
     let (mut max_timestamp, mut named, mut has_wrong_time) = (i64::MIN, Vec::new(), false);
-    let (earliest, latest) = rules.timestamps;
+    let (earliest, latest) = rules.topic.timestamps;
     records::visit(&RecordBatchHeader { base_offset: 0, ..*header }, records, |record| {
         max_timestamp = max_timestamp.max(record.timestamp);
-        let is_time_wrong = rules.append_time.is_none()
-            && record.timestamp != NO_TIMESTAMP
-            && !(earliest..=latest).contains(&record.timestamp);
+        let is_time_wrong =
+            record.timestamp != NO_TIMESTAMP && !rules.topic.allows_timestamp(record.timestamp);
         has_wrong_time |= is_time_wrong;
-        if (is_time_wrong || (rules.needs_keys && record.key.is_none())) && named.len() < MAX_NAMED_RECORDS {
+        if (is_time_wrong || (rules.topic.needs_keys && record.key.is_none()))
+            && named.len() < MAX_NAMED_RECORDS
+        {
             named.push(record.offset as i32);
         }
     })?;

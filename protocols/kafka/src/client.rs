@@ -63,7 +63,7 @@ pub(crate) enum Target<'a> {
 impl Target<'_> {
     fn resource(self) -> ResourceName {
         let key = match self {
-            Target::Topic(name) => format!("topic/{name}"),
+            Target::Topic(name) => return Topic::resource(name),
             Target::Group(name) => format!("group/{name}"),
             Target::Transaction(name) => format!("transaction/{name}"),
         };

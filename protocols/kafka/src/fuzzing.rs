@@ -4,7 +4,7 @@ mod memory_logs;
 mod session;
 
 use bytes::Bytes;
-use record_batch::{RecordBatchHeader, compression, records};
+use record_batch::{RecordBatchHeader, compression, records, rules::TopicRules};
 use runtime::fuzz_inputs::FuzzTarget;
 
 use crate::{
@@ -78,15 +78,9 @@ fn batch(bytes: &[u8]) -> bool {
     let batch = RecordBatchHeader::parse(bytes).map_or_else(|| bytes.to_vec(), with_checksum);
     // The first byte, which the server does not read, chooses the codec of the topic.
     let codec = batch.first().map(|&byte| u16::from(byte)).filter(|codec| *codec <= compression::ZSTD);
-    let rules = BatchRules {
-        max_bytes: 1 << 20,
-        allows_zstd: true,
-        allows_transaction: true,
-        needs_keys: false,
-        codec,
-        append_time: None,
-        timestamps: (i64::MIN, i64::MAX),
-    };
+    let topic =
+        TopicRules { codec, timestamps: (i64::MIN, i64::MAX), ..TopicRules::new(&Default::default(), 0) };
+    let rules = BatchRules { topic, allows_zstd: true, allows_transaction: true };
     let Ok(stored) = batch_check::check(&batch.into(), rules, &mut Allowance::full()) else { return false };
     assert_eq!(batch_check::check(&stored, rules, &mut Allowance::full()).ok(), Some(stored.clone()));
     let header = RecordBatchHeader::parse(&stored).expect("a checked batch has a header");

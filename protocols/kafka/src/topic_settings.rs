@@ -6,7 +6,10 @@
 use std::collections::BTreeMap;
 
 use api::{CompactionPolicy, Retention, Topic};
-use record_batch::compression;
+use record_batch::{
+    compression,
+    rules::{self, CLEANUP_POLICY, COMPACT, NamedDefault, elements},
+};
 
 use crate::{
     errors::{ErrorCode, KafkaError},
@@ -38,12 +41,7 @@ enum Values {
 
 const RETENTION_MS: &str = "retention.ms";
 const RETENTION_BYTES: &str = "retention.bytes";
-const MAX_MESSAGE_BYTES: &str = "max.message.bytes";
-const COMPRESSION_TYPE: &str = "compression.type";
-const TIMESTAMP_TYPE: &str = "message.timestamp.type";
-const CLEANUP_POLICY: &str = "cleanup.policy";
-/// The elements of `cleanup.policy`.
-pub(crate) const COMPACT: &str = "compact";
+/// The element of `cleanup.policy` that turns on retention.
 pub(crate) const DELETE: &str = "delete";
 const TOMBSTONE_MS: &str = "delete.retention.ms";
 const MIN_LAG_MS: &str = "min.compaction.lag.ms";
@@ -52,12 +50,8 @@ const DIRTY_RATIO: &str = "min.cleanable.dirty.ratio";
 const SEGMENT_BYTES: &str = "segment.bytes";
 const SEGMENT_MS: &str = "segment.ms";
 const MIN_IN_SYNC: &str = "min.insync.replicas";
-const MAX_AHEAD_MS: &str = "message.timestamp.after.max.ms";
-const MAX_BEHIND_MS: &str = "message.timestamp.before.max.ms";
 const UNLIMITED: &str = "9223372036854775807";
 const MAX_INT: i64 = i32::MAX as i64;
-/// Maximum size of a batch, whatever `max.message.bytes` says. A batch must fit into one record of the WAL.
-const MAX_BATCH_BYTES: usize = 15 << 20;
 /// Maximum length of a value, which old versions of DescribeConfigs must be able to encode.
 const MAX_VALUE_BYTES: usize = i16::MAX as usize;
 
@@ -65,22 +59,26 @@ const fn setting(name: &'static str, default: &'static str, values: Values) -> T
     TopicSetting { name, default, values }
 }
 
+const fn rule((name, default): NamedDefault, values: Values) -> TopicSetting {
+    setting(name, default, values)
+}
+
 pub(crate) const TOPIC_SETTINGS: [TopicSetting; 33] = [
     setting(RETENTION_MS, "604800000", Values::Long(-1)),
     setting(RETENTION_BYTES, "-1", Values::Long(i64::MIN)),
-    setting(MAX_MESSAGE_BYTES, "1048588", Values::Int(0, MAX_INT)),
-    setting(TIMESTAMP_TYPE, "CreateTime", Values::Word(&["CreateTime", "LogAppendTime"])),
-    setting(CLEANUP_POLICY, DELETE, Values::List(&[COMPACT, DELETE])),
+    rule(rules::MAX_MESSAGE_BYTES, Values::Int(0, MAX_INT)),
+    rule(rules::TIMESTAMP_TYPE, Values::Word(&["CreateTime", "LogAppendTime"])),
+    rule(CLEANUP_POLICY, Values::List(&[COMPACT, DELETE])),
     setting(TOMBSTONE_MS, "86400000", Values::Long(0)),
     setting(MIN_LAG_MS, "0", Values::Long(0)),
     setting(MAX_LAG_MS, UNLIMITED, Values::Long(1)),
     setting(DIRTY_RATIO, "0.5", Values::Ratio),
     setting(SEGMENT_BYTES, "1073741824", Values::Int(14, MAX_INT)),
     setting(SEGMENT_MS, "604800000", Values::Long(1)),
-    setting(COMPRESSION_TYPE, "producer", Values::Word(&compression::NAMES)),
+    rule(rules::COMPRESSION_TYPE, Values::Word(&compression::NAMES)),
     setting(MIN_IN_SYNC, "1", Values::Int(1, MAX_INT)),
-    setting(MAX_AHEAD_MS, "3600000", Values::Long(0)),
-    setting(MAX_BEHIND_MS, UNLIMITED, Values::Long(0)),
+    rule(rules::MAX_AHEAD_MS, Values::Long(0)),
+    rule(rules::MAX_BEHIND_MS, Values::Long(0)),
     // The rest is only stored and shown. It does not change which records a consumer gets.
     setting("compression.gzip.level", "-1", Values::GzipLevel),
     setting("compression.lz4.level", "9", Values::Int(1, 17)),
@@ -213,19 +211,10 @@ fn number(topic: &Topic, name: &str) -> Option<i64> {
     topic.settings.get(name)?.parse().ok()
 }
 
-/// Returns the elements of a setting that is a list.
-pub(crate) fn elements(list: &str) -> impl Iterator<Item = &str> {
-    list.split(',').map(str::trim).filter(|element| !element.is_empty())
-}
-
-/// Returns the value of `cleanup.policy`.
-fn cleanup_policy(topic: &Topic) -> &str {
-    topic.settings.get(CLEANUP_POLICY).map_or(DELETE, String::as_str)
-}
-
 /// Returns whether `cleanup.policy` contains [`COMPACT`] or [`DELETE`].
 pub(crate) fn has_policy(topic: &Topic, policy: &str) -> bool {
-    elements(cleanup_policy(topic)).any(|element| element == policy)
+    value_or_default(topic, CLEANUP_POLICY.0)
+        .is_some_and(|list| elements(list).any(|element| element == policy))
 }
 
 /// Returns the limits for old records. `None` if the topic keeps them.
@@ -249,26 +238,4 @@ pub(crate) fn compaction(topic: &Topic) -> Option<CompactionPolicy> {
         tombstone_ms: number(TOMBSTONE_MS)?,
     };
     has_policy(topic, COMPACT).then_some(policy)
-}
-
-pub(crate) fn max_batch_bytes(topic: &Topic) -> usize {
-    number(topic, MAX_MESSAGE_BYTES).map_or((1 << 20) + 12, |bytes| MAX_BATCH_BYTES.min(bytes as usize))
-}
-
-/// Returns the lowest and the highest timestamp that a producer may give a record now.
-pub(crate) fn allowed_timestamps(topic: &Topic, now_ms: i64) -> (i64, i64) {
-    let limit_ms =
-        |name| value_or_default(topic, name).and_then(|value| value.parse().ok()).unwrap_or(i64::MAX);
-    (now_ms.saturating_sub(limit_ms(MAX_BEHIND_MS)), now_ms.saturating_add(limit_ms(MAX_AHEAD_MS)))
-}
-
-/// Returns whether the time of the append replaces the timestamps of producers.
-pub(crate) fn uses_append_time(topic: &Topic) -> bool {
-    topic.settings.get(TIMESTAMP_TYPE).is_some_and(|value| value == "LogAppendTime")
-}
-
-/// Returns the codec in which a topic stores its batches. `None` if it keeps those of the producers.
-pub(crate) fn codec(topic: &Topic) -> Option<u16> {
-    let name = topic.settings.get(COMPRESSION_TYPE)?;
-    (0..=compression::ZSTD).find(|codec| compression::NAMES[usize::from(*codec)] == name)
 }

@@ -21,6 +21,7 @@ impl Settings {
         section.read("query_memory_bytes", &mut engine.query_memory_bytes, within(16 << 20, 1 << 40))?;
         section.read("temporary_file_bytes", &mut engine.temporary_file_bytes, within(0, 1 << 50))?;
         section.read("history_ms", &mut engine.history_ms, within(1_000, 7 * 86_400_000))?;
+        section.read("outbox_bytes", &mut engine.outbox_bytes, within(1 << 10, 1 << 40))?;
         section.read("connections", &mut connections.max_connections, within(1, 1_000_000))?;
         Ok(Settings { engine, connections })
     }

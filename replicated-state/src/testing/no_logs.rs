@@ -37,6 +37,14 @@ impl Logs for NoLogs {
         completion.complete(rejection());
     }
 
+    fn max_batch_bytes(&self) -> usize {
+        0
+    }
+
+    fn deliver(&self, _: Permit, _: GroupId, _: api::Delivery, completion: Completion<u128>) {
+        completion.complete(rejection());
+    }
+
     fn step_transaction(&self, _: Permit, _: GroupId, _: api::TransactionStep, completion: Completion<()>) {
         completion.complete(rejection());
     }

@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use api::{KeyInterval, StateMachine, Store};
 use core_types::{GroupId, MemoryPool, MemoryShares};
 use kv::{KvClient, KvStore};
+use outbox::Deliverer;
 use replicated_state::GroupClient;
 use runtime::{Clock, Disk, Entropy, compute::ComputeQueue, sync::Mutex};
 
@@ -42,6 +43,8 @@ pub struct Settings {
     pub max_temporary_files: usize,
     /// Time for which replaced versions of rows are kept for older snapshots, in milliseconds. Default 600,000.
     pub history_ms: u64,
+    /// Size of the committed records that may wait for one partition of a topic, in bytes. Default 64 MiB.
+    pub outbox_bytes: usize,
 }
 
 impl Default for Settings {
@@ -51,6 +54,7 @@ impl Default for Settings {
             temporary_file_bytes: 64 << 30,
             max_temporary_files: 1024,
             history_ms: 600_000,
+            outbox_bytes: 64 << 20,
         }
     }
 }
@@ -63,6 +67,7 @@ pub struct SqlEngine {
     pub(crate) entropy: Entropy,
     pub(crate) memory: MemoryShares,
     pub(crate) step_bytes: usize,
+    pub(crate) outbox_bytes: usize,
     pub(crate) temporary_folder: Arc<TemporaryFolder>,
     pub(crate) temporary_bytes: MemoryShares,
     /// Limits the number of open temporary files for each user. Its unit is one file.
@@ -94,6 +99,7 @@ impl SqlEngine {
             waiting_threads: Arc::new(ComputeQueue::new(MAX_WAITING_THREADS)),
             parked_threads: Arc::new(ComputeQueue::new(MAX_PARKED_THREADS)),
             step_bytes: settings.query_memory_bytes / STEPS_PER_MEMORY,
+            outbox_bytes: settings.outbox_bytes,
             temporary_folder: Arc::new(TemporaryFolder::new(disk, entropy.clone())),
             temporary_bytes: MemoryShares::new(MemoryPool::new(settings.temporary_file_bytes)),
             temporary_files: MemoryShares::new(MemoryPool::new(settings.max_temporary_files)),
@@ -112,11 +118,15 @@ impl SqlEngine {
         self.store.state_machine()
     }
 
-    /// Renews locks and statistics, and removes old versions of rows, until `is_stopped` returns `true`. Every node must run it.
+    /// Renews locks and statistics, removes old versions of rows, and delivers the outbox, until `is_stopped` returns `true`.
+    /// Every node must run it.
     pub async fn run_background(&self, store: &Store, group: GroupId, is_stopped: impl Fn() -> bool + Send) {
         let (client, node) = (self.client(store, group), store.catalog.cluster().local);
+        let (queues, store, clock) = (client.queues(), store.clone(), self.clock.clone());
+        let deliverer = Deliverer { queues, store, clock, injected_bug: None };
         runtime::select! {
             () = client.run_background(is_stopped) => {}
+            () = deliverer.run() => {}
             () = self.advisory_locks.run_background(&client, node) => {}
             () = self.statistics.run_background(&client, &self.threads, &self.entropy) => {}
         }

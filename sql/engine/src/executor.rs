@@ -26,6 +26,7 @@ mod sort;
 mod steps;
 mod store;
 mod stored_facts;
+mod topic_records;
 mod window;
 
 use std::{
@@ -87,6 +88,8 @@ pub(crate) struct Services {
     /// Limits the statements of all sessions that wait on their threads.
     pub(crate) waiting_threads: Arc<ComputeQueue>,
     pub(crate) advisory_locks: Mutex<SessionLocks>,
+    /// See [`Settings::outbox_bytes`](crate::Settings::outbox_bytes).
+    pub(crate) outbox_bytes: usize,
     /// The user whose share of `threads` the session takes. `None` without a login.
     pub(crate) user: Option<String>,
 }
@@ -342,6 +345,9 @@ impl<'a> Executor<'a> {
         let mut keep_returned = |row| keep(padded(plan, row)?);
         let changed = match &plan.action {
             Action::Select(_) => self.run_query(plan, &mut keep).map(|()| 0)?,
+            Action::Insert(insert) if plan.writes_topic() => {
+                self.insert_records(insert, &mut self.begin(plan)?, &mut keep_returned)?
+            }
             Action::Insert(insert) => self.insert(insert, &mut self.begin(plan)?, &mut keep_returned)?,
             Action::Change(change) => self.change(change, &mut self.begin(plan)?, &mut keep_returned)?,
         };

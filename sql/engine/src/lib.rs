@@ -53,6 +53,7 @@ mod system;
 mod testing;
 #[cfg(test)]
 mod tests;
+mod topic_table;
 mod variables;
 
 pub use consistency::CheckedSqlTable;

@@ -229,6 +229,10 @@ impl Plan {
         self.layout.subplans.iter().any(|subplan| subplan.rows.is_volatile())
     }
 
+    pub(crate) fn writes_topic(&self) -> bool {
+        matches!(&self.action, Action::Insert(insert) if insert.target.table.is_topic())
+    }
+
     /// Returns the command's keyword, such as `UPDATE`.
     pub(crate) fn command(&self) -> &'static str {
         match &self.action {

@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use api::{AccessRules, KeyInterval, Permission, Principal, ResourceName, Role, Store};
+use api::{AccessRules, KeyInterval, Permission, Principal, ResourceName, Role, Store, Topic};
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use crate::schema::{DatabaseSchema, Grant, Privilege, Sequence, Table, is_temporary};
@@ -151,6 +151,16 @@ impl Rights {
             return Ok(());
         }
         self.check(privilege.permission(), &object.resource(schema), object.kind, object.name)
+    }
+
+    /// Fails unless the client may add records to a topic. The grants are those that apply to producers of Kafka.
+    pub(crate) fn require_topic(&self, topic: &str) -> SqlResult<()> {
+        let (roles, resource) = (self.roles(), Topic::resource(topic));
+        let may_write = |name| roles.permissions(name, &resource).contains(Permission::Write);
+        if self.is_superuser() || self.own_name(&roles).is_some_and(may_write) {
+            return Ok(());
+        }
+        self.check(Permission::Write, &resource, "topic", topic)
     }
 
     /// Returns whether the client may change the schema. A refusal does not reach the audit log.

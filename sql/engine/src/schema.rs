@@ -19,6 +19,8 @@ use crate::stored_expression::StoredExpression;
 pub(crate) const PG_CATALOG: u32 = 11;
 /// OID of the namespace `information_schema`.
 pub(crate) const INFORMATION_SCHEMA: u32 = 13_000;
+/// OID of the namespace of the tables that stand for topics. The catalog lists neither it nor them.
+pub(crate) const TOPICS: u32 = 12_999;
 /// OID of the namespace `public` of a new database, as in PostgreSQL.
 pub(crate) const PUBLIC: u32 = 2200;
 /// First OID of objects that users create, as in PostgreSQL.
@@ -338,6 +340,10 @@ impl Table {
         self.query.is_some()
     }
 
+    pub(crate) fn is_topic(&self) -> bool {
+        self.namespace == TOPICS
+    }
+
     /// Returns the columns that are not dropped, with their positions.
     pub(crate) fn live_columns(&self) -> impl Iterator<Item = (usize, &Column)> {
         self.columns.iter().enumerate().filter(|(_, column)| !column.is_dropped)
@@ -535,8 +541,15 @@ impl DatabaseSchema {
         match oid {
             PG_CATALOG => "pg_catalog",
             INFORMATION_SCHEMA => "information_schema",
+            TOPICS => ast::TOPIC_NAMESPACE,
             _ => self.namespaces.get(&oid).map_or("", |namespace| &namespace.name),
         }
+    }
+
+    /// Returns whether `name` stands for a topic. A namespace of the database with the same name hides all topics.
+    pub(crate) fn names_topic(&self, name: &QualifiedName) -> bool {
+        name.schema.as_deref() == Some(ast::TOPIC_NAMESPACE)
+            && self.namespace_oid(ast::TOPIC_NAMESPACE).is_none()
     }
 
     /// Returns the namespaces in which `name` is searched, in order. Those that do not exist are left out.

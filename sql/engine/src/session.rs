@@ -205,6 +205,7 @@ impl SqlEngine {
             threads: self.threads.clone(),
             waiting_threads: self.waiting_threads.clone(),
             advisory_locks: Default::default(),
+            outbox_bytes: self.outbox_bytes,
             user: principal.user_name().map(str::to_owned),
         };
         let state = SessionState {

@@ -5,7 +5,7 @@ use std::mem;
 
 use sql_types::{MAX_NAME_BYTES, SqlError, SqlResult, SqlState, WordClass};
 
-use crate::ast::QualifiedName;
+use crate::ast::{QualifiedName, TOPIC_NAMESPACE};
 use crate::lexer::{Token, TokenKind, Tokens, tokenize};
 use crate::quoting::error_near;
 
@@ -248,14 +248,19 @@ impl<'a> Parser<'a> {
 
     /// Parses a name where even reserved words are allowed, as after a dot.
     pub(crate) fn parse_label(&mut self) -> SqlResult<String> {
-        let cut = |name: &str| name[..name.floor_char_boundary(MAX_NAME_BYTES)].to_owned();
-        let name = match self.kind() {
-            TokenKind::Word(_) => cut(self.peek()),
-            TokenKind::Quoted(index) => cut(&self.tokens.values[index as usize]),
-            _ => return Err(self.syntax_error()),
-        };
+        let name = self.label_of(self.token(0)).ok_or_else(|| self.syntax_error())?;
+        let name = name[..name.floor_char_boundary(MAX_NAME_BYTES)].to_owned();
         self.skip(1);
         Ok(name)
+    }
+
+    /// Returns the whole name in a token.
+    fn label_of(&self, token: &Token<'a>) -> Option<&str> {
+        match token.kind {
+            TokenKind::Word(_) => Some(token.text),
+            TokenKind::Quoted(index) => Some(&self.tokens.values[index as usize]),
+            _ => None,
+        }
     }
 
     /// Parses any further parts of a dotted name.
@@ -271,6 +276,17 @@ impl<'a> Parser<'a> {
         let position = self.position();
         let first = self.parse_name()?;
         self.parse_object_name_after(first, position)
+    }
+
+    /// Parses the name of a table that gets rows. It may stand for a topic, whose name can be longer than that of a table.
+    pub(crate) fn parse_table_or_topic(&mut self) -> SqlResult<QualifiedName> {
+        let mut name = self.parse_object_name()?;
+        if name.schema.as_deref() == Some(TOPIC_NAMESPACE)
+            && let Some(whole) = self.label_of(&self.tokens.list[self.next - 1])
+        {
+            whole.clone_into(&mut name.name);
+        }
+        Ok(name)
     }
 
     pub(crate) fn parse_object_name_after(

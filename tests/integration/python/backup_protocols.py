@@ -19,12 +19,13 @@ import kafka_checks
 from common import cluster, expect, keyspace, refused, say
 from confluent_kafka import TopicPartition
 from etcd_clients import connect, retried
-from probes import MARKER, PROTOCOLS, patiently, probe_class
+from probes import MARKER, PROBES, listeners_of, new_probe, patiently
 
 LARGE_VALUES = 200
 
 cql, etcd = cluster().connect(), connect()
-probes = {name: probe_class(name)([os.environ[f"HOLDFAST_{name.upper()}"]], None) for name in PROTOCOLS}
+node = {listener: os.environ[f"HOLDFAST_{listener.upper()}"] for name in PROBES for listener in listeners_of(name)}
+probes = {name: new_probe(name, [node], None) for name in PROBES}
 
 
 def create():

@@ -2,6 +2,8 @@
 
 The arguments are the addresses of the nodes. A transaction reads lists, and appends numbers that are unique. So the final
 lists show the order of all writes, and each read shows which of them it has seen (as in Jepsen's checker Elle).
+
+Each append also adds a record to a topic, which a consumer of Kafka reads meanwhile. The records of a key must be its list.
 """
 
 import graphlib
@@ -12,12 +14,14 @@ import threading
 import time
 from dataclasses import dataclass, field
 
+import kafka_checks
 import psycopg
-from checks import expect, say
+from checks import expect, say, soon
+from confluent_kafka import TopicPartition
 
 LEVELS = {"committed": "READ COMMITTED", "repeatable": "REPEATABLE READ", "serial": "SERIALIZABLE"}
-KEYS = 6
-numbers, stop = itertools.count(1), threading.Event()
+KEYS, PARTITIONS = 6, 3
+numbers, stop, is_checked = itertools.count(1), threading.Event(), threading.Event()
 
 
 @dataclass(eq=False)
@@ -42,6 +46,7 @@ def attempt(db, table, transaction):
             transaction.appends.append((key, next(numbers)))
             append = f"INSERT INTO {table} AS t VALUES (%s, %s, ARRAY[%s::int]) ON CONFLICT (id) DO UPDATE"
             db.execute(f"{append} SET list = t.list || excluded.list", [key, key, transaction.appends[-1][1]])
+            db.execute(f"INSERT INTO kafka.{table} (key, value) VALUES (%s, %s)", transaction.appends[-1])
         else:
             column = random.choice(["id", "indexed"])
             found = dict(db.execute(f"SELECT id, list FROM {table} WHERE {column} BETWEEN %s AND %s", [key, key + 1]).fetchall())
@@ -68,6 +73,17 @@ def client(address, table, history):
                 transaction.outcome = "failed"
             db = db and db.close()
             time.sleep(0.05)
+
+
+def consume(records):
+    """Adds the value of each record to the list of its topic and key. The client recovers from its errors by itself."""
+    consumer = kafka_checks.consumer("histories", socket_timeout_ms=2000, topic_metadata_refresh_interval_ms=1000)
+    consumer.assign([TopicPartition(table, partition, 0) for table in LEVELS for partition in range(PARTITIONS)])
+    while not is_checked.is_set():
+        for record in consumer.consume(100, 0.1):
+            if not record.error():
+                records[record.topic()].setdefault(int(record.key()), []).append(int(record.value()))
+    consumer.close()
 
 
 def check(table, history, final):
@@ -132,11 +148,14 @@ def check_the_checker():
 check_the_checker()
 addresses, histories, crashes = sys.argv[1:], {table: [] for table in LEVELS}, []
 threading.excepthook = lambda crash: crashes.append(repr(crash.exc_value))
+admin, records = kafka_checks.admin(), {table: {} for table in LEVELS}
 with connect(addresses[0]) as db:
     for table in LEVELS:
+        kafka_checks.create(admin, table, PARTITIONS)
         db.execute(f"CREATE TABLE {table} (id int PRIMARY KEY, indexed int, list int[]); CREATE INDEX ON {table} (indexed)")
 threads = [threading.Thread(target=client, args=(a, table, histories[table]), daemon=True) for a in addresses for table in LEVELS]
-for thread in threads:
+reader = threading.Thread(target=consume, args=(records,), daemon=True)
+for thread in [*threads, reader]:
     thread.start()
 # Each line of the input asks for further commits at every level.
 for line in sys.stdin:
@@ -151,6 +170,11 @@ for thread in threads:
 expect(crashes, [], "errors of the clients")
 with connect(addresses[0]) as db:
     for table, history in histories.items():
-        count = check(table, history, dict(db.execute(f"SELECT id, list FROM {table}").fetchall()))
+        final = dict(db.execute(f"SELECT id, list FROM {table}").fetchall())
+        count = check(table, history, final)
+        soon("the last records arrive", lambda: all(items[-1] in records[table].get(key, []) for key, items in final.items()), 60)
+        expect(records[table], final, f"records of {table}")
         say(f"{LEVELS[table]}: {count} of {len(history)} transactions have committed")
+is_checked.set()
+reader.join()
 say("done")

@@ -6,6 +6,7 @@ import asyncio
 import sys
 
 import asyncpg
+import kafka_checks
 import psycopg
 from checks import expect, refused, say, wait_for_line
 from postgresql_checks import HOST, PORT, Wire, connect, message, rejects, rows, startup, value
@@ -26,6 +27,9 @@ for early in [message("Q", "SELECT 1"), message("p", "PLAIN", b"\0\0\0\0"), b"p\
 admin = connect(user=ADMIN, password=PASSWORD, require_auth="scram-sha-256")
 for table in ["mine", "shared", "secret"]:
     admin.execute(f"CREATE TABLE {table} (id int PRIMARY KEY); INSERT INTO {table} VALUES (1)")
+topics = kafka_checks.admin(security_protocol="SASL_PLAINTEXT", sasl_mechanism="PLAIN", sasl_username=ADMIN, sasl_password=PASSWORD)
+for topic in ["mine", "shared"]:
+    kafka_checks.create(topics, topic)
 
 
 async def user_of_asyncpg():
@@ -43,6 +47,7 @@ def check_rejected(statements, table=""):
 
 
 check_rejected(READS + WRITES + SCHEMA_CHANGES, "mine")
+check_rejected(["INSERT INTO kafka.mine VALUES (1)", "INSERT INTO kafka.missing SELECT WHERE false"])
 say("grant")
 wait_for_line("granted")
 for statement in READS + WRITES:
@@ -52,6 +57,13 @@ check_rejected(SCHEMA_CHANGES)
 check_rejected(WRITES + ["TRUNCATE {}", "COPY {} FROM STDIN"], "shared")
 check_rejected(READS + WRITES + ["COPY {} TO STDOUT", "INSERT INTO mine SELECT * FROM {}",
                                  "DELETE FROM mine USING {} AS s WHERE mine.id = s.id"], "secret")
+
+expect(rows(ann, "INSERT INTO kafka.mine VALUES (1) RETURNING partition"), [(0,)])
+rejects(ann, "INSERT INTO kafka.mine_too VALUES (1)", "42P01")
+check_rejected(["INSERT INTO {} VALUES (1)", "COPY {} FROM STDIN", "INSERT INTO kafka.mine SELECT id FROM secret"], "kafka.shared")
+admin.execute("SET ROLE ann; INSERT INTO kafka.mine VALUES (1)")
+rejects(admin, "INSERT INTO kafka.shared VALUES (1)", "42501")
+admin.execute("RESET ROLE")
 
 admin.execute("GRANT SELECT, DELETE ON secret TO ann")
 expect(rows(ann, "SELECT * FROM secret"), [(1,)])

@@ -16,7 +16,7 @@ import traceback
 from concurrent.futures import ThreadPoolExecutor
 
 from checks import expect, say, soon
-from probes import MARKER, PATIENCE_S, patiently, probe_class, split
+from probes import MARKER, PATIENCE_S, listeners_of, new_probe, patiently, split
 
 LARGE_BYTES = 100_000
 
@@ -36,7 +36,7 @@ class ProbeRunner:
     """Writes items through one protocol, and remembers which of them were acknowledged."""
 
     def __init__(self, protocol):
-        self.protocol, self.new_probe = protocol, probe_class(protocol)
+        self.protocol = protocol
         self.probe, self.writer, self.stopping = None, None, threading.Event()
         self.numbers, self.sizes, self.acknowledged, self.errors = itertools.count(), {}, set(), []
         self.forget_delays()
@@ -47,8 +47,8 @@ class ProbeRunner:
         self.stop()
         if self.probe:
             self.probe.close()
-        self.addresses, self.login = [node[self.protocol] for node in nodes], login
-        self.probe = patiently(lambda: self.new_probe(self.addresses, login))
+        self.nodes, self.login = nodes, login
+        self.probe = patiently(lambda: new_probe(self.protocol, nodes, login))
         if was_writing:
             self.start(self.size)
 
@@ -120,13 +120,13 @@ class ProbeRunner:
 
     def check(self):
         """Reads all items with a new client at each node. Items whose write has failed may be there or not."""
-        def read(addresses):
-            with contextlib.closing(self.new_probe(addresses, self.login)) as probe:
+        def read(nodes):
+            with contextlib.closing(new_probe(self.protocol, nodes, self.login)) as probe:
                 return list(probe.read())
 
-        for first in range(len(self.addresses)):
+        for first in range(len(self.nodes)):
             acknowledged = self.acknowledged.copy()
-            items = patiently(lambda: read(self.addresses[first:] + self.addresses[:first]))
+            items = patiently(lambda: read(self.nodes[first:] + self.nodes[:first]))
             expect(sorted(acknowledged - {number for number, _ in items}), [], "acknowledged items that are lost")
             expect([number for number, value in items if value != value_of(number, self.sizes[number])], [], "changed items")
 
@@ -138,7 +138,7 @@ class ProbeRunner:
         assert not (hasattr(self.probe, "try_lock") and self.probe.try_lock()), "two clients have the lock"
 
     def connections(self):
-        return connections_to({split(address)[1] for address in self.addresses})
+        return connections_to({split(node[listeners_of(self.protocol)[0]])[1] for node in self.nodes})
 
     def note_connections(self):
         self.noted = self.connections()

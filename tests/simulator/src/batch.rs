@@ -20,6 +20,8 @@ use crate::{
 
 /// One in this many seeds is run twice, to check that both runs have the same trace.
 const TWICE_EVERY: u64 = 50;
+/// In a batch with transactions, one in this many seeds also uses the outbox.
+const OUTBOX_EVERY: u64 = 5;
 
 /// Combined results of many runs.
 #[derive(Clone, Debug, Default)]
@@ -65,7 +67,11 @@ impl BatchOptions {
     /// Returns the scenario of `seed`.
     pub fn scenario(&self, seed: u64) -> Scenario {
         let scenario = Scenario::of(seed, self.nodes);
-        let scenario = if self.has_transactions { scenario.with_transactions() } else { scenario };
+        let scenario = match self.has_transactions {
+            true if seed % OUTBOX_EVERY == OUTBOX_EVERY - 1 => scenario.with_outbox(),
+            true => scenario.with_transactions(),
+            false => scenario,
+        };
         let scenario = if self.has_brokers { scenario.with_brokers() } else { scenario };
         if self.has_restores { scenario.with_restores() } else { scenario }
     }

@@ -87,6 +87,8 @@ probes! {
     TableLoaded = "a transaction created a table that does not fit into one log record",
     UnknownCommitTookEffect = "a commit with unknown outcome took effect",
     CommittedAfterSnapshot = "a transaction committed on a node that had received a Raft snapshot",
+    RecordsDelivered = "a partition got the records of a transaction",
+    UnknownCommitDelivered = "a partition got the records of a commit with unknown outcome",
 }
 
 impl CoveragePoint {

@@ -9,6 +9,7 @@ use std::fmt;
 use kafka::InjectedKafkaBug;
 use kv::InjectedKvBug;
 use node::InjectedBug;
+use outbox::InjectedOutboxBug;
 
 use crate::plan::{FaultKind, LimitProfile, MOVING_STORM_US, Scenario, Workload};
 
@@ -63,6 +64,8 @@ bugs! {
     LocksTrusted = "replicas do not check the keys that a transaction writes, as if locks were never lost",
     WindowLost = "a replica has an empty conflict window after a restart or a Raft snapshot",
     OutcomeForgotten = "a commit whose answer was lost is reported as failed, although it took effect",
+    DeliveryAssumed = "records leave the outbox although their partition has not answered",
+    OverlapDelivered = "a partition takes a batch of the outbox whose first records it already has",
     EpochKept = "a producer of Kafka keeps its epoch at the end of a transaction",
     MarkerSkipped = "a transaction of Kafka counts as complete although a partition lacks its marker",
     ManifestAfterResume = "a restore point gets the manifest after the WAL has resumed",
@@ -189,6 +192,7 @@ impl Bug {
             Bug::LocksTrusted => (3, &[Transfer]),
             Bug::WindowLost => (3, &[Kill, PowerCut]),
             Bug::OutcomeForgotten => (3, &[Isolate, Loss, Transfer]),
+            Bug::DeliveryAssumed | Bug::OverlapDelivered => (3, &[Isolate, Kill, Transfer]),
             Bug::ManifestAfterResume | Bug::ManifestChangeIgnored | Bug::ResumedAtMark => (3, &[]),
         };
         let random = Scenario::of(seed, nodes);
@@ -208,11 +212,15 @@ impl Bug {
                 ..random
             };
         }
-        if self.as_injected_kv_bug().is_some() {
+        if self.is_about_transactions() {
             let (faults, limits) = (faults.iter().copied().collect(), LimitProfile::Tiny);
             let busy =
                 Scenario { faults, limits, clients: 8, think_us: 5_000, window_changes: 1_000, ..random };
-            return busy.with_transactions();
+            return if self.as_injected_kv_bug().is_some() {
+                busy.with_transactions()
+            } else {
+                busy.with_outbox()
+            };
         }
         if self.as_injected_kafka_bug().is_some() {
             let faults = faults.iter().copied().collect();
@@ -262,6 +270,11 @@ impl Bug {
             self,
             UnappliedBatchesDropped | TombstonesPurgedEarly | ProducersNotFetched | MoveFinishedEarly
         )
+    }
+
+    /// Returns true if only clients with transactions can notice the bug.
+    pub fn is_about_transactions(self) -> bool {
+        self.as_injected_kv_bug().is_some() || self.as_injected_outbox_bug().is_some()
     }
 
     /// Returns true if only the restore of a point can show the bug.
@@ -318,6 +331,7 @@ impl Bug {
             Bug::ResumedAtMark => InjectedBug::ResumedAtMark,
             Bug::LocksTrusted | Bug::WindowLost | Bug::OutcomeForgotten => return None,
             Bug::EpochKept | Bug::MarkerSkipped => return None,
+            Bug::DeliveryAssumed | Bug::OverlapDelivered => return None,
         })
     }
 
@@ -330,7 +344,16 @@ impl Bug {
         }
     }
 
-    /// Returns the bug that the crate `kv` must inject. Only clients with transactions can notice such a bug.
+    /// Returns the bug that the crate `outbox` must inject.
+    pub fn as_injected_outbox_bug(self) -> Option<InjectedOutboxBug> {
+        match self {
+            Bug::DeliveryAssumed => Some(InjectedOutboxBug::AssumeDelivered),
+            Bug::OverlapDelivered => Some(InjectedOutboxBug::CompareLastPosition),
+            _ => None,
+        }
+    }
+
+    /// Returns the bug that the crate `kv` must inject.
     pub fn as_injected_kv_bug(self) -> Option<InjectedKvBug> {
         match self {
             Bug::LocksTrusted => Some(InjectedKvBug::TrustLocks),

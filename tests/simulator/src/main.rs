@@ -20,7 +20,7 @@ const USAGE: &str =
 --first N    starts with seed N (default: 0)
 --nodes N    sets the number of nodes (default: the seed decides)
 --topics     skips the seeds whose clients use no topic; with --directed, the bugs of others
---transactions  lets the clients of all seeds run transactions; with --directed, skips the bugs of others
+--transactions  lets the clients of all seeds run transactions; with --bugs, skips the bugs of others
 --restores   lets all seeds make restore points and restore one; with --directed, skips the bugs of others
 --kafka      lets the clients of all seeds run Kafka's transactions; with --bugs, skips the bugs of others
 --seed N     runs one seed twice; --explain prints what happens
@@ -226,7 +226,7 @@ fn directed_bugs(args: &Args) -> bool {
     let bugs = Bug::ALL.iter().filter(|bug| !args.only_topics || bug.is_about_topics());
     let bugs = bugs.filter(|bug| !args.has_restores || bug.is_about_restores());
     let bugs = bugs.filter(|bug| !args.has_brokers || bug.as_injected_kafka_bug().is_some());
-    for bug in bugs.filter(|bug| !args.has_transactions || bug.as_injected_kv_bug().is_some()) {
+    for bug in bugs.filter(|bug| !args.has_transactions || bug.is_about_transactions()) {
         let finds = |seed: &u64| {
             let with_bug = Options { bug: Some(*bug), ..Options::default() };
             run(&bug.scenario(*seed), with_bug).violation.is_some()
@@ -244,7 +244,8 @@ fn bugs(args: &Args) -> bool {
     let mut all_found = true;
     println!("| bug | seeds until it is found | reported violation |");
     println!("|---|---:|---|");
-    for bug in Bug::ALL.iter().filter(|bug| !args.has_brokers || bug.as_injected_kafka_bug().is_some()) {
+    let bugs = Bug::ALL.iter().filter(|bug| !args.has_brokers || bug.as_injected_kafka_bug().is_some());
+    for bug in bugs.filter(|bug| !args.has_transactions || bug.is_about_transactions()) {
         match find(*bug, args) {
             Err(error) => {
                 eprintln!("simulator: {error}");
@@ -279,7 +280,7 @@ fn find(bug: Bug, args: &Args) -> std::io::Result<Option<(u64, String)>> {
     while first < end {
         let batch_options = BatchOptions {
             first,
-            has_transactions: bug.as_injected_kv_bug().is_some(),
+            has_transactions: bug.is_about_transactions(),
             has_restores: bug.is_about_restores(),
             has_brokers: bug.as_injected_kafka_bug().is_some(),
             failures_max: 1,

@@ -138,6 +138,8 @@ pub enum Workload {
     Topic,
     /// Transactions of the crate `kv`. Only [`Scenario::with_transactions`] chooses them.
     Transactions,
+    /// Transactions that also add records to a topic. Only [`Scenario::with_outbox`] chooses them.
+    Outbox,
     /// Kafka's transactions on a topic. Only [`Scenario::with_brokers`] chooses them.
     Kafka,
 }
@@ -155,12 +157,12 @@ impl Workload {
 
     /// Returns true if the clients use a topic.
     pub fn has_topics(self) -> bool {
-        matches!(self, Workload::Topic | Workload::Kafka)
+        matches!(self, Workload::Topic | Workload::Kafka | Workload::Outbox)
     }
 
     /// Returns true if the clients run transactions.
     pub fn has_transactions(self) -> bool {
-        self == Workload::Transactions
+        matches!(self, Workload::Transactions | Workload::Outbox)
     }
 
     /// Returns true if the nodes serve the protocol of Kafka.
@@ -305,6 +307,12 @@ impl Scenario {
         }
     }
 
+    /// Lets the clients run transactions that also add records to a topic.
+    pub fn with_outbox(self) -> Scenario {
+        let entropy = Entropy::seeded(self.seed ^ 0x6f75_7462_6f78);
+        Scenario { workload: Workload::Outbox, storm_us: 8_000_000, ..self.with_topic(&entropy) }
+    }
+
     /// Lets the clients run Kafka's transactions instead. Faults are rarer, because a commit needs four Raft groups.
     pub fn with_brokers(self) -> Scenario {
         let entropy = Entropy::seeded(self.seed ^ 0x6b_6166_6b61);
@@ -312,12 +320,16 @@ impl Scenario {
         Scenario { workload: Workload::Kafka, storm_us: 16_000_000, calm_us: 2 * topic.calm_us, ..topic }
     }
 
-    /// Lets the nodes make restore points. Some seeds also get transactions, and some get encrypted disks.
+    /// Lets the nodes make restore points. Some seeds also get transactions or the outbox, and some get encrypted disks.
     pub fn with_restores(self) -> Scenario {
         let entropy = Entropy::seeded(self.seed ^ 0x0070_6f69_6e74);
         let has_transactions = entropy.below(3) == 0 && self.workload == Workload::Registers;
         let scenario = Scenario { makes_points: true, is_encrypted: entropy.below(3) == 0, ..self };
-        if has_transactions { scenario.with_transactions() } else { scenario }
+        match scenario.workload {
+            _ if has_transactions => scenario.with_transactions(),
+            Workload::Topic if entropy.below(2) == 0 => scenario.with_outbox(),
+            _ => scenario,
+        }
     }
 
     /// Lets the clients use a topic. If a disk can be lost, each partition has three replicas from the beginning.

@@ -472,7 +472,7 @@ impl<N: SimulatedNode> Simulation<N> {
             Workload::Registers => None,
             Workload::Rows | Workload::Both => self.unsettled_rows(),
             Workload::Topic => self.unsettled_topic(),
-            Workload::Transactions => self.unsettled_transactions(),
+            Workload::Transactions | Workload::Outbox => self.unsettled_transactions(),
             Workload::Kafka => self.unsettled_brokers(),
         };
         match unsettled {

@@ -28,7 +28,7 @@ use clients::{Answers, Producer};
 use operator::TopicOperator;
 
 /// Id of the only topic.
-const TOPIC: u128 = 7;
+pub(crate) const TOPIC: u128 = 7;
 pub(crate) const TOPIC_NAME: &str = "simulation";
 pub(crate) const PARTITIONS: usize = 3;
 /// Number of the partition that is compacted.
@@ -67,7 +67,7 @@ impl TopicClients {
 
 impl<N: SimulatedNode> Simulation<N> {
     /// Returns the node of a host, and the topic as this node knows it.
-    fn topic_on(&self, host: usize) -> Option<(&ManualNode, Arc<Topic>)> {
+    pub(crate) fn topic_on(&self, host: usize) -> Option<(&ManualNode, Arc<Topic>)> {
         let node = self.hosts[host].node.as_ref()?.as_manual()?;
         Some((node, node.store().logs.topics().with_id(TOPIC)?.clone()))
     }

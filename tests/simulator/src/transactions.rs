@@ -5,6 +5,7 @@
 //! client       runs random transactions, with or without row locks
 //! statement    reads and writes rows and tables; checks sums, and that a snapshot shows whole commits
 //! machine      lets the safety checker compare the result of each entry on all replicas
+//! records      adds records to the outbox, and reads them from their partitions at the end
 //! checker      checks that the history is strictly serializable
 //! ```
 //! Tasks run in the process of their node, so they pause and die with it. Their timers are those of
@@ -13,6 +14,7 @@
 mod checker;
 mod client;
 mod machine;
+mod records;
 mod statement;
 mod tasks;
 
@@ -21,6 +23,7 @@ use std::{cell::RefCell, collections::BTreeMap, mem, rc::Rc, time::Duration};
 use api::{ReadTier, ResourceName, StateMachine};
 use bytes::Bytes;
 use kv::{KvError, KvStore};
+use outbox::Deliverer;
 use replicated_state::GroupClient;
 use runtime::Entropy;
 
@@ -29,6 +32,7 @@ use crate::{
     disk_faults::DiskHealth,
     hosts::EPOCH_US,
     injected_bugs::Bug,
+    plan::Workload,
     run::{Event, Phase, Simulation},
     simulated_node::{GROUP, SimulatedNode},
 };
@@ -136,8 +140,10 @@ impl<N: SimulatedNode> Simulation<N> {
         let node = self.hosts[host].node.as_ref().and_then(N::as_manual);
         let (Some(process), Some(node)) = (processes.get(&host), node) else { return };
         let client = process.store.client(GroupClient::new(node.store(), GROUP, || ResourceName::Cluster));
+        let outbox = (self.plan.workload == Workload::Outbox).then(|| node.store().clone());
         let session = || Session {
             client: client.clone(),
+            outbox: outbox.clone(),
             journal: journal.clone(),
             entropy: Entropy::seeded(self.entropy.u64()),
             accounts: self.plan.accounts(),
@@ -148,6 +154,12 @@ impl<N: SimulatedNode> Simulation<N> {
             sessions.push(tasks.spawn(host, session().run()));
         }
         tasks.spawn(host, session().audit());
+        if let Some(store) = outbox {
+            let (clock, injected_bug) =
+                (self.hosts[host].clock.clone(), self.bug.and_then(Bug::as_injected_outbox_bug));
+            let deliverer = Deliverer { queues: client.queues(), store, clock, injected_bug };
+            tasks.spawn(host, async move { deliverer.run().await });
+        }
         tasks.spawn(host, async move { client.run_background(|| false).await });
     }
 
@@ -227,7 +239,7 @@ impl<N: SimulatedNode> Simulation<N> {
             }
         }
         let mut first_records = None;
-        (0..self.hosts.len()).find_map(|host| {
+        let unsettled = (0..self.hosts.len()).find_map(|host| {
             let id = self.hosts[host].id;
             let Some((keys, records)) = self.audited_records(host) else {
                 return Some(format!("node {id} has not read all rows"));
@@ -238,7 +250,8 @@ impl<N: SimulatedNode> Simulation<N> {
             }
             let first = first_records.get_or_insert_with(|| records.clone());
             (*first != records).then(|| format!("node {id} stores {records:?}, but another stores {first:?}"))
-        })
+        });
+        unsettled.or_else(|| self.delivered_records().err())
     }
 
     /// Returns the number of keys that a host has found in use, and all records that it stores.
@@ -255,11 +268,15 @@ impl<N: SimulatedNode> Simulation<N> {
         }
         let journal = self.transactions.journal.clone();
         let history = &journal.borrow().history;
-        match checker::check(history) {
+        let delivered = self.delivered_records().expect("the run has waited for the records");
+        match checker::check(history, &delivered) {
             Ok(took_effect) => {
                 for (transaction, took_effect) in history.iter().zip(took_effect) {
                     let is_unknown = transaction.outcome == Outcome::Unknown;
                     self.probes.sometimes(CoveragePoint::UnknownCommitTookEffect, is_unknown && took_effect);
+                    let was_delivered = took_effect && !transaction.accesses.records.is_empty();
+                    self.probes.sometimes(CoveragePoint::RecordsDelivered, was_delivered);
+                    self.probes.sometimes(CoveragePoint::UnknownCommitDelivered, is_unknown && was_delivered);
                 }
             }
             Err(violation) => self.violated(violation),

@@ -1,6 +1,6 @@
-//! Passes the steps of transactions to the leaders on other nodes, because their coordinator may be on any node.
+//! Passes the steps of transactions and the batches of the outbox to the leaders, because their senders may be on any node.
 //!
-//! A message may be lost or repeated. The coordinator repeats a step after an error, and a repeated step has no effect.
+//! A message may be lost or repeated. The sender repeats an entry after an error, and a repeated entry has no effect.
 
 use std::collections::BTreeMap;
 
@@ -11,30 +11,52 @@ use core_types::{Error, GroupId, NodeId};
 use super::Partitions;
 use crate::{
     context::{Event, PendingEntry},
+    entry::is_append,
     message::PartitionMessage,
 };
 
-/// Number of ticks after which a request without an answer fails: one second.
-const ANSWER_TICKS: u64 = 20;
+/// Number of ticks after which a step without an answer fails: one second.
+const STEP_TICKS: u64 = 20;
+/// Number of ticks after which a batch without an answer fails: three seconds. It waits behind the batches of producers.
+const BATCH_TICKS: u64 = 60;
 
 /// The requests of this node that have no answer yet.
 #[derive(Default)]
 pub(super) struct Forwarded {
     last_request: u64,
-    /// For each request, the tick at which it was sent.
-    pending: BTreeMap<u64, (u64, Completion<Bytes>)>,
+    pending: BTreeMap<u64, Request>,
+}
+
+struct Request {
+    leader: NodeId,
+    /// The tick at which the request fails.
+    deadline: u64,
+    completion: Completion<Bytes>,
+}
+
+impl Forwarded {
+    fn fail_if(&mut self, fails: impl Fn(&Request) -> bool) {
+        for (_, request) in self.pending.extract_if(.., |_, request| fails(request)) {
+            request.completion.complete(Err(not_applied()));
+        }
+    }
+}
+
+fn not_applied() -> Error {
+    Error::uncertain("the leader of the partition has not applied the entry")
 }
 
 impl Partitions {
     pub(super) fn forward(&mut self, leader: NodeId, pending: PendingEntry) {
         if leader == self.local() {
-            return self.propose(pending);
+            return self.accept_forwarded(pending);
         }
         let PendingEntry { group, epoch, entry, completion } = pending;
         // An answer to an earlier process of this node must not match.
         let request = (self.forwarded.last_request + 1).max(self.incarnation << 40);
         self.forwarded.last_request = request;
-        self.forwarded.pending.insert(request, (self.ticks, completion));
+        let deadline = self.ticks + if is_append(&entry) { BATCH_TICKS } else { STEP_TICKS };
+        self.forwarded.pending.insert(request, Request { leader, deadline, completion });
         self.messages.push((leader, group, PartitionMessage::Propose { request, epoch, entry }.encode()));
     }
 
@@ -48,24 +70,29 @@ impl Partitions {
     ) {
         let context = self.context.clone();
         let completion = on_completion(move |result: Result<Bytes, Error>| {
-            let answer = PartitionMessage::Proposed { request, is_applied: result.is_ok() };
+            let answer = PartitionMessage::Proposed { request, result: result.ok() };
             context.post(Event::Send(from, group, answer.encode()));
         });
-        self.propose(PendingEntry { group, epoch, entry, completion });
+        self.accept_forwarded(PendingEntry { group, epoch, entry, completion });
     }
 
-    pub(super) fn on_proposed(&mut self, request: u64, is_applied: bool) {
-        if let Some((_, completion)) = self.forwarded.pending.remove(&request) {
-            let failure = || Error::uncertain("the leader of the partition has not applied the entry");
-            completion.complete(is_applied.then(Bytes::new).ok_or_else(failure));
+    /// Lets a batch wait for memory and disk like those of producers. A step ends or opens a transaction, and never waits.
+    fn accept_forwarded(&mut self, pending: PendingEntry) {
+        if is_append(&pending.entry) { self.queue_append(pending) } else { self.propose(pending) }
+    }
+
+    pub(super) fn on_proposed(&mut self, request: u64, result: Option<Bytes>) {
+        if let Some(Request { completion, .. }) = self.forwarded.pending.remove(&request) {
+            completion.complete(result.ok_or_else(not_applied));
         }
+    }
+
+    /// Called when `node` may have missed messages.
+    pub(super) fn fail_forwarded_to(&mut self, node: NodeId) {
+        self.forwarded.fail_if(|request| request.leader == node);
     }
 
     pub(super) fn tick_forwarded(&mut self) {
-        while let Some((&request, (sent, _))) = self.forwarded.pending.first_key_value()
-            && sent + ANSWER_TICKS <= self.ticks
-        {
-            self.on_proposed(request, false);
-        }
+        self.forwarded.fail_if(|request| request.deadline <= self.ticks);
     }
 }

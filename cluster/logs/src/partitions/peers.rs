@@ -62,9 +62,7 @@ impl Partitions {
                 Ok(PartitionMessage::Propose { request, epoch, entry }) => {
                     self.propose_for((from, request), group, epoch, entry)
                 }
-                Ok(PartitionMessage::Proposed { request, is_applied }) => {
-                    self.on_proposed(request, is_applied)
-                }
+                Ok(PartitionMessage::Proposed { request, result }) => self.on_proposed(request, result),
                 Ok(PartitionMessage::AskCompacted) => self.report_compacted(from, group),
                 Ok(PartitionMessage::Compacted { added_by, offset }) => {
                     self.on_compacted(group, (from, added_by), offset)
@@ -100,6 +98,7 @@ impl Partitions {
     pub fn on_connected(&mut self, node: NodeId) {
         self.for_replicas_with(node, |replica| replica.on_connected(node));
         self.announce_all_to(node);
+        self.fail_forwarded_to(node);
     }
 
     /// Called when the connection to `node` is lost.
@@ -110,6 +109,7 @@ impl Partitions {
     /// Called when `node` has failed or restarted. Its followers elect another leader, and its leaders check that they
     /// still have a majority.
     pub fn on_node_lost(&mut self, node: NodeId) {
+        self.fail_forwarded_to(node);
         self.for_replicas_with(node, |replica| {
             replica.on_node_lost(node);
             replica.on_connected(node);

@@ -128,6 +128,14 @@ impl Logs for MemoryLogs {
         completion.complete(Ok(AppendOutcome::Stored(offset)));
     }
 
+    fn max_batch_bytes(&self) -> usize {
+        usize::MAX
+    }
+
+    fn deliver(&self, _: Permit, _: GroupId, _: api::Delivery, completion: Completion<u128>) {
+        completion.complete(Err(Error::unsupported("no request of Kafka uses the outbox")));
+    }
+
     fn step_transaction(&self, _: Permit, _: GroupId, _: TransactionStep, completion: Completion<()>) {
         completion.complete(Ok(()));
     }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use api::{Permission, Topic};
 use bytes::Bytes;
+use record_batch::rules::TopicRules;
 
 use super::call::Call;
 use crate::{
@@ -11,7 +12,6 @@ use crate::{
     codec_threads::Allowance,
     errors::{ErrorCode, KafkaError},
     messages::ProduceRequest,
-    topic_settings,
 };
 
 /// First version of Produce that allows Zstandard.
@@ -69,13 +69,9 @@ pub(super) async fn check(call: &Call, request: ProduceRequest) -> CheckedReques
 fn rules_of(call: &Call, request: &ProduceRequest, topic: &Topic) -> BatchRules {
     let now_ms = call.service.clock.wall_millis() as i64;
     BatchRules {
-        max_bytes: topic_settings::max_batch_bytes(topic),
+        topic: TopicRules::new(&topic.settings, now_ms),
         allows_zstd: call.version >= ZSTD_VERSION,
         allows_transaction: request.transactional_id.is_some(),
-        needs_keys: topic_settings::has_policy(topic, topic_settings::COMPACT),
-        codec: topic_settings::codec(topic),
-        append_time: topic_settings::uses_append_time(topic).then_some(now_ms),
-        timestamps: topic_settings::allowed_timestamps(topic, now_ms),
     }
 }
 
@@ -83,7 +79,7 @@ fn check_all(topics: &[SentBatches], allowance: &mut Allowance) -> Vec<Result<Ch
     let mut check_batch = |batch, rules: Result<BatchRules, ErrorCode>| {
         let rules = rules.map_err(KafkaError::from)?;
         let bytes = batch_check::check(batch, rules, allowance)?;
-        Ok(CheckedBatch { bytes, append_time: rules.append_time })
+        Ok(CheckedBatch { bytes, append_time: rules.topic.append_time })
     };
     let mut rejected = 0;
     let batches = topics.iter().flat_map(|sent| sent.batches.iter().map(|batch| (batch, sent.rules)));
@@ -98,15 +94,8 @@ mod tests {
 
     #[test]
     fn only_the_first_rejected_batches_get_a_message() {
-        let rules = BatchRules {
-            max_bytes: 1000,
-            allows_zstd: true,
-            allows_transaction: false,
-            needs_keys: false,
-            codec: None,
-            append_time: None,
-            timestamps: (0, 0),
-        };
+        let topic = TopicRules::new(&Default::default(), 0);
+        let rules = BatchRules { topic, allows_zstd: true, allows_transaction: false };
         let sent = SentBatches { rules: Ok(rules), batches: vec![Bytes::new(); 1000] };
         let checked = check_all(&[sent], &mut Allowance::full());
         let errors: Vec<_> = checked.into_iter().filter_map(|batch| Some(batch.err()?.error)).collect();

@@ -148,7 +148,7 @@ impl Binder<'_> {
         self.function("rpad", vec![value, length], at)
     }
 
-    fn function(&mut self, name: &str, arguments: Vec<Typed>, at: usize) -> SqlResult<Typed> {
+    pub(super) fn function(&mut self, name: &str, arguments: Vec<Typed>, at: usize) -> SqlResult<Typed> {
         let types = types_of(&arguments);
         let accepts = |needed: &[SqlType]| {
             needed.len() == types.len()

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use sql_functions::is_set_returning;
 use sql_syntax::ast::{CallExpr, FromItem, Join, JoinCondition, JoinKind, QualifiedName, Query, TableAlias};
-use sql_types::{SqlError, SqlResult, SqlState, SqlType};
+use sql_types::{MAX_NAME_BYTES, SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
     Binder, Output, Typed, bind_index,
@@ -18,6 +18,7 @@ use crate::{
     plan::{self, BoundIndex, Expand, Node, NodeKind, Scalar, TableSlots},
     schema::{Privilege, Relation, Table, undefined_relation},
     system::{SystemRelation, find_relation, is_missing_relation},
+    topic_table::only_inserts,
 };
 
 /// A relation that has rows.
@@ -61,11 +62,15 @@ impl Binder<'_> {
 
     pub(super) fn readable(&self, name: &QualifiedName) -> SqlResult<Readable> {
         let schema = &self.state.schema;
+        if schema.names_topic(name) {
+            return Err(only_inserts().at(name.position));
+        }
         for namespace in schema.namespaces_for(name, self.state.search_path()) {
             if let Some(relation) = find_relation(namespace, &name.name) {
                 return Ok(Readable::System(relation));
             }
-            match schema.relation_in(namespace, &name.name) {
+            // The parser has left the name whole if it might have been that of a topic.
+            match schema.relation_in(namespace, &name.name[..name.name.floor_char_boundary(MAX_NAME_BYTES)]) {
                 Some(Relation::Table(table) | Relation::View(table)) => {
                     return Ok(Readable::Table(table.clone()));
                 }

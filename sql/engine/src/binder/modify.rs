@@ -18,7 +18,7 @@ use crate::{
         TableSlots,
     },
     results::ResultColumn,
-    schema::{ColumnDefault, Index, IndexKind, Privilege, Table},
+    schema::{Column, ColumnDefault, Index, IndexKind, Privilege, Table},
     system::SessionState,
 };
 
@@ -44,14 +44,22 @@ impl Binder<'_> {
             .iter()
             .flat_map(|view| &view.columns)
             .any(|column| !column.value.scalar.reads_slots());
-        if has_other_columns || self.references.iter().any(|slot| target.columns().contains(slot)) {
+        let reads_target =
+            has_other_columns || self.references.iter().any(|slot| target.columns().contains(slot));
+        if reads_target && !target.table.is_topic() {
             self.layout.accesses.push((writable.protected().clone(), Privilege::Select));
         }
         Ok(Some(self.result_columns(outputs)?).filter(|_| !items.is_empty()).unzip())
     }
 
-    fn assign_column(&mut self, table: &Table, position: usize, value: Typed) -> SqlResult<Scalar> {
+    fn assign_column(&mut self, table: &Table, position: usize, mut value: Typed) -> SqlResult<Scalar> {
         let column = &table.columns[position];
+        if takes_text(table, column) && value.sql_type != SqlType::BYTEA {
+            let at = value.position;
+            let encoding = Typed::new(Scalar::Constant("UTF8".into()), SqlType::TEXT, at);
+            let text = self.cast(value, (SqlType::TEXT, -1), at)?;
+            value = self.function("convert_to", vec![text, encoding], at)?;
+        }
         self.assign(value, (column.sql_type, column.modifier), &format!("column \"{}\"", column.name))
     }
 
@@ -138,6 +146,9 @@ impl Binder<'_> {
         writable: &Writable,
         target: &TableSlots,
     ) -> SqlResult<ConflictPlan> {
+        if target.table.is_topic() {
+            return Err(SqlError::unsupported("ON CONFLICT for a topic"));
+        }
         if writable.view.is_some() && clause.target.is_some() {
             return Err(SqlError::unsupported("ON CONFLICT with a key for a view"));
         }
@@ -258,9 +269,10 @@ impl Binder<'_> {
         for (position, slot) in positions.into_iter().zip(slots.clone()) {
             accepts_value(&table, position, Some(Overriding::SystemValue))?;
             let column = &table.columns[position];
+            let sql_type = if takes_text(&table, column) { SqlType::TEXT } else { column.sql_type };
             outputs[position] =
-                self.assign_column(&table, position, Typed::new(Scalar::Slot(slot), column.sql_type, 0))?;
-            let (sql_type, modifier) = (column.sql_type, column.modifier);
+                self.assign_column(&table, position, Typed::new(Scalar::Slot(slot), sql_type, 0))?;
+            let modifier = column.modifier;
             described.push(ResultColumn { sql_type, modifier, ..ResultColumn::text(&column.name) });
         }
         let source = Rows { node: NodeKind::Input { slots }.into(), outputs };
@@ -276,6 +288,11 @@ impl Binder<'_> {
             Some(described),
         ))
     }
+}
+
+/// Returns whether a column is the key or the value of a topic. In the syntax of `bytea`, the backslashes of JSON would be lost.
+fn takes_text(table: &Table, column: &Column) -> bool {
+    table.is_topic() && column.sql_type == SqlType::BYTEA
 }
 
 /// Keeps as many target columns as there are values. Only an `INSERT` without a column list may have fewer values.

@@ -9,6 +9,7 @@ use super::{Binder, error_at, from::Readable, scope::NamedRelation, view_changes
 use crate::{
     plan::TableSlots,
     schema::{Privilege, Table, is_temporary},
+    topic_table::topic_table,
 };
 
 /// The table whose rows a statement changes.
@@ -62,6 +63,9 @@ impl Writable {
 
 impl Binder<'_> {
     pub(super) fn writable(&mut self, name: &QualifiedName, privileges: &[Privilege]) -> SqlResult<Writable> {
+        if self.state.schema.names_topic(name) && privileges == [Privilege::Insert] {
+            return Ok(Writable { table: Arc::new(topic_table(&name.name)), view: None });
+        }
         let Readable::Table(named) = self.readable(name)? else {
             let message = format!("permission denied: \"{}\" is a system catalog", name.name);
             return Err(error_at(SqlState::INSUFFICIENT_PRIVILEGE, message, name.position));

@@ -131,7 +131,7 @@ impl Executor<'_> {
     }
 
     /// Evaluates `RETURNING` for `row`. The slots are afterwards as before, because a join may still use them.
-    fn add_returned(
+    pub(super) fn add_returned(
         &self,
         returning: Option<&[Scalar]>,
         target: &TableSlots,

@@ -302,14 +302,24 @@ impl SqlSession {
             return Ok(Job::SchemaChange(prepared.clone()));
         }
         let plan = self.plan(prepared, attempts).await?;
+        if plan.writes_topic() {
+            Box::pin(self.await_topics()).await?;
+        }
         match plan.action {
             _ if !self.state.variables.is_read_only() => Ok(Job::Plan(plan)),
+            _ if plan.writes_topic() => Err(read_only_error(plan.command())),
             Action::Select(_) if !plan.layout.locked_tables.iter().all(|oid| is_temporary(*oid)) => {
                 Err(read_only_error("SELECT FOR UPDATE"))
             }
             _ if plan.layout.rules.keys().all(|oid| is_temporary(*oid)) => Ok(Job::Plan(plan)),
             _ => Err(read_only_error(plan.command())),
         }
+    }
+
+    /// Waits until this node knows all changes of topics. Otherwise records could go to a deleted topic of the same name.
+    async fn await_topics(&self) -> SqlResult<()> {
+        let barrier = kv::with_patience(&self.services.clock, || self.state.rights.store.catalog_barrier());
+        self.supervisor().wait_for(barrier, None).await?.map_err(|cause| sql_error(cause.into()))
     }
 
     /// Runs a job once on this thread.

@@ -118,6 +118,9 @@ pub enum RelationKind {
 /// The namespace that the parser gives to the name of a temporary relation.
 pub const TEMPORARY_NAMESPACE: &str = "pg_temp";
 
+/// The namespace whose tables stand for the topics of Kafka. `INSERT` and `COPY` do not cut their names to 63 bytes.
+pub const TOPIC_NAMESPACE: &str = "kafka";
+
 /// Says what a commit does with a temporary table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OnCommit {

@@ -26,7 +26,7 @@ impl Parser<'_> {
     fn parse_insert(&mut self, with: Option<WithClause>) -> SqlResult<Statement> {
         self.expect("insert")?;
         self.expect("into")?;
-        let table = self.parse_object_name()?;
+        let table = self.parse_table_or_topic()?;
         let alias = if self.eat("as") { Some(self.parse_name()?) } else { None };
         let has_columns = self.peek() == "(" && self.peek_at(1) != "(" && !self.is_query_keyword_at(1);
         let columns = if has_columns { self.parse_enclosed_list(Self::parse_target)? } else { Vec::new() };

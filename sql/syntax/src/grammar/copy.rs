@@ -129,7 +129,7 @@ impl Parser<'_> {
             return Ok(Statement::CopyTo { query, options, is_whole_table: false });
         }
         given.format = self.eat("binary").then_some(CopyFormat::Binary);
-        let table = self.parse_object_name()?;
+        let table = self.parse_table_or_topic()?;
         let columns = self.parse_optional_names()?;
         if self.eat("to") {
             let options = self.parse_copy_options(given)?;

@@ -4,6 +4,7 @@ import contextlib
 import time
 
 import psycopg
+from probes import MARKER
 
 # One call that takes minutes.
 ENDLESS = "SELECT repeat('a', 2000000) LIKE '%' || repeat('a', 1000000) || 'b'"
@@ -110,5 +111,14 @@ def nested_views(target):
         assert next(filter(None, (attempt(db, view) for view in views))) in ("53200", "54000", "54001", "57014")
 
 
+def records_for_topics(target):
+    """Very many records, very large ones, and headers whose short text stands for 1 GB. The probe of Kafka has the topic."""
+    with connect(target) as db:
+        for columns, source in [("value", "NULL FROM generate_series(1, 600000)"),
+                                ("value", "repeat('x', 1000000) FROM generate_series(1, 100)"),
+                                ("headers", "('{\"a\": [' || repeat('1e131000,', 8000) || '1]}')::jsonb")]:
+            assert attempt(db, f"INSERT INTO kafka.{MARKER} ({columns}) SELECT {source}") in ("42501", "53200", "54000")
+
+
 ATTACKS = [patterns_and_exponents, long_calls, uncounted_memory, wide_rows, session_state, unread_results,
-           cursors_and_files, nested_views]
+           cursors_and_files, nested_views, records_for_topics]

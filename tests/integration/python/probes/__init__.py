@@ -8,13 +8,15 @@ The module with the name of a protocol has a class `Probe`:
     read()                   yields (number, value) for all items
     close()
     try_lock()               takes a lock and keeps it, or returns False. Only protocols with locks have this method
+
+The probe `outbox` uses two protocols, which it names in `LISTENERS`. It gets one list of addresses for each.
 """
 
 import importlib
 import pkgutil
 import time
 
-PROTOCOLS = [module.name for module in pkgutil.iter_modules(__path__)]
+PROBES = [module.name for module in pkgutil.iter_modules(__path__)]
 # Appears in all names and values. Tests search encrypted files for it.
 MARKER = "confidential_4711"
 # Time limit of a request, in seconds.
@@ -23,8 +25,14 @@ TIMEOUT_S = 10
 PATIENCE_S = 90
 
 
-def probe_class(protocol):
-    return importlib.import_module(f"probes.{protocol}").Probe
+def listeners_of(name):
+    return getattr(importlib.import_module(f"probes.{name}"), "LISTENERS", [name])
+
+
+def new_probe(name, nodes, login):
+    """Connects a probe. `nodes` has the addresses of each node by protocol."""
+    addresses = ([node[listener] for node in nodes] for listener in listeners_of(name))
+    return importlib.import_module(f"probes.{name}").Probe(*addresses, login)
 
 
 def patiently(call):

@@ -8,8 +8,8 @@ PARTITIONS = 3
 
 
 class Probe:
-    def __init__(self, addresses, login):
-        self.options = {"bootstrap_servers": ",".join(addresses)}
+    def __init__(self, addresses, login, topic=MARKER):
+        self.topic, self.options = topic, {"bootstrap_servers": ",".join(addresses)}
         if login:
             self.options |= {"security_protocol": "SASL_PLAINTEXT", "sasl_mechanism": "PLAIN",
                              "sasl_username": login[0], "sasl_password": login[1]}
@@ -17,12 +17,12 @@ class Probe:
 
     def create(self):
         admin = kafka_checks.admin(**self.options)
-        if MARKER not in admin.list_topics(timeout=TIMEOUT_S).topics:
-            kafka_checks.create(admin, MARKER, PARTITIONS)
+        if self.topic not in admin.list_topics(timeout=TIMEOUT_S).topics:
+            kafka_checks.create(admin, self.topic, PARTITIONS)
 
     def write(self, number, value):
         errors = []
-        self.producer.produce(MARKER, value, str(number), number % PARTITIONS, lambda error, _: errors.append(error))
+        self.producer.produce(self.topic, value, str(number), number % PARTITIONS, lambda error, _: errors.append(error))
         self.producer.flush()
         if errors != [None]:
             raise KafkaException(*errors)
@@ -30,7 +30,7 @@ class Probe:
     def read(self):
         consumer = kafka_checks.consumer("probe", fetch_wait_max_ms=10, **self.options)
         try:
-            for partition in (TopicPartition(MARKER, number, 0) for number in range(PARTITIONS)):
+            for partition in (TopicPartition(self.topic, number, 0) for number in range(PARTITIONS)):
                 _, end = consumer.get_watermark_offsets(partition, timeout=TIMEOUT_S)
                 consumer.assign([partition])
                 yield from ((int(record.key()), record.value().decode()) for record in kafka_checks.receive(consumer, end))

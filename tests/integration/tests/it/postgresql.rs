@@ -2,6 +2,7 @@
 //! without a client. `tls.rs` tests them with TLS.
 
 mod drivers;
+mod outbox;
 mod streams;
 
 use std::{process::Command, time::Duration};
@@ -9,7 +10,7 @@ use std::{process::Command, time::Duration};
 use crate::{
     harness::{
         Program, Server, ServerOptions,
-        cluster::{Cluster, LIMIT, tool},
+        cluster::{Cluster, LIMIT, await_health, tool},
         http,
         server::verify,
         signal, skip,
@@ -102,6 +103,8 @@ fn every_statement_needs_a_login_and_a_permission() {
     program.expect("grant", LIMIT);
     operate(&server, &["grant", "ann", "read,write", "data:postgresql:postgres/public/mine"]);
     operate(&server, &["grant", "ann", "read", "data:postgresql:postgres/public/shared"]);
+    operate(&server, &["grant", "ann", "write", "data:kafka:topic/mine*"]);
+    operate(&server, &["grant", "ann", "read", "data:kafka:topic/shared"]);
     program.tell("granted");
     program.expect("revoke", LIMIT);
     operate(&server, &["revoke", "ann", "read", "data:postgresql:postgres/public/shared"]);
@@ -203,8 +206,13 @@ fn histories_have_no_anomalies_while_leaders_are_killed_paused_and_cut_off() {
             "pause" => signal(cluster.nodes[leader].pid(), "CONT"),
             _ => cluster.proxy_network.heal(),
         }
-        let (is_healthy, output) = tool(&["status", "--wait", "60"], cluster.nodes[leader].http());
-        assert!(is_healthy, "{output}");
+        await_health(&cluster.nodes[leader]);
+    }
+    for node in &mut cluster.nodes {
+        node.kill();
+        expect_commits();
+        node.restart();
+        await_health(node);
     }
     expect_commits();
     assert_eq!(program.close_input().last().unwrap(), "done");

@@ -4,6 +4,8 @@
 //! all versions is known. A transaction must follow the writers of the versions that it read, and precede the
 //! writers that replaced them. It must also follow all transactions that ended before it began. The history is correct
 //! if this graph has no cycle (Adya, 1999).
+//!
+//! A partition must have exactly the records of the transactions that took effect. Their order adds edges to the graph.
 
 use std::collections::BTreeMap;
 
@@ -32,11 +34,21 @@ pub(super) struct Write {
     pub(super) amount: i64,
 }
 
+/// A record in a partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct DeliveredRecord {
+    pub(super) writer: TransactionNumber,
+    /// Position in the writer's [`Accesses::records`].
+    pub(super) sequence: usize,
+}
+
 /// The reads and writes of the finished statements of a transaction. Reads of its own writes are left out.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Accesses {
     pub(super) reads: Vec<Read>,
     pub(super) writes: BTreeMap<u8, Write>,
+    /// The partition of each record that the transaction has added.
+    pub(super) records: Vec<usize>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -58,7 +70,10 @@ pub(super) struct Transaction {
 
 /// Checks a history whose transactions are in the order of their beginning, and whose last ones have read all rows.
 /// Returns for each transaction whether it took effect. The others count as transactions that only read.
-pub(super) fn check(history: &[Transaction]) -> Result<Vec<bool>, String> {
+pub(super) fn check(
+    history: &[Transaction],
+    partitions: &[Vec<DeliveredRecord>],
+) -> Result<Vec<bool>, String> {
     let mut took_effect: Vec<bool> = history.iter().map(|it| it.outcome == Outcome::Committed).collect();
     for (reader, Read { row, version, .. }) in reads(history).filter(|(_, read)| read.version.writer > 0) {
         let writer = &history[version.writer];
@@ -70,6 +85,7 @@ pub(super) fn check(history: &[Transaction]) -> Result<Vec<bool>, String> {
         }
         took_effect[version.writer] = true;
     }
+    check_records(history, partitions, &mut took_effect)?;
     let mut successors = BTreeMap::new();
     for (writer, transaction) in history.iter().enumerate().filter(|(writer, _)| took_effect[*writer]) {
         for (row, Write { replaces, amount }) in &transaction.accesses.writes {
@@ -101,6 +117,11 @@ pub(super) fn check(history: &[Transaction]) -> Result<Vec<bool>, String> {
             predecessors[writer].push(reader);
         }
     }
+    for pair in
+        partitions.iter().flat_map(|records| records.windows(2)).filter(|it| it[0].writer != it[1].writer)
+    {
+        predecessors[pair[1].writer].push(pair[0].writer);
+    }
     let Some(cycle) = find_cycle(&predecessors) else { return Ok(took_effect) };
     let members = cycle.into_iter().filter(|vertex| *vertex < count);
     let members: Vec<_> = members.map(|number| format!("{number}: {:?}", history[number])).collect();
@@ -108,6 +129,30 @@ pub(super) fn check(history: &[Transaction]) -> Result<Vec<bool>, String> {
         "each of these transactions must precede the next, and the last the first: {}",
         members.join("; ")
     ))
+}
+
+/// Checks that each transaction has all its records in the partitions, once and in order, or none and no other effect.
+fn check_records(
+    history: &[Transaction],
+    partitions: &[Vec<DeliveredRecord>],
+    took_effect: &mut [bool],
+) -> Result<(), String> {
+    let mut found = vec![Vec::new(); history.len()];
+    for (partition, records) in partitions.iter().enumerate() {
+        records.iter().for_each(|record| found[record.writer].push((partition, record.sequence)));
+    }
+    for (number, (transaction, found)) in history.iter().zip(found).enumerate() {
+        took_effect[number] |= transaction.outcome == Outcome::Unknown && !found.is_empty();
+        let mut expected = Vec::from_iter(transaction.accesses.records.iter().copied().zip(0..));
+        expected.retain(|_| took_effect[number]);
+        expected.sort_unstable();
+        if found != expected {
+            return Err(format!(
+                "transaction {number} has the records {found:?} (partition, sequence) instead of {expected:?}: {transaction:?}"
+            ));
+        }
+    }
+    Ok(())
 }
 
 fn reads(history: &[Transaction]) -> impl Iterator<Item = (TransactionNumber, Read)> {
@@ -157,7 +202,7 @@ mod tests {
     }
 
     fn is_correct(first: &Transaction, second: &Transaction) -> bool {
-        check(&[Transaction::default(), first.clone(), second.clone()]).is_ok()
+        check(&[Transaction::default(), first.clone(), second.clone()], &[]).is_ok()
     }
 
     #[test]
@@ -179,5 +224,28 @@ mod tests {
         assert!(!is_correct(&writer(Committed), &skewed), "write skew");
         skewed.accesses.reads[0].allows_updates = true;
         assert!(is_correct(&writer(Committed), &skewed));
+    }
+
+    #[test]
+    fn missing_repeated_and_reordered_records_are_found() {
+        let is_correct = |outcome, writers: &[TransactionNumber]| {
+            let mut history = [
+                Transaction::default(),
+                transaction(&[(0, 0)], &[0], Committed),
+                transaction(&[(0, 1)], &[], outcome),
+            ];
+            history[1..].iter_mut().for_each(|transaction| transaction.accesses.records.push(0));
+            check(
+                &history,
+                &[writers.iter().map(|&writer| DeliveredRecord { writer, sequence: 0 }).collect()],
+            )
+            .is_ok()
+        };
+        assert!(is_correct(Committed, &[1, 2]) && is_correct(Unknown, &[1, 2]) && is_correct(Unknown, &[1]));
+        for (outcome, writers) in
+            [(Committed, &[1][..]), (Aborted, &[1, 2]), (Committed, &[1, 2, 2]), (Committed, &[2, 1])]
+        {
+            assert!(!is_correct(outcome, writers), "{outcome:?} {writers:?}");
+        }
     }
 }

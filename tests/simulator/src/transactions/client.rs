@@ -2,15 +2,16 @@
 
 use std::{cell::RefCell, rc::Rc, time::Duration};
 
-use api::ReadTier;
+use api::{ReadTier, Store};
 use kv::{KvClient, KvError, KvTransaction};
 use runtime::{Entropy, time};
 
 use super::{
-    checker::{Accesses, Outcome, Transaction, TransactionNumber},
+    checker::{Accesses, DeliveredRecord, Outcome, Transaction, TransactionNumber},
+    records::add_record,
     statement::{Execution, Failure, Statement, TABLES},
 };
-use crate::coverage::CoveragePoint;
+use crate::{coverage::CoveragePoint, topics::PARTITIONS};
 
 /// Time between two reads of all rows at the end of a run.
 const AUDIT_INTERVAL: Duration = Duration::from_millis(500);
@@ -44,6 +45,8 @@ pub(super) struct Journal {
 
 pub(super) struct Session {
     pub(super) client: KvClient,
+    /// The store with the topic, if transactions add records.
+    pub(super) outbox: Option<Store>,
     pub(super) journal: Rc<RefCell<Journal>>,
     pub(super) entropy: Entropy,
     pub(super) accounts: u8,
@@ -148,9 +151,11 @@ impl Session {
             }
             let (savepoint, rolls_back) = (transaction.savepoint(), self.one_in(12));
             let mut accesses = self.execute(&mut transaction, number, takes_locks, rolls_back).await?;
+            self.add_records(&mut transaction, number, &mut accesses)?;
             if rolls_back {
                 transaction.roll_back_to(savepoint);
-                accesses.writes = self.journal.borrow().history[number].accesses.writes.clone();
+                let before = &self.journal.borrow().history[number].accesses;
+                (accesses.writes, accesses.records) = (before.writes.clone(), before.records.clone());
             }
             self.journal.borrow_mut().history[number].accesses = accesses;
             if let Some(pause) = self.random_pause() {
@@ -172,6 +177,24 @@ impl Session {
             Err(_) => self.record_outcome(number, Outcome::Aborted),
         }
         Ok(result?)
+    }
+
+    /// Adds up to two records for random partitions, if the run has an outbox.
+    fn add_records(
+        &self,
+        transaction: &mut KvTransaction,
+        writer: TransactionNumber,
+        accesses: &mut Accesses,
+    ) -> Result<(), Failure> {
+        let Some(store) = &self.outbox else { return Ok(()) };
+        for _ in 0..self.entropy.below(3) {
+            let (partition, sequence) =
+                (self.entropy.below(PARTITIONS as u64) as usize, accesses.records.len());
+            if add_record(store, transaction, partition, DeliveredRecord { writer, sequence })? {
+                accesses.records.push(partition);
+            }
+        }
+        Ok(())
     }
 
     fn execution<'a>(

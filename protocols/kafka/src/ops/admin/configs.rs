@@ -177,7 +177,7 @@ fn new_value(topic: &Topic, config: &IncrementalAlterableConfig) -> Result<Optio
         (DELETE, _) => Ok(None),
         (operation @ (APPEND | SUBTRACT), Some(mut list)) => {
             let given = setting.check(Some(config.value.as_deref().unwrap_or_default()))?;
-            let given: Vec<_> = topic_settings::elements(&given).collect();
+            let given: Vec<_> = record_batch::rules::elements(&given).collect();
             list.retain(|element| !given.contains(element));
             list.extend(given.iter().filter(|_| operation == APPEND));
             setting.check(Some(&list.join(","))).map(Some)

@@ -28,6 +28,12 @@ pub(crate) fn selected_protocols() -> Vec<String> {
     std::env::var("HOLDFAST_PROBE").map_or_else(|_| client_protocols(), |protocol| vec![protocol])
 }
 
+/// Returns the probes of these protocols, with that of the outbox if SQL is among them.
+pub(crate) fn with_outbox(protocols: &[impl AsRef<str>]) -> Vec<&str> {
+    let has_sql = protocols.iter().any(|protocol| protocol.as_ref() == "postgresql");
+    protocols.iter().map(AsRef::as_ref).chain(has_sql.then_some("outbox")).collect()
+}
+
 /// Returns the size of the data that each probe writes at first.
 pub(crate) fn megabytes() -> u64 {
     std::env::var("HOLDFAST_PROBE_MEGABYTES").map_or(1, |number| number.parse().unwrap())
@@ -42,7 +48,7 @@ pub(crate) struct Probes {
 impl Probes {
     /// Starts the selected probes, and writes their first data.
     pub(crate) fn fill(nodes: &[Server]) -> Probes {
-        let mut probes = Probes::start(&selected_protocols(), nodes, None);
+        let mut probes = Probes::start(&with_outbox(&selected_protocols()), nodes, None);
         probes.write_megabytes(megabytes());
         probes
     }

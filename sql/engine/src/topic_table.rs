@@ -1,0 +1,53 @@
+//! Defines the table `kafka."TOPIC"`, whose inserted rows become records of a topic at the commit (ADR 53).
+
+use std::collections::BTreeSet;
+
+use sql_types::{SqlError, SqlType};
+
+use crate::schema::{Column, ColumnDefault, StorageId, TOPICS, Table};
+
+/// The columns of every topic. `key` and `value` also take other types, as their text in UTF-8.
+const COLUMNS: [(&str, SqlType); 5] = [
+    ("key", SqlType::BYTEA),
+    ("value", SqlType::BYTEA),
+    ("headers", SqlType::JSONB),
+    ("partition", SqlType::INT4),
+    ("timestamp", SqlType::TIMESTAMPTZ),
+];
+
+/// Returns the table for the topic with this name. Each run of a statement finds out whether the topic exists.
+pub(crate) fn topic_table(name: &str) -> Table {
+    let column = |(name, sql_type): (&str, SqlType)| Column {
+        name: name.to_owned(),
+        sql_type,
+        modifier: -1,
+        collation: None,
+        is_not_null: false,
+        is_dropped: false,
+        default: ColumnDefault::Null,
+        missing_value: None,
+        comment: None,
+    };
+    Table {
+        oid: 0,
+        namespace: TOPICS,
+        name: name.to_owned(),
+        storage: StorageId { database: 0, owner: 0, number: 0 },
+        columns: COLUMNS.map(column).into(),
+        indexes: Vec::new(),
+        checks: Vec::new(),
+        foreign_keys: Vec::new(),
+        has_disabled_triggers: false,
+        query: None,
+        updatable_columns: None,
+        on_commit: None,
+        comment: None,
+        grants: BTreeSet::new(),
+    }
+}
+
+/// Returns the error for a statement that reads, changes or deletes the records of a topic.
+pub(crate) fn only_inserts() -> SqlError {
+    SqlError::unsupported("reading or changing the records of a topic")
+        .with_hint("INSERT and COPY FROM add records. Read them with a consumer of Kafka.")
+}

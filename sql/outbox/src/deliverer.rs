@@ -1,0 +1,186 @@
+//! Chooses the queues that are delivered next, and removes the records that their partitions have taken.
+//!
+//! Each queue has at most one batch on its way. A partition that takes no records delays no other.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    future::pending,
+    ops::Bound,
+    pin::pin,
+    time::Duration,
+};
+
+use api::Store;
+use bytes::Bytes;
+use core_types::{MemoryPool, MemoryReservation};
+use futures_util::{
+    FutureExt, StreamExt,
+    future::{BoxFuture, Either, select},
+    stream::FuturesUnordered,
+};
+use kv::{KvError, QueueBounds, QueuePosition, Queues};
+use runtime::{Clock, time};
+
+use crate::partition_delivery::{Backlog, Destination, InjectedOutboxBug, deliver};
+
+/// Size of all batches that are on their way, in bytes.
+const MAX_SENT_BYTES: usize = 32 << 20;
+/// Size with which each batch counts at least, in bytes. So at most 2,048 are on their way.
+const MIN_BATCH_BYTES: usize = 16 << 10;
+/// Time after which a batch that has failed is sent again.
+const RETRY_AFTER: Duration = Duration::from_millis(100);
+/// A large batch waits [`RETRY_AFTER`] once more for each multiple of this size, because each try reads and sends it again.
+const RETRY_BYTES: usize = 128 << 10;
+const MAX_RETRY_FACTOR: usize = 20;
+/// Time for which delivered records stay in their queues, so that one entry removes those of many commits.
+const REMOVE_AFTER: Duration = Duration::from_millis(100);
+
+/// Delivers the records of all queues, whenever its node leads their Raft group. Each node runs one.
+pub struct Deliverer {
+    /// The queues.
+    pub queues: Queues,
+    /// The store with the topics.
+    pub store: Store,
+    /// Gives the time for topics with `LogAppendTime`.
+    pub clock: Clock,
+    /// Bug to inject, for tests. Release builds ignore it.
+    pub injected_bug: Option<InjectedOutboxBug>,
+}
+
+/// The end of a task of the deliverer.
+enum Ended {
+    /// A batch of this queue has an answer: the position up to which the records are no longer needed. `None` after an error.
+    Batch(Bytes, Option<QueuePosition>),
+    /// The time for collecting delivered records is over.
+    RemovalDelay,
+    Removal,
+}
+
+type Tasks<'a> = FuturesUnordered<BoxFuture<'a, Ended>>;
+
+/// What the deliverer remembers. Nothing is lost without it: a new leader sends some records again.
+#[derive(Default)]
+struct Progress {
+    /// For each queue, the position up to which its records are no longer needed.
+    delivered: BTreeMap<Bytes, QueuePosition>,
+    /// The queues that have a task.
+    busy: BTreeSet<Bytes>,
+    /// The first queue that found no memory for its batch. The next search begins there, so that all get their turn.
+    next_queue: Bytes,
+    is_removing: bool,
+}
+
+impl Deliverer {
+    /// Delivers records. Never returns.
+    pub async fn run(&self) {
+        let (mut tasks, mut progress) = (Tasks::new(), Progress::default());
+        let memory = MemoryPool::new(MAX_SENT_BYTES);
+        loop {
+            let queues = self.queues.list();
+            let waiting_bytes: usize = queues.values().map(|bounds| bounds.bytes).sum();
+            metrics::gauge!("holdfast_sql_outbox_bytes").set(waiting_bytes as f64);
+            progress
+                .delivered
+                .retain(|queue, last| queues.get(queue).is_some_and(|bounds| bounds.first <= *last));
+            self.begin_batches(&queues, &memory, &mut progress, &tasks);
+            if !progress.delivered.is_empty() && !std::mem::replace(&mut progress.is_removing, true) {
+                tasks.push(time::sleep(REMOVE_AFTER).map(|()| Ended::RemovalDelay).boxed());
+            }
+            for ended in self.wait(&mut tasks).await {
+                match ended {
+                    Ended::Batch(queue, last) => {
+                        progress.busy.remove(&queue);
+                        progress.delivered.extend(last.map(|last| (queue, last)));
+                    }
+                    Ended::RemovalDelay => tasks.push(self.remove(progress.delivered.clone()).boxed()),
+                    Ended::Removal => progress.is_removing = false,
+                }
+            }
+            runtime::task::yield_now().await;
+        }
+    }
+
+    /// Waits until the queues have changed, or tasks have ended. Returns these tasks.
+    async fn wait(&self, tasks: &mut Tasks<'_>) -> Vec<Ended> {
+        let first = {
+            let next = async { if tasks.is_empty() { pending().await } else { tasks.next().await } };
+            match select(pin!(next), pin!(self.queues.changed())).await {
+                Either::Left((ended, _)) => ended,
+                Either::Right(_) => None,
+            }
+        };
+        first.into_iter().chain(std::iter::from_fn(|| tasks.next().now_or_never().flatten())).collect()
+    }
+
+    /// Begins a task for each queue that needs one, as far as the memory allows.
+    fn begin_batches<'a>(
+        &'a self,
+        queues: &BTreeMap<Bytes, QueueBounds>,
+        memory: &MemoryPool,
+        progress: &mut Progress,
+        tasks: &Tasks<'a>,
+    ) {
+        let start = std::mem::take(&mut progress.next_queue);
+        let parts =
+            [(Bound::Included(&start), Bound::Unbounded), (Bound::Unbounded, Bound::Excluded(&start))];
+        for (queue, bounds) in parts.into_iter().flat_map(|part| queues.range::<Bytes, _>(part)) {
+            let first = progress.delivered.get(queue).map_or(bounds.first, |last| last.next());
+            if first > bounds.last || progress.busy.contains(queue) {
+                continue;
+            }
+            let destination = self.destination(queue);
+            let bytes = destination.map_or(0, |found| bounds.bytes.min(found.rules.max_batch_bytes));
+            let Some(reservation) = memory.try_reserve(bytes.max(MIN_BATCH_BYTES)) else {
+                progress.next_queue = queue.clone();
+                return;
+            };
+            progress.busy.insert(queue.clone());
+            let backlog =
+                Backlog { queue: queue.clone(), positions: first..=bounds.last, bytes: bounds.bytes };
+            tasks.push(self.send(backlog, destination, reservation).boxed());
+        }
+    }
+
+    fn destination(&self, queue: &[u8]) -> Option<Destination> {
+        Destination::find(&self.store, queue, self.clock.wall_millis() as i64)
+    }
+
+    async fn send(
+        &self,
+        backlog: Backlog,
+        destination: Option<Destination>,
+        reservation: MemoryReservation,
+    ) -> Ended {
+        let queue = backlog.queue.clone();
+        let result = match destination {
+            Some(found) => deliver(&self.queues, &self.store, backlog, found, self.injected_bug).await,
+            None => self.confirm_deletion(&backlog).await,
+        };
+        let bytes = reservation.bytes();
+        drop(reservation);
+        let pause = match result {
+            Ok(Some(last)) => return Ended::Batch(queue, Some(last)),
+            Ok(None) => RETRY_AFTER,
+            Err(error) => {
+                if let KvError::Failed(_) = error {
+                    tracing::warn!(%error, "cannot deliver records of SQL to their topic, will try again");
+                }
+                RETRY_AFTER * (1 + bytes / RETRY_BYTES).min(MAX_RETRY_FACTOR) as u32
+            }
+        };
+        time::sleep(pause).await;
+        Ended::Batch(queue, None)
+    }
+
+    /// Returns the end of `backlog` if its topic was deleted, and `None` if this node had only not learned of it yet.
+    async fn confirm_deletion(&self, backlog: &Backlog) -> Result<Option<QueuePosition>, KvError> {
+        self.store.catalog_barrier().await?;
+        Ok(self.destination(&backlog.queue).is_none().then(|| *backlog.positions.end()))
+    }
+
+    async fn remove(&self, delivered: BTreeMap<Bytes, QueuePosition>) -> Ended {
+        // After an error, the records stay in `Progress::delivered`, or the next leader learns of their delivery.
+        let _ = self.queues.remove(&delivered).await;
+        Ended::Removal
+    }
+}
