@@ -48,6 +48,11 @@ pub trait StateMachine: Send {
     /// Returns the approximate memory use of the state in bytes, which counts towards the memory budget.
     fn memory_bytes(&self) -> usize;
 
+    /// Describes work of the state that is overdue, for `holdfast status`. The text follows the name of the Raft group.
+    fn problem(&self) -> Option<String> {
+        None
+    }
+
     /// Called when this replica's Raft role changes. A replica starts as a follower.
     fn on_role_change(&mut self, raft_role: RaftRole) {
         let _ = raft_role;
@@ -285,6 +290,9 @@ impl From<Bytes> for Proposal {
     }
 }
 
+/// Takes a request from [`StateMachines::call_leader`]. It runs on a thread that serves all connections, so it must not block.
+pub type CallHandler = Arc<dyn Fn(Bytes, Completion<Bytes>) + Send + Sync>;
+
 /// Gives access to the replicated state machines.
 pub trait StateMachines: Send + Sync {
     /// Proposes an entry. The answer is the result of [`StateMachine::apply`], and is sent once the entry is durable
@@ -309,6 +317,21 @@ pub trait StateMachines: Send + Sync {
     /// The call succeeds only if the leader was still the leader after it had received the notification. Otherwise the
     /// answer is `Busy`, although the leader may have received the notification.
     fn notify_leader(&self, permit: Permit, group: GroupId, note: Bytes, completion: Completion<Bytes>);
+
+    /// Sends `request` to the [`CallHandler`] of the node that this one takes for the leader. Unlike a notification, the
+    /// request may wait for other requests, and its answer proves nothing about the leadership. Needs a `Write` permit.
+    ///
+    /// A request is handled at most once. `Busy` and `Unavailable` say that it was not, unless they are the handler's answer.
+    /// A store without such handlers need not implement this method.
+    fn call_leader(&self, permit: Permit, group: GroupId, request: Bytes, completion: Completion<Bytes>) {
+        let _ = (permit, request);
+        completion.complete(Err(Error::unsupported(format!("the group {group} takes no calls"))));
+    }
+
+    /// Sets the handler of this node for the calls to the leader of `group`.
+    fn serve_calls(&self, group: GroupId, handler: CallHandler) {
+        let _ = (group, handler);
+    }
 
     /// Returns the status of a Raft group. This call is cheap. The values are read one after the other, so they may
     /// belong to slightly different moments.

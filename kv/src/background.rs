@@ -1,8 +1,9 @@
-//! Does the periodic work of a node: renews its locks, and collects garbage if it is the leader.
+//! Does the periodic work of a node: renews its locks, and collects the garbage of the ranges that it leads.
 
-use std::{future::poll_fn, pin::pin, task::Poll, time::Duration};
+use std::{pin::pin, time::Duration};
 
 use api::{Proposal, ReadTier};
+use futures_util::future::{join, join_all, select};
 use replicated_state::read_blocking;
 use runtime::time;
 
@@ -10,6 +11,8 @@ use crate::{
     entry::{Collect, Entry},
     garbage::plan_step,
     group_link::GroupLink,
+    leader_tasks,
+    ranges::Range,
     snapshot_pins::MAX_HISTORY_FACTOR,
 };
 
@@ -34,7 +37,7 @@ pub(crate) async fn run(link: &GroupLink, is_stopped: impl Fn() -> bool + Send) 
             if tick == 0 {
                 link.renew_locks();
                 link.report_pins();
-                link.node.replica.free_written_batch();
+                link.node.ranges.all().iter().for_each(|range| range.replica.free_written_batch());
             }
             time::sleep(INTERVAL / STOP_CHECKS).await;
         }
@@ -47,22 +50,25 @@ pub(crate) async fn run(link: &GroupLink, is_stopped: impl Fn() -> bool + Send) 
             }
         }
     };
+    let lead = async {
+        // The entries of a single range choose their own timestamps, and nothing is ever prepared.
+        if !link.other_groups.is_empty() {
+            leader_tasks::run(link).await;
+        }
+    };
     // `select!` would poll in a random order, which the simulator of nodes could not repeat.
-    let (mut renew, mut collect) = (pin!(renew), pin!(collect));
-    poll_fn(|context| match renew.as_mut().poll(context) {
-        Poll::Pending => collect.as_mut().poll(context),
-        stopped => stopped,
-    })
-    .await;
+    select(pin!(renew), pin!(join(collect, lead))).await;
 }
 
-/// Proposes one step of garbage collection, if this node leads and there is garbage. Returns whether the next
+/// Proposes one step of garbage collection for each range that this node leads, if it has garbage. Returns whether the next
 /// step should follow at once.
 pub(crate) async fn collect_garbage(link: &GroupLink) -> bool {
+    let led = link.node.ranges.all().iter().filter(|range| range.replica.is_leader());
+    join_all(led.map(|range| collect_range(link, range))).await.contains(&true)
+}
+
+async fn collect_range(link: &GroupLink, range: &Range) -> bool {
     let node = &link.node;
-    if !node.locks.is_leader() {
-        return false;
-    }
     let (now_us, history_ms) = (node.clock.wall_micros(), node.settings.history_ms);
     let ago = |age_ms: u64| now_us.saturating_sub(age_ms.saturating_mul(1_000));
     let loads_until_us = ago(history_ms.max(MIN_LOAD_PATIENCE_MS));
@@ -70,20 +76,20 @@ pub(crate) async fn collect_garbage(link: &GroupLink) -> bool {
     let history_until = pinned.clamp(ago(history_ms.saturating_mul(MAX_HISTORY_FACTOR)), ago(history_ms));
     let collect = Collect { history_until, loads_until_us, keys: STEP_KEYS };
     // A step without keys only finds out whether there is garbage, so an idle node wakes no other thread.
-    if plan_step(&node.replica, Collect { keys: 0, ..collect }, ReadTier::Memory)
+    if plan_step(&range.replica, Collect { keys: 0, ..collect }, ReadTier::Memory)
         .is_ok_and(|step| !step.is_full)
     {
         return false;
     }
     // Planning the step here loads what the entry will read.
-    let replica = node.replica.clone();
+    let replica = range.replica.clone();
     let planned =
-        read_blocking(&node.replica.store(), move |_| plan_step(&replica, collect, ReadTier::Disk)).await;
+        read_blocking(&range.replica.store(), move |_| plan_step(&replica, collect, ReadTier::Disk)).await;
     let is_full = match planned {
         Ok(Ok(step)) if !step.update.is_empty() => step.is_full,
         _ => return false,
     };
     let proposal =
         Proposal { entry: Entry::Collect(collect).encode(), frees_memory: true, leader_only: true };
-    link.propose(proposal).await.is_ok() && is_full
+    link.propose(range.id, proposal).await.is_ok() && is_full
 }

@@ -42,6 +42,14 @@ impl KeySet {
         self.keys.contains(key) || self.range_at(key).is_some()
     }
 
+    /// Returns whether the set has a key with `from <= key < to`.
+    fn overlaps(&self, from: &[u8], to: &[u8]) -> bool {
+        let bounds = (Bound::Included(from), Bound::Excluded(to));
+        self.keys.range::<[u8], _>(bounds).next().is_some()
+            || self.ranges.range::<[u8], _>(bounds).next().is_some()
+            || self.range_at(from).is_some()
+    }
+
     /// Returns ascending, disjoint spans that contain all keys of the set for which `is_needed` is true.
     fn spans(&self, is_needed: impl Fn(&[u8]) -> bool) -> SpanList {
         let keys = self.keys.iter().filter(|key| is_needed(key) && self.range_at(key).is_none());
@@ -56,8 +64,11 @@ impl KeySet {
 pub(crate) struct SpanList(Vec<(Key, Option<Key>)>);
 
 impl SpanList {
-    pub(crate) fn spans(&self) -> Vec<Span<'_>> {
-        self.0.iter().map(|(from, to)| Span { from, to: to.as_deref().unwrap_or_default() }).collect()
+    pub(crate) fn spans(&self) -> Vec<Span<&[u8]>> {
+        self.0
+            .iter()
+            .map(|(from, to)| Span { from: &**from, to: to.as_deref().unwrap_or_default() })
+            .collect()
     }
 
     /// Returns the size of the keys, with `span_bytes` more for each span.
@@ -172,6 +183,11 @@ impl Checks {
         unchanged.contains(change.key) || (change.is_deletion && not_deleted.contains(change.key))
     }
 
+    /// Returns whether a check concerns a key with `from <= key < to`.
+    pub(crate) fn overlap(&self, from: &[u8], to: &[u8]) -> bool {
+        self.sets.iter().any(|set| set.overlaps(from, to))
+    }
+
     /// Returns the checks with this `demand`, without the single keys for which `is_written` is true.
     pub(crate) fn spans(&self, demand: Demand, is_written: impl Fn(&[u8]) -> bool) -> SpanList {
         self.sets[demand as usize].spans(|key| !is_written(key))
@@ -199,10 +215,6 @@ impl Checks {
                 }
             }
         }
-    }
-
-    pub(crate) fn is_empty(&self) -> bool {
-        self.bytes == 0
     }
 
     pub(crate) fn memory_bytes(&self) -> usize {

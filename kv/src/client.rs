@@ -21,6 +21,7 @@ use crate::{
     queues::Queues,
     records::TransactionId,
     settings::Settings,
+    snapshot::Snapshot,
     transaction::KvTransaction,
 };
 
@@ -33,13 +34,17 @@ pub struct KvStore {
 impl KvStore {
     /// Creates a store, which is empty until the cluster restores its state machine.
     pub fn new(clock: Clock, entropy: Entropy, settings: Settings) -> KvStore {
-        KvStore { node: Arc::new(LocalNode::new(clock, &entropy, settings)) }
+        KvStore { node: Arc::new(LocalNode::new(clock, entropy, settings)) }
     }
 
-    /// Returns the state machine, which exactly one Raft group must run.
+    /// Returns the state machine of the first range, which exactly one Raft group must run.
     pub fn state_machine(&self) -> Box<dyn StateMachine> {
-        let node = &self.node;
-        Box::new(KvMachine::new(node.replica.clone(), node.locks.clone(), node.settings.clone()))
+        self.state_machines().swap_remove(0)
+    }
+
+    /// Returns the state machine of each range, in the order of their keys.
+    pub fn state_machines(&self) -> Vec<Box<dyn StateMachine>> {
+        self.node.ranges.all().iter().map(|range| Box::new(KvMachine::new(&self.node, range)) as _).collect()
     }
 
     /// Returns whether the local replica has a key with `from <= key < to`. May wait for the disk.
@@ -47,9 +52,8 @@ impl KvStore {
     /// # Errors
     /// If the keys cannot be read.
     pub fn has_keys(&self, from: &[u8], to: &[u8]) -> Result<bool, KvError> {
-        let replica = &self.node.replica;
         let snapshot =
-            crate::snapshot::Snapshot { replica, timestamp: replica.newest(), tier: api::ReadTier::Disk };
+            Snapshot { ranges: &self.node.ranges, timestamp: self.node.latest(), tier: api::ReadTier::Disk };
         Ok(snapshot.scan(api::ScanDirection::Forward, from, to)?.next().transpose()?.is_some())
     }
 
@@ -61,8 +65,14 @@ impl KvStore {
 
     /// Returns a client of the group that runs the state machine. This costs one allocation.
     pub fn client(&self, group: GroupClient) -> KvClient {
+        self.client_of_ranges(group, Vec::new())
+    }
+
+    /// Returns a client of the groups that run the [state machines](KvStore::state_machines) of several ranges.
+    pub fn client_of_ranges(&self, group: GroupClient, other_groups: Vec<GroupClient>) -> KvClient {
+        assert_eq!(other_groups.len(), self.node.settings.splits.len(), "each range needs a group");
         KvClient {
-            link: Arc::new(GroupLink { node: self.node.clone(), group }),
+            link: Arc::new(GroupLink { node: self.node.clone(), group, other_groups }),
             session: None,
             private_keys: None,
         }
@@ -84,11 +94,11 @@ impl KvClient {
     /// # Errors
     /// `Unavailable` if no leader answers for ten seconds.
     pub async fn begin(&self) -> Result<KvTransaction, KvError> {
-        self.link.barrier().await?;
+        self.link.learn_latest().await?;
         Ok(self.begin_local())
     }
 
-    /// Begins a transaction at the newest commit of the local replica, which may lack acknowledged commits.
+    /// Begins a transaction at the latest snapshot that this node knows of, which may lack acknowledged commits.
     pub fn begin_local(&self) -> KvTransaction {
         let id = match self.session.as_deref() {
             Some((first, count)) => first | u128::from(count.fetch_add(1, Ordering::Relaxed)),
@@ -136,7 +146,7 @@ impl KvClient {
         Queues { link: self.link.clone() }
     }
 
-    /// Renews the locks of all clients of this node, and collects garbage while this node is the leader. Each
+    /// Renews the locks of all clients of this node, and does the work of the ranges that it leads. Each
     /// node must run this once. Returns soon after `is_stopped` has become true.
     pub async fn run_background(&self, is_stopped: impl Fn() -> bool + Send) {
         background::run(&self.link, is_stopped).await;

@@ -1,20 +1,26 @@
-//! Validates a transaction against the history, and proposes its commit until the outcome is known.
+//! Coordinates the commit of a transaction, and makes new attempts until the outcome is known.
+//!
+//! Each range but one prepares its part, and then the last one decides (ADR 54). Its leader finishes the others.
 
-use std::{collections::BTreeMap, ops::Bound, sync::Arc};
+use std::{collections::BTreeMap, ops::Bound, sync::Arc, time::Duration};
 
-use api::{Proposal, ReadError, ReadTier};
+use api::{Principal, Proposal, ReadError, ReadTier, completion};
 use bytes::Bytes;
 use core_types::{Error, ErrorKind, ScanDirection};
+use futures_util::future::join_all;
 use replicated_state::read_blocking;
+use runtime::time;
 
 use crate::{
+    attempt_entries::AttemptEntries,
     changes::{Changes, FRAMING_BYTES},
-    checks::{Checks, Demand},
+    checks::Demand,
     entry::{Commit, Entry, Load, Verdict},
     error::{KvError, is_refusal},
+    footprint::{Footprint, validate},
     group_link::{GroupLink, Patience},
-    records::{AttemptId, HistoryRecord, KeyChange, MAX_KEY_BYTES, TransactionId, current_key},
-    replica::Replica,
+    ranges::Ranges,
+    records::{AttemptId, MAX_KEY_BYTES, RangeId, TransactionId, current_key},
 };
 
 /// Size of the new keys in one entry, and of each kind of checks, in bytes. Applying an entry delays the next
@@ -27,8 +33,8 @@ const MIN_PART_BYTES: usize = 256;
 /// Number of written keys up to which the committing task itself tests whether their versions are in memory.
 const MAX_PROBED_KEYS: usize = 128;
 
-/// Size up to which a commit that drops a prefix is accepted although memory or disk are full, in bytes.
-const MAX_DROP_BYTES: usize = 64 << 10;
+/// Maximum pause after an attempt that has met prepared locks, in microseconds.
+const MAX_RANDOM_PAUSE_US: u64 = 5_000;
 
 /// Number of times that a commit with merged checks is proposed again after a conflict that may be false.
 const MAX_FALSE_CONFLICTS: u32 = 8;
@@ -36,24 +42,7 @@ const MAX_FALSE_CONFLICTS: u32 = 8;
 /// The keys and values of one `Load` entry, and their size including the first key that is left for the next entry.
 type Part = (Vec<(Bytes, Bytes)>, usize);
 
-/// The write set and the checked read set of a transaction.
-#[derive(Clone, Default)]
-pub(crate) struct Footprint {
-    pub(crate) changes: Changes,
-    pub(crate) checks: Checks,
-}
-
 impl Footprint {
-    fn validate(&self, replica: &Replica, interval: (u64, u64), tier: ReadTier) -> Result<(), KvError> {
-        let conflicts = |change: KeyChange<'_>| self.is_written(change.key) || self.checks.forbids(change);
-        let find = |record: &HistoryRecord| record.changes().any(conflicts).then_some(KvError::Conflict);
-        replica.search_history(interval, tier, find)?.map_or(Ok(()), Err)
-    }
-
-    fn is_written(&self, key: &[u8]) -> bool {
-        self.changes.writes.values.contains_key(key)
-    }
-
     /// Returns the next keys of a new prefix, from the key `from` on: as many as fit into `part_bytes`, but at least one.
     fn next_part(
         &self,
@@ -75,30 +64,10 @@ impl Footprint {
         Ok((part, bytes))
     }
 
-    fn read_written_keys(&self, replica: &Replica, tier: ReadTier) -> Result<(), ReadError> {
-        self.changes.writes.values.keys().try_for_each(|key| replica.get(&current_key(key), tier).map(drop))
+    fn read_written_keys(&self, ranges: &Ranges, tier: ReadTier) -> Result<(), ReadError> {
+        let read = |key: &Arc<[u8]>| ranges.of_key(key).replica.get(&current_key(key), tier).map(drop);
+        self.changes.writes.values.keys().try_for_each(read)
     }
-}
-
-/// Fails if a commit after the timestamp `after` conflicts with `footprint`. Returns the timestamp up to which
-/// the history was searched.
-pub(crate) async fn validate(
-    replica: &Arc<Replica>,
-    footprint: &Arc<Footprint>,
-    after: u64,
-) -> Result<u64, KvError> {
-    let interval = (after, replica.newest().max(after));
-    if footprint.checks.is_empty() && footprint.changes.writes.values.is_empty() {
-        return Ok(interval.1);
-    }
-    match footprint.validate(replica, interval, ReadTier::Memory) {
-        Err(KvError::WouldBlock) => {
-            let (store, replica, footprint) = (replica.store(), replica.clone(), footprint.clone());
-            read_blocking(&store, move |_| footprint.validate(&replica, interval, ReadTier::Disk)).await??;
-        }
-        outcome => outcome?,
-    }
-    Ok(interval.1)
 }
 
 /// Commits one transaction.
@@ -113,9 +82,11 @@ pub(crate) struct Committer<'a> {
     loaded: Option<BTreeMap<&'a [u8], u64>>,
 }
 
-/// The entry of one attempt.
+/// The entries of one attempt.
 struct Attempt {
-    proposal: Proposal,
+    entries: AttemptEntries,
+    /// The wall time in the entries.
+    time_us: u64,
     has_merged_checks: bool,
     /// Size of the largest part of the entry that a smaller `part_bytes` would shrink.
     shrinkable_bytes: usize,
@@ -133,61 +104,116 @@ impl<'a> Committer<'a> {
         Committer { link, footprint, attempt, checked_at, part_bytes: PART_BYTES, loaded: None }
     }
 
-    pub(crate) async fn commit(mut self) -> Result<(), KvError> {
+    /// Returns the range that has decided.
+    pub(crate) async fn commit(mut self) -> Result<RangeId, KvError> {
         let node = &*self.link.node;
         self.warm_cache().await;
         let (mut patience, mut false_conflicts) = (None, 0);
         loop {
-            // Replicas then have to check only the commits that are in flight now.
-            self.checked_at = validate(&node.replica, self.footprint, self.checked_at).await?;
-            let Changes { new_keys, filled, .. } = &self.footprint.changes;
-            if self.loaded.is_none() && (new_keys.entry_bytes > self.part_bytes || !filled.is_empty()) {
+            // Replicas then have to check only the commits that are in flight now. That is not worth a question to a leader.
+            let until = self
+                .footprint
+                .ranges(&node.ranges)
+                .fold(node.latest(), |until, range| until.min(range.replica.readable_until()));
+            self.checked_at = validate(self.link, self.footprint, (self.checked_at, until)).await?;
+            if self.loaded.is_none() && self.needs_loads() {
                 // The next validation needs the history of the time that the entries take.
                 let _pin = node.locks.pins.pin(self.checked_at);
                 self.loaded = Some(self.load_prefixes().await?);
                 continue;
             }
             self.attempt.number += 1;
-            let Attempt { proposal, has_merged_checks, shrinkable_bytes } = self.next_attempt();
-            let cause = match self.link.propose(proposal).await {
+            let Attempt { entries, time_us, has_merged_checks, shrinkable_bytes } = self.next_attempt();
+            let decider = entries.decision.0;
+            let cause = match self.run_attempt(entries, time_us).await? {
                 Ok(Verdict::Conflict) if has_merged_checks && false_conflicts < MAX_FALSE_CONFLICTS => {
                     false_conflicts += 1;
                     continue;
                 }
-                Ok(verdict) => return result_of(verdict),
+                Ok(Verdict::Aborted) => {
+                    // Two transactions that have blocked each other must not try again at the same time.
+                    time::sleep(Duration::from_micros(node.entropy.below(MAX_RANDOM_PAUSE_US))).await;
+                    Error::busy("a transaction whose commit is under way has locked the same data")
+                }
+                Ok(verdict) => return result_of(verdict).map(|()| decider),
                 Err(cause) if cause.kind == ErrorKind::Invalid => {
                     self.shrink_parts(shrinkable_bytes, cause)?;
                     continue;
                 }
-                Err(cause) if is_refusal(&cause) || cause.kind == ErrorKind::PermissionDenied => cause,
-                Err(cause) if self.has_committed(&cause).await? => return Ok(()),
-                Err(_) => Error::busy("the commit was lost on its way to the log"),
+                Err(cause) => cause,
             };
             patience.get_or_insert_with(|| Patience::new(&node.clock)).pause(cause).await?;
         }
     }
 
+    /// Returns whether the new keys must be written before the commit. Readers do not find them in a prepared part.
+    fn needs_loads(&self) -> bool {
+        let Changes { new_keys, filled, .. } = &self.footprint.changes;
+        let max_bytes = if self.link.other_groups.is_empty() { self.part_bytes } else { 0 };
+        new_keys.entry_bytes > max_bytes || !filled.is_empty()
+    }
+
     /// Reads the versions that the commit replaces, so that applying it does not wait for this node's disk.
     async fn warm_cache(&self) {
-        let replica = &self.link.node.replica;
+        let node = &self.link.node;
         if self.footprint.changes.writes.values.len() > MAX_PROBED_KEYS
-            || self.footprint.read_written_keys(replica, ReadTier::Memory).is_err()
+            || self.footprint.read_written_keys(&node.ranges, ReadTier::Memory).is_err()
         {
-            let (store, replica, footprint) = (replica.store(), replica.clone(), self.footprint.clone());
+            let (store, node, footprint) = (node.replica.store(), node.clone(), self.footprint.clone());
             // After a failure, the entry reads the versions itself.
-            let _ =
-                read_blocking(&store, move |_| footprint.read_written_keys(&replica, ReadTier::Disk)).await;
+            let _ = read_blocking(&store, move |_| footprint.read_written_keys(&node.ranges, ReadTier::Disk))
+                .await;
         }
     }
 
-    /// Learns the outcome of an attempt whose answer was lost. If it has not committed, it never will.
-    async fn has_committed(&self, cause: &Error) -> Result<bool, KvError> {
-        let time_us = self.link.node.clock.wall_micros();
-        let entry = Entry::Outcome { attempt: self.attempt, time_us, checked_at: self.checked_at }.encode();
-        match self.link.propose_repeatedly(Proposal { frees_memory: true, ..entry.into() }).await {
-            Ok(Verdict::Done) => Ok(true),
-            Ok(Verdict::Aborted) => Ok(false),
-            _ => Err(KvError::OutcomeUnknown(cause.message.to_string())),
+    /// Prepares and decides. Unless the inner result is `Done`, the attempt has not committed and never will.
+    async fn run_attempt(
+        &self,
+        entries: AttemptEntries,
+        time_us: u64,
+    ) -> Result<Result<Verdict, Error>, KvError> {
+        let AttemptEntries { prepares, decision } = entries;
+        let prepare =
+            |(range, proposal): &(RangeId, Proposal)| self.link.propose_repeatedly(*range, proposal.clone());
+        let refusal = join_all(prepares.iter().map(prepare))
+            .await
+            .into_iter()
+            .find(|result| *result != Ok(Verdict::Done));
+        let result = match refusal {
+            Some(refusal) => refusal,
+            None => self.decide(decision, time_us).await?,
+        };
+        if result != Ok(Verdict::Done) {
+            for (range, _) in &prepares {
+                // If the entry is lost, the range asks for the outcome after a second.
+                self.link.group_of(*range).propose(
+                    &Principal::Node,
+                    Entry::Withdraw(self.attempt).freeing(),
+                    completion().0,
+                );
+            }
+        }
+        Ok(result)
+    }
+
+    /// Proposes the decision. If its answer is lost, asks for the outcome.
+    async fn decide(
+        &self,
+        (decider, proposal): (RangeId, Proposal),
+        time_us: u64,
+    ) -> Result<Result<Verdict, Error>, KvError> {
+        let had_no_effect = |cause: &Error| {
+            is_refusal(cause) || matches!(cause.kind, ErrorKind::Invalid | ErrorKind::PermissionDenied)
+        };
+        let reason = match self.link.propose_timed(decider, time_us, proposal).await {
+            Ok(Verdict::Late) => "the commit has needed a timestamp from the leader".to_owned(),
+            Err(cause) if !had_no_effect(&cause) => cause.message.to_string(),
+            result => return Ok(result),
+        };
+        match self.link.force_outcome(decider, self.attempt, self.checked_at).await {
+            Ok(Verdict::Done) => Ok(Ok(Verdict::Done)),
+            Ok(Verdict::Aborted) => Ok(Err(Error::busy("the commit was lost on its way to the log"))),
+            _ => Err(KvError::OutcomeUnknown(reason)),
         }
     }
 
@@ -220,10 +246,11 @@ impl<'a> Committer<'a> {
                 let Some((last, _)) = keys.last() else { break };
                 let new_keys = keys.iter().map(|(key, value)| (&key[..], &value[..])).collect();
                 let (node, transaction) = (&self.link.node, self.attempt.transaction);
-                let (time_us, checked_at) = (node.clock.wall_micros(), node.replica.newest());
+                let range = node.ranges.of_key(prefix);
+                let (time_us, checked_at) = (node.clock.wall_micros(), range.replica.newest());
                 let entry =
                     Entry::Load(Load { transaction, time_us, checked_at, prefix, part, new_keys }).encode();
-                match self.link.propose_repeatedly(entry.into()).await {
+                match self.link.propose_repeatedly(range.id, entry.into()).await {
                     Err(cause) if cause.kind == ErrorKind::Invalid => self.shrink_parts(bytes, cause)?,
                     verdict => {
                         result_of(verdict?)?;
@@ -272,6 +299,7 @@ impl<'a> Committer<'a> {
             new_keys: Vec::new(),
             dropped: changes.dropped.difference(&changes.created).map(|prefix| &**prefix).collect(),
             enqueued: changes.enqueued.iter().map(|(queue, value)| (&**queue, &**value)).collect(),
+            participants: Vec::new(),
         };
         // No key begins with a longer prefix.
         commit.created.retain(|(prefix, _)| prefix.len() <= MAX_KEY_BYTES);
@@ -280,13 +308,9 @@ impl<'a> Committer<'a> {
             commit.new_keys = self.created().flat_map(|prefix| self.new_keys(prefix)).collect();
             shrinkable_bytes = shrinkable_bytes.max(changes.new_keys.entry_bytes);
         }
-        let only_deletes = !changes.has_new_keys()
-            && changes.enqueued.is_empty()
-            && commit.writes.iter().all(|(_, value)| value.is_none());
-        let drops_prefix = !commit.dropped.is_empty();
-        let entry = Entry::Commit(commit).encode();
-        let frees_memory = only_deletes || (drops_prefix && entry.len() <= MAX_DROP_BYTES);
-        Attempt { proposal: Proposal { frees_memory, ..entry.into() }, has_merged_checks, shrinkable_bytes }
+        let (time_us, has_new_keys) = (commit.time_us, changes.has_new_keys());
+        let entries = AttemptEntries::new(&self.link.node.ranges, commit, has_new_keys);
+        Attempt { entries, time_us, has_merged_checks, shrinkable_bytes }
     }
 }
 
@@ -295,7 +319,7 @@ fn result_of(verdict: Verdict) -> Result<(), KvError> {
         Verdict::Done => Ok(()),
         Verdict::Conflict | Verdict::Aborted => Err(KvError::Conflict),
         Verdict::TooOld => Err(KvError::SnapshotTooOld),
-        Verdict::Malformed => {
+        Verdict::Malformed | Verdict::Late | Verdict::Fenced => {
             Err(KvError::Failed(Error::bug("the group has rejected an entry as malformed")))
         }
     }

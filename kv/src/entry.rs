@@ -1,36 +1,40 @@
-//! Defines the log entries of the group, and their results.
+//! Defines the log entries of a range, and their results.
 
+use api::Proposal;
 use bytes::Bytes;
 use core_types::{DecodeError, Decoder, Encoder};
 
-use crate::records::{AttemptId, KeyChange, MAX_KEY_BYTES, MAX_VALUE_BYTES, QueuePosition, TransactionId};
+use crate::records::{
+    AttemptId, Authority, KeyChange, MAX_KEY_BYTES, MAX_VALUE_BYTES, QueuePosition, RangeId, TransactionId,
+};
 
 /// Latest time that an entry may contain, in microseconds. Timestamps can therefore not overflow.
 const MAX_TIME_US: u64 = 1 << 62;
 
 /// The keys with `from <= key < to`, or the single key `from` if `to` is empty.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Span<'a> {
-    pub(crate) from: &'a [u8],
-    pub(crate) to: &'a [u8],
+pub(crate) struct Span<K> {
+    pub(crate) from: K,
+    pub(crate) to: K,
 }
 
-impl Span<'_> {
+impl<K: AsRef<[u8]>> Span<K> {
     /// Returns whether all keys of the span are less than `key`.
     pub(crate) fn is_before(&self, key: &[u8]) -> bool {
-        if self.to.is_empty() { self.from < key } else { self.to <= key }
+        let (from, to) = (self.from.as_ref(), self.to.as_ref());
+        if to.is_empty() { from < key } else { to <= key }
     }
 }
 
 /// Returns whether one of the ascending, disjoint `spans` contains `key`.
-fn contains(spans: &[Span<'_>], key: &[u8]) -> bool {
-    spans.get(spans.partition_point(|span| span.is_before(key))).is_some_and(|span| span.from <= key)
+pub(crate) fn contains<K: AsRef<[u8]>>(spans: &[Span<K>], key: &[u8]) -> bool {
+    spans.get(spans.partition_point(|span| span.is_before(key))).is_some_and(|span| span.from.as_ref() <= key)
 }
 
 /// A key with its new value, or with `None` if the key is deleted.
 pub(crate) type Write<'a> = (&'a [u8], Option<&'a [u8]>);
 
-/// Commits a transaction, unless a commit after `checked_at` conflicts with it.
+/// Commits the part of a transaction that is in one range, unless a commit after `checked_at` conflicts with it.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Commit<'a> {
     pub(crate) attempt: AttemptId,
@@ -38,8 +42,8 @@ pub(crate) struct Commit<'a> {
     pub(crate) time_us: u64,
     /// Timestamp up to which the proposer has found no conflict.
     pub(crate) checked_at: u64,
-    pub(crate) unchanged: Vec<Span<'a>>,
-    pub(crate) not_deleted: Vec<Span<'a>>,
+    pub(crate) unchanged: Vec<Span<&'a [u8]>>,
+    pub(crate) not_deleted: Vec<Span<&'a [u8]>>,
     /// Changes in ascending order of their keys, except those under `created`.
     pub(crate) writes: Vec<Write<'a>>,
     /// New prefixes, each with the number of its `Load` entries.
@@ -49,9 +53,48 @@ pub(crate) struct Commit<'a> {
     pub(crate) dropped: Vec<&'a [u8]>,
     /// Values for the ends of queues, in order, each after the name of its queue.
     pub(crate) enqueued: Vec<(&'a [u8], &'a [u8])>,
+    /// The other ranges, which have prepared their parts.
+    pub(crate) participants: Vec<RangeId>,
 }
 
-impl Commit<'_> {
+impl<'a> Commit<'a> {
+    fn encode(&self, out: &mut Encoder) {
+        self.attempt.encode(out);
+        out.u64(self.time_us);
+        out.u64(self.checked_at);
+        for spans in [&self.unchanged, &self.not_deleted] {
+            out.list(spans, |out, span| put_pair(out, &(span.from, span.to)));
+        }
+        out.list(&self.writes, |out, (key, value)| {
+            out.bytes(key);
+            out.option(value.as_ref(), |out, value| out.bytes(value));
+        });
+        out.list(&self.created, |out, (prefix, parts)| {
+            out.bytes(prefix);
+            out.varint(*parts);
+        });
+        out.list(&self.new_keys, put_pair);
+        out.list(&self.dropped, |out, prefix| out.bytes(prefix));
+        out.list(&self.enqueued, put_pair);
+        out.list(&self.participants, |out, range| range.encode(out));
+    }
+
+    fn decode(reader: &mut Decoder<'a>) -> Result<Commit<'a>, DecodeError> {
+        Ok(Commit {
+            attempt: AttemptId::decode(reader)?,
+            time_us: take_time(reader)?,
+            checked_at: take_time(reader)?,
+            unchanged: take_spans(reader)?,
+            not_deleted: take_spans(reader)?,
+            writes: take_writes(reader)?,
+            created: reader.list("prefixes", |reader| Ok((take_key(reader)?, reader.varint("parts")?)))?,
+            new_keys: take_pairs(reader)?,
+            dropped: reader.list("prefixes", take_key)?,
+            enqueued: take_pairs(reader)?,
+            participants: reader.list("ranges", RangeId::decode)?,
+        })
+    }
+
     pub(crate) fn writes_key(&self, key: &[u8]) -> bool {
         self.writes.binary_search_by(|(written, _)| (*written).cmp(key)).is_ok()
     }
@@ -102,31 +145,60 @@ pub(crate) enum Entry<'a> {
     Collect(Collect),
     /// Removes a limited number of values from queues, each up to a position. The names ascend.
     Dequeue(Vec<(&'a [u8], QueuePosition)>),
+    /// Checks and locks a part, which the range `decider` commits or aborts. The part has neither `new_keys` nor `enqueued`.
+    Prepare {
+        decider: RangeId,
+        part: Commit<'a>,
+    },
+    /// Commits a prepared part.
+    Finish {
+        attempt: AttemptId,
+        timestamp: u64,
+    },
+    /// Removes a prepared part.
+    Withdraw(AttemptId),
+    /// Says that all ranges have finished these decisions. It needs a [`Stamp`] that was issued after that.
+    Release(Vec<AttemptId>),
+    /// Begins this [epoch](crate::records::Authority::epoch), if it is the next one.
+    TakeOver(u64),
+    /// Raises the bound, unless another epoch has begun.
+    RaiseBound(Authority),
+}
+
+/// The timestamp that a leader has chosen for a `Commit`, an `Outcome` or a `Release`. It precedes the entry in the log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Stamp {
+    pub(crate) epoch: u64,
+    pub(crate) timestamp: u64,
+}
+
+impl Stamp {
+    const KIND: u8 = 0;
+
+    pub(crate) fn before(self, entry: &[u8]) -> Bytes {
+        [&[Stamp::KIND][..], &self.epoch.to_le_bytes(), &self.timestamp.to_le_bytes(), entry].concat().into()
+    }
+
+    /// Returns the stamp at the start of `bytes` if there is one, and the entry after it.
+    pub(crate) fn split(bytes: &[u8]) -> Result<(Option<Stamp>, &[u8]), DecodeError> {
+        let Some(rest) = bytes.strip_prefix(&[Stamp::KIND]) else { return Ok((None, bytes)) };
+        let reader = &mut Decoder::new(rest);
+        Ok((Some(Stamp { epoch: reader.u64("epoch")?, timestamp: take_time(reader)? }), reader.rest()))
+    }
 }
 
 impl<'a> Entry<'a> {
+    /// Returns the proposal of an entry that ends something, and so must be accepted although memory or disk are full.
+    pub(crate) fn freeing(&self) -> Proposal {
+        Proposal { frees_memory: true, ..self.encode().into() }
+    }
+
     pub(crate) fn encode(&self) -> Bytes {
         let mut out = Encoder::with_capacity(512);
         match self {
             Entry::Commit(commit) => {
                 out.u8(1);
-                commit.attempt.encode(&mut out);
-                out.u64(commit.time_us);
-                out.u64(commit.checked_at);
-                for spans in [&commit.unchanged, &commit.not_deleted] {
-                    out.list(spans, |out, span| put_pair(out, &(span.from, span.to)));
-                }
-                out.list(&commit.writes, |out, (key, value)| {
-                    out.bytes(key);
-                    out.option(value.as_ref(), |out, value| out.bytes(value));
-                });
-                out.list(&commit.created, |out, (prefix, parts)| {
-                    out.bytes(prefix);
-                    out.varint(*parts);
-                });
-                out.list(&commit.new_keys, put_pair);
-                out.list(&commit.dropped, |out, prefix| out.bytes(prefix));
-                out.list(&commit.enqueued, put_pair);
+                commit.encode(&mut out);
             }
             Entry::Outcome { attempt, time_us, checked_at } => {
                 out.u8(2);
@@ -156,6 +228,33 @@ impl<'a> Entry<'a> {
                     out.u128(until.0);
                 });
             }
+            Entry::Prepare { decider, part } => {
+                out.u8(6);
+                decider.encode(&mut out);
+                part.encode(&mut out);
+            }
+            Entry::Finish { attempt, timestamp } => {
+                out.u8(7);
+                attempt.encode(&mut out);
+                out.u64(*timestamp);
+            }
+            Entry::Withdraw(attempt) => {
+                out.u8(8);
+                attempt.encode(&mut out);
+            }
+            Entry::Release(attempts) => {
+                out.u8(9);
+                out.list(attempts, |out, attempt| attempt.encode(out));
+            }
+            Entry::TakeOver(epoch) => {
+                out.u8(10);
+                out.u64(*epoch);
+            }
+            Entry::RaiseBound(Authority { epoch, bound }) => {
+                out.u8(11);
+                out.u64(*epoch);
+                out.u64(*bound);
+            }
         }
         out.into_vec().into()
     }
@@ -164,19 +263,7 @@ impl<'a> Entry<'a> {
     pub(crate) fn decode(entry: &'a [u8]) -> Result<Entry<'a>, DecodeError> {
         let reader = &mut Decoder::new(entry);
         let entry = match reader.u8("kind of entry")? {
-            1 => Entry::Commit(Commit {
-                attempt: AttemptId::decode(reader)?,
-                time_us: take_time(reader)?,
-                checked_at: take_time(reader)?,
-                unchanged: take_spans(reader)?,
-                not_deleted: take_spans(reader)?,
-                writes: take_writes(reader)?,
-                created: reader
-                    .list("prefixes", |reader| Ok((take_key(reader)?, reader.varint("parts")?)))?,
-                new_keys: take_pairs(reader)?,
-                dropped: reader.list("prefixes", take_key)?,
-                enqueued: take_pairs(reader)?,
-            }),
+            1 => Entry::Commit(Commit::decode(reader)?),
             2 => Entry::Outcome {
                 attempt: AttemptId::decode(reader)?,
                 time_us: take_time(reader)?,
@@ -196,6 +283,12 @@ impl<'a> Entry<'a> {
                 keys: reader.u32("keys")?,
             }),
             5 => Entry::Dequeue(take_queues(reader)?),
+            6 => Entry::Prepare { decider: RangeId::decode(reader)?, part: Commit::decode(reader)? },
+            7 => Entry::Finish { attempt: AttemptId::decode(reader)?, timestamp: take_time(reader)? },
+            8 => Entry::Withdraw(AttemptId::decode(reader)?),
+            9 => Entry::Release(reader.list("attempts", AttemptId::decode)?),
+            10 => Entry::TakeOver(reader.u64("epoch")?),
+            11 => Entry::RaiseBound(Authority { epoch: reader.u64("epoch")?, bound: take_time(reader)? }),
             _ => return Err(DecodeError("kind of entry")),
         };
         reader.end("entry")?;
@@ -220,7 +313,7 @@ fn take_value<'a>(reader: &mut Decoder<'a>) -> Result<&'a [u8], DecodeError> {
     Some(reader.bytes("value")?).filter(|value| value.len() <= MAX_VALUE_BYTES).ok_or(DecodeError("value"))
 }
 
-fn take_spans<'a>(reader: &mut Decoder<'a>) -> Result<Vec<Span<'a>>, DecodeError> {
+fn take_spans<'a>(reader: &mut Decoder<'a>) -> Result<Vec<Span<&'a [u8]>>, DecodeError> {
     let spans =
         reader.list("spans", |reader| Ok(Span { from: reader.bytes("span")?, to: reader.bytes("span")? }))?;
     let is_valid = spans.iter().all(|span| !span.is_before(span.from))
@@ -256,16 +349,26 @@ pub(crate) enum Verdict {
     Done,
     /// A concurrent transaction or the garbage collection has interfered.
     Conflict,
-    /// An `Outcome` entry has made the attempt impossible.
+    /// The attempt has met the locks of a prepared transaction, or an `Outcome` entry has made it impossible.
     Aborted,
     /// The history after `checked_at` is no longer complete.
     TooOld,
+    /// The timestamp is too low, and nothing has changed. An entry without a [`Stamp`] might succeed if it came again.
+    Late,
+    /// Another leader has taken over, and nothing has changed.
+    Fenced,
     Malformed,
 }
 
 impl Verdict {
-    const CODES: [(Verdict, &'static [u8]); 4] =
-        [(Verdict::Done, &[1]), (Verdict::Conflict, &[2]), (Verdict::Aborted, &[3]), (Verdict::TooOld, &[4])];
+    const CODES: [(Verdict, &'static [u8]); 6] = [
+        (Verdict::Done, &[1]),
+        (Verdict::Conflict, &[2]),
+        (Verdict::Aborted, &[3]),
+        (Verdict::TooOld, &[4]),
+        (Verdict::Late, &[5]),
+        (Verdict::Fenced, &[6]),
+    ];
 
     pub(crate) fn encode(self) -> Bytes {
         let found = Verdict::CODES.iter().find(|(verdict, _)| *verdict == self);

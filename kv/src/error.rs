@@ -5,11 +5,16 @@ use std::fmt;
 use api::ReadError;
 use core_types::{DecodeError, Error, ErrorKind};
 
+use crate::records::RangeId;
+
 /// Error of an operation of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum KvError {
     /// A read that may use only memory needs the disk, or much time.
     WouldBlock,
+    /// The local replica of a range may lack commits of the snapshot. The read succeeds after
+    /// [`KvTransaction::catch_up`](crate::KvTransaction::catch_up).
+    ReplicaBehind(RangeId),
     /// Another transaction has changed a key that this transaction has checked or written.
     Conflict,
     /// The requested lock would complete a cycle of waiting transactions.
@@ -30,6 +35,7 @@ impl fmt::Display for KvError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             KvError::WouldBlock => "a read would have to wait for the disk",
+            KvError::ReplicaBehind(_) => "this node's data is older than the snapshot",
             KvError::Conflict => "a concurrent transaction has changed the same data",
             KvError::Deadlock => "transactions wait for each other's locks",
             KvError::SnapshotTooOld => "the snapshot is older than the history",

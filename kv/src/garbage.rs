@@ -10,7 +10,8 @@ use crate::{
     entry::Collect,
     error::KvError,
     records::{
-        HistoryRecord, PREFIXES, PrefixState, Version, current_end, current_key, history_key, replaced_key,
+        AttemptEvent, HistoryRecord, PREFIXES, PrefixState, RELEASED, Version, current_end, current_key,
+        history_key, replaced_key,
     },
     replica::{Replica, Update},
 };
@@ -41,7 +42,10 @@ fn plan_history(
 ) -> Result<(), KvError> {
     let mut keys_left = collect.keys as usize;
     // The last step may have left parts of the commit at the horizon.
-    let (from, to) = (history_key(replica.horizon(), 0), history_key(collect.history_until + 1, 0));
+    let from = history_key(replica.horizon(), 0);
+    // The finish of a prepared part must be later than the horizon.
+    let until = replica.prepared().iter().map(|part| part.after).fold(collect.history_until, u64::min);
+    let to = history_key(until + 1, 0);
     for found in replica.scan(&from, &to, tier)? {
         if keys_left == 0 {
             step.is_full = true;
@@ -59,6 +63,9 @@ fn plan_history(
                 }
             }
         }
+        if record.event == AttemptEvent::Released {
+            step.update.remove(record.attempt.key(RELEASED));
+        }
         step.update.remove(record_key);
         step.update.horizon = record.timestamp;
         keys_left =
@@ -75,11 +82,17 @@ fn plan_prefixes(
 ) -> Result<(), KvError> {
     let mut keys_left = collect.keys as usize;
     let horizon = replica.horizon().max(step.update.horizon);
+    let is_prepared =
+        |transaction| replica.prepared().iter().any(|part| part.attempt.transaction == transaction);
     for found in replica.scan(&[PREFIXES], &[PREFIXES + 1], tier)? {
         let (record_key, state) = found?;
         let prefix = &record_key[1..];
         let from = match PrefixState::decode(&state)? {
-            PrefixState::Loading { time_us, .. } if time_us <= collect.loads_until_us => current_key(prefix),
+            PrefixState::Loading { transaction, time_us, .. }
+                if time_us <= collect.loads_until_us && !is_prepared(transaction) =>
+            {
+                current_key(prefix)
+            }
             PrefixState::Dropped { timestamp } if timestamp <= horizon => current_key(prefix),
             PrefixState::Removing { next } => current_key(&next),
             PrefixState::Loading { .. } | PrefixState::Dropped { .. } => continue,

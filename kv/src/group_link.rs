@@ -1,4 +1,4 @@
-//! Sends a node's requests to the group, and repeats them during an election.
+//! Sends a node's requests to the Raft groups of the ranges, and repeats them during an election.
 
 use std::{
     pin::pin,
@@ -17,12 +17,14 @@ use runtime::{Clock, Entropy, time};
 use tokio::sync::Semaphore;
 
 use crate::{
-    entry::Verdict,
+    calls::{Answer, Call},
+    entry::{Entry, Verdict},
     error::{KvError, is_temporary},
     lock_notes::LockNote,
     lock_report::LockReport,
     node_locks::NodeLocks,
-    records::{SESSION_BITS, TransactionId},
+    ranges::Ranges,
+    records::{AttemptId, RangeId, SESSION_BITS, TransactionId},
     replica::Replica,
     settings::Settings,
 };
@@ -44,7 +46,14 @@ const CATCH_UP_TIME: Duration = Duration::from_millis(20);
 pub(crate) struct LocalNode {
     pub(crate) clock: Clock,
     pub(crate) settings: Settings,
+    pub(crate) entropy: Entropy,
+    pub(crate) ranges: Ranges,
+    /// The replica of the first range.
     pub(crate) replica: Arc<Replica>,
+    /// The latest snapshot that this node has heard of, apart from those in the first range's log.
+    latest_heard: AtomicU64,
+    /// For each range, lets one reader ask the leader while the others wait for that answer.
+    read_turns: Vec<tokio::sync::Mutex<()>>,
     pub(crate) locks: Arc<NodeLocks>,
     pub(crate) lock_report: LockReport,
     lock_requests: Semaphore,
@@ -53,17 +62,31 @@ pub(crate) struct LocalNode {
 }
 
 impl LocalNode {
-    pub(crate) fn new(clock: Clock, entropy: &Entropy, settings: Settings) -> LocalNode {
+    pub(crate) fn new(clock: Clock, entropy: Entropy, settings: Settings) -> LocalNode {
+        let ranges = Ranges::new(&settings.splits);
         LocalNode {
             locks: Arc::new(NodeLocks::new(clock.clone())),
             clock,
             settings,
-            replica: Arc::new(Replica::new()),
+            replica: ranges.get(RangeId::FIRST).replica.clone(),
+            latest_heard: AtomicU64::new(0),
+            read_turns: ranges.all().iter().map(|_| Default::default()).collect(),
+            ranges,
             lock_report: LockReport::default(),
             lock_requests: Semaphore::new(MAX_LOCK_REQUESTS),
             process: entropy.u64(),
             sessions: AtomicU64::new(0),
+            entropy,
         }
+    }
+
+    /// Returns the latest snapshot that this node knows of. Every commit that begins later gets a higher timestamp.
+    pub(crate) fn latest(&self) -> u64 {
+        self.replica.newest().max(self.latest_heard.load(Ordering::SeqCst))
+    }
+
+    pub(crate) fn hear_of(&self, timestamp: u64) {
+        self.latest_heard.fetch_max(timestamp, Ordering::SeqCst);
     }
 
     /// Returns the id of the first transaction of a new session.
@@ -115,45 +138,160 @@ pub async fn with_patience<T, F: Future<Output = Result<T, Error>>>(
     }
 }
 
-/// Sends the requests of the local node to the Raft group.
+/// Sends the requests of the local node to the Raft groups.
 pub(crate) struct GroupLink {
     pub(crate) node: Arc<LocalNode>,
+    /// The group of the first range.
     pub(crate) group: GroupClient,
+    /// The groups of the other ranges, in order.
+    pub(crate) other_groups: Vec<GroupClient>,
 }
 
 impl GroupLink {
-    /// Returns when the local replica has every commit that was acknowledged before the call.
-    pub(crate) async fn barrier(&self) -> Result<(), KvError> {
-        let barrier = || {
-            let (completion, reached) = completion();
-            self.group.barrier(&Principal::Node, completion);
-            reached
-        };
-        Ok(with_patience(&self.node.clock, barrier).await?)
+    pub(crate) fn group_of(&self, range: RangeId) -> &GroupClient {
+        (range.0 as usize).checked_sub(1).map_or(&self.group, |other| &self.other_groups[other])
     }
 
-    /// Returns when the local replica has reached `timestamp`, which the leader has reached already.
-    pub(crate) async fn catch_up(&self, timestamp: u64) -> Result<(), KvError> {
-        let replica = &self.node.replica;
-        while replica.newest() < timestamp {
-            let advanced = pin!(replica.advanced.notified());
-            if replica.newest() < timestamp && time::timeout(CATCH_UP_TIME, advanced).await.is_none() {
-                return self.barrier().await;
+    /// Returns when the local replica of `range` has every entry that was acknowledged before the call. Tries once.
+    pub(crate) async fn barrier(&self, range: RangeId) -> Result<(), Error> {
+        let (completion, reached) = completion();
+        self.group_of(range).barrier(&Principal::Node, completion);
+        reached.await
+    }
+
+    /// Sends a call to the leader of `range` once.
+    pub(crate) async fn call(&self, range: RangeId, call: Call) -> Result<Answer, Error> {
+        let (completion, answered) = completion();
+        self.group_of(range).call_leader(call.encode(), completion);
+        Ok(Answer::decode(&answered.await?)?)
+    }
+
+    /// Lets [`LocalNode::latest`] cover every commit that was acknowledged before the call.
+    pub(crate) async fn learn_latest(&self) -> Result<(), KvError> {
+        let (node, first) = (&*self.node, RangeId::FIRST);
+        // Then no other range has a later commit than the first one, whose log is enough.
+        let is_bound_passed = || node.replica.authority().bound <= node.replica.newest();
+        if is_bound_passed() {
+            with_patience(&node.clock, || self.barrier(first)).await?;
+            if is_bound_passed() {
+                return Ok(());
             }
+        }
+        let Answer { timestamp, index, .. } =
+            with_patience(&node.clock, || self.call(first, Call::Snapshot)).await?;
+        self.wait_until(first, |replica| replica.index() >= index).await?;
+        node.replica.set_readable(timestamp, index);
+        node.hear_of(timestamp);
+        Ok(())
+    }
+
+    /// Lets [`LocalNode::latest`] reach `timestamp`, which it has on the leader of the first range.
+    pub(crate) async fn catch_up(&self, timestamp: u64) -> Result<(), KvError> {
+        let is_known = |replica: &Replica| timestamp <= replica.newest().max(replica.authority().bound);
+        self.wait_until(RangeId::FIRST, is_known).await?;
+        if timestamp > self.node.replica.newest() && is_known(&self.node.replica) {
+            self.node.hear_of(timestamp);
         }
         Ok(())
     }
 
+    /// Returns when the local replica of `range` may serve a reader at `timestamp`, which is at most [`LocalNode::latest`].
+    pub(crate) async fn make_readable(&self, range: RangeId, timestamp: u64) -> Result<(), KvError> {
+        let (node, replica) = (&*self.node, &self.node.ranges.get(range).replica);
+        // The turn ends with each try, so that the readers of a range without a leader run out of patience together.
+        let ask = || async {
+            let _turn = node.read_turns[range.0 as usize].lock().await;
+            if replica.readable_until() < timestamp {
+                let latest = node.latest().max(timestamp);
+                let index = self.call(range, Call::ReadIndex).await?.index;
+                if !self.wait_briefly(range, |replica| replica.index() >= index).await {
+                    self.barrier(range).await?;
+                }
+                replica.set_readable(latest, index);
+            }
+            Ok(())
+        };
+        let asked = time::timeout(PATIENCE, with_patience(&node.clock, ask)).await;
+        Ok(asked.unwrap_or_else(|| Err(Error::busy("no leader of a range has answered in time")))?)
+    }
+
+    /// Returns when the local replica of `range` has a state that the leader has already.
+    async fn wait_until(&self, range: RangeId, is_reached: impl Fn(&Replica) -> bool) -> Result<(), Error> {
+        if self.wait_briefly(range, is_reached).await {
+            return Ok(());
+        }
+        with_patience(&self.node.clock, || self.barrier(range)).await
+    }
+
+    /// Waits for as long as the local replica advances. Returns whether it has reached the state.
+    async fn wait_briefly(&self, range: RangeId, is_reached: impl Fn(&Replica) -> bool) -> bool {
+        let replica = &self.node.ranges.get(range).replica;
+        while !is_reached(replica) {
+            let advanced = pin!(replica.advanced.notified());
+            if !is_reached(replica) && time::timeout(CATCH_UP_TIME, advanced).await.is_none() {
+                return false;
+            }
+        }
+        true
+    }
+
     /// Proposes an entry once.
-    pub(crate) async fn propose(&self, proposal: Proposal) -> Result<Verdict, Error> {
+    pub(crate) async fn propose(&self, range: RangeId, proposal: Proposal) -> Result<Verdict, Error> {
         let (completion, applied) = completion();
-        self.group.propose(&Principal::Node, proposal, completion);
+        self.group_of(range).propose(&Principal::Node, proposal, completion);
         Ok(Verdict::decode(&applied.await?))
     }
 
     /// Proposes an entry until it has an answer. The entry may be applied more than once.
-    pub(crate) async fn propose_repeatedly(&self, proposal: Proposal) -> Result<Verdict, Error> {
-        with_patience(&self.node.clock, || self.propose(proposal.clone())).await
+    pub(crate) async fn propose_repeatedly(
+        &self,
+        range: RangeId,
+        proposal: Proposal,
+    ) -> Result<Verdict, Error> {
+        with_patience(&self.node.clock, || self.propose(range, proposal.clone())).await
+    }
+
+    /// Proposes an entry that needs a timestamp, once. `time_us` is the wall time in the entry.
+    ///
+    /// Beyond the bound, the entries of the first range choose their timestamps themselves. So one range needs no calls.
+    pub(crate) async fn propose_timed(
+        &self,
+        range: RangeId,
+        time_us: u64,
+        proposal: Proposal,
+    ) -> Result<Verdict, Error> {
+        let first = &self.node.replica;
+        if range == RangeId::FIRST && time_us.max(first.newest() + 1) > first.authority().bound {
+            return self.propose(range, proposal).await;
+        }
+        let Proposal { entry, frees_memory, .. } = proposal;
+        let Answer { timestamp, index, verdict } =
+            self.call(range, Call::Stamp { entry, frees_memory }).await?;
+        // Transactions that begin without asking a leader expect this node's own commits. The verdict holds anyway.
+        if range == RangeId::FIRST {
+            let _ = self.wait_until(range, |replica| replica.index() >= index).await;
+        } else {
+            self.node.hear_of(timestamp);
+        }
+        Ok(Verdict::decode(&verdict))
+    }
+
+    /// Learns the outcome of an attempt from its deciding range. If it has not committed, it never will.
+    pub(crate) async fn force_outcome(
+        &self,
+        decider: RangeId,
+        attempt: AttemptId,
+        checked_at: u64,
+    ) -> Result<Verdict, Error> {
+        let time_us = self.node.clock.wall_micros();
+        let proposal = Entry::Outcome { attempt, time_us, checked_at }.freeing();
+        let ask = || async {
+            match self.propose_timed(decider, time_us, proposal.clone()).await? {
+                Verdict::Late => Err(Error::busy("the entry needs a timestamp from the leader")),
+                verdict => Ok(verdict),
+            }
+        };
+        with_patience(&self.node.clock, ask).await
     }
 
     /// Sends a request for locks to the leader once, and returns the encoded answer.
@@ -176,11 +314,11 @@ impl GroupLink {
         }
     }
 
-    /// Tells the leader about the oldest snapshot that this node has pinned.
+    /// Tells the leaders about the oldest snapshot that this node has pinned.
     pub(crate) fn report_pins(&self) {
-        let locks = &self.node.locks;
-        if let Some(timestamp) = locks.pins.oldest_local().filter(|_| !locks.is_leader()) {
-            self.group.notify_leader(LockNote::Pin { timestamp }.encode(), completion().0);
+        let Some(timestamp) = self.node.locks.pins.oldest_local() else { return };
+        for range in self.node.ranges.all().iter().filter(|range| !range.replica.is_leader()) {
+            self.group_of(range.id).notify_leader(LockNote::Pin { timestamp }.encode(), completion().0);
         }
     }
 

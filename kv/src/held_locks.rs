@@ -106,7 +106,7 @@ impl HeldLocks {
         self.state.lock().holds(key, mode)
     }
 
-    /// Called after the commit, whose entry has released the locks.
+    /// Called after a commit whose entry has released the locks.
     pub(crate) fn on_commit(&mut self) {
         self.is_committed = true;
     }

@@ -1,20 +1,24 @@
 //! Ordered keys with versions, changed in transactions (`docs/adr/0036-transactions-in-one-range.md`).
 //!
-//! All keys are in one Raft group. A [`KvStore`] is a node's replica of this group, and a [`KvClient`] begins
-//! transactions on it. A [`KvTransaction`] reads a snapshot of the local replica and keeps its changes in
-//! memory. Its commit is one log entry, which every replica checks against the commits since the snapshot.
+//! Each *range* of keys is a Raft group, and by default there is one. A [`KvStore`] has a node's replicas of all ranges, and a
+//! [`KvClient`] begins transactions on them. A [`KvTransaction`] reads a snapshot of the local replicas and keeps its changes in
+//! memory. Its commit is one log entry, which every replica checks against the commits since the snapshot. With several
+//! ranges, the others prepare before that entry (`docs/adr/0054-rules-of-two-phase-commit.md`).
 //!
 //! | modules | task |
 //! |---|---|
-//! | `records`, `entry`, `lock_notes` | formats of the stored state, of log entries and of notifications |
-//! | `replica`, `unwritten`, `window`, `snapshot` | read the local replica while entries are applied |
-//! | `machine`, `garbage`, `snapshot_pins` | apply entries, and remove the versions that nobody needs |
+//! | `records`, `entry`, `lock_notes`, `calls` | formats of the stored state, of log entries, of notifications and of calls |
+//! | `replica`, `unwritten`, `window`, `resident`, `versions` | read a local replica while entries are applied |
+//! | `ranges`, `prepared`, `snapshot` | find the range of a key, and read all ranges with their prepared writes |
+//! | `machine`, `commit_changes`, `garbage`, `snapshot_pins` | apply entries, and remove the versions that nobody needs |
 //! | `lock_modes`, `lock_table`, `node_locks`, `held_locks` | the modes of locks, and the locks of the leader, of a node and of a transaction |
-//! | `transaction`, `changes`, `sorted_keys`, `checks`, `commit` | a transaction, from its first read to its outcome |
+//! | `transaction`, `changes`, `sorted_keys`, `checks`, `footprint` | a transaction, with its changes and checks |
+//! | `commit`, `attempt_entries` | coordinate a commit until its outcome is known |
+//! | `leader`, `timestamps`, `leader_tasks` | what the leaders of several ranges do: stamp entries, answer readers, finish decisions |
 //! | `lock_report` | lists of locks, for monitoring |
 //! | `private_keys` | keys that only one session sees |
 //! | `queue_changes`, `queues` | values that commits append, and that the leader reads and removes |
-//! | `client`, `group_link`, `background` | requests to the group, and periodic work |
+//! | `client`, `group_link`, `background` | requests to the groups, and periodic work |
 //!
 //! # Tests of other crates
 //!
@@ -30,27 +34,36 @@
 #![warn(missing_docs)]
 #![cfg_attr(test, allow(clippy::disallowed_methods, clippy::disallowed_types))]
 
+mod attempt_entries;
 mod background;
+mod calls;
 mod changes;
 mod checks;
 mod client;
 mod commit;
+mod commit_changes;
 mod entry;
 mod error;
+mod footprint;
 mod garbage;
 mod group_link;
 mod held_locks;
+mod leader;
+mod leader_tasks;
 mod lock_modes;
 mod lock_notes;
 mod lock_report;
 mod lock_table;
 mod machine;
 mod node_locks;
+mod prepared;
 mod private_keys;
 mod queue_changes;
 mod queues;
+mod ranges;
 mod records;
 mod replica;
+mod resident;
 mod settings;
 mod snapshot;
 mod snapshot_pins;
@@ -59,8 +72,10 @@ mod sorted_keys;
 pub mod testing;
 #[cfg(test)]
 mod tests;
+mod timestamps;
 mod transaction;
 mod unwritten;
+mod versions;
 mod window;
 
 pub use changes::check_sizes;
@@ -71,7 +86,9 @@ pub use lock_modes::LockMode;
 pub use lock_report::ReportedLock;
 pub use private_keys::PRIVATE_KEYS;
 pub use queues::Queues;
-pub use records::{MAX_KEY_BYTES, MAX_VALUE_BYTES, QueueBounds, QueuePosition, TransactionId, session_of};
+pub use records::{
+    MAX_KEY_BYTES, MAX_VALUE_BYTES, QueueBounds, QueuePosition, RangeId, TransactionId, session_of,
+};
 pub use settings::{InjectedKvBug, Settings};
 pub use snapshot_pins::SnapshotPin;
 pub use sorted_keys::{KeyIterator, SortedKeys};

@@ -1,7 +1,7 @@
-//! Applies the entries of the group.
+//! Applies the entries of a range.
 //!
 //! The history names the attempt of each commit. So the search for conflicts also recognises an entry that
-//! was applied before, and an attempt that an `Outcome` entry has made impossible.
+//! was applied before, and an attempt that can no longer commit.
 
 use std::sync::Arc;
 
@@ -10,130 +10,240 @@ use bytes::Bytes;
 use core_types::{Error, is_injected};
 
 use crate::{
-    entry::{Commit, Entry, Load, Verdict},
+    commit_changes::{loaded_parts, plan_commit, put_new_keys},
+    entry::{Commit, Entry, Load, Stamp, Verdict},
     error::KvError,
     garbage::plan_step,
-    node_locks::NodeLocks,
-    queue_changes::{plan_dequeue, plan_enqueue},
+    group_link::LocalNode,
+    prepared::Prepared,
+    queue_changes::plan_dequeue,
+    ranges::Range,
     records::{
-        AttemptId, HistoryRecord, KeyChange, PrefixState, Progress, TransactionId, Version, current_end,
-        current_key, prefix_key, replaced_key,
+        AttemptEvent, AttemptId, Authority, Decision, HistoryRecord, KeyChange, PrefixState, Progress,
+        RELEASED, RangeId, current_end, current_key, history_key, prefix_key,
     },
     replica::{Replica, Update},
-    settings::{InjectedKvBug, Settings},
+    settings::InjectedKvBug,
 };
 
-/// The state machine of the group.
+/// Time for which a value may wait in its queue before that counts as a problem, in seconds.
+const OVERDUE_SECONDS: u64 = 30;
+
+/// The state machine of a range.
 pub(crate) struct KvMachine {
+    node: Arc<LocalNode>,
     replica: Arc<Replica>,
-    locks: Arc<NodeLocks>,
-    settings: Settings,
+    is_first: bool,
     /// The progress after the last finished batch.
     stored_progress: Progress,
 }
 
 impl KvMachine {
-    pub(crate) fn new(replica: Arc<Replica>, locks: Arc<NodeLocks>, settings: Settings) -> KvMachine {
-        KvMachine { replica, locks, settings, stored_progress: Progress::default() }
+    pub(crate) fn new(node: &Arc<LocalNode>, range: &Range) -> KvMachine {
+        let (replica, is_first) = (range.replica.clone(), range.id == RangeId::FIRST);
+        KvMachine { node: node.clone(), replica, is_first, stored_progress: Progress::default() }
     }
 
-    fn execute(&self, entry: &Entry<'_>) -> Result<Verdict, KvError> {
-        match entry {
-            Entry::Commit(Commit { checked_at, .. })
-            | Entry::Outcome { checked_at, .. }
-            | Entry::Load(Load { checked_at, .. })
-                if *checked_at > self.replica.newest() =>
-            {
-                Ok(Verdict::Malformed)
+    fn execute(&self, bytes: &[u8]) -> Result<Verdict, KvError> {
+        let decoded =
+            Stamp::split(bytes).and_then(|(stamp, bytes)| Ok((stamp, bytes, Entry::decode(bytes)?)));
+        let Ok((stamp, bytes, entry)) = decoded else { return Ok(Verdict::Malformed) };
+        let (replica, authority) = (&self.replica, self.replica.authority());
+        let has_range = |range: &RangeId| (range.0 as usize) < self.node.ranges.all().len();
+        let update = match entry {
+            Entry::Commit(commit) if commit.participants.iter().all(has_range) => {
+                return self.commit(&commit, stamp);
             }
-            Entry::Commit(commit) => self.commit(commit),
             Entry::Outcome { attempt, time_us, checked_at } => {
-                self.decide_outcome(*attempt, *time_us, *checked_at)
+                return self.decide_outcome(attempt, checked_at, self.timestamp(stamp, time_us, checked_at));
             }
-            Entry::Load(load) => self.load(load),
-            Entry::Collect(collect) => {
-                self.replica.publish(plan_step(&self.replica, *collect, ReadTier::Disk)?.update);
-                Ok(Verdict::Done)
+            Entry::Load(load) => return self.load(&load),
+            Entry::Prepare { decider, part } if has_range(&decider) && part.enqueued.is_empty() => {
+                return self.prepare(&part, bytes);
             }
-            Entry::Dequeue(queues) => {
-                self.replica.publish(plan_dequeue(&self.replica, queues)?);
-                Ok(Verdict::Done)
+            Entry::Finish { attempt, timestamp } => return self.end_prepared(attempt, Some(timestamp)),
+            Entry::Withdraw(attempt) => return self.end_prepared(attempt, None),
+            Entry::Release(attempts) if stamp.is_some() => {
+                return Ok(self
+                    .timestamp(stamp, 0, 0)
+                    .map_or_else(|refusal| refusal, |at| self.release(&attempts, at)));
             }
+            Entry::Commit(_) | Entry::Prepare { .. } | Entry::Release(_) => return Ok(Verdict::Malformed),
+            Entry::Collect(collect) => plan_step(replica, collect, ReadTier::Disk)?.update,
+            Entry::Dequeue(queues) => plan_dequeue(replica, &queues)?,
+            Entry::TakeOver(epoch) if epoch == authority.epoch + 1 => {
+                Update::of_authority(Authority { epoch, ..authority })
+            }
+            Entry::RaiseBound(Authority { epoch, bound }) if epoch == authority.epoch => {
+                Update::of_authority(Authority { epoch, bound: bound.max(authority.bound) })
+            }
+            Entry::TakeOver(_) | Entry::RaiseBound(_) => return Ok(Verdict::Fenced),
+        };
+        replica.publish(update);
+        Ok(Verdict::Done)
+    }
+
+    /// Returns the timestamp for a new history record, or the verdict that refuses its entry.
+    fn timestamp(&self, stamp: Option<Stamp>, time_us: u64, checked_at: u64) -> Result<u64, Verdict> {
+        let (newest, Authority { epoch, bound }) = (self.replica.newest(), self.replica.authority());
+        match stamp {
+            Some(stamp) if stamp.epoch != epoch => Err(Verdict::Fenced),
+            Some(Stamp { timestamp, .. }) if timestamp > newest.max(checked_at) => Ok(timestamp),
+            None if !self.is_first || checked_at > newest.max(bound) => Err(Verdict::Malformed),
+            // No reader has a snapshot beyond both the bound and the newest commit.
+            None if time_us.max(newest + 1) > bound => Ok(time_us.max(newest + 1)),
+            _ => Err(Verdict::Late),
         }
     }
 
-    fn commit(&self, commit: &Commit<'_>) -> Result<Verdict, KvError> {
-        let newest = self.replica.newest();
-        let checks_writes = !is_injected!(self.settings.injected_bug, InjectedKvBug::TrustLocks);
-        let conflicts = |change: KeyChange<'_>| {
-            (checks_writes && commit.writes_key(change.key)) || commit.forbids(change)
-        };
-        let found = self.replica.search_history((commit.checked_at, newest), ReadTier::Disk, |record| {
-            outcome_of(record, commit.attempt)
+    /// Returns the verdict for a part that was committed or aborted before, or that conflicts with the history.
+    fn check(&self, part: &Commit<'_>) -> Result<Option<Verdict>, KvError> {
+        let checks_writes = !is_injected!(self.node.settings.injected_bug, InjectedKvBug::TrustLocks);
+        let conflicts =
+            |change: KeyChange<'_>| (checks_writes && part.writes_key(change.key)) || part.forbids(change);
+        let find = |record: &HistoryRecord| {
+            outcome_of(record, part.attempt)
                 .or_else(|| record.changes().any(conflicts).then_some(Verdict::Conflict))
-        })?;
-        if let Some(verdict) = found {
+        };
+        if let Some(verdict) = self.search_attempt(part.attempt, part.checked_at, find)? {
+            return Ok(Some(verdict));
+        }
+        for (prefix, parts) in &part.created {
+            if loaded_parts(&self.replica, prefix, part.attempt.transaction)? != Some(*parts) {
+                return Ok(Some(Verdict::Conflict));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns the first result of `find` for the history after `checked_at`. A decision may have outlasted that history.
+    fn search_attempt(
+        &self,
+        attempt: AttemptId,
+        checked_at: u64,
+        find: impl FnMut(&HistoryRecord) -> Option<Verdict>,
+    ) -> Result<Option<Verdict>, KvError> {
+        if self.replica.decided_at(attempt).is_some() {
+            return Ok(Some(Verdict::Done));
+        }
+        self.replica.search_history((checked_at, self.replica.newest()), ReadTier::Disk, find)
+    }
+
+    /// Returns whether a prepared part has locked a key that `part` needs.
+    fn is_blocked(&self, part: &Commit<'_>) -> bool {
+        let locks_reads = !is_injected!(self.node.settings.injected_bug, InjectedKvBug::LeaveReadsUnlocked);
+        self.replica.prepared().iter().any(|other| {
+            let mut own_changes = part.writes.iter().map(|(key, value)| KeyChange::of_write(key, *value));
+            other.changes().any(|change| part.writes_key(change.key) || part.forbids(change))
+                || (locks_reads && own_changes.any(|change| other.forbids(change)))
+        })
+    }
+
+    fn commit(&self, commit: &Commit<'_>, stamp: Option<Stamp>) -> Result<Verdict, KvError> {
+        if let Some(verdict) = self.check(commit)? {
             return Ok(verdict);
         }
-        let mut update = Update::default();
-        for (prefix, parts) in &commit.created {
-            if self.loaded_parts(prefix, commit.attempt.transaction)? != Some(*parts) {
-                return Ok(Verdict::Conflict);
-            }
-            if *parts > 0 {
-                update.remove(prefix_key(prefix));
-            }
+        let timestamp = match self.timestamp(stamp, commit.time_us, commit.checked_at) {
+            Ok(timestamp) if self.is_blocked(commit) => return Ok(self.abort(commit.attempt, timestamp)),
+            Ok(timestamp) => timestamp,
+            Err(refusal) => return Ok(refusal),
+        };
+        let mut update = plan_commit(&self.replica, commit, timestamp)?;
+        if !commit.participants.is_empty() {
+            update.set_decision(
+                commit.attempt,
+                Some(Decision { timestamp, participants: commit.participants.clone() }),
+            );
         }
-        let timestamp = commit.time_us.max(newest + 1);
-        let mut changes = Vec::with_capacity(commit.writes.len());
-        for &(key, value) in &commit.writes {
-            let record_key = current_key(key);
-            let mut has_replaced = false;
-            if let Some(current) = self.replica.get(&record_key, ReadTier::Disk)?
-                && Version::decode(current.clone())?.value.is_some()
-            {
-                update.put(replaced_key(key, timestamp), current);
-                has_replaced = true;
-            }
-            if has_replaced || value.is_some() {
-                update.put(record_key, Version::encode(timestamp, value));
-            }
-            changes.push(KeyChange { key, is_deletion: value.is_none(), has_replaced });
-        }
-        put_new_keys(&mut update, &commit.new_keys, timestamp);
-        for prefix in &commit.dropped {
-            update.put(prefix_key(prefix), PrefixState::Dropped { timestamp }.encode());
-        }
-        plan_enqueue(&self.replica, &commit.enqueued, timestamp, &mut update);
-        update.set_history(HistoryRecord::parts(timestamp, commit.attempt, true, &changes));
         self.replica.publish(update);
-        self.locks.on_commit(commit.attempt.transaction);
-        if !commit.enqueued.is_empty() && self.locks.is_leader() {
+        if self.is_first {
+            self.node.locks.on_commit(commit.attempt.transaction);
+        }
+        if !commit.enqueued.is_empty() && self.replica.is_leader() {
             self.replica.queues_changed.notify_one();
         }
         Ok(Verdict::Done)
     }
 
-    fn decide_outcome(&self, attempt: AttemptId, time_us: u64, checked_at: u64) -> Result<Verdict, KvError> {
-        let newest = self.replica.newest();
-        let find = |record: &HistoryRecord| outcome_of(record, attempt);
-        if !is_injected!(self.settings.injected_bug, InjectedKvBug::ForgetOutcome)
-            && let Some(verdict) = self.replica.search_history((checked_at, newest), ReadTier::Disk, find)?
+    fn decide_outcome(
+        &self,
+        attempt: AttemptId,
+        checked_at: u64,
+        timestamp: Result<u64, Verdict>,
+    ) -> Result<Verdict, KvError> {
+        if !is_injected!(self.node.settings.injected_bug, InjectedKvBug::ForgetOutcome)
+            && let Some(verdict) =
+                self.search_attempt(attempt, checked_at, |record| outcome_of(record, attempt))?
         {
             return Ok(verdict);
         }
-        // A late commit finds this record. Once the record is collected, that commit is too old.
+        Ok(timestamp.map_or_else(|refusal| refusal, |timestamp| self.abort(attempt, timestamp)))
+    }
+
+    /// Records that an attempt cannot commit. A late commit finds this record, or is too old once the record is collected.
+    fn abort(&self, attempt: AttemptId, timestamp: u64) -> Verdict {
         let mut update = Update::default();
-        update.set_history(HistoryRecord::parts(time_us.max(newest + 1), attempt, false, &[]));
+        update.set_history(HistoryRecord::parts(timestamp, attempt, AttemptEvent::Aborted, &[]));
         self.replica.publish(update);
-        Ok(Verdict::Aborted)
+        Verdict::Aborted
+    }
+
+    fn prepare(&self, part: &Commit<'_>, entry: &[u8]) -> Result<Verdict, KvError> {
+        if self.replica.prepared_part(part.attempt).is_some() {
+            return Ok(Verdict::Done);
+        }
+        if let Some(verdict) = self.check(part)?.or_else(|| self.is_blocked(part).then_some(Verdict::Aborted))
+        {
+            return Ok(verdict);
+        }
+        let mut update = Update::default();
+        update.add_prepared(Prepared::new(self.replica.newest(), entry)?);
+        self.replica.publish(update);
+        Ok(Verdict::Done)
+    }
+
+    /// Finishes a prepared part at `committed_at`, or withdraws it.
+    fn end_prepared(&self, attempt: AttemptId, committed_at: Option<u64>) -> Result<Verdict, KvError> {
+        let Some(prepared) = self.replica.prepared_part(attempt) else { return Ok(Verdict::Done) };
+        let mut update = match committed_at {
+            Some(timestamp) if timestamp <= prepared.after || self.is_taken(timestamp)? => {
+                return Ok(Verdict::Malformed);
+            }
+            Some(timestamp) => plan_commit(&self.replica, &prepared.part()?, timestamp)?,
+            None => Update::default(),
+        };
+        update.remove_prepared(&prepared);
+        self.replica.publish(update);
+        Ok(Verdict::Done)
+    }
+
+    /// Returns whether the history has a record with this timestamp.
+    fn is_taken(&self, timestamp: u64) -> Result<bool, KvError> {
+        Ok(timestamp <= self.replica.newest()
+            && self.replica.get(&history_key(timestamp, 0), ReadTier::Disk)?.is_some())
+    }
+
+    /// Keeps decisions only until the history has passed `timestamp`. Later readers find them finished everywhere.
+    fn release(&self, attempts: &[AttemptId], timestamp: u64) -> Verdict {
+        let (mut update, mut history) = (Update::default(), Vec::new());
+        for &attempt in attempts {
+            let Some(decided_at) = self.replica.decided_at(attempt) else { continue };
+            update.set_decision(attempt, None);
+            update.put(attempt.key(RELEASED), Bytes::copy_from_slice(&decided_at.to_le_bytes()));
+            history.extend(HistoryRecord::parts(timestamp, attempt, AttemptEvent::Released, &[]));
+        }
+        update.set_history(history);
+        self.replica.publish(update);
+        Verdict::Done
     }
 
     fn load(&self, load: &Load<'_>) -> Result<Verdict, KvError> {
-        if !load.new_keys.iter().all(|(key, _)| key.starts_with(load.prefix)) {
+        if load.checked_at > self.replica.newest()
+            || !load.new_keys.iter().all(|(key, _)| key.starts_with(load.prefix))
+        {
             return Ok(Verdict::Malformed);
         }
-        match self.loaded_parts(load.prefix, load.transaction)? {
+        match loaded_parts(&self.replica, load.prefix, load.transaction)? {
             Some(parts) if load.part < parts => return Ok(Verdict::Done),
             Some(parts) if load.part == parts => {}
             _ => return Ok(Verdict::Conflict),
@@ -156,32 +266,19 @@ impl KvMachine {
         self.replica.publish(update);
         Ok(Verdict::Done)
     }
-
-    /// Returns how many `Load` entries of `loader` have written to `prefix`. Returns `None` if the prefix is
-    /// garbage or belongs to another transaction.
-    fn loaded_parts(&self, prefix: &[u8], loader: TransactionId) -> Result<Option<u64>, KvError> {
-        let Some(record) = self.replica.get(&prefix_key(prefix), ReadTier::Disk)? else { return Ok(Some(0)) };
-        Ok(match PrefixState::decode(&record)? {
-            PrefixState::Loading { transaction, parts, .. } if transaction == loader => Some(parts),
-            _ => None,
-        })
-    }
 }
 
 fn outcome_of(record: &HistoryRecord, attempt: AttemptId) -> Option<Verdict> {
-    (record.attempt == attempt).then_some(if record.is_committed { Verdict::Done } else { Verdict::Aborted })
-}
-
-/// Adds keys under a new prefix. They replace nothing and conflict with nothing, so they need no history.
-fn put_new_keys(update: &mut Update, new_keys: &[(&[u8], &[u8])], timestamp: u64) {
-    for (key, value) in new_keys {
-        update.put(current_key(key), Version::encode(timestamp, Some(value)));
-    }
+    (record.attempt == attempt).then_some(if record.event == AttemptEvent::Aborted {
+        Verdict::Aborted
+    } else {
+        Verdict::Done
+    })
 }
 
 impl StateMachine for KvMachine {
     fn apply(&mut self, _: u64, entry: &[u8], _: &mut StateChanges) -> Result<Bytes, Error> {
-        match Entry::decode(entry).map_or(Ok(Verdict::Malformed), |entry| self.execute(&entry)) {
+        match self.execute(entry) {
             Ok(verdict) => Ok(verdict.encode()),
             Err(KvError::SnapshotTooOld) => Ok(Verdict::TooOld.encode()),
             Err(KvError::Failed(error)) => Err(error),
@@ -196,21 +293,34 @@ impl StateMachine for KvMachine {
     }
 
     fn restore(&mut self, state: Arc<dyn StateStore>) -> Result<(), Error> {
-        self.replica.restore(state, &self.settings)?;
+        self.replica.restore(state, &self.node.settings)?;
         self.stored_progress = self.replica.progress();
         Ok(())
     }
 
     fn memory_bytes(&self) -> usize {
-        self.replica.memory_bytes() + self.locks.memory_bytes()
+        self.replica.memory_bytes() + if self.is_first { self.node.locks.memory_bytes() } else { 0 }
+    }
+
+    fn problem(&self) -> Option<String> {
+        if !self.replica.is_leader() {
+            return None;
+        }
+        let oldest_us = self.replica.queues().values().map(|bounds| bounds.first.timestamp_us()).min()?;
+        let seconds = self.node.clock.wall_micros().saturating_sub(oldest_us) / 1_000_000;
+        (seconds >= OVERDUE_SECONDS).then(|| {
+            format!("has records in its outbox that were committed {seconds} s ago, and are not delivered")
+        })
     }
 
     fn on_role_change(&mut self, raft_role: RaftRole) {
-        self.locks.set_leader(raft_role.is_leader());
-        self.replica.queues_changed.notify_one();
+        if self.is_first {
+            self.node.locks.set_leader(raft_role.is_leader());
+        }
+        self.replica.set_leader(raft_role.is_leader());
     }
 
     fn on_notification(&mut self, note: &[u8]) -> Bytes {
-        self.locks.on_notification(note, self.replica.newest())
+        self.node.locks.on_notification(note, self.node.latest())
     }
 }

@@ -47,7 +47,9 @@ pub(crate) fn plan_enqueue(
         let position = QueuePosition::new(timestamp, number);
         let empty = QueueBounds { first: position, last: position, bytes: 0 };
         let bounds = changed.entry(queue).or_insert_with(|| replica.queue(queue).unwrap_or(empty));
-        (bounds.last, bounds.bytes) = (position, bounds.bytes + queued_bytes(value));
+        // The finish of a prepared transaction may be older than other values.
+        (bounds.first, bounds.last) = (bounds.first.min(position), bounds.last.max(position));
+        bounds.bytes += queued_bytes(value);
         update.put(queued_key(queue, position), Bytes::copy_from_slice(value));
     }
     changed.into_iter().for_each(|(queue, bounds)| update.set_queue(queue, Some(bounds)));

@@ -12,7 +12,7 @@ use crate::{
     error::KvError,
     group_link::GroupLink,
     queue_changes::{queued_bytes, scan_queue},
-    records::{QueueBounds, QueuePosition},
+    records::{QueueBounds, QueuePosition, RangeId},
 };
 
 /// Maximum number of queues that one entry names.
@@ -27,8 +27,8 @@ pub struct Queues {
 impl Queues {
     /// Returns the queues that are not empty, by their names. Returns none unless this node leads.
     pub fn list(&self) -> BTreeMap<Bytes, QueueBounds> {
-        let node = &self.link.node;
-        if node.locks.is_leader() { node.replica.queues() } else { BTreeMap::new() }
+        let replica = &self.link.node.replica;
+        if replica.is_leader() { replica.queues() } else { BTreeMap::new() }
     }
 
     /// Returns when [`Queues::list`] may have got new values since the last call, or the leader has changed.
@@ -91,7 +91,11 @@ impl Queues {
                 continue;
             }
             let entry = Entry::Dequeue(part.to_vec()).encode();
-            match self.link.propose(Proposal { entry, frees_memory: true, leader_only: true }).await {
+            match self
+                .link
+                .propose(RangeId::FIRST, Proposal { entry, frees_memory: true, leader_only: true })
+                .await
+            {
                 // The records of the log are smaller than usual.
                 Err(cause) if cause.kind == ErrorKind::Invalid && part.len() > 1 => {
                     part_length = part.len() / 2

@@ -1,13 +1,16 @@
 //! Defines the records of the state store. Numbers in keys are big-endian, so that they sort.
 //!
 //! ```text
-//! 0                                         progress: newest timestamp, start of the window, horizon
+//! 0                                         progress: the numbers that describe the whole range
 //! 1 | key                                   current version: timestamp, 1 and the value, or 0 if deleted
 //! 2 | escaped key | replacing timestamp     replaced version, in the same format
 //! 3 | timestamp | part                      history: the attempt, its outcome, and the keys that it changed
 //! 4 | prefix                                state of a prefix whose keys are not, or no longer, in use
 //! 5 | queue                                 bounds of a queue that is not empty
 //! 6 | escaped queue | position              a value in a queue
+//! 7 | attempt | piece                       a prepared part: the newest timestamp before it, and its entry
+//! 8 | attempt                               a decision to commit that other ranges may not have finished
+//! 9 | attempt                               timestamp of such a decision, from its release until the history has passed that
 //! ```
 //!
 //! A deletion stays as the current version until the horizon has passed it. So the current versions name
@@ -36,6 +39,9 @@ const HISTORY: u8 = 3;
 pub(crate) const PREFIXES: u8 = 4;
 pub(crate) const QUEUES: u8 = 5;
 const QUEUED: u8 = 6;
+pub(crate) const PREPARED: u8 = 7;
+pub(crate) const DECISIONS: u8 = 8;
+pub(crate) const RELEASED: u8 = 9;
 
 /// Identifies a transaction. The low [`SESSION_BITS`] count the transactions of a session, and the others identify it.
 pub type TransactionId = u128;
@@ -148,26 +154,65 @@ impl QueueBounds {
     }
 }
 
-/// Timestamps that describe the whole state.
+/// Identifies a range of keys, which has its own Raft group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct RangeId(pub(crate) u32);
+
+impl RangeId {
+    /// The range with the lowest keys. It also has the queues, and its leader has the locks and issues the timestamps.
+    pub(crate) const FIRST: RangeId = RangeId(0);
+
+    pub(crate) fn encode(&self, out: &mut Encoder) {
+        out.u32(self.0);
+    }
+
+    pub(crate) fn decode(reader: &mut Decoder<'_>) -> Result<RangeId, DecodeError> {
+        reader.u32("range").map(RangeId)
+    }
+}
+
+/// Says who may choose the timestamps of a range.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Authority {
+    /// Number of the last takeover by a leader. Entries with the timestamps of earlier leaders have no effect.
+    pub(crate) epoch: u64,
+    /// In the first range: no other range has got a later timestamp. Entries may choose later ones themselves.
+    pub(crate) bound: u64,
+}
+
+/// Numbers that describe the whole state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Progress {
-    /// Timestamp of the last history record.
+    /// Highest timestamp of a history record.
     pub(crate) newest: u64,
     /// The conflict window has all history records after this timestamp.
     pub(crate) window_start: u64,
     /// Oldest snapshot that can be read. Garbage collection has reached this timestamp.
     pub(crate) horizon: u64,
+    /// Number of the entries that had an effect.
+    pub(crate) index: u64,
+    pub(crate) authority: Authority,
 }
 
 impl Progress {
     pub(crate) fn encode(&self) -> Vec<u8> {
-        [self.newest, self.window_start, self.horizon].map(u64::to_le_bytes).concat()
+        let Authority { epoch, bound } = self.authority;
+        [self.newest, self.window_start, self.horizon, self.index, epoch, bound]
+            .map(u64::to_le_bytes)
+            .concat()
     }
 
     pub(crate) fn decode(record: &[u8]) -> Result<Progress, DecodeError> {
         let mut reader = Decoder::new(record);
         let mut next = || reader.u64("progress");
-        Ok(Progress { newest: next()?, window_start: next()?, horizon: next()? })
+        let (newest, window_start, horizon, index) = (next()?, next()?, next()?, next()?);
+        Ok(Progress {
+            newest,
+            window_start,
+            horizon,
+            index,
+            authority: Authority { epoch: next()?, bound: next()? },
+        })
     }
 }
 
@@ -196,13 +241,21 @@ impl Version {
 }
 
 /// Identifies one attempt of a transaction to commit.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct AttemptId {
     pub(crate) transaction: TransactionId,
     pub(crate) number: u64,
 }
 
 impl AttemptId {
+    /// Returns the key of this attempt among the records of a `kind`.
+    pub(crate) fn key(&self, kind: u8) -> Vec<u8> {
+        let mut out = Encoder::with_capacity(32);
+        out.u8(kind);
+        self.encode(&mut out);
+        out.into_vec()
+    }
+
     pub(crate) fn encode(&self, out: &mut Encoder) {
         out.u128(self.transaction);
         out.varint(self.number);
@@ -211,6 +264,41 @@ impl AttemptId {
     pub(crate) fn decode(reader: &mut Decoder<'_>) -> Result<AttemptId, DecodeError> {
         Ok(AttemptId { transaction: reader.u128("transaction")?, number: reader.varint("attempt")? })
     }
+}
+
+/// A decision to commit, which the deciding range keeps until all others have finished.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Decision {
+    pub(crate) timestamp: u64,
+    /// The ranges that have prepared.
+    pub(crate) participants: Vec<RangeId>,
+}
+
+impl Decision {
+    pub(crate) fn encode(&self) -> Bytes {
+        let mut out = Encoder::new();
+        out.u64(self.timestamp);
+        out.list(&self.participants, |out, range| range.encode(out));
+        out.into_vec().into()
+    }
+
+    pub(crate) fn decode(record: &[u8]) -> Result<Decision, DecodeError> {
+        let mut reader = Decoder::new(record);
+        Ok(Decision {
+            timestamp: reader.u64("decision")?,
+            participants: reader.list("ranges", RangeId::decode)?,
+        })
+    }
+}
+
+/// What a history record says about its attempt.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum AttemptEvent {
+    /// The attempt can no longer commit.
+    Aborted,
+    Committed,
+    /// The attempt has committed earlier, and all its ranges have finished it.
+    Released,
 }
 
 /// A change of one key in the history.
@@ -223,6 +311,11 @@ pub(crate) struct KeyChange<'a> {
 }
 
 impl<'a> KeyChange<'a> {
+    /// Returns the change that a write will make, for the search for conflicts.
+    pub(crate) fn of_write(key: &'a [u8], value: Option<&[u8]>) -> KeyChange<'a> {
+        KeyChange { key, is_deletion: value.is_none(), has_replaced: false }
+    }
+
     fn decode(reader: &mut Decoder<'a>) -> Result<KeyChange<'a>, DecodeError> {
         let (flags, key) = (reader.u8("change")?, reader.bytes("changed key")?);
         Ok(KeyChange { key, is_deletion: flags & 1 != 0, has_replaced: flags & 2 != 0 })
@@ -234,8 +327,7 @@ impl<'a> KeyChange<'a> {
 pub(crate) struct HistoryRecord {
     pub(crate) timestamp: u64,
     pub(crate) attempt: AttemptId,
-    /// `false` if an `Outcome` entry has made the attempt impossible.
-    pub(crate) is_committed: bool,
+    pub(crate) event: AttemptEvent,
     pub(crate) change_count: usize,
     /// The value of the record.
     pub(crate) encoded: Bytes,
@@ -247,14 +339,14 @@ impl HistoryRecord {
     pub(crate) fn parts(
         timestamp: u64,
         attempt: AttemptId,
-        is_committed: bool,
+        event: AttemptEvent,
         changes: &[KeyChange<'_>],
     ) -> Vec<HistoryRecord> {
         let (mut parts, mut rest) = (Vec::with_capacity(1), changes.iter());
         while parts.is_empty() || rest.len() > 0 {
             let mut out = Encoder::with_capacity(128);
             attempt.encode(&mut out);
-            out.u8(u8::from(is_committed));
+            out.u8(event as u8);
             let (changes_offset, mut change_count) = (out.len(), 0);
             while change_count < PART_CHANGES
                 && out.len() < PART_BYTES
@@ -265,14 +357,7 @@ impl HistoryRecord {
                 change_count += 1;
             }
             let encoded = out.into_vec().into_boxed_slice().into();
-            parts.push(HistoryRecord {
-                timestamp,
-                attempt,
-                is_committed,
-                change_count,
-                encoded,
-                changes_offset,
-            });
+            parts.push(HistoryRecord { timestamp, attempt, event, change_count, encoded, changes_offset });
         }
         parts
     }
@@ -281,13 +366,15 @@ impl HistoryRecord {
         let timestamp = key.get(1..).and_then(<[u8]>::first_chunk).ok_or(DecodeError("history key"))?;
         let timestamp = u64::from_be_bytes(*timestamp);
         let mut reader = Decoder::new(&encoded);
-        let (attempt, is_committed) = (AttemptId::decode(&mut reader)?, reader.u8("outcome")? != 0);
+        let (attempt, code) = (AttemptId::decode(&mut reader)?, reader.u8("outcome")?);
+        let events = [AttemptEvent::Aborted, AttemptEvent::Committed, AttemptEvent::Released];
+        let event = *events.get(usize::from(code)).ok_or(DecodeError("outcome"))?;
         let (changes_offset, mut change_count) = (encoded.len() - reader.rest().len(), 0);
         while !reader.is_empty() {
             KeyChange::decode(&mut reader)?;
             change_count += 1;
         }
-        Ok(HistoryRecord { timestamp, attempt, is_committed, change_count, encoded, changes_offset })
+        Ok(HistoryRecord { timestamp, attempt, event, change_count, encoded, changes_offset })
     }
 
     pub(crate) fn changes(&self) -> impl Iterator<Item = KeyChange<'_>> {

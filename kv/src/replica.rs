@@ -9,7 +9,7 @@ use std::{
     mem,
     sync::{
         Arc,
-        atomic::{AtomicU64, Ordering::SeqCst},
+        atomic::{AtomicBool, AtomicU64, Ordering::SeqCst},
     },
 };
 
@@ -21,7 +21,12 @@ use tokio::sync::Notify;
 
 use crate::{
     error::KvError,
-    records::{HistoryRecord, PROGRESS_KEY, Progress, QUEUES, QueueBounds, history_key, queue_key},
+    prepared::Prepared,
+    records::{
+        AttemptId, Authority, DECISIONS, Decision, HistoryRecord, PROGRESS_KEY, Progress, QueueBounds,
+        history_key, queue_key,
+    },
+    resident::Resident,
     settings::{InjectedKvBug, Settings},
     unwritten::Unwritten,
     window::ConflictWindow,
@@ -37,11 +42,18 @@ pub(crate) struct Update {
     history: Vec<HistoryRecord>,
     /// The new bounds of queues. `None` stands for an empty one.
     queues: Vec<(Bytes, Option<QueueBounds>)>,
+    prepared: Option<(AttemptId, Option<Arc<Prepared>>)>,
+    decisions: Vec<(AttemptId, Option<Decision>)>,
+    authority: Option<Authority>,
     /// The new horizon, or 0 if it stays.
     pub(crate) horizon: u64,
 }
 
 impl Update {
+    pub(crate) fn of_authority(authority: Authority) -> Update {
+        Update { authority: Some(authority), ..Update::default() }
+    }
+
     pub(crate) fn put(&mut self, key: Vec<u8>, value: Bytes) {
         self.records.push((key.into(), Some(value)));
     }
@@ -50,7 +62,7 @@ impl Update {
         self.records.push((key.into(), None));
     }
 
-    /// Adds the history records of one attempt, whose timestamp becomes the newest.
+    /// Adds all history records of one timestamp.
     pub(crate) fn set_history(&mut self, parts: Vec<HistoryRecord>) {
         for (part, record) in (0..).zip(&parts) {
             self.put(history_key(record.timestamp, part), record.encoded.clone());
@@ -63,8 +75,33 @@ impl Update {
         self.queues.push((Bytes::copy_from_slice(queue), bounds));
     }
 
+    pub(crate) fn add_prepared(&mut self, prepared: Prepared) {
+        prepared.records().for_each(|(key, value)| self.put(key, value));
+        self.prepared = Some((prepared.attempt, Some(Arc::new(prepared))));
+    }
+
+    pub(crate) fn remove_prepared(&mut self, prepared: &Prepared) {
+        prepared.records().for_each(|(key, _)| self.remove(key));
+        self.prepared = Some((prepared.attempt, None));
+    }
+
+    pub(crate) fn set_decision(&mut self, attempt: AttemptId, decision: Option<Decision>) {
+        self.records.push((attempt.key(DECISIONS).into(), decision.as_ref().map(Decision::encode)));
+        self.decisions.push((attempt, decision));
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.records.is_empty()
+    }
+}
+
+/// Sets or removes keys of a map.
+fn set_all<K: Ord, V>(map: &mut BTreeMap<K, V>, changes: impl IntoIterator<Item = (K, Option<V>)>) {
+    for (key, value) in changes {
+        match value {
+            Some(value) => map.insert(key, value),
+            None => map.remove(&key),
+        };
     }
 }
 
@@ -72,17 +109,22 @@ struct State {
     store: Arc<dyn StateStore>,
     unwritten: Unwritten,
     window: ConflictWindow,
-    /// The queues that are not empty.
-    queues: BTreeMap<Bytes, QueueBounds>,
+    resident: Resident,
+    authority: Authority,
 }
 
 /// The records of this node, as they are after the last applied entry.
 pub(crate) struct Replica {
     state: RwLock<State>,
-    /// `newest` and `horizon` (see [`Progress`]) change only under the write lock.
+    /// `newest`, `horizon`, `index` (see [`Progress`]) and `has_prepared` change only under the write lock.
     newest: AtomicU64,
     horizon: AtomicU64,
-    /// Wakes the tasks that wait for a newer timestamp.
+    index: AtomicU64,
+    has_prepared: AtomicBool,
+    /// The leader has confirmed that this replica knows of all commits up to this timestamp.
+    readable_until: AtomicU64,
+    is_leader: AtomicBool,
+    /// Wakes the tasks that wait for another entry, or another leader.
     pub(crate) advanced: Notify,
     /// Wakes the one task that reads the queues.
     pub(crate) queues_changed: Notify,
@@ -91,14 +133,20 @@ pub(crate) struct Replica {
 impl Replica {
     pub(crate) fn new() -> Replica {
         let (store, window) = (Arc::new(EmptyStateStore), ConflictWindow::new(0, 0));
-        let state =
-            RwLock::new(State { store, unwritten: Unwritten::default(), window, queues: BTreeMap::new() });
+        let (unwritten, resident, authority) = Default::default();
+        let state = RwLock::new(State { store, unwritten, window, resident, authority });
+        let (newest, horizon, index, has_prepared, readable_until, is_leader, advanced, queues_changed) =
+            Default::default();
         Replica {
             state,
-            newest: AtomicU64::new(0),
-            horizon: AtomicU64::new(0),
-            advanced: Notify::new(),
-            queues_changed: Notify::new(),
+            newest,
+            horizon,
+            index,
+            has_prepared,
+            readable_until,
+            is_leader,
+            advanced,
+            queues_changed,
         }
     }
 
@@ -120,8 +168,77 @@ impl Replica {
         self.horizon.load(SeqCst)
     }
 
+    pub(crate) fn index(&self) -> u64 {
+        self.index.load(SeqCst)
+    }
+
+    pub(crate) fn authority(&self) -> Authority {
+        self.read().authority
+    }
+
     pub(crate) fn progress(&self) -> Progress {
-        Progress { newest: self.newest(), window_start: self.read().window.start(), horizon: self.horizon() }
+        let state = self.read();
+        let (window_start, authority) = (state.window.start(), state.authority);
+        Progress {
+            newest: self.newest(),
+            window_start,
+            horizon: self.horizon(),
+            index: self.index(),
+            authority,
+        }
+    }
+
+    /// Returns the timestamp up to which this replica has each commit, or at least its prepared part.
+    ///
+    /// That includes the newest timestamp. A commit with an earlier one has prepared before that was issued, or will be refused.
+    pub(crate) fn readable_until(&self) -> u64 {
+        self.newest().max(self.readable_until.load(SeqCst))
+    }
+
+    /// Takes the answer of the leader to a reader at `timestamp`. It has no effect unless this replica has reached `index`.
+    pub(crate) fn set_readable(&self, timestamp: u64, index: u64) {
+        // No older state can be restored meanwhile.
+        let _state = self.read();
+        if self.index() >= index {
+            self.readable_until.fetch_max(timestamp, SeqCst);
+        }
+    }
+
+    pub(crate) fn is_leader(&self) -> bool {
+        self.is_leader.load(SeqCst)
+    }
+
+    pub(crate) fn set_leader(&self, is_leader: bool) {
+        self.is_leader.store(is_leader, SeqCst);
+        self.advanced.notify_waiters();
+        self.queues_changed.notify_one();
+    }
+
+    /// Returns the prepared parts. A reader must get them before it reads versions or history, or it could miss a finish.
+    pub(crate) fn prepared(&self) -> Vec<Arc<Prepared>> {
+        if !self.has_prepared.load(SeqCst) {
+            return Vec::new();
+        }
+        self.read().resident.prepared.values().cloned().collect()
+    }
+
+    pub(crate) fn prepared_part(&self, attempt: AttemptId) -> Option<Arc<Prepared>> {
+        self.read().resident.prepared.get(&attempt).cloned()
+    }
+
+    /// Returns the decisions that are not released, of the attempts that `is_wanted` selects.
+    pub(crate) fn decisions(&self, is_wanted: impl Fn(&AttemptId) -> bool) -> Vec<(AttemptId, Decision)> {
+        let decisions = &self.read().resident.decisions;
+        decisions
+            .iter()
+            .filter(|(attempt, _)| is_wanted(attempt))
+            .map(|(attempt, decision)| (*attempt, decision.clone()))
+            .collect()
+    }
+
+    /// Returns the timestamp of a decision that is not released.
+    pub(crate) fn decided_at(&self, attempt: AttemptId) -> Option<u64> {
+        self.read().resident.decisions.get(&attempt).map(|decision| decision.timestamp)
     }
 
     pub(crate) fn store(&self) -> Arc<dyn StateStore> {
@@ -129,18 +246,18 @@ impl Replica {
     }
 
     pub(crate) fn queue(&self, queue: &[u8]) -> Option<QueueBounds> {
-        self.read().queues.get(queue).copied()
+        self.read().resident.queues.get(queue).copied()
     }
 
     pub(crate) fn queues(&self) -> BTreeMap<Bytes, QueueBounds> {
-        self.read().queues.clone()
+        self.read().resident.queues.clone()
     }
 
     /// Fails unless the records that were read before this call were complete for `snapshot`.
     pub(crate) fn confirm(&self, snapshot: u64) -> Result<(), KvError> {
         if snapshot < self.horizon() {
             Err(KvError::SnapshotTooOld)
-        } else if snapshot > self.newest() {
+        } else if snapshot > self.readable_until() {
             Err(KvError::Unavailable("this node's data was replaced by an older state".into()))
         } else {
             Ok(())
@@ -240,16 +357,17 @@ impl Replica {
             state.window.advance(update.horizon);
         }
         update.records.into_iter().for_each(|(key, value)| state.unwritten.set(key, value));
+        let Resident { queues, prepared, decisions } = &mut state.resident;
+        set_all(queues, update.queues);
+        set_all(decisions, update.decisions);
+        set_all(prepared, update.prepared);
+        self.has_prepared.store(!prepared.is_empty(), SeqCst);
+        state.authority = update.authority.unwrap_or(state.authority);
         if let Some(last) = update.history.last() {
-            self.newest.store(last.timestamp, SeqCst);
+            self.newest.fetch_max(last.timestamp, SeqCst);
         }
         update.history.into_iter().for_each(|record| state.window.push(record));
-        for (queue, bounds) in update.queues {
-            match bounds {
-                Some(bounds) => state.queues.insert(queue, bounds),
-                None => state.queues.remove(&queue),
-            };
-        }
+        self.index.fetch_add(1, SeqCst);
         drop(state);
         self.advanced.notify_waiters();
     }
@@ -275,7 +393,7 @@ impl Replica {
         }
     }
 
-    /// Replaces the whole state by `store`, and reads the window and the bounds of queues back from it.
+    /// Replaces the whole state by `store`, and reads the window and the resident records back from it.
     pub(crate) fn restore(&self, store: Arc<dyn StateStore>, settings: &Settings) -> Result<(), Error> {
         let stored = store.get(PROGRESS_KEY, ReadTier::Disk)?;
         let progress = stored.map(|record| Progress::decode(&record)).transpose()?.unwrap_or_default();
@@ -288,25 +406,30 @@ impl Replica {
                 window.push(HistoryRecord::decode(&key, Bytes::copy_from_slice(&value))?);
             }
         }
-        let mut queues = BTreeMap::new();
-        for record in store.scan(&[QUEUES], Some(&[QUEUES + 1]), ReadTier::Disk)? {
-            let (key, value) = record?;
-            queues.insert(Bytes::copy_from_slice(&key[1..]), QueueBounds::decode(&value)?);
-        }
+        let (resident, authority) = (Resident::load(&*store)?, progress.authority);
         let mut state = self.write();
-        let replaced =
-            mem::replace(&mut *state, State { store, unwritten: Unwritten::default(), window, queues });
+        if progress.index < self.index() {
+            self.readable_until.store(0, SeqCst);
+        }
+        self.has_prepared.store(!resident.prepared.is_empty(), SeqCst);
+        let replaced = mem::replace(
+            &mut *state,
+            State { store, unwritten: Unwritten::default(), window, resident, authority },
+        );
         self.newest.store(progress.newest, SeqCst);
         self.horizon.store(progress.horizon, SeqCst);
+        self.index.store(progress.index, SeqCst);
         drop((state, replaced));
         self.advanced.notify_waiters();
         Ok(())
     }
 
-    /// Returns the memory use of the window. The unwritten records are left out, because the store soon holds
+    /// Returns the memory use of the window and the prepared parts. The unwritten records are left out, because the store soon holds
     /// and counts them.
     pub(crate) fn memory_bytes(&self) -> usize {
-        self.read().window.memory_bytes()
+        let state = self.read();
+        state.window.memory_bytes()
+            + state.resident.prepared.values().map(|part| part.memory_bytes()).sum::<usize>()
     }
 
     #[cfg(test)]

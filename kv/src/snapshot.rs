@@ -1,94 +1,116 @@
-//! Reads keys as they were at a timestamp.
+//! Reads the keys of all ranges as they were at a timestamp, with the prepared writes that had committed by then.
 
-use api::{ReadTier, StateIterator};
-use bytes::{Buf, Bytes};
-use core_types::ScanDirection;
+use api::ReadTier;
+use bytes::Bytes;
+use core_types::{Decoder, ScanDirection};
+use replicated_state::Merge;
 
 use crate::{
     error::KvError,
-    records::{MAX_KEY_BYTES, Version, current_key, replaced_key, shortened},
-    replica::Replica,
+    prepared::Prepared,
+    ranges::{Range, Ranges},
+    records::RELEASED,
+    versions::Versions,
 };
 
-/// Number of deleted or newer keys after which a scan from memory gives up. The caller sees none of these
-/// keys, so it could not limit the time for which the scan occupies its thread.
-const MAX_SKIPPED_KEYS: usize = 4_096;
+/// Keys with their values. After an error, the caller must not read on.
+pub(crate) type KeyScan<'a> = Box<dyn Iterator<Item = Result<(Bytes, Bytes), KvError>> + 'a>;
 
-/// The keys of a replica at one timestamp.
+/// Returns the keys of `stored` with `changes`, in which `None` stands for a deletion.
+pub(crate) fn with_changes<'a>(
+    direction: ScanDirection,
+    changes: impl Iterator<Item = Result<(Bytes, Option<Bytes>), KvError>> + 'a,
+    stored: KeyScan<'a>,
+) -> KeyScan<'a> {
+    let mut changes = changes.peekable();
+    if changes.peek().is_none() {
+        return stored;
+    }
+    let stored = stored.map(|found| found.map(|(key, value)| (key, Some(value))));
+    let merged = Merge::in_direction(direction, changes, stored);
+    Box::new(merged.filter_map(|found| found.map(|(key, value)| Some((key, value?))).transpose()))
+}
+
+/// All keys at one timestamp.
 #[derive(Clone, Copy)]
 pub(crate) struct Snapshot<'a> {
-    pub(crate) replica: &'a Replica,
+    pub(crate) ranges: &'a Ranges,
     pub(crate) timestamp: u64,
     pub(crate) tier: ReadTier,
 }
 
 impl<'a> Snapshot<'a> {
     pub(crate) fn get(self, key: &[u8]) -> Result<Option<Bytes>, KvError> {
-        if key.len() > MAX_KEY_BYTES {
-            return Ok(None);
+        let range = self.ranges.of_key(key);
+        let versions = self.versions(range)?;
+        for prepared in range.replica.prepared() {
+            if let Some(value) = prepared.write_of(key)
+                && self.committed_at(&prepared)?.is_some()
+            {
+                return Ok(value.clone());
+            }
         }
-        let current = self.replica.get(&current_key(key), self.tier)?;
-        self.replica.confirm(self.timestamp)?;
-        current.map_or(Ok(None), |current| self.visible_value(key, current))
+        versions.get(key)
     }
 
-    /// Returns the keys with `from <= key < to` and their values. After an error, the caller must not read
-    /// on.
+    /// Returns the keys with `from <= key < to`. It needs a further range only when it reaches that range.
     pub(crate) fn scan(
         self,
         direction: ScanDirection,
         from: &[u8],
         to: &[u8],
-    ) -> Result<SnapshotScan<'a>, KvError> {
-        let (from, to) = (current_key(shortened(from)), current_key(shortened(to)));
-        let current = self.replica.scan_in(direction, &from, &to, self.tier)?;
-        self.replica.confirm(self.timestamp)?;
-        Ok(SnapshotScan { snapshot: self, current, skipped: 0 })
-    }
-
-    /// Returns the value of a key whose current version is the record `current`.
-    fn visible_value(self, key: &[u8], current: Bytes) -> Result<Option<Bytes>, KvError> {
-        let current = Version::decode(current)?;
-        if current.timestamp <= self.timestamp {
-            return Ok(current.value);
+    ) -> Result<KeyScan<'a>, KvError> {
+        let ranges = self.ranges.between(from, to);
+        if let [range] = ranges {
+            return self.scan_range(range, direction, from, to);
         }
-        let from = replaced_key(key, self.timestamp + 1);
-        let to = replaced_key(key, current.timestamp.saturating_add(1));
-        let first = self.replica.scan(&from, &to, self.tier)?.next().transpose()?;
-        self.replica.confirm(self.timestamp)?;
-        // If the first version that was replaced later is itself too new, the key did not exist.
-        let first = first.map(|(_, record)| Version::decode(record)).transpose()?;
-        Ok(first.filter(|version| version.timestamp <= self.timestamp).and_then(|version| version.value))
+        let (from, to) = (from.to_vec(), to.to_vec());
+        Ok(Box::new(direction.arrange(ranges.iter()).flat_map(move |range| {
+            let scan = self.scan_range(range, direction, &from, &to);
+            scan.unwrap_or_else(|error| Box::new(std::iter::once(Err(error))))
+        })))
     }
-}
 
-/// Iterator over a range of a [`Snapshot`].
-pub(crate) struct SnapshotScan<'a> {
-    snapshot: Snapshot<'a>,
-    current: StateIterator,
-    skipped: usize,
-}
-
-impl SnapshotScan<'_> {
-    fn next_visible(&mut self) -> Result<Option<(Bytes, Bytes)>, KvError> {
-        while let Some((mut key, current)) = self.current.next().transpose()? {
-            key.advance(1);
-            if let Some(value) = self.snapshot.visible_value(&key, current)? {
-                return Ok(Some((key, value)));
-            }
-            self.skipped += 1;
-            if self.skipped > MAX_SKIPPED_KEYS && self.snapshot.tier == ReadTier::Memory {
-                return Err(KvError::WouldBlock);
+    fn scan_range(
+        self,
+        range: &'a Range,
+        direction: ScanDirection,
+        from: &[u8],
+        to: &[u8],
+    ) -> Result<KeyScan<'a>, KvError> {
+        let (versions, mut committed) = (self.versions(range)?, Vec::new());
+        for prepared in range.replica.prepared() {
+            let writes = prepared.writes_in(from, to);
+            if !writes.is_empty() && self.committed_at(&prepared)?.is_some() {
+                committed.extend_from_slice(writes);
             }
         }
-        Ok(None)
+        committed.sort_unstable();
+        let changes = direction.arrange(committed.into_iter()).map(Ok);
+        Ok(with_changes(direction, changes, Box::new(versions.scan(direction, from, to)?)))
     }
-}
 
-impl Iterator for SnapshotScan<'_> {
-    type Item = Result<(Bytes, Bytes), KvError>;
+    fn versions(self, range: &'a Range) -> Result<Versions<'a>, KvError> {
+        range.require_readable(self.timestamp)?;
+        Ok(Versions { replica: &range.replica, timestamp: self.timestamp, tier: self.tier })
+    }
 
-    fn next(&mut self) -> Option<Self::Item> {
-        self.next_visible().transpose()
+    /// Returns the timestamp at which a prepared part has committed, unless it has not done so within this snapshot.
+    ///
+    /// This reads the deciding range at the snapshot. A transaction that is undecided there will get a later timestamp.
+    pub(crate) fn committed_at(self, prepared: &Prepared) -> Result<Option<u64>, KvError> {
+        if self.timestamp <= prepared.after {
+            return Ok(None);
+        }
+        let decider = self.versions(self.ranges.get(prepared.decider))?.replica;
+        let decided_at = match decider.decided_at(prepared.attempt) {
+            None => {
+                let released = decider.get(&prepared.attempt.key(RELEASED), self.tier)?;
+                decider.confirm(self.timestamp)?;
+                released.map(|record| Decoder::new(&record).u64("released decision")).transpose()?
+            }
+            unreleased => unreleased,
+        };
+        Ok(decided_at.filter(|timestamp| *timestamp <= self.timestamp))
     }
 }

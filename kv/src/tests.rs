@@ -8,4 +8,5 @@ mod locks;
 mod model;
 mod outcomes;
 mod queues;
+mod ranges;
 mod transactions;

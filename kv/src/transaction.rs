@@ -5,19 +5,19 @@ use std::sync::Arc;
 use api::ReadTier;
 use bytes::Bytes;
 use core_types::ScanDirection;
-use replicated_state::Merge;
 
 use crate::{
     changes::check_sizes,
     checks::Demand,
-    commit::{Committer, Footprint, validate},
+    commit::Committer,
     error::KvError,
+    footprint::{Footprint, validate},
     group_link::GroupLink,
     held_locks::HeldLocks,
     lock_modes::LockMode,
     private_keys::{PrivateChanges, is_private},
-    records::{MAX_KEY_BYTES, TransactionId, shortened},
-    snapshot::Snapshot,
+    records::{MAX_KEY_BYTES, RangeId, TransactionId, shortened},
+    snapshot::{Snapshot, with_changes},
     snapshot_pins::SnapshotPin,
     sorted_keys::SortedKeys,
 };
@@ -50,17 +50,10 @@ pub struct KvTransaction {
     locks: HeldLocks,
 }
 
-/// Leaves out a key that the transaction has deleted.
-fn without_deletion(
-    found: Result<(Bytes, Option<Bytes>), KvError>,
-) -> Option<Result<(Bytes, Bytes), KvError>> {
-    found.map(|(key, value)| Some((key, value?))).transpose()
-}
-
 impl KvTransaction {
-    /// Begins a transaction at the newest snapshot of the local replica.
+    /// Begins a transaction at the latest snapshot that this node knows of.
     pub(crate) fn new(link: Arc<GroupLink>, id: TransactionId, private: PrivateChanges) -> KvTransaction {
-        let snapshot = link.node.replica.newest();
+        let snapshot = link.node.latest();
         let locks = HeldLocks::new(link.clone(), id);
         KvTransaction {
             link,
@@ -94,7 +87,7 @@ impl KvTransaction {
     }
 
     fn snapshot(&self, tier: ReadTier) -> Snapshot<'_> {
-        Snapshot { replica: &self.link.node.replica, timestamp: self.snapshot, tier }
+        Snapshot { ranges: &self.link.node.ranges, timestamp: self.snapshot, tier }
     }
 
     /// Returns the footprint for an addition, which the next validation must check from the snapshot on.
@@ -112,7 +105,7 @@ impl KvTransaction {
     ///
     /// # Errors
     /// `WouldBlock` only with `ReadTier::Memory`. `SnapshotTooOld` if garbage collection has passed the
-    /// snapshot.
+    /// snapshot. `ReplicaBehind` if there are several ranges.
     pub fn get(&self, key: &[u8], tier: ReadTier) -> Result<Option<Bytes>, KvError> {
         if is_private(key) {
             return Ok(self.private.get(key));
@@ -155,17 +148,11 @@ impl KvTransaction {
         to: &[u8],
         tier: ReadTier,
     ) -> Result<impl Iterator<Item = Result<(Bytes, Bytes), KvError>> + use<'a>, KvError> {
-        let mut keys: Box<dyn Iterator<Item = Result<(Bytes, Bytes), KvError>> + 'a> = if is_private(from) {
-            Box::new(self.private.scan(direction, from, to).filter_map(without_deletion))
+        let mut keys = if is_private(from) {
+            with_changes(direction, self.private.scan(direction, from, to), Box::new(std::iter::empty()))
         } else {
             let stored = self.snapshot(tier).scan(direction, from, to)?;
-            let mut changes = self.footprint.changes.range(direction, from, to, tier)?.peekable();
-            if changes.peek().is_none() {
-                Box::new(stored)
-            } else {
-                let stored = stored.map(|found| found.map(|(key, value)| (key, Some(value))));
-                Box::new(Merge::in_direction(direction, changes, stored).filter_map(without_deletion))
-            }
+            with_changes(direction, self.footprint.changes.range(direction, from, to, tier)?, stored)
         };
         Ok(std::iter::from_fn(move || {
             let found = keys.next();
@@ -174,6 +161,14 @@ impl KvTransaction {
             }
             found
         }))
+    }
+
+    /// Waits until the local replica of `range` may serve the snapshot. The caller repeats the read that has failed.
+    ///
+    /// # Errors
+    /// `Unavailable` if no leader of the range answers for ten seconds.
+    pub async fn catch_up(&self, range: RangeId) -> Result<(), KvError> {
+        self.link.make_readable(range, self.snapshot).await
     }
 
     /// Demands that no other transaction changes `key` between the snapshot and the commit. Written keys need
@@ -241,7 +236,7 @@ impl KvTransaction {
     ///
     /// Its keys need no checks or locks, and their total size has no limit. The prefix must be declared
     /// before its first key is written, and must not begin with another new prefix. It must not be used again
-    /// after a failed commit, whose keys may still wait for garbage collection.
+    /// after a failed commit, whose keys may still wait for garbage collection. All its keys must be in one range.
     pub fn create_prefix(&mut self, prefix: Vec<u8>) {
         if !is_private(&prefix) {
             Arc::make_mut(&mut self.footprint).changes.create_prefix(prefix.into());
@@ -326,7 +321,7 @@ impl KvTransaction {
 
     /// Takes locks in the given order. Calls must not overlap.
     ///
-    /// Afterwards the local replica has every commit of earlier holders.
+    /// Afterwards, a validation or a refresh covers every commit of earlier holders, unless the leader has changed since.
     ///
     /// Without `wait`, takes the free locks and returns the keys of the others. The future may be dropped at
     /// any time. Locks only save time: they can be lost, and then the commit may fail with a conflict.
@@ -340,21 +335,21 @@ impl KvTransaction {
         self.locks.acquire(shared, wait).await
     }
 
-    /// Returns when the local replica has every commit that was acknowledged before the call. The snapshot
-    /// stays.
+    /// Lets the next validation or refresh cover every commit that was acknowledged before the call. The snapshot stays.
     ///
     /// # Errors
     /// `Unavailable` if no leader answers for ten seconds.
     pub async fn barrier(&mut self) -> Result<(), KvError> {
-        self.link.barrier().await
+        self.link.learn_latest().await
     }
 
-    /// Compares the checks and changes with the commits of the local replica since the snapshot, which stays.
+    /// Compares the checks and changes with the commits that this node knows of. The snapshot stays.
     ///
     /// # Errors
     /// `Conflict`, or `SnapshotTooOld` if there is something to compare and the history is gone.
     pub async fn validate(&mut self) -> Result<(), KvError> {
-        self.validated_at = validate(&self.link.node.replica, &self.footprint, self.validated_at).await?;
+        self.validated_at =
+            validate(&self.link, &self.footprint, (self.validated_at, self.link.node.latest())).await?;
         Ok(())
     }
 
@@ -364,8 +359,8 @@ impl KvTransaction {
     /// # Errors
     /// Those of [`KvTransaction::validate`].
     pub async fn validate_locked(&mut self, locks: &[(Vec<u8>, LockMode)]) -> Result<(), KvError> {
-        let replica = &self.link.node.replica;
-        if replica.newest() == self.snapshot {
+        let latest = self.link.node.latest();
+        if latest == self.snapshot {
             return Ok(());
         }
         for part in locks.chunks(VALIDATED_KEYS) {
@@ -382,12 +377,12 @@ impl KvTransaction {
                 };
                 footprint.checks.add_key(demand, key);
             }
-            validate(replica, &Arc::new(footprint), self.snapshot).await?;
+            validate(&self.link, &Arc::new(footprint), (self.snapshot, latest)).await?;
         }
         Ok(())
     }
 
-    /// Validates the transaction, and moves its snapshot to the newest commit of the local replica.
+    /// Validates the transaction, and moves its snapshot to the latest one that this node knows of.
     ///
     /// # Errors
     /// Those of [`KvTransaction::validate`]. The snapshot then stays.
@@ -403,8 +398,11 @@ impl KvTransaction {
     /// After every error except `OutcomeUnknown`, the transaction has had no effect and never will.
     pub async fn commit(mut self) -> Result<(), KvError> {
         if self.has_changes() {
-            Committer::new(&self.link, self.id, &self.footprint, self.validated_at).commit().await?;
-            self.locks.on_commit();
+            let decider =
+                Committer::new(&self.link, self.id, &self.footprint, self.validated_at).commit().await?;
+            if decider == RangeId::FIRST {
+                self.locks.on_commit();
+            }
         }
         self.private.commit();
         Ok(())

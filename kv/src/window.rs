@@ -31,7 +31,7 @@ impl ConflictWindow {
         self.start
     }
 
-    /// Adds the newest record, and removes the oldest commits if the window is too large.
+    /// Adds a record, and removes the oldest commits if the window is too large.
     pub(crate) fn push(&mut self, record: HistoryRecord) {
         // The earlier parts of a very large commit may have left the window already.
         if record.timestamp <= self.start {
@@ -39,7 +39,9 @@ impl ConflictWindow {
         }
         self.changes += record.change_count.max(1);
         self.bytes += RECORD_BYTES + record.encoded.len();
-        self.records.push_back(record);
+        // Only the finish of a prepared transaction can be older than others.
+        let later = self.records.iter().rev().take_while(|other| other.timestamp > record.timestamp).count();
+        self.records.insert(self.records.len() - later, record);
         while (self.changes > self.max_changes || self.bytes > MAX_WINDOW_BYTES)
             && let Some(oldest) = self.records.front()
         {

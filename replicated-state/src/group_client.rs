@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use api::{
-    Action, Authorizer, Completion, Permit, Principal, Proposal, RaftStatus, ResourceName, StateMachines,
-    Store,
+    Action, Authorizer, CallHandler, Completion, Permit, Principal, Proposal, RaftStatus, ResourceName,
+    StateMachines, Store,
 };
 use bytes::Bytes;
 use core_types::{Error, GroupId};
@@ -59,6 +59,19 @@ impl GroupClient {
             Ok(permit) => self.state_machines.notify_leader(permit, self.group, notification, completion),
             Err(cause) => completion.complete(Err(cause)),
         }
+    }
+
+    /// Sends a request of this node to the leader's handler; see [`StateMachines::call_leader`].
+    pub fn call_leader(&self, request: Bytes, completion: Completion<Bytes>) {
+        match self.authorize(&Principal::Node, Action::Write) {
+            Ok(permit) => self.state_machines.call_leader(permit, self.group, request, completion),
+            Err(cause) => completion.complete(Err(cause)),
+        }
+    }
+
+    /// Sets the handler for the calls that this node gets as the leader.
+    pub fn serve_calls(&self, handler: CallHandler) {
+        self.state_machines.serve_calls(self.group, handler);
     }
 
     /// Returns the status of the group. A node without a replica knows no leader and no entries.

@@ -95,8 +95,11 @@ pub(crate) fn encode_append(time_ms: u64, leader_epoch: i32, batch: NewBatch<'_>
     out.into_vec().into()
 }
 
+/// Size of an entry of the outbox without its batch.
+pub(crate) const DELIVERY_HEADER_BYTES: usize = 41;
+
 pub(crate) fn encode_delivery(time_ms: u64, leader_epoch: i32, delivery: &Delivery) -> Bytes {
-    let mut out = Encoder::with_capacity(41 + delivery.batch.len());
+    let mut out = Encoder::with_capacity(DELIVERY_HEADER_BYTES + delivery.batch.len());
     out.u8(DELIVER);
     out.u64(time_ms);
     out.u128(*delivery.positions.start());

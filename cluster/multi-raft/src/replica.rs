@@ -154,6 +154,8 @@ pub struct ReplicaStatus {
     pub is_corrupt: bool,
     /// Index of the entry before which this replica is halted.
     pub halted_before: Option<u64>,
+    /// The [problem](StateMachine::problem) that the state machine reports.
+    pub problem: Option<String>,
 }
 
 /// Limits for the entries that are kept in memory for followers.
@@ -426,6 +428,7 @@ impl RaftReplica {
             match_indexes: matched,
             is_corrupt: self.repair.is_corrupt(),
             halted_before: self.halted_before(),
+            problem: self.machine.problem(),
         }
     }
 

@@ -64,6 +64,7 @@ pub mod fuzzing;
 mod health;
 mod identity;
 mod incarnations;
+mod leader_calls;
 mod logs_host;
 mod mailbox;
 mod maintenance;

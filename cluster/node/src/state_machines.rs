@@ -2,21 +2,29 @@
 
 use std::sync::{Arc, atomic::Ordering};
 
-use api::{Action, Completion, Permit, Proposal, RaftStatus, Resource};
+use api::{Action, CallHandler, Completion, Permit, Proposal, RaftStatus, Resource};
 use bytes::Bytes;
 use core_types::{Error, GroupId, MemoryReservation, NodeId};
+use rpc::ServiceId;
 
-use crate::{context::NodeContext, event_loop::Event};
+use crate::{
+    context::NodeContext,
+    event_loop::Event,
+    leader_calls::{LeaderCalls, call_node},
+};
 use multi_raft::replica::ReplicaShared;
 
 /// Implements [`api::StateMachines`].
 pub(crate) struct StateMachinesHandle {
     context: Arc<NodeContext>,
+    calls: Arc<LeaderCalls>,
 }
 
 impl StateMachinesHandle {
     pub(crate) fn new(context: Arc<NodeContext>) -> StateMachinesHandle {
-        StateMachinesHandle { context }
+        let calls = Arc::new(LeaderCalls::default());
+        context.rpc.register(ServiceId::LeaderCalls, calls.clone());
+        StateMachinesHandle { context, calls }
     }
 
     /// Proposes an entry whose permit was already checked.
@@ -102,6 +110,22 @@ impl api::StateMachines for StateMachinesHandle {
             Ok(()) => self.context.post(Event::NotifyLeader { group, note, completion }),
             Err(cause) => completion.complete(Err(cause)),
         }
+    }
+
+    fn call_leader(&self, permit: Permit, group: GroupId, request: Bytes, completion: Completion<Bytes>) {
+        let status =
+            permit.check(Action::Write, Resource::StateMachine(group)).and_then(|()| self.raft_status(group));
+        match status.and_then(|status| status.leader.ok_or_else(|| Error::busy("the group has no leader"))) {
+            Ok(leader) if leader == self.context.published.local => {
+                self.calls.call_here(group, request, completion)
+            }
+            Ok(leader) => call_node(&self.context.rpc, leader, group, &request, completion),
+            Err(cause) => completion.complete(Err(cause)),
+        }
+    }
+
+    fn serve_calls(&self, group: GroupId, handler: CallHandler) {
+        self.calls.add(group, handler);
     }
 
     fn raft_status(&self, group: GroupId) -> Result<RaftStatus, Error> {

@@ -32,6 +32,8 @@ pub enum ServiceId {
     SkipEntry = 9,
     /// Writes and reads of the chunks of objects.
     Chunks = 10,
+    /// Requests for the leader of a state machine's Raft group.
+    LeaderCalls = 11,
 }
 
 impl ServiceId {
@@ -47,6 +49,7 @@ impl ServiceId {
             ServiceId::Census,
             ServiceId::SkipEntry,
             ServiceId::Chunks,
+            ServiceId::LeaderCalls,
         ];
         all.into_iter().find(|service| *service as u8 == code)
     }

@@ -35,7 +35,7 @@ pub(super) enum Fault {
 
 pub(super) struct Node {
     pub(super) kv: KvStore,
-    machine: Box<dyn StateMachine>,
+    pub(super) machine: Box<dyn StateMachine>,
     pub(super) disk: MemoryState,
     applied: usize,
     written: usize,

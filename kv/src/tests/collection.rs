@@ -165,5 +165,5 @@ async fn a_load_that_was_collected_cannot_commit() {
     assert!(poll(commit.as_mut()).is_pending());
     cluster.collect_after(601).await;
     assert_eq!(commit.await, Err(KvError::Conflict));
-    assert_eq!(cluster.records(), 0);
+    assert_eq!(cluster.records(), 1, "only the progress is left");
 }

@@ -3,12 +3,12 @@
 use bytes::Bytes;
 use runtime::Entropy;
 
-use super::cluster::TestCluster;
+use super::cluster::{Group, TestCluster};
 use crate::{
     LockMode,
-    entry::{Collect, Commit, Entry, Load, Span, Verdict},
+    entry::{Collect, Commit, Entry, Load, Span, Stamp, Verdict},
     lock_notes::{LockNote, LockRequest},
-    records::{AttemptId, QueuePosition},
+    records::{AttemptId, Authority, QueuePosition, RangeId},
 };
 
 const ID: &str = "07000000000000000000000000000000";
@@ -54,13 +54,92 @@ fn entries() -> Vec<Entry<'static>> {
     ]
 }
 
+/// Returns entries of two-phase commit, all for one range. Each has its verdict.
+fn two_phase_entries() -> Vec<(Bytes, Verdict)> {
+    let attempt = |number| AttemptId { transaction: 7, number };
+    let part = |number, key: &'static [u8]| Commit {
+        attempt: attempt(number),
+        writes: vec![(key, Some(b"1"))],
+        ..Commit::default()
+    };
+    let prepare = |number, key| Entry::Prepare { decider: RangeId::FIRST, part: part(number, key) }.encode();
+    let decide = |number, key| {
+        Entry::Commit(Commit { participants: vec![RangeId::FIRST], ..part(number, key) }).encode()
+    };
+    let stamped = |epoch, timestamp, entry: Bytes| Stamp { epoch, timestamp }.before(&entry);
+    vec![
+        (Entry::TakeOver(1).encode(), Verdict::Done),
+        (Entry::TakeOver(1).encode(), Verdict::Fenced),
+        (Entry::RaiseBound(Authority { epoch: 1, bound: 0x40 }).encode(), Verdict::Done),
+        (prepare(1, b"a"), Verdict::Done),
+        (prepare(2, b"a"), Verdict::Aborted),
+        (Entry::Finish { attempt: attempt(1), timestamp: 0x10 }.encode(), Verdict::Done),
+        (prepare(3, b"b"), Verdict::Done),
+        (Entry::Withdraw(attempt(3)).encode(), Verdict::Done),
+        (prepare(4, b"b"), Verdict::Done),
+        (decide(5, b"c"), Verdict::Late),
+        (stamped(2, 0x20, decide(5, b"c")), Verdict::Fenced),
+        (stamped(1, 0x10, decide(5, b"c")), Verdict::Late),
+        (stamped(1, 0x20, decide(5, b"c")), Verdict::Done),
+        (stamped(1, 0x21, decide(6, b"d")), Verdict::Done),
+        (stamped(1, 0x30, Entry::Release(vec![attempt(5)]).encode()), Verdict::Done),
+    ]
+}
+
+fn stored_records(group: &mut Group) -> Vec<String> {
+    group.settle();
+    group.nodes[0].disk.records().iter().map(|(key, value)| format!("{}={}", hex(key), hex(value))).collect()
+}
+
+#[test]
+fn two_phase_commit_keeps_its_formats() {
+    let cluster = TestCluster::new();
+    let mut group = cluster.group();
+    let mut entries = Vec::new();
+    for (entry, verdict) in two_phase_entries() {
+        entries.push(hex(&entry));
+        assert_eq!(Verdict::decode(&group.append(entry.into())), verdict, "{entries:?}");
+    }
+    let expected = [
+        "0a 0100000000000000",
+        "0b 0100000000000000 4000000000000000",
+        "06 00000000 ID 01 0000000000000000 0000000000000000 00 00 01 0161 01 0131 00 00 00 00 00",
+        "07 ID 01 1000000000000000",
+        "08 ID 03",
+        "00 0100000000000000 2000000000000000 01 ID 05 0000000000000000 0000000000000000 00 00 01 0163 01 0131 00 00 00 00 01 00000000",
+        "00 0100000000000000 3000000000000000 09 01 ID 05",
+    ];
+    assert_eq!(
+        [0, 2, 3, 5, 7, 12, 14].map(|number| entries[number].clone()),
+        expected.map(|entry| entry.replace(' ', ""))
+    );
+    let expected = [
+        "00 = 3000000000000000 0000000000000000 0000000000000000 0a00000000000000 0100000000000000 4000000000000000",
+        "01 61 = 1000000000000000 01 31",
+        "01 63 = 2000000000000000 01 31",
+        "01 64 = 2100000000000000 01 31",
+        "03 0000000000000010 00000000 = ID 01 01 00 0161",
+        "03 0000000000000020 00000000 = ID 05 01 00 0163",
+        "03 0000000000000021 00000000 = ID 06 01 00 0164",
+        "03 0000000000000030 00000000 = ID 05 02",
+        "07 ID 04 00 = 1000000000000000 06 00000000 ID 04 0000000000000000 0000000000000000 00 00 01 0162 01 0131 00 00 00 00 00",
+        "08 ID 06 = 2100000000000000 01 00000000",
+        "09 ID 05 = 2000000000000000",
+    ];
+    assert_eq!(stored_records(&mut group), expected.map(|record| record.replace(' ', "")));
+
+    group.restart(0);
+    let replica = &group.nodes[0].kv.node.replica;
+    assert_eq!((replica.prepared().len(), replica.decisions(|_| true).len()), (1, 1));
+}
+
 #[test]
 fn entries_and_records_keep_their_formats() {
     let cluster = TestCluster::new();
     let mut group = cluster.group();
     let expected = [
-        "01 ID 01 1000000000000000 0000000000000000 00 00 02 026100010131 01620100 01016e00 01026e310132 00 00",
-        "01 ID 02 0000000000000000 1000000000000000 01 0163 0164 01 0165 00 01 026100 00 00 00 01 016e 02 0171 0135 0171 0136",
+        "01 ID 01 1000000000000000 0000000000000000 00 00 02 026100010131 01620100 01016e00 01026e310132 00 00 00",
+        "01 ID 02 0000000000000000 1000000000000000 01 0163 0164 01 0165 00 01 026100 00 00 00 01 016e 02 0171 0135 0171 0136 00",
         "02 ID 03 2000000000000000 1100000000000000",
         "03 ID 3000000000000000 1000000000000000 016c 00 02 026c31 0133 026c32 0134",
         "04 1000000000000000 3000000000000000 01000000",
@@ -73,11 +152,9 @@ fn entries_and_records_keep_their_formats() {
         assert_eq!(Entry::decode(&encoded), Ok(entry));
         group.append(encoded.into());
     }
-    group.settle();
-    let records = group.nodes[0].disk.records();
-    let records: Vec<_> = records.iter().map(|(key, value)| format!("{}={}", hex(key), hex(value))).collect();
+    // In the progress, the index 7 and the epoch 0 have the same bytes as the id.
     let expected = [
-        "00 = 2000000000000000 1000000000000000 1000000000000000",
+        "00 = 2000000000000000 1000000000000000 1000000000000000 ID 0000000000000000",
         "01 6100 = 1100000000000000 00",
         "01 62 = 1000000000000000 01",
         "01 6c32 = 2100000000000000 01 34",
@@ -91,7 +168,7 @@ fn entries_and_records_keep_their_formats() {
         "05 71 = 0100000000000000 1100000000000000 0100000000000000 1100000000000000 4100000000000000",
         "06 710001 0000000000000011 0000000000000001 = 36",
     ];
-    assert_eq!(records, expected.map(|record| record.replace(' ', "")));
+    assert_eq!(stored_records(&mut group), expected.map(|record| record.replace(' ', "")));
 }
 
 #[test]
@@ -103,8 +180,11 @@ fn damaged_entries_and_notifications_do_no_harm() {
         LockNote::Renew { running: vec![7], ended: vec![8] },
         LockNote::Pin { timestamp: 9 },
     ];
-    let (entries, notes) =
-        (Vec::from_iter(entries().iter().map(Entry::encode)), notes.map(|note| note.encode()));
+    let two_phase = two_phase_entries().into_iter().map(|(entry, _)| entry);
+    let (entries, notes) = (
+        Vec::from_iter(entries().iter().map(Entry::encode).chain(two_phase)),
+        notes.map(|note| note.encode()),
+    );
     let entropy = Entropy::seeded(5);
     let damaged = |inputs: &[Bytes]| {
         let mut input = inputs[entropy.below(inputs.len() as u64) as usize].to_vec();

@@ -3,7 +3,7 @@
 use std::{pin::pin, time::Duration};
 
 use super::cluster::{Fault, TestCluster, contents, poll, set};
-use crate::{KvError, LockMode};
+use crate::{KvError, LockMode, records::AttemptEvent};
 
 #[tokio::test]
 async fn a_commit_survives_every_pair_of_faults() {
@@ -16,7 +16,11 @@ async fn a_commit_survives_every_pair_of_faults() {
         cluster.group().faults.extend([first, second]);
         assert_eq!(transaction.commit().await, Ok(()), "{first:?}, {second:?}");
         let window = cluster.group().nodes[1].kv.node.replica.window();
-        assert_eq!(window.after(0).filter(|record| record.is_committed).count(), 1, "{first:?}, {second:?}");
+        assert_eq!(
+            window.after(0).filter(|record| record.event == AttemptEvent::Committed).count(),
+            1,
+            "{first:?}, {second:?}"
+        );
     }
 }
 

@@ -1,6 +1,6 @@
 //! Tests that queues get exactly the values of committed transactions, in order, and lose only those that are removed.
 
-use std::{collections::BTreeMap, pin::pin};
+use std::{collections::BTreeMap, pin::pin, time::Duration};
 
 use api::ReadTier;
 use bytes::Bytes;
@@ -101,4 +101,18 @@ async fn values_count_for_the_size_of_a_transaction() {
     assert!(matches!(transaction.put(b"other".into(), vec![0; 6 << 20]), Err(KvError::TooLarge(_))));
     transaction.undo(start);
     assert_eq!((transaction.has_changes(), transaction.memory_bytes()), (false, 0));
+}
+
+#[tokio::test]
+async fn the_leader_reports_values_that_stay_too_long() {
+    let cluster = TestCluster::new();
+    let mut transaction = cluster.begin(0).await;
+    add(&mut transaction, "q", "1");
+    transaction.commit().await.unwrap();
+    cluster.group().settle();
+    let problem = |node: usize| cluster.group().nodes[node].machine.problem();
+    assert_eq!(problem(0), None);
+    cluster.clock.advance(Duration::from_secs(45));
+    assert!(problem(0).unwrap().contains("committed 45 s ago"));
+    assert_eq!(problem(1), None);
 }

@@ -85,6 +85,7 @@ pub(crate) fn sql_error(error: KvError) -> SqlError {
         KvError::SnapshotTooOld => SqlError::new(SqlState::SNAPSHOT_TOO_OLD, "snapshot too old"),
         KvError::TooLarge(reason) => SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, reason),
         KvError::Unavailable(reason) => SqlError::new(SqlState::CANNOT_CONNECT_NOW, reason),
+        KvError::ReplicaBehind(_) => SqlError::new(SqlState::CANNOT_CONNECT_NOW, error.to_string()),
         KvError::OutcomeUnknown(reason) => {
             SqlError::new(SqlState::TRANSACTION_RESOLUTION_UNKNOWN, "the outcome of the commit is unknown")
                 .with_detail(reason)

@@ -25,7 +25,11 @@ use crate::partition_delivery::{Backlog, Destination, InjectedOutboxBug, deliver
 
 /// Size of all batches that are on their way, in bytes.
 const MAX_SENT_BYTES: usize = 32 << 20;
+/// Size at which a batch is full, even if its topic allows more, in bytes.
+const FULL_BATCH_BYTES: usize = 1 << 20;
 /// Size with which each batch counts at least, in bytes. So at most 2,048 are on their way.
+///
+/// Each failure halves the next batch down to this size, because the partition's node may allow only smaller ones.
 const MIN_BATCH_BYTES: usize = 16 << 10;
 /// Time after which a batch that has failed is sent again.
 const RETRY_AFTER: Duration = Duration::from_millis(100);
@@ -65,16 +69,34 @@ struct Progress {
     delivered: BTreeMap<Bytes, QueuePosition>,
     /// The queues that have a task.
     busy: BTreeSet<Bytes>,
+    /// The size of the next batch, for the queues whose last one has failed.
+    reduced_bytes: BTreeMap<Bytes, usize>,
     /// The first queue that found no memory for its batch. The next search begins there, so that all get their turn.
     next_queue: Bytes,
     is_removing: bool,
 }
 
+impl Progress {
+    fn batch_bytes(&self, queue: &[u8]) -> usize {
+        self.reduced_bytes.get(queue).copied().unwrap_or(FULL_BATCH_BYTES)
+    }
+
+    fn on_answer(&mut self, queue: Bytes, last: Option<QueuePosition>) {
+        self.busy.remove(&queue);
+        let Some(last) = last else {
+            self.reduced_bytes.insert(queue.clone(), (self.batch_bytes(&queue) / 2).max(MIN_BATCH_BYTES));
+            return;
+        };
+        self.reduced_bytes.remove(&queue);
+        self.delivered.insert(queue, last);
+    }
+}
+
 impl Deliverer {
     /// Delivers records. Never returns.
     pub async fn run(&self) {
-        let (mut tasks, mut progress) = (Tasks::new(), Progress::default());
         let memory = MemoryPool::new(MAX_SENT_BYTES);
+        let (mut tasks, mut progress) = (Tasks::new(), Progress::default());
         loop {
             let queues = self.queues.list();
             let waiting_bytes: usize = queues.values().map(|bounds| bounds.bytes).sum();
@@ -82,16 +104,14 @@ impl Deliverer {
             progress
                 .delivered
                 .retain(|queue, last| queues.get(queue).is_some_and(|bounds| bounds.first <= *last));
+            progress.reduced_bytes.retain(|queue, _| queues.contains_key(queue));
             self.begin_batches(&queues, &memory, &mut progress, &tasks);
             if !progress.delivered.is_empty() && !std::mem::replace(&mut progress.is_removing, true) {
                 tasks.push(time::sleep(REMOVE_AFTER).map(|()| Ended::RemovalDelay).boxed());
             }
             for ended in self.wait(&mut tasks).await {
                 match ended {
-                    Ended::Batch(queue, last) => {
-                        progress.busy.remove(&queue);
-                        progress.delivered.extend(last.map(|last| (queue, last)));
-                    }
+                    Ended::Batch(queue, last) => progress.on_answer(queue, last),
                     Ended::RemovalDelay => tasks.push(self.remove(progress.delivered.clone()).boxed()),
                     Ended::Removal => progress.is_removing = false,
                 }
@@ -116,7 +136,7 @@ impl Deliverer {
     fn begin_batches<'a>(
         &'a self,
         queues: &BTreeMap<Bytes, QueueBounds>,
-        memory: &MemoryPool,
+        memory: &'a MemoryPool,
         progress: &mut Progress,
         tasks: &Tasks<'a>,
     ) {
@@ -128,16 +148,19 @@ impl Deliverer {
             if first > bounds.last || progress.busy.contains(queue) {
                 continue;
             }
-            let destination = self.destination(queue);
-            let bytes = destination.map_or(0, |found| bounds.bytes.min(found.rules.max_batch_bytes));
-            let Some(reservation) = memory.try_reserve(bytes.max(MIN_BATCH_BYTES)) else {
+            let batch_bytes = bounds.bytes.clamp(MIN_BATCH_BYTES, progress.batch_bytes(queue));
+            let Some(reservation) = memory.try_reserve(batch_bytes) else {
                 progress.next_queue = queue.clone();
                 return;
             };
             progress.busy.insert(queue.clone());
-            let backlog =
-                Backlog { queue: queue.clone(), positions: first..=bounds.last, bytes: bounds.bytes };
-            tasks.push(self.send(backlog, destination, reservation).boxed());
+            let backlog = Backlog {
+                queue: queue.clone(),
+                positions: first..=bounds.last,
+                bytes: bounds.bytes,
+                batch_bytes,
+            };
+            tasks.push(self.send(backlog, memory, reservation).boxed());
         }
     }
 
@@ -145,15 +168,12 @@ impl Deliverer {
         Destination::find(&self.store, queue, self.clock.wall_millis() as i64)
     }
 
-    async fn send(
-        &self,
-        backlog: Backlog,
-        destination: Option<Destination>,
-        reservation: MemoryReservation,
-    ) -> Ended {
+    async fn send(&self, backlog: Backlog, memory: &MemoryPool, reservation: MemoryReservation) -> Ended {
         let queue = backlog.queue.clone();
-        let result = match destination {
-            Some(found) => deliver(&self.queues, &self.store, backlog, found, self.injected_bug).await,
+        let result = match self.destination(&queue) {
+            Some(found) => {
+                deliver(&self.queues, &self.store, memory, backlog, found, self.injected_bug).await
+            }
             None => self.confirm_deletion(&backlog).await,
         };
         let bytes = reservation.bytes();

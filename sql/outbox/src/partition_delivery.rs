@@ -4,14 +4,12 @@ use std::ops::RangeInclusive;
 
 use api::{Action, Delivery, Principal, ReadTier, Resource, Store, completion};
 use bytes::Bytes;
-use core_types::{GroupId, is_injected};
+use core_types::{GroupId, MemoryPool, is_injected};
 use kv::{KvError, QueuePosition, Queues};
 use record_batch::rules::TopicRules;
 
 use crate::format;
 
-/// Size at which a batch is full, even if its topic allows more, in bytes.
-const FULL_BATCH_BYTES: usize = 1 << 20;
 /// Size of a queue up to which the task itself makes the batch, in bytes. Clients share the thread of that task.
 const SHORT_QUEUE_BYTES: usize = 32 << 10;
 
@@ -48,6 +46,8 @@ pub(crate) struct Backlog {
     pub(crate) positions: RangeInclusive<QueuePosition>,
     /// The records have at most this [size](kv::QueueBounds::bytes).
     pub(crate) bytes: usize,
+    /// Size of the next batch, unless its only record is larger. The caller has reserved it.
+    pub(crate) batch_bytes: usize,
 }
 
 impl Backlog {
@@ -58,7 +58,7 @@ impl Backlog {
         rules: &TopicRules,
         tier: ReadTier,
     ) -> Result<Option<Delivery>, KvError> {
-        let max_bytes = rules.max_batch_bytes.min(FULL_BATCH_BYTES);
+        let max_bytes = rules.max_batch_bytes.min(self.batch_bytes);
         let values = queues.read(&self.queue, self.positions.clone(), max_bytes, tier)?;
         let Some(((first, _), (last, _))) = values.first().zip(values.last()) else { return Ok(None) };
         Ok(Some(Delivery { positions: first.0..=last.0, batch: format::encode_batch(&values, rules)? }))
@@ -66,10 +66,11 @@ impl Backlog {
 }
 
 /// Sends the first records of `backlog` once. Returns the position up to which the partition then has all records, or
-/// `None` if it has no leader.
+/// `None` if it has no leader or `memory` has no room.
 pub(crate) async fn deliver(
     queues: &Queues,
     store: &Store,
+    memory: &MemoryPool,
     backlog: Backlog,
     Destination { group, rules }: Destination,
     injected_bug: Option<InjectedOutboxBug>,
@@ -77,7 +78,7 @@ pub(crate) async fn deliver(
     if store.logs.leader(group).is_none_or(|leader| !store.catalog.cluster().is_live(leader.node)) {
         return Ok(None);
     }
-    let end = *backlog.positions.end();
+    let (end, reserved_bytes) = (*backlog.positions.end(), backlog.batch_bytes);
     let at_once =
         (backlog.bytes <= SHORT_QUEUE_BYTES).then(|| backlog.first_batch(queues, &rules, ReadTier::Memory));
     let batch = match at_once {
@@ -88,6 +89,7 @@ pub(crate) async fn deliver(
     };
     let Some(mut delivery) = batch else { return Ok(Some(end)) };
     let (last, bytes) = (*delivery.positions.end(), delivery.batch.len());
+    let Some(_rest) = memory.try_reserve(bytes.saturating_sub(reserved_bytes)) else { return Ok(None) };
     if is_injected!(injected_bug, InjectedOutboxBug::CompareLastPosition) {
         delivery.positions = last..=last;
     }

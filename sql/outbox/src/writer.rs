@@ -5,7 +5,7 @@
 use std::{fmt, sync::Arc};
 
 use api::{Logs, Topic};
-use kv::{KvError, KvTransaction, session_of};
+use kv::{KvError, KvTransaction};
 use record_batch::{records::Header, rules::TopicRules};
 
 use crate::{format, partitioner::partition_of};
@@ -92,11 +92,7 @@ impl TopicWriter {
                 chosen.ok_or(RecordError::NoSuchPartition(count))?
             }
             (None, Some(key)) => partition_of(key, count),
-            // The transactions of a session take turns, and each session begins with another partition.
-            (None, None) => {
-                let id = transaction.id();
-                (session_of(id) + u128::from(id as u32)) as usize % count
-            }
+            (None, None) => partition_of(&transaction.id().to_le_bytes(), count),
         };
         if record.timestamp_ms.is_some_and(|given| given < 0 || !rules.allows_timestamp(given)) {
             return Err(RecordError::WrongTimestamp(rules.timestamps.0.max(0), rules.timestamps.1));

@@ -51,7 +51,7 @@ pub struct BatchOptions {
     pub nodes: u64,
     /// True if the seeds without a topic are skipped.
     pub only_topics: bool,
-    /// True if the clients of all seeds run transactions.
+    /// True if the clients of all seeds run transactions. Odd seeds have several ranges.
     pub has_transactions: bool,
     /// True if the clients of all seeds run Kafka's transactions.
     pub has_brokers: bool,
@@ -72,6 +72,7 @@ impl BatchOptions {
             true => scenario.with_transactions(),
             false => scenario,
         };
+        let scenario = if self.has_transactions && seed % 2 == 1 { scenario.with_ranges() } else { scenario };
         let scenario = if self.has_brokers { scenario.with_brokers() } else { scenario };
         if self.has_restores { scenario.with_restores() } else { scenario }
     }

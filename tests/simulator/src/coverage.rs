@@ -89,6 +89,8 @@ probes! {
     CommittedAfterSnapshot = "a transaction committed on a node that had received a Raft snapshot",
     RecordsDelivered = "a partition got the records of a transaction",
     UnknownCommitDelivered = "a partition got the records of a commit with unknown outcome",
+    CommittedInSeveralRanges = "a transaction committed changes in several ranges",
+    ReplicaCaughtUp = "a reader asked the leader of a range before it used the local replica",
 }
 
 impl CoveragePoint {

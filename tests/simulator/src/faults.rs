@@ -9,7 +9,7 @@ use crate::{
     hosts::{CrashKind, EPOCH_US, Host, cut_at_change},
     plan::FaultKind,
     run::{Event, Phase, Simulation},
-    simulated_node::{GROUP, SimulatedNode},
+    simulated_node::SimulatedNode,
 };
 
 /// A scheduled later step of a fault, usually its end.
@@ -205,11 +205,12 @@ impl<N: SimulatedNode> Simulation<N> {
         self.within(limit_us, Event::End(fault_end));
     }
 
-    /// Returns the first host whose replica considers itself the leader.
+    /// Returns the first host whose replica of a random group considers itself the leader.
     fn leader(&mut self) -> Option<usize> {
+        let id = self.any_group();
         let is_leader = |host: &mut Host<N>| {
             let groups = host.node.as_mut().map(|node| node.standing().groups).unwrap_or_default();
-            groups.iter().any(|group| group.group == GROUP && group.is_leader)
+            groups.iter().any(|group| group.group == id && group.is_leader)
         };
         self.hosts.iter_mut().position(is_leader)
     }
@@ -235,10 +236,9 @@ impl<N: SimulatedNode> Simulation<N> {
         }
     }
 
-    /// Changes a host's wall clock, forward or back. Usually the clock jumps by up to an hour. If there are rows, the
-    /// jumps are short, because nodes exchange no rows if their clocks differ by more than 10 s.
+    /// Changes a host's wall clock, forward or back. The clock jumps by up to an hour, unless the run needs close clocks.
     fn jump_clock(&mut self, host: usize) {
-        let most_us = if self.plan.workload.has_rows() { 1_000_000 } else { 3_600_000_000 };
+        let most_us = if self.plan.needs_close_clocks() { 1_000_000 } else { 3_600_000_000 };
         let by = self.between(0, 2 * most_us);
         self.touch(host);
         let clock = &self.hosts[host].clock;
@@ -250,10 +250,10 @@ impl<N: SimulatedNode> Simulation<N> {
         });
     }
 
-    /// Sets the wall clocks right if the run has rows, as NTP would.
+    /// Sets the wall clocks right if the run needs close clocks, as NTP would.
     pub(crate) fn correct_clocks(&mut self) {
         for host in 0..self.hosts.len() {
-            if self.plan.workload.has_rows() {
+            if self.plan.needs_close_clocks() {
                 self.touch(host);
                 self.hosts[host].clock.set_wall_time(EPOCH_US + self.now_us);
             }

@@ -64,6 +64,10 @@ bugs! {
     LocksTrusted = "replicas do not check the keys that a transaction writes, as if locks were never lost",
     WindowLost = "a replica has an empty conflict window after a restart or a Raft snapshot",
     OutcomeForgotten = "a commit whose answer was lost is reported as failed, although it took effect",
+    MarkedAfterTimestamp = "readers do not wait for a commit that is getting its timestamp",
+    PreparedNotValidated = "a validation ignores prepared writes that have committed",
+    ReadsNotLocked = "a prepared transaction locks only the keys that it writes",
+    LeadershipTrusted = "a leader gives snapshots and timestamps without confirming that it still leads",
     DeliveryAssumed = "records leave the outbox although their partition has not answered",
     OverlapDelivered = "a partition takes a batch of the outbox whose first records it already has",
     EpochKept = "a producer of Kafka keeps its epoch at the end of a transaction",
@@ -192,6 +196,9 @@ impl Bug {
             Bug::LocksTrusted => (3, &[Transfer]),
             Bug::WindowLost => (3, &[Kill, PowerCut]),
             Bug::OutcomeForgotten => (3, &[Isolate, Loss, Transfer]),
+            Bug::MarkedAfterTimestamp => (3, &[Reorder, Transfer]),
+            Bug::PreparedNotValidated | Bug::ReadsNotLocked => (3, &[Transfer]),
+            Bug::LeadershipTrusted => (3, &[Pause, Isolate]),
             Bug::DeliveryAssumed | Bug::OverlapDelivered => (3, &[Isolate, Kill, Transfer]),
             Bug::ManifestAfterResume | Bug::ManifestChangeIgnored | Bug::ResumedAtMark => (3, &[]),
         };
@@ -216,10 +223,10 @@ impl Bug {
             let (faults, limits) = (faults.iter().copied().collect(), LimitProfile::Tiny);
             let busy =
                 Scenario { faults, limits, clients: 8, think_us: 5_000, window_changes: 1_000, ..random };
-            return if self.as_injected_kv_bug().is_some() {
-                busy.with_transactions()
-            } else {
-                busy.with_outbox()
+            return match self {
+                _ if self.is_about_ranges() => self.with_ranges(busy.with_transactions()),
+                _ if self.as_injected_kv_bug().is_some() => busy.with_transactions(),
+                _ => busy.with_outbox(),
             };
         }
         if self.as_injected_kafka_bug().is_some() {
@@ -263,6 +270,30 @@ impl Bug {
         }
     }
 
+    /// Gives a scenario the ranges and the timing that a bug of two-phase commit needs.
+    fn with_ranges(self, scenario: Scenario) -> Scenario {
+        let (splits, registers, fsync_us) = match self {
+            // The accounts are in two ranges, and conflicts are frequent.
+            Bug::PreparedNotValidated | Bug::ReadsNotLocked => {
+                (vec![b"r\x02".to_vec(), b"s".to_vec()], 2, 2_000)
+            }
+            // The first range only issues timestamps.
+            _ => (vec![b"r".to_vec()], 4, 200),
+        };
+        // A leader is replaced only after an election.
+        let storm_us = if self == Bug::LeadershipTrusted { scenario.storm_us } else { 3_000_000 };
+        Scenario {
+            splits,
+            registers,
+            fsync_us,
+            storm_us,
+            delay_us: 5_000,
+            support_ms: 400,
+            limits: LimitProfile::Small,
+            ..scenario
+        }
+    }
+
     /// Returns true if only clients of a topic can notice the bug.
     pub fn is_about_topics(self) -> bool {
         use Bug::{MoveFinishedEarly, ProducersNotFetched, TombstonesPurgedEarly, UnappliedBatchesDropped};
@@ -275,6 +306,11 @@ impl Bug {
     /// Returns true if only clients with transactions can notice the bug.
     pub fn is_about_transactions(self) -> bool {
         self.as_injected_kv_bug().is_some() || self.as_injected_outbox_bug().is_some()
+    }
+
+    /// Returns true if only transactions in several ranges can notice the bug.
+    fn is_about_ranges(self) -> bool {
+        (Bug::MarkedAfterTimestamp..=Bug::LeadershipTrusted).contains(&self)
     }
 
     /// Returns true if only the restore of a point can show the bug.
@@ -332,6 +368,8 @@ impl Bug {
             Bug::LocksTrusted | Bug::WindowLost | Bug::OutcomeForgotten => return None,
             Bug::EpochKept | Bug::MarkerSkipped => return None,
             Bug::DeliveryAssumed | Bug::OverlapDelivered => return None,
+            Bug::MarkedAfterTimestamp | Bug::PreparedNotValidated | Bug::ReadsNotLocked => return None,
+            Bug::LeadershipTrusted => return None,
         })
     }
 
@@ -359,6 +397,10 @@ impl Bug {
             Bug::LocksTrusted => Some(InjectedKvBug::TrustLocks),
             Bug::WindowLost => Some(InjectedKvBug::LoseWindow),
             Bug::OutcomeForgotten => Some(InjectedKvBug::ForgetOutcome),
+            Bug::MarkedAfterTimestamp => Some(InjectedKvBug::MarkAfterTimestamp),
+            Bug::PreparedNotValidated => Some(InjectedKvBug::ValidateOnlyHistory),
+            Bug::ReadsNotLocked => Some(InjectedKvBug::LeaveReadsUnlocked),
+            Bug::LeadershipTrusted => Some(InjectedKvBug::TrustLeadership),
             _ => None,
         }
     }

@@ -12,7 +12,7 @@ const USAGE: &str =
     "usage: simulator [--seeds N | --at-least N | --hours N] [--first N] [--nodes N] [--topics | --transactions]
                  [--restores] [--kafka]
        simulator --seed N [--explain] [--nodes N] [--transactions] [--restores] [--kafka]
-       simulator --bugs [--directed] [--seeds N]
+       simulator --bugs [--directed] [--seeds N] [--bug NAME]
 
 --seeds N    runs N seeds (default: 2000); fails if a seed fails or a coverage point was never reached
 --at-least N runs N seeds, and up to --seeds more until every coverage point was reached
@@ -25,7 +25,8 @@ const USAGE: &str =
 --kafka      lets the clients of all seeds run Kafka's transactions; with --bugs, skips the bugs of others
 --seed N     runs one seed twice; --explain prints what happens
 --bugs       injects each bug and prints how many seeds it takes to find it; fails if a bug is not found
---directed   with --bugs: runs the scenario of each bug instead, and prints how many of the seeds find it";
+--directed   with --bugs: runs the scenario of each bug instead, and prints how many of the seeds find it
+--bug NAME   with --bugs: skips all other bugs; NAME is a variant of `Bug`";
 
 /// Number of failed seeds after which the simulator stops.
 const FAILURES_MAX: usize = 5;
@@ -42,6 +43,7 @@ struct Args {
     explain: bool,
     only_topics: bool,
     has_transactions: bool,
+    only_bug: Option<Bug>,
     has_restores: bool,
     has_brokers: bool,
     bugs: bool,
@@ -101,6 +103,7 @@ fn parse(args: impl Iterator<Item = String>) -> Option<Args> {
         explain: false,
         only_topics: false,
         has_transactions: false,
+        only_bug: None,
         has_restores: false,
         has_brokers: false,
         bugs: false,
@@ -137,6 +140,10 @@ fn parse(args: impl Iterator<Item = String>) -> Option<Args> {
             continue;
         }
         let value = args.next()?;
+        if flag == "--bug" {
+            parsed.only_bug = Some(*Bug::ALL.iter().find(|bug| format!("{bug:?}") == value)?);
+            continue;
+        }
         if flag == "--hours" {
             parsed.hours = Some(value.parse().ok().filter(|hours| (0.0..1e6).contains(hours))?);
             continue;
@@ -226,6 +233,7 @@ fn directed_bugs(args: &Args) -> bool {
     let bugs = Bug::ALL.iter().filter(|bug| !args.only_topics || bug.is_about_topics());
     let bugs = bugs.filter(|bug| !args.has_restores || bug.is_about_restores());
     let bugs = bugs.filter(|bug| !args.has_brokers || bug.as_injected_kafka_bug().is_some());
+    let bugs = bugs.filter(|bug| args.only_bug.is_none_or(|only| only == **bug));
     for bug in bugs.filter(|bug| !args.has_transactions || bug.is_about_transactions()) {
         let finds = |seed: &u64| {
             let with_bug = Options { bug: Some(*bug), ..Options::default() };
@@ -245,6 +253,7 @@ fn bugs(args: &Args) -> bool {
     println!("| bug | seeds until it is found | reported violation |");
     println!("|---|---:|---|");
     let bugs = Bug::ALL.iter().filter(|bug| !args.has_brokers || bug.as_injected_kafka_bug().is_some());
+    let bugs = bugs.filter(|bug| args.only_bug.is_none_or(|only| only == **bug));
     for bug in bugs.filter(|bug| !args.has_transactions || bug.is_about_transactions()) {
         match find(*bug, args) {
             Err(error) => {

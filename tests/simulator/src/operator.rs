@@ -12,7 +12,7 @@
 
 use std::collections::BTreeSet;
 
-use core_types::NodeId;
+use core_types::{GroupId, NodeId};
 use node::{Members, ReplicaStatus};
 
 use crate::{
@@ -53,7 +53,7 @@ impl<N: SimulatedNode> Simulation<N> {
         if !self.operator.is_there {
             return;
         }
-        let mut leader: Option<ReplicaStatus> = None;
+        let mut leaders: Vec<ReplicaStatus> = Vec::new();
         for host in 0..self.hosts.len() {
             if self.is_paused(host) {
                 continue;
@@ -66,19 +66,18 @@ impl<N: SimulatedNode> Simulation<N> {
             let is_corrupt = status.groups.iter().any(|group| group.is_corrupt);
             let was_corrupt = std::mem::replace(&mut host_state.is_damaged, is_corrupt);
             let (id, is_disk_intact) = (host_state.id, host_state.health == DiskHealth::Sound);
-            let leads = status.groups.into_iter().find(|group| group.group == GROUP && group.is_leader);
-            leader = leader.into_iter().chain(leads).max_by_key(|group| group.term);
+            leaders.extend(status.groups.into_iter().filter(|group| group.is_leader));
             self.probes.sometimes(CoveragePoint::Repaired, was_corrupt && !is_corrupt);
             if is_corrupt && is_disk_intact {
                 self.violated(format!("node {id} reports a corrupt state although its disk is intact"));
             }
         }
-        self.probes.sometimes(
-            CoveragePoint::JointMembers,
-            leader.as_ref().is_some_and(|group| !group.outgoing_voters.is_empty()),
-        );
-        let wanted = &self.operator.wanted;
-        if leader.is_some_and(|group| group.members == *wanted && group.outgoing_voters.is_empty()) {
+        let leader_of = |id| leaders.iter().filter(|group| group.group == id).max_by_key(|group| group.term);
+        let is_joint = |group: &ReplicaStatus| !group.outgoing_voters.is_empty();
+        self.probes.sometimes(CoveragePoint::JointMembers, leader_of(GROUP).is_some_and(is_joint));
+
+        let is_as_wanted = |group: &ReplicaStatus| group.members == self.operator.wanted && !is_joint(group);
+        if self.plan.groups().all(|id| leader_of(id).is_some_and(is_as_wanted)) {
             let was_requested = self.operator.asked_at_us.take().is_some();
             self.probes.sometimes(CoveragePoint::MembersChanged, was_requested);
             return;
@@ -107,7 +106,7 @@ impl<N: SimulatedNode> Simulation<N> {
             )
         });
         if let Some(node) = &mut self.hosts[host].node {
-            node.change(GROUP, wanted);
+            self.plan.groups().for_each(|group| node.change(group, wanted.clone()));
         }
         self.schedule_event_loop(host);
     }
@@ -119,6 +118,12 @@ impl<N: SimulatedNode> Simulation<N> {
             .collect();
         let nth = self.entropy.below(running.len().max(1) as u64) as usize;
         running.get(nth).copied()
+    }
+
+    /// Returns a random group under test.
+    pub(crate) fn any_group(&self) -> GroupId {
+        let others = self.plan.splits.len() as u64;
+        if others == 0 { GROUP } else { GroupId(GROUP.0 + self.between(0, others)) }
     }
 
     /// Sets the wanted members.
@@ -161,9 +166,9 @@ impl<N: SimulatedNode> Simulation<N> {
             return;
         }
         self.touch(host);
-        let id = self.hosts[host].id;
+        let (id, group) = (self.hosts[host].id, self.any_group());
         let Some(node) = &mut self.hosts[host].node else { return };
-        node.transfer(NodeId(to));
+        node.transfer(group, NodeId(to));
         self.trace.note(self.now_us, "transfer", &[id, to], || {
             format!("the operator asks node {id} to transfer the leadership to node {to}")
         });

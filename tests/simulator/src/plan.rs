@@ -6,9 +6,12 @@
 
 use std::{collections::BTreeSet, fmt, time::Duration};
 
+use core_types::GroupId;
 use lsm::tree::TreeSettings;
 use node::{AdvertisedAddresses, ManualNode, Settings};
 use runtime::{Entropy, MasterKey};
+
+use crate::simulated_node::groups;
 
 /// Interval at which the owners compare their rows. It is longer than the time within which they must become equal. So
 /// they depend on hints, and on the comparisons that follow sooner: after the start of a node, and ten seconds after a
@@ -231,6 +234,8 @@ pub struct Scenario {
     pub history_ms: u64,
     /// Number of changes in the conflict window of transactions.
     pub window_changes: usize,
+    /// The first keys of all ranges of transactions but the first.
+    pub splits: Vec<Vec<u8>>,
 }
 
 impl Scenario {
@@ -286,6 +291,7 @@ impl Scenario {
             support_ms: pick(&[400, 1_500, 4_000]),
             history_ms: pick(&[200, 2_000, 20_000]),
             window_changes: pick(&[2, 20, 1_000]) as usize,
+            splits: Vec::new(),
         };
         if workload == Workload::Registers && of_rows.below(4) == 0 {
             return scenario.with_topic(&of_rows);
@@ -313,6 +319,15 @@ impl Scenario {
         Scenario { workload: Workload::Outbox, storm_us: 8_000_000, ..self.with_topic(&entropy) }
     }
 
+    /// Divides the keys of transactions into two to four ranges. The first one may have no keys, and only issue timestamps.
+    pub fn with_ranges(self) -> Scenario {
+        const SPLITS: [&[u8]; 5] = [b"r", b"r\x02", b"s", b"s\x02", b"t"];
+        let entropy = Entropy::seeded(self.seed ^ 0x7261_6e67_6573);
+        let split = |_| SPLITS[entropy.below(SPLITS.len() as u64) as usize].to_vec();
+        let splits = BTreeSet::from_iter((0..=entropy.below(3)).map(split));
+        Scenario { splits: splits.into_iter().collect(), ..self }
+    }
+
     /// Lets the clients run Kafka's transactions instead. Faults are rarer, because a commit needs four Raft groups.
     pub fn with_brokers(self) -> Scenario {
         let entropy = Entropy::seeded(self.seed ^ 0x6b_6166_6b61);
@@ -326,6 +341,7 @@ impl Scenario {
         let has_transactions = entropy.below(3) == 0 && self.workload == Workload::Registers;
         let scenario = Scenario { makes_points: true, is_encrypted: entropy.below(3) == 0, ..self };
         match scenario.workload {
+            _ if has_transactions && entropy.below(2) == 0 => scenario.with_transactions().with_ranges(),
             _ if has_transactions => scenario.with_transactions(),
             Workload::Topic if entropy.below(2) == 0 => scenario.with_outbox(),
             _ => scenario,
@@ -385,6 +401,16 @@ impl Scenario {
     /// Returns the number of accounts that transactions use.
     pub fn accounts(&self) -> u8 {
         4 * self.registers
+    }
+
+    /// Returns the Raft groups of the state machines under test: one, or one for each range.
+    pub(crate) fn groups(&self) -> impl Iterator<Item = GroupId> + use<> {
+        groups().take(1 + self.splits.len())
+    }
+
+    /// Returns true if nodes call each other, which they refuse if their clocks differ by more than 10 s.
+    pub(crate) fn needs_close_clocks(&self) -> bool {
+        self.workload.has_rows() || !self.splits.is_empty()
     }
 
     /// Returns the addresses with which the nodes register.
@@ -469,6 +495,9 @@ impl fmt::Display for Scenario {
         if self.workload.has_transactions() {
             write!(f, "{} clients with transactions on {} accounts, ", self.clients, self.accounts())?;
             write!(f, "{} ms of history, a window of {} changes, ", self.history_ms, self.window_changes)?;
+            for split in &self.splits {
+                write!(f, "a range from {}, ", split.escape_ascii())?;
+            }
         }
         if self.workload.has_brokers() {
             write!(f, "Kafka's transactions, ")?;

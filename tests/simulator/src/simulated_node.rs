@@ -1,7 +1,7 @@
 //! Defines the interface through which the simulator delivers events to a node and makes the node take single steps.
 //!
 //! A simulated node consists of the code of the real product: event loop, Raft, WAL, LSM trees and recovery. The node
-//! has no threads ([`node::ManualNode`]) and a single state machine under test. The scheduler decides what happens
+//! has no threads ([`node::ManualNode`]) and the state machines under test. The scheduler decides what happens
 //! between two steps.
 
 use std::sync::Arc;
@@ -24,6 +24,11 @@ pub(crate) const GROUP: GroupId = GroupId(7);
 /// The Raft group of the catalog.
 pub(crate) const CATALOG: GroupId = GroupId(0);
 
+/// Returns the Raft groups of the state machines under test, from [`GROUP`] on. Only ranges need more than one.
+pub(crate) fn groups() -> impl Iterator<Item = GroupId> {
+    (GROUP.0..).map(GroupId)
+}
+
 /// Everything that a node needs to start.
 pub(crate) struct NodeSetup {
     /// Id of the cluster, for a node with an empty disk.
@@ -40,7 +45,8 @@ pub(crate) struct NodeSetup {
     pub(crate) env: Env,
     pub(crate) settings: Settings,
     pub(crate) link: Arc<dyn Transport>,
-    pub(crate) machine: Box<dyn StateMachine>,
+    /// The state machines of the first [`groups`].
+    pub(crate) machines: Vec<Box<dyn StateMachine>>,
     /// The bug that is injected into the node.
     pub(crate) bug: Option<Bug>,
 }
@@ -77,8 +83,8 @@ pub(crate) trait SimulatedNode: Sized {
     }
     /// Asks the node to change the members of a group.
     fn change(&mut self, _group: GroupId, _members: Members) {}
-    /// Asks the node to transfer leadership to `to`.
-    fn transfer(&mut self, _to: NodeId) {}
+    /// Asks the node to transfer the leadership of a group to `to`.
+    fn transfer(&mut self, _group: GroupId, _to: NodeId) {}
 
     // Nodes without tables do not need the methods below.
 
@@ -126,13 +132,15 @@ impl SimulatedNode for ManualNode {
             )?;
         }
         let is_alone = node_setup.founders.len() == 1;
-        let groups = [(CATALOG, node_setup.catalog_founders), (GROUP, node_setup.founders)];
-        let founded = groups.into_iter().filter(|(_, founders)| !founders.is_empty());
+        let machines = Vec::from_iter(groups().zip(node_setup.machines));
+        let tested = machines.iter().map(|(group, _)| (*group, node_setup.founders.clone()));
+        let groups = [(CATALOG, node_setup.catalog_founders)].into_iter().chain(tested);
+        let founded = groups.filter(|(_, founders)| !founders.is_empty());
         let bootstrap_config = BootstrapConfig {
             transport: (!is_alone).then_some(node_setup.link),
             initial_members: founded.map(|(group, founders)| (group, Members::of(founders))).collect(),
         };
-        let machines: Vec<(GroupId, Box<dyn StateMachine>)> = vec![(GROUP, node_setup.machine)];
+
         let settings =
             Settings { injected_bug: node_setup.bug.and_then(Bug::as_injected_bug), ..node_setup.settings };
         ManualNode::start_in_cluster(
@@ -204,8 +212,8 @@ impl SimulatedNode for ManualNode {
         drop(ManualNode::change_members(self, group, members));
     }
 
-    fn transfer(&mut self, to: NodeId) {
-        drop(ManualNode::transfer_leadership(self, GROUP, to));
+    fn transfer(&mut self, group: GroupId, to: NodeId) {
+        drop(ManualNode::transfer_leadership(self, group, to));
     }
 
     fn row_store(&self) -> Option<&Store> {

@@ -18,7 +18,13 @@ mod records;
 mod statement;
 mod tasks;
 
-use std::{cell::RefCell, collections::BTreeMap, mem, rc::Rc, time::Duration};
+use std::{
+    cell::RefCell,
+    collections::{BTreeMap, BTreeSet},
+    mem,
+    rc::Rc,
+    time::Duration,
+};
 
 use api::{ReadTier, ResourceName, StateMachine};
 use bytes::Bytes;
@@ -34,6 +40,7 @@ use crate::{
     injected_bugs::Bug,
     plan::Workload,
     run::{Event, Phase, Simulation},
+    safety_checker::SafetyChecker,
     simulated_node::{GROUP, SimulatedNode},
 };
 use checker::{Outcome, Transaction, TransactionNumber};
@@ -41,6 +48,7 @@ use client::{Journal, Report, Session, Stage};
 pub(crate) use machine::CheckedMachine;
 use machine::SharedState;
 use statement::{Failure, table_bytes};
+use statement::{copy_key, row_key};
 pub(crate) use tasks::{TaskId, Tasks};
 
 /// Maximum time until a task that was woken runs, in microseconds.
@@ -52,7 +60,8 @@ const FINAL_JUMP_US: u64 = 30 * 24 * 3_600_000_000;
 /// The part of a process that serves transactions.
 struct Process {
     store: KvStore,
-    state: SharedState,
+    /// The state of each range.
+    states: Vec<SharedState>,
     /// Number of keys in use, according to the last read of everything.
     audited_keys: Option<usize>,
 }
@@ -118,20 +127,24 @@ impl<N: SimulatedNode> Simulation<N> {
         }
     }
 
-    /// Creates the store of a process that starts, and returns its state machine.
-    pub(crate) fn create_kv_machine(&mut self, host: usize) -> Box<dyn StateMachine> {
+    /// Creates the store of a process that starts, and returns the state machines of its ranges.
+    pub(crate) fn create_kv_machines(&mut self, host: usize) -> Vec<Box<dyn StateMachine>> {
         let settings = kv::Settings {
             history_ms: self.plan.history_ms,
             window_changes: self.plan.window_changes,
+            splits: self.plan.splits.clone(),
             injected_bug: self.bug.and_then(Bug::as_injected_kv_bug),
         };
         let store =
             KvStore::new(self.hosts[host].clock.clone(), Entropy::seeded(self.entropy.u64()), settings);
-        let machine =
-            CheckedMachine::new(store.state_machine(), self.hosts[host].id, self.safety_checker.clone());
-        let state = machine.state.clone();
-        self.transactions.processes.insert(host, Process { store, state, audited_keys: None });
-        Box::new(machine)
+        let checked = |(machine, checker): (_, &SafetyChecker)| {
+            CheckedMachine::new(machine, self.hosts[host].id, checker.clone())
+        };
+        let machines =
+            Vec::from_iter(store.state_machines().into_iter().zip(self.safety_checkers()).map(checked));
+        let states = machines.iter().map(|machine| machine.state.clone()).collect();
+        self.transactions.processes.insert(host, Process { store, states, audited_keys: None });
+        machines.into_iter().map(|machine| Box::new(machine) as _).collect()
     }
 
     /// Starts the tasks of a host whose node has started, if the run has transactions.
@@ -139,7 +152,9 @@ impl<N: SimulatedNode> Simulation<N> {
         let TransactionClients { tasks, sessions, processes, journal, .. } = &mut self.transactions;
         let node = self.hosts[host].node.as_ref().and_then(N::as_manual);
         let (Some(process), Some(node)) = (processes.get(&host), node) else { return };
-        let client = process.store.client(GroupClient::new(node.store(), GROUP, || ResourceName::Cluster));
+        let group = |id| GroupClient::new(node.store(), id, || ResourceName::Cluster);
+        let client =
+            process.store.client_of_ranges(group(GROUP), self.plan.groups().skip(1).map(group).collect());
         let outbox = (self.plan.workload == Workload::Outbox).then(|| node.store().clone());
         let session = || Session {
             client: client.clone(),
@@ -199,8 +214,15 @@ impl<N: SimulatedNode> Simulation<N> {
             Ok(()) if transaction.accesses.writes.is_empty() => return,
             Ok(()) => {
                 self.transactions.last_writers.insert(host, number);
-                let was_replaced = self.transactions.processes[&host].state.lock().was_replaced;
+                let was_replaced =
+                    self.transactions.processes[&host].states.iter().any(|state| state.lock().was_replaced);
                 self.probes.sometimes(CoveragePoint::CommittedAfterSnapshot, was_replaced);
+                let written =
+                    transaction.accesses.writes.keys().flat_map(|row| [row_key(*row), copy_key(*row)]);
+                let ranges = BTreeSet::from_iter(
+                    written.map(|key| self.plan.splits.partition_point(|split| *split <= key)),
+                );
+                self.probes.sometimes(CoveragePoint::CommittedInSeveralRanges, ranges.len() > 1);
                 for (_, table) in transaction.accesses.writes.range(self.plan.accounts()..) {
                     let is_large =
                         table_bytes(table.amount) as u64 > self.plan.settings().log.max_record_bytes;
@@ -244,8 +266,8 @@ impl<N: SimulatedNode> Simulation<N> {
             let Some((keys, records)) = self.audited_records(host) else {
                 return Some(format!("node {id} has not read all rows"));
             };
-            // The store has one record of its own.
-            if records.len() > keys + 1 {
+            // Each range has one record of its own.
+            if records.len() > keys + self.plan.groups().count() {
                 return Some(format!("node {id} has {keys} keys in use, but stores {records:?}"));
             }
             let first = first_records.get_or_insert_with(|| records.clone());
@@ -257,8 +279,17 @@ impl<N: SimulatedNode> Simulation<N> {
     /// Returns the number of keys that a host has found in use, and all records that it stores.
     fn audited_records(&self, host: usize) -> Option<(usize, Vec<(Bytes, Bytes)>)> {
         let process = self.transactions.processes.get(&host)?;
-        let (keys, store) = (process.audited_keys?, process.state.lock().store.clone()?);
-        Some((keys, store.scan(&[], None, ReadTier::Disk).and_then(Iterator::collect).ok()?))
+        let mut records = Vec::new();
+        for state in &process.states {
+            let store = state.lock().store.clone()?;
+            records.extend(
+                store
+                    .scan(&[], None, ReadTier::Disk)
+                    .and_then(Iterator::collect::<Result<Vec<_>, _>>)
+                    .ok()?,
+            );
+        }
+        Some((process.audited_keys?, records))
     }
 
     /// Checks the history, if the run has reached its end.

@@ -11,7 +11,7 @@ use core_types::{Error, GroupId, NodeId};
 use super::Partitions;
 use crate::{
     context::{Event, PendingEntry},
-    entry::is_append,
+    entry::{DELIVERY_HEADER_BYTES, is_append},
     message::PartitionMessage,
 };
 
@@ -78,7 +78,14 @@ impl Partitions {
 
     /// Lets a batch wait for memory and disk like those of producers. A step ends or opens a transaction, and never waits.
     fn accept_forwarded(&mut self, pending: PendingEntry) {
-        if is_append(&pending.entry) { self.queue_append(pending) } else { self.propose(pending) }
+        if !is_append(&pending.entry) {
+            self.propose(pending);
+        } else if pending.entry.len() > self.context.settings.max_batch_bytes() + DELIVERY_HEADER_BYTES {
+            // The sender allows larger WAL records than this node.
+            pending.completion.complete(Err(Error::invalid("the batch does not fit into a WAL record")));
+        } else {
+            self.queue_append(pending);
+        }
     }
 
     pub(super) fn on_proposed(&mut self, request: u64, result: Option<Bytes>) {

@@ -54,6 +54,8 @@ pub(crate) struct ReplicaReport {
     pub(crate) is_corrupt: bool,
     #[serde(default)]
     pub(crate) halted_before: Option<u64>,
+    #[serde(default)]
+    pub(crate) problem: Option<String>,
     pub(crate) applied_index: u64,
     pub(crate) members: Placement,
     pub(crate) outgoing_voters: Vec<NodeId>,
@@ -135,6 +137,7 @@ impl Reporter {
                 group,
                 is_corrupt,
                 halted_before,
+                problem,
                 applied_index,
                 outgoing_voters,
                 has_unsynced_members,
@@ -148,6 +151,7 @@ impl Reporter {
                     is_current,
                     is_corrupt,
                     halted_before,
+                    problem,
                     applied_index,
                     members,
                     outgoing_voters,

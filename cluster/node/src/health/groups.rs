@@ -53,4 +53,9 @@ fn problem_of_replicas(census: &Census, group: GroupId, name: &str, wanted: &Pla
     // Each replica counts votes by the members that it has applied, so each one must know the final members.
     nodes_where(&|it| it.members != *wanted || !it.outgoing_voters.is_empty() || it.has_unsynced_members)
         .map(|_| format!("the replicas of the Raft group {name} are still being moved"))
+        .or_else(|| {
+            let reported =
+                census.reports.values().find_map(|report| report.replicas.get(&group)?.problem.as_ref())?;
+            Some(format!("the Raft group {name} {reported}"))
+        })
 }

@@ -6,7 +6,7 @@ use std::{
 };
 
 use kv::LockMode;
-use sql_syntax::ast::{QualifiedName, RelationKind};
+use sql_syntax::ast::{QualifiedName, RelationKind, TOPIC_NAMESPACE};
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::temporary::is_new_temporary;
@@ -316,7 +316,11 @@ pub(super) fn duplicate_type(name: &str) -> SqlError {
 }
 
 pub(super) fn undefined_namespace(name: &str) -> SqlError {
-    SqlError::new(SqlState::INVALID_SCHEMA_NAME, format!("schema \"{name}\" does not exist"))
+    let error = SqlError::new(SqlState::INVALID_SCHEMA_NAME, format!("schema \"{name}\" does not exist"));
+    if name != TOPIC_NAMESPACE {
+        return error;
+    }
+    error.with_hint("This name stands for the topics, which take only INSERT and COPY FROM. Manage them with a client of Kafka.")
 }
 
 /// Returns the kind's name with its article.

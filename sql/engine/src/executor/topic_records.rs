@@ -71,8 +71,11 @@ fn unix_millis(timestamp: &Datum) -> Option<i64> {
     Some(micros.div_euclid(1_000) - UNIX_EPOCH / 1_000)
 }
 
+/// The name and the value of a header.
+type HeaderText<'a> = (&'a str, Option<Cow<'a, str>>);
+
 /// Returns the members of a JSON object, each with the text that the operator `->>` gives.
-fn header_texts(headers: &Datum) -> SqlResult<Vec<(&str, Option<Cow<'_, str>>)>> {
+fn header_texts(headers: &Datum) -> SqlResult<Vec<HeaderText<'_>>> {
     let Datum::Jsonb(document) = headers else { return Ok(Vec::new()) };
     let Jsonb::Object(members) = &**document else {
         let message =

@@ -79,10 +79,15 @@ impl Session {
 
     async fn read_all(&self, number: TransactionNumber) -> Result<(), Failure> {
         let mut transaction = self.client.begin().await?;
-        let mut execution = self.execution(&mut transaction, number, ReadTier::Disk, false);
-        let keys = execution.read_all().await?;
+        let (keys, accesses) = loop {
+            let mut execution = self.execution(&mut transaction, number, ReadTier::Disk, false);
+            match execution.read_all().await {
+                Err(Failure::Store(KvError::ReplicaBehind(range))) => transaction.catch_up(range).await?,
+                keys => break (keys?, execution.accesses),
+            }
+        };
         let mut journal = self.journal.borrow_mut();
-        journal.history[number].accesses = execution.accesses;
+        journal.history[number].accesses = accesses;
         journal.reports.push(Report::Audited(keys));
         Ok(())
     }
@@ -233,6 +238,12 @@ impl Session {
             if tier == ReadTier::Memory && matches!(result, Err(Failure::Store(KvError::WouldBlock))) {
                 transaction.undo(start);
                 tier = ReadTier::Disk;
+                continue;
+            }
+            if let Err(Failure::Store(KvError::ReplicaBehind(range))) = result {
+                transaction.undo(start);
+                transaction.catch_up(range).await?;
+                self.reach(CoveragePoint::ReplicaCaughtUp);
                 continue;
             }
             result?;

@@ -74,7 +74,11 @@ pub(super) struct Execution<'a> {
     pub(super) locks: Vec<(Vec<u8>, LockMode)>,
 }
 
-fn row_key(row: u8) -> Vec<u8> {
+pub(super) fn copy_key(row: u8) -> Vec<u8> {
+    vec![b's', row]
+}
+
+pub(super) fn row_key(row: u8) -> Vec<u8> {
     vec![b'r', row]
 }
 
@@ -132,7 +136,7 @@ impl Execution<'_> {
         value: Option<Bytes>,
         allows_updates: bool,
     ) -> Result<RowVersion, Failure> {
-        let shadow = self.transaction.get(&[b's', row], self.tier)?;
+        let shadow = self.transaction.get(&copy_key(row), self.tier)?;
         let version = shadow.map_or(Ok(RowVersion::default()), |value| decode(&value))?;
         let found = value.map(|value| decode(&value)).transpose()?;
         if found != (version.amount != 0).then_some(version) {
@@ -192,7 +196,7 @@ impl Execution<'_> {
         let amount = change(old.amount);
         self.accesses.writes.entry(row).or_insert(Write { replaces: old.writer, amount }).amount = amount;
         let value = encode(RowVersion { writer: self.number, amount });
-        self.transaction.put(vec![b's', row], value.clone())?;
+        self.transaction.put(copy_key(row), value.clone())?;
         if amount == 0 {
             self.locks.push((row_key(row), LockMode::Update));
             self.transaction.delete(row_key(row))?;

@@ -38,3 +38,14 @@ fn records_wait_for_a_partition_that_is_down_and_delay_no_other() {
     assert_eq!(program.finish().last().unwrap(), "done");
     eventually("the outbox is empty", LIMIT, || (waiting_bytes(&cluster, 3) == 0.0).then_some(()));
 }
+
+#[test]
+fn a_node_with_smaller_wal_records_gets_smaller_batches() {
+    need_python!();
+    let mut cluster = Cluster::plan("outbox-small-wal", &["a", "b"]);
+    cluster.grow(|options| options);
+    cluster.grow(|options| options.flags(&["--set", "log.max_record_bytes=262144"]));
+    await_health(&cluster.nodes[0]);
+    let program = Program::start(&cluster.nodes[0], "postgresql_outbox_small_wal.py", &[]);
+    assert_eq!(program.finish().last().unwrap(), "done");
+}

@@ -1,0 +1,172 @@
+//! Does the work of a range's leader that must be in order: it stamps entries, and tells readers what to wait for.
+//!
+//! A leader first *takes over*: an entry begins its epoch, and from then on the stamps of earlier epochs have no effect. So
+//! this leader knows of all commits that can still happen, without relying on what Raft has told it about its role.
+
+use std::{
+    collections::BTreeSet,
+    mem,
+    pin::pin,
+    sync::atomic::{AtomicU64, Ordering::SeqCst},
+};
+
+use api::{Completion, Principal, Proposal, completion};
+use bytes::Bytes;
+use core_types::{Error, ErrorKind, is_injected};
+use runtime::sync::Mutex;
+use tokio::sync::Notify;
+
+use crate::{
+    entry::{Entry, Stamp, Verdict},
+    error::is_refusal,
+    group_link::GroupLink,
+    ranges::Range,
+    settings::InjectedKvBug,
+};
+
+/// The entries that have begun to get their timestamps, and are not applied yet. Readers wait for them.
+#[derive(Default)]
+struct Marks {
+    next: u64,
+    open: BTreeSet<u64>,
+}
+
+/// An entry that waits for its timestamp.
+struct Unstamped {
+    epoch: u64,
+    proposal: Proposal,
+    completion: Completion<Bytes>,
+}
+
+/// This node as the leader of one range. No future of its methods may be dropped before its end, unless the node stops.
+pub(crate) struct Leader<'a> {
+    pub(crate) link: &'a GroupLink,
+    pub(crate) range: &'a Range,
+    /// The epoch that this node has begun, or 0.
+    epoch: AtomicU64,
+    takeover_turn: tokio::sync::Mutex<()>,
+    marks: Mutex<Marks>,
+    mark_removed: Notify,
+    unstamped: Mutex<Vec<Unstamped>>,
+    /// Lets one task stamp and propose all waiting entries, so that they enter the log in the order of their timestamps.
+    stamp_turn: tokio::sync::Mutex<()>,
+}
+
+pub(crate) fn deposed() -> Error {
+    Error::busy("another node has begun to lead the range")
+}
+
+impl<'a> Leader<'a> {
+    pub(crate) fn new(link: &'a GroupLink, range: &'a Range) -> Leader<'a> {
+        let (epoch, takeover_turn, marks, mark_removed, unstamped, stamp_turn) = Default::default();
+        Leader { link, range, epoch, takeover_turn, marks, mark_removed, unstamped, stamp_turn }
+    }
+
+    fn holds(&self, epoch: u64) -> bool {
+        epoch != 0 && [self.epoch.load(SeqCst), self.range.replica.authority().epoch] == [epoch; 2]
+    }
+
+    /// Returns this node's epoch. Takes over first, if the local replica knows of a later one.
+    pub(crate) async fn epoch(&self) -> Result<u64, Error> {
+        let _turn = self.takeover_turn.lock().await;
+        let known = self.range.replica.authority().epoch;
+        if self.holds(known) {
+            return Ok(known);
+        }
+        self.propose(&Entry::TakeOver(known + 1)).await?;
+        self.epoch.store(known + 1, SeqCst);
+        Ok(known + 1)
+    }
+
+    /// Proposes an entry that only the leader may make. The error says that the caller has achieved nothing.
+    pub(crate) async fn propose(&self, entry: &Entry<'_>) -> Result<(), Error> {
+        let proposal = Proposal { entry: entry.encode(), frees_memory: true, leader_only: true };
+        match self.link.propose(self.range.id, proposal).await {
+            Ok(Verdict::Done) => Ok(()),
+            Ok(_) => Err(deposed()),
+            Err(cause) => Err(Error::busy(cause.message)),
+        }
+    }
+
+    /// Fails if another leader has taken over before this call. Afterwards, the replica has all entries of that time.
+    pub(crate) async fn confirm(&self, epoch: u64) -> Result<(), Error> {
+        if is_injected!(self.link.node.settings.injected_bug, InjectedKvBug::TrustLeadership) {
+            return Ok(());
+        }
+        self.link.barrier(self.range.id).await.map_err(|cause| Error::busy(cause.message))?;
+        if self.holds(epoch) { Ok(()) } else { Err(deposed()) }
+    }
+
+    /// Returns the index from which on replicas have all commits whose timestamps were issued before this call.
+    pub(crate) async fn read_index(&self, epoch: u64) -> Result<u64, Error> {
+        let later = self.marks.lock().next;
+        loop {
+            let removed = pin!(self.mark_removed.notified());
+            if self.marks.lock().open.first().is_none_or(|first| *first >= later) {
+                break;
+            }
+            removed.await;
+        }
+        self.confirm(epoch).await.map(|()| self.range.replica.index())
+    }
+
+    /// Gives an entry a timestamp, and proposes it. `issue` returns the first of a number of new timestamps.
+    pub(crate) async fn stamp<F: Future<Output = Result<u64, Error>>>(
+        &self,
+        proposal: Proposal,
+        issue: impl Fn(u32) -> F,
+    ) -> Result<Verdict, Error> {
+        let epoch = self.epoch().await?;
+        let is_unmarked =
+            is_injected!(self.link.node.settings.injected_bug, InjectedKvBug::MarkAfterTimestamp);
+        let mut mark = (!is_unmarked).then(|| self.mark());
+        let verdict = loop {
+            let (completion, applied) = completion();
+            self.unstamped.lock().push(Unstamped { epoch, proposal: proposal.clone(), completion });
+            self.propose_unstamped(&issue).await;
+            mark.get_or_insert_with(|| self.mark());
+            match applied.await.map(|result| Verdict::decode(&result)) {
+                Ok(Verdict::Late) => {}
+                Ok(Verdict::Fenced) => break Err(deposed()),
+                verdict => break verdict,
+            }
+        };
+        if verdict.as_ref().is_err_and(|cause| !is_refusal(cause) && cause.kind != ErrorKind::Invalid) {
+            // The entry may still be applied. Before the next reader gets an answer, a new epoch must exclude that.
+            let _ = self.epoch.compare_exchange(epoch, 0, SeqCst, SeqCst);
+        }
+        if let Some(mark) = mark {
+            self.marks.lock().open.remove(&mark);
+        }
+        self.mark_removed.notify_waiters();
+        verdict
+    }
+
+    fn mark(&self) -> u64 {
+        let Marks { next, open } = &mut *self.marks.lock();
+        open.insert(*next);
+        mem::replace(next, *next + 1)
+    }
+
+    /// Proposes all entries that wait, with timestamps from one request.
+    async fn propose_unstamped<F: Future<Output = Result<u64, Error>>>(&self, issue: &impl Fn(u32) -> F) {
+        let _turn = self.stamp_turn.lock().await;
+        let batch = mem::take(&mut *self.unstamped.lock());
+        if batch.is_empty() {
+            return;
+        }
+        let first = issue(batch.len() as u32).await;
+        for (number, Unstamped { epoch, proposal, completion }) in (0..).zip(batch) {
+            match &first {
+                Ok(first) => {
+                    let entry = Stamp { epoch, timestamp: first + number }.before(&proposal.entry);
+                    let stamped = Proposal { entry, leader_only: true, ..proposal };
+                    self.link.group_of(self.range.id).propose(&Principal::Node, stamped, completion);
+                }
+                Err(cause) => {
+                    completion.complete(Err(Error::busy(format!("there is no timestamp: {}", cause.message))))
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,45 @@
+//! Loads the records that a replica always has in memory.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use api::{ReadTier, StateStore};
+use bytes::Bytes;
+use core_types::{Decoder, Error};
+
+use crate::{
+    prepared::Prepared,
+    records::{AttemptId, DECISIONS, Decision, PREPARED, QUEUES, QueueBounds},
+};
+
+#[derive(Default)]
+pub(crate) struct Resident {
+    /// The queues that are not empty.
+    pub(crate) queues: BTreeMap<Bytes, QueueBounds>,
+    pub(crate) prepared: BTreeMap<AttemptId, Arc<Prepared>>,
+    /// The decisions that are not released.
+    pub(crate) decisions: BTreeMap<AttemptId, Decision>,
+}
+
+impl Resident {
+    pub(crate) fn load(store: &dyn StateStore) -> Result<Resident, Error> {
+        let records = |kind: u8| store.scan(&[kind], Some(&[kind + 1]), ReadTier::Disk);
+        let attempt_of = |key: &[u8]| AttemptId::decode(&mut Decoder::new(&key[1..]));
+        let (mut resident, mut pieces) = (Resident::default(), BTreeMap::<_, Vec<u8>>::new());
+        for record in records(QUEUES)? {
+            let (key, value) = record?;
+            resident.queues.insert(Bytes::copy_from_slice(&key[1..]), QueueBounds::decode(&value)?);
+        }
+        for record in records(DECISIONS)? {
+            let (key, value) = record?;
+            resident.decisions.insert(attempt_of(&key)?, Decision::decode(&value)?);
+        }
+        for record in records(PREPARED)? {
+            let (key, value) = record?;
+            pieces.entry(attempt_of(&key)?).or_default().extend_from_slice(&value);
+        }
+        for (attempt, stored) in pieces {
+            resident.prepared.insert(attempt, Arc::new(Prepared::decode(stored.into())?));
+        }
+        Ok(resident)
+    }
+}
