@@ -245,6 +245,7 @@ impl ConnectionDriver<'_> {
                 () = expiry(&mut stall) => Event::Late("write stalled"),
                 () = expiry(&mut drain) => Event::Late("drain took too long"),
             };
+            self.outbox.mark_awake();
             match event {
                 Event::Socket(ready) => {
                     let ready = ready?;

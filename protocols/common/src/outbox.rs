@@ -339,6 +339,13 @@ impl Outbox {
         Poll::Pending
     }
 
+    /// Records that the connection's task is awake, so that it sends all responses itself until it sleeps again.
+    ///
+    /// Otherwise it could find its handler full, miss the response that changes this, and never read again.
+    pub(crate) fn mark_awake(&self) {
+        self.lock().sleeper = None;
+    }
+
     /// Marks the connection as ended. Frees the outbox's memory, and makes later pushes have no effect.
     pub(crate) fn finish(&self) {
         let mut state = self.lock();

@@ -13,7 +13,10 @@
 
 mod tls;
 
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::{
+    cell::Cell,
+    sync::atomic::{AtomicUsize, Ordering},
+};
 
 use api::Principal;
 use bytes::{Buf, BytesMut};
@@ -171,6 +174,48 @@ fn messages_may_arrive_in_any_number_of_pieces() {
         }
         client.write_all(b"ghijk").await.unwrap();
         assert_eq!(read_exactly(&mut client, 11).await, b"abcdefghijk");
+    });
+}
+
+/// Is full after each request, and answers it just after it has said so. Another thread could do that at this moment.
+struct LateEcho {
+    context: ConnectionContext,
+    request: Cell<Option<BytesMut>>,
+}
+
+impl ConnectionHandler for LateEcho {
+    fn on_data(&mut self, input: &mut BytesMut) -> Result<(), CloseReason> {
+        self.request.set(Some(input.split()));
+        Ok(())
+    }
+
+    fn principal(&self) -> Option<Principal> {
+        Some(Principal::Anonymous)
+    }
+
+    fn in_flight(&self) -> usize {
+        0
+    }
+
+    fn is_full(&self) -> bool {
+        let Some(request) = self.request.take() else { return false };
+        runtime::deferred_wakeups::coalesce_wakeups(|| self.context.outbox.push(&request));
+        true
+    }
+}
+
+#[test]
+fn a_connection_reads_again_if_its_response_comes_just_before_its_task_sleeps() {
+    run(async {
+        let make =
+            |context| Box::new(LateEcho { context, request: Cell::default() }) as Box<dyn ConnectionHandler>;
+        let server = start("late", ConnectionLimits::default(), TlsPolicy::Off, make).await;
+        let mut client = server.connect().await;
+        for request in [b"a", b"b", b"c"] {
+            client.write_all(request).await.unwrap();
+            assert_eq!(read_exactly(&mut client, 1).await, request);
+            runtime::time::sleep(Duration::from_millis(20)).await;
+        }
     });
 }
 

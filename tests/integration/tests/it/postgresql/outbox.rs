@@ -19,7 +19,13 @@ fn a_consumer_gets_the_records_of_committed_transactions() {
 fn records_wait_for_a_partition_that_is_down_and_delay_no_other() {
     need_python!();
     let mut cluster = Cluster::plan("outbox-waits", &["a", "b", "c"]);
-    (0..3).for_each(|_| cluster.grow(|options| options.flags(&["--set", "postgresql.outbox_bytes=100000"])));
+    // Node 3 refuses a batch with all records that have waited for it, so they must come in smaller ones.
+    for wal_limit in
+        ["log.max_record_bytes=524288", "log.max_record_bytes=524288", "log.max_record_bytes=65536"]
+    {
+        cluster
+            .grow(|options| options.flags(&["--set", "postgresql.outbox_bytes=100000", "--set", wal_limit]));
+    }
     await_health(&cluster.nodes[0]);
     let waiting_bytes = |cluster: &Cluster, nodes: usize| -> f64 {
         cluster.nodes[..nodes].iter().map(|node| http::metric(node.http(), "holdfast_sql_outbox_bytes")).sum()
@@ -37,15 +43,4 @@ fn records_wait_for_a_partition_that_is_down_and_delay_no_other() {
     program.tell("restarted");
     assert_eq!(program.finish().last().unwrap(), "done");
     eventually("the outbox is empty", LIMIT, || (waiting_bytes(&cluster, 3) == 0.0).then_some(()));
-}
-
-#[test]
-fn a_node_with_smaller_wal_records_gets_smaller_batches() {
-    need_python!();
-    let mut cluster = Cluster::plan("outbox-small-wal", &["a", "b"]);
-    cluster.grow(|options| options);
-    cluster.grow(|options| options.flags(&["--set", "log.max_record_bytes=262144"]));
-    await_health(&cluster.nodes[0]);
-    let program = Program::start(&cluster.nodes[0], "postgresql_outbox_small_wal.py", &[]);
-    assert_eq!(program.finish().last().unwrap(), "done");
 }
