@@ -9,7 +9,7 @@ pub(crate) enum Call {
     Snapshot,
     /// Asks the first range for this number of new timestamps. The answer is the first one.
     Timestamps(u32),
-    /// Asks for an [index](crate::records::Progress::index) from which on replicas may serve the timestamps that the sender knows.
+    /// Asks for the [index](crate::records::Progress::index) that a replica must reach before it serves the sender's snapshots.
     ReadIndex,
     /// Asks the leader to stamp an entry and to propose it. The answer is the range's newest timestamp and index after it, and its verdict.
     Stamp { entry: Bytes, frees_memory: bool },

@@ -1,4 +1,4 @@
-//! Does the work of a range's leader that must be in order: it stamps entries, and tells readers what to wait for.
+//! Gives the entries of a range their timestamps in order, and tells readers which index they must wait for.
 //!
 //! A leader first *takes over*: an entry begins its epoch, and from then on the stamps of earlier epochs have no effect. So
 //! this leader knows of all commits that can still happen, without relying on what Raft has told it about its role.
@@ -78,7 +78,7 @@ impl<'a> Leader<'a> {
         Ok(known + 1)
     }
 
-    /// Proposes an entry that only the leader may make. The error says that the caller has achieved nothing.
+    /// Proposes an entry that only the leader may make. Every error is `Busy`, so that the request can be repeated.
     pub(crate) async fn propose(&self, entry: &Entry<'_>) -> Result<(), Error> {
         let proposal = Proposal { entry: entry.encode(), frees_memory: true, leader_only: true };
         match self.link.propose(self.range.id, proposal).await {
@@ -97,7 +97,7 @@ impl<'a> Leader<'a> {
         if self.holds(epoch) { Ok(()) } else { Err(deposed()) }
     }
 
-    /// Returns the index from which on replicas have all commits whose timestamps were issued before this call.
+    /// Returns the index at which a replica has all commits whose timestamps were issued before this call.
     pub(crate) async fn read_index(&self, epoch: u64) -> Result<u64, Error> {
         let later = self.marks.lock().next;
         loop {

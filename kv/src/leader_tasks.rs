@@ -31,7 +31,7 @@ const RELEASE_INTERVAL: Duration = Duration::from_millis(500);
 /// Maximum number of decisions that one entry releases. They fit into the smallest log record.
 const RELEASED_PER_ENTRY: usize = 32;
 
-/// Never returns.
+/// Answers calls and ends transactions for all ranges. Never returns.
 pub(crate) async fn run(link: &GroupLink) {
     let leaders = Vec::from_iter(link.node.ranges.all().iter().map(|range| Leader::new(link, range)));
     let service = TimestampService::new(&leaders[0]);
@@ -104,7 +104,7 @@ async fn answer(
     }
 }
 
-/// Brings the prepared parts and the decisions of a range to their ends, whenever this node leads it. Never returns.
+/// Withdraws the orphans of a range, and finishes and releases its decisions, whenever this node leads it. Never returns.
 async fn end_transactions(link: &GroupLink, range: &Range) {
     let (replica, finished) = (&range.replica, &Mutex::new(BTreeSet::new()));
     let prepared = || replica.prepared().into_iter().map(|part| (part.attempt, part)).collect();

@@ -96,7 +96,7 @@ impl KvMachine {
         }
     }
 
-    /// Returns the verdict for a part that was committed or aborted before, or that conflicts with the history.
+    /// Searches the history for an earlier outcome of `part`, or a conflict. Returns `None` if there is neither.
     fn check(&self, part: &Commit<'_>) -> Result<Option<Verdict>, KvError> {
         let checks_writes = !is_injected!(self.node.settings.injected_bug, InjectedKvBug::TrustLocks);
         let conflicts =
@@ -223,7 +223,7 @@ impl KvMachine {
             && self.replica.get(&history_key(timestamp, 0), ReadTier::Disk)?.is_some())
     }
 
-    /// Keeps decisions only until the history has passed `timestamp`. Later readers find them finished everywhere.
+    /// Releases finished decisions. Garbage collection removes them once the history has passed `timestamp`.
     fn release(&self, attempts: &[AttemptId], timestamp: u64) -> Verdict {
         let (mut update, mut history) = (Update::default(), Vec::new());
         for &attempt in attempts {

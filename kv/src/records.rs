@@ -171,7 +171,7 @@ impl RangeId {
     }
 }
 
-/// Says who may choose the timestamps of a range.
+/// The epoch and the timestamp bound of a range. They decide which timestamps its entries may have.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Authority {
     /// Number of the last takeover by a leader. Entries with the timestamps of earlier leaders have no effect.
@@ -291,7 +291,7 @@ impl Decision {
     }
 }
 
-/// What a history record says about its attempt.
+/// The event of an attempt that a history record stores.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AttemptEvent {
     /// The attempt can no longer commit.

@@ -190,7 +190,7 @@ impl Replica {
 
     /// Returns the timestamp up to which this replica has each commit, or at least its prepared part.
     ///
-    /// That includes the newest timestamp. A commit with an earlier one has prepared before that was issued, or will be refused.
+    /// The result is at least the newest timestamp. A commit with an earlier timestamp is already prepared here, or will be refused.
     pub(crate) fn readable_until(&self) -> u64 {
         self.newest().max(self.readable_until.load(SeqCst))
     }

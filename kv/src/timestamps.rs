@@ -1,4 +1,4 @@
-//! The timestamp service: the leader of the first range issues the timestamps of all ranges.
+//! Implements the timestamp service: the leader of the first range issues the timestamps of all ranges.
 //!
 //! They are microseconds of the wall clock, and always rise. Those for other ranges stay below the bound in the first range's
 //! log, so that a new leader can start above all of them.

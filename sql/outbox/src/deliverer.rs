@@ -62,7 +62,7 @@ enum Ended {
 
 type Tasks<'a> = FuturesUnordered<BoxFuture<'a, Ended>>;
 
-/// What the deliverer remembers. Nothing is lost without it: a new leader sends some records again.
+/// The state of the deliveries, kept only in memory. A new leader lacks it, and sends some records again.
 #[derive(Default)]
 struct Progress {
     /// For each queue, the position up to which its records are no longer needed.

@@ -21,7 +21,7 @@ fn replayed_value(world: &World, key: Key, timestamp: Timestamp) -> Value {
     Value(writes.max_by_key(|(at, _)| *at).map(|(_, footprint)| footprint.attempt.transaction))
 }
 
-/// Checks what must hold at all times.
+/// Checks the invariants that must hold after each step.
 fn check(world: &World) -> Result<(), String> {
     if let Some((id, missed)) = world.stale_begin {
         return Err(format!("{id} began after {missed} was acknowledged, but has an older snapshot"));
@@ -52,7 +52,7 @@ fn check(world: &World) -> Result<(), String> {
     Ok(())
 }
 
-/// Checks what must hold once the ranges have done all that they can.
+/// Checks the invariants that must hold once the ranges have no further step.
 pub(crate) fn check_settled(world: &World) -> Result<(), String> {
     check(world)?;
     let cluster = &world.cluster;

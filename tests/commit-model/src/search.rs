@@ -23,7 +23,7 @@ const TRANSACTIONS: usize = 4;
 /// Number of parties that can stall: the coordinators, the ranges, and the network.
 const PARTIES: usize = TRANSACTIONS + RANGES.len() + 1;
 
-/// Counts what the runs have done.
+/// Totals of the events in all runs of a search.
 #[derive(Debug, Default)]
 pub(crate) struct Totals {
     pub(crate) steps: usize,

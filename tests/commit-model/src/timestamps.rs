@@ -22,7 +22,7 @@ pub(crate) struct TimestampService {
 }
 
 impl TimestampService {
-    /// Returns a new timestamp. `is_own` says that it is for a commit that the first range decides.
+    /// Returns a new timestamp. `is_own` is true for a commit that the first range decides.
     pub(crate) fn issue(&mut self, is_own: bool) -> Timestamp {
         self.last += 1;
         if self.last >= self.bound {
