@@ -633,6 +633,8 @@ pub struct Cluster {
     pub partition_nodes: Vec<NodeId>,
     /// Volumes of objects, by their numbers. Empty until the first chunk is written.
     pub volumes: Arc<[crate::ReplicaSet]>,
+    /// Ranges of SQL's keys, by their numbers from 1 on. The first range is among `groups`.
+    pub ranges: Arc<[crate::ReplicaSet]>,
     /// Set if the cluster was restored from a backup, or forked from a snapshot.
     pub restoration: Option<Restoration>,
     /// Set while the cluster makes restore points.
@@ -652,11 +654,16 @@ impl Cluster {
         node == self.local || self.live_nodes.contains_key(&node)
     }
 
-    /// Returns whether a node stores rows of tables, partitions of topics or volumes of objects.
+    /// Returns whether a node stores rows of tables, partitions of topics, volumes of objects or ranges.
     pub fn stores_data_on(&self, schema: &Schema, node: NodeId) -> bool {
         schema.has_rows_on(node)
             || self.partition_nodes.contains(&node)
-            || self.volumes.iter().any(|volume| volume.added_by(node).is_some())
+            || self.volumes.iter().chain(&*self.ranges).any(|set| set.added_by(node).is_some())
+    }
+
+    /// Returns the range that has this Raft group.
+    pub fn range(&self, group: GroupId) -> Option<&crate::ReplicaSet> {
+        self.ranges.get(crate::ReplicaSet::range_number(group)? as usize - 1)
     }
 
     /// Returns all nodes that have not left the cluster.

@@ -1,14 +1,14 @@
-//! Replica sets: the nodes on which the catalog has placed a partition or a volume, and its moves to other nodes.
+//! Replica sets: the nodes on which the catalog has placed a partition, a volume or a range, and its moves to other nodes.
 
 use core_types::{GroupId, NodeId};
 use serde::{Deserialize, Serialize};
 
 use crate::Placement;
 
-/// The replicas of a partition of a topic, or of a volume of objects.
+/// The replicas of a partition of a topic, of a volume of objects, or of a range of SQL's keys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReplicaSet {
-    /// Raft group of a partition, whose id is never used again. A volume has no Raft group, and keeps its number here.
+    /// Raft group of a partition or range, whose id is never used again. A volume has no Raft group, and keeps its number here.
     pub group: GroupId,
     /// Nodes with the replicas, after the last finished move. The first node is the preferred leader.
     pub replicas: Vec<NodeId>,
@@ -32,6 +32,12 @@ pub struct ReplicaMoves {
     pub finished_at: u64,
     /// Number of the last move that was forced because most voters were lost. It left a partition with a single replica.
     pub forced: u32,
+    /// `true` from the forced move of a range until the operator accepts that commits may be lost.
+    #[serde(default)]
+    pub is_lost: bool,
+    /// Index from which the replica of a range continues alone after the forced move. 0 until it has reported the index.
+    #[serde(default)]
+    pub alone_from: u64,
 }
 
 impl ReplicaMoves {
@@ -43,6 +49,21 @@ impl ReplicaMoves {
 impl ReplicaSet {
     /// The Raft groups of partitions have ids above this one. The lower ids belong to state machines.
     pub const GROUPS: GroupId = GroupId(1 << 32);
+    /// The range with the number `n` has the Raft group with this id plus `n`. The first range is a state machine on all nodes.
+    pub const RANGE_GROUPS: GroupId = GroupId(1 << 16);
+    /// Maximum number of ranges besides the first one.
+    pub const MAX_RANGES: usize = 4_095;
+
+    /// Returns the Raft group of the range with this number, which is at least 1.
+    pub fn group_of_range(number: u32) -> GroupId {
+        GroupId(ReplicaSet::RANGE_GROUPS.0 + u64::from(number))
+    }
+
+    /// Returns the number of the range that has this Raft group. Returns `None` for all other groups.
+    pub fn range_number(group: GroupId) -> Option<u32> {
+        let number = group.0.checked_sub(ReplicaSet::RANGE_GROUPS.0)?;
+        (1..=ReplicaSet::MAX_RANGES as u64).contains(&number).then_some(number as u32)
+    }
 
     /// Returns the Raft members for a list of replicas. The number of voters is odd, so the last replica may be a learner.
     pub fn placement_of(replicas: &[NodeId]) -> Placement {

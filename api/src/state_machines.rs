@@ -53,6 +53,12 @@ pub trait StateMachine: Send {
         None
     }
 
+    /// Returns the maker of the state machines of further ranges, if this one is the first range of its keys. At most one
+    /// state machine of a node may return it.
+    fn range_machines(&self) -> Option<RangeMachines> {
+        None
+    }
+
     /// Called when this replica's Raft role changes. A replica starts as a follower.
     fn on_role_change(&mut self, raft_role: RaftRole) {
         let _ = raft_role;
@@ -65,6 +71,9 @@ pub trait StateMachine: Send {
         Bytes::new()
     }
 }
+
+/// Makes the state machine for a new replica of the range with this number. The node drops it when the range has moved away.
+pub type RangeMachines = Arc<dyn Fn(u32) -> Box<dyn StateMachine> + Send + Sync>;
 
 /// The Raft role of a replica in its group.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -320,8 +329,10 @@ pub trait StateMachines: Send + Sync {
 
     /// Sends `request` to the [`CallHandler`] of the node that this one takes for the leader. Unlike a notification, the
     /// request may wait for other requests, and its answer proves nothing about the leadership. Needs a `Write` permit.
+    /// This is the only request to a range that needs no replica on this node.
     ///
-    /// A request is handled at most once. `Busy` and `Unavailable` say that it was not, unless they are the handler's answer.
+    /// A request is handled at most once. `Busy`, `Moved`, `NotFound` and `Unavailable` say that it was not, unless they are
+    /// the handler's answer. `Corrupt` says that the range has [lost](crate::ReplicaMoves::is_lost) most of its replicas.
     /// A store without such handlers need not implement this method.
     fn call_leader(&self, permit: Permit, group: GroupId, request: Bytes, completion: Completion<Bytes>) {
         let _ = (permit, request);
@@ -331,6 +342,20 @@ pub trait StateMachines: Send + Sync {
     /// Sets the handler of this node for the calls to the leader of `group`.
     fn serve_calls(&self, group: GroupId, handler: CallHandler) {
         let _ = (group, handler);
+    }
+
+    /// Returns the replicas of all [ranges](crate::Cluster::ranges), as far as this node knows them.
+    fn ranges(&self) -> Arc<[crate::ReplicaSet]> {
+        Arc::default()
+    }
+
+    /// Creates the empty Raft group of the range with this number, unless it exists. Needs an `Alter` permit on the cluster.
+    ///
+    /// Fails with `Invalid` unless all lower numbers exist, or if there are too many ranges. A store without ranges need not
+    /// implement this method.
+    fn create_range(&self, permit: Permit, number: u32, completion: Completion<()>) {
+        let _ = (permit, number);
+        completion.complete(Err(Error::unsupported("this store has only one range")));
     }
 
     /// Returns the status of a Raft group. This call is cheap. The values are read one after the other, so they may

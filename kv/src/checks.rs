@@ -42,12 +42,12 @@ impl KeySet {
         self.keys.contains(key) || self.range_at(key).is_some()
     }
 
-    /// Returns whether the set has a key with `from <= key < to`.
-    fn overlaps(&self, from: &[u8], to: &[u8]) -> bool {
-        let bounds = (Bound::Included(from), Bound::Excluded(to));
-        self.keys.range::<[u8], _>(bounds).next().is_some()
-            || self.ranges.range::<[u8], _>(bounds).next().is_some()
-            || self.range_at(from).is_some()
+    /// Returns the lowest key of the set from `from` on.
+    fn first_from<'a>(&'a self, from: &'a [u8]) -> Option<&'a [u8]> {
+        let bounds = (Bound::Included(from), Bound::Unbounded);
+        let next_range = self.ranges.range::<[u8], _>(bounds).next().map(|(start, _)| start);
+        let next = self.keys.range::<[u8], _>(bounds).next().into_iter().chain(next_range).min();
+        if self.range_at(from).is_some() { Some(from) } else { next.map(|key| &**key) }
     }
 
     /// Returns ascending, disjoint spans that contain all keys of the set for which `is_needed` is true.
@@ -183,9 +183,9 @@ impl Checks {
         unchanged.contains(change.key) || (change.is_deletion && not_deleted.contains(change.key))
     }
 
-    /// Returns whether a check concerns a key with `from <= key < to`.
-    pub(crate) fn overlap(&self, from: &[u8], to: &[u8]) -> bool {
-        self.sets.iter().any(|set| set.overlaps(from, to))
+    /// Returns the lowest key from `from` on that a check concerns.
+    pub(crate) fn first_from<'a>(&'a self, from: &'a [u8]) -> Option<&'a [u8]> {
+        self.sets.iter().filter_map(|set| set.first_from(from)).min()
     }
 
     /// Returns the checks with this `demand`, without the single keys for which `is_written` is true.

@@ -12,17 +12,18 @@ use runtime::{Clock, Entropy, sync::Mutex};
 use crate::{
     background,
     error::KvError,
-    group_link::{GroupLink, LocalNode},
+    group_link::GroupLink,
+    local_node::LocalNode,
     lock_modes::LockMode,
     lock_notes::{LockNote, LockRequest},
     lock_report::ReportedLock,
     machine::KvMachine,
     private_keys::{PrivateChanges, PrivateKeys},
     queues::Queues,
-    records::TransactionId,
+    records::{RangeId, TransactionId},
     settings::Settings,
-    snapshot::Snapshot,
     transaction::KvTransaction,
+    versions::Versions,
 };
 
 /// The keys of one node. Clones refer to the same keys.
@@ -37,24 +38,19 @@ impl KvStore {
         KvStore { node: Arc::new(LocalNode::new(clock, entropy, settings)) }
     }
 
-    /// Returns the state machine of the first range, which exactly one Raft group must run.
+    /// Returns the state machine of the first range, which exactly one Raft group must run. It makes those of the other ranges.
     pub fn state_machine(&self) -> Box<dyn StateMachine> {
-        self.state_machines().swap_remove(0)
+        Box::new(KvMachine::new(&self.node, RangeId::FIRST))
     }
 
-    /// Returns the state machine of each range, in the order of their keys.
-    pub fn state_machines(&self) -> Vec<Box<dyn StateMachine>> {
-        self.node.ranges.all().iter().map(|range| Box::new(KvMachine::new(&self.node, range)) as _).collect()
-    }
-
-    /// Returns whether the local replica has a key with `from <= key < to`. May wait for the disk.
+    /// Returns whether the first range has a key with `from <= key < to`. May wait for the disk.
     ///
     /// # Errors
     /// If the keys cannot be read.
     pub fn has_keys(&self, from: &[u8], to: &[u8]) -> Result<bool, KvError> {
-        let snapshot =
-            Snapshot { ranges: &self.node.ranges, timestamp: self.node.latest(), tier: api::ReadTier::Disk };
-        Ok(snapshot.scan(api::ScanDirection::Forward, from, to)?.next().transpose()?.is_some())
+        let replica = self.node.replica.clone();
+        let versions = Versions { timestamp: replica.newest(), replica, tier: api::ReadTier::Disk };
+        Ok(versions.scan(api::ScanDirection::Forward, from, to)?.next().transpose()?.is_some())
     }
 
     /// Lists the locks for which transactions of this node wait, and their locks of tables whose keys begin with one of
@@ -65,14 +61,8 @@ impl KvStore {
 
     /// Returns a client of the group that runs the state machine. This costs one allocation.
     pub fn client(&self, group: GroupClient) -> KvClient {
-        self.client_of_ranges(group, Vec::new())
-    }
-
-    /// Returns a client of the groups that run the [state machines](KvStore::state_machines) of several ranges.
-    pub fn client_of_ranges(&self, group: GroupClient, other_groups: Vec<GroupClient>) -> KvClient {
-        assert_eq!(other_groups.len(), self.node.settings.splits.len(), "each range needs a group");
         KvClient {
-            link: Arc::new(GroupLink { node: self.node.clone(), group, other_groups }),
+            link: Arc::new(GroupLink { node: self.node.clone(), group }),
             session: None,
             private_keys: None,
         }
@@ -95,16 +85,21 @@ impl KvClient {
     /// `Unavailable` if no leader answers for ten seconds.
     pub async fn begin(&self) -> Result<KvTransaction, KvError> {
         self.link.learn_latest().await?;
-        Ok(self.begin_local())
+        // A later snapshot would need another question to the leader.
+        Ok(self.begin_at(self.link.node.replica.readable_until()))
     }
 
     /// Begins a transaction at the latest snapshot that this node knows of, which may lack acknowledged commits.
     pub fn begin_local(&self) -> KvTransaction {
+        self.begin_at(self.link.node.latest())
+    }
+
+    fn begin_at(&self, snapshot: u64) -> KvTransaction {
         let id = match self.session.as_deref() {
             Some((first, count)) => first | u128::from(count.fetch_add(1, Ordering::Relaxed)),
             None => self.link.node.next_session(),
         };
-        KvTransaction::new(self.link.clone(), id, PrivateChanges::new(self.private_keys.clone()))
+        KvTransaction::new(self.link.clone(), id, PrivateChanges::new(self.private_keys.clone()), snapshot)
     }
 
     /// Returns a client whose transactions belong to one new session.

@@ -1,25 +1,23 @@
 //! Coordinates the commit of a transaction, and makes new attempts until the outcome is known.
-//!
-//! Each range but one prepares its part, and then the last one decides (ADR 54). Its leader finishes the others.
 
 use std::{collections::BTreeMap, ops::Bound, sync::Arc, time::Duration};
 
-use api::{Principal, Proposal, ReadError, ReadTier, completion};
+use api::{ReadError, ReadTier, ScanDirection};
 use bytes::Bytes;
-use core_types::{Error, ErrorKind, ScanDirection};
-use futures_util::future::join_all;
+use core_types::{Error, ErrorKind};
 use replicated_state::read_blocking;
 use runtime::time;
 
 use crate::{
-    attempt_entries::AttemptEntries,
+    attempt::Attempt,
     changes::{Changes, FRAMING_BYTES},
     checks::Demand,
     entry::{Commit, Entry, Load, Verdict},
-    error::{KvError, is_refusal},
+    error::KvError,
     footprint::{Footprint, validate},
-    group_link::{GroupLink, Patience},
-    ranges::Ranges,
+    group_link::{GroupLink, Patience, with_patience},
+    local_node::LocalNode,
+    ranges::RangeMap,
     records::{AttemptId, MAX_KEY_BYTES, RangeId, TransactionId, current_key},
 };
 
@@ -36,6 +34,8 @@ const MAX_PROBED_KEYS: usize = 128;
 /// Maximum pause after an attempt that has met prepared locks, in microseconds.
 const MAX_RANDOM_PAUSE_US: u64 = 5_000;
 
+/// Age of the checks from which they are compared with a leader's commits first, in microseconds. Its entry then reads less history.
+const MAX_CHECK_AGE_US: u64 = 100_000;
 /// Number of times that a commit with merged checks is proposed again after a conflict that may be false.
 const MAX_FALSE_CONFLICTS: u32 = 8;
 
@@ -64,15 +64,21 @@ impl Footprint {
         Ok((part, bytes))
     }
 
-    fn read_written_keys(&self, ranges: &Ranges, tier: ReadTier) -> Result<(), ReadError> {
-        let read = |key: &Arc<[u8]>| ranges.of_key(key).replica.get(&current_key(key), tier).map(drop);
-        self.changes.writes.values.keys().try_for_each(read)
+    /// Reads the written keys of which this node has a replica.
+    fn read_written_keys(&self, node: &LocalNode, tier: ReadTier) -> Result<(), ReadError> {
+        let map = node.replica.map();
+        self.changes.writes.values.keys().try_for_each(|key| {
+            match node.replica_of(map.of_key(key, u64::MAX).id) {
+                Some(replica) => replica.get(&current_key(key), tier).map(drop),
+                None => Ok(()),
+            }
+        })
     }
 }
 
 /// Commits one transaction.
 pub(crate) struct Committer<'a> {
-    link: &'a GroupLink,
+    link: &'a Arc<GroupLink>,
     footprint: &'a Arc<Footprint>,
     attempt: AttemptId,
     checked_at: u64,
@@ -82,11 +88,9 @@ pub(crate) struct Committer<'a> {
     loaded: Option<BTreeMap<&'a [u8], u64>>,
 }
 
-/// The entries of one attempt.
-struct Attempt {
-    entries: AttemptEntries,
-    /// The wall time in the entries.
-    time_us: u64,
+/// An attempt, with what its failure may depend on.
+struct Plan {
+    attempt: Attempt,
     has_merged_checks: bool,
     /// Size of the largest part of the entry that a smaller `part_bytes` would shrink.
     shrinkable_bytes: usize,
@@ -95,7 +99,7 @@ struct Attempt {
 impl<'a> Committer<'a> {
     /// Prepares the commit of a transaction that has no conflicts up to the timestamp `checked_at`.
     pub(crate) fn new(
-        link: &'a GroupLink,
+        link: &'a Arc<GroupLink>,
         transaction: TransactionId,
         footprint: &'a Arc<Footprint>,
         checked_at: u64,
@@ -108,24 +112,30 @@ impl<'a> Committer<'a> {
     pub(crate) async fn commit(mut self) -> Result<RangeId, KvError> {
         let node = &*self.link.node;
         self.warm_cache().await;
-        let (mut patience, mut false_conflicts) = (None, 0);
+        let (mut patience, mut false_conflicts, mut was_blocked) = (None, 0, false);
         loop {
-            // Replicas then have to check only the commits that are in flight now. That is not worth a question to a leader.
-            let until = self
-                .footprint
-                .ranges(&node.ranges)
-                .fold(node.latest(), |until, range| until.min(range.replica.readable_until()));
+            if was_blocked {
+                // The ranges or the metadata may have changed.
+                self.link.learn_latest().await?;
+            }
+            // Replicas then have to check only the commits that are in flight now.
+            let until = if was_blocked { node.latest() } else { self.cheap_validation_end() };
             self.checked_at = validate(self.link, self.footprint, (self.checked_at, until)).await?;
-            if self.loaded.is_none() && self.needs_loads() {
+            self.link.make_readable(&node.replica, self.checked_at).await?;
+            let map = node.replica.map();
+            if self.loaded.is_none() && self.needs_loads(&map) {
                 // The next validation needs the history of the time that the entries take.
                 let _pin = node.locks.pins.pin(self.checked_at);
-                self.loaded = Some(self.load_prefixes().await?);
+                self.loaded = Some(Box::pin(self.load_prefixes()).await?);
+                // The entries may have followed a split.
+                was_blocked = node.replica.has_splits();
                 continue;
             }
             self.attempt.number += 1;
-            let Attempt { entries, time_us, has_merged_checks, shrinkable_bytes } = self.next_attempt();
-            let decider = entries.decision.0;
-            let cause = match self.run_attempt(entries, time_us).await? {
+            let Plan { attempt, has_merged_checks, shrinkable_bytes } = self.next_attempt(&map);
+            let (decider, result) = (attempt.decision.0, attempt.run(self.link).await?);
+            was_blocked = result == Ok(Verdict::Aborted);
+            let cause = match result {
                 Ok(Verdict::Conflict) if has_merged_checks && false_conflicts < MAX_FALSE_CONFLICTS => {
                     false_conflicts += 1;
                     continue;
@@ -133,7 +143,9 @@ impl<'a> Committer<'a> {
                 Ok(Verdict::Aborted) => {
                     // Two transactions that have blocked each other must not try again at the same time.
                     time::sleep(Duration::from_micros(node.entropy.below(MAX_RANDOM_PAUSE_US))).await;
-                    Error::busy("a transaction whose commit is under way has locked the same data")
+                    Error::busy(
+                        "a split, or a transaction whose commit is under way, has locked the same data",
+                    )
                 }
                 Ok(verdict) => return result_of(verdict).map(|()| decider),
                 Err(cause) if cause.kind == ErrorKind::Invalid => {
@@ -146,10 +158,27 @@ impl<'a> Committer<'a> {
         }
     }
 
+    /// Returns the timestamp up to which a validation asks no leader, unless the checks are so old that it should.
+    fn cheap_validation_end(&self) -> u64 {
+        let (node, latest) = (&self.link.node, self.link.node.latest());
+        if !node.replica.has_splits() || latest > self.checked_at + MAX_CHECK_AGE_US {
+            return latest;
+        }
+        let ranges = self
+            .footprint
+            .ranges(&node.replica.map(), latest)
+            .into_iter()
+            .map(|range| range.id)
+            .chain([RangeId::FIRST]);
+        ranges
+            .map(|range| node.replica_of(range).map_or(0, |replica| replica.readable_until()))
+            .fold(latest, u64::min)
+    }
+
     /// Returns whether the new keys must be written before the commit. Readers do not find them in a prepared part.
-    fn needs_loads(&self) -> bool {
+    fn needs_loads(&self, map: &RangeMap) -> bool {
         let Changes { new_keys, filled, .. } = &self.footprint.changes;
-        let max_bytes = if self.link.other_groups.is_empty() { self.part_bytes } else { 0 };
+        let max_bytes = if map.is_empty() { self.part_bytes } else { 0 };
         new_keys.entry_bytes > max_bytes || !filled.is_empty()
     }
 
@@ -157,63 +186,11 @@ impl<'a> Committer<'a> {
     async fn warm_cache(&self) {
         let node = &self.link.node;
         if self.footprint.changes.writes.values.len() > MAX_PROBED_KEYS
-            || self.footprint.read_written_keys(&node.ranges, ReadTier::Memory).is_err()
+            || self.footprint.read_written_keys(node, ReadTier::Memory).is_err()
         {
             let (store, node, footprint) = (node.replica.store(), node.clone(), self.footprint.clone());
             // After a failure, the entry reads the versions itself.
-            let _ = read_blocking(&store, move |_| footprint.read_written_keys(&node.ranges, ReadTier::Disk))
-                .await;
-        }
-    }
-
-    /// Prepares and decides. Unless the inner result is `Done`, the attempt has not committed and never will.
-    async fn run_attempt(
-        &self,
-        entries: AttemptEntries,
-        time_us: u64,
-    ) -> Result<Result<Verdict, Error>, KvError> {
-        let AttemptEntries { prepares, decision } = entries;
-        let prepare =
-            |(range, proposal): &(RangeId, Proposal)| self.link.propose_repeatedly(*range, proposal.clone());
-        let refusal = join_all(prepares.iter().map(prepare))
-            .await
-            .into_iter()
-            .find(|result| *result != Ok(Verdict::Done));
-        let result = match refusal {
-            Some(refusal) => refusal,
-            None => self.decide(decision, time_us).await?,
-        };
-        if result != Ok(Verdict::Done) {
-            for (range, _) in &prepares {
-                // If the entry is lost, the range asks for the outcome after a second.
-                self.link.group_of(*range).propose(
-                    &Principal::Node,
-                    Entry::Withdraw(self.attempt).freeing(),
-                    completion().0,
-                );
-            }
-        }
-        Ok(result)
-    }
-
-    /// Proposes the decision. If its answer is lost, asks for the outcome.
-    async fn decide(
-        &self,
-        (decider, proposal): (RangeId, Proposal),
-        time_us: u64,
-    ) -> Result<Result<Verdict, Error>, KvError> {
-        let had_no_effect = |cause: &Error| {
-            is_refusal(cause) || matches!(cause.kind, ErrorKind::Invalid | ErrorKind::PermissionDenied)
-        };
-        let reason = match self.link.propose_timed(decider, time_us, proposal).await {
-            Ok(Verdict::Late) => "the commit has needed a timestamp from the leader".to_owned(),
-            Err(cause) if !had_no_effect(&cause) => cause.message.to_string(),
-            result => return Ok(result),
-        };
-        match self.link.force_outcome(decider, self.attempt, self.checked_at).await {
-            Ok(Verdict::Done) => Ok(Ok(Verdict::Done)),
-            Ok(Verdict::Aborted) => Ok(Err(Error::busy("the commit was lost on its way to the log"))),
-            _ => Err(KvError::OutcomeUnknown(reason)),
+            let _ = read_blocking(&store, move |_| footprint.read_written_keys(&node, ReadTier::Disk)).await;
         }
     }
 
@@ -246,11 +223,10 @@ impl<'a> Committer<'a> {
                 let Some((last, _)) = keys.last() else { break };
                 let new_keys = keys.iter().map(|(key, value)| (&key[..], &value[..])).collect();
                 let (node, transaction) = (&self.link.node, self.attempt.transaction);
-                let range = node.ranges.of_key(prefix);
-                let (time_us, checked_at) = (node.clock.wall_micros(), range.replica.newest());
+                let (time_us, checked_at) = (node.clock.wall_micros(), self.checked_at.max(node.latest()));
                 let entry =
                     Entry::Load(Load { transaction, time_us, checked_at, prefix, part, new_keys }).encode();
-                match self.link.propose_repeatedly(range.id, entry.into()).await {
+                match with_patience(&node.clock, || self.load(prefix, entry.clone())).await {
                     Err(cause) if cause.kind == ErrorKind::Invalid => self.shrink_parts(bytes, cause)?,
                     verdict => {
                         result_of(verdict?)?;
@@ -262,6 +238,15 @@ impl<'a> Committer<'a> {
             loaded.insert(prefix, part);
         }
         Ok(loaded)
+    }
+
+    /// Proposes a `Load` entry once, to the range that has `prefix` now.
+    async fn load(&self, prefix: &[u8], entry: Bytes) -> Result<Verdict, Error> {
+        let range = self.link.node.replica.map().of_key(prefix, u64::MAX).id;
+        match self.link.propose(range, entry.into()).await? {
+            Verdict::Aborted => Err(Error::busy("the range is being split")),
+            verdict => Ok(verdict),
+        }
     }
 
     async fn read_part(&self, prefix: &[u8], from: &[u8]) -> Result<Part, KvError> {
@@ -278,7 +263,7 @@ impl<'a> Committer<'a> {
         }
     }
 
-    fn next_attempt(&self) -> Attempt {
+    fn next_attempt(&self, map: &RangeMap) -> Plan {
         let Footprint { changes, checks } = &**self.footprint;
         let mut lists = [Demand::Unchanged, Demand::NotDeleted]
             .map(|demand| checks.spans(demand, |key| self.footprint.is_written(key)));
@@ -300,6 +285,7 @@ impl<'a> Committer<'a> {
             dropped: changes.dropped.difference(&changes.created).map(|prefix| &**prefix).collect(),
             enqueued: changes.enqueued.iter().map(|(queue, value)| (&**queue, &**value)).collect(),
             participants: Vec::new(),
+            split: None,
         };
         // No key begins with a longer prefix.
         commit.created.retain(|(prefix, _)| prefix.len() <= MAX_KEY_BYTES);
@@ -308,9 +294,9 @@ impl<'a> Committer<'a> {
             commit.new_keys = self.created().flat_map(|prefix| self.new_keys(prefix)).collect();
             shrinkable_bytes = shrinkable_bytes.max(changes.new_keys.entry_bytes);
         }
-        let (time_us, has_new_keys) = (commit.time_us, changes.has_new_keys());
-        let entries = AttemptEntries::new(&self.link.node.ranges, commit, has_new_keys);
-        Attempt { entries, time_us, has_merged_checks, shrinkable_bytes }
+        let attempt =
+            Attempt::new(map, commit, changes.has_new_keys(), self.link.node.settings.metadata_end());
+        Plan { attempt, has_merged_checks, shrinkable_bytes }
     }
 }
 

@@ -11,6 +11,7 @@ use crate::{
         replaced_key,
     },
     replica::{Replica, Update},
+    split_changes::plan_split,
 };
 
 /// Returns the effect of `commit` at `timestamp`. Changes nothing.
@@ -29,11 +30,12 @@ pub(crate) fn plan_commit(replica: &Replica, commit: &Commit<'_>, timestamp: u64
         if let Some(current) = replica.get(&record_key, ReadTier::Disk)?
             && Version::decode(current.clone())?.value.is_some()
         {
+            update.added_bytes -= Version::size(key, &current);
             update.put(replaced_key(key, timestamp), current);
             has_replaced = true;
         }
         if has_replaced || value.is_some() {
-            update.put(record_key, Version::encode(timestamp, value));
+            update.put_version(record_key, Version::encode(timestamp, value));
         }
         changes.push(KeyChange { key, is_deletion: value.is_none(), has_replaced });
     }
@@ -41,6 +43,7 @@ pub(crate) fn plan_commit(replica: &Replica, commit: &Commit<'_>, timestamp: u64
     for prefix in &commit.dropped {
         update.put(prefix_key(prefix), PrefixState::Dropped { timestamp }.encode());
     }
+    commit.split.iter().for_each(|split| plan_split(replica, split, timestamp, &mut update));
     plan_enqueue(replica, &commit.enqueued, timestamp, &mut update);
     update.set_history(HistoryRecord::parts(timestamp, commit.attempt, AttemptEvent::Committed, &changes));
     Ok(update)
@@ -49,7 +52,7 @@ pub(crate) fn plan_commit(replica: &Replica, commit: &Commit<'_>, timestamp: u64
 /// Adds keys under a new prefix. They replace nothing and conflict with nothing, so they need no history.
 pub(crate) fn put_new_keys(update: &mut Update, new_keys: &[(&[u8], &[u8])], timestamp: u64) {
     for (key, value) in new_keys {
-        update.put(current_key(key), Version::encode(timestamp, Some(value)));
+        update.put_version(current_key(key), Version::encode(timestamp, Some(value)));
     }
 }
 

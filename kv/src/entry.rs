@@ -1,11 +1,12 @@
 //! Defines the log entries of a range, and their results.
 
-use api::Proposal;
+use api::{Proposal, StateChanges};
 use bytes::Bytes;
 use core_types::{DecodeError, Decoder, Encoder};
 
 use crate::records::{
-    AttemptId, Authority, KeyChange, MAX_KEY_BYTES, MAX_VALUE_BYTES, QueuePosition, RangeId, TransactionId,
+    AttemptId, Authority, CURRENT, KeyChange, MAX_KEY_BYTES, MAX_VALUE_BYTES, PREFIXES, PrefixState,
+    QueuePosition, RangeId, TransactionId, Version,
 };
 
 /// Latest time that an entry may contain, in microseconds. Timestamps can therefore not overflow.
@@ -55,6 +56,42 @@ pub(crate) struct Commit<'a> {
     pub(crate) enqueued: Vec<(&'a [u8], &'a [u8])>,
     /// The other ranges, which have prepared their parts.
     pub(crate) participants: Vec<RangeId>,
+    /// Set in all parts of a split, which have no other content.
+    pub(crate) split: Option<Split<'a>>,
+}
+
+/// Gives the keys of the range `parent` from `key` on to the range `child`, which has imported them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Split<'a> {
+    pub(crate) parent: RangeId,
+    pub(crate) child: RangeId,
+    pub(crate) key: &'a [u8],
+    /// The [end](crate::ranges::Range::end) of the parent before the split.
+    pub(crate) end: &'a [u8],
+    /// Number of the `Import` entries that the child has applied.
+    pub(crate) imports: u64,
+    /// [Size](crate::records::Progress::bytes) of the keys that move.
+    pub(crate) bytes: u64,
+}
+
+impl<'a> Split<'a> {
+    fn encode(&self, out: &mut Encoder) {
+        [self.parent, self.child].iter().for_each(|range| range.encode(out));
+        put_pair(out, &(self.key, self.end));
+        out.varint(self.imports);
+        out.u64(self.bytes);
+    }
+
+    fn decode(reader: &mut Decoder<'a>) -> Result<Split<'a>, DecodeError> {
+        Ok(Split {
+            parent: RangeId::decode(reader)?,
+            child: RangeId::decode(reader)?,
+            key: take_key(reader)?,
+            end: take_key(reader)?,
+            imports: reader.varint("imports")?,
+            bytes: take_time(reader)?,
+        })
+    }
 }
 
 impl<'a> Commit<'a> {
@@ -65,10 +102,7 @@ impl<'a> Commit<'a> {
         for spans in [&self.unchanged, &self.not_deleted] {
             out.list(spans, |out, span| put_pair(out, &(span.from, span.to)));
         }
-        out.list(&self.writes, |out, (key, value)| {
-            out.bytes(key);
-            out.option(value.as_ref(), |out, value| out.bytes(value));
-        });
+        out.list(&self.writes, put_write);
         out.list(&self.created, |out, (prefix, parts)| {
             out.bytes(prefix);
             out.varint(*parts);
@@ -77,6 +111,7 @@ impl<'a> Commit<'a> {
         out.list(&self.dropped, |out, prefix| out.bytes(prefix));
         out.list(&self.enqueued, put_pair);
         out.list(&self.participants, |out, range| range.encode(out));
+        out.option(self.split.as_ref(), |out, split| split.encode(out));
     }
 
     fn decode(reader: &mut Decoder<'a>) -> Result<Commit<'a>, DecodeError> {
@@ -92,7 +127,23 @@ impl<'a> Commit<'a> {
             dropped: reader.list("prefixes", take_key)?,
             enqueued: take_pairs(reader)?,
             participants: reader.list("ranges", RangeId::decode)?,
+            split: reader.option("split", Split::decode)?,
         })
+    }
+
+    /// Returns whether the part checks or changes `bound`, or a higher key.
+    pub(crate) fn reaches(&self, bound: &[u8]) -> bool {
+        let mut prefixes = self.created.iter().map(|(prefix, _)| prefix).chain(&self.dropped);
+        self.writes.last().is_some_and(|(key, _)| *key >= bound)
+            || [&self.unchanged, &self.not_deleted]
+                .iter()
+                .any(|spans| spans.last().is_some_and(|span| !span.is_before(bound)))
+            || prefixes.any(|prefix| *prefix >= bound || bound.starts_with(prefix))
+    }
+
+    /// Returns whether a commit of another transaction with `change` conflicts with this part.
+    pub(crate) fn conflicts_with(&self, change: KeyChange<'_>) -> bool {
+        self.writes_key(change.key) || self.forbids(change)
     }
 
     pub(crate) fn writes_key(&self, key: &[u8]) -> bool {
@@ -117,6 +168,16 @@ pub(crate) struct Load<'a> {
     /// Number of earlier entries for this prefix.
     pub(crate) part: u64,
     pub(crate) new_keys: Vec<(&'a [u8], &'a [u8])>,
+}
+
+/// Copies records into a range that is not in use yet. The part 0 removes those of earlier importers instead.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Import<'a> {
+    pub(crate) importer: TransactionId,
+    /// Number of the importer's earlier entries that were `Done`.
+    pub(crate) part: u64,
+    /// Current versions and states of prefixes, with the keys of their records.
+    pub(crate) records: Vec<Write<'a>>,
 }
 
 /// Removes a limited amount of garbage.
@@ -163,6 +224,13 @@ pub(crate) enum Entry<'a> {
     TakeOver(u64),
     /// Raises the bound, unless another epoch has begun.
     RaiseBound(Authority),
+    Import(Import<'a>),
+    /// Sets the bounds that the first range had for this one at a timestamp. They differ only if a range has lost commits.
+    Adopt {
+        start: &'a [u8],
+        end: &'a [u8],
+        timestamp: u64,
+    },
 }
 
 /// The timestamp that a leader has chosen for a `Commit`, an `Outcome` or a `Release`. It precedes the entry in the log.
@@ -255,6 +323,17 @@ impl<'a> Entry<'a> {
                 out.u64(*epoch);
                 out.u64(*bound);
             }
+            Entry::Import(Import { importer, part, records }) => {
+                out.u8(12);
+                out.u128(*importer);
+                out.varint(*part);
+                out.list(records, put_write);
+            }
+            Entry::Adopt { start, end, timestamp } => {
+                out.u8(13);
+                put_pair(&mut out, &(*start, *end));
+                out.u64(*timestamp);
+            }
         }
         out.into_vec().into()
     }
@@ -289,6 +368,16 @@ impl<'a> Entry<'a> {
             9 => Entry::Release(reader.list("attempts", AttemptId::decode)?),
             10 => Entry::TakeOver(reader.u64("epoch")?),
             11 => Entry::RaiseBound(Authority { epoch: reader.u64("epoch")?, bound: take_time(reader)? }),
+            12 => Entry::Import(Import {
+                importer: reader.u128("importer")?,
+                part: reader.varint("part")?,
+                records: reader.list("records", take_record)?,
+            }),
+            13 => Entry::Adopt {
+                start: take_key(reader)?,
+                end: take_key(reader)?,
+                timestamp: take_time(reader)?,
+            },
             _ => return Err(DecodeError("kind of entry")),
         };
         reader.end("entry")?;
@@ -299,6 +388,30 @@ impl<'a> Entry<'a> {
 fn put_pair(out: &mut Encoder, (first, second): &(&[u8], &[u8])) {
     out.bytes(first);
     out.bytes(second);
+}
+
+fn put_write(out: &mut Encoder, (key, value): &Write<'_>) {
+    out.bytes(key);
+    out.option(value.as_ref(), |out, value| out.bytes(value));
+}
+
+/// Takes a record that a split may copy, or its removal.
+fn take_record<'a>(reader: &mut Decoder<'a>) -> Result<Write<'a>, DecodeError> {
+    const WHAT: &str = "record";
+    let (key, value) = (reader.bytes(WHAT)?, reader.option(WHAT, |reader| reader.bytes(WHAT))?);
+    let is_valid = match key {
+        [CURRENT, key @ ..] => {
+            value
+                .is_none_or(|value| value.len() <= StateChanges::MAX_VALUE_BYTES && Version::has_value(value))
+                && key.len() <= MAX_KEY_BYTES
+        }
+        [PREFIXES, key @ ..] => {
+            value.is_none_or(|state| state.len() <= 2 * MAX_KEY_BYTES && PrefixState::decode(state).is_ok())
+                && key.len() <= MAX_KEY_BYTES
+        }
+        _ => false,
+    };
+    if is_valid { Ok((key, value)) } else { Err(DecodeError(WHAT)) }
 }
 
 fn take_time(reader: &mut Decoder<'_>) -> Result<u64, DecodeError> {
@@ -349,11 +462,12 @@ pub(crate) enum Verdict {
     Done,
     /// A concurrent transaction or the garbage collection has interfered.
     Conflict,
-    /// The attempt has met the locks of a prepared transaction, or an `Outcome` entry has made it impossible.
+    /// The attempt has met a split or the locks of a prepared transaction, or an `Outcome` entry has made it impossible.
     Aborted,
     /// The history after `checked_at` is no longer complete.
     TooOld,
     /// The timestamp is too low, and nothing has changed. An entry without a [`Stamp`] might succeed if it came again.
+    /// For the part 0 of an `Import`, more records remain to be removed.
     Late,
     /// Another leader has taken over, and nothing has changed.
     Fenced,

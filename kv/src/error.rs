@@ -5,16 +5,12 @@ use std::fmt;
 use api::ReadError;
 use core_types::{DecodeError, Error, ErrorKind};
 
-use crate::records::RangeId;
-
 /// Error of an operation of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum KvError {
-    /// A read that may use only memory needs the disk, or much time.
+    /// A read needs the disk, much time, or another node, and its thread may not wait. It succeeds with `ReadTier::Disk` on a
+    /// compute thread. It may also succeed after [`KvTransaction::fetch_missing`](crate::KvTransaction::fetch_missing).
     WouldBlock,
-    /// The local replica of a range may lack commits of the snapshot. The read succeeds after
-    /// [`KvTransaction::catch_up`](crate::KvTransaction::catch_up).
-    ReplicaBehind(RangeId),
     /// Another transaction has changed a key that this transaction has checked or written.
     Conflict,
     /// The requested lock would complete a cycle of waiting transactions.
@@ -35,7 +31,6 @@ impl fmt::Display for KvError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             KvError::WouldBlock => "a read would have to wait for the disk",
-            KvError::ReplicaBehind(_) => "this node's data is older than the snapshot",
             KvError::Conflict => "a concurrent transaction has changed the same data",
             KvError::Deadlock => "transactions wait for each other's locks",
             KvError::SnapshotTooOld => "the snapshot is older than the history",
@@ -53,6 +48,17 @@ impl From<Error> for KvError {
     /// Converts the error of a request that has changed nothing.
     fn from(error: Error) -> KvError {
         if is_temporary(&error) { KvError::Unavailable(error.message.into()) } else { KvError::Failed(error) }
+    }
+}
+
+impl From<KvError> for Error {
+    /// Converts the error of a leader's work, for the node that has asked for it.
+    fn from(error: KvError) -> Error {
+        match error {
+            KvError::Failed(error) => error,
+            KvError::TooLarge(message) => Error::invalid(message),
+            temporary => Error::busy(temporary.to_string()),
+        }
     }
 }
 

@@ -1,21 +1,24 @@
 //! Compares the reads and writes of a transaction with the commits of others.
 
-use std::{ops::Bound, sync::Arc};
+use std::{collections::BTreeMap, ops::Bound, sync::Arc};
 
-use api::ReadTier;
-use core_types::is_injected;
-use replicated_state::read_blocking;
+use bytes::Bytes;
+use futures_util::future::try_join_all;
 
 use crate::{
-    changes::Changes,
-    checks::Checks,
+    changes::{Changes, FRAMING_BYTES},
+    checks::{Checks, Demand},
+    entry::{Commit, Entry, Span},
     error::KvError,
-    group_link::{GroupLink, LocalNode},
-    ranges::{Range, Ranges},
-    records::{HistoryRecord, KeyChange},
-    settings::InjectedKvBug,
-    snapshot::Snapshot,
+    fetcher::get_answer,
+    group_link::GroupLink,
+    queries::{Page, Query},
+    ranges::{Range, RangeMap},
+    snapshot::{Snapshot, read},
 };
+
+/// Approximate size of the keys that one query to a leader compares, in bytes.
+const QUERY_BYTES: usize = 1 << 20;
 
 /// The write set and the checked read set of a transaction.
 #[derive(Clone, Default)]
@@ -29,56 +32,99 @@ impl Footprint {
         self.changes.writes.values.contains_key(key)
     }
 
-    /// Returns the ranges in which another commit can conflict with the transaction.
-    pub(crate) fn ranges<'a>(&self, ranges: &'a Ranges) -> impl Iterator<Item = &'a Range> {
-        ranges.all().iter().filter(|range| {
-            let bounds = (Bound::Included(&range.start[..]), Bound::Excluded(range.end()));
-            self.changes.writes.values.range::<[u8], _>(bounds).next().is_some()
-                || self.checks.overlap(&range.start, range.end())
+    /// Returns the ranges that have its keys at `timestamp`.
+    pub(crate) fn ranges(&self, map: &RangeMap, timestamp: u64) -> Vec<Range> {
+        let range_from = |from: &[u8]| {
+            let mut written =
+                self.changes.writes.values.range::<[u8], _>((Bound::Included(from), Bound::Unbounded));
+            let first =
+                written.next().map(|(key, _)| &**key).into_iter().chain(self.checks.first_from(from)).min();
+            first.map(|key| map.of_key(key, timestamp))
+        };
+        std::iter::successors(range_from(&[]), |range| {
+            range_from(Some(&range.end).filter(|end| !end.is_empty())?)
         })
+        .collect()
     }
 
-    /// Fails if a commit with `after < timestamp <= until` conflicts with the transaction.
-    fn validate(&self, node: &LocalNode, (after, until): (u64, u64), tier: ReadTier) -> Result<(), KvError> {
-        let conflicts = |change: KeyChange<'_>| self.is_written(change.key) || self.checks.forbids(change);
-        let snapshot = Snapshot { ranges: &node.ranges, timestamp: until, tier };
-        for range in self.ranges(&node.ranges) {
-            range.require_readable(until)?;
-            for prepared in range.replica.prepared() {
-                if prepared.changes().any(conflicts)
-                    && !is_injected!(node.settings.injected_bug, InjectedKvBug::ValidateOnlyHistory)
-                    && snapshot.committed_at(&prepared)?.is_some_and(|timestamp| timestamp > after)
-                {
-                    return Err(KvError::Conflict);
-                }
-            }
-            let find = |record: &HistoryRecord| record.changes().any(conflicts).then_some(KvError::Conflict);
-            range.replica.search_history((after, until), tier, find)?.map_or(Ok(()), Err)?;
-        }
-        Ok(())
+    /// Returns the ranges that had its keys at some time from `after` to `until`, each with its widest bounds of that time.
+    fn ranges_between(&self, map: &RangeMap, (after, until): (u64, u64)) -> Vec<Range> {
+        let mut times = Vec::from_iter(map.splits_in((after, until)).chain([after]));
+        times.sort_unstable();
+        let all = times.into_iter().rev().flat_map(|timestamp| self.ranges(map, timestamp));
+        BTreeMap::from_iter(all.map(|range| (range.id, range))).into_values().collect()
+    }
+
+    /// Returns the queries with which a leader compares the keys in `range` with its commits after the timestamp `after`.
+    fn queries(&self, range: &Range, after: u64) -> Vec<Bytes> {
+        let lists = [Demand::Unchanged, Demand::NotDeleted]
+            .map(|demand| self.checks.spans(demand, |key| self.is_written(key)));
+        let spans = lists
+            .each_ref()
+            .map(|list| Vec::from_iter(list.spans().into_iter().filter(|span| range.overlaps(span))));
+        let written = self
+            .changes
+            .writes
+            .values
+            .range::<[u8], _>((Bound::Included(&range.start[..]), Bound::Excluded(range.limit())));
+        let written = Vec::from_iter(written.map(|(key, _)| Span { from: &**key, to: &[][..] }));
+        let size = |span: &Span<&[u8]>| FRAMING_BYTES + span.from.len() + span.to.len();
+        let count = 1 + spans.iter().chain([&written]).flatten().map(size).sum::<usize>() / QUERY_BYTES;
+        let query = |number: usize| {
+            let [unchanged, not_deleted, written] = [&spans[0], &spans[1], &written]
+                .map(|all| all[number * all.len() / count..(number + 1) * all.len() / count].to_vec());
+            let writes = written.iter().map(|span| (span.from, None)).collect();
+            let part = Commit { checked_at: after, unchanged, not_deleted, writes, ..Commit::default() };
+            Query::Conflict(&Entry::Commit(part).encode()).encode()
+        };
+        (0..count).map(query).collect()
     }
 }
 
 /// Fails if a commit with `after < timestamp <= until` conflicts with `footprint`. Returns the later of both timestamps.
 pub(crate) async fn validate(
-    link: &GroupLink,
+    link: &Arc<GroupLink>,
     footprint: &Arc<Footprint>,
     (after, until): (u64, u64),
 ) -> Result<u64, KvError> {
+    let first = &link.node.replica;
     if until <= after {
         return Ok(after);
     }
-    loop {
-        let mut outcome = footprint.validate(&link.node, (after, until), ReadTier::Memory);
-        if outcome == Err(KvError::WouldBlock) {
-            let (store, node, footprint) = (link.node.replica.store(), link.node.clone(), footprint.clone());
-            outcome =
-                read_blocking(&store, move |_| footprint.validate(&node, (after, until), ReadTier::Disk))
-                    .await?;
-        }
-        match outcome {
-            Err(KvError::ReplicaBehind(range)) => link.make_readable(range, until).await?,
-            outcome => return outcome.map(|()| until),
+    link.make_readable(first, until).await?;
+    if first.has_splits() {
+        let ranges = footprint.ranges_between(&first.map(), (after, until));
+        let validations = Vec::from_iter(
+            ranges.into_iter().map(|range| validate_in(link, footprint, range, (after, until))),
+        );
+        try_join_all(validations).await?;
+    } else if !footprint.changes.writes.values.is_empty() || footprint.checks.first_from(&[]).is_some() {
+        validate_in(link, footprint, Range::WHOLE, (after, until)).await?;
+    }
+    Ok(until)
+}
+
+async fn validate_in(
+    link: &Arc<GroupLink>,
+    footprint: &Arc<Footprint>,
+    range: Range,
+    (after, until): (u64, u64),
+) -> Result<(), KvError> {
+    let (own, id) = (footprint.clone(), range.id);
+    let compare = move |snapshot: Snapshot<'_>| {
+        snapshot.locally(id, |replica| {
+            snapshot.has_conflict_in(replica, after, |change| {
+                own.is_written(change.key) || own.checks.forbids(change)
+            })
+        })
+    };
+    if let Some(has_conflict) = read(link, until, compare).await? {
+        return if has_conflict { Err(KvError::Conflict) } else { Ok(()) };
+    }
+    for query in footprint.queries(&range, after) {
+        if Page::decode(&Box::pin(get_answer(link, (id, until, query))).await?)?.value().is_some() {
+            return Err(KvError::Conflict);
         }
     }
+    Ok(())
 }

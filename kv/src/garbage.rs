@@ -2,16 +2,17 @@
 //!
 //! A step follows the history from its oldest record, and removes the versions that these commits have
 //! replaced. It also removes keys of prefixes that were dropped, or loaded by a transaction that never
-//! committed.
+//! committed, and the keys that a split has given to another range.
 
 use api::ReadTier;
 
 use crate::{
     entry::Collect,
     error::KvError,
+    ranges::Range,
     records::{
-        AttemptEvent, HistoryRecord, PREFIXES, PrefixState, RELEASED, Version, current_end, current_key,
-        history_key, replaced_key,
+        AttemptEvent, HistoryRecord, MOVED, PREFIXES, PrefixState, RELEASED, Version, current_end,
+        current_key, history_key, replaced_key,
     },
     replica::{Replica, Update},
 };
@@ -29,8 +30,15 @@ pub(crate) struct GarbageStep {
 /// Returns the step that `collect` causes in the current state. Changes nothing.
 pub(crate) fn plan_step(replica: &Replica, collect: Collect, tier: ReadTier) -> Result<GarbageStep, KvError> {
     let mut step = GarbageStep { update: Update::default(), is_full: false };
-    plan_history(replica, collect, tier, &mut step)?;
-    plan_prefixes(replica, collect, tier, &mut step)?;
+    // The records of a range that is not in use must stay equal to their originals.
+    if let Some(bounds) = replica.bounds() {
+        plan_history(replica, collect, tier, &mut step)?;
+        // The last step of a split copies the states of prefixes, and the keys that they describe.
+        if replica.prepared().iter().all(|part| part.split_key.is_none()) {
+            plan_prefixes(replica, &bounds, collect, tier, &mut step)?;
+        }
+        plan_moved(replica, collect, tier, &mut step)?;
+    }
     Ok(step)
 }
 
@@ -76,6 +84,7 @@ fn plan_history(
 
 fn plan_prefixes(
     replica: &Replica,
+    bounds: &Range,
     collect: Collect,
     tier: ReadTier,
     step: &mut GarbageStep,
@@ -110,10 +119,45 @@ fn plan_prefixes(
                 return Ok(());
             }
             keys_left = keys_left.saturating_sub(1 + (key.len() + value.len()) / BYTES_PER_KEY);
+            if bounds.contains(&key[1..]) {
+                step.update.added_bytes -= Version::size(&key[1..], &value);
+            }
             step.update.remove(key);
         }
         step.update.remove(record_key);
         keys_left = keys_left.saturating_sub(1);
+    }
+    Ok(())
+}
+
+fn plan_moved(
+    replica: &Replica,
+    collect: Collect,
+    tier: ReadTier,
+    step: &mut GarbageStep,
+) -> Result<(), KvError> {
+    let mut keys_left = collect.keys as usize;
+    for found in replica.scan(&[MOVED], &[MOVED + 1], tier)? {
+        let (record_key, moved) = found?;
+        let moved = Range::decode(&moved)?;
+        if moved.since > replica.horizon().max(step.update.horizon) {
+            continue;
+        }
+        if keys_left == 0 {
+            step.is_full = true;
+            break;
+        }
+        for found in replica.scan(&current_key(&moved.start), &current_key(moved.limit()), tier)? {
+            let (key, value) = found?;
+            if keys_left == 0 {
+                step.update.put(record_key.to_vec(), Range { start: key.slice(1..), ..moved }.encode());
+                step.is_full = true;
+                return Ok(());
+            }
+            keys_left = keys_left.saturating_sub(1 + (key.len() + value.len()) / BYTES_PER_KEY);
+            step.update.remove(key);
+        }
+        step.update.remove(record_key);
     }
     Ok(())
 }

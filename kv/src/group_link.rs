@@ -1,32 +1,21 @@
 //! Sends a node's requests to the Raft groups of the ranges, and repeats them during an election.
 
-use std::{
-    pin::pin,
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering},
-    },
-    time::Duration,
-};
+use std::{borrow::Cow, pin::pin, sync::Arc, time::Duration};
 
-use api::{Principal, Proposal, completion, on_completion};
+use api::{CompletionFuture, Principal, Proposal, completion, on_completion};
 use bytes::Bytes;
 use core_types::Error;
 use replicated_state::GroupClient;
-use runtime::{Clock, Entropy, time};
-use tokio::sync::Semaphore;
+use runtime::{Clock, time};
 
 use crate::{
-    calls::{Answer, Call},
+    calls::{Answer, Call, MetadataUse},
     entry::{Entry, Verdict},
     error::{KvError, is_temporary},
+    local_node::LocalNode,
     lock_notes::LockNote,
-    lock_report::LockReport,
-    node_locks::NodeLocks,
-    ranges::Ranges,
-    records::{AttemptId, RangeId, SESSION_BITS, TransactionId},
+    records::{AttemptId, RangeId, TransactionId},
     replica::Replica,
-    settings::Settings,
 };
 
 /// Time for which a request is repeated. An election takes a second or two.
@@ -35,66 +24,10 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// Pauses between two tries. They grow from the first value to the second.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(5), Duration::from_millis(200));
 
-/// Maximum number of requests for locks in flight. The cluster allows a node 64 notifications, and releases
-/// and renewals need some of them.
-const MAX_LOCK_REQUESTS: usize = 28;
-
 /// Time for which a replica waits for a commit that the leader has applied, before it uses a barrier.
 const CATCH_UP_TIME: Duration = Duration::from_millis(20);
-
-/// The parts of the store that all clients of a node share.
-pub(crate) struct LocalNode {
-    pub(crate) clock: Clock,
-    pub(crate) settings: Settings,
-    pub(crate) entropy: Entropy,
-    pub(crate) ranges: Ranges,
-    /// The replica of the first range.
-    pub(crate) replica: Arc<Replica>,
-    /// The latest snapshot that this node has heard of, apart from those in the first range's log.
-    latest_heard: AtomicU64,
-    /// For each range, lets one reader ask the leader while the others wait for that answer.
-    read_turns: Vec<tokio::sync::Mutex<()>>,
-    pub(crate) locks: Arc<NodeLocks>,
-    pub(crate) lock_report: LockReport,
-    lock_requests: Semaphore,
-    process: u64,
-    sessions: AtomicU64,
-}
-
-impl LocalNode {
-    pub(crate) fn new(clock: Clock, entropy: Entropy, settings: Settings) -> LocalNode {
-        let ranges = Ranges::new(&settings.splits);
-        LocalNode {
-            locks: Arc::new(NodeLocks::new(clock.clone())),
-            clock,
-            settings,
-            replica: ranges.get(RangeId::FIRST).replica.clone(),
-            latest_heard: AtomicU64::new(0),
-            read_turns: ranges.all().iter().map(|_| Default::default()).collect(),
-            ranges,
-            lock_report: LockReport::default(),
-            lock_requests: Semaphore::new(MAX_LOCK_REQUESTS),
-            process: entropy.u64(),
-            sessions: AtomicU64::new(0),
-            entropy,
-        }
-    }
-
-    /// Returns the latest snapshot that this node knows of. Every commit that begins later gets a higher timestamp.
-    pub(crate) fn latest(&self) -> u64 {
-        self.replica.newest().max(self.latest_heard.load(Ordering::SeqCst))
-    }
-
-    pub(crate) fn hear_of(&self, timestamp: u64) {
-        self.latest_heard.fetch_max(timestamp, Ordering::SeqCst);
-    }
-
-    /// Returns the id of the first transaction of a new session.
-    pub(crate) fn next_session(&self) -> TransactionId {
-        let number = self.sessions.fetch_add(1, Ordering::Relaxed);
-        (u128::from(self.process) << 64).wrapping_add(u128::from(number) << SESSION_BITS)
-    }
-}
+/// Time for which a replica that keeps advancing is awaited at most.
+const MAX_CATCH_UP_TIME: Duration = Duration::from_millis(200);
 
 /// Limits how long a request is repeated.
 pub(crate) struct Patience<'a> {
@@ -143,13 +76,15 @@ pub(crate) struct GroupLink {
     pub(crate) node: Arc<LocalNode>,
     /// The group of the first range.
     pub(crate) group: GroupClient,
-    /// The groups of the other ranges, in order.
-    pub(crate) other_groups: Vec<GroupClient>,
 }
 
 impl GroupLink {
-    pub(crate) fn group_of(&self, range: RangeId) -> &GroupClient {
-        (range.0 as usize).checked_sub(1).map_or(&self.group, |other| &self.other_groups[other])
+    pub(crate) fn group_of(&self, range: RangeId) -> Cow<'_, GroupClient> {
+        if range == RangeId::FIRST {
+            Cow::Borrowed(&self.group)
+        } else {
+            Cow::Owned(self.group.of_range(range.0))
+        }
     }
 
     /// Returns when the local replica of `range` has every entry that was acknowledged before the call. Tries once.
@@ -161,12 +96,22 @@ impl GroupLink {
 
     /// Sends a call to the leader of `range` once.
     pub(crate) async fn call(&self, range: RangeId, call: Call) -> Result<Answer, Error> {
-        let (completion, answered) = completion();
-        self.group_of(range).call_leader(call.encode(), completion);
-        Ok(Answer::decode(&answered.await?)?)
+        Ok(Answer::decode(&self.send(range, &call).await?)?)
     }
 
-    /// Lets [`LocalNode::latest`] cover every commit that was acknowledged before the call.
+    /// Sends a call to the leader of `range` until it has an answer.
+    pub(crate) async fn call_repeatedly(&self, range: RangeId, call: Call) -> Result<Answer, Error> {
+        with_patience(&self.node.clock, || self.call(range, call.clone())).await
+    }
+
+    /// Sends a call once. It is sent even if the caller does not wait for the answer.
+    fn send(&self, range: RangeId, call: &Call) -> CompletionFuture<Bytes> {
+        let (completion, answered) = completion();
+        self.group_of(range).call_leader(call.encode(), completion);
+        answered
+    }
+
+    /// Lets [`LocalNode::latest`], and the readable snapshots of the first range, cover every commit that was acknowledged before.
     pub(crate) async fn learn_latest(&self) -> Result<(), KvError> {
         let (node, first) = (&*self.node, RangeId::FIRST);
         // Then no other range has a later commit than the first one, whose log is enough.
@@ -177,69 +122,83 @@ impl GroupLink {
                 return Ok(());
             }
         }
-        let Answer { timestamp, index, .. } =
-            with_patience(&node.clock, || self.call(first, Call::Snapshot)).await?;
-        self.wait_until(first, |replica| replica.index() >= index).await?;
-        node.replica.set_readable(timestamp, index);
+        let Answer { timestamp, index, .. } = self.call_repeatedly(first, Call::Snapshot).await?;
+        self.wait_until(|replica| replica.index() >= index).await?;
         node.hear_of(timestamp);
+        node.replica.set_readable(timestamp, index);
+        // Only a state that was replaced meanwhile needs this.
+        self.make_readable(&node.replica, timestamp).await?;
         Ok(())
     }
 
     /// Lets [`LocalNode::latest`] reach `timestamp`, which it has on the leader of the first range.
     pub(crate) async fn catch_up(&self, timestamp: u64) -> Result<(), KvError> {
         let is_known = |replica: &Replica| timestamp <= replica.newest().max(replica.authority().bound);
-        self.wait_until(RangeId::FIRST, is_known).await?;
+        self.wait_until(is_known).await?;
         if timestamp > self.node.replica.newest() && is_known(&self.node.replica) {
             self.node.hear_of(timestamp);
         }
         Ok(())
     }
 
-    /// Returns when the local replica of `range` may serve a reader at `timestamp`, which is at most [`LocalNode::latest`].
-    pub(crate) async fn make_readable(&self, range: RangeId, timestamp: u64) -> Result<(), KvError> {
-        let (node, replica) = (&*self.node, &self.node.ranges.get(range).replica);
+    /// Lets `replica` serve readers at `timestamp`, which is at most [`LocalNode::latest`]. Returns `false` if it lags too
+    /// far. The replica of the first range is always awaited.
+    pub(crate) async fn make_readable(&self, replica: &Replica, timestamp: u64) -> Result<bool, KvError> {
+        let (node, is_first) = (&*self.node, replica.id == RangeId::FIRST);
+        if timestamp <= replica.readable_until() {
+            return Ok(true);
+        } else if is_first && replica.authority().bound == 0 && !replica.has_splits() {
+            // No other range has ever had a timestamp. So this one has had it, and its state was replaced.
+            return replica.confirm(timestamp).map(|()| true);
+        }
         // The turn ends with each try, so that the readers of a range without a leader run out of patience together.
         let ask = || async {
-            let _turn = node.read_turns[range.0 as usize].lock().await;
+            let _turn = replica.read_turn.lock().await;
             if replica.readable_until() < timestamp {
                 let latest = node.latest().max(timestamp);
-                let index = self.call(range, Call::ReadIndex).await?.index;
-                if !self.wait_briefly(range, |replica| replica.index() >= index).await {
-                    self.barrier(range).await?;
+                let index = self.call(replica.id, Call::ReadIndex).await?.index;
+                if !wait_briefly(replica, |replica| replica.index() >= index).await && is_first {
+                    self.barrier(replica.id).await?;
                 }
                 replica.set_readable(latest, index);
             }
-            Ok(())
+            match replica.readable_until() >= timestamp {
+                false if is_first => Err(Error::busy("this node lags behind the leader of the first range")),
+                is_readable => Ok(is_readable),
+            }
         };
-        let asked = time::timeout(PATIENCE, with_patience(&node.clock, ask)).await;
-        Ok(asked.unwrap_or_else(|| Err(Error::busy("no leader of a range has answered in time")))?)
+        let asked = Box::pin(time::timeout(PATIENCE, with_patience(&node.clock, ask))).await;
+        Ok(asked.unwrap_or_else(|| {
+            Err(Error::busy(format!("no leader of the range {} has answered in time", replica.id.0)))
+        })?)
     }
 
-    /// Returns when the local replica of `range` has a state that the leader has already.
-    async fn wait_until(&self, range: RangeId, is_reached: impl Fn(&Replica) -> bool) -> Result<(), Error> {
-        if self.wait_briefly(range, is_reached).await {
+    /// Returns when the replica of the first range has a state that the leader has already.
+    async fn wait_until(&self, is_reached: impl Fn(&Replica) -> bool) -> Result<(), Error> {
+        if wait_briefly(&self.node.replica, is_reached).await {
             return Ok(());
         }
-        with_patience(&self.node.clock, || self.barrier(range)).await
-    }
-
-    /// Waits for as long as the local replica advances. Returns whether it has reached the state.
-    async fn wait_briefly(&self, range: RangeId, is_reached: impl Fn(&Replica) -> bool) -> bool {
-        let replica = &self.node.ranges.get(range).replica;
-        while !is_reached(replica) {
-            let advanced = pin!(replica.advanced.notified());
-            if !is_reached(replica) && time::timeout(CATCH_UP_TIME, advanced).await.is_none() {
-                return false;
-            }
-        }
-        true
+        with_patience(&self.node.clock, || self.barrier(RangeId::FIRST)).await
     }
 
     /// Proposes an entry once.
     pub(crate) async fn propose(&self, range: RangeId, proposal: Proposal) -> Result<Verdict, Error> {
+        if range != RangeId::FIRST && !proposal.leader_only {
+            let Proposal { entry, frees_memory, .. } = proposal;
+            return Ok(Verdict::decode(
+                &self.call(range, Call::Propose { entry, frees_memory }).await?.content,
+            ));
+        }
         let (completion, applied) = completion();
         self.group_of(range).propose(&Principal::Node, proposal, completion);
         Ok(Verdict::decode(&applied.await?))
+    }
+
+    /// Proposes to withdraw a prepared part, and does not wait. If the entry is lost, the range asks for the outcome after a second.
+    pub(crate) fn withdraw(&self, range: RangeId, attempt: AttemptId) {
+        drop(
+            self.send(range, &Call::Propose { entry: Entry::Withdraw(attempt).encode(), frees_memory: true }),
+        );
     }
 
     /// Proposes an entry until it has an answer. The entry may be applied more than once.
@@ -259,21 +218,22 @@ impl GroupLink {
         range: RangeId,
         time_us: u64,
         proposal: Proposal,
+        metadata: MetadataUse,
     ) -> Result<Verdict, Error> {
         let first = &self.node.replica;
         if range == RangeId::FIRST && time_us.max(first.newest() + 1) > first.authority().bound {
             return self.propose(range, proposal).await;
         }
         let Proposal { entry, frees_memory, .. } = proposal;
-        let Answer { timestamp, index, verdict } =
-            self.call(range, Call::Stamp { entry, frees_memory }).await?;
+        let Answer { timestamp, index, content } =
+            self.call(range, Call::Stamp { entry, frees_memory, metadata }).await?;
         // Transactions that begin without asking a leader expect this node's own commits. The verdict holds anyway.
         if range == RangeId::FIRST {
-            let _ = self.wait_until(range, |replica| replica.index() >= index).await;
+            let _ = self.wait_until(|replica| replica.index() >= index).await;
         } else {
             self.node.hear_of(timestamp);
         }
-        Ok(Verdict::decode(&verdict))
+        Ok(Verdict::decode(&content))
     }
 
     /// Learns the outcome of an attempt from its deciding range. If it has not committed, it never will.
@@ -286,7 +246,7 @@ impl GroupLink {
         let time_us = self.node.clock.wall_micros();
         let proposal = Entry::Outcome { attempt, time_us, checked_at }.freeing();
         let ask = || async {
-            match self.propose_timed(decider, time_us, proposal.clone()).await? {
+            match self.propose_timed(decider, time_us, proposal.clone(), MetadataUse::None).await? {
                 Verdict::Late => Err(Error::busy("the entry needs a timestamp from the leader")),
                 verdict => Ok(verdict),
             }
@@ -314,11 +274,12 @@ impl GroupLink {
         }
     }
 
-    /// Tells the leaders about the oldest snapshot that this node has pinned.
+    /// Tells the leader of the first range about the oldest snapshot that this node has pinned.
     pub(crate) fn report_pins(&self) {
-        let Some(timestamp) = self.node.locks.pins.oldest_local() else { return };
-        for range in self.node.ranges.all().iter().filter(|range| !range.replica.is_leader()) {
-            self.group_of(range.id).notify_leader(LockNote::Pin { timestamp }.encode(), completion().0);
+        if let Some(timestamp) =
+            self.node.locks.pins.oldest_local().filter(|_| !self.node.replica.is_leader())
+        {
+            self.group.notify_leader(LockNote::Pin { timestamp }.encode(), completion().0);
         }
     }
 
@@ -332,4 +293,21 @@ impl GroupLink {
             self.group.notify_leader(LockNote::Release { transaction, first }.encode(), completion);
         }
     }
+}
+
+/// Waits for as long as `replica` advances, but not long. Returns whether it has reached the state.
+pub(crate) async fn wait_briefly(replica: &Replica, is_reached: impl Fn(&Replica) -> bool) -> bool {
+    if is_reached(replica) {
+        return true;
+    }
+    let wait = async move {
+        while !is_reached(replica) {
+            let advanced = pin!(replica.advanced.notified());
+            if !is_reached(replica) && time::timeout(CATCH_UP_TIME, advanced).await.is_none() {
+                return false;
+            }
+        }
+        true
+    };
+    Box::pin(time::timeout(MAX_CATCH_UP_TIME, wait)).await == Some(true)
 }

@@ -7,6 +7,7 @@ use std::{
     collections::BTreeSet,
     mem,
     pin::pin,
+    sync::Arc,
     sync::atomic::{AtomicU64, Ordering::SeqCst},
 };
 
@@ -17,10 +18,11 @@ use runtime::sync::Mutex;
 use tokio::sync::Notify;
 
 use crate::{
+    calls::MetadataUse,
     entry::{Entry, Stamp, Verdict},
     error::is_refusal,
     group_link::GroupLink,
-    ranges::Range,
+    replica::Replica,
     settings::InjectedKvBug,
 };
 
@@ -35,13 +37,21 @@ struct Marks {
 struct Unstamped {
     epoch: u64,
     proposal: Proposal,
+    metadata: MetadataUse,
     completion: Completion<Bytes>,
+}
+
+/// New timestamps.
+pub(crate) struct Issued {
+    pub(crate) first: u64,
+    /// No metadata has changed between this timestamp and `first`.
+    pub(crate) metadata_changed_at: u64,
 }
 
 /// This node as the leader of one range. No future of its methods may be dropped before its end, unless the node stops.
 pub(crate) struct Leader<'a> {
-    pub(crate) link: &'a GroupLink,
-    pub(crate) range: &'a Range,
+    pub(crate) link: &'a Arc<GroupLink>,
+    pub(crate) replica: &'a Arc<Replica>,
     /// The epoch that this node has begun, or 0.
     epoch: AtomicU64,
     takeover_turn: tokio::sync::Mutex<()>,
@@ -57,19 +67,19 @@ pub(crate) fn deposed() -> Error {
 }
 
 impl<'a> Leader<'a> {
-    pub(crate) fn new(link: &'a GroupLink, range: &'a Range) -> Leader<'a> {
+    pub(crate) fn new(link: &'a Arc<GroupLink>, replica: &'a Arc<Replica>) -> Leader<'a> {
         let (epoch, takeover_turn, marks, mark_removed, unstamped, stamp_turn) = Default::default();
-        Leader { link, range, epoch, takeover_turn, marks, mark_removed, unstamped, stamp_turn }
+        Leader { link, replica, epoch, takeover_turn, marks, mark_removed, unstamped, stamp_turn }
     }
 
     fn holds(&self, epoch: u64) -> bool {
-        epoch != 0 && [self.epoch.load(SeqCst), self.range.replica.authority().epoch] == [epoch; 2]
+        epoch != 0 && [self.epoch.load(SeqCst), self.replica.authority().epoch] == [epoch; 2]
     }
 
     /// Returns this node's epoch. Takes over first, if the local replica knows of a later one.
     pub(crate) async fn epoch(&self) -> Result<u64, Error> {
         let _turn = self.takeover_turn.lock().await;
-        let known = self.range.replica.authority().epoch;
+        let known = self.replica.authority().epoch;
         if self.holds(known) {
             return Ok(known);
         }
@@ -81,7 +91,7 @@ impl<'a> Leader<'a> {
     /// Proposes an entry that only the leader may make. Every error is `Busy`, so that the request can be repeated.
     pub(crate) async fn propose(&self, entry: &Entry<'_>) -> Result<(), Error> {
         let proposal = Proposal { entry: entry.encode(), frees_memory: true, leader_only: true };
-        match self.link.propose(self.range.id, proposal).await {
+        match self.link.propose(self.replica.id, proposal).await {
             Ok(Verdict::Done) => Ok(()),
             Ok(_) => Err(deposed()),
             Err(cause) => Err(Error::busy(cause.message)),
@@ -93,7 +103,7 @@ impl<'a> Leader<'a> {
         if is_injected!(self.link.node.settings.injected_bug, InjectedKvBug::TrustLeadership) {
             return Ok(());
         }
-        self.link.barrier(self.range.id).await.map_err(|cause| Error::busy(cause.message))?;
+        self.link.barrier(self.replica.id).await.map_err(|cause| Error::busy(cause.message))?;
         if self.holds(epoch) { Ok(()) } else { Err(deposed()) }
     }
 
@@ -107,14 +117,16 @@ impl<'a> Leader<'a> {
             }
             removed.await;
         }
-        self.confirm(epoch).await.map(|()| self.range.replica.index())
+        self.confirm(epoch).await.map(|()| self.replica.index())
     }
 
-    /// Gives an entry a timestamp, and proposes it. `issue` returns the first of a number of new timestamps.
-    pub(crate) async fn stamp<F: Future<Output = Result<u64, Error>>>(
+    /// Gives an entry a timestamp, and proposes it. `issue` gets the number of timestamps, and whether one is for a change
+    /// of metadata. An entry whose checks of metadata are too old is `Aborted` without being proposed.
+    pub(crate) async fn stamp<F: Future<Output = Result<Issued, Error>>>(
         &self,
         proposal: Proposal,
-        issue: impl Fn(u32) -> F,
+        metadata: MetadataUse,
+        issue: impl Fn(u32, bool) -> F,
     ) -> Result<Verdict, Error> {
         let epoch = self.epoch().await?;
         let is_unmarked =
@@ -122,7 +134,7 @@ impl<'a> Leader<'a> {
         let mut mark = (!is_unmarked).then(|| self.mark());
         let verdict = loop {
             let (completion, applied) = completion();
-            self.unstamped.lock().push(Unstamped { epoch, proposal: proposal.clone(), completion });
+            self.unstamped.lock().push(Unstamped { epoch, proposal: proposal.clone(), metadata, completion });
             self.propose_unstamped(&issue).await;
             mark.get_or_insert_with(|| self.mark());
             match applied.await.map(|result| Verdict::decode(&result)) {
@@ -149,19 +161,32 @@ impl<'a> Leader<'a> {
     }
 
     /// Proposes all entries that wait, with timestamps from one request.
-    async fn propose_unstamped<F: Future<Output = Result<u64, Error>>>(&self, issue: &impl Fn(u32) -> F) {
+    async fn propose_unstamped<F: Future<Output = Result<Issued, Error>>>(
+        &self,
+        issue: &impl Fn(u32, bool) -> F,
+    ) {
         let _turn = self.stamp_turn.lock().await;
         let batch = mem::take(&mut *self.unstamped.lock());
         if batch.is_empty() {
             return;
         }
-        let first = issue(batch.len() as u32).await;
-        for (number, Unstamped { epoch, proposal, completion }) in (0..).zip(batch) {
-            match &first {
-                Ok(first) => {
+        let changes_metadata = batch.iter().any(|entry| entry.metadata == MetadataUse::Changes);
+        let issued = issue(batch.len() as u32, changes_metadata).await;
+        for (number, Unstamped { epoch, proposal, metadata, completion }) in (0..).zip(batch) {
+            match &issued {
+                Ok(issued)
+                    if matches!(metadata, MetadataUse::CheckedAt(checked_at) if checked_at < issued.metadata_changed_at)
+                        && !is_injected!(
+                            self.link.node.settings.injected_bug,
+                            InjectedKvBug::IgnoreMetadata
+                        ) =>
+                {
+                    completion.complete(Ok(Verdict::Aborted.encode()));
+                }
+                Ok(Issued { first, .. }) => {
                     let entry = Stamp { epoch, timestamp: first + number }.before(&proposal.entry);
                     let stamped = Proposal { entry, leader_only: true, ..proposal };
-                    self.link.group_of(self.range.id).propose(&Principal::Node, stamped, completion);
+                    self.link.group_of(self.replica.id).propose(&Principal::Node, stamped, completion);
                 }
                 Err(cause) => {
                     completion.complete(Err(Error::busy(format!("there is no timestamp: {}", cause.message))))

@@ -1,189 +1,137 @@
-//! Runs the tasks of this node as the leader of ranges: it answers calls, finishes decisions, and ends orphans.
+//! Runs a leader for each replica of this node. While its replica leads, it answers calls, ends transactions, and splits the range.
 
-use std::{collections::BTreeSet, future::pending, pin::pin, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, pin::pin, sync::Arc};
 
 use api::{Completion, Proposal};
 use bytes::Bytes;
 use core_types::Error;
 use futures_util::{
-    FutureExt, StreamExt,
-    future::{Either, join, join_all, join3, select},
+    future::{AbortHandle, Either, abortable, join3, select},
     stream::FuturesUnordered,
 };
-use runtime::{sync::Mutex, time};
 use tokio::sync::mpsc;
 
 use crate::{
     calls::{Answer, Call},
-    entry::{Entry, Verdict},
+    endings::end_transactions,
     group_link::GroupLink,
-    leader::Leader,
-    prepared::Prepared,
-    ranges::Range,
-    records::{AttemptId, Decision, RangeId},
+    leader::{Issued, Leader},
+    query_answers,
+    records::RangeId,
+    replica::Replica,
+    snapshot::{Snapshot, read},
+    splitter::Splitter,
+    task_set::next_of,
     timestamps::TimestampService,
 };
 
-/// Time after which a prepared range asks for the outcome, and so aborts a transaction that is still undecided.
-const ORPHAN_TIME: Duration = Duration::from_secs(1);
-/// Time between two releases of finished decisions, and pause after a finish has failed.
-const RELEASE_INTERVAL: Duration = Duration::from_millis(500);
-/// Maximum number of decisions that one entry releases. They fit into the smallest log record.
-const RELEASED_PER_ENTRY: usize = 32;
-
-/// Answers calls and ends transactions for all ranges. Never returns.
-pub(crate) async fn run(link: &GroupLink) {
-    let leaders = Vec::from_iter(link.node.ranges.all().iter().map(|range| Leader::new(link, range)));
-    let service = TimestampService::new(&leaders[0]);
-    let (sender, mut receiver) = mpsc::unbounded_channel();
-    for id in link.node.ranges.all().iter().map(|range| range.id) {
-        let sender = sender.clone();
-        // If the node stops, the dropped completion tells the caller.
-        link.group_of(id)
-            .serve_calls(Arc::new(move |request, completion| drop(sender.send((id, request, completion)))));
+/// Never returns.
+pub(crate) async fn run(link: &Arc<GroupLink>) {
+    let mut running: BTreeMap<RangeId, (Arc<Replica>, AbortHandle)> = BTreeMap::new();
+    let mut leaders = FuturesUnordered::new();
+    loop {
+        let is_gone = |replica: &Arc<Replica>| {
+            link.node.replica_of(replica.id).is_none_or(|now| !Arc::ptr_eq(&now, replica))
+        };
+        running
+            .extract_if(.., |_, (replica, _)| is_gone(replica))
+            .for_each(|(_, (_, leader))| leader.abort());
+        for replica in link.node.replicas() {
+            running.entry(replica.id).or_insert_with(|| {
+                let (leader, handle) = abortable(lead(link, replica.clone()));
+                leaders.push(leader);
+                (replica, handle)
+            });
+        }
+        select(pin!(link.node.replicas_changed.notified()), pin!(next_of(&mut leaders))).await;
     }
+}
+
+/// The parts of one range's leader.
+struct Services<'a> {
+    leader: &'a Leader<'a>,
+    /// Only the first range gets calls for it.
+    timestamps: TimestampService<'a>,
+    splitter: Splitter<'a>,
+}
+
+async fn lead(link: &Arc<GroupLink>, replica: Arc<Replica>) {
+    let leader = &Leader::new(link, &replica);
+    let services = Services {
+        leader,
+        timestamps: TimestampService::new(leader),
+        splitter: Splitter::new(link, &replica),
+    };
+    let (sender, mut receiver) = mpsc::unbounded_channel();
+    // If the replica leaves or the node stops, the dropped completion tells the caller.
+    link.group_of(replica.id)
+        .serve_calls(Arc::new(move |request, completion| drop(sender.send((request, completion)))));
     let serve = async {
         let mut answers = FuturesUnordered::new();
         loop {
             let called = match select(pin!(next_of(&mut answers)), pin!(receiver.recv())).await {
-                Either::Left(_) => None,
+                Either::Left(_) => continue,
                 Either::Right((called, _)) => called,
             };
-            if let Some((id, request, completion)) = called {
-                answers.push(respond(&leaders[id.0 as usize], &service, request, completion));
-            }
+            // The handler of a later replica has replaced this one.
+            let Some((request, completion)) = called else { return };
+            answers.push(services.respond(request, completion));
         }
     };
-    let ending = Vec::from_iter(link.node.ranges.all().iter().map(|range| end_transactions(link, range)));
-    join(serve, join_all(ending)).await;
+    join3(serve, end_transactions(link, &replica), services.splitter.run()).await;
 }
 
-/// Returns the result of the next task that ends. Never returns if there is none.
-async fn next_of<F: Future>(tasks: &mut FuturesUnordered<F>) -> F::Output {
-    match tasks.next().await {
-        Some(result) => result,
-        None => pending().await,
+impl Services<'_> {
+    async fn respond(&self, request: Bytes, completion: Completion<Bytes>) {
+        completion.complete(self.answer(request).await.map(|answer| answer.encode()));
     }
-}
 
-async fn respond(
-    leader: &Leader<'_>,
-    service: &TimestampService<'_>,
-    request: Bytes,
-    completion: Completion<Bytes>,
-) {
-    completion.complete(answer(leader, service, request).await.map(|answer| answer.encode()));
-}
-
-async fn answer(
-    leader: &Leader<'_>,
-    service: &TimestampService<'_>,
-    request: Bytes,
-) -> Result<Answer, Error> {
-    let (link, is_first) = (leader.link, leader.range.id == RangeId::FIRST);
-    match Call::decode(&request)? {
-        Call::Snapshot => service.snapshot().await,
-        Call::Timestamps(count) => Ok(Answer { timestamp: service.issue(count).await?, ..Answer::default() }),
-        Call::ReadIndex => {
-            Ok(Answer { index: leader.read_index(leader.epoch().await?).await?, ..Answer::default() })
-        }
-        Call::Stamp { entry, frees_memory } => {
-            let issue = |count| async move {
-                match is_first {
-                    true => service.issue_own(count).await,
-                    false => Ok(link.call(RangeId::FIRST, Call::Timestamps(count)).await?.timestamp),
+    async fn answer(&self, request: Bytes) -> Result<Answer, Error> {
+        let Leader { link, replica, .. } = *self.leader;
+        match Call::decode(&request)? {
+            Call::Snapshot => self.timestamps.snapshot().await,
+            Call::Timestamps(count) => {
+                let Issued { first, metadata_changed_at } = self.timestamps.issue(count).await?;
+                Ok(Answer { timestamp: first, ..Answer::of_numbers([metadata_changed_at]) })
+            }
+            Call::ReadIndex => Ok(Answer { index: self.read_index().await?, ..Answer::default() }),
+            Call::Stamp { entry, frees_memory, metadata } => {
+                let issue = |count, changes_metadata| self.issue(count, changes_metadata);
+                let verdict =
+                    self.leader.stamp(Proposal { frees_memory, ..entry.into() }, metadata, issue).await?;
+                Ok(Answer { timestamp: replica.newest(), index: replica.index(), content: verdict.encode() })
+            }
+            Call::Propose { entry, frees_memory } => Ok(Answer::of(
+                link.propose(replica.id, Proposal { entry, frees_memory, leader_only: true }).await?.encode(),
+            )),
+            Call::Query { timestamp, query } => {
+                if replica.readable_until() < timestamp {
+                    let latest = link.node.latest().max(timestamp);
+                    replica.set_readable(latest, self.read_index().await?);
                 }
-            };
-            let verdict = leader.stamp(Proposal { frees_memory, ..entry.into() }, issue).await?.encode();
-            Ok(Answer {
-                timestamp: leader.range.replica.newest(),
-                index: leader.range.replica.index(),
-                verdict,
-            })
-        }
-    }
-}
-
-/// Withdraws the orphans of a range, and finishes and releases its decisions, whenever this node leads it. Never returns.
-async fn end_transactions(link: &GroupLink, range: &Range) {
-    let (replica, finished) = (&range.replica, &Mutex::new(BTreeSet::new()));
-    let prepared = || replica.prepared().into_iter().map(|part| (part.attempt, part)).collect();
-    let unfinished = || {
-        let finished = finished.lock();
-        replica.decisions(|attempt| !finished.contains(attempt))
-    };
-    join3(
-        work_on_each(range, prepared, |_, part| end_orphan(link, range, part)),
-        work_on_each(range, unfinished, |attempt, decision| finish(link, attempt, decision, finished)),
-        release(link, range.id, finished),
-    )
-    .await;
-}
-
-/// Keeps one task running for each attempt that `list` returns, while this node leads `range`. Never returns.
-async fn work_on_each<T, F: Future<Output = ()>>(
-    range: &Range,
-    list: impl Fn() -> Vec<(AttemptId, T)>,
-    work: impl Fn(AttemptId, T) -> F,
-) {
-    let (mut tasks, mut running) = (FuturesUnordered::new(), BTreeSet::new());
-    loop {
-        let advanced = pin!(range.replica.advanced.notified());
-        for (attempt, item) in if range.replica.is_leader() { list() } else { Vec::new() } {
-            if running.insert(attempt) {
-                tasks.push(work(attempt, item).map(move |()| attempt));
+                let replica = replica.clone();
+                let answer = move |snapshot: Snapshot<'_>| query_answers::answer(snapshot, &replica, &query);
+                Ok(Answer::of(read(link, timestamp, answer).await?))
             }
+            Call::OldestPin => Ok(Answer { timestamp: link.node.oldest_pin(), ..Answer::default() }),
+            Call::Describe => {
+                let leader = link.group_of(replica.id).status().leader.unwrap_or_default();
+                Ok(Answer::of_numbers([replica.progress().bytes, leader.0]))
+            }
+            Call::Split(key) => self.splitter.request(key).map(|()| Answer::default()),
         }
-        if let Either::Left((ended, _)) = select(pin!(next_of(&mut tasks)), advanced).await {
-            running.remove(&ended);
+    }
+
+    async fn read_index(&self) -> Result<u64, Error> {
+        self.leader.read_index(self.leader.epoch().await?).await
+    }
+
+    async fn issue(&self, count: u32, changes_metadata: bool) -> Result<Issued, Error> {
+        if self.leader.replica.id == RangeId::FIRST {
+            return self.timestamps.issue_own(count, changes_metadata).await;
         }
-    }
-}
-
-/// Withdraws a part that stays prepared, unless its deciding range has committed it. That range then finishes it.
-async fn end_orphan(link: &GroupLink, range: &Range, part: Arc<Prepared>) {
-    let (attempt, decider, checked_at) = (part.attempt, part.decider, part.checked_at);
-    drop(part);
-    time::sleep(ORPHAN_TIME).await;
-    // A decision to commit is never too old while this part is prepared.
-    if range.replica.prepared_part(attempt).is_some()
-        && let Ok(Verdict::Aborted | Verdict::TooOld) = link.force_outcome(decider, attempt, checked_at).await
-    {
-        // After an error, the next task tries again.
-        let _ = link.propose(range.id, Entry::Withdraw(attempt).freeing()).await;
-    }
-}
-
-/// Lets all prepared ranges finish a decision, and then adds it to `finished`.
-async fn finish(
-    link: &GroupLink,
-    attempt: AttemptId,
-    decision: Decision,
-    finished: &Mutex<BTreeSet<AttemptId>>,
-) {
-    let proposal = Entry::Finish { attempt, timestamp: decision.timestamp }.freeing();
-    let finishes =
-        decision.participants.iter().map(|range| link.propose_repeatedly(*range, proposal.clone()));
-    if join_all(finishes).await.iter().all(|verdict| matches!(verdict, Ok(Verdict::Done))) {
-        finished.lock().insert(attempt);
-    } else {
-        time::sleep(RELEASE_INTERVAL).await;
-    }
-}
-
-/// Releases the `finished` decisions at intervals. Never returns.
-async fn release(link: &GroupLink, range: RangeId, finished: &Mutex<BTreeSet<AttemptId>>) {
-    loop {
-        time::sleep(RELEASE_INTERVAL).await;
-        let attempts = Vec::from_iter(finished.lock().iter().copied());
-        let releases = attempts.chunks(RELEASED_PER_ENTRY).map(|part| {
-            link.call(
-                range,
-                Call::Stamp { entry: Entry::Release(part.to_vec()).encode(), frees_memory: true },
-            )
-        });
-        // A decision whose release fails is finished again.
-        join_all(releases).await;
-        finished.lock().retain(|attempt| attempts.binary_search(attempt).is_err());
+        let answer = self.leader.link.call(RangeId::FIRST, Call::Timestamps(count)).await?;
+        let [metadata_changed_at] = answer.numbers()?;
+        Ok(Issued { first: answer.timestamp, metadata_changed_at })
     }
 }

@@ -1,24 +1,27 @@
 //! Ordered keys with versions, changed in transactions (`docs/adr/0036-transactions-in-one-range.md`).
 //!
-//! Each *range* of keys is a Raft group, and by default there is one. A [`KvStore`] has a node's replicas of all ranges, and a
-//! [`KvClient`] begins transactions on them. A [`KvTransaction`] reads a snapshot of the local replicas and keeps its changes in
-//! memory. Its commit is one log entry, which every replica checks against the commits since the snapshot. With several
-//! ranges, the others prepare before that entry (`docs/adr/0054-rules-of-two-phase-commit.md`).
+//! Each *range* of keys is a Raft group. The first one is on all nodes, and has all keys until it is split
+//! (`docs/adr/0055-splits-and-moves-of-ranges.md`). A [`KvStore`] has a node's replicas, and a [`KvClient`] begins transactions.
+//! A [`KvTransaction`] reads a snapshot and keeps its changes in memory. Its commit is one log entry, which every replica checks
+//! against the commits since the snapshot. With several ranges, the others prepare before that entry
+//! (`docs/adr/0054-rules-of-two-phase-commit.md`).
 //!
 //! | modules | task |
 //! |---|---|
-//! | `records`, `entry`, `lock_notes`, `calls` | formats of the stored state, of log entries, of notifications and of calls |
+//! | `records`, `entry`, `lock_notes`, `calls`, `queries` | formats of the stored state, of log entries, of notifications, of calls and of remote reads |
 //! | `replica`, `unwritten`, `window`, `resident`, `versions` | read a local replica while entries are applied |
 //! | `ranges`, `prepared`, `snapshot` | find the range of a key, and read all ranges with their prepared writes |
+//! | `fetcher`, `range_scan`, `query_answers` | read the ranges whose replicas lag, or are on other nodes |
+//! | `range_admin`, `splitter`, `split`, `split_changes`, `watch` | ask for a split, choose one, run it, and apply its entries |
 //! | `machine`, `commit_changes`, `garbage`, `snapshot_pins` | apply entries, and remove the versions that nobody needs |
 //! | `lock_modes`, `lock_table`, `node_locks`, `held_locks` | the modes of locks, and the locks of the leader, of a node and of a transaction |
 //! | `transaction`, `changes`, `sorted_keys`, `checks`, `footprint` | a transaction, with its changes and checks |
-//! | `commit`, `attempt_entries` | coordinate a commit until its outcome is known |
-//! | `leader`, `timestamps`, `leader_tasks` | what the leaders of several ranges do: stamp entries, answer readers, finish decisions |
+//! | `commit`, `attempt` | coordinate a commit until its outcome is known |
+//! | `leader`, `timestamps`, `leader_tasks`, `endings`, `task_set` | what the leaders of several ranges do: stamp entries, answer readers, finish decisions |
 //! | `lock_report` | lists of locks, for monitoring |
 //! | `private_keys` | keys that only one session sees |
 //! | `queue_changes`, `queues` | values that commits append, and that the leader reads and removes |
-//! | `client`, `group_link`, `background` | requests to the groups, and periodic work |
+//! | `client`, `local_node`, `group_link`, `background` | the node's shared state, requests to the groups, and periodic work |
 //!
 //! # Tests of other crates
 //!
@@ -34,7 +37,7 @@
 #![warn(missing_docs)]
 #![cfg_attr(test, allow(clippy::disallowed_methods, clippy::disallowed_types))]
 
-mod attempt_entries;
+mod attempt;
 mod background;
 mod calls;
 mod changes;
@@ -42,14 +45,17 @@ mod checks;
 mod client;
 mod commit;
 mod commit_changes;
+mod endings;
 mod entry;
 mod error;
+mod fetcher;
 mod footprint;
 mod garbage;
 mod group_link;
 mod held_locks;
 mod leader;
 mod leader_tasks;
+mod local_node;
 mod lock_modes;
 mod lock_notes;
 mod lock_report;
@@ -58,8 +64,12 @@ mod machine;
 mod node_locks;
 mod prepared;
 mod private_keys;
+mod queries;
+mod query_answers;
 mod queue_changes;
 mod queues;
+mod range_admin;
+mod range_scan;
 mod ranges;
 mod records;
 mod replica;
@@ -68,6 +78,10 @@ mod settings;
 mod snapshot;
 mod snapshot_pins;
 mod sorted_keys;
+mod split;
+mod split_changes;
+mod splitter;
+mod task_set;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 #[cfg(test)]
@@ -76,6 +90,7 @@ mod timestamps;
 mod transaction;
 mod unwritten;
 mod versions;
+mod watch;
 mod window;
 
 pub use changes::check_sizes;
@@ -86,10 +101,9 @@ pub use lock_modes::LockMode;
 pub use lock_report::ReportedLock;
 pub use private_keys::PRIVATE_KEYS;
 pub use queues::Queues;
-pub use records::{
-    MAX_KEY_BYTES, MAX_VALUE_BYTES, QueueBounds, QueuePosition, RangeId, TransactionId, session_of,
-};
-pub use settings::{InjectedKvBug, Settings};
+pub use range_admin::RangeStatus;
+pub use records::{MAX_KEY_BYTES, MAX_VALUE_BYTES, QueueBounds, QueuePosition, TransactionId, session_of};
+pub use settings::{InjectedKvBug, Settings, SplitSettings};
 pub use snapshot_pins::SnapshotPin;
 pub use sorted_keys::{KeyIterator, SortedKeys};
 pub use transaction::{KvSavepoint, KvTransaction};

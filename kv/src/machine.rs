@@ -3,9 +3,9 @@
 //! The history names the attempt of each commit. So the search for conflicts also recognises an entry that
 //! was applied before, and an attempt that can no longer commit.
 
-use std::sync::Arc;
+use std::{sync::Arc, sync::atomic::Ordering::SeqCst};
 
-use api::{RaftRole, ReadTier, StateChanges, StateMachine, StateStore};
+use api::{RaftRole, RangeMachines, ReadTier, StateChanges, StateMachine, StateStore};
 use bytes::Bytes;
 use core_types::{Error, is_injected};
 
@@ -14,7 +14,7 @@ use crate::{
     entry::{Commit, Entry, Load, Stamp, Verdict},
     error::KvError,
     garbage::plan_step,
-    group_link::LocalNode,
+    local_node::LocalNode,
     prepared::Prepared,
     queue_changes::plan_dequeue,
     ranges::Range,
@@ -24,6 +24,7 @@ use crate::{
     },
     replica::{Replica, Update},
     settings::InjectedKvBug,
+    split_changes::{accepts_split, plan_adopt, plan_import},
 };
 
 /// Time for which a value may wait in its queue before that counts as a problem, in seconds.
@@ -39,8 +40,9 @@ pub(crate) struct KvMachine {
 }
 
 impl KvMachine {
-    pub(crate) fn new(node: &Arc<LocalNode>, range: &Range) -> KvMachine {
-        let (replica, is_first) = (range.replica.clone(), range.id == RangeId::FIRST);
+    /// Creates the machine of a new replica. The node reads this replica until the machine is dropped.
+    pub(crate) fn new(node: &Arc<LocalNode>, range: RangeId) -> KvMachine {
+        let (replica, is_first) = (node.add_replica(range), range == RangeId::FIRST);
         KvMachine { node: node.clone(), replica, is_first, stored_progress: Progress::default() }
     }
 
@@ -49,18 +51,13 @@ impl KvMachine {
             Stamp::split(bytes).and_then(|(stamp, bytes)| Ok((stamp, bytes, Entry::decode(bytes)?)));
         let Ok((stamp, bytes, entry)) = decoded else { return Ok(Verdict::Malformed) };
         let (replica, authority) = (&self.replica, self.replica.authority());
-        let has_range = |range: &RangeId| (range.0 as usize) < self.node.ranges.all().len();
         let update = match entry {
-            Entry::Commit(commit) if commit.participants.iter().all(has_range) => {
-                return self.commit(&commit, stamp);
-            }
+            Entry::Commit(commit) => return self.commit(&commit, stamp),
             Entry::Outcome { attempt, time_us, checked_at } => {
                 return self.decide_outcome(attempt, checked_at, self.timestamp(stamp, time_us, checked_at));
             }
             Entry::Load(load) => return self.load(&load),
-            Entry::Prepare { decider, part } if has_range(&decider) && part.enqueued.is_empty() => {
-                return self.prepare(&part, bytes);
-            }
+            Entry::Prepare { part, .. } if part.enqueued.is_empty() => return self.prepare(&part, bytes),
             Entry::Finish { attempt, timestamp } => return self.end_prepared(attempt, Some(timestamp)),
             Entry::Withdraw(attempt) => return self.end_prepared(attempt, None),
             Entry::Release(attempts) if stamp.is_some() => {
@@ -68,7 +65,16 @@ impl KvMachine {
                     .timestamp(stamp, 0, 0)
                     .map_or_else(|refusal| refusal, |at| self.release(&attempts, at)));
             }
-            Entry::Commit(_) | Entry::Prepare { .. } | Entry::Release(_) => return Ok(Verdict::Malformed),
+            Entry::Prepare { .. } | Entry::Release(_) => return Ok(Verdict::Malformed),
+            Entry::Import(import) => {
+                let (verdict, update) = plan_import(replica, &import)?;
+                update.into_iter().for_each(|update| replica.publish(update));
+                return Ok(verdict);
+            }
+            Entry::Adopt { start, end, timestamp } => {
+                let (start, end) = (Bytes::copy_from_slice(start), Bytes::copy_from_slice(end));
+                plan_adopt(replica, Range { id: replica.id, start, end, since: timestamp })?
+            }
             Entry::Collect(collect) => plan_step(replica, collect, ReadTier::Disk)?.update,
             Entry::Dequeue(queues) => plan_dequeue(replica, &queues)?,
             Entry::TakeOver(epoch) if epoch == authority.epoch + 1 => {
@@ -129,14 +135,27 @@ impl KvMachine {
         self.replica.search_history((checked_at, self.replica.newest()), ReadTier::Disk, find)
     }
 
-    /// Returns whether a prepared part has locked a key that `part` needs.
-    fn is_blocked(&self, part: &Commit<'_>) -> bool {
+    /// Returns whether a split has taken a key that `part` needs, or a prepared part has locked one.
+    fn is_blocked(&self, part: &Commit<'_>) -> Result<bool, KvError> {
+        if let Some(split) = &part.split {
+            return Ok(!accepts_split(&self.replica, part.attempt, split)?);
+        }
+        // A coordinator finds the ranges of its keys at `checked_at`.
+        let is_current = |bounds: Range| {
+            bounds.since <= part.checked_at
+                && [part.writes.first(), part.writes.last()]
+                    .into_iter()
+                    .flatten()
+                    .all(|(key, _)| bounds.contains(key))
+        };
         let locks_reads = !is_injected!(self.node.settings.injected_bug, InjectedKvBug::LeaveReadsUnlocked);
-        self.replica.prepared().iter().any(|other| {
+        let blocks = |other: &Arc<Prepared>| {
             let mut own_changes = part.writes.iter().map(|(key, value)| KeyChange::of_write(key, *value));
-            other.changes().any(|change| part.writes_key(change.key) || part.forbids(change))
+            other.changes().any(|change| part.conflicts_with(change))
                 || (locks_reads && own_changes.any(|change| other.forbids(change)))
-        })
+                || other.split_key.as_ref().is_some_and(|key| part.reaches(key))
+        };
+        Ok(!self.replica.bounds().is_some_and(is_current) || self.replica.prepared().iter().any(blocks))
     }
 
     fn commit(&self, commit: &Commit<'_>, stamp: Option<Stamp>) -> Result<Verdict, KvError> {
@@ -144,7 +163,7 @@ impl KvMachine {
             return Ok(verdict);
         }
         let timestamp = match self.timestamp(stamp, commit.time_us, commit.checked_at) {
-            Ok(timestamp) if self.is_blocked(commit) => return Ok(self.abort(commit.attempt, timestamp)),
+            Ok(timestamp) if self.is_blocked(commit)? => return Ok(self.abort(commit.attempt, timestamp)),
             Ok(timestamp) => timestamp,
             Err(refusal) => return Ok(refusal),
         };
@@ -155,10 +174,15 @@ impl KvMachine {
                 Some(Decision { timestamp, participants: commit.participants.clone() }),
             );
         }
-        self.replica.publish(update);
-        if self.is_first {
-            self.node.locks.on_commit(commit.attempt.transaction);
+        // The first range both prepares and decides its own split.
+        if let Some(own) = commit.split.and_then(|_| self.replica.prepared_part(commit.attempt)) {
+            update.remove_prepared(&own);
         }
+        if commit.writes.first().is_some_and(|(key, _)| *key < self.node.settings.metadata_end()) {
+            self.node.metadata_changed_at.fetch_max(timestamp, SeqCst);
+        }
+        self.replica.publish(update);
+        self.node.locks.on_commit(commit.attempt.transaction);
         if !commit.enqueued.is_empty() && self.replica.is_leader() {
             self.replica.queues_changed.notify_one();
         }
@@ -189,14 +213,19 @@ impl KvMachine {
     }
 
     fn prepare(&self, part: &Commit<'_>, entry: &[u8]) -> Result<Verdict, KvError> {
-        if self.replica.prepared_part(part.attempt).is_some() {
-            return Ok(Verdict::Done);
-        }
-        if let Some(verdict) = self.check(part)?.or_else(|| self.is_blocked(part).then_some(Verdict::Aborted))
-        {
-            return Ok(verdict);
-        }
         let mut update = Update::default();
+        if let Some(known) = self.replica.prepared_part(part.attempt) {
+            // A split locks the keys that move before their copy is complete, and then prepares again with their size.
+            let imports = |part: &Commit<'_>| part.split.map(|split| split.imports);
+            if known.split_key.is_none() || imports(part) <= imports(&known.part()?) {
+                return Ok(Verdict::Done);
+            }
+        }
+        if let Some(verdict) = self.check(part)? {
+            return Ok(verdict);
+        } else if self.is_blocked(part)? {
+            return Ok(Verdict::Aborted);
+        }
         update.add_prepared(Prepared::new(self.replica.newest(), entry)?);
         self.replica.publish(update);
         Ok(Verdict::Done)
@@ -238,10 +267,14 @@ impl KvMachine {
     }
 
     fn load(&self, load: &Load<'_>) -> Result<Verdict, KvError> {
-        if load.checked_at > self.replica.newest()
-            || !load.new_keys.iter().all(|(key, _)| key.starts_with(load.prefix))
-        {
+        if !load.new_keys.iter().all(|(key, _)| key.starts_with(load.prefix)) {
             return Ok(Verdict::Malformed);
+        }
+        let is_moving = |part: &Arc<Prepared>| part.split_key.as_ref().is_some_and(|key| key <= load.prefix);
+        if !self.replica.bounds().is_some_and(|bounds| bounds.contains(load.prefix))
+            || self.replica.prepared().iter().any(is_moving)
+        {
+            return Ok(Verdict::Aborted);
         }
         match loaded_parts(&self.replica, load.prefix, load.transaction)? {
             Some(parts) if load.part < parts => return Ok(Verdict::Done),
@@ -251,7 +284,9 @@ impl KvMachine {
         if load.part == 0 {
             // A copy of this entry that arrives after the commit must not turn the prefix into garbage. The
             // keys of the commit, or their deletions, exist until the horizon has passed `checked_at`.
-            self.replica.confirm(load.checked_at)?;
+            if load.checked_at < self.replica.horizon() {
+                return Ok(Verdict::TooOld);
+            }
             let (from, to) = (current_key(load.prefix), current_end(load.prefix));
             if self.replica.scan(&from, &to, ReadTier::Disk)?.next().transpose()?.is_some() {
                 return Ok(Verdict::Conflict);
@@ -295,7 +330,15 @@ impl StateMachine for KvMachine {
     fn restore(&mut self, state: Arc<dyn StateStore>) -> Result<(), Error> {
         self.replica.restore(state, &self.node.settings)?;
         self.stored_progress = self.replica.progress();
+        if self.is_first {
+            self.node.metadata_changed_at.store(self.replica.newest(), SeqCst);
+        }
         Ok(())
+    }
+
+    fn range_machines(&self) -> Option<RangeMachines> {
+        let node = self.node.settings.splits.is_some().then(|| self.node.clone())?;
+        Some(Arc::new(move |number| Box::new(KvMachine::new(&node, RangeId(number)))))
     }
 
     fn memory_bytes(&self) -> usize {
@@ -322,5 +365,11 @@ impl StateMachine for KvMachine {
 
     fn on_notification(&mut self, note: &[u8]) -> Bytes {
         self.node.locks.on_notification(note, self.node.latest())
+    }
+}
+
+impl Drop for KvMachine {
+    fn drop(&mut self) {
+        self.node.remove_replica(&self.replica);
     }
 }

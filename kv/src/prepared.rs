@@ -16,6 +16,8 @@ pub(crate) struct Prepared {
     /// The newest timestamp of the range before the part. The commit gets a later one.
     pub(crate) after: u64,
 
+    /// If the part belongs to a split, the first key that moves. No other part may reach it.
+    pub(crate) split_key: Option<Bytes>,
     /// Changes in ascending order of their keys.
     writes: Vec<(Bytes, Option<Bytes>)>,
     unchanged: Vec<Span<Bytes>>,
@@ -49,7 +51,7 @@ impl Prepared {
             decider,
             checked_at: part.checked_at,
             after,
-
+            split_key: part.split.map(|split| shared(split.key)),
             writes: part.writes.iter().map(|(key, value)| (shared(key), value.map(shared))).collect(),
             unchanged: spans(&part.unchanged),
             not_deleted: spans(&part.not_deleted),

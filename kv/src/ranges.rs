@@ -1,82 +1,102 @@
-//! Divides the keys into ranges, and finds the local replica of each.
+//! Divides the keys into ranges. Ranges only split, so one list tells which range had a key at any timestamp.
 
-use std::sync::Arc;
+use bytes::Bytes;
+use core_types::{DecodeError, Decoder, Encoder};
 
 use crate::{
     entry::Span,
-    error::KvError,
     records::{MAX_KEY_BYTES, RangeId},
-    replica::Replica,
 };
 
 /// A bound after all keys.
 static END: [u8; MAX_KEY_BYTES + 2] = [u8::MAX; MAX_KEY_BYTES + 2];
 
-/// The keys with `start <= key < end`.
+/// The keys with `start <= key < end`, which one Raft group has from the timestamp `since` on.
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Range {
     pub(crate) id: RangeId,
-    pub(crate) start: Vec<u8>,
-    end: Option<Vec<u8>>,
-    pub(crate) replica: Arc<Replica>,
+    pub(crate) start: Bytes,
+    /// Empty for the last range.
+    pub(crate) end: Bytes,
+    pub(crate) since: u64,
 }
 
 impl Range {
-    pub(crate) fn end(&self) -> &[u8] {
-        self.end.as_deref().unwrap_or(&END)
+    /// The first range before any split.
+    pub(crate) const WHOLE: Range =
+        Range { id: RangeId::FIRST, start: Bytes::new(), end: Bytes::new(), since: 0 };
+
+    /// Returns a bound after the keys of the range.
+    pub(crate) fn limit(&self) -> &[u8] {
+        if self.end.is_empty() { &END } else { &self.end }
     }
 
     pub(crate) fn contains(&self, key: &[u8]) -> bool {
-        (&self.start[..]..self.end()).contains(&key)
+        self.start <= key && (self.end.is_empty() || key < self.end)
     }
 
     pub(crate) fn overlaps(&self, span: &Span<&[u8]>) -> bool {
-        !span.is_before(&self.start) && span.from < self.end()
+        !span.is_before(&self.start) && span.from < self.limit()
     }
 
-    /// Fails unless the local replica may serve a reader at `timestamp`.
-    pub(crate) fn require_readable(&self, timestamp: u64) -> Result<(), KvError> {
-        if timestamp <= self.replica.readable_until() {
-            Ok(())
-        } else if self.start.is_empty() && self.end.is_none() {
-            // The only range has had the timestamp, so its state was replaced.
-            self.replica.confirm(timestamp)
-        } else {
-            Err(KvError::ReplicaBehind(self.id))
-        }
+    pub(crate) fn encode(&self) -> Bytes {
+        let mut out = Encoder::new();
+        self.id.encode(&mut out);
+        out.bytes(&self.start);
+        out.bytes(&self.end);
+        out.u64(self.since);
+        out.into_vec().into()
+    }
+
+    pub(crate) fn decode(record: &[u8]) -> Result<Range, DecodeError> {
+        const WHAT: &str = "range";
+        let reader = &mut Decoder::new(record);
+        let id = RangeId::decode(reader)?;
+        let (start, end) =
+            (Bytes::copy_from_slice(reader.bytes(WHAT)?), Bytes::copy_from_slice(reader.bytes(WHAT)?));
+        Ok(Range { id, start, end, since: reader.u64(WHAT)? })
     }
 }
 
-/// All ranges, in the order of their keys.
-pub(crate) struct Ranges(Vec<Range>);
+/// All ranges but the first as their splits have created them, in the order of their keys.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct RangeMap(Vec<Range>);
 
-impl Ranges {
-    /// `splits` are the ascending first keys of all ranges but the first.
-    pub(crate) fn new(splits: &[Vec<u8>]) -> Ranges {
-        let starts = [Vec::new()].into_iter().chain(splits.iter().cloned());
-        let range = |(number, start): (usize, _)| Range {
-            id: RangeId(number as u32),
-            start,
-            end: splits.get(number).cloned(),
-            replica: Arc::new(Replica::new()),
-        };
-        Ranges(starts.enumerate().map(range).collect())
+impl RangeMap {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
     }
 
-    pub(crate) fn all(&self) -> &[Range] {
-        &self.0
+    pub(crate) fn add(&mut self, range: Range) {
+        self.0.insert(self.0.partition_point(|other| other.start < range.start), range);
     }
 
-    pub(crate) fn get(&self, id: RangeId) -> &Range {
-        &self.0[id.0 as usize]
+    /// Returns the first key of a range, unless no split has created it.
+    pub(crate) fn start_of(&self, id: RangeId) -> Option<&Bytes> {
+        self.0.iter().find(|range| range.id == id).map(|range| &range.start)
     }
 
-    pub(crate) fn of_key(&self, key: &[u8]) -> &Range {
-        &self.0[self.0.partition_point(|range| range.start[..] <= *key) - 1]
+    /// Returns the range that has `key` at `timestamp`, with its bounds of that time.
+    pub(crate) fn of_key(&self, key: &[u8], timestamp: u64) -> Range {
+        let (before, after) = self.0.split_at(self.0.partition_point(|range| range.start <= key));
+        let exists = |range: &&Range| range.since <= timestamp;
+        let end = after.iter().find(exists).map_or_else(Bytes::new, |next| next.start.clone());
+        Range { end, ..before.iter().rfind(exists).cloned().unwrap_or(Range::WHOLE) }
     }
 
-    /// Returns the ranges that may have keys with `from <= key < to`. There is at least one.
-    pub(crate) fn between(&self, from: &[u8], to: &[u8]) -> &[Range] {
-        let first = self.of_key(from).id.0 as usize;
-        &self.0[first..self.0.partition_point(|range| range.start[..] < *to).max(first + 1)]
+    /// Returns the range after `range` at `timestamp`.
+    pub(crate) fn after(&self, range: &Range, timestamp: u64) -> Option<Range> {
+        (!range.end.is_empty()).then(|| self.of_key(&range.end, timestamp))
+    }
+
+    /// Returns the ranges that may have keys with `from <= key < to` at `timestamp`. There is at least one.
+    pub(crate) fn between(&self, from: &[u8], to: &[u8], timestamp: u64) -> Vec<Range> {
+        let next = |range: &Range| self.after(range, timestamp).filter(|next| next.start < to);
+        std::iter::successors(Some(self.of_key(from, timestamp)), next).collect()
+    }
+
+    /// Returns the timestamps of the splits with `after < timestamp <= until`.
+    pub(crate) fn splits_in(&self, (after, until): (u64, u64)) -> impl Iterator<Item = u64> {
+        self.0.iter().map(|range| range.since).filter(move |since| after < *since && *since <= until)
     }
 }

@@ -11,6 +11,10 @@
 //! 7 | attempt | piece                       a prepared part: the newest timestamp before it, and its entry
 //! 8 | attempt                               a decision to commit that other ranges may not have finished
 //! 9 | attempt                               timestamp of such a decision, from its release until the history has passed that
+//! 10 | key                                  in the first range: the range that begins at this key, and since when
+//! 11 | key                                  keys from here on that a split has given to another range, until they are removed
+//! 12                                        bounds of a range that is in use. The first range has none before its first split
+//! 13                                        progress of the copy into a range that is not in use yet
 //! ```
 //!
 //! A deletion stays as the current version until the horizon has passed it. So the current versions name
@@ -33,7 +37,7 @@ const PART_CHANGES: usize = 256;
 const PART_BYTES: usize = 32 << 10;
 
 pub(crate) const PROGRESS_KEY: &[u8] = &[0];
-const CURRENT: u8 = 1;
+pub(crate) const CURRENT: u8 = 1;
 const REPLACED: u8 = 2;
 const HISTORY: u8 = 3;
 pub(crate) const PREFIXES: u8 = 4;
@@ -42,6 +46,10 @@ const QUEUED: u8 = 6;
 pub(crate) const PREPARED: u8 = 7;
 pub(crate) const DECISIONS: u8 = 8;
 pub(crate) const RELEASED: u8 = 9;
+pub(crate) const BOUNDARIES: u8 = 10;
+pub(crate) const MOVED: u8 = 11;
+pub(crate) const BOUNDS_KEY: &[u8] = &[12];
+pub(crate) const IMPORT_KEY: &[u8] = &[13];
 
 /// Identifies a transaction. The low [`SESSION_BITS`] count the transactions of a session, and the others identify it.
 pub type TransactionId = u128;
@@ -156,7 +164,7 @@ impl QueueBounds {
 
 /// Identifies a range of keys, which has its own Raft group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct RangeId(pub(crate) u32);
+pub(crate) struct RangeId(pub(crate) u32);
 
 impl RangeId {
     /// The range with the lowest keys. It also has the queues, and its leader has the locks and issues the timestamps.
@@ -167,7 +175,8 @@ impl RangeId {
     }
 
     pub(crate) fn decode(reader: &mut Decoder<'_>) -> Result<RangeId, DecodeError> {
-        reader.u32("range").map(RangeId)
+        let is_valid = |number: &u32| *number as usize <= api::ReplicaSet::MAX_RANGES;
+        Some(reader.u32("range")?).filter(is_valid).map(RangeId).ok_or(DecodeError("range"))
     }
 }
 
@@ -192,12 +201,14 @@ pub(crate) struct Progress {
     /// Number of the entries that had an effect.
     pub(crate) index: u64,
     pub(crate) authority: Authority,
+    /// Size of the current keys and values of the range, including dropped and loaded prefixes.
+    pub(crate) bytes: u64,
 }
 
 impl Progress {
     pub(crate) fn encode(&self) -> Vec<u8> {
         let Authority { epoch, bound } = self.authority;
-        [self.newest, self.window_start, self.horizon, self.index, epoch, bound]
+        [self.newest, self.window_start, self.horizon, self.index, epoch, bound, self.bytes]
             .map(u64::to_le_bytes)
             .concat()
     }
@@ -212,6 +223,7 @@ impl Progress {
             horizon,
             index,
             authority: Authority { epoch: next()?, bound: next()? },
+            bytes: next()?,
         })
     }
 }
@@ -230,6 +242,16 @@ impl Version {
         [&timestamp.to_le_bytes()[..], &[u8::from(value.is_some())], value.unwrap_or_default()]
             .concat()
             .into()
+    }
+
+    /// Returns what the current version `record` of `key` adds to [`Progress::bytes`].
+    pub(crate) fn size(key: &[u8], record: &[u8]) -> i64 {
+        if Version::has_value(record) { (key.len() + record.len() - Version::HEADER_BYTES) as i64 } else { 0 }
+    }
+
+    /// Returns whether `record` is a version, and not a deletion.
+    pub(crate) fn has_value(record: &[u8]) -> bool {
+        record.get(Version::HEADER_BYTES - 1).is_some_and(|flag| *flag != 0)
     }
 
     pub(crate) fn decode(mut record: Bytes) -> Result<Version, DecodeError> {

@@ -5,7 +5,7 @@
 //! reader needs, so a reader compares its snapshot with the horizon *after* it has read.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     mem,
     sync::{
         Arc,
@@ -22,13 +22,15 @@ use tokio::sync::Notify;
 use crate::{
     error::KvError,
     prepared::Prepared,
+    ranges::{Range, RangeMap},
     records::{
-        AttemptId, Authority, DECISIONS, Decision, HistoryRecord, PROGRESS_KEY, Progress, QueueBounds,
-        history_key, queue_key,
+        AttemptId, Authority, BOUNDARIES, BOUNDS_KEY, DECISIONS, Decision, HistoryRecord, PROGRESS_KEY,
+        Progress, QueueBounds, RangeId, Version, history_key, queue_key,
     },
     resident::Resident,
     settings::{InjectedKvBug, Settings},
     unwritten::Unwritten,
+    watch::Watch,
     window::ConflictWindow,
 };
 
@@ -45,6 +47,11 @@ pub(crate) struct Update {
     prepared: Option<(AttemptId, Option<Arc<Prepared>>)>,
     decisions: Vec<(AttemptId, Option<Decision>)>,
     authority: Option<Authority>,
+    bounds: Option<Range>,
+    /// A range for the map.
+    new_range: Option<Range>,
+    /// Change of [`Progress::bytes`].
+    pub(crate) added_bytes: i64,
     /// The new horizon, or 0 if it stays.
     pub(crate) horizon: u64,
 }
@@ -56,6 +63,12 @@ impl Update {
 
     pub(crate) fn put(&mut self, key: Vec<u8>, value: Bytes) {
         self.records.push((key.into(), Some(value)));
+    }
+
+    /// Adds a current version, and counts its size.
+    pub(crate) fn put_version(&mut self, record_key: Vec<u8>, version: Bytes) {
+        self.added_bytes += Version::size(&record_key[1..], &version);
+        self.put(record_key, version);
     }
 
     pub(crate) fn remove(&mut self, key: impl Into<Bytes>) {
@@ -90,6 +103,16 @@ impl Update {
         self.decisions.push((attempt, decision));
     }
 
+    pub(crate) fn set_bounds(&mut self, bounds: Range) {
+        self.put(BOUNDS_KEY.to_vec(), bounds.encode());
+        self.bounds = Some(bounds);
+    }
+
+    pub(crate) fn add_range(&mut self, range: Range) {
+        self.put([&[BOUNDARIES], &range.start[..]].concat(), range.encode());
+        self.new_range = Some(range);
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.records.is_empty()
     }
@@ -111,16 +134,21 @@ struct State {
     window: ConflictWindow,
     resident: Resident,
     authority: Authority,
+    bytes: u64,
+    /// Set while this node splits the range.
+    watch: Option<Watch>,
 }
 
 /// The records of this node, as they are after the last applied entry.
 pub(crate) struct Replica {
+    pub(crate) id: RangeId,
     state: RwLock<State>,
-    /// `newest`, `horizon`, `index` (see [`Progress`]) and `has_prepared` change only under the write lock.
+    /// `newest`, `horizon`, `index` (see [`Progress`]), `has_prepared` and `has_splits` change only under the write lock.
     newest: AtomicU64,
     horizon: AtomicU64,
     index: AtomicU64,
     has_prepared: AtomicBool,
+    has_splits: AtomicBool,
     /// The leader has confirmed that this replica knows of all commits up to this timestamp.
     readable_until: AtomicU64,
     is_leader: AtomicBool,
@@ -128,25 +156,30 @@ pub(crate) struct Replica {
     pub(crate) advanced: Notify,
     /// Wakes the one task that reads the queues.
     pub(crate) queues_changed: Notify,
+    /// Lets one reader ask the leader while the others wait for that answer.
+    pub(crate) read_turn: tokio::sync::Mutex<()>,
 }
 
 impl Replica {
-    pub(crate) fn new() -> Replica {
-        let (store, window) = (Arc::new(EmptyStateStore), ConflictWindow::new(0, 0));
-        let (unwritten, resident, authority) = Default::default();
-        let state = RwLock::new(State { store, unwritten, window, resident, authority });
-        let (newest, horizon, index, has_prepared, readable_until, is_leader, advanced, queues_changed) =
-            Default::default();
+    pub(crate) fn new(id: RangeId) -> Replica {
+        let (store, window) = (Arc::new(EmptyStateStore), ConflictWindow::new(id, 0, 0));
+        let (unwritten, resident, authority, bytes, watch) = Default::default();
+        let state = RwLock::new(State { store, unwritten, window, resident, authority, bytes, watch });
+        let (newest, horizon, index, has_prepared, has_splits, readable_until) = Default::default();
+        let (is_leader, advanced, queues_changed, read_turn) = Default::default();
         Replica {
+            id,
             state,
             newest,
             horizon,
             index,
             has_prepared,
+            has_splits,
             readable_until,
             is_leader,
             advanced,
             queues_changed,
+            read_turn,
         }
     }
 
@@ -185,7 +218,33 @@ impl Replica {
             horizon: self.horizon(),
             index: self.index(),
             authority,
+            bytes: state.bytes,
         }
+    }
+
+    /// Returns the keys of the range, unless it is not in use yet.
+    pub(crate) fn bounds(&self) -> Option<Range> {
+        self.read().resident.bounds.clone().or((self.id == RangeId::FIRST).then_some(Range::WHOLE))
+    }
+
+    /// Returns whether the map of the first range has other ranges.
+    pub(crate) fn has_splits(&self) -> bool {
+        self.has_splits.load(SeqCst)
+    }
+
+    /// Returns the map of the first range. It has all splits up to [`Replica::readable_until`].
+    pub(crate) fn map(&self) -> Arc<RangeMap> {
+        self.read().resident.map.clone()
+    }
+
+    /// Begins to collect the changed records of `moving`, or stops with `None`.
+    pub(crate) fn watch(&self, moving: Option<Range>) {
+        self.write().watch = moving.map(Watch::new);
+    }
+
+    /// Returns the keys of the watched records that have changed since the last call. Returns `None` if some are unknown.
+    pub(crate) fn take_watched(&self) -> Option<BTreeSet<Bytes>> {
+        self.write().watch.as_mut().map(Watch::take)
     }
 
     /// Returns the timestamp up to which this replica has each commit, or at least its prepared part.
@@ -356,8 +415,17 @@ impl Replica {
             self.horizon.store(update.horizon, SeqCst);
             state.window.advance(update.horizon);
         }
+        state.watch.take_if(|watch| !update.records.iter().all(|(key, _)| watch.add(key)));
         update.records.into_iter().for_each(|(key, value)| state.unwritten.set(key, value));
-        let Resident { queues, prepared, decisions } = &mut state.resident;
+        state.bytes = state.bytes.saturating_add_signed(update.added_bytes);
+        let Resident { queues, prepared, decisions, bounds, map } = &mut state.resident;
+        if update.bounds.is_some() {
+            *bounds = update.bounds;
+        }
+        if let Some(range) = update.new_range {
+            Arc::make_mut(map).add(range);
+            self.has_splits.store(true, SeqCst);
+        }
         set_all(queues, update.queues);
         set_all(decisions, update.decisions);
         set_all(prepared, update.prepared);
@@ -397,7 +465,7 @@ impl Replica {
     pub(crate) fn restore(&self, store: Arc<dyn StateStore>, settings: &Settings) -> Result<(), Error> {
         let stored = store.get(PROGRESS_KEY, ReadTier::Disk)?;
         let progress = stored.map(|record| Progress::decode(&record)).transpose()?.unwrap_or_default();
-        let mut window = ConflictWindow::new(progress.window_start, settings.window_changes);
+        let mut window = ConflictWindow::new(self.id, progress.window_start, settings.window_changes);
         if !is_injected!(settings.injected_bug, InjectedKvBug::LoseWindow) {
             let from = history_key(progress.window_start.saturating_add(1), 0);
             for record in store.scan(&from, Some(&history_key(u64::MAX, 0)), ReadTier::Disk)? {
@@ -412,9 +480,18 @@ impl Replica {
             self.readable_until.store(0, SeqCst);
         }
         self.has_prepared.store(!resident.prepared.is_empty(), SeqCst);
+        self.has_splits.store(!resident.map.is_empty(), SeqCst);
         let replaced = mem::replace(
             &mut *state,
-            State { store, unwritten: Unwritten::default(), window, resident, authority },
+            State {
+                store,
+                unwritten: Unwritten::default(),
+                window,
+                resident,
+                authority,
+                bytes: progress.bytes,
+                watch: None,
+            },
         );
         self.newest.store(progress.newest, SeqCst);
         self.horizon.store(progress.horizon, SeqCst);
@@ -429,6 +506,7 @@ impl Replica {
     pub(crate) fn memory_bytes(&self) -> usize {
         let state = self.read();
         state.window.memory_bytes()
+            + state.watch.as_ref().map_or(0, |watch| watch.memory_bytes)
             + state.resident.prepared.values().map(|part| part.memory_bytes()).sum::<usize>()
     }
 

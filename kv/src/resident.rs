@@ -8,7 +8,8 @@ use core_types::{Decoder, Error};
 
 use crate::{
     prepared::Prepared,
-    records::{AttemptId, DECISIONS, Decision, PREPARED, QUEUES, QueueBounds},
+    ranges::{Range, RangeMap},
+    records::{AttemptId, BOUNDARIES, BOUNDS_KEY, DECISIONS, Decision, PREPARED, QUEUES, QueueBounds},
 };
 
 #[derive(Default)]
@@ -18,6 +19,10 @@ pub(crate) struct Resident {
     pub(crate) prepared: BTreeMap<AttemptId, Arc<Prepared>>,
     /// The decisions that are not released.
     pub(crate) decisions: BTreeMap<AttemptId, Decision>,
+    /// The keys of this range, if they are stored. `since` is the timestamp of their last change.
+    pub(crate) bounds: Option<Range>,
+    /// Empty except in the first range.
+    pub(crate) map: Arc<RangeMap>,
 }
 
 impl Resident {
@@ -29,6 +34,11 @@ impl Resident {
             let (key, value) = record?;
             resident.queues.insert(Bytes::copy_from_slice(&key[1..]), QueueBounds::decode(&value)?);
         }
+        for record in records(BOUNDARIES)? {
+            Arc::make_mut(&mut resident.map).add(Range::decode(&record?.1)?);
+        }
+        resident.bounds =
+            store.get(BOUNDS_KEY, ReadTier::Disk)?.map(|record| Range::decode(&record)).transpose()?;
         for record in records(DECISIONS)? {
             let (key, value) = record?;
             resident.decisions.insert(attempt_of(&key)?, Decision::decode(&value)?);

@@ -7,15 +7,33 @@ pub struct Settings {
     pub history_ms: u64,
     /// Number of changes in the conflict window. Default 50,000. It affects only the speed of commits.
     pub window_changes: usize,
-    /// The first keys of all ranges but the first, ascending. They must never change. Default none, for one range.
-    pub splits: Vec<Vec<u8>>,
+    /// Rules for further ranges. With `None`, the default, all keys stay in one range.
+    pub splits: Option<SplitSettings>,
     /// Bug to inject, for tests. Release builds ignore it.
     pub injected_bug: Option<InjectedKvBug>,
 }
 
 impl Default for Settings {
     fn default() -> Settings {
-        Settings { history_ms: 600_000, window_changes: 50_000, splits: Vec::new(), injected_bug: None }
+        Settings { history_ms: 600_000, window_changes: 50_000, splits: None, injected_bug: None }
+    }
+}
+
+/// Says when and where ranges are split. Only one store of a node may have several ranges.
+#[derive(Clone, Debug)]
+pub struct SplitSettings {
+    /// Size of the keys and values beyond which a range is split, in bytes.
+    pub range_bytes: u64,
+    /// All lower keys stay in the first range, which is on all nodes.
+    pub lowest_split: Vec<u8>,
+    /// All lower keys are *metadata*: most transactions check them, and few change them. Such a check does not make the
+    /// first range take part in a commit. At most `lowest_split`, and the same on all nodes.
+    pub metadata_end: Vec<u8>,
+}
+
+impl Settings {
+    pub(crate) fn metadata_end(&self) -> &[u8] {
+        self.splits.as_ref().map_or(&[], |splits| &splits.metadata_end)
     }
 }
 
@@ -37,4 +55,8 @@ pub enum InjectedKvBug {
 
     /// A leader gives snapshots and timestamps without confirming that it still leads.
     TrustLeadership,
+    /// A split does not wait for the transactions that are prepared in the keys that move.
+    SplitOverPrepared,
+    /// A leader stamps a commit although the metadata has changed since its checks.
+    IgnoreMetadata,
 }

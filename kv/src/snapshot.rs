@@ -1,15 +1,22 @@
 //! Reads the keys of all ranges as they were at a timestamp, with the prepared writes that had committed by then.
 
-use api::ReadTier;
+use std::sync::Arc;
+
+use api::{ReadTier, ScanDirection};
 use bytes::Bytes;
-use core_types::{Decoder, ScanDirection};
-use replicated_state::Merge;
+use core_types::{Decoder, is_injected};
+use replicated_state::{Merge, read_blocking};
 
 use crate::{
     error::KvError,
+    fetcher::Fetcher,
+    group_link::GroupLink,
     prepared::Prepared,
-    ranges::{Range, Ranges},
-    records::RELEASED,
+    queries::Query,
+    ranges::RangeMap,
+    records::{AttemptId, HistoryRecord, KeyChange, MAX_KEY_BYTES, RELEASED, RangeId},
+    replica::Replica,
+    settings::InjectedKvBug,
     versions::Versions,
 };
 
@@ -31,55 +38,83 @@ pub(crate) fn with_changes<'a>(
     Box::new(merged.filter_map(|found| found.map(|(key, value)| Some((key, value?))).transpose()))
 }
 
-/// All keys at one timestamp.
+/// All keys at one timestamp. The methods that take a replica need one that may serve this timestamp.
 #[derive(Clone, Copy)]
 pub(crate) struct Snapshot<'a> {
-    pub(crate) ranges: &'a Ranges,
+    pub(crate) fetcher: &'a Fetcher,
     pub(crate) timestamp: u64,
     pub(crate) tier: ReadTier,
 }
 
+impl Fetcher {
+    pub(crate) fn snapshot(&self, timestamp: u64, tier: ReadTier) -> Snapshot<'_> {
+        Snapshot { fetcher: self, timestamp, tier }
+    }
+}
+
 impl<'a> Snapshot<'a> {
+    pub(crate) fn first(self) -> &'a Arc<Replica> {
+        &self.fetcher.link.node.replica
+    }
+
+    /// Returns the map of the ranges, or `None` if the first range has all keys.
+    pub(crate) fn map(self) -> Result<Option<Arc<RangeMap>>, KvError> {
+        if self.timestamp > self.first().readable_until() {
+            self.replica(RangeId::FIRST)?;
+        }
+        Ok(self.first().has_splits().then(|| self.first().map()))
+    }
+
+    /// Returns the local replica of a range, or `None` if its leader must be asked.
+    pub(crate) fn replica(self, range: RangeId) -> Result<Option<Arc<Replica>>, KvError> {
+        self.fetcher.replica(range, self.timestamp, self.tier)
+    }
+
+    /// Returns the result of `read` for the local replica of a range, or `None` if its leader must be asked.
+    pub(crate) fn locally<T>(
+        self,
+        range: RangeId,
+        read: impl FnOnce(&Arc<Replica>) -> Result<T, KvError>,
+    ) -> Result<Option<T>, KvError> {
+        self.replica(range)?
+            .map(|replica| read(&replica))
+            .transpose()
+            .or_else(|error| self.fetcher.avoid(range, error).map(|()| None))
+    }
+
+    fn ask_for_value(self, range: RangeId, query: Query<'_>) -> Result<Option<Bytes>, KvError> {
+        Ok(self.fetcher.ask(range, self.timestamp, query, self.tier)?.value())
+    }
+
     pub(crate) fn get(self, key: &[u8]) -> Result<Option<Bytes>, KvError> {
-        let range = self.ranges.of_key(key);
-        let versions = self.versions(range)?;
-        for prepared in range.replica.prepared() {
+        let Some(map) = self.map()?.filter(|_| key.len() <= MAX_KEY_BYTES) else {
+            return self.get_in(self.first(), key);
+        };
+        let range = map.of_key(key, self.timestamp).id;
+        self.locally(range, |replica| self.get_in(replica, key))?
+            .map_or_else(|| self.ask_for_value(range, Query::Get(key)), Ok)
+    }
+
+    pub(crate) fn get_in(self, replica: &Arc<Replica>, key: &[u8]) -> Result<Option<Bytes>, KvError> {
+        for prepared in replica.prepared() {
             if let Some(value) = prepared.write_of(key)
                 && self.committed_at(&prepared)?.is_some()
             {
                 return Ok(value.clone());
             }
         }
-        versions.get(key)
+        self.versions(replica).get(key)
     }
 
-    /// Returns the keys with `from <= key < to`. It needs a further range only when it reaches that range.
-    pub(crate) fn scan(
+    pub(crate) fn scan_in(
         self,
+        replica: &Arc<Replica>,
         direction: ScanDirection,
         from: &[u8],
         to: &[u8],
     ) -> Result<KeyScan<'a>, KvError> {
-        let ranges = self.ranges.between(from, to);
-        if let [range] = ranges {
-            return self.scan_range(range, direction, from, to);
-        }
-        let (from, to) = (from.to_vec(), to.to_vec());
-        Ok(Box::new(direction.arrange(ranges.iter()).flat_map(move |range| {
-            let scan = self.scan_range(range, direction, &from, &to);
-            scan.unwrap_or_else(|error| Box::new(std::iter::once(Err(error))))
-        })))
-    }
-
-    fn scan_range(
-        self,
-        range: &'a Range,
-        direction: ScanDirection,
-        from: &[u8],
-        to: &[u8],
-    ) -> Result<KeyScan<'a>, KvError> {
-        let (versions, mut committed) = (self.versions(range)?, Vec::new());
-        for prepared in range.replica.prepared() {
+        let mut committed = Vec::new();
+        for prepared in replica.prepared() {
             let writes = prepared.writes_in(from, to);
             if !writes.is_empty() && self.committed_at(&prepared)?.is_some() {
                 committed.extend_from_slice(writes);
@@ -87,30 +122,88 @@ impl<'a> Snapshot<'a> {
         }
         committed.sort_unstable();
         let changes = direction.arrange(committed.into_iter()).map(Ok);
-        Ok(with_changes(direction, changes, Box::new(versions.scan(direction, from, to)?)))
+        Ok(with_changes(direction, changes, Box::new(self.versions(replica).scan(direction, from, to)?)))
     }
 
-    fn versions(self, range: &'a Range) -> Result<Versions<'a>, KvError> {
-        range.require_readable(self.timestamp)?;
-        Ok(Versions { replica: &range.replica, timestamp: self.timestamp, tier: self.tier })
+    fn versions(self, replica: &Arc<Replica>) -> Versions {
+        Versions { replica: replica.clone(), timestamp: self.timestamp, tier: self.tier }
+    }
+
+    /// Returns whether a commit after the timestamp `after`, and within this snapshot, has made a change that `conflicts`.
+    pub(crate) fn has_conflict_in(
+        self,
+        replica: &Replica,
+        after: u64,
+        conflicts: impl Fn(KeyChange<'_>) -> bool,
+    ) -> Result<bool, KvError> {
+        for prepared in replica.prepared() {
+            if prepared.changes().any(&conflicts)
+                && !is_injected!(
+                    self.fetcher.link.node.settings.injected_bug,
+                    InjectedKvBug::ValidateOnlyHistory
+                )
+                && self.committed_at(&prepared)?.is_some_and(|timestamp| timestamp > after)
+            {
+                return Ok(true);
+            }
+        }
+        let find = |record: &HistoryRecord| record.changes().any(&conflicts).then_some(());
+        Ok(replica.search_history((after, self.timestamp), self.tier, find)?.is_some())
     }
 
     /// Returns the timestamp at which a prepared part has committed, unless it has not done so within this snapshot.
     ///
     /// This reads the deciding range at the snapshot. A transaction that is undecided there will get a later timestamp.
     pub(crate) fn committed_at(self, prepared: &Prepared) -> Result<Option<u64>, KvError> {
-        if self.timestamp <= prepared.after {
+        let Prepared { attempt, decider, after, .. } = *prepared;
+        if self.timestamp <= after {
             return Ok(None);
         }
-        let decider = self.versions(self.ranges.get(prepared.decider))?.replica;
-        let decided_at = match decider.decided_at(prepared.attempt) {
+        match self.locally(decider, |replica| self.decision_in(replica, attempt))? {
+            Some(timestamp) => Ok(timestamp),
+            None => decode_timestamp(self.ask_for_value(decider, Query::Decision(attempt))?),
+        }
+    }
+
+    pub(crate) fn decision_in(self, decider: &Replica, attempt: AttemptId) -> Result<Option<u64>, KvError> {
+        let decided_at = match decider.decided_at(attempt) {
             None => {
-                let released = decider.get(&prepared.attempt.key(RELEASED), self.tier)?;
+                let released = decider.get(&attempt.key(RELEASED), self.tier)?;
                 decider.confirm(self.timestamp)?;
-                released.map(|record| Decoder::new(&record).u64("released decision")).transpose()?
+                decode_timestamp(released)?
             }
             unreleased => unreleased,
         };
         Ok(decided_at.filter(|timestamp| *timestamp <= self.timestamp))
+    }
+}
+
+fn decode_timestamp(record: Option<Bytes>) -> Result<Option<u64>, KvError> {
+    Ok(record.map(|record| Decoder::new(&record).u64("decision")).transpose()?)
+}
+
+/// Runs `job` on the snapshot at `timestamp` as often as it takes: from memory, with what it has lacked, or from the disk.
+pub(crate) async fn read<T, F>(link: &Arc<GroupLink>, timestamp: u64, mut job: F) -> Result<T, KvError>
+where
+    T: Send + 'static,
+    F: Fn(Snapshot<'_>) -> Result<T, KvError> + Send + 'static,
+{
+    let (mut fetcher, mut tier) = (Fetcher::new(link.clone()), ReadTier::Memory);
+    loop {
+        let outcome = if tier == ReadTier::Memory {
+            job(fetcher.snapshot(timestamp, tier))
+        } else {
+            let on_thread =
+                move |_: &dyn Fn() -> bool| (job(fetcher.snapshot(timestamp, tier)), fetcher, job);
+            let outcome;
+            (outcome, fetcher, job) = read_blocking(&link.node.replica.store(), on_thread).await?;
+            outcome
+        };
+        if !matches!(outcome, Err(KvError::WouldBlock)) {
+            return outcome;
+        }
+        if !Box::pin(fetcher.fetch_missing()).await? {
+            tier = ReadTier::Disk;
+        }
     }
 }

@@ -3,13 +3,15 @@
 //! They are microseconds of the wall clock, and always rise. Those for other ranges stay below the bound in the first range's
 //! log, so that a new leader can start above all of them.
 
+use std::sync::atomic::Ordering::SeqCst;
+
 use core_types::Error;
 use runtime::sync::Mutex;
 
 use crate::{
     calls::Answer,
     entry::Entry,
-    leader::{Leader, deposed},
+    leader::{Issued, Leader, deposed},
     records::Authority,
 };
 
@@ -42,7 +44,7 @@ impl<'a> TimestampService<'a> {
 
     /// Returns the bound, unless a later epoch may have raised it. Its timestamps might not be issued yet.
     fn bound(&self, epoch: u64) -> Result<u64, Error> {
-        let authority = self.leader.range.replica.authority();
+        let authority = self.leader.replica.authority();
         if authority.epoch == epoch { Ok(authority.bound) } else { Err(deposed()) }
     }
 
@@ -55,22 +57,22 @@ impl<'a> TimestampService<'a> {
         Ok(Answer { timestamp, index: node.replica.index(), ..Answer::default() })
     }
 
-    /// Returns the first of `count` timestamps for the first range. They need no bound, because a takeover makes them void.
-    pub(crate) async fn issue_own(&self, count: u32) -> Result<u64, Error> {
+    /// Returns `count` timestamps for the first range. They need no bound, because a takeover makes them void.
+    pub(crate) async fn issue_own(&self, count: u32, changes_metadata: bool) -> Result<Issued, Error> {
         self.epoch().await?;
-        Ok(self.take(count, u64::MAX).unwrap_or_default())
+        self.take(count, u64::MAX, changes_metadata).map_err(|_| Error::bug("there are no more timestamps"))
     }
 
-    /// Returns the first of `count` timestamps for another range.
-    pub(crate) async fn issue(&self, count: u32) -> Result<u64, Error> {
+    /// Returns `count` timestamps for another range.
+    pub(crate) async fn issue(&self, count: u32) -> Result<Issued, Error> {
         let (epoch, node) = (self.epoch().await?, &self.leader.link.node);
         self.leader.confirm(epoch).await?;
         let _turn = self.bound_turn.lock().await;
         loop {
-            match self.take(count, self.bound(epoch)?) {
-                Ok(first) => {
-                    node.hear_of(first + u64::from(count) - 1);
-                    return Ok(first);
+            match self.take(count, self.bound(epoch)?, false) {
+                Ok(issued) => {
+                    node.hear_of(issued.first + u64::from(count.max(1)) - 1);
+                    return Ok(issued);
                 }
                 Err(needed) => {
                     self.leader
@@ -81,8 +83,8 @@ impl<'a> TimestampService<'a> {
         }
     }
 
-    /// Returns the first of `count` new timestamps. If they would exceed `bound`, returns the last one as the error.
-    fn take(&self, count: u32, bound: u64) -> Result<u64, u64> {
+    /// Returns `count` new timestamps. If they would exceed `bound`, returns the last one as the error.
+    fn take(&self, count: u32, bound: u64, changes_metadata: bool) -> Result<Issued, u64> {
         let (mut last, node) = (self.last.lock(), &self.leader.link.node);
         let first = node.clock.wall_micros().max(last.1 + 1).max(node.replica.newest() + 1);
         let end = first + u64::from(count.max(1)) - 1;
@@ -90,6 +92,8 @@ impl<'a> TimestampService<'a> {
             return Err(end);
         }
         last.1 = end;
-        Ok(first)
+        let metadata_changed_at =
+            node.metadata_changed_at.fetch_max(if changes_metadata { end } else { 0 }, SeqCst);
+        Ok(Issued { first, metadata_changed_at })
     }
 }

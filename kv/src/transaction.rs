@@ -11,6 +11,7 @@ use crate::{
     checks::Demand,
     commit::Committer,
     error::KvError,
+    fetcher::Fetcher,
     footprint::{Footprint, validate},
     group_link::GroupLink,
     held_locks::HeldLocks,
@@ -39,7 +40,7 @@ pub struct KvSavepoint {
 ///
 /// Reads record nothing. The caller chooses its isolation level by the checks that it adds.
 pub struct KvTransaction {
-    link: Arc<GroupLink>,
+    fetcher: Fetcher,
     id: TransactionId,
     snapshot: u64,
     /// No commit between the snapshot and this timestamp conflicts with the footprint.
@@ -51,12 +52,15 @@ pub struct KvTransaction {
 }
 
 impl KvTransaction {
-    /// Begins a transaction at the latest snapshot that this node knows of.
-    pub(crate) fn new(link: Arc<GroupLink>, id: TransactionId, private: PrivateChanges) -> KvTransaction {
-        let snapshot = link.node.latest();
+    pub(crate) fn new(
+        link: Arc<GroupLink>,
+        id: TransactionId,
+        private: PrivateChanges,
+        snapshot: u64,
+    ) -> KvTransaction {
         let locks = HeldLocks::new(link.clone(), id);
         KvTransaction {
-            link,
+            fetcher: Fetcher::new(link),
             id,
             snapshot,
             validated_at: snapshot,
@@ -76,18 +80,18 @@ impl KvTransaction {
     /// While it exists, the next change or check of this transaction copies all earlier ones.
     pub fn reader(&self) -> KvTransaction {
         let KvTransaction { id, snapshot, validated_at, .. } = *self;
-        let (link, footprint) = (self.link.clone(), self.footprint.clone());
+        let (link, footprint) = (self.fetcher.link.clone(), self.footprint.clone());
         let (locks, private) = (HeldLocks::new(link.clone(), id), self.private.reader());
-        KvTransaction { locks, link, id, snapshot, validated_at, footprint, private }
+        KvTransaction { locks, fetcher: Fetcher::new(link), id, snapshot, validated_at, footprint, private }
     }
 
     /// Keeps the current snapshot readable for up to six times [`history_ms`](crate::Settings::history_ms).
     pub fn pin_snapshot(&self) -> SnapshotPin {
-        self.link.node.locks.pins.pin(self.snapshot)
+        self.fetcher.link.node.locks.pins.pin(self.snapshot)
     }
 
     fn snapshot(&self, tier: ReadTier) -> Snapshot<'_> {
-        Snapshot { ranges: &self.link.node.ranges, timestamp: self.snapshot, tier }
+        self.fetcher.snapshot(self.snapshot, tier)
     }
 
     /// Returns the footprint for an addition, which the next validation must check from the snapshot on.
@@ -104,8 +108,8 @@ impl KvTransaction {
     /// Returns the value of `key` in the snapshot, with the changes of this transaction.
     ///
     /// # Errors
-    /// `WouldBlock` only with `ReadTier::Memory`. `SnapshotTooOld` if garbage collection has passed the
-    /// snapshot. `ReplicaBehind` if there are several ranges.
+    /// `WouldBlock` with `ReadTier::Memory`, or if there are several ranges. `SnapshotTooOld` if garbage collection has
+    /// passed the snapshot. The errors of [`KvTransaction::fetch_missing`].
     pub fn get(&self, key: &[u8], tier: ReadTier) -> Result<Option<Bytes>, KvError> {
         if is_private(key) {
             return Ok(self.private.get(key));
@@ -163,12 +167,13 @@ impl KvTransaction {
         }))
     }
 
-    /// Waits until the local replica of `range` may serve the snapshot. The caller repeats the read that has failed.
+    /// Gets what the last read that has failed with `WouldBlock` needs from another node, so that the caller can repeat it.
+    /// Returns `false` if that read has needed nothing of this kind.
     ///
     /// # Errors
-    /// `Unavailable` if no leader of the range answers for ten seconds.
-    pub async fn catch_up(&self, range: RangeId) -> Result<(), KvError> {
-        self.link.make_readable(range, self.snapshot).await
+    /// `Unavailable` if no leader of a range answers for ten seconds. `Failed` if the range has lost most of its replicas.
+    pub async fn fetch_missing(&self) -> Result<bool, KvError> {
+        self.fetcher.fetch_missing().await
     }
 
     /// Demands that no other transaction changes `key` between the snapshot and the commit. Written keys need
@@ -229,7 +234,7 @@ impl KvTransaction {
 
     /// Returns the [size](crate::QueueBounds::bytes) that a queue has now on this node, without the values of this transaction.
     pub fn queue_bytes(&self, queue: &[u8]) -> usize {
-        self.link.node.replica.queue(queue).map_or(0, |bounds| bounds.bytes)
+        self.fetcher.link.node.replica.queue(queue).map_or(0, |bounds| bounds.bytes)
     }
 
     /// Declares a prefix that has never had keys, and that no other transaction knows before the commit.
@@ -298,7 +303,7 @@ impl KvTransaction {
 
     /// Returns whether this node leads. [`KvTransaction::lock`] then takes a free lock without waiting.
     pub fn has_local_locks(&self) -> bool {
-        self.link.node.locks.is_leader()
+        self.fetcher.link.node.locks.is_leader()
     }
 
     /// Returns whether the commit needs a log entry.
@@ -317,6 +322,7 @@ impl KvTransaction {
             + self.footprint.checks.memory_bytes()
             + self.private.memory_bytes()
             + self.locks.memory_bytes()
+            + self.fetcher.memory_bytes()
     }
 
     /// Takes locks in the given order. Calls must not overlap.
@@ -340,7 +346,7 @@ impl KvTransaction {
     /// # Errors
     /// `Unavailable` if no leader answers for ten seconds.
     pub async fn barrier(&mut self) -> Result<(), KvError> {
-        self.link.learn_latest().await
+        self.fetcher.link.learn_latest().await
     }
 
     /// Compares the checks and changes with the commits that this node knows of. The snapshot stays.
@@ -348,8 +354,12 @@ impl KvTransaction {
     /// # Errors
     /// `Conflict`, or `SnapshotTooOld` if there is something to compare and the history is gone.
     pub async fn validate(&mut self) -> Result<(), KvError> {
-        self.validated_at =
-            validate(&self.link, &self.footprint, (self.validated_at, self.link.node.latest())).await?;
+        self.validated_at = validate(
+            &self.fetcher.link,
+            &self.footprint,
+            (self.validated_at, self.fetcher.link.node.latest()),
+        )
+        .await?;
         Ok(())
     }
 
@@ -359,7 +369,7 @@ impl KvTransaction {
     /// # Errors
     /// Those of [`KvTransaction::validate`].
     pub async fn validate_locked(&mut self, locks: &[(Vec<u8>, LockMode)]) -> Result<(), KvError> {
-        let latest = self.link.node.latest();
+        let latest = self.fetcher.link.node.latest();
         if latest == self.snapshot {
             return Ok(());
         }
@@ -377,7 +387,7 @@ impl KvTransaction {
                 };
                 footprint.checks.add_key(demand, key);
             }
-            validate(&self.link, &Arc::new(footprint), (self.snapshot, latest)).await?;
+            validate(&self.fetcher.link, &Arc::new(footprint), (self.snapshot, latest)).await?;
         }
         Ok(())
     }
@@ -389,6 +399,7 @@ impl KvTransaction {
     pub async fn refresh(&mut self) -> Result<(), KvError> {
         self.validate().await?;
         self.snapshot = self.validated_at;
+        self.fetcher.clear();
         Ok(())
     }
 
@@ -398,8 +409,9 @@ impl KvTransaction {
     /// After every error except `OutcomeUnknown`, the transaction has had no effect and never will.
     pub async fn commit(mut self) -> Result<(), KvError> {
         if self.has_changes() {
-            let decider =
-                Committer::new(&self.link, self.id, &self.footprint, self.validated_at).commit().await?;
+            let decider = Committer::new(&self.fetcher.link, self.id, &self.footprint, self.validated_at)
+                .commit()
+                .await?;
             if decider == RangeId::FIRST {
                 self.locks.on_commit();
             }

@@ -1,5 +1,7 @@
 //! Reads the versions that one replica has, as they were at a timestamp. It ignores prepared writes.
 
+use std::sync::Arc;
+
 use api::{ReadTier, StateIterator};
 use bytes::{Buf, Bytes};
 use core_types::ScanDirection;
@@ -15,14 +17,13 @@ use crate::{
 const MAX_SKIPPED_KEYS: usize = 4_096;
 
 /// The keys of a replica at one timestamp.
-#[derive(Clone, Copy)]
-pub(crate) struct Versions<'a> {
-    pub(crate) replica: &'a Replica,
+pub(crate) struct Versions {
+    pub(crate) replica: Arc<Replica>,
     pub(crate) timestamp: u64,
     pub(crate) tier: ReadTier,
 }
 
-impl<'a> Versions<'a> {
+impl Versions {
     pub(crate) fn get(self, key: &[u8]) -> Result<Option<Bytes>, KvError> {
         if key.len() > MAX_KEY_BYTES {
             return Ok(None);
@@ -39,7 +40,7 @@ impl<'a> Versions<'a> {
         direction: ScanDirection,
         from: &[u8],
         to: &[u8],
-    ) -> Result<VersionScan<'a>, KvError> {
+    ) -> Result<VersionScan, KvError> {
         let (from, to) = (current_key(shortened(from)), current_key(shortened(to)));
         let current = self.replica.scan_in(direction, &from, &to, self.tier)?;
         self.replica.confirm(self.timestamp)?;
@@ -47,7 +48,7 @@ impl<'a> Versions<'a> {
     }
 
     /// Returns the value of a key whose current version is the record `current`.
-    fn visible_value(self, key: &[u8], current: Bytes) -> Result<Option<Bytes>, KvError> {
+    fn visible_value(&self, key: &[u8], current: Bytes) -> Result<Option<Bytes>, KvError> {
         let current = Version::decode(current)?;
         if current.timestamp <= self.timestamp {
             return Ok(current.value);
@@ -63,13 +64,13 @@ impl<'a> Versions<'a> {
 }
 
 /// Iterator over a range of a [`Versions`].
-pub(crate) struct VersionScan<'a> {
-    versions: Versions<'a>,
+pub(crate) struct VersionScan {
+    versions: Versions,
     current: StateIterator,
     skipped: usize,
 }
 
-impl VersionScan<'_> {
+impl VersionScan {
     fn next_visible(&mut self) -> Result<Option<(Bytes, Bytes)>, KvError> {
         while let Some((mut key, current)) = self.current.next().transpose()? {
             key.advance(1);
@@ -85,7 +86,7 @@ impl VersionScan<'_> {
     }
 }
 
-impl Iterator for VersionScan<'_> {
+impl Iterator for VersionScan {
     type Item = Result<(Bytes, Bytes), KvError>;
 
     fn next(&mut self) -> Option<Self::Item> {

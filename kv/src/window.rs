@@ -2,11 +2,13 @@
 
 use std::collections::VecDeque;
 
-use crate::records::HistoryRecord;
+use crate::records::{HistoryRecord, RangeId};
 
-/// Maximum memory use of the conflict window, in bytes.
+/// Maximum memory use of the first range's conflict window, in bytes.
 pub const MAX_WINDOW_BYTES: usize = 16 << 20;
 
+/// The window of any other range is smaller by this factor, because a node may have many of them.
+const OTHER_RANGES_DIVISOR: usize = 16;
 /// Approximate memory use of a record without its value, in bytes.
 const RECORD_BYTES: usize = 128;
 
@@ -19,11 +21,14 @@ pub(crate) struct ConflictWindow {
     changes: usize,
     max_changes: usize,
     bytes: usize,
+    max_bytes: usize,
 }
 
 impl ConflictWindow {
-    pub(crate) fn new(start: u64, max_changes: usize) -> ConflictWindow {
-        ConflictWindow { start, records: VecDeque::new(), changes: 0, max_changes, bytes: 0 }
+    pub(crate) fn new(range: RangeId, start: u64, max_changes: usize) -> ConflictWindow {
+        let divisor = if range == RangeId::FIRST { 1 } else { OTHER_RANGES_DIVISOR };
+        let (max_changes, max_bytes) = (max_changes / divisor, MAX_WINDOW_BYTES / divisor);
+        ConflictWindow { start, records: VecDeque::new(), changes: 0, max_changes, bytes: 0, max_bytes }
     }
 
     /// Returns the timestamp after which the window is complete.
@@ -42,7 +47,7 @@ impl ConflictWindow {
         // Only the finish of a prepared transaction can be older than others.
         let later = self.records.iter().rev().take_while(|other| other.timestamp > record.timestamp).count();
         self.records.insert(self.records.len() - later, record);
-        while (self.changes > self.max_changes || self.bytes > MAX_WINDOW_BYTES)
+        while (self.changes > self.max_changes || self.bytes > self.max_bytes)
             && let Some(oldest) = self.records.front()
         {
             self.advance(oldest.timestamp);

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use api::{
-    Action, Authorizer, CallHandler, Completion, Permit, Principal, Proposal, RaftStatus, ResourceName,
-    StateMachines, Store,
+    Action, Authorizer, CallHandler, Completion, Permit, Principal, Proposal, RaftStatus, ReplicaSet,
+    Resource, ResourceName, StateMachines, Store,
 };
 use bytes::Bytes;
 use core_types::{Error, GroupId};
@@ -72,6 +72,24 @@ impl GroupClient {
     /// Sets the handler for the calls that this node gets as the leader.
     pub fn serve_calls(&self, handler: CallHandler) {
         self.state_machines.serve_calls(self.group, handler);
+    }
+
+    /// Returns the client of the range with this number, which is at least 1.
+    pub fn of_range(&self, number: u32) -> GroupClient {
+        GroupClient { group: ReplicaSet::group_of_range(number), ..self.clone() }
+    }
+
+    /// Returns the replicas of all ranges but the first; see [`StateMachines::ranges`].
+    pub fn ranges(&self) -> Arc<[ReplicaSet]> {
+        self.state_machines.ranges()
+    }
+
+    /// Creates the Raft group of a range; see [`StateMachines::create_range`].
+    pub fn create_range(&self, number: u32, completion: Completion<()>) {
+        match self.authorizer.authorize(&Principal::Node, Action::Alter, Resource::Cluster) {
+            Ok(permit) => self.state_machines.create_range(permit, number, completion),
+            Err(cause) => completion.complete(Err(cause)),
+        }
     }
 
     /// Returns the status of the group. A node without a replica knows no leader and no entries.

@@ -62,10 +62,14 @@ pub enum CatalogCommand {
     StepRing { keyspace: KeyspaceId, version: u64, step: RingStep },
     /// Creates, changes or deletes a topic.
     ChangeTopics(TopicChange),
-    /// Begins or finishes moves of partitions and volumes. Outdated steps are ignored.
+    /// Begins or finishes moves of partitions, volumes and ranges. Outdated steps are ignored.
     MovePartitions(Vec<crate::replica_moves::MoveStep>),
     /// Creates the volumes of objects on these nodes, unless the cluster has volumes.
     CreateVolumes(Vec<Vec<NodeId>>),
+    /// Creates the range with this number on these nodes, unless it exists.
+    CreateRange { number: u32, replicas: Vec<NodeId> },
+    /// Lets the ranges serve again that have lost most of their replicas.
+    AcceptLostRanges,
 }
 
 /// Names the share of memory in which a command needs room.
@@ -130,6 +134,8 @@ impl CatalogCommand {
             | CatalogCommand::SetNodeAddress { .. }
             | CatalogCommand::MovePartitions(_)
             | CatalogCommand::CreateVolumes(_)
+            | CatalogCommand::CreateRange { .. }
+            | CatalogCommand::AcceptLostRanges
             | CatalogCommand::StepRing { .. } => Growth::Unlimited,
         }
     }

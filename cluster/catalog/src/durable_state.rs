@@ -15,6 +15,7 @@
 //! t  keyspace id u64  name      table
 //! u  keyspace id u64  name      user-defined type
 //! v                             all volumes of objects
+//! w                             all ranges but the first
 //! ```
 //!
 //! Values are [records](crate::record). Numbers in keys are big-endian. Keys are read in ascending order, so a keyspace
@@ -47,6 +48,7 @@ const KEYSPACE: u8 = b's';
 const TABLE: u8 = b't';
 const USER_TYPE: u8 = b'u';
 const VOLUMES: u8 = b'v';
+const RANGES: u8 = b'w';
 
 fn numbered(kind: u8, number: u64) -> Vec<u8> {
     let mut key = vec![kind];
@@ -118,6 +120,10 @@ pub(crate) fn delete_topic(topic: &Topic, changes: &mut StateChanges) {
 
 pub(crate) fn put_volumes(state: &CatalogState, changes: &mut StateChanges) {
     changes.put([VOLUMES], encode(&state.volumes));
+}
+
+pub(crate) fn put_ranges(state: &CatalogState, changes: &mut StateChanges) {
+    changes.put([RANGES], encode(&state.ranges));
 }
 
 fn setting_key(name: &str) -> Vec<u8> {
@@ -294,6 +300,7 @@ fn take(
                 keyspaces,
                 topics,
                 volumes,
+                ranges,
                 access,
                 settings,
                 ..
@@ -305,6 +312,7 @@ fn take(
                 keyspaces,
                 topics,
                 volumes,
+                ranges,
                 access,
                 settings,
                 ..counters
@@ -320,6 +328,7 @@ fn take(
         NODE => state.nodes.push(decode(value, "node")?),
         TOPIC => Arc::make_mut(&mut state.topics).insert(decode(value, "topic")?),
         VOLUMES => state.volumes = decode(value, "volumes")?,
+        RANGES => state.ranges = decode(value, "ranges")?,
         ROLE => {
             let role: Role = decode(value, "role")?;
             let roles = &mut Arc::make_mut(&mut state.access).roles;

@@ -1,7 +1,7 @@
 //! The catalog: a replicated state machine that contains the nodes, keyspaces, tables and settings of the cluster. The
 //! catalog has a Raft group of its own.
 //!
-//! - `state`, `table_alteration`, `indexes`, `roles`, `topics`, `volumes`, `nodes_and_groups` and `announced_nodes` contain the
+//! - `state`, `table_alteration`, `indexes`, `roles`, `topics`, `volumes`, `ranges`, `nodes_and_groups` and `announced_nodes` contain the
 //!   data and the rules for changing it.
 //! - `state_machine` applies each `command`, and `durable_state` stores the result. `record` encodes both.
 //!   `outdated_plan` finds out whether a schema change was planned for an outdated schema.
@@ -9,7 +9,7 @@
 //!   join.
 //! - `token_placement` chooses the tokens of a node, and `ring_placement` the nodes that store a keyspace.
 //!   [`ring_change`] moves a keyspace to other nodes, one step at a time.
-//! - [`replica_placement`] chooses the nodes of partitions and volumes, and [`replica_moves`] records their moves.
+//! - [`replica_placement`] chooses the nodes of partitions, volumes and ranges, and [`replica_moves`] records their moves.
 //! - [`replica_sets`] lists all data with its replicas, and [`removal_guard`] refuses removals that would lose some.
 //! - `cluster_settings` lists the cluster-wide settings. [`backup`] writes and reads backups.
 //!
@@ -29,6 +29,7 @@ mod nodes_and_groups;
 mod outdated_plan;
 mod placement;
 mod published;
+mod ranges;
 pub mod reconcile;
 pub mod record;
 pub mod removal_guard;

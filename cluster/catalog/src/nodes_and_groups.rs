@@ -196,8 +196,13 @@ impl CatalogState {
         groups: &[GroupVoters],
         is_accepted: impl Fn(Loss) -> bool,
     ) -> Result<(), Error> {
-        let data =
-            ReplicaSets { groups, keyspaces: &self.keyspaces, topics: &self.topics, volumes: &self.volumes };
+        let data = ReplicaSets {
+            groups,
+            keyspaces: &self.keyspaces,
+            topics: &self.topics,
+            volumes: &self.volumes,
+            ranges: &self.ranges,
+        };
         removal_guard::check_removal(id, &removal_guard::losses_with(data, &self.nodes, id), is_accepted)
     }
 
@@ -405,6 +410,7 @@ impl CatalogState {
             live_nodes: BTreeMap::new(),
             partition_nodes: self.topics.nodes().collect(),
             volumes: self.volumes.clone(),
+            ranges: self.ranges.clone(),
             restoration: self.restoration,
             backup: self.backup.clone(),
             stopped_backup: self.stopped_backup.clone(),

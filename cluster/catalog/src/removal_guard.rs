@@ -12,7 +12,7 @@ use crate::replica_sets::{Loss, Losses, Presence, ReplicaSets};
 /// The losses that an operator accepts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AcceptedLosses {
-    /// `true` if rows of tables, records of topics and objects may be lost.
+    /// `true` if rows of tables and ranges, records of topics and objects may be lost.
     pub rows: bool,
     /// `true` if the Raft groups of state machines may lose their majority.
     pub groups: bool,
@@ -130,8 +130,12 @@ mod tests {
             (cluster(&[Active; 3]).nodes, schema(Ring::of_one(NodeId(2), String::new())));
         let (groups, topics) = (&sql(&[&[1, 2, 3], &[1]]), &Topics::default());
         let lost = |keyspaces: &_, id| {
-            losses_with(ReplicaSets { groups, keyspaces, topics, volumes: &[] }, &nodes, NodeId(id))
-                .to_string()
+            losses_with(
+                ReplicaSets { groups, keyspaces, topics, volumes: &[], ranges: &[] },
+                &nodes,
+                NodeId(id),
+            )
+            .to_string()
         };
         let expected =
             ["the majority of the Raft group sql", "the only complete copy of some rows in t.t", ""];
@@ -148,6 +152,7 @@ mod tests {
             keyspaces: &schema.keyspaces,
             topics: &Topics::default(),
             volumes: &[],
+            ranges: &[],
         };
         let may_leave =
             |id, down| check_decommission(data, &nodes, NodeId(id), &|node| node.0 != down).is_ok();

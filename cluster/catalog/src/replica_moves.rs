@@ -1,4 +1,4 @@
-//! Records the moves of partitions and volumes to other nodes.
+//! Records the moves of partitions, volumes and ranges to other nodes.
 //!
 //! ```text
 //! 1. the catalog's leader begins a move        the new nodes create empty replicas
@@ -9,6 +9,7 @@
 //! one of the remaining replicas.
 //!
 //! A volume takes the same steps. The leader of the index of objects begins and finishes its moves.
+//! A range takes them too. After a forced move, it serves nobody until the operator accepts the loss.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -24,9 +25,9 @@ pub(crate) const DEFAULT_REPLICAS: usize = 3;
 /// Begins or finishes a move. A step has no effect if another move has begun since it was planned.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MoveStep {
-    /// Id of the topic. `None` for a volume.
+    /// Id of the topic. `None` for a volume or a range.
     pub topic: Option<u128>,
-    /// Number of the partition in its topic, or of the volume.
+    /// Position of the partition in its topic, or of the volume or range in their list.
     pub partition: usize,
     pub group: GroupId,
     /// Number of the partition's last move when the step was planned.
@@ -40,17 +41,21 @@ pub enum MoveAction {
     Begin(Vec<NodeId>),
     /// Finishes the move. The Raft group has had the wanted members since the entry with this index.
     Finish(u64),
+    /// Reports the index of the last entry that the remaining replica of a range has after a forced move.
+    ContinueAlone(u64),
 }
 
 impl CatalogState {
     pub(crate) fn move_partitions(&mut self, steps: Vec<MoveStep>, changes: &mut StateChanges) {
-        let (mut changed, mut volumes) = (BTreeMap::new(), self.volumes.to_vec());
+        let (mut changed, mut volumes, mut ranges) =
+            (BTreeMap::new(), self.volumes.to_vec(), self.ranges.to_vec());
         for MoveStep { topic, partition, group, number, action } in steps {
             let sets = match topic.map(|id| self.topics.with_id(id)) {
                 Some(Some(known)) => {
                     &mut changed.entry(known.id).or_insert_with(|| Topic::clone(known)).partitions
                 }
                 Some(None) => continue,
+                None if ReplicaSet::range_number(group).is_some() => &mut ranges,
                 None => &mut volumes,
             };
             let is_planned = |found: &&mut ReplicaSet| (found.group, found.moves.number) == (group, number);
@@ -61,14 +66,19 @@ impl CatalogState {
                 (Some(partition), MoveAction::Finish(index)) if partition.is_moving() => {
                     finish(partition, index)
                 }
+                (Some(range), MoveAction::ContinueAlone(last)) if awaits_survivor(range) => match last {
+                    0 => force_range(range, None, range.replicas[0]),
+                    _ => range.moves.alone_from = last + 1,
+                },
                 _ => {}
             }
         }
         changed.into_values().for_each(|topic| self.put_topic(topic, changes));
         self.put_volumes(volumes, changes);
+        self.put_ranges(ranges, changes);
     }
 
-    /// Lets the partitions and volumes continue whose majority was on removed nodes. One without any replica begins again, empty.
+    /// Lets the partitions, volumes and ranges continue whose majority was on removed nodes. One without any replica begins again, empty.
     pub(crate) fn force_moves(&mut self, changes: &mut StateChanges) {
         let (nodes, topics) = (self.nodes.clone(), self.topics.clone());
         let is_left = |node: NodeId| remains(&nodes, node);
@@ -89,6 +99,12 @@ impl CatalogState {
             }
             self.put_topic(topic, changes);
         }
+        let mut ranges = self.ranges.to_vec();
+        for range in ranges.iter_mut().filter(|range| !range.has_majority(is_left)) {
+            let survivor = range.nodes().find(|node| is_left(*node));
+            force_range(range, survivor, substitute.id);
+        }
+        self.put_ranges(ranges, changes);
         let mut volumes = self.volumes.to_vec();
         for volume in volumes.iter_mut().filter(|volume| !volume.has_majority(is_left)) {
             // Each survivor may have chunks that the others lack, so all of them stay until they have exchanged these.
@@ -139,6 +155,25 @@ fn force(partition: &mut ReplicaSet, survivors: Vec<NodeId>) {
     begin(partition, survivors);
     finish(partition, 0);
     partition.moves.forced = partition.moves.number;
+}
+
+/// Leaves a range with the replica of `survivor`, or else with a new and empty one on `substitute`.
+fn force_range(range: &mut ReplicaSet, survivor: Option<NodeId>, substitute: NodeId) {
+    force(range, vec![survivor.unwrap_or(substitute)]);
+    if survivor.is_none() {
+        range.moves.added = vec![(substitute, range.moves.forced)];
+    }
+    (range.moves.is_lost, range.moves.alone_from) = (true, 0);
+}
+
+/// Returns the node whose replica has outlasted the last forced move of a range, as long as it has this replica.
+pub fn survivor_of(range: &ReplicaSet) -> Option<NodeId> {
+    range.nodes().find(|node| range.added_by(*node).is_some_and(|added_by| added_by < range.moves.forced))
+}
+
+/// Returns whether the remaining replica of a range must still take the step [`MoveAction::ContinueAlone`].
+pub fn awaits_survivor(range: &ReplicaSet) -> bool {
+    range.moves.alone_from == 0 && survivor_of(range).is_some()
 }
 
 #[cfg(test)]

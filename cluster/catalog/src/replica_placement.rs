@@ -1,11 +1,11 @@
-//! Chooses the nodes of new partitions and volumes, and those that should move.
+//! Chooses the nodes of new partitions, volumes and ranges, and those that should move.
 //!
 //! The goals are, in this order:
 //!
-//! 1. A partition has its number of replicas, on active nodes with the listener for topics. Volumes need no listener.
+//! 1. A partition has its number of replicas, on active nodes with the listener for topics. Volumes and ranges need no listener.
 //! 2. Its replicas are spread over the zones.
 //! 3. The nodes have equally many replicas: first of each topic, then of all topics together.
-//! 4. The same holds for the preferred leaders of partitions.
+//! 4. The same holds for the preferred leaders of partitions and ranges.
 //!
 //! Only numbers count, not sizes or traffic. A move begins only if all its nodes are alive.
 
@@ -22,6 +22,8 @@ use crate::{
 
 /// Maximum number of moves that make progress at the same time.
 const MAX_MOVES: usize = 128;
+/// The same limit for ranges. Each of their moves copies up to 512 MiB.
+const MAX_RANGE_MOVES: usize = 4;
 
 /// Chooses the nodes of new partitions. See [`api::Logs::place`].
 pub fn place(
@@ -44,36 +46,48 @@ pub fn place(
 
 /// Chooses the nodes of `count` new volumes. Each has three replicas, or one on each node of a smaller cluster.
 pub fn place_volumes(cluster: &Cluster, count: usize) -> Vec<Vec<NodeId>> {
-    let mut planner = Planner::new(cluster, takes_volumes, &[]);
+    let mut planner = Planner::new(cluster, is_active, &[]);
     let replicas = planner.candidates.len().min(DEFAULT_REPLICAS);
     if replicas == 0 { Vec::new() } else { planner.place(count, replicas) }
 }
 
-fn takes_volumes(node: &NodeDescriptor) -> bool {
+/// Chooses the nodes of a new range: three, or each node of a smaller cluster.
+pub fn place_range(cluster: &Cluster) -> Vec<NodeId> {
+    let mut planner = Planner::new(cluster, is_active, &[Family::of_ranges(cluster)]);
+    let replicas = planner.candidates.len().min(DEFAULT_REPLICAS);
+    if replicas == 0 { Vec::new() } else { planner.place(1, replicas).concat() }
+}
+
+fn is_active(node: &NodeDescriptor) -> bool {
     node.state == NodeState::Active
 }
 
 /// Returns the moves of partitions that should begin now.
 pub fn next_moves(cluster: &Cluster, topics: &Topics) -> Vec<MoveStep> {
-    plan_moves(cluster, NodeDescriptor::takes_partitions, &Family::of_topics(topics))
+    plan_moves(cluster, NodeDescriptor::takes_partitions, &Family::of_topics(topics), MAX_MOVES)
 }
 
 /// Returns the moves of volumes that should begin now.
 pub fn next_volume_moves(cluster: &Cluster) -> Vec<MoveStep> {
-    let volumes =
-        Family { topic: None, sets: &cluster.volumes, replication_factor: None, is_assigned: false };
-    plan_moves(cluster, takes_volumes, &[volumes])
+    let volumes = Family { sets: &cluster.volumes, has_leaders: false, ..Family::of_ranges(cluster) };
+    plan_moves(cluster, is_active, &[volumes], MAX_MOVES)
+}
+
+/// Returns the moves of ranges that should begin now.
+pub fn next_range_moves(cluster: &Cluster) -> Vec<MoveStep> {
+    plan_moves(cluster, is_active, &[Family::of_ranges(cluster)], MAX_RANGE_MOVES)
 }
 
 fn plan_moves(
     cluster: &Cluster,
     is_candidate: fn(&NodeDescriptor) -> bool,
     families: &[Family<'_>],
+    max_moves: usize,
 ) -> Vec<MoveStep> {
     let mut planner = Planner::new(cluster, is_candidate, families);
     let all = families.iter().flat_map(|family| family.sets);
     let running = all.filter(|set| set.is_moving() && planner.can_move(set, set.wanted()));
-    let (room, mut steps) = (MAX_MOVES.saturating_sub(running.count()), Vec::new());
+    let (room, mut steps) = (max_moves.saturating_sub(running.count()), Vec::new());
     // Missing replicas come first, in all families.
     for plan in [Planner::repair, Planner::improve] {
         for family in families {
@@ -94,13 +108,14 @@ fn plan_moves(
     steps
 }
 
-/// Replica sets that are spread evenly: the partitions of one topic, or all volumes. See [`api::Topic`] for the fields.
+/// Replica sets that are spread evenly: the partitions of one topic, all volumes, or all ranges. See [`api::Topic`] for the fields.
 struct Family<'a> {
-    /// `None` for the volumes.
+    /// `None` for the volumes and the ranges.
     topic: Option<u128>,
     sets: &'a [ReplicaSet],
     replication_factor: Option<usize>,
     is_assigned: bool,
+    has_leaders: bool,
 }
 
 impl Family<'_> {
@@ -110,8 +125,19 @@ impl Family<'_> {
             sets: &topic.partitions,
             replication_factor: topic.replication_factor,
             is_assigned: topic.is_assigned,
+            has_leaders: true,
         });
         families.collect()
+    }
+
+    fn of_ranges(cluster: &Cluster) -> Family<'_> {
+        Family {
+            topic: None,
+            sets: &cluster.ranges,
+            replication_factor: None,
+            is_assigned: false,
+            has_leaders: true,
+        }
     }
 }
 
@@ -272,8 +298,9 @@ impl<'a> Planner<'a> {
             replicas[index] = to;
             return Some(replicas);
         }
-        // Volumes have no leaders.
-        family.topic?;
+        if !family.has_leaders {
+            return None;
+        }
         let gain_of = |index: usize| {
             Some((gain(self.leaders_on(replicas[0]), self.leaders_on(replicas[index]))?, index))
         };

@@ -46,6 +46,8 @@ pub enum Loss {
     PartitionMajority,
     /// A volume of objects lacks most of its replicas, and with them perhaps all copies of some chunks.
     VolumeMajority,
+    /// A range of SQL cannot elect a leader.
+    RangeMajority,
 }
 
 impl Loss {
@@ -55,7 +57,7 @@ impl Loss {
     }
 }
 
-/// Names of the groups, tables, topics and volumes that suffer each loss.
+/// Names of the groups, tables, topics, volumes and ranges that suffer each loss.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Losses(pub BTreeMap<Loss, BTreeSet<String>>);
 
@@ -69,6 +71,7 @@ impl fmt::Display for Losses {
                 Loss::MostCopiesOfRows => "most copies of some rows in",
                 Loss::PartitionMajority => "the majority, and perhaps the only copy of records, of the topic",
                 Loss::VolumeMajority => "the majority, and perhaps the only copy of objects, of the volume",
+                Loss::RangeMajority => "the majority, and perhaps the only copy of rows of SQL, of the range",
             };
             format!("{what} {}", list_names(names))
         };
@@ -93,6 +96,7 @@ pub struct ReplicaSets<'a> {
     pub keyspaces: &'a BTreeMap<String, Arc<Keyspace>>,
     pub topics: &'a Topics,
     pub volumes: &'a [ReplicaSet],
+    pub ranges: &'a [ReplicaSet],
 }
 
 /// Says whether a node's replicas count.
@@ -114,13 +118,17 @@ impl ReplicaSets<'_> {
                 add(loss, format!("{}.{table}", keyspace.name));
             }
         }
+        let loses_majority = |set: &ReplicaSet| set.has_majority(before) && !set.has_majority(after);
         for topic in self.topics.iter() {
-            if topic.partitions.iter().any(|it| it.has_majority(before) && !it.has_majority(after)) {
+            if topic.partitions.iter().any(loses_majority) {
                 add(Loss::PartitionMajority, topic.name.clone());
             }
         }
-        for volume in self.volumes.iter().filter(|it| it.has_majority(before) && !it.has_majority(after)) {
+        for volume in self.volumes.iter().filter(|volume| loses_majority(volume)) {
             add(Loss::VolumeMajority, volume.group.to_string());
+        }
+        for (number, _) in (1..).zip(self.ranges).filter(|(_, range)| loses_majority(range)) {
+            add(Loss::RangeMajority, format!("{number}"));
         }
         losses
     }

@@ -13,7 +13,7 @@ use crate::{replica_moves, ring_change::is_in, state::CatalogState};
 
 impl CatalogState {
     /// Removes the nodes that are not `running`, decommissions the others except for `remaining`, and reduces each
-    /// keyspace, topic and volume to one copy. May be repeated.
+    /// keyspace, topic, volume and range to one copy. May be repeated.
     pub(crate) fn shrink_to(
         &mut self,
         remaining: NodeId,
@@ -37,6 +37,9 @@ impl CatalogState {
         let mut volumes = self.volumes.to_vec();
         self.move_to(remaining, &mut volumes);
         self.put_volumes(volumes, changes);
+        let mut ranges = self.ranges.to_vec();
+        self.move_to(remaining, &mut ranges);
+        self.put_ranges(ranges, changes);
         self.shrink_keyspaces(changes)
     }
 

@@ -77,6 +77,9 @@ pub(crate) struct CatalogState {
     /// Volumes of objects, by their numbers.
     #[serde(skip)]
     pub(crate) volumes: Arc<[api::ReplicaSet]>,
+    /// Ranges, by their numbers from 1 on.
+    #[serde(skip)]
+    pub(crate) ranges: Arc<[api::ReplicaSet]>,
     /// Roles and their permissions.
     #[serde(skip)]
     pub(crate) access: Arc<AccessRules>,

@@ -113,6 +113,10 @@ impl CatalogStateMachine {
                 return Ok(0);
             }
             CatalogCommand::CreateVolumes(replicas) => state.create_volumes(replicas, changes)?,
+            CatalogCommand::CreateRange { number, replicas } => {
+                state.create_range(number, replicas, changes)?
+            }
+            CatalogCommand::AcceptLostRanges => state.accept_lost_ranges(changes),
             CatalogCommand::RestoreBackup(records) => {
                 *state = durable_state::restore_backup(state, &records, changes)?;
             }

@@ -432,7 +432,7 @@ impl ReplicaOutput for PartitionOutput<'_> {
     }
 
     fn send(&mut self, to: NodeId, message: GroupMessage) {
-        self.messages.push((to, self.id.group, peers::with_tag(self.id, message)));
+        self.messages.push((to, self.id.group, message.with_tag(self.id.added_by)));
     }
 
     fn run_snapshot_task(&mut self, _: SnapshotTask) {

@@ -24,6 +24,7 @@
 //! - `log_truncation`: removes entries that are no longer needed from the WAL and from memory.
 //! - `creation`: creates the group. `recovery`: rebuilds a replica from the WAL at startup.
 //! - `checkpoint`: runs a replica whose state is not in an LSM tree.
+//! - `owner_steps`: removes the replica of a range, or lets it continue alone.
 //! - `shared_status`: publishes the status of the replica for other threads.
 //! - [`snapshot_transfer`]: sends and installs snapshots.
 //! - `state_repair`: replaces a corrupt state by a snapshot from another replica.
@@ -52,6 +53,7 @@ pub mod membership;
 pub mod message;
 mod message_batching;
 mod outgoing_records;
+mod owner_steps;
 mod proposals;
 pub(crate) mod read_index;
 mod recovery;

@@ -25,6 +25,8 @@ const LIMIT: Duration = Duration::from_secs(10);
 const TRANSFER_LIMIT: Duration = Duration::from_millis(500);
 /// Maximum number of attempts to transfer the leadership of all groups that a node leads.
 const TRANSFERS_MAX: u32 = 10;
+/// Time for which a node that has handed over its leaders does not take back those of ranges.
+const RESIGNATION: Duration = Duration::from_secs(300);
 
 /// A command of an operator.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,6 +50,8 @@ pub enum AdminCommand {
     },
     /// Lets clients read the ranges of this keyspace whose rows were lost.
     AcceptLoss(String),
+    /// Lets clients use the ranges of SQL that have lost most of their replicas.
+    AcceptLostRanges,
     /// Transfers the leadership of Raft groups from the node that executes the command to other nodes.
     MoveLeaders,
     /// Discards the entry before which a Raft group is halted, on all nodes.
@@ -86,6 +90,7 @@ impl Node {
                 return skipped.await;
             }
             AdminCommand::Decommission(id) => decommission(&self.store().catalog.cluster(), id)?,
+            AdminCommand::AcceptLostRanges => Some(CatalogCommand::AcceptLostRanges),
             AdminCommand::AcceptLoss(name) => {
                 self.store().catalog_barrier().await?;
                 let schema = self.store().catalog.schema();
@@ -143,10 +148,16 @@ impl Node {
     }
 
     async fn move_group_leaders(&self) -> Result<(), Error> {
+        *self.shared().resigned_until.lock() = self.shared().clock.time_since_boot() + RESIGNATION;
         for _ in 0..TRANSFERS_MAX {
             let status = self.status().await?;
-            let led =
-                || status.groups.iter().filter(|group| group.is_leader && group.members.voters.len() > 1);
+            let led = || {
+                status
+                    .groups
+                    .iter()
+                    .chain(&status.ranges)
+                    .filter(|group| group.is_leader && group.members.voters.len() > 1)
+            };
             if led().next().is_none() {
                 return Ok(());
             }

@@ -7,10 +7,7 @@ use catalog::{CatalogStateMachine, CommandProposer, PublishedCatalog};
 use core_types::{Error, GroupId, NodeId};
 use logs::{LogsContext, LogsHandle, Partitions};
 use lsm::TableStore;
-use multi_raft::{
-    replica::{RaftReplica, ReplicaConfig, membership::Members, message::Incarnation},
-    state_store::LsmStateStore,
-};
+use multi_raft::replica::{membership::Members, message::Incarnation};
 use objects::{ObjectStore, ObjectsHost};
 use repair::{Repairer, range_removal, ring_driver};
 use replicated_state::GroupClient;
@@ -25,7 +22,7 @@ use crate::{
     census::report::Reporter,
     context::NodeContext,
     entry_skipping::EntrySkipper,
-    event_loop::EventLoop,
+    event_loop::{EventLoop, Ranges, ReplicaStart, ReplicaStarter},
     failed_entries::FailedEntries,
     identity::{add_advice, load_or_create_identity},
     incarnations,
@@ -103,7 +100,12 @@ pub(crate) fn assemble<L>(
     );
     let (on_disk, restored) = (std::mem::take(&mut recovered.logs), restoration.map(|_| identity.cluster));
     let partitions = Partitions::new(logs.clone(), log.clone(), start, on_disk, restored);
-    let mut event_loop = EventLoop::new(context.clone(), log.clone(), paxos, partitions, raft_transport);
+    let starter =
+        ReplicaStarter { context: context.clone(), incarnation: start, entropy: env.entropy.clone() };
+    let range_machines = machines.iter().find_map(|(_, machine)| machine.range_machines());
+    let ranges = Ranges::new(range_machines, starter.clone(), catalog.clone(), recovered.take_ranges());
+    let mut event_loop =
+        EventLoop::new(context.clone(), log.clone(), paxos, partitions, ranges, raft_transport);
     let catalog_machine: (GroupId, Box<dyn StateMachine>) = (
         CATALOG_GROUP,
         Box::new(CatalogStateMachine::new(
@@ -114,20 +116,10 @@ pub(crate) fn assemble<L>(
     );
     let index_of_objects = context.objects.as_ref().map(|local| (OBJECTS_GROUP, local.state_machine()));
     for (id, machine) in std::iter::once(catalog_machine).chain(machines).chain(index_of_objects) {
-        let replayed = recovered.take_group(id)?;
-        let state = {
-            let lsm = context.tables.store.lsm().clone();
-            LsmStateStore::new(lsm, id, replayed.generation, context.read_pool.clone())
-        };
-        // Drop trees with an incomplete snapshot, which this node was receiving when it stopped, and trees whose state
-        // was replaced by a newer one.
-        state.orphans().into_iter().for_each(|tree| context.tables.schedule_tree_drop(tree));
-        let injected_bug = context.settings.injected_bug;
-        let state = state.with_bug(injected_bug);
-        let replica = ReplicaConfig {
-            group: id,
-            node: identity.node,
-            incarnation: start,
+        let replica = starter.start(ReplicaStart {
+            id,
+            machine,
+            recovered: recovered.take_group(id)?,
             // If the catalog has members on other nodes, it decides which node creates a missing group.
             initial_members: if is_alone && event_loop.is_alone() {
                 Some(Members::of([identity.node]))
@@ -136,14 +128,8 @@ pub(crate) fn assemble<L>(
             },
             known_nodes: other_nodes.clone(),
             recovered_from: recovery.from.get(&id).copied().unwrap_or(0),
-            halting_entries: context.failed_entries.halting(id),
-            seed: env.entropy.u64(),
-            clock: env.clock.clone(),
-            settings: context.settings.groups,
-            injected_bug,
-        };
-        let group = RaftReplica::new(replica, machine, replayed, state)?;
-        event_loop.add_group(id, group);
+        })?;
+        event_loop.add_group(id, replica);
     }
     if let Some(group) = recovered.unclaimed() {
         return Err(Error::corrupt(format!(

@@ -115,6 +115,7 @@ impl Census {
             keyspaces: &self.schema.keyspaces,
             topics: &self.topics,
             volumes: &self.cluster.volumes,
+            ranges: &self.cluster.ranges,
         }
     }
 

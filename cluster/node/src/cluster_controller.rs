@@ -24,7 +24,7 @@ use api::{CATALOG_GROUP, Cluster, GroupDescriptor, NodeDescriptor, NodeState, Sc
 use catalog::{
     CatalogCommand, CommandProposer,
     join::{self, JoinRequest},
-    reconcile::{self, CAUGHT_UP_ENTRIES, MembershipStep, ObservedGroup},
+    reconcile::{self, MembershipStep},
 };
 use core_types::{Error, ErrorKind, GroupId, NodeId};
 use multi_raft::wal_records::BOOTSTRAP_INDEX;
@@ -32,7 +32,7 @@ use transport::PeerAuthorizer;
 
 use crate::{
     AdvertisedAddresses, Members, Node, NodeCore, NodeIdentity, NodeStatus, ReplicaStatus, event_loop::Event,
-    node_removal::next_removal, peer_authorizer::CatalogPeerAuthorizer,
+    node_removal::next_removal, observed_group::observe, peer_authorizer::CatalogPeerAuthorizer,
 };
 
 /// Maximum time to wait for a step before the state is checked again. If the step takes effect later, a later check
@@ -271,17 +271,5 @@ fn next_step(
 ) -> Option<MembershipStep> {
     let alive = node_status.peers.iter().filter(|peer| peer.alive).map(|peer| peer.node);
     let live: BTreeSet<NodeId> = alive.chain([local]).collect();
-    let near = group.commit_index.saturating_sub(CAUGHT_UP_ENTRIES);
-    let actual = ObservedGroup {
-        leader: local,
-        voters: group.members.voters.clone(),
-        learners: group.members.learners.clone(),
-        caught_up: group
-            .match_indexes
-            .iter()
-            .filter(|(_, matched)| *matched >= near && *matched > 0)
-            .map(|(node, _)| *node)
-            .collect(),
-    };
-    reconcile::next_step(&wanted.placement, &actual, &live)
+    reconcile::next_step(&wanted.placement, &observe(group, local), &live)
 }

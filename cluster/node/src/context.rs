@@ -6,19 +6,24 @@ use std::{
         Arc,
         atomic::{AtomicBool, AtomicUsize, Ordering},
     },
+    time::Duration,
 };
 
 use catalog::PublishedCatalog;
 use core_types::{Error, GroupId};
 use multi_raft::{read_pool::ReadPool, replica::ReplicaShared};
 use rpc::{IncarnationKey, Rpc};
-use runtime::{Clock, Env, sync::RwLock};
+use runtime::{
+    Clock, Env,
+    sync::{Mutex, RwLock},
+};
 use tables::{RecoveredTables, TablesContext, TablesEvent, TablesHost};
 use transport::Transport;
 
 use crate::{
     event_loop::Event, event_loop_runner::EventLoopRunner, failed_entries::FailedEntries,
-    second_process::ConnectedStarts, settings::Settings, state_shares::StateShares, wake_signal::WakeSignal,
+    replica_ids::find_replica, second_process::ConnectedStarts, settings::Settings,
+    state_shares::StateShares, wake_signal::WakeSignal,
 };
 
 /// State that several threads use. All other state belongs to the event loop.
@@ -44,6 +49,8 @@ pub(crate) struct NodeContext {
     pub(crate) serves_clients: AtomicBool,
     /// `true` once this node has ended its service of clients for good.
     pub(crate) is_drained: AtomicBool,
+    /// Time since boot before which this node does not ask for the leadership of ranges, because it has handed them over.
+    pub(crate) resigned_until: Mutex<Duration>,
     /// True if the disk had no space for another segment of the log at the last tick.
     pub(crate) is_disk_full: AtomicBool,
     /// True as soon as the catalog has rejected the registration of this node.
@@ -102,6 +109,7 @@ impl NodeContext {
             failed_entries: Arc::new(failed_entries),
             serves_clients: AtomicBool::new(false),
             is_drained: AtomicBool::new(false),
+            resigned_until: Mutex::default(),
             is_disk_full: AtomicBool::new(false),
             was_rejected: AtomicBool::new(false),
             is_maintenance_paused: AtomicBool::new(false),
@@ -125,9 +133,19 @@ impl NodeContext {
         self.groups.write().insert(id, group);
     }
 
+    pub(crate) fn unregister_group(&self, id: GroupId) {
+        self.groups.write().remove(&id);
+        self.state_shares.remove(id);
+    }
+
+    /// Returns [the id](crate::replica_ids) of this node's replica of `group`.
+    pub(crate) fn replica_id(&self, group: GroupId) -> GroupId {
+        find_replica(&self.groups.read(), group)
+    }
+
     pub(crate) fn group(&self, id: GroupId) -> Result<Arc<ReplicaShared>, Error> {
         let groups = self.groups.read();
-        groups.get(&id).cloned().ok_or_else(|| no_state_machine(id))
+        groups.get(&find_replica(&groups, id)).cloned().ok_or_else(|| no_state_machine(id))
     }
 
     /// Returns this node's Raft groups, each with the generation of its state machine's tree.

@@ -106,7 +106,11 @@ impl EntrySkipper {
     }
 
     fn execute(&self, StepRequest { step, entry }: StepRequest, completion: Completion<Option<EntryId>>) {
-        let context = self.0.clone();
+        let (context, group) = (self.0.clone(), entry.group);
+        let entry = EntryId { group: context.replica_id(group), ..entry };
+        let completion = on_completion(move |halting: StepResult| {
+            completion.complete(halting.map(|halting| halting.map(|entry| EntryId { group, ..entry })));
+        });
         self.0.read_pool.submit(Box::new(move |ready| {
             let record =
                 |()| if step == SkipStep::Halt { context.failed_entries.record_skip(entry) } else { Ok(()) };

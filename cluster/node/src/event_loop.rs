@@ -10,6 +10,10 @@
 //! In a running node, the thread that brings an event runs the event loop (see [`crate::event_loop_runner`]). Tests
 //! call [`EventLoop::process_events`] themselves, between steps of the log, and thereby control the order of events.
 
+mod range_moves;
+mod ranges;
+mod replica_starter;
+
 use std::{
     collections::BTreeMap,
     sync::{Arc, atomic::Ordering},
@@ -38,9 +42,14 @@ use tables::{PaxosDriver, TablesEvent};
 use transport::IncomingMessage;
 use wal::LogWriter;
 
+pub(crate) use self::{
+    ranges::Ranges,
+    replica_starter::{ReplicaStart, ReplicaStarter},
+};
 use crate::{
     context::{NodeContext, no_state_machine},
     raft_transport::{self, RaftTransport},
+    replica_ids::{find_replica, group_of, range_of},
     snapshot_tasks,
 };
 
@@ -98,6 +107,8 @@ pub(crate) enum Event {
     TransferLeadership { group: GroupId, to: NodeId, completion: Completion<()> },
     /// A step of skipping an entry, for the replica of a state machine or of a partition.
     Skip { step: SkipStep, entry: EntryId, completion: Completion<Option<EntryId>> },
+    /// The catalog has all commands from before these replicas of ranges began to lead these terms. `None` after a failure.
+    CatalogConfirmed(Option<Vec<(GroupId, u64)>>),
     /// A request for the status of the Raft groups and of the other nodes.
     GetStatus { completion: Completion<NodeStatus> },
 }
@@ -105,8 +116,10 @@ pub(crate) enum Event {
 /// Status of a node's Raft groups and of the other nodes, as this node sees them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NodeStatus {
-    /// Status of each Raft group, ordered by id.
+    /// Status of each Raft group that is on all nodes, ordered by id.
     pub groups: Vec<ReplicaStatus>,
+    /// Status of this node's replicas of ranges, ordered by their groups.
+    pub ranges: Vec<ReplicaStatus>,
     /// Status of each other node, ordered by id.
     pub peers: Vec<PeerStatus>,
 }
@@ -125,7 +138,9 @@ impl NodeStatus {
 pub(crate) struct EventLoop {
     context: Arc<NodeContext>,
     log: LogWriter,
+    /// The replicas of state machines and ranges, by [their ids](crate::replica_ids).
     groups: BTreeMap<GroupId, RaftReplica>,
+    ranges: Ranges,
     driver: RaftDriver,
     paxos: PaxosDriver,
     partitions: Partitions,
@@ -141,6 +156,7 @@ impl EventLoop {
         log: LogWriter,
         paxos: PaxosDriver,
         partitions: Partitions,
+        ranges: Ranges,
         raft_transport: Option<RaftTransport>,
     ) -> EventLoop {
         let inbox = Vec::new();
@@ -149,6 +165,7 @@ impl EventLoop {
             driver: RaftDriver::new(log.clone(), WalShare::All),
             log,
             groups: BTreeMap::new(),
+            ranges,
             paxos,
             partitions,
             inbox,
@@ -184,8 +201,15 @@ impl EventLoop {
 
     /// Returns the status of the Raft groups and of the other nodes.
     pub(crate) fn status(&self) -> NodeStatus {
+        let status = |(id, replica): (&GroupId, &RaftReplica)| ReplicaStatus {
+            group: group_of(*id),
+            ..replica.status()
+        };
+        let (ranges, groups) =
+            self.groups.iter().map(status).partition(|it| ReplicaSet::range_number(it.group).is_some());
         NodeStatus {
-            groups: self.groups.values().map(RaftReplica::status).collect(),
+            groups,
+            ranges,
             peers: self.raft_transport.as_ref().map(RaftTransport::status).unwrap_or_default(),
         }
     }
@@ -220,8 +244,15 @@ impl EventLoop {
         }
         self.inbox = inbox;
         if !touched.is_empty() {
-            touched.into_iter().for_each(|group| self.pump(group));
+            touched.iter().for_each(|group| self.pump(*group));
             self.context.update_state_machine_memory();
+        }
+        if touched.contains(&CATALOG_GROUP) {
+            self.follow_ranges();
+        }
+        if any && self.raft_transport.is_none() {
+            self.continue_survivors();
+            self.pump_touched();
         }
         self.paxos.advance(&self.context.tables, &self.log);
         self.advance_partitions();
@@ -282,6 +313,7 @@ impl EventLoop {
             group.publish_cut_off(|node| cluster.is_live(node));
             self.driver.tick(group, |_| true);
         }
+        self.tick_ranges();
         self.pump_touched();
         self.partitions.tick(NodeRole {
             leads_catalog: self.groups.get(&CATALOG_GROUP).is_some_and(RaftReplica::is_leader),
@@ -308,6 +340,7 @@ impl EventLoop {
     fn react(&mut self, event: Event) -> Option<GroupId> {
         match event {
             Event::Propose { group, entry, leader_only, completion, reservation } => {
+                let group = find_replica(&self.groups, group);
                 match self.groups.get_mut(&group) {
                     Some(replica) if leader_only => replica.propose_as_leader(entry, completion, reservation),
                     Some(replica) => replica.propose(entry, completion, reservation),
@@ -316,6 +349,7 @@ impl EventLoop {
                 Some(group)
             }
             Event::Barrier { group, completion } => {
+                let group = find_replica(&self.groups, group);
                 match self.groups.get_mut(&group) {
                     Some(replica) => replica.barrier(completion),
                     None => completion.complete(Err(no_state_machine(group))),
@@ -333,7 +367,11 @@ impl EventLoop {
                 if let Some(raft_transport) = &mut self.raft_transport {
                     raft_transport.on_durable(lsn);
                 }
-                self.driver.on_durable(self.groups.get_mut(&group)?, durable_effect, lsn);
+                match self.groups.get_mut(&group) {
+                    Some(replica) => self.driver.on_durable(replica, durable_effect, lsn),
+                    // The range has left this node.
+                    None => self.log.trim(wal_records::stream_of(group), lsn),
+                }
                 Some(group)
             }
             Event::ChunkRead { group, generation, to, chunk } => {
@@ -341,7 +379,11 @@ impl EventLoop {
                 Some(group)
             }
             Event::ChunkStaged { group, staging_ticket, outcome } => {
-                self.groups.get_mut(&group)?.on_chunk_staged(staging_ticket, outcome);
+                match self.groups.get_mut(&group) {
+                    Some(replica) => replica.on_chunk_staged(staging_ticket, outcome),
+                    // The last chunk may have installed a tree after the range has left.
+                    None => self.drop_obsolete_trees(|id| id != group),
+                }
                 Some(group)
             }
             Event::Flushed { group, generation, up_to } => {
@@ -403,11 +445,16 @@ impl EventLoop {
                 Some(group)
             }
             Event::TransferLeadership { group, to, completion } => {
+                let group = find_replica(&self.groups, group);
                 match self.groups.get_mut(&group) {
                     Some(replica) => replica.transfer_leadership(to, completion),
                     None => completion.complete(Err(no_state_machine(group))),
                 }
                 Some(group)
+            }
+            Event::Skip { entry, completion, .. } if self.may_have_unopened(entry.group) => {
+                completion.complete(Err(Error::busy("it has not opened its ranges yet")));
+                None
             }
             Event::Skip { step, entry, completion } => {
                 match self.groups.get_mut(&entry.group) {
@@ -415,6 +462,10 @@ impl EventLoop {
                     None => self.partitions.execute_skip_step(step, entry, completion),
                 }
                 Some(entry.group)
+            }
+            Event::CatalogConfirmed(terms) => {
+                self.on_catalog_confirmed(terms);
+                None
             }
             Event::GetStatus { completion } => {
                 completion.complete(Ok(self.status()));
@@ -456,6 +507,10 @@ impl EventLoop {
         for (id, message) in accepted.messages {
             if id > ReplicaSet::GROUPS {
                 self.partitions.step(from, id, message);
+                continue;
+            }
+            if ReplicaSet::range_number(id).is_some() {
+                self.step_range(from, id, message);
                 continue;
             }
             // This node has no replica of the group. The sender will soon learn the current members from its own
@@ -508,7 +563,10 @@ impl ReplicaOutput for GroupOutput<'_> {
 
     fn send(&mut self, to: NodeId, message: GroupMessage) {
         if let Some(transport) = self.transport {
-            transport.queue(to, self.group, &message);
+            match range_of(self.group) {
+                Some((group, added_by)) => transport.queue(to, group, &message.with_tag(added_by)),
+                None => transport.queue(to, self.group, &message),
+            }
         }
     }
 

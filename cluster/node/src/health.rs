@@ -6,7 +6,7 @@
 mod groups;
 mod halted;
 mod nodes;
-mod partitions;
+mod replica_sets;
 mod rows;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -48,7 +48,8 @@ fn judge(census: &Census) -> Health {
         nodes::problems,
         groups::problems,
         rows::problems,
-        partitions::problems,
+        replica_sets::problems_of_partitions,
+        replica_sets::problems_of_ranges,
         volumes::problems,
     ];
     let mut problems: Vec<String> = kinds.iter().flat_map(|find| find(census)).collect();

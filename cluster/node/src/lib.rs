@@ -31,6 +31,7 @@
 //! The modules:
 //!
 //! - `event_loop` owns all Raft replicas and Paxos rounds. `event_loop_runner` decides which thread runs it.
+//!   Its submodules create and move the replicas of ranges, which `replica_ids` names.
 //! - `state_machines` and `catalog_handle` implement traits of [`api`]. `state_shares` limits the memory of each state
 //!   machine.
 //! - `raft_transport` exchanges the messages of Raft groups with other nodes. `protocol_service` passes their other
@@ -71,6 +72,7 @@ mod maintenance;
 mod manual_driver;
 mod membership_change;
 mod node_removal;
+mod observed_group;
 mod peer_authorizer;
 mod protocol_service;
 mod quorum_loss;
@@ -78,6 +80,7 @@ mod raft_transport;
 mod record_calls;
 mod removal_check;
 mod replay;
+mod replica_ids;
 mod restoration;
 mod restore_points;
 mod saved_peers;

@@ -169,7 +169,7 @@ mod tests {
             is_leader: true,
             ..ReplicaStatus::default()
         };
-        NodeStatus { groups: vec![group], peers: (2..=3).map(peer).collect() }
+        NodeStatus { ranges: Vec::new(), groups: vec![group], peers: (2..=3).map(peer).collect() }
     }
 
     fn set(id: u64, state: NodeState) -> Result<Option<CatalogCommand>, Error> {

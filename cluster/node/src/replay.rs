@@ -14,7 +14,7 @@ use multi_raft::{
     wal_records::{self, IncarnationId, RaftRecord},
 };
 
-use crate::settings::Settings;
+use crate::{replica_ids::range_of, settings::Settings};
 
 #[derive(Default)]
 pub(crate) struct ReplayResult {
@@ -98,6 +98,11 @@ impl ReplayResult {
     /// Returns the state of `group` from the log. May be called only once for each group.
     pub(crate) fn take_group(&mut self, group: GroupId) -> Result<RecoveredReplica, Error> {
         self.groups.remove(&group).unwrap_or_default().check(group)
+    }
+
+    /// Returns the replicas of ranges by their ids. Some of them may have been deleted in part.
+    pub(crate) fn take_ranges(&mut self) -> BTreeMap<GroupId, RecoveredReplica> {
+        self.groups.extract_if(.., |id, _| range_of(*id).is_some()).collect()
     }
 
     /// Returns a group that was not taken with [`ReplayResult::take_group`], if there is one.

@@ -58,6 +58,20 @@ impl ManualNode {
         self.propose_command(&CatalogCommand::MovePartitions(vec![step]));
     }
 
+    /// Begins to move the range at this position of the catalog's list to the nodes `target`.
+    pub fn move_range(&self, position: usize, target: Vec<NodeId>) {
+        let cluster = self.store().catalog.cluster();
+        let ReplicaSet { group, moves, .. } = &cluster.ranges[position];
+        let step = MoveStep {
+            topic: None,
+            partition: position,
+            group: *group,
+            number: moves.number,
+            action: MoveAction::Begin(target),
+        };
+        self.propose_command(&CatalogCommand::MovePartitions(vec![step]));
+    }
+
     /// Returns the offsets and the batches of a partition as this node stores them.
     pub fn stored_batches(&self, partition: GroupId) -> Result<FoundBatches, Error> {
         self.event_loop.partitions().stored_batches(partition)

@@ -2,16 +2,16 @@
 
 use std::sync::{Arc, atomic::Ordering};
 
-use api::{Action, CallHandler, Completion, Permit, Proposal, RaftStatus, Resource};
+use api::{
+    Action, CATALOG_GROUP, CallHandler, Completion, Permit, Proposal, RaftStatus, ReplicaSet, Resource,
+    on_completion,
+};
 use bytes::Bytes;
+use catalog::{CatalogCommand, decode_result, replica_placement::place_range};
 use core_types::{Error, GroupId, MemoryReservation, NodeId};
 use rpc::ServiceId;
 
-use crate::{
-    context::NodeContext,
-    event_loop::Event,
-    leader_calls::{LeaderCalls, call_node},
-};
+use crate::{context::NodeContext, event_loop::Event, leader_calls::LeaderCalls};
 use multi_raft::replica::ReplicaShared;
 
 /// Implements [`api::StateMachines`].
@@ -22,7 +22,7 @@ pub(crate) struct StateMachinesHandle {
 
 impl StateMachinesHandle {
     pub(crate) fn new(context: Arc<NodeContext>) -> StateMachinesHandle {
-        let calls = Arc::new(LeaderCalls::default());
+        let calls = Arc::new(LeaderCalls::new(context.clone()));
         context.rpc.register(ServiceId::LeaderCalls, calls.clone());
         StateMachinesHandle { context, calls }
     }
@@ -113,19 +113,37 @@ impl api::StateMachines for StateMachinesHandle {
     }
 
     fn call_leader(&self, permit: Permit, group: GroupId, request: Bytes, completion: Completion<Bytes>) {
-        let status =
-            permit.check(Action::Write, Resource::StateMachine(group)).and_then(|()| self.raft_status(group));
-        match status.and_then(|status| status.leader.ok_or_else(|| Error::busy("the group has no leader"))) {
-            Ok(leader) if leader == self.context.published.local => {
-                self.calls.call_here(group, request, completion)
-            }
-            Ok(leader) => call_node(&self.context.rpc, leader, group, &request, completion),
+        match permit.check(Action::Write, Resource::StateMachine(group)) {
+            Ok(()) => self.calls.call(group, request, completion),
             Err(cause) => completion.complete(Err(cause)),
         }
     }
 
     fn serve_calls(&self, group: GroupId, handler: CallHandler) {
         self.calls.add(group, handler);
+    }
+
+    fn ranges(&self) -> Arc<[ReplicaSet]> {
+        self.context.published.cluster().ranges.clone()
+    }
+
+    fn create_range(&self, permit: Permit, number: u32, completion: Completion<()>) {
+        if let Err(cause) = permit.check(Action::Alter, Resource::Cluster) {
+            return completion.complete(Err(cause));
+        }
+        let replicas = place_range(&self.context.published.cluster());
+        if replicas.is_empty() {
+            return completion.complete(Err(Error::busy("this node knows no active node yet")));
+        }
+        let entry = CatalogCommand::CreateRange { number, replicas }.encode().into();
+        let decode = move |result: Result<Bytes, Error>| {
+            completion.complete(result.and_then(|result| decode_result(&result)?.map(drop)));
+        };
+        self.propose_unchecked(
+            CATALOG_GROUP,
+            Proposal { entry, frees_memory: true, leader_only: false },
+            on_completion(decode),
+        );
     }
 
     fn raft_status(&self, group: GroupId) -> Result<RaftStatus, Error> {

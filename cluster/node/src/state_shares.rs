@@ -16,7 +16,7 @@ use multi_raft::replica::ReplicaShared;
 use runtime::sync::RwLock;
 use tables::TablesContext;
 
-use crate::settings::Settings;
+use crate::{replica_ids::find_replica, settings::Settings};
 
 /// The memory budget divided by this number is guaranteed to each owner, besides [`Settings::state_machine_bytes`].
 const GUARANTEED_DIVISOR: usize = 32;
@@ -71,6 +71,10 @@ impl StateShares {
         self.machines.write().insert(group, share);
     }
 
+    pub(crate) fn remove(&self, group: GroupId) {
+        self.machines.write().remove(&group);
+    }
+
     /// Reserves memory for an entry of `bytes` bytes while it is in flight. Unless the entry frees memory, fails as busy
     /// if the state machine may not grow, or if [`TablesContext::admit_to`] fails.
     pub(crate) fn admit_entry(
@@ -80,7 +84,8 @@ impl StateShares {
         frees_memory: bool,
     ) -> Result<MemoryReservation, Error> {
         let machines = self.machines.read();
-        let share = machines.get(&group).ok_or_else(|| Error::bug("a state machine has no share"))?;
+        let group = find_replica(&machines, group);
+        let share = machines.get(&group).ok_or_else(|| Error::not_found("the replica has left this node"))?;
         if frees_memory {
             return Ok(share.in_flight.reserve(bytes));
         }

@@ -13,7 +13,10 @@ use runtime::{Disk, DiskError};
 use tables::table_info::{BATCH_LOG, data_table};
 use wal::LogFinding;
 
-use crate::{cluster_secret, failed_entries, identity, incarnations, quorum_loss, restoration, saved_peers};
+use crate::{
+    cluster_secret, failed_entries, identity, incarnations, quorum_loss, replica_ids::group_of, restoration,
+    saved_peers,
+};
 
 /// A fault or another observation that [`verify`] reports. It is printed as one line.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -248,7 +251,7 @@ fn stream_name(stream: StreamId) -> String {
         wal_records::PARTITIONS => "partitions of topics".to_owned(),
         wal_records::INCARNATIONS => "incarnations of other nodes".to_owned(),
         _ => match wal_records::group_of(stream) {
-            Some(group) => format!("group {group}"),
+            Some(group) => format!("group {}", group_of(group)),
             None => format!("stream {stream}"),
         },
     }
@@ -262,8 +265,10 @@ fn tree_name(tree: TreeId) -> String {
         }
         Some(table) => format!("table {table}"),
         None => match TableStore::state_machine_of(tree) {
-            Some((group, 0)) => format!("state of group {group}"),
-            Some((group, generation)) => format!("state of group {group}, generation {generation}"),
+            Some((group, 0)) => format!("state of group {}", group_of(group)),
+            Some((group, generation)) => {
+                format!("state of group {}, generation {generation}", group_of(group))
+            }
             None => "unknown".to_owned(),
         },
     }

@@ -1,34 +1,84 @@
 //! Applies entries to the replicas of two ranges in a chosen order, and checks what readers see. The simulator tests the leaders.
 
-use api::{ReadTier, ScanDirection, StateChanges, StateMachine};
+use api::{ReadTier, ResourceName, ScanDirection, StateChanges, StateMachine};
 use bytes::Bytes;
-use replicated_state::testing::MemoryState;
+use core_types::GroupId;
+use replicated_state::{GroupClient, testing::MemoryState};
 use runtime::{Clock, Entropy};
 
 use crate::{
-    KvError, KvStore, RangeId, Settings,
-    attempt_entries::AttemptEntries,
-    entry::{Collect, Commit, Entry, Span, Stamp, Verdict},
-    records::AttemptId,
+    KvError, KvStore, Settings, SplitSettings,
+    attempt::Attempt,
+    entry::{Collect, Commit, Entry, Import, Load, Span, Split, Stamp, Verdict},
+    fetcher::Fetcher,
+    records::{AttemptId, RangeId, Version, current_key},
     snapshot::Snapshot,
+    testing::store_of,
 };
 
 const ATTEMPT: AttemptId = AttemptId { transaction: 7, number: 1 };
 const SECOND: RangeId = RangeId(1);
 
-/// The replicas of one node. The second range begins at `m`.
+/// Returns the entries of a split at `m` with the timestamp 1, each after its range. The key `x` is added and removed on the way.
+pub(super) fn split_entries() -> [(RangeId, Bytes); 7] {
+    let attempt = AttemptId { transaction: 6, number: 1 };
+    let split =
+        Some(Split { parent: RangeId::FIRST, child: SECOND, key: b"m", end: b"", imports: 3, bytes: 0 });
+    let prepare = || {
+        Entry::Prepare { decider: RangeId::FIRST, part: Commit { attempt, split, ..Commit::default() } }
+            .encode()
+    };
+    let decision =
+        Entry::Commit(Commit { attempt, split, participants: vec![SECOND], ..Commit::default() }).encode();
+    let import = |part, records| Entry::Import(Import { importer: 6, part, records }).encode();
+    let (key, version) = (current_key(b"x"), Version::encode(1, Some(b"1")));
+    [
+        (SECOND, import(0, Vec::new())),
+        (SECOND, import(1, vec![(&key[..], Some(&version[..]))])),
+        (RangeId::FIRST, prepare()),
+        (SECOND, import(2, vec![(&key[..], None)])),
+        (SECOND, prepare()),
+        (RangeId::FIRST, Stamp { epoch: 0, timestamp: 1 }.before(&decision)),
+        (SECOND, Entry::Finish { attempt, timestamp: 1 }.encode()),
+    ]
+}
+
+/// The replicas of one node.
 struct Replicas {
     store: KvStore,
-    machines: Vec<Box<dyn StateMachine>>,
+    machines: [Box<dyn StateMachine>; 2],
+    fetcher: Fetcher,
 }
 
 impl Replicas {
-    fn new() -> Replicas {
-        let settings = Settings { splits: vec![b"m".into()], ..Settings::default() };
-        let store = KvStore::new(Clock::simulated(0), Entropy::seeded(1), settings);
-        let mut machines = store.state_machines();
+    /// Creates the replicas after the first `count` of the [`split_entries`].
+    fn during_split(count: usize) -> Replicas {
+        let splits =
+            Some(SplitSettings { range_bytes: u64::MAX, lowest_split: Vec::new(), metadata_end: Vec::new() });
+        let new_store = || {
+            KvStore::new(
+                Clock::simulated(0),
+                Entropy::seeded(1),
+                Settings { splits: splits.clone(), ..Settings::default() },
+            )
+        };
+        let (store, unused) = (new_store(), store_of(new_store().state_machine()));
+        let first = store.state_machine();
+        let mut machines = [first.range_machines().unwrap()(SECOND.0), first];
+        machines.reverse();
         machines.iter_mut().for_each(|machine| machine.restore(MemoryState::default().handle()).unwrap());
-        Replicas { store, machines }
+        let fetcher =
+            Fetcher::new(store.client(GroupClient::new(&unused, GroupId(9), || ResourceName::Cluster)).link);
+        let mut replicas = Replicas { store, machines, fetcher };
+        split_entries()[..count]
+            .iter()
+            .for_each(|(range, entry)| assert_eq!(replicas.apply(*range, entry), Verdict::Done));
+        replicas
+    }
+
+    /// Creates two ranges, of which the second begins at `m`.
+    fn new() -> Replicas {
+        Replicas::during_split(split_entries().len())
     }
 
     fn apply(&mut self, range: RangeId, entry: &[u8]) -> Verdict {
@@ -41,20 +91,20 @@ impl Replicas {
 
     /// Prepares `commit` in the second range. Returns the decision of the first one.
     fn prepare(&mut self, commit: Commit<'_>) -> Bytes {
-        let AttemptEntries { prepares, decision } =
-            AttemptEntries::new(&self.store.node.ranges, commit, false);
+        let Attempt { prepares, decision, .. } =
+            Attempt::new(&self.store.node.replica.map(), commit, false, &[]);
         assert_eq!((prepares.len(), decision.0), (1, RangeId::FIRST));
         assert_eq!(self.apply(prepares[0].0, &prepares[0].1.entry), Verdict::Done);
         decision.1.entry
     }
 
     fn snapshot(&self, timestamp: u64) -> Snapshot<'_> {
-        Snapshot { ranges: &self.store.node.ranges, timestamp, tier: ReadTier::Disk }
+        self.fetcher.snapshot(timestamp, ReadTier::Disk)
     }
 
     /// Returns all keys at `timestamp`, as if the leaders had allowed that. Both scans and single reads must agree.
     fn keys(&self, timestamp: u64) -> Result<Vec<Bytes>, KvError> {
-        self.store.node.ranges.all().iter().for_each(|range| range.replica.set_readable(timestamp, 0));
+        self.store.node.replicas().iter().for_each(|replica| replica.set_readable(timestamp, 0));
         let snapshot = self.snapshot(timestamp);
         let scan = |direction| {
             snapshot
@@ -70,7 +120,12 @@ impl Replicas {
 }
 
 fn writing(attempt: AttemptId, keys: &[&'static [u8]]) -> Commit<'static> {
-    Commit { attempt, writes: keys.iter().map(|key| (*key, Some(&b"1"[..]))).collect(), ..Commit::default() }
+    Commit {
+        attempt,
+        checked_at: 1,
+        writes: keys.iter().map(|key| (*key, Some(&b"1"[..]))).collect(),
+        ..Commit::default()
+    }
 }
 
 #[test]
@@ -99,13 +154,49 @@ fn a_reader_sees_a_whole_commit_however_far_the_prepared_range_lags() {
 }
 
 #[test]
-fn a_reader_needs_the_deciding_range_only_for_prepared_keys() {
+fn a_reader_needs_the_permission_of_each_range_that_it_reads() {
     let mut replicas = Replicas::new();
     replicas.prepare(writing(ATTEMPT, &[b"a", b"z"]));
-    assert_eq!(replicas.snapshot(5).get(b"y"), Err(KvError::ReplicaBehind(SECOND)));
-    replicas.store.node.ranges.get(SECOND).replica.set_readable(5, 0);
-    assert_eq!(replicas.snapshot(5).get(b"y"), Ok(None));
-    assert_eq!(replicas.snapshot(5).get(b"z"), Err(KvError::ReplicaBehind(RangeId::FIRST)));
+    assert_eq!(replicas.snapshot(5).get(b"b"), Err(KvError::WouldBlock));
+    replicas.store.node.replica.set_readable(5, 0);
+    assert_eq!([b"b", b"y"].map(|key| replicas.snapshot(5).get(key)), [Ok(None), Err(KvError::WouldBlock)]);
+}
+
+#[test]
+fn a_split_refuses_the_keys_that_move_and_later_all_that_was_checked_before_it() {
+    let commit = |transaction, checked_at, key| {
+        Entry::Commit(Commit { checked_at, ..writing(AttemptId { transaction, number: 1 }, &[key]) }).encode()
+    };
+    let load = |prefix| {
+        Entry::Load(Load { transaction: 9, time_us: 0, checked_at: 0, prefix, part: 0, new_keys: Vec::new() })
+            .encode()
+    };
+    let mut locked = Replicas::during_split(3);
+    assert_eq!(locked.apply_at(RangeId::FIRST, 5, &commit(7, 0, b"m")), Verdict::Aborted);
+    assert_eq!(locked.apply_at(RangeId::FIRST, 6, &commit(8, 0, b"l")), Verdict::Done);
+    assert_eq!(
+        [b"k", b"m"].map(|prefix| locked.apply(RangeId::FIRST, &load(prefix))),
+        [Verdict::Done, Verdict::Aborted]
+    );
+
+    let mut split = Replicas::new();
+    assert_eq!(split.apply_at(RangeId::FIRST, 5, &commit(7, 0, b"l")), Verdict::Aborted);
+    assert_eq!(split.apply_at(RangeId::FIRST, 6, &commit(8, 1, b"m")), Verdict::Aborted);
+    assert_eq!(split.apply_at(SECOND, 7, &commit(9, 1, b"m")), Verdict::Done);
+    assert_eq!(split.keys(7).unwrap(), ["m"]);
+    assert_eq!(split.store.node.replica_of(SECOND).unwrap().progress().bytes, 2);
+}
+
+#[test]
+fn a_range_takes_no_split_after_another_importer_has_begun() {
+    let (mut replicas, entries) = (Replicas::during_split(4), split_entries());
+    let other = Entry::Import(Import { importer: 5, part: 0, records: Vec::new() }).encode();
+    assert_eq!(replicas.apply(SECOND, &other), Verdict::Done);
+    assert_eq!(
+        [3, 4].map(|number| replicas.apply(SECOND, &entries[number].1)),
+        [Verdict::Conflict, Verdict::Aborted]
+    );
+    assert_eq!(Replicas::new().apply(SECOND, &other), Verdict::Fenced);
 }
 
 #[test]
@@ -113,7 +204,7 @@ fn prepared_reads_and_writes_refuse_other_commits_until_they_are_withdrawn() {
     let mut replicas = Replicas::new();
     let unchanged = vec![Span { from: &b"c"[..], to: b"p" }];
     replicas.prepare(Commit { unchanged, ..writing(ATTEMPT, &[b"a", b"z"]) });
-    let mut timestamp = 0;
+    let mut timestamp = 10;
     let mut write = |replicas: &mut Replicas, key| {
         timestamp += 1;
         let commit = writing(AttemptId { transaction: timestamp.into(), number: 2 }, &[key]);
@@ -129,7 +220,7 @@ fn prepared_reads_and_writes_refuse_other_commits_until_they_are_withdrawn() {
 fn a_decision_cannot_commit_after_a_question_for_its_outcome() {
     let mut replicas = Replicas::new();
     let decision = replicas.prepare(writing(ATTEMPT, &[b"a", b"z"]));
-    let question = Entry::Outcome { attempt: ATTEMPT, time_us: 0, checked_at: 0 }.encode();
+    let question = Entry::Outcome { attempt: ATTEMPT, time_us: 0, checked_at: 1 }.encode();
     assert_eq!(replicas.apply_at(RangeId::FIRST, 10, &question), Verdict::Aborted);
     assert_eq!(replicas.apply_at(RangeId::FIRST, 11, &decision), Verdict::Aborted);
     assert_eq!(replicas.keys(11), Ok(Vec::new()));

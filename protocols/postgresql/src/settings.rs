@@ -22,6 +22,7 @@ impl Settings {
         section.read("temporary_file_bytes", &mut engine.temporary_file_bytes, within(0, 1 << 50))?;
         section.read("history_ms", &mut engine.history_ms, within(1_000, 7 * 86_400_000))?;
         section.read("outbox_bytes", &mut engine.outbox_bytes, within(1 << 10, 1 << 40))?;
+        section.read("range_bytes", &mut engine.range_bytes, within(64 << 10, 1 << 40))?;
         section.read("connections", &mut connections.max_connections, within(1, 1_000_000))?;
         Ok(Settings { engine, connections })
     }

@@ -66,7 +66,7 @@ fn describe_data(groups: &Value, tables: &Value, topics: &Value, node: u64) -> S
     let data: Vec<String> = data
         .map(|(kind, names)| format!("{kind} {}", names.join(", ")))
         .chain(topics::partitions_on(topics, node))
-        .chain(topics::volumes_on(topics, node))
+        .chain(topics::volumes_and_ranges_on(topics, node))
         .collect();
     match data.is_empty() {
         true => "has no data any more, and is being removed".to_owned(),

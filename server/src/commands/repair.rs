@@ -26,7 +26,7 @@ pub(crate) enum RepairCommand {
     ///
     /// Run this command on the machine of the surviving node, while the node is stopped.
     QuorumLoss(QuorumLossArgs),
-    /// Let clients read a keyspace again, although all copies of some of its rows were lost.
+    /// Let clients use a keyspace or the ranges of SQL again, although some of their rows were lost.
     ///
     /// Until then, reads that could miss such rows fail. Writes succeed, so the rows can be imported first.
     AcceptLoss(AcceptLossArgs),
@@ -50,7 +50,11 @@ pub(crate) struct QuorumLossArgs {
 #[derive(Debug, clap::Args)]
 pub(crate) struct AcceptLossArgs {
     /// Name of the keyspace.
-    keyspace: String,
+    #[arg(required_unless_present = "sql", conflicts_with = "sql")]
+    keyspace: Option<String>,
+    /// Accept instead that ranges of SQL have lost commits. Transactions over several ranges may then be incomplete.
+    #[arg(long)]
+    sql: bool,
     #[command(flatten)]
     node_args: NodeArgs,
 }
@@ -135,7 +139,13 @@ fn rows(replicas: &[SurvivingReplica], name: impl Fn(GroupId) -> &'static str) -
 
 /// Lets clients read the ranges of a keyspace whose rows were lost.
 fn accept_loss(options: &AcceptLossArgs) -> Result<(), ExitError> {
-    let keyspace = &options.keyspace;
+    let Some(keyspace) = &options.keyspace else {
+        NodeClient::new(&options.node_args)?.post("/ranges/accept-loss")?;
+        println!(
+            "clients can use all rows of SQL that still exist; `holdfast check sql` finds the rows that disagree"
+        );
+        return Ok(());
+    };
     if !is_plain(keyspace) {
         return Err(ExitError::new(
             ExitReason::Settings,

@@ -1,6 +1,6 @@
 //! Implements `holdfast status`, which describes the cluster and says whether it is healthy.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use node::Health;
 use runtime::Clock;
@@ -69,15 +69,34 @@ fn describe_cluster(client: &NodeClient) -> Result<String, ExitError> {
     let present =
         nodes["nodes"].as_array().into_iter().flatten().filter(|node| node["state"] != "gone").count();
     Ok(format!(
-        "cluster {}, version {}: {present} nodes, as node {} sees it\nRaft groups: {}\n{}{}{}",
+        "cluster {}, version {}: {present} nodes, as node {} sees it\nRaft groups: {}\n{}{}{}{}",
         text(&nodes["name"]),
         nodes["version"],
         nodes["seen_by"],
         group_names.join(", "),
+        describe_ranges(&client.get_json("/topics")?),
         backup_status::describe(&backups),
         describe_replicas(&tables),
         owner_changes::describe(&tables)
     ))
+}
+
+/// Says how many ranges of SQL each node has, if the first one was split. `topics` is the response to `/topics`.
+fn describe_ranges(topics: &Value) -> String {
+    let Some(ranges) = topics["ranges"].as_array().filter(|ranges| !ranges.is_empty()) else {
+        return String::new();
+    };
+    let mut counts: BTreeMap<u64, usize> = BTreeMap::new();
+    for node in ranges.iter().flat_map(|range| range["nodes"].as_array()).flatten().filter_map(Value::as_u64)
+    {
+        *counts.entry(node).or_default() += 1;
+    }
+    let counts = Vec::from_iter(counts.iter().map(|(node, count)| format!("{count} on node {node}")));
+    format!(
+        "ranges of SQL: the first on all nodes, and {} more with replicas {}\n",
+        ranges.len(),
+        counts.join(", ")
+    )
 }
 
 /// Says when the replicas of each table were last compared completely, and which nodes have prevented it since. Also

@@ -11,6 +11,7 @@
 //! /nodes/ID/forget/discard-rows    removes the node, even if rows or records are lost
 //! /nodes/ID/forget/discard-groups  removes the node, even if Raft groups lose their majority; may follow `discard-rows`
 //! /keyspaces/NAME/accept-loss      lets clients read the ranges whose rows were lost
+//! /ranges/accept-loss              lets clients use the ranges of SQL that have lost most of their replicas
 //! /groups/ID/skip-entry/INDEX      discards the entry before which the Raft group is halted
 //! /tables/ID/check/TOKEN    compares the replicas of the table for a few seconds, from the token on
 //! /sql/check                checks the rows, indexes and foreign keys of SQL on this node
@@ -100,6 +101,7 @@ fn parse_command(parts: &[&str]) -> Option<AdminCommand> {
         },
         ["leaders", "move"] => AdminCommand::MoveLeaders,
         ["keyspaces", name, "accept-loss"] => AdminCommand::AcceptLoss(name.to_owned()),
+        ["ranges", "accept-loss"] => AdminCommand::AcceptLostRanges,
         ["groups", id, "skip-entry", index] => {
             AdminCommand::SkipEntry { group: GroupId(id.parse().ok()?), index: index.parse().ok()? }
         }

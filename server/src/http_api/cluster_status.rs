@@ -122,14 +122,17 @@ impl ClusterStatus {
     }
 
     /// Returns the topics as JSON, each with the numbers of its partitions that lack a leader or a replica, or move.
-    /// The nodes of the volumes of objects follow.
+    /// The nodes of the volumes of objects and of the ranges of SQL follow.
     pub(crate) fn topics(&self) -> String {
         let (logs, cluster) = (&*self.store().logs, self.store().catalog.cluster());
         let topics: Vec<_> =
             logs.topics().iter().map(|topic| TopicStatus::of(topic, logs, &cluster)).collect();
-        let volume = |it: &api::ReplicaSet| json!({ "nodes": Vec::from_iter(it.nodes().map(|node| node.0)), "moving": it.is_moving() });
-        let volumes: Vec<_> = cluster.volumes.iter().map(volume).collect();
-        json!({ "seen_by": cluster.local.0, "topics": topics, "volumes": volumes }).to_string() + "\n"
+        let set = |it: &api::ReplicaSet| json!({ "nodes": Vec::from_iter(it.nodes().map(|node| node.0)), "moving": it.is_moving() });
+        let [volumes, ranges] =
+            [&cluster.volumes, &cluster.ranges].map(|sets| Vec::from_iter(sets.iter().map(set)));
+        json!({ "seen_by": cluster.local.0, "topics": topics, "volumes": volumes, "ranges": ranges })
+            .to_string()
+            + "\n"
     }
 
     pub(crate) fn is_disk_full(&self) -> bool {

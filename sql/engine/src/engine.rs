@@ -1,4 +1,4 @@
-//! The engine of one node: its replica of all rows, and what its sessions share.
+//! The engine of one node: its replicas of the rows, and what its sessions share.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -10,8 +10,15 @@ use replicated_state::GroupClient;
 use runtime::{Clock, Disk, Entropy, compute::ComputeQueue, sync::Mutex};
 
 use crate::{
-    activity::Activity, advisory::AdvisoryLocks, privileges::resource, schema::DatabaseSchema,
-    schema_store::MAX_SCHEMA_BYTES, sequences::Sequences, spill::TemporaryFolder, statistics::Statistics,
+    activity::Activity,
+    advisory::AdvisoryLocks,
+    keys::{DEFINITIONS_END, STORAGES},
+    privileges::resource,
+    schema::DatabaseSchema,
+    schema_store::MAX_SCHEMA_BYTES,
+    sequences::Sequences,
+    spill::TemporaryFolder,
+    statistics::Statistics,
 };
 
 /// Number of statements that may run on threads of their own at the same time. Further ones wait.
@@ -45,6 +52,8 @@ pub struct Settings {
     pub history_ms: u64,
     /// Size of the committed records that may wait for one partition of a topic, in bytes. Default 64 MiB.
     pub outbox_bytes: usize,
+    /// Size of the keys and values beyond which a range is split, in bytes. Default 512 MiB.
+    pub range_bytes: u64,
 }
 
 impl Default for Settings {
@@ -55,6 +64,7 @@ impl Default for Settings {
             max_temporary_files: 1024,
             history_ms: 600_000,
             outbox_bytes: 64 << 20,
+            range_bytes: 512 << 20,
         }
     }
 }
@@ -89,7 +99,12 @@ impl SqlEngine {
     /// Creates an engine. It can open sessions once a Raft group runs its [state machine](Self::state_machine).
     /// It uses `disk` only for temporary files.
     pub fn new(clock: Clock, entropy: Entropy, disk: Disk, settings: Settings) -> SqlEngine {
-        let kv_settings = kv::Settings { history_ms: settings.history_ms, ..kv::Settings::default() };
+        let splits = Some(kv::SplitSettings {
+            range_bytes: settings.range_bytes,
+            lowest_split: STORAGES.into(),
+            metadata_end: DEFINITIONS_END.into(),
+        });
+        let kv_settings = kv::Settings { history_ms: settings.history_ms, splits, ..kv::Settings::default() };
         let store = KvStore::new(clock.clone(), entropy.clone(), kv_settings);
         SqlEngine {
             activity: Arc::new(Activity::new(store.clone())),
@@ -113,7 +128,7 @@ impl SqlEngine {
         }
     }
 
-    /// Returns the state machine that holds all databases.
+    /// Returns the state machine of the first range. It has all databases until it is split.
     pub fn state_machine(&self) -> Box<dyn StateMachine> {
         self.store.state_machine()
     }

@@ -11,7 +11,7 @@ use sql_types::{Datum, SqlResult, read_key, write_key};
 use crate::{
     keys::{STORAGE_PREFIX_BYTES, storage_prefix},
     rows::{encode, read_value},
-    schema::{DatabaseSchema, Index, Table},
+    schema::{DatabaseSchema, Index, IndexedColumn, Table},
 };
 
 /// The keys of NULL where it comes first, and where it follows descending values.
@@ -122,20 +122,23 @@ pub(crate) fn decode_entry(
 }
 
 fn decode_key(index: &Index, mut key: &[u8], row: &mut [Datum]) -> SqlResult<()> {
-    for (position, column) in index.positions().zip(&index.columns) {
-        row[position] = match key {
-            [FIRST_NULL | LAST_NULL, rest @ ..] => {
-                key = rest;
-                Datum::Null
-            }
-            _ if column.is_descending => {
-                let mut ascending = key.to_vec();
-                invert(&mut ascending, 0);
-                let mut rest = &ascending[..];
-                read_key(&mut rest).inspect(|_| key = &key[key.len() - rest.len()..])?
-            }
-            _ => read_key(&mut key)?,
-        };
+    let mut columns = index.positions().zip(&index.columns);
+    columns.try_for_each(|(position, column)| take_value(column, &mut key).map(|value| row[position] = value))
+}
+
+/// Takes the value of a column from the start of `key`. Its type must be [readable](sql_types::is_key_readable).
+pub(crate) fn take_value(column: &IndexedColumn, key: &mut &[u8]) -> SqlResult<Datum> {
+    match *key {
+        [FIRST_NULL | LAST_NULL, rest @ ..] => {
+            *key = rest;
+            Ok(Datum::Null)
+        }
+        _ if column.is_descending => {
+            let mut ascending = key.to_vec();
+            invert(&mut ascending, 0);
+            let mut rest = &ascending[..];
+            read_key(&mut rest).inspect(|_| *key = &key[key.len() - rest.len()..])
+        }
+        _ => read_key(key),
     }
-    Ok(())
 }

@@ -12,7 +12,7 @@ use crate::schema::Sequence;
 #[derive(Debug)]
 pub(crate) enum Interruption {
     Error(SqlError),
-    /// The statement must read from the disk, or takes too long for a connection's thread.
+    /// The statement must read from the disk or from another node, or takes too long for a connection's thread.
     NeedsThread,
     /// This node has no more numbers of the sequence, and should reserve this many.
     NeedsNumbers(Arc<Sequence>, usize),
@@ -85,7 +85,6 @@ pub(crate) fn sql_error(error: KvError) -> SqlError {
         KvError::SnapshotTooOld => SqlError::new(SqlState::SNAPSHOT_TOO_OLD, "snapshot too old"),
         KvError::TooLarge(reason) => SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, reason),
         KvError::Unavailable(reason) => SqlError::new(SqlState::CANNOT_CONNECT_NOW, reason),
-        KvError::ReplicaBehind(_) => SqlError::new(SqlState::CANNOT_CONNECT_NOW, error.to_string()),
         KvError::OutcomeUnknown(reason) => {
             SqlError::new(SqlState::TRANSACTION_RESOLUTION_UNKNOWN, "the outcome of the commit is unknown")
                 .with_detail(reason)
@@ -97,16 +96,19 @@ pub(crate) fn sql_error(error: KvError) -> SqlError {
 
 /// Runs a short `read` from memory, or else on a thread that may wait for the disk. Returns the transaction with the result.
 pub(crate) async fn read_with<T: Send + 'static>(
-    transaction: KvTransaction,
-    read: impl Fn(&KvTransaction, ReadTier) -> RunResult<T> + Send + 'static,
+    mut transaction: KvTransaction,
+    mut read: impl Fn(&KvTransaction, ReadTier) -> RunResult<T> + Send + 'static,
 ) -> SqlResult<(KvTransaction, SqlResult<T>)> {
-    match read(&transaction, ReadTier::Memory) {
-        Err(Interruption::NeedsThread) => {}
-        result => return Ok((transaction, result.map_err(Interruption::into_error))),
+    let mut result = read(&transaction, ReadTier::Memory);
+    while matches!(result, Err(Interruption::NeedsThread)) {
+        if Box::pin(transaction.fetch_missing()).await.map_err(sql_error)? {
+            result = read(&transaction, ReadTier::Memory);
+            continue;
+        }
+        let reading =
+            runtime::task::spawn_blocking(move || (read(&transaction, ReadTier::Disk), transaction, read));
+        (result, transaction, read) =
+            reading.await.map_err(|_| SqlError::internal("the thread that reads has ended"))?;
     }
-    let reading = runtime::task::spawn_blocking(move || {
-        let result = read(&transaction, ReadTier::Disk).map_err(Interruption::into_error);
-        (transaction, result)
-    });
-    reading.await.map_err(|_| SqlError::internal("the thread that reads has ended"))
+    Ok((transaction, result.map_err(Interruption::into_error)))
 }

@@ -4,10 +4,6 @@
 //! 0 name                               a database
 //! 1 database                           the version of its schema
 //! 1 database OID                       the definition of a namespace, table, sequence or enum type
-//! 2 storage  primary key or row id     a row: all its values
-//! 2 storage  values [row's key]        an index entry; see `index_entries.rs`
-//! 2 storage                            the current number of a sequence
-//! 2 database table 0xff.. key writer   never has a value; see `reference_key`
 //! 3 key of a definition, transaction   never has a value; deleted by a transaction that begins to use the definition
 //! 4                                    the OID of the next database
 //! 5 database key                       the holders of an advisory lock
@@ -15,6 +11,10 @@
 //! 7 database transaction               what the transaction adds to the version; only that transaction has the value
 //! 8 database kind what                 never has a value; see `claim_key`
 //! 9 storage                            the summary of a table's rows, for the optimizer
+//! 16 storage  primary key or row id    a row: all its values
+//! 16 storage  values [row's key]       an index entry; see `index_entries.rs`
+//! 16 storage                           the current number of a sequence
+//! 16 database table 0xff.. key writer   never has a value; see `reference_key`
 //! private 0 OID                        the definition of a temporary object; without the OID, their version
 //! private storage ..                   the keys of a temporary table, index or sequence
 //! ```
@@ -29,7 +29,6 @@ use crate::schema::{StorageId, is_temporary};
 /// Prefix of the keys of all databases.
 pub(crate) const DATABASES: [u8; 1] = [0];
 const SCHEMA: u8 = 1;
-const STORAGE: u8 = 2;
 const USE: u8 = 3;
 pub(crate) const NEXT_DATABASE_OID: [u8; 1] = [4];
 
@@ -38,6 +37,12 @@ pub(crate) const HEARTBEATS: [u8; 1] = [6];
 const UNCOMMITTED_HEADER: u8 = 7;
 const CLAIM: u8 = 8;
 const SUMMARY: u8 = 9;
+const STORAGE: u8 = 16;
+
+/// Bound after the keys of databases and definitions. Every writer checks some of them, and few transactions change them.
+pub(crate) const DEFINITIONS_END: [u8; 1] = [SCHEMA + 1];
+/// Bound before the keys of all storages. The lower keys stay in the first range, which is on all nodes.
+pub(crate) const STORAGES: [u8; 1] = [STORAGE];
 
 /// The first bytes of the keys of definitions and of advisory locks.
 pub(crate) const REPORTED_LOCKS: [u8; 2] = [SCHEMA, ADVISORY_LOCKS[0]];
@@ -72,6 +77,17 @@ pub(crate) fn storage_prefix(storage: StorageId) -> Vec<u8> {
     key.extend_from_slice(&storage.owner.to_be_bytes());
     key.extend_from_slice(&storage.number.to_be_bytes());
     key
+}
+
+/// Returns the prefix of all keys of a table and its indexes.
+pub(crate) fn table_prefix(storage: StorageId) -> Vec<u8> {
+    storage_prefix(storage)[..TABLE_PREFIX_BYTES].to_vec()
+}
+
+/// Returns the OIDs of the database and the relation to which a key of a storage belongs.
+pub(crate) fn owner_of(key: &[u8]) -> Option<(u32, u32)> {
+    let ([database, owner, ..], _) = key.strip_prefix(&STORAGES)?.as_chunks() else { return None };
+    Some((u32::from_be_bytes(*database), u32::from_be_bytes(*owner)))
 }
 
 pub(crate) fn summary_key(storage: StorageId) -> Vec<u8> {

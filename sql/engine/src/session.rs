@@ -14,6 +14,7 @@ mod index_build;
 mod locks;
 mod monitoring;
 mod prepared;
+mod ranges;
 mod result_reads;
 mod roles;
 mod run;

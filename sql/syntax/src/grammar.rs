@@ -11,6 +11,7 @@ mod grant;
 mod operand;
 mod operator;
 mod query;
+mod ranges;
 mod role;
 mod schema;
 mod sequence;

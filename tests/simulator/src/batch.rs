@@ -68,11 +68,11 @@ impl BatchOptions {
     pub fn scenario(&self, seed: u64) -> Scenario {
         let scenario = Scenario::of(seed, self.nodes);
         let scenario = match self.has_transactions {
+            true if seed % 2 == 1 => scenario.with_ranges(),
             true if seed % OUTBOX_EVERY == OUTBOX_EVERY - 1 => scenario.with_outbox(),
             true => scenario.with_transactions(),
             false => scenario,
         };
-        let scenario = if self.has_transactions && seed % 2 == 1 { scenario.with_ranges() } else { scenario };
         let scenario = if self.has_brokers { scenario.with_brokers() } else { scenario };
         if self.has_restores { scenario.with_restores() } else { scenario }
     }

@@ -209,8 +209,8 @@ impl<N: SimulatedNode> Simulation<N> {
     fn leader(&mut self) -> Option<usize> {
         let id = self.any_group();
         let is_leader = |host: &mut Host<N>| {
-            let groups = host.node.as_mut().map(|node| node.standing().groups).unwrap_or_default();
-            groups.iter().any(|group| group.group == id && group.is_leader)
+            let status = host.node.as_mut().map(|node| node.standing()).unwrap_or_default();
+            status.groups.iter().chain(&status.ranges).any(|group| group.group == id && group.is_leader)
         };
         self.hosts.iter_mut().position(is_leader)
     }

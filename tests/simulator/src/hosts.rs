@@ -238,13 +238,13 @@ impl<N: SimulatedNode> Simulation<N> {
         };
         host_state.clock = Clock::simulated(host_state.clock.wall_micros());
         host_state.shared_registers = SharedRegisters::default();
-        let machines = if self.plan.workload.has_transactions() {
-            self.create_kv_machines(host)
+        let machine = if self.plan.workload.has_transactions() {
+            self.create_kv_machine(host)
         } else if self.plan.workload.has_brokers() {
-            vec![self.create_broker_machine(host)]
+            self.create_broker_machine(host)
         } else {
             let (id, registers) = (host_state.id, host_state.shared_registers.clone());
-            vec![Box::new(RegisterStateMachine::new(id, registers, self.safety_checker.clone())) as _]
+            Box::new(RegisterStateMachine::new(id, registers, self.safety_checker.clone()))
         };
         let host_state = &self.hosts[host];
         NodeSetup {
@@ -257,7 +257,7 @@ impl<N: SimulatedNode> Simulation<N> {
             env: Env { clock: host_state.clock.clone(), entropy, disk: host_state.disk.clone() },
             settings: self.plan.settings(),
             link: self.simulated_transport.link(host_state.id),
-            machines,
+            machine,
             bug: self.bug,
         }
     }

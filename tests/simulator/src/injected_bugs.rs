@@ -67,6 +67,8 @@ bugs! {
     MarkedAfterTimestamp = "readers do not wait for a commit that is getting its timestamp",
     PreparedNotValidated = "a validation ignores prepared writes that have committed",
     ReadsNotLocked = "a prepared transaction locks only the keys that it writes",
+    SplitOverPrepared = "a split does not wait for the transactions that are prepared in the keys that move",
+    MetadataIgnored = "a commit outside the first range gets a timestamp although the metadata has changed since its checks",
     LeadershipTrusted = "a leader gives snapshots and timestamps without confirming that it still leads",
     DeliveryAssumed = "records leave the outbox although their partition has not answered",
     OverlapDelivered = "a partition takes a batch of the outbox whose first records it already has",
@@ -197,7 +199,10 @@ impl Bug {
             Bug::WindowLost => (3, &[Kill, PowerCut]),
             Bug::OutcomeForgotten => (3, &[Isolate, Loss, Transfer]),
             Bug::MarkedAfterTimestamp => (3, &[Reorder, Transfer]),
-            Bug::PreparedNotValidated | Bug::ReadsNotLocked => (3, &[Transfer]),
+            Bug::PreparedNotValidated
+            | Bug::ReadsNotLocked
+            | Bug::SplitOverPrepared
+            | Bug::MetadataIgnored => (3, &[Transfer]),
             Bug::LeadershipTrusted => (3, &[Pause, Isolate]),
             Bug::DeliveryAssumed | Bug::OverlapDelivered => (3, &[Isolate, Kill, Transfer]),
             Bug::ManifestAfterResume | Bug::ManifestChangeIgnored | Bug::ResumedAtMark => (3, &[]),
@@ -224,7 +229,7 @@ impl Bug {
             let busy =
                 Scenario { faults, limits, clients: 8, think_us: 5_000, window_changes: 1_000, ..random };
             return match self {
-                _ if self.is_about_ranges() => self.with_ranges(busy.with_transactions()),
+                _ if self.is_about_ranges() => self.with_ranges(busy.with_outbox()),
                 _ if self.as_injected_kv_bug().is_some() => busy.with_transactions(),
                 _ => busy.with_outbox(),
             };
@@ -277,6 +282,10 @@ impl Bug {
             Bug::PreparedNotValidated | Bug::ReadsNotLocked => {
                 (vec![b"r\x02".to_vec(), b"s".to_vec()], 2, 2_000)
             }
+            // Most commits prepare in the range that is split next.
+            Bug::SplitOverPrepared => ((0..8).map(|row| vec![b's', row]).collect(), 2, 2_000),
+            // The first range has only the first account.
+            Bug::MetadataIgnored => (vec![b"r\x01".to_vec()], 3, 2_000),
             // The first range only issues timestamps.
             _ => (vec![b"r".to_vec()], 4, 200),
         };
@@ -284,6 +293,7 @@ impl Bug {
         let storm_us = if self == Bug::LeadershipTrusted { scenario.storm_us } else { 3_000_000 };
         Scenario {
             splits,
+            split_pause_us: if self == Bug::SplitOverPrepared { 600_000 } else { 1 },
             registers,
             fsync_us,
             storm_us,
@@ -369,7 +379,7 @@ impl Bug {
             Bug::EpochKept | Bug::MarkerSkipped => return None,
             Bug::DeliveryAssumed | Bug::OverlapDelivered => return None,
             Bug::MarkedAfterTimestamp | Bug::PreparedNotValidated | Bug::ReadsNotLocked => return None,
-            Bug::LeadershipTrusted => return None,
+            Bug::SplitOverPrepared | Bug::MetadataIgnored | Bug::LeadershipTrusted => return None,
         })
     }
 
@@ -400,6 +410,8 @@ impl Bug {
             Bug::MarkedAfterTimestamp => Some(InjectedKvBug::MarkAfterTimestamp),
             Bug::PreparedNotValidated => Some(InjectedKvBug::ValidateOnlyHistory),
             Bug::ReadsNotLocked => Some(InjectedKvBug::LeaveReadsUnlocked),
+            Bug::SplitOverPrepared => Some(InjectedKvBug::SplitOverPrepared),
+            Bug::MetadataIgnored => Some(InjectedKvBug::IgnoreMetadata),
             Bug::LeadershipTrusted => Some(InjectedKvBug::TrustLeadership),
             _ => None,
         }

@@ -105,7 +105,7 @@ impl SimulatedNode for MinimalRaftNode {
         };
         let logger = slog::Logger::root(slog::Discard, slog::o!());
         let core = RawNode::new(&config, storage, &logger).map_err(|error| Error::bug(error.to_string()))?;
-        let mut machine = node_setup.machines.into_iter().next().expect("a run has a state machine");
+        let mut machine = node_setup.machine;
         machine.restore(Arc::new(EmptyStateStore))?;
         Ok(MinimalRaftNode {
             id: node_setup.node.0,

@@ -77,7 +77,7 @@ impl<N: SimulatedNode> Simulation<N> {
         self.probes.sometimes(CoveragePoint::JointMembers, leader_of(GROUP).is_some_and(is_joint));
 
         let is_as_wanted = |group: &ReplicaStatus| group.members == self.operator.wanted && !is_joint(group);
-        if self.plan.groups().all(|id| leader_of(id).is_some_and(is_as_wanted)) {
+        if leader_of(GROUP).is_some_and(is_as_wanted) {
             let was_requested = self.operator.asked_at_us.take().is_some();
             self.probes.sometimes(CoveragePoint::MembersChanged, was_requested);
             return;
@@ -106,7 +106,7 @@ impl<N: SimulatedNode> Simulation<N> {
             )
         });
         if let Some(node) = &mut self.hosts[host].node {
-            self.plan.groups().for_each(|group| node.change(group, wanted.clone()));
+            node.change(GROUP, wanted);
         }
         self.schedule_event_loop(host);
     }
@@ -123,7 +123,10 @@ impl<N: SimulatedNode> Simulation<N> {
     /// Returns a random group under test.
     pub(crate) fn any_group(&self) -> GroupId {
         let others = self.plan.splits.len() as u64;
-        if others == 0 { GROUP } else { GroupId(GROUP.0 + self.between(0, others)) }
+        match if others == 0 { 0 } else { self.between(0, others) } {
+            0 => GROUP,
+            number => api::ReplicaSet::group_of_range(number as u32),
+        }
     }
 
     /// Sets the wanted members.

@@ -6,12 +6,9 @@
 
 use std::{collections::BTreeSet, fmt, time::Duration};
 
-use core_types::GroupId;
 use lsm::tree::TreeSettings;
 use node::{AdvertisedAddresses, ManualNode, Settings};
 use runtime::{Entropy, MasterKey};
-
-use crate::simulated_node::groups;
 
 /// Interval at which the owners compare their rows. It is longer than the time within which they must become equal. So
 /// they depend on hints, and on the comparisons that follow sooner: after the start of a node, and ten seconds after a
@@ -234,8 +231,12 @@ pub struct Scenario {
     pub history_ms: u64,
     /// Number of changes in the conflict window of transactions.
     pub window_changes: usize,
-    /// The first keys of all ranges of transactions but the first.
+    /// The keys at which clients ask for splits, ascending.
     pub splits: Vec<Vec<u8>>,
+    /// Maximum time that a client waits before it asks for its next split.
+    pub split_pause_us: u64,
+    /// Size beyond which a range splits by itself, if there are `splits`.
+    pub range_bytes: u64,
 }
 
 impl Scenario {
@@ -292,6 +293,8 @@ impl Scenario {
             history_ms: pick(&[200, 2_000, 20_000]),
             window_changes: pick(&[2, 20, 1_000]) as usize,
             splits: Vec::new(),
+            split_pause_us: 3_000_000,
+            range_bytes: u64::MAX,
         };
         if workload == Workload::Registers && of_rows.below(4) == 0 {
             return scenario.with_topic(&of_rows);
@@ -319,13 +322,15 @@ impl Scenario {
         Scenario { workload: Workload::Outbox, storm_us: 8_000_000, ..self.with_topic(&entropy) }
     }
 
-    /// Divides the keys of transactions into two to four ranges. The first one may have no keys, and only issue timestamps.
+    /// Lets the clients of the outbox split the keys up to three times. The first range may be left with no keys, or only
+    /// with an account that counts as metadata. In some runs, ranges also split by size.
     pub fn with_ranges(self) -> Scenario {
-        const SPLITS: [&[u8]; 5] = [b"r", b"r\x02", b"s", b"s\x02", b"t"];
+        const SPLITS: [&[u8]; 6] = [b"r", b"r\x01", b"r\x02", b"s", b"s\x02", b"t"];
         let entropy = Entropy::seeded(self.seed ^ 0x7261_6e67_6573);
         let split = |_| SPLITS[entropy.below(SPLITS.len() as u64) as usize].to_vec();
         let splits = BTreeSet::from_iter((0..=entropy.below(3)).map(split));
-        Scenario { splits: splits.into_iter().collect(), ..self }
+        let range_bytes = if entropy.below(4) == 0 { 1_500 } else { u64::MAX };
+        Scenario { splits: splits.into_iter().collect(), range_bytes, ..self.with_outbox() }
     }
 
     /// Lets the clients run Kafka's transactions instead. Faults are rarer, because a commit needs four Raft groups.
@@ -341,7 +346,7 @@ impl Scenario {
         let has_transactions = entropy.below(3) == 0 && self.workload == Workload::Registers;
         let scenario = Scenario { makes_points: true, is_encrypted: entropy.below(3) == 0, ..self };
         match scenario.workload {
-            _ if has_transactions && entropy.below(2) == 0 => scenario.with_transactions().with_ranges(),
+            _ if has_transactions && entropy.below(2) == 0 => scenario.with_ranges(),
             _ if has_transactions => scenario.with_transactions(),
             Workload::Topic if entropy.below(2) == 0 => scenario.with_outbox(),
             _ => scenario,
@@ -403,9 +408,14 @@ impl Scenario {
         4 * self.registers
     }
 
-    /// Returns the Raft groups of the state machines under test: one, or one for each range.
-    pub(crate) fn groups(&self) -> impl Iterator<Item = GroupId> + use<> {
-        groups().take(1 + self.splits.len())
+    /// Returns the rules for ranges, if the run has any.
+    pub(crate) fn split_settings(&self) -> Option<kv::SplitSettings> {
+        let metadata_end = self.splits.first()?.clone().min(b"r\x01".to_vec());
+        Some(kv::SplitSettings {
+            range_bytes: self.range_bytes,
+            lowest_split: metadata_end.clone(),
+            metadata_end,
+        })
     }
 
     /// Returns true if nodes call each other, which they refuse if their clocks differ by more than 10 s.
@@ -496,7 +506,7 @@ impl fmt::Display for Scenario {
             write!(f, "{} clients with transactions on {} accounts, ", self.clients, self.accounts())?;
             write!(f, "{} ms of history, a window of {} changes, ", self.history_ms, self.window_changes)?;
             for split in &self.splits {
-                write!(f, "a range from {}, ", split.escape_ascii())?;
+                write!(f, "a split at {}, ", split.escape_ascii())?;
             }
         }
         if self.workload.has_brokers() {

@@ -171,8 +171,6 @@ pub(crate) struct Simulation<N> {
     pub(crate) brokers: Brokers,
     pub(crate) points: RestorePoints,
     pub(crate) safety_checker: SafetyChecker,
-    /// One for each range but the first.
-    pub(crate) range_checkers: Vec<SafetyChecker>,
     pub(crate) trace: Trace,
     pub(crate) probes: Coverage,
     pub(crate) violation: Option<String>,
@@ -257,7 +255,6 @@ impl<N: SimulatedNode> Simulation<N> {
             transactions: TransactionClients::new(),
             brokers: Brokers::default(),
             points: RestorePoints::new(rollback),
-            range_checkers: plan.splits.iter().map(|_| SafetyChecker::default()).collect(),
             plan,
             bug: options.bug,
             entropy,
@@ -323,15 +320,9 @@ impl<N: SimulatedNode> Simulation<N> {
         self.take_answers();
         self.take_row_answers();
         self.take_topic_answers();
-        let violation = self.safety_checkers().find_map(SafetyChecker::first_violation);
-        if let Some(violation) = violation {
+        if let Some(violation) = self.safety_checker.first_violation() {
             self.violated(violation);
         }
-    }
-
-    /// Returns the safety checker of each group under test.
-    pub(crate) fn safety_checkers(&self) -> impl Iterator<Item = &SafetyChecker> {
-        [&self.safety_checker].into_iter().chain(&self.range_checkers)
     }
 
     fn handle(&mut self, event: Event) {

@@ -24,11 +24,6 @@ pub(crate) const GROUP: GroupId = GroupId(7);
 /// The Raft group of the catalog.
 pub(crate) const CATALOG: GroupId = GroupId(0);
 
-/// Returns the Raft groups of the state machines under test, from [`GROUP`] on. Only ranges need more than one.
-pub(crate) fn groups() -> impl Iterator<Item = GroupId> {
-    (GROUP.0..).map(GroupId)
-}
-
 /// Everything that a node needs to start.
 pub(crate) struct NodeSetup {
     /// Id of the cluster, for a node with an empty disk.
@@ -45,8 +40,8 @@ pub(crate) struct NodeSetup {
     pub(crate) env: Env,
     pub(crate) settings: Settings,
     pub(crate) link: Arc<dyn Transport>,
-    /// The state machines of the first [`groups`].
-    pub(crate) machines: Vec<Box<dyn StateMachine>>,
+    /// The state machine of [`GROUP`].
+    pub(crate) machine: Box<dyn StateMachine>,
     /// The bug that is injected into the node.
     pub(crate) bug: Option<Bug>,
 }
@@ -132,9 +127,8 @@ impl SimulatedNode for ManualNode {
             )?;
         }
         let is_alone = node_setup.founders.len() == 1;
-        let machines = Vec::from_iter(groups().zip(node_setup.machines));
-        let tested = machines.iter().map(|(group, _)| (*group, node_setup.founders.clone()));
-        let groups = [(CATALOG, node_setup.catalog_founders)].into_iter().chain(tested);
+        let machines = vec![(GROUP, node_setup.machine)];
+        let groups = [(CATALOG, node_setup.catalog_founders), (GROUP, node_setup.founders)].into_iter();
         let founded = groups.filter(|(_, founders)| !founders.is_empty());
         let bootstrap_config = BootstrapConfig {
             transport: (!is_alone).then_some(node_setup.link),

@@ -23,6 +23,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     mem,
     rc::Rc,
+    sync::Arc,
     time::Duration,
 };
 
@@ -31,22 +32,21 @@ use bytes::Bytes;
 use kv::{KvError, KvStore};
 use outbox::Deliverer;
 use replicated_state::GroupClient;
-use runtime::Entropy;
+use runtime::{Entropy, sync::Mutex};
 
 use crate::{
     coverage::CoveragePoint,
     disk_faults::DiskHealth,
-    hosts::EPOCH_US,
+    hosts::{EPOCH_US, Host},
     injected_bugs::Bug,
     plan::Workload,
     run::{Event, Phase, Simulation},
-    safety_checker::SafetyChecker,
     simulated_node::{GROUP, SimulatedNode},
 };
 use checker::{Outcome, Transaction, TransactionNumber};
 use client::{Journal, Report, Session, Stage};
 pub(crate) use machine::CheckedMachine;
-use machine::SharedState;
+use machine::StoredStates;
 use statement::{Failure, table_bytes};
 use statement::{copy_key, row_key};
 pub(crate) use tasks::{TaskId, Tasks};
@@ -57,11 +57,15 @@ pub(crate) const WAKE_US: u64 = 200;
 /// Time by which all wall clocks jump at the end of a run, so that all garbage is old enough, in microseconds.
 const FINAL_JUMP_US: u64 = 30 * 24 * 3_600_000_000;
 
+/// First byte of the record of `kv` with the bounds of a range.
+const BOUNDS_RECORD: u8 = 12;
+/// First bytes of the records that describe ranges: their progress, their map and their bounds.
+const PERMANENT_RECORDS: [u8; 3] = [0, 10, BOUNDS_RECORD];
+
 /// The part of a process that serves transactions.
 struct Process {
     store: KvStore,
-    /// The state of each range.
-    states: Vec<SharedState>,
+    states: Arc<Mutex<StoredStates>>,
     /// Number of keys in use, according to the last read of everything.
     audited_keys: Option<usize>,
 }
@@ -127,24 +131,22 @@ impl<N: SimulatedNode> Simulation<N> {
         }
     }
 
-    /// Creates the store of a process that starts, and returns the state machines of its ranges.
-    pub(crate) fn create_kv_machines(&mut self, host: usize) -> Vec<Box<dyn StateMachine>> {
+    /// Creates the store of a process that starts, and returns the state machine of its first range.
+    pub(crate) fn create_kv_machine(&mut self, host: usize) -> Box<dyn StateMachine> {
         let settings = kv::Settings {
             history_ms: self.plan.history_ms,
             window_changes: self.plan.window_changes,
-            splits: self.plan.splits.clone(),
+            splits: self.plan.split_settings(),
             injected_bug: self.bug.and_then(Bug::as_injected_kv_bug),
         };
         let store =
             KvStore::new(self.hosts[host].clock.clone(), Entropy::seeded(self.entropy.u64()), settings);
-        let checked = |(machine, checker): (_, &SafetyChecker)| {
-            CheckedMachine::new(machine, self.hosts[host].id, checker.clone())
-        };
-        let machines =
-            Vec::from_iter(store.state_machines().into_iter().zip(self.safety_checkers()).map(checked));
-        let states = machines.iter().map(|machine| machine.state.clone()).collect();
-        self.transactions.processes.insert(host, Process { store, states, audited_keys: None });
-        machines.into_iter().map(|machine| Box::new(machine) as _).collect()
+        let machine =
+            CheckedMachine::new(store.state_machine(), self.hosts[host].id, self.safety_checker.clone());
+        self.transactions
+            .processes
+            .insert(host, Process { store, states: machine.states.clone(), audited_keys: None });
+        Box::new(machine)
     }
 
     /// Starts the tasks of a host whose node has started, if the run has transactions.
@@ -152,21 +154,25 @@ impl<N: SimulatedNode> Simulation<N> {
         let TransactionClients { tasks, sessions, processes, journal, .. } = &mut self.transactions;
         let node = self.hosts[host].node.as_ref().and_then(N::as_manual);
         let (Some(process), Some(node)) = (processes.get(&host), node) else { return };
-        let group = |id| GroupClient::new(node.store(), id, || ResourceName::Cluster);
-        let client =
-            process.store.client_of_ranges(group(GROUP), self.plan.groups().skip(1).map(group).collect());
+        let client = process.store.client(GroupClient::new(node.store(), GROUP, || ResourceName::Cluster));
         let outbox = (self.plan.workload == Workload::Outbox).then(|| node.store().clone());
         let session = || Session {
             client: client.clone(),
-            outbox: outbox.clone(),
+            // The first range decides each commit with records, so with ranges most sessions add none.
+            outbox: outbox.clone().filter(|_| self.plan.splits.is_empty() || self.entropy.below(4) == 0),
             journal: journal.clone(),
             entropy: Entropy::seeded(self.entropy.u64()),
             accounts: self.plan.accounts(),
+            has_metadata: self.plan.splits.first() == Some(&row_key(1)),
             think_us: self.plan.think_us,
             patience_us: self.plan.patience_us,
         };
         for _ in 0..u64::from(self.plan.clients).div_ceil(self.plan.nodes) {
             sessions.push(tasks.spawn(host, session().run()));
+        }
+        if !self.plan.splits.is_empty() {
+            sessions
+                .push(tasks.spawn(host, session().split(self.plan.splits.clone(), self.plan.split_pause_us)));
         }
         tasks.spawn(host, session().audit());
         if let Some(store) = outbox {
@@ -214,15 +220,17 @@ impl<N: SimulatedNode> Simulation<N> {
             Ok(()) if transaction.accesses.writes.is_empty() => return,
             Ok(()) => {
                 self.transactions.last_writers.insert(host, number);
-                let was_replaced =
-                    self.transactions.processes[&host].states.iter().any(|state| state.lock().was_replaced);
+                let was_replaced = self.transactions.processes[&host].states.lock().was_replaced;
                 self.probes.sometimes(CoveragePoint::CommittedAfterSnapshot, was_replaced);
                 let written =
                     transaction.accesses.writes.keys().flat_map(|row| [row_key(*row), copy_key(*row)]);
                 let ranges = BTreeSet::from_iter(
                     written.map(|key| self.plan.splits.partition_point(|split| *split <= key)),
                 );
-                self.probes.sometimes(CoveragePoint::CommittedInSeveralRanges, ranges.len() > 1);
+                self.probes.sometimes(
+                    CoveragePoint::CommittedInSeveralRanges,
+                    ranges.len() > 1 && self.transactions.journal.borrow().has_all_splits,
+                );
                 for (_, table) in transaction.accesses.writes.range(self.plan.accounts()..) {
                     let is_large =
                         table_bytes(table.amount) as u64 > self.plan.settings().log.max_record_bytes;
@@ -260,36 +268,54 @@ impl<N: SimulatedNode> Simulation<N> {
                 self.hosts[host].clock.set_wall_time(EPOCH_US + FINAL_JUMP_US);
             }
         }
-        let mut first_records = None;
-        let unsettled = (0..self.hosts.len()).find_map(|host| {
-            let id = self.hosts[host].id;
-            let Some((keys, records)) = self.audited_records(host) else {
-                return Some(format!("node {id} has not read all rows"));
-            };
-            // Each range has one record of its own.
-            if records.len() > keys + self.plan.groups().count() {
-                return Some(format!("node {id} has {keys} keys in use, but stores {records:?}"));
-            }
-            let first = first_records.get_or_insert_with(|| records.clone());
-            (*first != records).then(|| format!("node {id} stores {records:?}, but another stores {first:?}"))
-        });
-        unsettled.or_else(|| self.delivered_records().err())
+        self.compare_replicas().and_then(|()| self.delivered_records()).err()
     }
 
-    /// Returns the number of keys that a host has found in use, and all records that it stores.
-    fn audited_records(&self, host: usize) -> Option<(usize, Vec<(Bytes, Bytes)>)> {
-        let process = self.transactions.processes.get(&host)?;
-        let mut records = Vec::new();
-        for state in &process.states {
-            let store = state.lock().store.clone()?;
-            records.extend(
-                store
+    /// Fails unless each range is on its nodes, its replicas are equal, and no garbage is left.
+    fn compare_replicas(&self) -> Result<(), String> {
+        let (mut ranges, mut keys) = (BTreeMap::new(), 0);
+        for (host, Host { id, node, .. }) in self.hosts.iter().enumerate() {
+            let (Some(Process { states, audited_keys: Some(audited), .. }), Some(node)) =
+                (self.transactions.processes.get(&host), node.as_ref().and_then(N::as_manual))
+            else {
+                return Err(format!("node {id} has not read all rows"));
+            };
+            let (stores, cluster) = (states.lock().stores.clone(), node.store().catalog.cluster());
+            for (number, range) in (1..).zip(&*cluster.ranges) {
+                if range.is_moving()
+                    || range.replicas.contains(&cluster.local) != stores.contains_key(&number)
+                {
+                    return Err(format!(
+                        "node {id} has the ranges {:?}, and its catalog has {range:?}",
+                        stores.keys()
+                    ));
+                }
+            }
+            for (number, store) in stores {
+                let records = store
                     .scan(&[], None, ReadTier::Disk)
-                    .and_then(Iterator::collect::<Result<Vec<_>, _>>)
-                    .ok()?,
-            );
+                    .and_then(Iterator::collect::<Result<Vec<(Bytes, Bytes)>, _>>);
+                let records = records
+                    .map_err(|error| format!("node {id} cannot read the range {number}: {error:?}"))?;
+                let first = ranges.entry(number).or_insert_with(|| records.clone());
+                if *first != records {
+                    return Err(format!(
+                        "node {id} stores {records:?} in the range {number}, but another stores {first:?}"
+                    ));
+                }
+            }
+            keys = *audited;
         }
-        Some((process.audited_keys?, records))
+        // A range without bounds may keep the keys of a failed split.
+        ranges
+            .retain(|number, records| *number == 0 || records.iter().any(|(key, _)| key[0] == BOUNDS_RECORD));
+        let stored =
+            Vec::from_iter(ranges.values().flatten().filter(|(key, _)| !PERMANENT_RECORDS.contains(&key[0])));
+        if stored.len() > keys {
+            Err(format!("{keys} keys are in use, but the ranges store {stored:?}"))
+        } else {
+            Ok(())
+        }
     }
 
     /// Checks the history, if the run has reached its end.

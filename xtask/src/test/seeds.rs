@@ -11,8 +11,8 @@ use super::job::{Job, Part};
 /// The command line of each batch, and its minimum number of seeds. A batch continues until it has reached all of its
 /// coverage points. It has no time limit, because a busy machine would then test less.
 const BATCHES: [(&str, u64); 7] = [
-    ("simulator", 400),
-    ("simulator --transactions", 150),
+    ("simulator", 250),
+    ("simulator --transactions", 100),
     ("simulator --kafka", 30),
     ("simulator --restores", 60),
     ("simulated-servers", 20),

@@ -16,7 +16,7 @@ use multi_raft::{
     wal_records::RaftRecord,
 };
 
-use super::{Partition, Partitions, peers::with_tag};
+use super::{Partition, Partitions};
 use crate::{
     context::Event,
     partition_log::{PartitionLog, SharedLog},
@@ -248,7 +248,8 @@ impl Partitions {
         if is_injected!(self.context.settings.injected_bug, InjectedBug::FetchedStateNotDurable) {
             source.into_iter().for_each(|source| partition.replica.acknowledge_state(source));
             let messages = partition.replica.take_messages();
-            self.messages.extend(messages.map(|(to, message)| (to, group, with_tag(partition.id, message))));
+            self.messages
+                .extend(messages.map(|(to, message)| (to, group, message.with_tag(partition.id.added_by))));
         }
         partition.install = Some(Box::new(Install { file: self.files.request_file(group), source }));
         partition.count_unflushed(&mut self.unflushed_bytes);

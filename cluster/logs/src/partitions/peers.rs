@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeSet, mem};
 
-use bytes::Bytes;
 use core_types::{GroupId, NodeId, is_injected};
 use multi_raft::{
     replica::{RaftReplica, message::GroupMessage},
@@ -10,7 +9,7 @@ use multi_raft::{
 };
 
 use super::Partitions;
-use crate::{entry, message::PartitionMessage, partition_state::ReplicaId};
+use crate::{entry, message::PartitionMessage};
 
 /// Number of ticks between two rounds of the work that concerns all partitions: half a second.
 pub(super) const ROUND_TICKS: u64 = 10;
@@ -22,19 +21,6 @@ pub struct NodeRole {
     pub leads_catalog: bool,
     /// `true` if the node serves no clients any more, and so must lead no partitions.
     pub is_drained: bool,
-}
-
-/// Returns the tag of the answers of a replica. See [`Partitions::is_current`].
-fn tag_of(added_by: u32) -> Bytes {
-    if added_by == 0 { Bytes::new() } else { Bytes::copy_from_slice(&added_by.to_le_bytes()) }
-}
-
-/// Adds the tag of the replica `id` to its message, if the message answers an append.
-pub(super) fn with_tag(id: ReplicaId, mut message: GroupMessage) -> GroupMessage {
-    if let Some(tag) = message.append_response_tag() {
-        *tag = tag_of(id.added_by);
-    }
-    message
 }
 
 impl Partitions {
@@ -85,7 +71,7 @@ impl Partitions {
             // This node lags itself. But a replica gets its vote only from a leader that has made this check.
             return partition.replica.is_voter(from);
         }
-        record.added_by(from).is_some_and(|added_by| tag == &tag_of(added_by)[..])
+        record.added_by(from).is_some_and(|added_by| tag == &GroupMessage::tag_of(added_by)[..])
             || is_injected!(self.context.settings.injected_bug, InjectedBug::FormerReplicaCounted)
     }
 

@@ -72,6 +72,16 @@ impl Checkpoint {
     }
 }
 
+/// Returns whether a replica without entries must not handle `message`, because its node may have deleted a replica with some.
+pub(super) fn needs_earlier_entries(message: &Message) -> bool {
+    match message.msg_type {
+        MessageType::MsgRequestVote | MessageType::MsgRequestPreVote => true,
+        // The sender means the deleted replica.
+        MessageType::MsgHeartbeat => message.commit > 0,
+        _ => false,
+    }
+}
+
 impl RaftReplica {
     /// Creates a replica whose `machine` has the state of `checkpoint`. `records` are the records of the group in the WAL
     /// that the checkpoint does not replace.
@@ -166,14 +176,7 @@ impl RaftReplica {
 
     /// Returns whether this replica has no entry yet, and so must ignore `message`.
     pub(super) fn ignores_while_empty(&self, message: &Message) -> bool {
-        let is_empty = self.state.is_none() && self.applied == 0;
-        is_empty
-            && match message.msg_type {
-                MessageType::MsgRequestVote | MessageType::MsgRequestPreVote => true,
-                // The sender means the deleted replica.
-                MessageType::MsgHeartbeat => message.commit > 0,
-                _ => false,
-            }
+        self.state.is_none() && self.applied == 0 && needs_earlier_entries(message)
     }
 
     /// Records that the state in memory contains the entries up to `index`, whose term is `term`.

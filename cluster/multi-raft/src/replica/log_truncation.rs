@@ -27,9 +27,11 @@ impl RaftReplica {
     }
 
     /// Called when the WAL is to drop all records before `floor`. Writes the truncated state record again if the last
-    /// one is before `floor`. A halted replica also writes its entries again, because it may never apply them.
+    /// one is before `floor`. A replica that is halted or has no leader also writes its entries again, because it may
+    /// never apply them.
     pub fn rewrite_records_before(&mut self, floor: Lsn) {
-        let copies_entries = self.is_halted()
+        let copies_entries = (self.is_halted()
+            || (self.core.raft.leader_id == raft::INVALID_ID && !self.is_state_unusable()))
             && self.truncated_state.0 == self.applied
             && !self.is_writing_truncated_state
             && self.first_unapplied_lsn().is_some_and(|lsn| lsn < floor);

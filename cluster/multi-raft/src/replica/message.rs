@@ -128,6 +128,19 @@ pub enum GroupMessage {
 }
 
 impl GroupMessage {
+    /// Returns the tag with which the replica that the move `added_by` has added answers appends.
+    pub fn tag_of(added_by: u32) -> Bytes {
+        if added_by == 0 { Bytes::new() } else { Bytes::copy_from_slice(&added_by.to_le_bytes()) }
+    }
+
+    /// Adds the tag of its sender to this message, if it answers an append.
+    pub fn with_tag(mut self, added_by: u32) -> GroupMessage {
+        if let Some(tag) = self.append_response_tag() {
+            *tag = GroupMessage::tag_of(added_by);
+        }
+        self
+    }
+
     /// Returns a field of an answer to an append that Raft does not use, so that the replica's owner can. Returns `None`
     /// for other messages.
     pub fn append_response_tag(&mut self) -> Option<&mut Bytes> {

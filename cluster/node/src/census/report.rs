@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use api::{Completion, Placement, on_completion};
+use api::{Cluster, Completion, Placement, ReplicaSet, on_completion};
 use core_types::{Error, GroupId, NodeId};
 use logs::{LogsEvent, ReplicaFault};
 use rpc::{Responder, Service};
@@ -30,8 +30,8 @@ pub(crate) struct NodeReport {
     pub(crate) live_peers: BTreeMap<NodeId, ClockDifference>,
     /// Replicas of the state machines.
     pub(crate) replicas: BTreeMap<GroupId, ReplicaReport>,
-    /// Replicas of partitions that are not in order.
-    pub(crate) partition_faults: BTreeMap<GroupId, ReplicaFault>,
+    /// Replicas of partitions and ranges that are not in order.
+    pub(crate) replica_faults: BTreeMap<GroupId, ReplicaFault>,
     /// Nodes that have missed writes to rows, and get these rows from this node.
     pub(crate) owners_behind: BTreeSet<NodeId>,
     /// Chunks of objects that this node lacks.
@@ -89,7 +89,8 @@ impl Reporter {
             // The barriers of the other groups would only use up the time limit.
             let may_succeed =
                 |it: &&ReplicaStatus| !it.members.voters.is_empty() && has_majority_of_voters(it, &is_alive);
-            let groups = status.groups.iter().filter(may_succeed).map(|replica| replica.group);
+            let groups =
+                status.groups.iter().chain(&status.ranges).filter(may_succeed).map(|replica| replica.group);
             let groups = groups.filter(|group| is_selected(*group)).collect();
             let barrier = |group, completion| context.post(Event::Barrier { group, completion });
             collect(&context.rpc, BARRIER_LIMIT, groups, barrier, |passed| {
@@ -121,8 +122,10 @@ impl Reporter {
         let on_status = on_completion(move |status: Result<NodeStatus, Error>| {
             let report = status.map(|status| own.describe(status, &current));
             let on_faults = on_completion(move |faults: Result<Vec<(GroupId, ReplicaFault)>, Error>| {
-                let add =
-                    |report| Ok(NodeReport { partition_faults: faults?.into_iter().collect(), ..report });
+                let add = |mut report: NodeReport| {
+                    report.replica_faults.extend(faults?);
+                    Ok(report)
+                };
                 completion.complete(report.and_then(add));
             });
             own.context.post(Event::Logs(LogsEvent::find_faults(on_faults)));
@@ -166,9 +169,32 @@ impl Reporter {
             is_disk_full: !self.log.stats().has_reserve,
             live_peers: status.peers.iter().filter(|peer| peer.alive).map(clocks).collect(),
             replicas: status.groups.into_iter().map(replica).collect(),
-            partition_faults: BTreeMap::new(),
+            replica_faults: range_faults(&self.context.published.cluster(), &status.ranges, current),
             owners_behind: self.context.tables.hints.owners_behind(),
             chunks: objects::ChunkStatus::default(),
         }
     }
+}
+
+/// Returns the faults of the replicas of ranges that this node should have.
+fn range_faults(
+    cluster: &Cluster,
+    replicas: &[ReplicaStatus],
+    current: &BTreeSet<GroupId>,
+) -> BTreeMap<GroupId, ReplicaFault> {
+    let fault_of =
+        |group: GroupId| match replicas.binary_search_by_key(&group, |it| it.group).map(|at| &replicas[at]) {
+            Ok(ReplicaStatus { halted_before: Some(index), .. }) => Some(ReplicaFault::Halted(*index)),
+            Err(_) | Ok(ReplicaStatus { leader: None, .. }) => Some(ReplicaFault::NoLeader),
+            Ok(replica) => (replica.is_corrupt || !current.contains(&group)).then_some(ReplicaFault::Behind),
+        };
+    let own = cluster.ranges.iter().filter(|range| range.replicas.contains(&cluster.local));
+    // An idle leader does not notice that it has lost its majority.
+    let fault_in = |range: &ReplicaSet| match fault_of(range.group)? {
+        ReplicaFault::Behind if !range.has_majority(|node| cluster.is_live(node)) => {
+            Some(ReplicaFault::NoLeader)
+        }
+        fault => Some(fault),
+    };
+    own.filter_map(|range| Some((range.group, fault_in(range)?))).collect()
 }

@@ -12,7 +12,7 @@ pub(super) fn problems(census: &Census) -> Vec<String> {
     let mut halted: BTreeMap<(GroupId, u64), Vec<NodeId>> = BTreeMap::new();
     for (node, report) in &census.reports {
         let machines = report.replicas.iter().filter_map(|(group, it)| Some((*group, it.halted_before?)));
-        let partitions = report.partition_faults.iter().filter_map(|(group, fault)| match fault {
+        let partitions = report.replica_faults.iter().filter_map(|(group, fault)| match fault {
             ReplicaFault::Halted(index) => Some((*group, *index)),
             ReplicaFault::NoLeader | ReplicaFault::Behind => None,
         });
@@ -36,5 +36,6 @@ fn describe(census: &Census, group: GroupId) -> String {
         Some(format!("partition {number} of the topic {}", topic.name))
     });
     let name = || census.group_names().remove(&group).unwrap_or_else(|| group.to_string());
-    partition.unwrap_or_else(|| format!("the Raft group {}", name()))
+    let range = api::ReplicaSet::range_number(group).map(|number| format!("the range {number} of SQL"));
+    partition.or(range).unwrap_or_else(|| format!("the Raft group {}", name()))
 }

@@ -136,7 +136,7 @@ fn rows_and_partitions_must_have_their_copies_even_if_no_move_has_begun() {
     for (replicas, problem) in [(&[1, 2, 3][..], "down or behind"), (&[2], "have no leader")] {
         let problems = problems_after(|census| {
             add_topic(census, replicas);
-            report(census).partition_faults.insert(PARTITION, ReplicaFault::NoLeader);
+            report(census).replica_faults.insert(PARTITION, ReplicaFault::NoLeader);
         });
         assert!(problems.contains(problem), "{problems}");
     }

@@ -148,7 +148,7 @@ impl RunningAttempt<'_> {
         nodes.extend(present.into_iter().map(|node| (node.id, join::address_of(node))));
         let groups = cluster.groups.iter().filter(|group| groups.contains(&group.id));
         let mut gaps: Vec<String> = groups.map(|group| format!("Raft group {}", group.name)).collect();
-        gaps.extend(gaps::find(&schema, &topics, &cluster.volumes, &is_present));
+        gaps.extend(gaps::find(&schema, &topics, &cluster, &is_present));
         Ok(PointDescription {
             time_ms,
             nodes,

@@ -25,11 +25,11 @@ fn has_majority<'a>(
 }
 
 /// Names the keyspaces and topics in which a range or a partition lacks a majority of its replicas. Adds "objects" if a
-/// volume lacks one.
+/// volume lacks one, and "ranges of SQL" if one of these does.
 pub(super) fn find(
     schema: &Schema,
     topics: &Topics,
-    volumes: &[api::ReplicaSet],
+    cluster: &api::Cluster,
     is_present: &dyn Fn(NodeId) -> bool,
 ) -> Vec<String> {
     let keyspaces = schema.keyspaces.values();
@@ -39,10 +39,12 @@ pub(super) fn find(
         has_majority(&set.replicas, is_present) && has_majority(set.wanted(), is_present)
     };
     let topics = topics.iter().filter(|topic| !topic.partitions.iter().all(is_complete));
-    let objects = Vec::from_iter((!volumes.iter().all(is_complete)).then(|| api::OBJECTS.to_owned()));
+    let others = [(&cluster.volumes, api::OBJECTS), (&cluster.ranges, "ranges of SQL")].into_iter();
+    let others =
+        others.filter(|(sets, _)| !sets.iter().all(is_complete)).map(|(_, name)| name.to_owned()).collect();
     let keyspaces = keyspaces.map(|keyspace| format!("keyspace {}", keyspace.name));
     let topics = topics.map(|topic| format!("topic {}", topic.name));
-    [shorten(keyspaces.collect(), "keyspaces"), shorten(topics.collect(), "topics"), objects].concat()
+    [shorten(keyspaces.collect(), "keyspaces"), shorten(topics.collect(), "topics"), others].concat()
 }
 
 /// Returns whether each range has a majority in each region, because clients may write at `LOCAL_QUORUM`.

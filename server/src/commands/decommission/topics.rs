@@ -14,23 +14,24 @@ pub(super) fn partitions_on(topics: &Value, node: u64) -> Option<String> {
         .then(|| format!("{} partitions (topic {})", counts.iter().sum::<u64>(), node::list_names(names)))
 }
 
-fn volumes_of(response: &Value, node: u64) -> impl Iterator<Item = &Value> {
-    let volumes = response["volumes"].as_array().into_iter().flatten();
-    volumes.filter(move |volume| {
-        volume["nodes"].as_array().is_some_and(|nodes| nodes.iter().any(|id| *id == node))
-    })
+/// The fields with further replica sets, and the names of these sets.
+const SETS: [(&str, &str); 2] = [("volumes", "volumes of objects"), ("ranges", "ranges of SQL")];
+
+fn sets_on(sets: &Value, node: u64) -> impl Iterator<Item = &Value> {
+    let all = sets.as_array().into_iter().flatten();
+    all.filter(move |set| set["nodes"].as_array().is_some_and(|nodes| nodes.iter().any(|id| *id == node)))
 }
 
-/// Describes the volumes that have a replica on `node`, if there are any.
-pub(super) fn volumes_on(response: &Value, node: u64) -> Option<String> {
-    let count = volumes_of(response, node).count();
-    (count > 0).then(|| format!("{count} volumes of objects"))
+/// Describes the volumes and the ranges that have a replica on `node`, if there are any.
+pub(super) fn volumes_and_ranges_on(response: &Value, node: u64) -> impl Iterator<Item = String> {
+    let counts = SETS.into_iter().map(move |(field, name)| (sets_on(&response[field], node).count(), name));
+    counts.filter(|(count, _)| *count > 0).map(|(count, name)| format!("{count} {name}"))
 }
 
-/// Returns whether volumes of `node` are being copied, or partitions of a topic in which none lacks a leader.
+/// Returns whether volumes or ranges of `node` are being copied, or partitions of a topic in which none lacks a leader.
 pub(super) fn are_copied(response: &Value, node: u64) -> bool {
     let mut topics = response["topics"].as_array().into_iter().flatten();
-    volumes_of(response, node).any(|volume| volume["moving"] == true)
+    SETS.iter().flat_map(|(field, _)| sets_on(&response[field], node)).any(|set| set["moving"] == true)
         || topics.any(|topic| {
             !topic["replicas"][node.to_string()].is_null()
                 && topic["moving"] != 0

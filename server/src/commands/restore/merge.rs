@@ -34,9 +34,15 @@ pub(crate) async fn restore_as_one_node(source: &RestoreSource, data_dir: &Path)
     move_data(&cluster).await?;
     remove_other_nodes(&cluster).await?;
     let after = cluster.store().catalog.schema();
+    let has_lost_range = cluster.store().catalog.cluster().ranges.iter().any(|range| range.moves.is_lost);
     cluster.keep_main_node(source, &disk).await?;
     directory.finish()?;
     print!("{}", describe_keyspaces(&before, &after));
+    if has_lost_range {
+        println!(
+            "ranges of SQL may have lost rows, so they refuse requests until you run `holdfast repair accept-loss --sql`"
+        );
+    }
     Ok(())
 }
 
@@ -55,7 +61,7 @@ async fn check_majorities(cluster: &TemporaryCluster) -> Result<(), ExitError> {
     Err(ExitError::new(ExitReason::Data, message))
 }
 
-/// Moves all rows, partitions and volumes to the main node. The other nodes stay members until [`remove_other_nodes`] runs.
+/// Moves all rows, partitions, volumes and ranges to the main node. The other nodes stay members until [`remove_other_nodes`] runs.
 async fn move_data(cluster: &TemporaryCluster) -> Result<(), ExitError> {
     let move_percent = cluster.store().catalog.cluster().settings.get(MOVE_PERCENT).cloned();
     set_move_percent(cluster, Some("100".to_owned())).await?;
@@ -79,7 +85,7 @@ fn permit_to_alter(cluster: &TemporaryCluster) -> Result<api::Permit, Error> {
     cluster.store().authorizer.authorize(&Principal::Node, Action::Alter, Resource::Cluster)
 }
 
-/// Fails as busy until only the main node stores rows, partitions and volumes.
+/// Fails as busy until only the main node stores rows, partitions, volumes and ranges.
 fn check_moves(cluster: &TemporaryCluster) -> Result<(), Error> {
     let (store, main) = (cluster.store(), cluster.main_node().identity().node);
     let (schema, topics) = (store.catalog.schema(), store.logs.topics());
@@ -91,15 +97,17 @@ fn check_moves(cluster: &TemporaryCluster) -> Result<(), Error> {
     let partitions = topics.iter().flat_map(|topic| &topic.partitions);
     let is_elsewhere = |set: &&api::ReplicaSet| set.is_moving() || set.replicas != [main];
     let partitions = partitions.filter(is_elsewhere).count();
-    let volumes = store.catalog.cluster().volumes.iter().filter(is_elsewhere).count();
-    if keyspaces.is_empty() && partitions == 0 && volumes == 0 {
+    let catalog = store.catalog.cluster();
+    let [volumes, sql_ranges] =
+        [&catalog.volumes, &catalog.ranges].map(|sets| sets.iter().filter(is_elsewhere).count());
+    if keyspaces.is_empty() && partitions == 0 && volumes == 0 && sql_ranges == 0 {
         return Ok(());
     }
     let ranges = keyspaces.iter().map(|keyspace| keyspace.ring.copied_ranges());
     let ranges: usize = ranges.map(|(copied, all)| all - copied).sum();
     Err(Error::busy(format!(
-        "merging the nodes: {ranges} token ranges of {} keyspaces, {partitions} partitions of topics and {volumes} \
-         volumes of objects are left",
+        "merging the nodes: {ranges} token ranges of {} keyspaces, {partitions} partitions of topics, {volumes} \
+         volumes of objects and {sql_ranges} ranges of SQL are left",
         keyspaces.len()
     )))
 }

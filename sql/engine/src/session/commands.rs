@@ -119,6 +119,14 @@ impl SqlSession {
                 // Old versions of rows are removed anyway.
                 self.analyze(tables, *analyzes).await.map(|()| StatementOutcome::done("VACUUM"))
             }
+            Statement::Split { name, is_index, keys } => {
+                let tag = if *is_index { "ALTER INDEX" } else { "ALTER TABLE" };
+                Box::pin(self.split(name, *is_index, keys)).await.map(|()| StatementOutcome::done(tag))
+            }
+            Statement::ShowRanges(name) => {
+                let rows = Box::pin(self.show_ranges(name.as_ref())).await?;
+                self.text_rows(statement, rows, "SHOW")
+            }
             Statement::Analyze(tables) => {
                 self.analyze(tables, true).await.map(|()| StatementOutcome::done("ANALYZE"))
             }
@@ -199,6 +207,7 @@ impl SqlSession {
         Ok(match statement {
             Statement::Show(Some(name)) => texts(&[&self.state.variables.show(name)?.0]),
             Statement::Show(None) => texts(&["name", "setting", "description"]),
+            Statement::ShowRanges(_) => Some(super::ranges::range_columns()),
             Statement::Explain(_, options) => {
                 let sql_type = if options.is_json { SqlType::JSON } else { SqlType::TEXT };
                 Some([ResultColumn { sql_type, ..ResultColumn::text("QUERY PLAN") }].into())
@@ -290,10 +299,22 @@ impl SqlSession {
             return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
         }
         self.take_snapshot().await?;
+        self.evaluate_constants(arguments, prepared.parameter_types(), "EXECUTE").await
+    }
+
+    /// Returns the values that a `command` has got, converted to `types`. The transaction must have a snapshot.
+    pub(super) async fn evaluate_constants(
+        &mut self,
+        arguments: &[Expr],
+        types: &[SqlType],
+        command: &str,
+    ) -> SqlResult<Vec<Datum>> {
         let evaluate = |executor: &Executor<'_>| {
-            let scalars = bind_arguments(executor.state, arguments, prepared.parameter_types())?;
+            let scalars = bind_arguments(executor.state, arguments, types)?;
             if scalars.iter().any(|scalar| scalar.is_volatile()) {
-                return Err(SqlError::unsupported("a volatile function as an argument of EXECUTE"));
+                return Err(SqlError::unsupported(format!(
+                    "a volatile function as an argument of {command}"
+                )));
             }
             scalars
                 .iter()

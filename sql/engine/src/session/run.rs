@@ -39,6 +39,8 @@ use crate::{
 
 /// Time for which a statement waits until it may wait on its thread. Those who may could be waiting for its locks.
 const PLACE_PATIENCE: Duration = Duration::from_millis(100);
+/// Number of times that a statement runs again with data from other nodes. Then it waits for them on a thread instead.
+const MAX_FETCHES: u32 = 8;
 
 /// The work that one run executes.
 #[derive(Clone)]
@@ -184,7 +186,7 @@ impl SqlSession {
             Work::Statement(prepared) => self.admit(prepared, attempts).await?,
             Work::Job(_) => ReadTier::Memory,
         };
-        let (mut has_waited, mut place) = (false, None);
+        let (mut has_waited, mut place, mut fetches) = (false, None, 0);
         let mut earlier = EarlierLocks::new(self.transaction()?.savepoint());
         let advisory_start = self.services.advisory_locks.lock().position();
         loop {
@@ -241,7 +243,10 @@ impl SqlSession {
                     false
                 }
                 Err(Interruption::NeedsThread) => {
-                    tier = ReadTier::Disk;
+                    fetches += 1;
+                    if fetches > MAX_FETCHES || !Box::pin(self.fetch_missing()).await? {
+                        tier = ReadTier::Disk;
+                    }
                     false
                 }
                 Err(Interruption::NeedsNumbers(sequence, wanted)) => {
@@ -265,6 +270,7 @@ impl SqlSession {
             self.transaction()?.undo(earlier.start);
             self.supervisor().check_stop()?;
             if has_conflict {
+                fetches = 0;
                 if !self.may_refresh() {
                     return Err(sql_error(KvError::Conflict));
                 }
@@ -275,6 +281,12 @@ impl SqlSession {
                 self.refresh().await?;
             }
         }
+    }
+
+    /// Gets what the last run has lacked from another node. Returns `false` if it has lacked nothing of this kind.
+    async fn fetch_missing(&mut self) -> SqlResult<bool> {
+        let supervisor = self.supervisor();
+        supervisor.wait_for(self.transaction()?.fetch_missing(), None).await?.map_err(sql_error)
     }
 
     /// Waits without a thread, between two runs of a statement.

@@ -98,6 +98,14 @@ pub enum Statement {
         analyzes: bool,
     },
     Analyze(Vec<QualifiedName>),
+    /// `ALTER TABLE` or `ALTER INDEX` with `SPLIT AT VALUES`. Each key has values for the first columns of the index.
+    Split {
+        name: QualifiedName,
+        is_index: bool,
+        keys: Vec<Vec<Expr>>,
+    },
+    /// `SHOW RANGES`, of one table or of the whole cluster.
+    ShowRanges(Option<QualifiedName>),
     /// `UNLISTEN *`, which connection pools send.
     UnlistenAll,
 }

@@ -47,6 +47,8 @@ impl Parser<'_> {
             "commit" | "end" | "rollback" | "abort" => self.parse_transaction_end(),
             "savepoint" | "release" => self.parse_savepoint(),
             "set" => self.parse_set(),
+            "show" if self.peek_at(1) == "ranges" && self.peek_at(2) != "." => self.parse_show_ranges(),
+            "alter" if self.is_split() => self.parse_split(),
             "reset" | "show" => self.parse_reset_or_show(),
             "discard" => self.parse_discard(),
             "create" | "alter" | "drop" if self.is_role_statement() => self.parse_role_statement(),

@@ -1,4 +1,6 @@
-"""Stores items as rows of SQL, with psycopg. It reads them through a view, sorted by a query that streams."""
+"""Stores items as rows of SQL, with psycopg. It reads them through a view, sorted by a query that streams.
+
+The first few items are in the first range, and the others in a second one."""
 
 import threading
 
@@ -24,6 +26,7 @@ class Probe:
 
     def create(self):
         self.execute(f"CREATE TABLE IF NOT EXISTS {MARKER} (number bigint PRIMARY KEY, value text)")
+        self.execute(f"ALTER TABLE {MARKER} SPLIT AT VALUES (3)")
         self.execute(f"CREATE OR REPLACE VIEW {MARKER}_view AS TABLE {MARKER}")
         self.execute("CREATE TABLE IF NOT EXISTS probe_lock (id int PRIMARY KEY)")
         self.execute("INSERT INTO probe_lock VALUES (1) ON CONFLICT DO NOTHING")

@@ -3,9 +3,10 @@
 
 mod drivers;
 mod outbox;
+mod ranges;
 mod streams;
 
-use std::{process::Command, time::Duration};
+use std::{net::SocketAddr, process::Command, time::Duration};
 
 use crate::{
     harness::{
@@ -132,7 +133,13 @@ fn no_transfer_is_lost_while_each_of_three_nodes_is_killed() {
     let addresses: Vec<String> = cluster.nodes.iter().map(|node| node.postgresql().to_string()).collect();
     let addresses: Vec<&str> = addresses.iter().map(String::as_str).collect();
     let mut program = Program::start(&cluster.nodes[0], "transfer.py", &addresses);
+    (0..3).for_each(|_| drop(program.expect("range ", LIMIT)));
     expect_transfers(&mut program);
+    if is_installed("psql") {
+        crate::harness::eventually("the accounts have two leaders", LIMIT, || {
+            matches!(&ranges::ranges_of(&cluster.nodes[0], "accounts")[..], [(first, _), (second, _)] if first != second).then_some(())
+        });
+    }
     let leader = cluster.leader("sql");
     for number in [leader, (leader + 1) % 3, (leader + 2) % 3] {
         let node = &mut cluster.nodes[number];
@@ -230,7 +237,14 @@ fn is_installed(program: &str) -> bool {
 
 /// Runs a program of PostgreSQL, which must succeed. Returns its output.
 fn run(server: &Server, program: &str, arguments: &[&str]) -> String {
-    let (host, port) = (server.postgresql().ip().to_string(), server.postgresql().port().to_string());
+    let (has_succeeded, output) = output_of(server.postgresql(), program, arguments);
+    assert!(has_succeeded, "{program} {arguments:?}: {output}");
+    output
+}
+
+/// Runs a program of PostgreSQL. Returns whether it has succeeded, and its output.
+fn output_of(address: SocketAddr, program: &str, arguments: &[&str]) -> (bool, String) {
+    let (host, port) = (address.ip().to_string(), address.port().to_string());
     let variables = [
         ("PGHOST", &*host),
         ("PGPORT", &*port),
@@ -239,8 +253,7 @@ fn run(server: &Server, program: &str, arguments: &[&str]) -> String {
         ("LC_ALL", "C"),
     ];
     let output = Command::new(program).args(arguments).envs(variables).output().unwrap();
-    assert!(output.status.success(), "{program} {arguments:?}: {}", text(&output));
-    text(&output)
+    (output.status.success(), text(&output))
 }
 
 fn psql(server: &Server, command: &str) -> String {

@@ -60,9 +60,22 @@ impl<N: SimulatedNode> Simulation<N> {
         self.topics.operator.next_look_us = self.now_us + INTERVAL_US;
         let Some((host, cluster)) = self.maintain_catalog_members() else { return };
         let active = active_nodes(&cluster);
+        let has_returned = |range: &api::ReplicaSet| {
+            !range.is_moving()
+                && range.moves.added.iter().any(|(node, _)| range.first_replicas().contains(node))
+        };
+        self.probes.sometimes(CoveragePoint::RangeReturned, cluster.ranges.iter().any(has_returned));
+        self.probes
+            .sometimes(CoveragePoint::RangeSplitBySize, cluster.ranges.len() > self.plan.splits.len() + 1);
         if let Some((id, replaces)) = self.next_admission(&cluster) {
             self.trace.note(self.now_us, "admit", &[id.0], || format!("the operator adds node {id}"));
             self.hosts[host].node.iter().for_each(|node| node.admit(id, replaces));
+        } else if self.phase == Phase::Storm
+            && !cluster.ranges.is_empty()
+            && active.len() > 1
+            && self.entropy.below(3) == 0
+        {
+            self.move_range_at_random(host, active);
         } else if self.phase == Phase::Storm && self.plan.has(FaultKind::Members) {
             match self.entropy.below(8) {
                 0 => self.retire_node(host, &cluster),
@@ -77,7 +90,7 @@ impl<N: SimulatedNode> Simulation<N> {
         let id = NodeId(self.hosts[host].id);
         let is_leaving =
             cluster.nodes.iter().any(|node| node.id == id && node.state == NodeState::Decommissioning);
-        if is_leaving && !cluster.partition_nodes.contains(&id) {
+        if is_leaving && !cluster.stores_data_on(&api::Schema::default(), id) {
             self.probes.sometimes(CoveragePoint::PartitionsLeftNode, true);
             self.renew(host);
         } else if self.hosts[host].health == DiskHealth::Sound {
@@ -88,15 +101,30 @@ impl<N: SimulatedNode> Simulation<N> {
         }
     }
 
-    fn move_at_random(&mut self, host: usize, mut nodes: Vec<NodeId>) {
+    /// Returns `count` of the nodes in a random order, if there are so many.
+    fn choose(&self, mut nodes: Vec<NodeId>, count: usize) -> Option<Vec<NodeId>> {
+        (count <= nodes.len()).then(|| {
+            (0..count).map(|_| nodes.swap_remove(self.entropy.below(nodes.len() as u64) as usize)).collect()
+        })
+    }
+
+    fn move_range_at_random(&mut self, host: usize, nodes: Vec<NodeId>) {
+        let Some((node, _)) = self.topic_on(host) else { return };
+        let ranges = node.store().catalog.cluster().ranges.clone();
+        let position = self.entropy.below(ranges.len().max(1) as u64) as usize;
+        let Some(range) = ranges.get(position) else { return };
+        let Some(target) = self.choose(nodes, range.wanted().len()) else { return };
+        node.move_range(position, target.clone());
+        self.trace.note(self.now_us, "move range", &[position as u64], || {
+            format!("the operator moves {range:?} to {target:?}")
+        });
+    }
+
+    fn move_at_random(&mut self, host: usize, nodes: Vec<NodeId>) {
         let Some((node, topic)) = self.topic_on(host) else { return };
         let partition = self.entropy.below(PARTITIONS as u64) as usize;
         let count = topic.partitions[partition].wanted().len();
-        if nodes.len() < count {
-            return;
-        }
-        let target: Vec<_> =
-            (0..count).map(|_| nodes.swap_remove(self.entropy.below(nodes.len() as u64) as usize)).collect();
+        let Some(target) = self.choose(nodes, count) else { return };
         node.move_partition(&topic, partition, target.clone());
         let has_returned = topic.partitions[partition].moves.added.iter().any(|(node, _)| node.0 <= 3);
         self.probes.sometimes(

@@ -40,6 +40,8 @@ pub(super) struct Journal {
     pub(super) stage: Stage,
     pub(super) history: Vec<Transaction>,
     pub(super) reports: Vec<Report>,
+    /// True once a client has seen all planned splits.
+    pub(super) has_all_splits: bool,
     last_table: i64,
 }
 
@@ -50,6 +52,8 @@ pub(super) struct Session {
     pub(super) journal: Rc<RefCell<Journal>>,
     pub(super) entropy: Entropy,
     pub(super) accounts: u8,
+    /// True if the first account is metadata. Like a table's definition, most transactions then read it without a lock.
+    pub(super) has_metadata: bool,
     pub(super) think_us: u64,
     pub(super) patience_us: u64,
 }
@@ -63,6 +67,18 @@ impl Session {
             self.record_end(number, result);
             time::sleep(self.up_to(self.think_us)).await;
         }
+    }
+
+    /// Asks for a split at each key in a random order, until it has happened or the clients must stop.
+    pub(super) async fn split(self, mut keys: Vec<Vec<u8>>, pause_us: u64) {
+        while !keys.is_empty() && self.journal.borrow().stage == Stage::Running {
+            time::sleep(self.up_to(pause_us) + Duration::from_millis(10)).await;
+            let position = self.entropy.below(keys.len() as u64) as usize;
+            if self.client.split_at(&keys[position]).await.is_ok() {
+                keys.swap_remove(position);
+            }
+        }
+        self.journal.borrow_mut().has_all_splits |= keys.is_empty();
     }
 
     /// Reads everything again and again, once all clients have stopped.
@@ -82,7 +98,7 @@ impl Session {
         let (keys, accesses) = loop {
             let mut execution = self.execution(&mut transaction, number, ReadTier::Disk, false);
             match execution.read_all().await {
-                Err(Failure::Store(KvError::ReplicaBehind(range))) => transaction.catch_up(range).await?,
+                Err(Failure::Store(KvError::WouldBlock)) => _ = transaction.fetch_missing().await?,
                 keys => break (keys?, execution.accesses),
             }
         };
@@ -149,13 +165,19 @@ impl Session {
     async fn transact(&self, number: TransactionNumber) -> Result<(), Failure> {
         let mut transaction = self.client.begin().await?;
         let takes_locks = self.one_in(2);
+        if self.has_metadata && !self.one_in(4) {
+            let accesses = self.execute(&mut transaction, number, Statement::Get(0), false, false).await?;
+            self.journal.borrow_mut().history[number].accesses = accesses;
+        }
         for _ in 0..=self.entropy.below(3) {
             if self.one_in(10) {
                 transaction.barrier().await?;
                 transaction.refresh().await?;
             }
             let (savepoint, rolls_back) = (transaction.savepoint(), self.one_in(12));
-            let mut accesses = self.execute(&mut transaction, number, takes_locks, rolls_back).await?;
+            let mut accesses = self
+                .execute(&mut transaction, number, self.random_statement(), takes_locks, rolls_back)
+                .await?;
             self.add_records(&mut transaction, number, &mut accesses)?;
             if rolls_back {
                 transaction.roll_back_to(savepoint);
@@ -221,29 +243,26 @@ impl Session {
         }
     }
 
-    /// Runs a random statement, takes its locks, and runs it again after a conflict.
+    /// Runs a statement, takes its locks, and runs it again after a conflict.
     async fn execute(
         &self,
         transaction: &mut KvTransaction,
         number: TransactionNumber,
+        statement: Statement,
         takes_locks: bool,
         checks_writes: bool,
     ) -> Result<Accesses, Failure> {
-        let (statement, start, mut tier) =
-            (self.random_statement(), transaction.savepoint(), ReadTier::Memory);
+        let (start, mut tier) = (transaction.savepoint(), ReadTier::Memory);
         loop {
             let mut execution = self.execution(transaction, number, tier, checks_writes);
             let result = execution.run(&statement).await;
             let Execution { accesses, locks, .. } = execution;
-            if tier == ReadTier::Memory && matches!(result, Err(Failure::Store(KvError::WouldBlock))) {
+            if matches!(result, Err(Failure::Store(KvError::WouldBlock))) {
                 transaction.undo(start);
-                tier = ReadTier::Disk;
-                continue;
-            }
-            if let Err(Failure::Store(KvError::ReplicaBehind(range))) = result {
-                transaction.undo(start);
-                transaction.catch_up(range).await?;
-                self.reach(CoveragePoint::ReplicaCaughtUp);
+                match transaction.fetch_missing().await? {
+                    true => self.reach(CoveragePoint::LeaderAsked),
+                    false => tier = ReadTier::Disk,
+                }
                 continue;
             }
             result?;

@@ -1,38 +1,32 @@
 //! Wraps a state machine, so that the safety checker compares the result of each entry on all replicas.
 
 use std::{
+    collections::BTreeMap,
     hash::{DefaultHasher, Hash, Hasher},
     sync::Arc,
 };
 
-use api::{RaftRole, StateChanges, StateMachine, StateStore};
+use api::{RaftRole, RangeMachines, StateChanges, StateMachine, StateStore};
 use bytes::Bytes;
 use core_types::Error;
-use runtime::sync::{Mutex, MutexGuard};
+use runtime::sync::Mutex;
 
 use crate::safety_checker::SafetyChecker;
 
-/// The stored state of the replica of one process.
+/// The stored states of the replicas of one process.
 #[derive(Default)]
-pub(super) struct StoredState {
-    pub(super) store: Option<Arc<dyn StateStore>>,
-    /// True if a Raft snapshot has replaced the state with which the process started.
+pub(super) struct StoredStates {
+    /// The state of each range by its number.
+    pub(super) stores: BTreeMap<u32, Arc<dyn StateStore>>,
+    /// True if a Raft snapshot has replaced a state with which a replica started.
     pub(super) was_replaced: bool,
-}
-
-#[derive(Clone, Default)]
-pub(super) struct SharedState(Arc<Mutex<StoredState>>);
-
-impl SharedState {
-    pub(super) fn lock(&self) -> MutexGuard<'_, StoredState> {
-        self.0.lock()
-    }
 }
 
 pub(crate) struct CheckedMachine {
     machine: Box<dyn StateMachine>,
     node: u64,
-    pub(super) state: SharedState,
+    range: u32,
+    pub(super) states: Arc<Mutex<StoredStates>>,
     safety_checker: SafetyChecker,
 }
 
@@ -42,7 +36,13 @@ impl CheckedMachine {
         node: u64,
         safety_checker: SafetyChecker,
     ) -> CheckedMachine {
-        CheckedMachine { machine, node, state: SharedState::default(), safety_checker }
+        CheckedMachine { machine, node, range: 0, states: Arc::default(), safety_checker }
+    }
+}
+
+impl Drop for CheckedMachine {
+    fn drop(&mut self) {
+        self.states.lock().stores.remove(&self.range);
     }
 }
 
@@ -55,7 +55,13 @@ fn hash(bytes: &[u8]) -> u64 {
 impl StateMachine for CheckedMachine {
     fn apply(&mut self, index: u64, entry: &[u8], changes: &mut StateChanges) -> Result<Bytes, Error> {
         let result = self.machine.apply(index, entry, changes)?;
-        self.safety_checker.applied(self.node, index, hash(entry), hash(&result));
+        // One checker has the entries of all ranges.
+        self.safety_checker.applied(
+            self.node,
+            u64::from(self.range) << 32 | index,
+            hash(entry),
+            hash(&result),
+        );
         Ok(result)
     }
 
@@ -64,9 +70,23 @@ impl StateMachine for CheckedMachine {
     }
 
     fn restore(&mut self, store: Arc<dyn StateStore>) -> Result<(), Error> {
-        let mut state = self.state.lock();
-        state.was_replaced = state.store.replace(store.clone()).is_some();
+        let states = &mut *self.states.lock();
+        states.was_replaced |= states.stores.insert(self.range, store.clone()).is_some();
         self.machine.restore(store)
+    }
+
+    fn range_machines(&self) -> Option<RangeMachines> {
+        let (machines, node) = (self.machine.range_machines()?, self.node);
+        let (states, checker) = (self.states.clone(), self.safety_checker.clone());
+        Some(Arc::new(move |range| {
+            Box::new(CheckedMachine {
+                machine: machines(range),
+                node,
+                range,
+                states: states.clone(),
+                safety_checker: checker.clone(),
+            })
+        }))
     }
 
     fn memory_bytes(&self) -> usize {

@@ -1,0 +1,180 @@
+//! Moves the replicas and leaders of ranges to the nodes that the catalog has chosen: see [`catalog::replica_moves`].
+//!
+//! A leader changes the members only after it has confirmed in its term that its catalog is current. So it never continues a
+//! move that an earlier leader has finished or given up.
+
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering},
+};
+
+use api::{CATALOG_GROUP, Cluster, NodeState, ReplicaSet, on_completion};
+use catalog::{
+    CatalogCommand,
+    reconcile::{self, MembershipStep},
+    replica_moves::{MoveAction, MoveStep, awaits_survivor},
+    replica_placement::next_range_moves,
+};
+use core_types::{Error, NodeId};
+use multi_raft::replica::{RaftReplica, membership::Members};
+
+use super::{Event, EventLoop, Ranges};
+use crate::{observed_group::observe, replica_ids::find_replica};
+
+/// Number of ticks between two steps of the moves: a tenth of a second.
+const STEP_TICKS: u64 = 2;
+/// Number of ticks between two plans, reports to the catalog, and requests for a leadership: half a second.
+const ROUND_TICKS: u64 = 10;
+/// Number of ticks after which the moves are planned again although the catalog is the same: ten seconds.
+const PLAN_TICKS: u64 = 200;
+
+#[derive(Default)]
+pub(super) struct RangeMoves {
+    ticks: u64,
+    /// The catalog for which this node has last planned moves, and the tick of this.
+    planned: Option<(Arc<Cluster>, u64)>,
+    /// `true` while the catalog has not answered a report of the replicas that must continue alone.
+    is_reporting: Arc<AtomicBool>,
+}
+
+impl EventLoop {
+    /// Runs one tick for the ranges. A step that fails is found again later.
+    pub(super) fn tick_ranges(&mut self) {
+        self.follow_ranges();
+        self.continue_survivors();
+        self.ranges.moves.ticks += 1;
+        if self.ranges.known.is_empty() || !self.ranges.moves.ticks.is_multiple_of(STEP_TICKS) {
+            return;
+        }
+        let (cluster, is_round) =
+            (self.context.published.cluster(), self.ranges.moves.ticks.is_multiple_of(ROUND_TICKS));
+        let is_staying = cluster.local_node().is_some_and(|node| node.state == NodeState::Active)
+            && !self.context.is_drained.load(Ordering::Relaxed);
+        let may_lead = is_staying
+            && !self.context.is_disk_full.load(Ordering::Relaxed)
+            && self.context.clock.time_since_boot() >= *self.context.resigned_until.lock();
+        let (mut unconfirmed, mut reports) = (Vec::new(), Vec::new());
+        for (position, range) in self.ranges.known.iter().enumerate() {
+            let id = find_replica(&self.groups, range.group);
+            let Some(replica) = self.groups.get_mut(&id) else { continue };
+            self.driver.touch(id);
+            let is_preferred = may_lead && !range.is_moving() && range.replicas[0] == cluster.local;
+            let report = match replica.leading_term() {
+                _ if self.ranges.survivors.contains(&position) => None,
+                Some(term) if self.ranges.confirmed_terms.get(&id) != Some(&term) => {
+                    unconfirmed.push((id, term));
+                    None
+                }
+                Some(_) if !replica.is_changing() && (range.is_moving() || !is_staying) => {
+                    lead(replica, range, &cluster, is_staying)
+                }
+                None if is_preferred && !replica.is_leader() && !replica.campaign_if_new() && is_round => {
+                    // A replica that lags would stop the writes while it catches up.
+                    let (context, group, to) = (self.context.clone(), range.group, cluster.local);
+                    replica.barrier(on_completion(move |result: Result<(), Error>| {
+                        if result.is_ok() {
+                            context.post(Event::TransferLeadership {
+                                group,
+                                to,
+                                completion: on_completion(drop),
+                            });
+                        }
+                    }));
+                    None
+                }
+                _ => None,
+            };
+            reports.extend(report.map(|action| step_of(range, position, action)));
+        }
+        if !unconfirmed.is_empty() {
+            self.confirm_catalog(unconfirmed);
+        }
+        if is_round && !reports.is_empty() {
+            self.ranges
+                .catalog
+                .propose_command(&CatalogCommand::MovePartitions(reports), on_completion(drop));
+        }
+        if is_round && self.groups.get(&CATALOG_GROUP).is_some_and(RaftReplica::is_leader) {
+            self.plan_range_moves(cluster);
+        }
+    }
+
+    /// Takes the next step of each replica that must continue alone. This needs no ticks, which a single node may not have.
+    pub(super) fn continue_survivors(&mut self) {
+        let (Ranges { known, survivors, catalog, moves, .. }, mut reports) = (&mut self.ranges, Vec::new());
+        survivors.retain(|&position| {
+            let (range, id) = (&known[position], find_replica(&self.groups, known[position].group));
+            let Some(replica) = self.groups.get_mut(&id) else { return false };
+            self.driver.touch(id);
+            if !awaits_survivor(range) {
+                return !replica.continue_alone(range.moves.alone_from);
+            }
+            reports.extend(
+                replica.durable_end().map(|last| step_of(range, position, MoveAction::ContinueAlone(last))),
+            );
+            true
+        });
+        if !reports.is_empty() && !moves.is_reporting.swap(true, Ordering::Relaxed) {
+            let is_reporting = moves.is_reporting.clone();
+            let completion = on_completion(move |_| is_reporting.store(false, Ordering::Relaxed));
+            catalog.propose_command(&CatalogCommand::MovePartitions(reports), completion);
+        }
+    }
+
+    /// Begins the moves that the cluster needs. Plans on another thread, because all ranges are compared.
+    fn plan_range_moves(&mut self, cluster: Arc<Cluster>) {
+        let RangeMoves { ticks, planned, .. } = &mut self.ranges.moves;
+        if planned
+            .as_ref()
+            .is_some_and(|(known, tick)| Arc::ptr_eq(known, &cluster) && *ticks < tick + PLAN_TICKS)
+        {
+            return;
+        }
+        *planned = Some((cluster.clone(), *ticks));
+        let catalog = self.ranges.catalog.clone();
+        self.context.read_pool.submit(Box::new(move |ready| {
+            let steps = ready.map(|()| next_range_moves(&cluster)).unwrap_or_default();
+            if !steps.is_empty() {
+                catalog.propose_command(&CatalogCommand::MovePartitions(steps), on_completion(drop));
+            }
+        }));
+    }
+}
+
+fn step_of(range: &ReplicaSet, position: usize, action: MoveAction) -> MoveStep {
+    MoveStep { topic: None, partition: position, group: range.group, number: range.moves.number, action }
+}
+
+/// Takes the next step of a leader whose range moves, or whose node leaves. Returns the report that ends the move.
+fn lead(
+    replica: &mut RaftReplica,
+    range: &ReplicaSet,
+    cluster: &Cluster,
+    is_staying: bool,
+) -> Option<MoveAction> {
+    let (status, wanted) = (replica.status(), ReplicaSet::placement_of(range.wanted()));
+    let actual = observe(&status, cluster.local);
+    let live = cluster.live_nodes.keys().copied().chain([cluster.local]).collect();
+    if range.is_moving()
+        && status.members == wanted.clone().into()
+        && range.wanted().iter().all(|node| actual.caught_up.contains(node))
+    {
+        return Some(MoveAction::Finish(status.applied_index));
+    }
+    // A node that leaves loses its replica of the first range, which its leaders need.
+    let is_active =
+        |id: NodeId| cluster.members().any(|node| node.id == id && node.state == NodeState::Active);
+    let can_lead = |id: &NodeId| *id != cluster.local && cluster.is_live(*id) && is_active(*id);
+    let successor =
+        actual.voters.intersection(&actual.caught_up).copied().find(can_lead).filter(|_| !is_staying);
+    match successor
+        .map(|to| MembershipStep::Transfer { to })
+        .or_else(|| reconcile::next_step(&wanted, &actual, &live))?
+    {
+        MembershipStep::Members { voters, learners } => {
+            replica.change_members(&Members { voters, learners }, on_completion(drop))
+        }
+        MembershipStep::Transfer { to } => replica.transfer_leadership(to, on_completion(drop)),
+    }
+    None
+}

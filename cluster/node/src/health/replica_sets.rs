@@ -1,0 +1,84 @@
+//! Finds the problems of the partitions of topics, and of the ranges of SQL.
+
+use std::collections::BTreeSet;
+
+use api::ReplicaSet;
+use catalog::{
+    removal_guard::remains,
+    replica_moves::MoveStep,
+    replica_placement::{next_moves, next_range_moves},
+    replica_sets::list_names,
+};
+use logs::ReplicaFault;
+
+use crate::census::Census;
+
+/// Says whether a replica set has a certain problem.
+type Test<'a> = &'a dyn Fn(&ReplicaSet) -> bool;
+
+pub(super) fn problems_of_partitions(census: &Census) -> Vec<String> {
+    let describe = |problem: &str, has_problem: Test<'_>| describe_partitions(census, problem, has_problem);
+    problems(
+        census,
+        &next_moves(&census.cluster, &census.topics),
+        "start or add a node that serves Kafka",
+        describe,
+    )
+}
+
+pub(super) fn problems_of_ranges(census: &Census) -> Vec<String> {
+    let describe = |problem: &str, has_problem: Test<'_>| {
+        let found = (1..).zip(&*census.cluster.ranges).filter(|(_, range)| has_problem(range));
+        let numbers: Vec<u32> = found.map(|(number, _)| number).collect();
+        (!numbers.is_empty())
+            .then(|| format!("{} ranges of SQL (number {}) {problem}", numbers.len(), list_names(numbers)))
+    };
+    let lost = "have lost most of their replicas, and refuse all requests: restore a backup, or run `holdfast repair accept-loss --sql`";
+    let others = problems(census, &next_range_moves(&census.cluster), "add a node", describe);
+    describe(lost, &|range| range.moves.is_lost).into_iter().chain(others).collect()
+}
+
+/// `describe` names the sets that have a problem, if there are any. `remedy` tells the operator how to replace a replica.
+fn problems(
+    census: &Census,
+    planned: &[MoveStep],
+    remedy: &str,
+    describe: impl Fn(&str, Test<'_>) -> Option<String>,
+) -> Vec<String> {
+    let planned: BTreeSet<_> = planned.iter().map(|step| step.group).collect();
+    let lacks_leader =
+        |it: &ReplicaSet| faults(census, it).all(|fault| fault == Some(ReplicaFault::NoLeader));
+    let is_moving = |it: &ReplicaSet| it.is_moving() || planned.contains(&it.group);
+    let needs_node = |it: &ReplicaSet| {
+        !is_moving(it) && !it.replicas.iter().all(|node| remains(&census.cluster.nodes, *node))
+    };
+    let is_behind = |it: &ReplicaSet| {
+        faults(census, it).any(|fault| fault.is_some()) && !lacks_leader(it) && !needs_node(it)
+    };
+    let problems = [
+        describe("have no leader", &lacks_leader),
+        describe("have a replica that is down or behind", &is_behind),
+        describe("are being moved", &is_moving),
+        describe(&format!("have lost a replica with a removed node: {remedy}"), &needs_node),
+    ];
+    problems.into_iter().flatten().collect()
+}
+
+/// Returns the fault of each replica of a partition or range. A node without a report knows no leader.
+fn faults(census: &Census, partition: &ReplicaSet) -> impl Iterator<Item = Option<ReplicaFault>> {
+    partition.replicas.iter().map(|node| match census.reports.get(node) {
+        Some(report) => report.replica_faults.get(&partition.group).copied(),
+        None => Some(ReplicaFault::NoLeader),
+    })
+}
+
+/// Counts the partitions that have a problem, and names their topics. Returns `None` if there are none.
+fn describe_partitions(census: &Census, problem: &str, has_problem: Test<'_>) -> Option<String> {
+    let counts = census
+        .topics
+        .iter()
+        .map(|topic| (&topic.name, topic.partitions.iter().filter(|it| has_problem(it)).count()));
+    let (names, counts): (Vec<_>, Vec<_>) = counts.filter(|(_, count)| *count > 0).unzip();
+    let sum: usize = counts.iter().sum();
+    (sum > 0).then(|| format!("{sum} partitions (topic {}) {problem}", list_names(names)))
+}

@@ -1,0 +1,120 @@
+//! Holds the parts of the store that all clients of a node share: its replicas, its locks, and the latest timestamp.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+};
+
+use runtime::{
+    Clock, Entropy,
+    sync::{Mutex, RwLock},
+};
+use tokio::sync::{Notify, Semaphore};
+
+use crate::{
+    lock_report::LockReport,
+    node_locks::NodeLocks,
+    records::{RangeId, SESSION_BITS, TransactionId},
+    replica::Replica,
+    settings::Settings,
+};
+
+/// Maximum number of requests for locks in flight. The cluster allows a node 64 notifications, and releases
+/// and renewals need some of them.
+const MAX_LOCK_REQUESTS: usize = 28;
+
+pub(crate) struct LocalNode {
+    pub(crate) clock: Clock,
+    pub(crate) settings: Settings,
+    pub(crate) entropy: Entropy,
+    /// The replica of the first range.
+    pub(crate) replica: Arc<Replica>,
+    /// The replicas of the other ranges that are on this node.
+    others: RwLock<BTreeMap<RangeId, Arc<Replica>>>,
+    /// Wakes the one task that runs the leaders, when a replica comes or goes.
+    pub(crate) replicas_changed: Notify,
+    /// The ranges for which the last thread has waited in vain.
+    pub(crate) failing_ranges: Mutex<BTreeSet<RangeId>>,
+    /// The latest snapshot that this node has heard of, apart from those in the first range's log.
+    latest_heard: AtomicU64,
+    /// No change of [metadata](crate::SplitSettings::metadata_end) that this node has applied or stamped is later.
+    pub(crate) metadata_changed_at: AtomicU64,
+    pub(crate) locks: Arc<NodeLocks>,
+    pub(crate) lock_report: LockReport,
+    pub(crate) lock_requests: Semaphore,
+    process: u64,
+    sessions: AtomicU64,
+}
+
+impl LocalNode {
+    pub(crate) fn new(clock: Clock, entropy: Entropy, settings: Settings) -> LocalNode {
+        LocalNode {
+            locks: Arc::new(NodeLocks::new(clock.clone())),
+            clock,
+            settings,
+            replica: Arc::new(Replica::new(RangeId::FIRST)),
+            others: RwLock::default(),
+            failing_ranges: Mutex::default(),
+            replicas_changed: Notify::new(),
+            latest_heard: AtomicU64::new(0),
+            metadata_changed_at: AtomicU64::new(0),
+            lock_report: LockReport::default(),
+            lock_requests: Semaphore::new(MAX_LOCK_REQUESTS),
+            process: entropy.u64(),
+            sessions: AtomicU64::new(0),
+            entropy,
+        }
+    }
+
+    /// Returns the replica for a new state machine. That of the first range is always the same.
+    pub(crate) fn add_replica(&self, range: RangeId) -> Arc<Replica> {
+        if range == RangeId::FIRST {
+            return self.replica.clone();
+        }
+        let replica = Arc::new(Replica::new(range));
+        self.others.write().insert(range, replica.clone());
+        self.replicas_changed.notify_one();
+        replica
+    }
+
+    pub(crate) fn remove_replica(&self, replica: &Arc<Replica>) {
+        self.others.write().retain(|_, other| !Arc::ptr_eq(other, replica));
+        self.replicas_changed.notify_one();
+    }
+
+    pub(crate) fn replica_of(&self, range: RangeId) -> Option<Arc<Replica>> {
+        if range == RangeId::FIRST {
+            Some(self.replica.clone())
+        } else {
+            self.others.read().get(&range).cloned()
+        }
+    }
+
+    /// Returns all replicas of this node.
+    pub(crate) fn replicas(&self) -> Vec<Arc<Replica>> {
+        [&self.replica].into_iter().chain(self.others.read().values()).cloned().collect()
+    }
+
+    /// Returns the latest snapshot that this node knows of. Every commit that begins later gets a higher timestamp.
+    pub(crate) fn latest(&self) -> u64 {
+        self.replica.newest().max(self.latest_heard.load(Ordering::SeqCst))
+    }
+
+    pub(crate) fn hear_of(&self, timestamp: u64) {
+        self.latest_heard.fetch_max(timestamp, Ordering::SeqCst);
+    }
+
+    /// Returns the oldest pinned snapshot that this node knows of, or the highest timestamp. The leader of the first range knows all.
+    pub(crate) fn oldest_pin(&self) -> u64 {
+        self.locks.pins.oldest(self.clock.time_since_boot()).unwrap_or(u64::MAX)
+    }
+
+    /// Returns the id of the first transaction of a new session.
+    pub(crate) fn next_session(&self) -> TransactionId {
+        let number = self.sessions.fetch_add(1, Ordering::Relaxed);
+        (u128::from(self.process) << 64).wrapping_add(u128::from(number) << SESSION_BITS)
+    }
+}
