@@ -67,13 +67,14 @@ fn run_part(root: &Path, part: Part, filters: &[&str], report: &mut Report) {
 }
 
 /// Runs all tests, with three differences: clippy checks the tests too, real clients use the release build on the real
-/// disk, and the simulators also try new seeds.
+/// disk, and the simulators also try new seeds and further injected bugs.
 fn run_long(root: &Path, report: &mut Report) {
     check_sources(root, report);
     report.step("clippy of tests", || clippy(root, ALL_CODE));
     let Some(built) = Built::with_release(root, report) else { return };
     let mut jobs = built.jobs();
     jobs.extend(seeds::new_seeds(&built.folder));
+    jobs.extend(seeds::injected_bugs(&built.folder));
     execute(root, jobs, report);
 }
 

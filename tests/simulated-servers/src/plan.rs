@@ -259,6 +259,11 @@ impl ServerScenario {
         self.protocol_bug = Some(bug);
         // These bugs need no lost disk, and clients do less while a server joins.
         self.faults.remove(&ServerFault::LostDisk);
+        if bug == ProtocolBug::ZooKeeper(InjectedSessionBug::ForgetMissedEvents) {
+            // A client must reconnect often with its session, while others change the znodes that it watches.
+            self.faults = [ServerFault::Kill, ServerFault::Stop].into();
+            (self.clients, self.think_ms, self.calm_ms) = (6, 50, 500);
+        }
     }
 
     /// Applies the scenario's size limits and injected bugs to the settings of a server.

@@ -25,10 +25,12 @@ const LONG_FACTOR: u64 = 4;
 
 /// Returns the batches that begin with seed 0, and so give the same result in each run. `folder` has the simulators.
 pub(crate) fn usual_seeds(folder: &Path) -> Vec<Job> {
-    let batches = BATCHES.iter().map(|(command, seeds)| job(folder, format!("{command} --at-least {seeds}")));
-    batches
-        .chain(["--bugs", "--objects --bugs"].map(|flags| job(folder, format!("simulated-servers {flags}"))))
-        .collect()
+    BATCHES.iter().map(|(command, seeds)| job(folder, format!("{command} --at-least {seeds}"))).collect()
+}
+
+/// Returns the runs which check that the simulator of whole servers finds the injected bugs.
+pub(crate) fn injected_bugs(folder: &Path) -> [Job; 2] {
+    ["--bugs", "--objects --bugs"].map(|flags| job(folder, format!("simulated-servers {flags}")))
 }
 
 /// Returns larger batches whose first seed depends on the time.

@@ -15,7 +15,7 @@ use crate::{
         Program, Server, ServerOptions,
         cluster::{Cluster, LIMIT, await_health, tool},
         eventually, http,
-        probes::{Probes, SMALL, client_protocols, selected_protocols},
+        probes::{Probes, client_protocols, selected_protocols},
         users::{ADMIN, PASSWORD, add_keys, operate},
     },
     need_python,
@@ -23,8 +23,6 @@ use crate::{
 
 /// Time within which other clients must get their answers.
 const ANSWER_LIMIT: Duration = Duration::from_secs(1);
-/// Time between two writes of a probe. At their usual rate, the probes take the CPU time that the attacks need.
-const PROBE_PAUSE: Duration = Duration::from_millis(300);
 /// The memory budget, and the memory for the requests of SQL and etcd.
 const SETTINGS: [&str; 3] = [
     "memory.budget_bytes=268435456",
@@ -58,8 +56,7 @@ fn the_costliest_requests_of_one_protocol_delay_no_other() {
     // Other clients hold the locks, because the lock of SQL needs a transaction that stays open.
     let mut lock_holders = Probes::start(&client_protocols(), &cluster.nodes, Some(ADMIN));
     lock_holders.run(json!(["lock", 0]));
-    probes.run(json!(["start", SMALL, PROBE_PAUSE.as_secs_f64()]));
-    probes.advance(LIMIT);
+    probes.start_writing_slowly();
     let terms_before = terms(node);
 
     for protocol in selected_protocols() {

@@ -145,7 +145,7 @@ fn no_command_takes_the_majority_of_a_raft_group_unless_the_operator_insists() {
     cluster.nodes.truncate(3);
     for id in &ids {
         eventually("the operator may insist", LIMIT, || {
-            tool(&["forget", id, "--discard-groups"], http).0.then_some(())
+            tool(&["forget", id, "--discard-groups", "--discard-rows"], http).0.then_some(())
         });
     }
     await_problem(&cluster.nodes, "the Raft group sql has lost its majority for good");

@@ -153,7 +153,7 @@ fn clients_go_on_through_the_majority_while_their_node_is_cut_off() {
     need_python!();
     let cluster = three_nodes("promise-cut", |options| options);
     let mut probes = Probes::fill(&cluster.nodes);
-    probes.start_writing(SMALL);
+    probes.start_writing_slowly();
     cluster.proxy_network.part(&[0], &[1, 2]);
     let began = Instant::now();
     while began.elapsed() < CUT {
@@ -163,5 +163,7 @@ fn clients_go_on_through_the_majority_while_their_node_is_cut_off() {
     await_problem(&cluster.nodes[..1], "node 2 does not respond");
     cluster.proxy_network.heal();
     await_health(&cluster.nodes[0]);
+    probes.advance(LIMIT);
+    probes.stop_writing();
     probes.check();
 }

@@ -87,6 +87,12 @@ impl Probes {
         self.advance(LIMIT);
     }
 
+    /// Writes three small items each second. At their usual rate, the probes take the CPU time that long tests need.
+    pub(crate) fn start_writing_slowly(&mut self) {
+        self.run(json!(["start", SMALL, 0.3]));
+        self.advance(LIMIT);
+    }
+
     pub(crate) fn stop_writing(&mut self) {
         self.run(json!(["stop"]));
     }

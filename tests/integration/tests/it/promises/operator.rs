@@ -19,7 +19,7 @@ use crate::{
         SeededRng, Server, ServerOptions,
         cluster::{LIMIT, await_health, tool},
         eventually,
-        probes::{Probes, SMALL, megabytes, selected_protocols, with_outbox},
+        probes::{Probes, megabytes, selected_protocols, with_outbox},
         raw_cql::{ALL, ONE, QUORUM, RawCqlConnection},
         server::binary,
     },
@@ -50,7 +50,7 @@ impl Operator {
         let first = ServerOptions::new("operator").flags(&["--locality", "zone=a"]).start();
         let mut probes = Probes::start(&with_outbox(protocols), std::slice::from_ref(&first), None);
         probes.write_megabytes(megabytes());
-        probes.start_writing(SMALL);
+        probes.start_writing_slowly();
         let mut operator = Operator { nodes: BTreeMap::new(), last_id: 0, addresses: Arc::default(), probes };
         operator.register(first);
         operator
@@ -94,6 +94,14 @@ impl Operator {
     fn run(&self, at: u64, arguments: &[&str]) {
         let (done, output) = tool(arguments, self.nodes[&at].http());
         assert!(done, "{arguments:?} at node {at}: {output}");
+    }
+
+    /// Checks that the probes can still write, and have lost nothing.
+    fn check_probes(&mut self) {
+        self.probes.advance(LIMIT);
+        // On a busy machine, the probes would write faster than the check reads.
+        self.probes.stop_writing();
+        self.probes.check();
     }
 
     /// Waits until `holdfast status` succeeds. The next step follows at once.
@@ -224,8 +232,7 @@ fn an_operator_grows_renews_and_shrinks_a_cluster_without_losing_anything() {
     }
 
     stop.store(true, Ordering::Relaxed);
-    operator.probes.advance(LIMIT);
-    operator.probes.check();
+    operator.check_probes();
     if let Some(client) = client {
         check_rows(&operator, &client.join().unwrap());
     }
@@ -246,6 +253,5 @@ fn the_first_node_may_lose_its_disk_as_soon_as_three_nodes_are_healthy() {
         operator.replace(id, zone, true);
         operator.wait(&format!("node {id} replaced"));
     }
-    operator.probes.advance(LIMIT);
-    operator.probes.check();
+    operator.check_probes();
 }
