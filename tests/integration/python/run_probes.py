@@ -101,6 +101,7 @@ class ProbeRunner:
         """Checks that all writes since `forget_delays` have succeeded in time. The attacked protocol must only recover."""
         self.advance(PATIENCE_S)
         if self.protocol != attacked:
+            limit_s *= getattr(self.probe, "LIMIT_FACTOR", 1)
             expect(self.errors[self.earlier_errors:], [], f"errors beside {attacked}")
             assert self.slowest_s < limit_s, f"a write beside {attacked} took {self.slowest_s:.1f} s"
         elif self.slowest_s > limit_s / 4:

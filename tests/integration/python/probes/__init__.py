@@ -8,6 +8,7 @@ The module with the name of a protocol has a class `Probe`:
     read()                   yields (number, value) for all items
     close()
     try_lock()               takes a lock and keeps it, or returns False. Only protocols with locks have this method
+    LIMIT_FACTOR             optional: multiplies the time that a write may take beside an attack, if it has many requests
 
 The probe `outbox` uses two protocols, which it names in `LISTENERS`. It gets one list of addresses for each.
 """

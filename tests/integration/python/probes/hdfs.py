@@ -13,6 +13,9 @@ ITEMS, UNFINISHED = f"/{BUCKET}/{MARKER}", f"/{BUCKET}/unfinished"
 
 
 class Probe:
+    # One write needs five answers in a row: create, add a block, send its data, complete, rename.
+    LIMIT_FACTOR = 2
+
     def __init__(self, addresses, login):
         self.addresses, self.login = list(addresses), login
         self.hdfs = hdfs_checks.client(self.addresses, login)
