@@ -31,7 +31,7 @@ pub(crate) enum Call {
 /// Says what a commit does with [metadata](crate::SplitSettings::metadata_end).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum MetadataUse {
-    /// It changes none, and the first range makes its checks.
+    /// The commit changes no metadata, and the first range checks any that it has read.
     None,
     Changes,
     /// It must not get a timestamp if any metadata has changed after this one.

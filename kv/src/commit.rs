@@ -88,7 +88,7 @@ pub(crate) struct Committer<'a> {
     loaded: Option<BTreeMap<&'a [u8], u64>>,
 }
 
-/// An attempt, with what its failure may depend on.
+/// Holds an attempt, and the facts that decide how to repeat it after a failure.
 struct Plan {
     attempt: Attempt,
     has_merged_checks: bool,

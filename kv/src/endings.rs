@@ -27,7 +27,7 @@ const RELEASE_INTERVAL: Duration = Duration::from_millis(500);
 /// Maximum number of decisions that one entry releases. They fit into the smallest log record.
 const RELEASED_PER_ENTRY: usize = 32;
 
-/// Never returns.
+/// Finishes decided transactions and ends orphans whenever `replica` leads. Never returns.
 pub(crate) async fn end_transactions(link: &Arc<GroupLink>, replica: &Replica) {
     // The entries of a single range need not wake these tasks.
     while link.group.ranges().is_empty() {

@@ -31,13 +31,13 @@ use crate::{
 const MAX_KEPT_BYTES: usize = 1 << 20;
 /// Approximate memory use of a kept answer without its query and content, in bytes.
 const ANSWER_BYTES: usize = 128;
-/// Time for which a thread waits for a range that has not answered the last one.
+/// Time for which a blocking read waits for a range that has not answered the previous one.
 const FAILING_PATIENCE: Duration = Duration::from_secs(1);
 
 /// Identifies an answer by its range, its snapshot and its encoded query.
 pub(crate) type Question = (RangeId, u64, Bytes);
 
-/// Something that a read lacks.
+/// Names what a failed read needs from another node.
 enum Missing {
     Permission(Arc<Replica>, u64),
     Answer(Question),
@@ -179,7 +179,7 @@ impl Fetcher {
         Ok(is_readable)
     }
 
-    /// Forgets everything, because the transaction has a new snapshot.
+    /// Drops the cached answers and all other state, because the transaction has a new snapshot.
     pub(crate) fn clear(&mut self) {
         self.state = Mutex::default();
     }

@@ -295,7 +295,7 @@ impl GroupLink {
     }
 }
 
-/// Waits for as long as `replica` advances, but not long. Returns whether it has reached the state.
+/// Waits while `replica` advances, for at most [`MAX_CATCH_UP_TIME`]. Returns whether `is_reached` holds.
 pub(crate) async fn wait_briefly(replica: &Replica, is_reached: impl Fn(&Replica) -> bool) -> bool {
     if is_reached(replica) {
         return true;

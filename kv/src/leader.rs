@@ -41,7 +41,7 @@ struct Unstamped {
     completion: Completion<Bytes>,
 }
 
-/// New timestamps.
+/// Describes consecutive timestamps that the timestamp service has issued.
 pub(crate) struct Issued {
     pub(crate) first: u64,
     /// No metadata has changed between this timestamp and `first`.

@@ -25,7 +25,7 @@ use crate::{
     timestamps::TimestampService,
 };
 
-/// Never returns.
+/// Starts the leader tasks of each new replica, and stops those of removed replicas. Never returns.
 pub(crate) async fn run(link: &Arc<GroupLink>) {
     let mut running: BTreeMap<RangeId, (Arc<Replica>, AbortHandle)> = BTreeMap::new();
     let mut leaders = FuturesUnordered::new();
@@ -47,7 +47,7 @@ pub(crate) async fn run(link: &Arc<GroupLink>) {
     }
 }
 
-/// The parts of one range's leader.
+/// Answers the calls to the leader of one range.
 struct Services<'a> {
     leader: &'a Leader<'a>,
     /// Only the first range gets calls for it.

@@ -36,7 +36,7 @@ pub(crate) struct LocalNode {
     others: RwLock<BTreeMap<RangeId, Arc<Replica>>>,
     /// Wakes the one task that runs the leaders, when a replica comes or goes.
     pub(crate) replicas_changed: Notify,
-    /// The ranges for which the last thread has waited in vain.
+    /// The ranges that have not answered the last blocking read.
     pub(crate) failing_ranges: Mutex<BTreeSet<RangeId>>,
     /// The latest snapshot that this node has heard of, apart from those in the first range's log.
     latest_heard: AtomicU64,
@@ -107,7 +107,8 @@ impl LocalNode {
         self.latest_heard.fetch_max(timestamp, Ordering::SeqCst);
     }
 
-    /// Returns the oldest pinned snapshot that this node knows of, or the highest timestamp. The leader of the first range knows all.
+    /// Returns the timestamp of the oldest pinned snapshot, or `u64::MAX` if none is pinned. Only the leader of the first range
+    /// also knows the pins of other nodes.
     pub(crate) fn oldest_pin(&self) -> u64 {
         self.locks.pins.oldest(self.clock.time_since_boot()).unwrap_or(u64::MAX)
     }

@@ -72,7 +72,7 @@ impl<'a> Query<'a> {
     }
 }
 
-/// The answer to a query.
+/// Holds the keys and values with which a leader answers a [`Query`].
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Page {
     pub(crate) keys: Vec<(Bytes, Bytes)>,

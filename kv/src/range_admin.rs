@@ -16,11 +16,11 @@ use crate::{
     ranges::{Range, RangeMap},
 };
 
-/// Time between two questions to a leader that splits its range.
+/// Time between two checks whether a split has ended.
 const SPLIT_POLL: Duration = Duration::from_millis(20);
 /// Number of failed tries after which a client gives up its split.
 const MAX_SPLIT_FAILURES: u32 = 3;
-/// Time for which a list waits for the leader of a range.
+/// Time for which [`KvClient::ranges`] waits for the leader of each range.
 const DESCRIBE_LIMIT: Duration = Duration::from_secs(2);
 
 /// Describes a range.

@@ -242,7 +242,8 @@ impl Replica {
         self.write().watch = moving.map(Watch::new);
     }
 
-    /// Returns the keys of the watched records that have changed since the last call. Returns `None` if some are unknown.
+    /// Returns the keys of the records that have changed since the last call, for a split to copy. Returns `None` if too many
+    /// have changed, or a Raft snapshot has replaced the state.
     pub(crate) fn take_watched(&self) -> Option<BTreeSet<Bytes>> {
         self.write().watch.as_mut().map(Watch::take)
     }

@@ -182,7 +182,7 @@ fn decode_timestamp(record: Option<Bytes>) -> Result<Option<u64>, KvError> {
     Ok(record.map(|record| Decoder::new(&record).u64("decision")).transpose()?)
 }
 
-/// Runs `job` on the snapshot at `timestamp` as often as it takes: from memory, with what it has lacked, or from the disk.
+/// Runs `job` on the snapshot at `timestamp`. After `WouldBlock`, fetches from other nodes or reads the disk, and repeats it.
 pub(crate) async fn read<T, F>(link: &Arc<GroupLink>, timestamp: u64, mut job: F) -> Result<T, KvError>
 where
     T: Send + 'static,

@@ -206,7 +206,7 @@ impl RangeCopy<'_> {
         with_patience(&self.link.node.clock, propose).await
     }
 
-    /// Takes the verdict of an `Import` entry.
+    /// Counts an applied `Import` entry. Fails if it was refused, or this node no longer leads.
     fn count(&mut self, verdict: Verdict) -> Result<(), KvError> {
         if verdict != Verdict::Done || !self.replica.is_leader() {
             return Err(failure("another node has taken over"));
@@ -269,7 +269,7 @@ impl RangeCopy<'_> {
     }
 }
 
-/// Waits until the prepared parts of `replica` allow something, but not so long that a split would count as an orphan.
+/// Waits until `is_reached` holds. Returns `false` after [`MAX_WAIT`], before the split would count as an orphan.
 async fn wait_until(replica: &Replica, is_reached: impl Fn(&Replica) -> bool) -> bool {
     let wait = async move {
         loop {

@@ -20,11 +20,11 @@ use crate::{
     split::split,
 };
 
-/// Time between two looks at the size of the range.
+/// Time between two checks of the size of the range.
 const INTERVAL: Duration = Duration::from_secs(1);
 /// Number of intervals for which a range that is too large is left alone, after it could not be split.
 const PAUSE_INTERVALS: u32 = 10;
-/// Size of the records that one job of the search for a key reads, in bytes.
+/// Limits how much one job reads while it searches for the key of a split, in bytes.
 const SEARCH_BYTES: u64 = 4 << 20;
 
 #[derive(Default)]
@@ -60,7 +60,7 @@ impl<'a> Splitter<'a> {
         Ok(())
     }
 
-    /// Never returns.
+    /// Splits the range when a client asks for it, or when it is too large. Never returns.
     pub(crate) async fn run(&self) {
         let Some(settings) = &self.link.node.settings.splits else { return std::future::pending().await };
         let mut pause = 0_u32;
@@ -84,8 +84,8 @@ impl<'a> Splitter<'a> {
         }
     }
 
-    /// Gives the last half of the allowed size to a new range. Returns `false` if the range is as before, for example
-    /// because only garbage makes it too large.
+    /// Moves the highest keys, about half of `range_bytes`, to a new range. Returns `false` if there was no split, for example
+    /// because the range is small enough without its dropped keys.
     async fn split_by_size(&self, settings: &SplitSettings) -> Result<bool, KvError> {
         let Some(mut rest) = self.replica.bounds() else { return Ok(false) };
         rest.start = rest.start.max(settings.lowest_split.clone().into());

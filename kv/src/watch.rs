@@ -26,7 +26,7 @@ impl Watch {
         Watch { moving, keys: BTreeSet::new(), memory_bytes: 0 }
     }
 
-    /// Takes the key of a changed record. Returns `false` if there are too many.
+    /// Remembers the key of a changed record, if the new range needs it. Returns `false` once the keys exceed [`MAX_BYTES`].
     pub(crate) fn add(&mut self, record_key: &Bytes) -> bool {
         let is_needed = match &record_key[..] {
             [CURRENT, key @ ..] => self.moving.contains(key),

@@ -98,7 +98,7 @@ impl EventLoop {
         }
     }
 
-    /// Takes the answer to [`EventLoop::confirm_catalog`]. After a failure, the next tick asks again.
+    /// Opens and removes replicas after [`EventLoop::confirm_catalog`] has succeeded. After a failure, the next tick asks again.
     pub(super) fn on_catalog_confirmed(&mut self, terms: Option<Vec<(GroupId, u64)>>) {
         self.ranges.is_confirming = false;
         let Some(terms) = terms else { return };

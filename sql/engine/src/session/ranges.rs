@@ -136,7 +136,7 @@ impl SqlSession {
         format!("{name} ({})", self.describe_values(table, index, rest).join(", "))
     }
 
-    /// Returns the texts of the values at the start of `key`. The list ends with `?` at one that cannot or must not be shown.
+    /// Returns the column values in `key` as text. Ends with `?` at a value that cannot be decoded, or that the user may not read.
     fn describe_values(&self, table: &Table, index: &Index, mut key: &[u8]) -> Vec<String> {
         let may_read = self.state.rights.has(&self.state.schema, Protected::table(table), Privilege::Select);
         let mut texts = Vec::new();
