@@ -22,6 +22,7 @@ mod catalog;
 mod completion;
 #[cfg(feature = "conformance")]
 pub mod conformance;
+mod deciding_group;
 mod files;
 mod index_entries;
 mod key_interval;
@@ -43,6 +44,7 @@ pub use catalog::{
 pub use completion::{Completion, CompletionFuture, CompletionQueue, completion, on_completion};
 pub use core_types::{Page, PagePosition, PartitionRows, Row, Selection, Slice, TableSize};
 pub use core_types::{ReadTier, ScanDirection};
+pub use deciding_group::{DecidingGroup, DecidingKeys, KeyVersion, KeyWrite, KeysCondition};
 pub use files::{
     AttributeChange, CallId, DirectoryPage, FileAppender, FileAttributes, FileCaller, FileChange, FileClient,
     FileFault, FileLease, FilePath, FileStatus, FileSummary, NewFile, RenameMode,
@@ -92,6 +94,8 @@ pub struct Store {
     pub logs: Arc<dyn Logs>,
     /// Buckets and their objects. `None` in the stores of tests that need none.
     pub objects: Option<Arc<dyn Objects>>,
+    /// The keys of etcd, for transactions of other protocols. Only the store that protocols get from a server has them.
+    pub deciding_keys: Option<Arc<dyn DecidingKeys>>,
 }
 
 impl Store {

@@ -1,7 +1,8 @@
 //! Divides a commit into one entry for each of its ranges, and runs one attempt: all but one range prepare, and then that one
-//! decides (ADR 54). Its leader finishes the others.
+//! decides (ADR 54). Its leader finishes the others. If the commit is large, or another group decides it, all ranges
+//! prepare, and the first one has the decision (ADR 56 and 57).
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, mem};
 
 use api::Proposal;
 use core_types::{Error, ErrorKind, key_encoding::after_prefix};
@@ -18,6 +19,9 @@ use crate::{
 
 /// Size up to which a commit that drops a prefix is accepted although memory or disk are full, in bytes.
 const MAX_DROP_BYTES: usize = 64 << 10;
+
+/// Number of times that a coordinator asks for an outcome which is still pending. Its own replica may lag.
+const MAX_OUTCOME_REQUESTS: usize = 3;
 
 /// The entries of one attempt.
 pub(crate) struct Attempt {
@@ -44,7 +48,8 @@ impl Attempt {
         let drops_prefix = !commit.dropped.is_empty();
         let changes_metadata = commit.writes.first().is_some_and(|(key, _)| *key < metadata_end);
         let mut metadata = if changes_metadata { MetadataUse::Changes } else { MetadataUse::None };
-        let mut parts = if map.is_empty() { vec![(RangeId::FIRST, commit)] } else { parts_of(map, &commit) };
+        let mut parts =
+            if map.is_empty() { vec![(RangeId::FIRST, commit)] } else { parts_of(map, &commit, &[]) };
         // The first attempt leaves its checks of metadata to the timestamp service, which refuses it after any change.
         if let [(RangeId::FIRST, first), _, ..] = &parts[..]
             && first.attempt.number == 1
@@ -58,6 +63,23 @@ impl Attempt {
         let decision = parts.remove(parts.iter().position(|(_, part)| has_changes(part)).unwrap_or(0));
         let frees_memory = |bytes| only_deletes || (drops_prefix && bytes <= MAX_DROP_BYTES);
         Attempt { metadata, ..Attempt::of_parts(decision, parts, frees_memory) }
+    }
+
+    /// Creates an attempt in which the first range prepares too, and so do the `ranges` of a large commit.
+    pub(crate) fn preparing_all(
+        map: &RangeMap,
+        mut commit: Commit<'_>,
+        ranges: &[Range],
+        metadata: MetadataUse,
+        frees_memory: bool,
+    ) -> Attempt {
+        let Commit { attempt, time_us, checked_at, .. } = commit;
+        // A deciding group may still refuse after the decision, so the values wait in the prepared part.
+        let enqueued = if commit.request.is_none() { mem::take(&mut commit.enqueued) } else { Vec::new() };
+        let decision = Commit { attempt, time_us, checked_at, enqueued, ..Commit::default() };
+        let ranges = [ranges, &[map.of_key(&[], checked_at)]].concat();
+        let parts = parts_of(map, &commit, &ranges);
+        Attempt { metadata, ..Attempt::of_parts((RangeId::FIRST, decision), parts, |_| frees_memory) }
     }
 
     /// Creates an attempt from its parts. `frees_memory` gets the size of an entry.
@@ -86,6 +108,15 @@ impl Attempt {
 
     /// Prepares and decides. Unless the inner result is `Done`, the attempt has not committed and never will.
     pub(crate) async fn run(self, link: &GroupLink) -> Result<Result<Verdict, Error>, KvError> {
+        self.run_with(link, async { Ok(Verdict::Done) }).await
+    }
+
+    /// Works like [`Attempt::run`], but decides only if `extend` is `Done`. That runs after all ranges have prepared.
+    pub(crate) async fn run_with(
+        self,
+        link: &GroupLink,
+        extend: impl Future<Output = Result<Verdict, Error>>,
+    ) -> Result<Result<Verdict, Error>, KvError> {
         let prepare =
             |(range, proposal): &(RangeId, Proposal)| link.propose_repeatedly(*range, proposal.clone());
         let refusal = join_all(self.prepares.iter().map(prepare))
@@ -94,7 +125,10 @@ impl Attempt {
             .find(|result| *result != Ok(Verdict::Done));
         let result = match refusal {
             Some(refusal) => refusal,
-            None => self.decide(link).await?,
+            None => match extend.await {
+                Ok(Verdict::Done) => self.decide(link).await?,
+                refusal => refusal,
+            },
         };
         if result != Ok(Verdict::Done) {
             self.prepares.iter().for_each(|(range, _)| link.withdraw(*range, self.id));
@@ -108,16 +142,32 @@ impl Attempt {
         let had_no_effect = |cause: &Error| {
             is_refusal(cause) || matches!(cause.kind, ErrorKind::Invalid | ErrorKind::PermissionDenied)
         };
-        let reason = match link.propose_timed(decider, self.time_us, proposal, self.metadata).await {
+        let mut result = link.propose_timed(decider, self.time_us, proposal, self.metadata).await;
+        let reason = match &result {
             Ok(Verdict::Late) => "the commit has needed a timestamp from the leader".to_owned(),
-            Err(cause) if !had_no_effect(&cause) => cause.message.to_string(),
-            result => return Ok(result),
+            Ok(Verdict::Pending) => "the Raft group of etcd has not decided in time".to_owned(),
+            Err(cause) if !had_no_effect(cause) => cause.message.to_string(),
+            _ => return Ok(result),
         };
-        match Box::pin(link.force_outcome(decider, self.id, self.checked_at)).await {
-            Ok(Verdict::Done) => Ok(Ok(Verdict::Done)),
-            Ok(Verdict::Aborted) => Ok(Err(Error::busy("the commit was lost on its way to the log"))),
-            _ => Err(KvError::OutcomeUnknown(reason)),
+        for _ in 0..MAX_OUTCOME_REQUESTS {
+            if result == Ok(Verdict::Pending) {
+                if Box::pin(link.resolution(self.id)).await.is_err() {
+                    break;
+                } else if link.node.replica.decision(self.id).is_some_and(|decision| !decision.is_pending) {
+                    return Ok(Ok(Verdict::Done));
+                }
+            }
+            result = Box::pin(link.force_outcome(decider, self.id, self.checked_at)).await;
+            match result {
+                Ok(Verdict::Done | Verdict::Conflict) => return Ok(result),
+                Ok(Verdict::Aborted) => {
+                    return Ok(Err(Error::busy("the commit was lost on its way to the log")));
+                }
+                Ok(Verdict::Pending) => {}
+                _ => break,
+            }
         }
+        Err(KvError::OutcomeUnknown(reason))
     }
 }
 
@@ -128,9 +178,10 @@ fn has_changes(part: &Commit<'_>) -> bool {
         && part.enqueued.is_empty())
 }
 
-/// Returns the parts of `commit` by ascending id of their ranges. There is at least one.
-fn parts_of<'a>(map: &RangeMap, commit: &Commit<'a>) -> Vec<(RangeId, Commit<'a>)> {
-    let (timestamp, mut ranges, mut last) = (commit.checked_at, BTreeMap::new(), None::<Range>);
+/// Returns the parts of `commit` by ascending id of their ranges. There is one for each of `further`, and at least one.
+fn parts_of<'a>(map: &RangeMap, commit: &Commit<'a>, further: &[Range]) -> Vec<(RangeId, Commit<'a>)> {
+    let mut ranges = BTreeMap::from_iter(further.iter().map(|range| (range.id, range.clone())));
+    let (timestamp, mut last) = (commit.checked_at, None::<Range>);
     let mut add = |from: &[u8], to: &[u8]| {
         if !last.as_ref().is_some_and(|range| range.contains(from) && to <= range.limit()) {
             let found = map.between(from, to, timestamp);
@@ -160,6 +211,7 @@ fn part_in<'a>(range: &Range, commit: &Commit<'a>) -> Commit<'a> {
         created: commit.created.iter().copied().filter(|(prefix, _)| range.contains(prefix)).collect(),
         dropped: commit.dropped.iter().copied().filter(has_keys_under).collect(),
         enqueued: if range.id == RangeId::FIRST { commit.enqueued.clone() } else { Vec::new() },
+        request: commit.request.filter(|_| range.id == RangeId::FIRST),
         new_keys: Vec::new(),
         participants: Vec::new(),
         ..*commit

@@ -17,9 +17,9 @@ use crate::{
     sorted_keys::SortedKeys,
 };
 
-/// Maximum size of a transaction's changes outside new prefixes, in bytes. The rest of a log record of 16 MiB
-/// is for the checks. A node's setting `log.max_record_bytes` may lower the limit.
-const MAX_CHANGED_BYTES: usize = (16 << 20) - (256 << 10);
+/// Maximum size of the values that a transaction adds to queues, in bytes. They are in one entry. The rest of a log record of
+/// 16 MiB is for the checks. A node's setting `log.max_record_bytes` may lower the limit.
+const MAX_ENQUEUED_BYTES: usize = (16 << 20) - (256 << 10);
 
 /// Maximum size of the lengths that an entry stores with a change, in bytes.
 pub(crate) const FRAMING_BYTES: usize = 8;
@@ -39,7 +39,7 @@ pub(crate) struct WriteMap {
     pub(crate) entry_bytes: usize,
 }
 
-fn entry_bytes(key: &[u8], value: &Value) -> usize {
+pub(crate) fn entry_bytes(key: &[u8], value: &Value) -> usize {
     FRAMING_BYTES + key.len() + value.as_ref().map_or(0, |value| value.len())
 }
 
@@ -108,7 +108,7 @@ pub(crate) struct Changes {
     /// Values for the ends of queues, in order, each after the name of its queue.
     pub(crate) enqueued: Vec<(Key, Box<[u8]>)>,
     /// Size of `enqueued` in an entry.
-    enqueued_bytes: usize,
+    pub(crate) enqueued_bytes: usize,
     journal: Vec<Undo>,
     /// Memory use of all steps in the journal. A replaced value moves to the journal, so it still counts.
     bytes: usize,
@@ -174,12 +174,7 @@ impl Changes {
         let undo = if self.new_prefix_of(&key).is_some() {
             Undo::NewKey { previous: self.new_keys.replace(&key, Some(value)), key }
         } else {
-            let previous = self.writes.replace(&key, Some(value));
-            if let Err(error) = self.check_room(0) {
-                self.writes.replace(&key, previous);
-                return Err(error);
-            }
-            Undo::Write { key, previous }
+            Undo::Write { previous: self.writes.replace(&key, Some(value)), key }
         };
         self.journal.push(undo);
         self.bytes += bytes;
@@ -189,20 +184,14 @@ impl Changes {
     pub(crate) fn enqueue(&mut self, queue: &[u8], value: Vec<u8>) -> Result<(), KvError> {
         check_sizes(queue, &value)?;
         let bytes = FRAMING_BYTES + queue.len() + value.len();
-        self.check_room(bytes)?;
+        if self.enqueued_bytes + bytes > MAX_ENQUEUED_BYTES {
+            let message = format!("the records of a transaction may have at most {MAX_ENQUEUED_BYTES} bytes");
+            return Err(KvError::TooLarge(message));
+        }
         self.enqueued.push((queue.into(), value.into()));
         self.journal.push(Undo::Enqueue);
         self.enqueued_bytes += bytes;
         self.bytes += CHANGE_BYTES + bytes;
-        Ok(())
-    }
-
-    /// Fails unless the entry of the commit has room for `bytes` more.
-    fn check_room(&self, bytes: usize) -> Result<(), KvError> {
-        if self.writes.entry_bytes + self.enqueued_bytes + bytes > MAX_CHANGED_BYTES {
-            let message = format!("the changes of a transaction may have at most {MAX_CHANGED_BYTES} bytes");
-            return Err(KvError::TooLarge(message));
-        }
         Ok(())
     }
 

@@ -5,7 +5,7 @@ use std::sync::{
     atomic::{AtomicU32, Ordering},
 };
 
-use api::StateMachine;
+use api::{DecidingGroup, StateMachine};
 use replicated_state::GroupClient;
 use runtime::{Clock, Entropy, sync::Mutex};
 
@@ -61,8 +61,18 @@ impl KvStore {
 
     /// Returns a client of the group that runs the state machine. This costs one allocation.
     pub fn client(&self, group: GroupClient) -> KvClient {
+        self.client_with(group, None)
+    }
+
+    /// Works like [`KvStore::client`]. Its [background work](KvClient::run_background) passes the
+    /// [requests](KvTransaction::commit_if) of all transactions to `deciding_group`.
+    pub fn client_with(
+        &self,
+        group: GroupClient,
+        deciding_group: Option<Arc<dyn DecidingGroup>>,
+    ) -> KvClient {
         KvClient {
-            link: Arc::new(GroupLink { node: self.node.clone(), group }),
+            link: Arc::new(GroupLink { node: self.node.clone(), group, deciding_group }),
             session: None,
             private_keys: None,
         }

@@ -10,19 +10,21 @@ use runtime::time;
 
 use crate::{
     attempt::Attempt,
+    calls::MetadataUse,
     changes::{Changes, FRAMING_BYTES},
     checks::Demand,
     entry::{Commit, Entry, Load, Verdict},
     error::KvError,
     footprint::{Footprint, validate},
     group_link::{GroupLink, Patience, with_patience},
+    large_writes::LargeWrites,
     local_node::LocalNode,
-    ranges::RangeMap,
+    ranges::{Range, RangeMap},
     records::{AttemptId, MAX_KEY_BYTES, RangeId, TransactionId, current_key},
 };
 
-/// Size of the new keys in one entry, and of each kind of checks, in bytes. Applying an entry delays the next
-/// sync of all protocols, so only the changes that must be atomic make it larger.
+/// Size of the changes in one entry, and of each kind of checks, in bytes. Applying an entry delays the next sync of all
+/// protocols.
 const PART_BYTES: usize = 1 << 20;
 
 /// Size below which smaller parts do not help an entry to fit into a log record, in bytes.
@@ -91,6 +93,8 @@ pub(crate) struct Committer<'a> {
 /// Holds an attempt, and the facts that decide how to repeat it after a failure.
 struct Plan {
     attempt: Attempt,
+    /// The ranges that get the writes in parts. Empty unless the commit is large.
+    large_ranges: Vec<Range>,
     has_merged_checks: bool,
     /// Size of the largest part of the entry that a smaller `part_bytes` would shrink.
     shrinkable_bytes: usize,
@@ -108,8 +112,8 @@ impl<'a> Committer<'a> {
         Committer { link, footprint, attempt, checked_at, part_bytes: PART_BYTES, loaded: None }
     }
 
-    /// Returns the range that has decided.
-    pub(crate) async fn commit(mut self) -> Result<RangeId, KvError> {
+    /// Returns whether the entry of the decision has released the transaction's locks.
+    pub(crate) async fn commit(mut self) -> Result<bool, KvError> {
         let node = &*self.link.node;
         self.warm_cache().await;
         let (mut patience, mut false_conflicts, mut was_blocked) = (None, 0, false);
@@ -132,8 +136,12 @@ impl<'a> Committer<'a> {
                 continue;
             }
             self.attempt.number += 1;
-            let Plan { attempt, has_merged_checks, shrinkable_bytes } = self.next_attempt(&map);
-            let (decider, result) = (attempt.decision.0, attempt.run(self.link).await?);
+            let Plan { attempt, large_ranges, has_merged_checks, shrinkable_bytes } = self.next_attempt(&map);
+            let releases_locks = attempt.decision.0 == RangeId::FIRST && !self.prepares_all();
+            let result = match large_ranges.is_empty() {
+                true => attempt.run(self.link).await?,
+                false => Box::pin(self.run_large(attempt, &large_ranges)).await?,
+            };
             was_blocked = result == Ok(Verdict::Aborted);
             let cause = match result {
                 Ok(Verdict::Conflict) if has_merged_checks && false_conflicts < MAX_FALSE_CONFLICTS => {
@@ -147,7 +155,7 @@ impl<'a> Committer<'a> {
                         "a split, or a transaction whose commit is under way, has locked the same data",
                     )
                 }
-                Ok(verdict) => return result_of(verdict).map(|()| decider),
+                Ok(verdict) => return result_of(verdict).map(|()| releases_locks),
                 Err(cause) if cause.kind == ErrorKind::Invalid => {
                     self.shrink_parts(shrinkable_bytes, cause)?;
                     continue;
@@ -156,6 +164,33 @@ impl<'a> Committer<'a> {
             };
             patience.get_or_insert_with(|| Patience::new(&node.clock)).pause(cause).await?;
         }
+    }
+
+    /// Runs the attempt of a large commit. It returns after the finish, because the next holders of its locks would have to wait.
+    async fn run_large(&self, attempt: Attempt, ranges: &[Range]) -> Result<Result<Verdict, Error>, KvError> {
+        let Committer { link, footprint, attempt: id, checked_at, part_bytes, .. } = *self;
+        // The decision needs the history of the time that the entries take.
+        let _pin = link.node.locks.pins.pin(checked_at);
+        let participants = Vec::from_iter(attempt.prepares.iter().map(|(range, _)| *range));
+        let writes = LargeWrites { link, footprint, attempt: id, checked_at, part_bytes, ranges };
+        let result = attempt.run_with(link, writes.prepare(&participants)).await?;
+        if let Some(decision) = link.node.replica.decision(id).filter(|_| result == Ok(Verdict::Done)) {
+            // After a failure, the leader of the first range still finishes.
+            link.finish(id, &decision).await;
+        }
+        Ok(result)
+    }
+
+    /// Returns whether the writes need several entries. Only a store that may have several ranges ends orphans.
+    fn is_large(&self) -> bool {
+        let (settings, changes) = (&self.link.node.settings, &self.footprint.changes);
+        let count = changes.writes.values.len();
+        let is_too_long = count > 0 && changes.writes.entry_bytes + changes.enqueued_bytes > self.part_bytes;
+        settings.splits.is_some() && (count > settings.part_keys || is_too_long)
+    }
+
+    fn prepares_all(&self) -> bool {
+        self.footprint.request.is_some() || self.is_large()
     }
 
     /// Returns the timestamp up to which a validation asks no leader, unless the checks are so old that it should.
@@ -178,13 +213,16 @@ impl<'a> Committer<'a> {
     /// Returns whether the new keys must be written before the commit. Readers do not find them in a prepared part.
     fn needs_loads(&self, map: &RangeMap) -> bool {
         let Changes { new_keys, filled, .. } = &self.footprint.changes;
-        let max_bytes = if map.is_empty() { self.part_bytes } else { 0 };
+        let max_bytes = if map.is_empty() && !self.prepares_all() { self.part_bytes } else { 0 };
         new_keys.entry_bytes > max_bytes || !filled.is_empty()
     }
 
     /// Reads the versions that the commit replaces, so that applying it does not wait for this node's disk.
     async fn warm_cache(&self) {
         let node = &self.link.node;
+        if self.is_large() {
+            return;
+        }
         if self.footprint.changes.writes.values.len() > MAX_PROBED_KEYS
             || self.footprint.read_written_keys(node, ReadTier::Memory).is_err()
         {
@@ -264,7 +302,7 @@ impl<'a> Committer<'a> {
     }
 
     fn next_attempt(&self, map: &RangeMap) -> Plan {
-        let Footprint { changes, checks } = &**self.footprint;
+        let (Footprint { changes, checks, request }, is_large) = (&**self.footprint, self.is_large());
         let mut lists = [Demand::Unchanged, Demand::NotDeleted]
             .map(|demand| checks.spans(demand, |key| self.footprint.is_written(key)));
         let (mut has_merged_checks, mut shrinkable_bytes) = (false, 0);
@@ -279,14 +317,23 @@ impl<'a> Committer<'a> {
             checked_at: self.checked_at,
             unchanged: lists[0].spans(),
             not_deleted: lists[1].spans(),
-            writes: changes.writes.values.iter().map(|(key, value)| (&**key, value.as_deref())).collect(),
+            writes: Vec::new(),
             created: self.created().map(|prefix| (prefix, parts(prefix))).collect(),
             new_keys: Vec::new(),
             dropped: changes.dropped.difference(&changes.created).map(|prefix| &**prefix).collect(),
             enqueued: changes.enqueued.iter().map(|(queue, value)| (&**queue, &**value)).collect(),
             participants: Vec::new(),
             split: None,
+            is_large,
+            request: request.as_deref(),
         };
+        if !is_large {
+            commit.writes =
+                changes.writes.values.iter().map(|(key, value)| (&**key, value.as_deref())).collect();
+        }
+        if self.link.node.settings.splits.is_some() {
+            shrinkable_bytes = shrinkable_bytes.max(changes.writes.entry_bytes);
+        }
         // No key begins with a longer prefix.
         commit.created.retain(|(prefix, _)| prefix.len() <= MAX_KEY_BYTES);
         commit.dropped.retain(|prefix| prefix.len() <= MAX_KEY_BYTES);
@@ -294,9 +341,19 @@ impl<'a> Committer<'a> {
             commit.new_keys = self.created().flat_map(|prefix| self.new_keys(prefix)).collect();
             shrinkable_bytes = shrinkable_bytes.max(changes.new_keys.entry_bytes);
         }
-        let attempt =
-            Attempt::new(map, commit, changes.has_new_keys(), self.link.node.settings.metadata_end());
-        Plan { attempt, has_merged_checks, shrinkable_bytes }
+        let metadata_end = self.link.node.settings.metadata_end();
+        let large_ranges = if is_large { self.footprint.ranges(map, self.checked_at) } else { Vec::new() };
+        let attempt = if self.prepares_all() {
+            let changes_metadata =
+                changes.writes.values.keys().next().is_some_and(|key| **key < *metadata_end);
+            let metadata = if changes_metadata { MetadataUse::Changes } else { MetadataUse::None };
+            // The `Extend` entries add the data. Those that only delete are accepted although the disk is full.
+            let frees_memory = is_large && changes.enqueued.is_empty();
+            Attempt::preparing_all(map, commit, &large_ranges, metadata, frees_memory)
+        } else {
+            Attempt::new(map, commit, changes.has_new_keys(), metadata_end)
+        };
+        Plan { attempt, large_ranges, has_merged_checks, shrinkable_bytes }
     }
 }
 
@@ -305,7 +362,7 @@ fn result_of(verdict: Verdict) -> Result<(), KvError> {
         Verdict::Done => Ok(()),
         Verdict::Conflict | Verdict::Aborted => Err(KvError::Conflict),
         Verdict::TooOld => Err(KvError::SnapshotTooOld),
-        Verdict::Malformed | Verdict::Late | Verdict::Fenced => {
+        Verdict::Malformed | Verdict::Late | Verdict::Fenced | Verdict::Pending => {
             Err(KvError::Failed(Error::bug("the group has rejected an entry as malformed")))
         }
     }

@@ -14,9 +14,13 @@ use crate::{
     split_changes::plan_split,
 };
 
-/// Returns the effect of `commit` at `timestamp`. Changes nothing.
-pub(crate) fn plan_commit(replica: &Replica, commit: &Commit<'_>, timestamp: u64) -> Result<Update, KvError> {
-    let mut update = Update::default();
+/// Adds the effect of `commit` at `timestamp` to `update`. The history has `earlier` records with this timestamp.
+pub(crate) fn plan_commit(
+    replica: &Replica,
+    commit: &Commit<'_>,
+    (timestamp, earlier): (u64, u32),
+    update: &mut Update,
+) -> Result<(), KvError> {
     for (prefix, parts) in commit.created.iter().filter(|(_, parts)| *parts > 0) {
         // Before a finish, a later transaction may have dropped the prefix.
         if loaded_parts(replica, prefix, commit.attempt.transaction)? == Some(*parts) {
@@ -39,14 +43,17 @@ pub(crate) fn plan_commit(replica: &Replica, commit: &Commit<'_>, timestamp: u64
         }
         changes.push(KeyChange { key, is_deletion: value.is_none(), has_replaced });
     }
-    put_new_keys(&mut update, &commit.new_keys, timestamp);
+    put_new_keys(update, &commit.new_keys, timestamp);
     for prefix in &commit.dropped {
         update.put(prefix_key(prefix), PrefixState::Dropped { timestamp }.encode());
     }
-    commit.split.iter().for_each(|split| plan_split(replica, split, timestamp, &mut update));
-    plan_enqueue(replica, &commit.enqueued, timestamp, &mut update);
-    update.set_history(HistoryRecord::parts(timestamp, commit.attempt, AttemptEvent::Committed, &changes));
-    Ok(update)
+    commit.split.iter().for_each(|split| plan_split(replica, split, timestamp, update));
+    plan_enqueue(replica, &commit.enqueued, timestamp, update);
+    update.continue_history(
+        earlier,
+        HistoryRecord::parts(timestamp, commit.attempt, AttemptEvent::Committed, &changes),
+    );
+    Ok(())
 }
 
 /// Adds keys under a new prefix. They replace nothing and conflict with nothing, so they need no history.

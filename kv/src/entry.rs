@@ -58,6 +58,10 @@ pub(crate) struct Commit<'a> {
     pub(crate) participants: Vec<RangeId>,
     /// Set in all parts of a split, which have no other content.
     pub(crate) split: Option<Split<'a>>,
+    /// `true` if this prepared part has no `writes`, because `Extend` entries bring them.
+    pub(crate) is_large: bool,
+    /// The request for the [deciding group](api::DecidingGroup). Only the prepared part of the first range has one.
+    pub(crate) request: Option<&'a [u8]>,
 }
 
 /// Gives the keys of the range `parent` from `key` on to the range `child`, which has imported them.
@@ -112,6 +116,8 @@ impl<'a> Commit<'a> {
         out.list(&self.enqueued, put_pair);
         out.list(&self.participants, |out, range| range.encode(out));
         out.option(self.split.as_ref(), |out, split| split.encode(out));
+        out.u8(self.is_large.into());
+        out.option(self.request.as_ref(), |out, request| out.bytes(request));
     }
 
     fn decode(reader: &mut Decoder<'a>) -> Result<Commit<'a>, DecodeError> {
@@ -128,6 +134,8 @@ impl<'a> Commit<'a> {
             enqueued: take_pairs(reader)?,
             participants: reader.list("ranges", RangeId::decode)?,
             split: reader.option("split", Split::decode)?,
+            is_large: reader.u8("size")? != 0,
+            request: reader.option("request", |reader| reader.bytes("request"))?,
         })
     }
 
@@ -206,17 +214,31 @@ pub(crate) enum Entry<'a> {
     Collect(Collect),
     /// Removes a limited number of values from queues, each up to a position. The names ascend.
     Dequeue(Vec<(&'a [u8], QueuePosition)>),
-    /// Checks and locks a part, which the range `decider` commits or aborts. The part has neither `new_keys` nor `enqueued`.
+    /// Checks and locks a part, which the range `decider` commits or aborts. The part has no `new_keys`, and
+    /// `enqueued` only with a `request`.
     Prepare {
         decider: RangeId,
         part: Commit<'a>,
     },
-    /// Commits a prepared part.
+    /// Checks and locks further `writes` of a large part, as intents. They follow all keys of the `number` earlier entries.
+    Extend {
+        number: u64,
+        part: Commit<'a>,
+    },
+    /// Says that the coordinator of a large part is still at work.
+    Renew(AttemptId),
+    /// Ends a pending decision with the answer of the deciding group. It needs a timestamp.
+    Resolve {
+        attempt: AttemptId,
+        time_us: u64,
+        has_committed: bool,
+    },
+    /// Commits a prepared part, or the first intents of a large one.
     Finish {
         attempt: AttemptId,
         timestamp: u64,
     },
-    /// Removes a prepared part.
+    /// Removes a prepared part, or the first intents of a large one.
     Withdraw(AttemptId),
     /// Says that all ranges have finished these decisions. It needs a [`Stamp`] that was issued after that.
     Release(Vec<AttemptId>),
@@ -233,7 +255,7 @@ pub(crate) enum Entry<'a> {
     },
 }
 
-/// The timestamp that a leader has chosen for a `Commit`, an `Outcome` or a `Release`. It precedes the entry in the log.
+/// The timestamp that a leader has chosen for a `Commit`, an `Outcome`, a `Resolve` or a `Release`. It precedes the entry in the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Stamp {
     pub(crate) epoch: u64,
@@ -300,6 +322,21 @@ impl<'a> Entry<'a> {
                 out.u8(6);
                 decider.encode(&mut out);
                 part.encode(&mut out);
+            }
+            Entry::Extend { number, part } => {
+                out.u8(14);
+                out.varint(*number);
+                part.encode(&mut out);
+            }
+            Entry::Renew(attempt) => {
+                out.u8(15);
+                attempt.encode(&mut out);
+            }
+            Entry::Resolve { attempt, time_us, has_committed } => {
+                out.u8(16);
+                attempt.encode(&mut out);
+                out.u64(*time_us);
+                out.u8((*has_committed).into());
             }
             Entry::Finish { attempt, timestamp } => {
                 out.u8(7);
@@ -377,6 +414,13 @@ impl<'a> Entry<'a> {
                 start: take_key(reader)?,
                 end: take_key(reader)?,
                 timestamp: take_time(reader)?,
+            },
+            14 => Entry::Extend { number: reader.varint("number")?, part: Commit::decode(reader)? },
+            15 => Entry::Renew(AttemptId::decode(reader)?),
+            16 => Entry::Resolve {
+                attempt: AttemptId::decode(reader)?,
+                time_us: take_time(reader)?,
+                has_committed: reader.u8("outcome")? != 0,
             },
             _ => return Err(DecodeError("kind of entry")),
         };
@@ -460,28 +504,31 @@ fn take_queues<'a>(reader: &mut Decoder<'a>) -> Result<Vec<(&'a [u8], QueuePosit
 pub(crate) enum Verdict {
     /// The entry has taken effect, now or earlier. For `Outcome`, the commit has taken effect.
     Done,
-    /// A concurrent transaction or the garbage collection has interfered.
+    /// A concurrent transaction or the garbage collection has interfered, or the deciding group has refused.
     Conflict,
     /// The attempt has met a split or the locks of a prepared transaction, or an `Outcome` entry has made it impossible.
     Aborted,
     /// The history after `checked_at` is no longer complete.
     TooOld,
     /// The timestamp is too low, and nothing has changed. An entry without a [`Stamp`] might succeed if it came again.
-    /// For the part 0 of an `Import`, more records remain to be removed.
+    /// For the part 0 of an `Import`, and for a `Finish` or `Withdraw` of a large part, more records remain.
     Late,
     /// Another leader has taken over, and nothing has changed.
     Fenced,
+    /// The attempt has its timestamp, and the deciding group has not answered yet.
+    Pending,
     Malformed,
 }
 
 impl Verdict {
-    const CODES: [(Verdict, &'static [u8]); 6] = [
+    const CODES: [(Verdict, &'static [u8]); 7] = [
         (Verdict::Done, &[1]),
         (Verdict::Conflict, &[2]),
         (Verdict::Aborted, &[3]),
         (Verdict::TooOld, &[4]),
         (Verdict::Late, &[5]),
         (Verdict::Fenced, &[6]),
+        (Verdict::Pending, &[7]),
     ];
 
     pub(crate) fn encode(self) -> Bytes {

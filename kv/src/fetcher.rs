@@ -23,7 +23,7 @@ use crate::{
     error::KvError,
     group_link::GroupLink,
     queries::{Page, Query},
-    records::RangeId,
+    records::{AttemptId, RangeId},
     replica::Replica,
 };
 
@@ -41,6 +41,8 @@ pub(crate) type Question = (RangeId, u64, Bytes);
 enum Missing {
     Permission(Arc<Replica>, u64),
     Answer(Question),
+    /// The end of a pending decision.
+    Resolution(AttemptId),
 }
 
 #[derive(Default)]
@@ -120,6 +122,15 @@ impl Fetcher {
         }
     }
 
+    /// Returns once the decision of `attempt` is no longer pending.
+    pub(crate) fn await_resolution(&self, attempt: AttemptId, tier: ReadTier) -> Result<(), KvError> {
+        if may_wait(tier) {
+            self.wait(RangeId::FIRST, self.link.resolution(attempt))
+        } else {
+            Err(self.miss(Missing::Resolution(attempt)))
+        }
+    }
+
     /// Waits on this thread for a request to `range`. It gives up early while the range is known to fail, so that the readers of
     /// that range leave the threads to others.
     fn wait<T>(
@@ -159,6 +170,7 @@ impl Fetcher {
             Some(Missing::Permission(replica, timestamp)) => {
                 self.get_permission(&replica, timestamp).await?;
             }
+            Some(Missing::Resolution(attempt)) => self.link.resolution(attempt).await?,
             Some(Missing::Answer(question)) => {
                 // An answer shares its memory with other messages.
                 let content = Bytes::copy_from_slice(&get_answer(&self.link, question.clone()).await?);

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, ops::Bound, sync::Arc};
 
 use bytes::Bytes;
 use futures_util::future::try_join_all;
+use replicated_state::read_blocking;
 
 use crate::{
     changes::{Changes, FRAMING_BYTES},
@@ -12,8 +13,9 @@ use crate::{
     error::KvError,
     fetcher::get_answer,
     group_link::GroupLink,
-    queries::{Page, Query},
+    queries::{MAX_PAGE_BYTES, Page, Query},
     ranges::{Range, RangeMap},
+    records::KeyChange,
     snapshot::{Snapshot, read},
 };
 
@@ -25,11 +27,17 @@ const QUERY_BYTES: usize = 1 << 20;
 pub(crate) struct Footprint {
     pub(crate) changes: Changes,
     pub(crate) checks: Checks,
+    /// The request for the deciding group, if that group decides.
+    pub(crate) request: Option<Bytes>,
 }
 
 impl Footprint {
     pub(crate) fn is_written(&self, key: &[u8]) -> bool {
         self.changes.writes.values.contains_key(key)
+    }
+
+    fn conflicts_with(&self, change: KeyChange<'_>) -> bool {
+        self.is_written(change.key) || self.checks.forbids(change)
     }
 
     /// Returns the ranges that have its keys at `timestamp`.
@@ -113,15 +121,31 @@ async fn validate_in(
     let (own, id) = (footprint.clone(), range.id);
     let compare = move |snapshot: Snapshot<'_>| {
         snapshot.locally(id, |replica| {
-            snapshot.has_conflict_in(replica, after, |change| {
-                own.is_written(change.key) || own.checks.forbids(change)
-            })
+            snapshot.has_conflict_in(replica, after, |change| own.conflicts_with(change))
         })
     };
     if let Some(has_conflict) = read(link, until, compare).await? {
         return if has_conflict { Err(KvError::Conflict) } else { Ok(()) };
     }
-    for query in footprint.queries(&range, after) {
+    let queries = if footprint.changes.writes.entry_bytes > MAX_PAGE_BYTES as usize {
+        // Others have usually changed fewer keys meanwhile, and a COPY validates after each megabyte.
+        let page =
+            Page::decode(&Box::pin(get_answer(link, (id, until, Query::Changes(after).encode()))).await?)?;
+        let mut changes =
+            page.keys.iter().map(|(key, value)| KeyChange::of_write(key, value.first().map(|_| &[][..])));
+        if page.resume.is_none() {
+            return if changes.any(|change| footprint.conflicts_with(change)) {
+                Err(KvError::Conflict)
+            } else {
+                Ok(())
+            };
+        }
+        let own = footprint.clone();
+        read_blocking(&link.node.replica.store(), move |_| own.queries(&range, after)).await?
+    } else {
+        footprint.queries(&range, after)
+    };
+    for query in queries {
         if Page::decode(&Box::pin(get_answer(link, (id, until, query))).await?)?.value().is_some() {
             return Err(KvError::Conflict);
         }

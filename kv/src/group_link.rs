@@ -2,9 +2,10 @@
 
 use std::{borrow::Cow, pin::pin, sync::Arc, time::Duration};
 
-use api::{CompletionFuture, Principal, Proposal, completion, on_completion};
+use api::{CompletionFuture, DecidingGroup, Principal, Proposal, completion, on_completion};
 use bytes::Bytes;
 use core_types::Error;
+use futures_util::future::join_all;
 use replicated_state::GroupClient;
 use runtime::{Clock, time};
 
@@ -14,7 +15,7 @@ use crate::{
     error::{KvError, is_temporary},
     local_node::LocalNode,
     lock_notes::LockNote,
-    records::{AttemptId, RangeId, TransactionId},
+    records::{AttemptId, Decision, RangeId, TransactionId},
     replica::Replica,
 };
 
@@ -76,6 +77,8 @@ pub(crate) struct GroupLink {
     pub(crate) node: Arc<LocalNode>,
     /// The group of the first range.
     pub(crate) group: GroupClient,
+    /// The group outside the ranges that decides the transactions with a request.
+    pub(crate) deciding_group: Option<Arc<dyn DecidingGroup>>,
 }
 
 impl GroupLink {
@@ -194,11 +197,45 @@ impl GroupLink {
         Ok(Verdict::decode(&applied.await?))
     }
 
-    /// Proposes to withdraw a prepared part, and does not wait. If the entry is lost, the range asks for the outcome after a second.
+    /// Proposes an entry that may get lost, and does not wait.
+    pub(crate) fn tell(&self, range: RangeId, entry: &Entry<'_>) {
+        if range == RangeId::FIRST {
+            self.group.propose(&Principal::Node, entry.freeing(), completion().0);
+        } else {
+            drop(self.send(range, &Call::Propose { entry: entry.encode(), frees_memory: true }));
+        }
+    }
+
+    /// Proposes to withdraw a prepared part, and does not wait. If the entry is lost, the range asks for the outcome later.
     pub(crate) fn withdraw(&self, range: RangeId, attempt: AttemptId) {
-        drop(
-            self.send(range, &Call::Propose { entry: Entry::Withdraw(attempt).encode(), frees_memory: true }),
-        );
+        self.tell(range, &Entry::Withdraw(attempt));
+    }
+
+    /// Proposes a `Finish` or a `Withdraw` until the whole part has ended. Returns `false` after a failure.
+    pub(crate) async fn end_part(&self, range: RangeId, entry: &Entry<'_>) -> bool {
+        let proposal = entry.freeing();
+        loop {
+            match self.propose_repeatedly(range, proposal.clone()).await {
+                Ok(Verdict::Late) => runtime::task::yield_now().await,
+                verdict => return verdict == Ok(Verdict::Done),
+            }
+        }
+    }
+
+    /// Lets all prepared ranges finish a decision. Returns `false` after a failure.
+    pub(crate) async fn finish(&self, attempt: AttemptId, decision: &Decision) -> bool {
+        let entry = &Entry::Finish { attempt, timestamp: decision.timestamp };
+        let finishes = Vec::from_iter(decision.participants.iter().map(|range| self.end_part(*range, entry)));
+        !join_all(finishes).await.contains(&false)
+    }
+
+    /// Returns once the local replica of the first range has no pending decision of `attempt`.
+    pub(crate) async fn resolution(&self, attempt: AttemptId) -> Result<(), KvError> {
+        let is_resolved =
+            |replica: &Replica| replica.decision(attempt).is_none_or(|decision| !decision.is_pending);
+        time::timeout(PATIENCE, self.node.replica.wait_until(is_resolved)).await.ok_or_else(|| {
+            KvError::Unavailable("the Raft group of etcd has not decided a transaction in time".into())
+        })
     }
 
     /// Proposes an entry until it has an answer. The entry may be applied more than once.

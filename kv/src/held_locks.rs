@@ -98,6 +98,10 @@ impl HeldLocks {
         self.state.lock().requests
     }
 
+    pub(crate) fn count(&self) -> usize {
+        self.state.lock().held.len()
+    }
+
     pub(crate) fn memory_bytes(&self) -> usize {
         self.state.lock().bytes
     }

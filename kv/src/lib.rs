@@ -4,19 +4,20 @@
 //! (`docs/adr/0055-splits-and-moves-of-ranges.md`). A [`KvStore`] has a node's replicas, and a [`KvClient`] begins transactions.
 //! A [`KvTransaction`] reads a snapshot and keeps its changes in memory. Its commit is one log entry, which every replica checks
 //! against the commits since the snapshot. With several ranges, the others prepare before that entry
-//! (`docs/adr/0054-rules-of-two-phase-commit.md`).
+//! (`docs/adr/0054-rules-of-two-phase-commit.md`). A large commit is prepared in parts
+//! (`docs/adr/0056-large-transactions.md`), and a group outside the ranges may decide one (`docs/adr/0057-etcd-decides.md`).
 //!
 //! | modules | task |
 //! |---|---|
 //! | `records`, `entry`, `lock_notes`, `calls`, `queries` | formats of the stored state, of log entries, of notifications, of calls and of remote reads |
 //! | `replica`, `unwritten`, `window`, `resident`, `versions` | read a local replica while entries are applied |
-//! | `ranges`, `prepared`, `snapshot` | find the range of a key, and read all ranges with their prepared writes |
+//! | `ranges`, `prepared`, `intents`, `snapshot` | find the range of a key, and read all ranges with their prepared writes |
 //! | `fetcher`, `range_scan`, `query_answers` | read the ranges whose replicas lag, or are on other nodes |
 //! | `range_admin`, `splitter`, `split`, `split_changes`, `watch` | ask for a split, choose one, run it, and apply its entries |
-//! | `machine`, `commit_changes`, `garbage`, `snapshot_pins` | apply entries, and remove the versions that nobody needs |
+//! | `machine`, `commit_changes`, `ending_changes`, `garbage`, `snapshot_pins` | apply entries, and remove the versions that nobody needs |
 //! | `lock_modes`, `lock_table`, `node_locks`, `held_locks` | the modes of locks, and the locks of the leader, of a node and of a transaction |
 //! | `transaction`, `changes`, `sorted_keys`, `checks`, `footprint` | a transaction, with its changes and checks |
-//! | `commit`, `attempt` | coordinate a commit until its outcome is known |
+//! | `commit`, `attempt`, `large_writes` | coordinate a commit until its outcome is known |
 //! | `leader`, `timestamps`, `leader_tasks`, `endings`, `task_set` | what the leaders of several ranges do: stamp entries, answer readers, finish decisions |
 //! | `lock_report` | lists of locks, for monitoring |
 //! | `private_keys` | keys that only one session sees |
@@ -45,6 +46,7 @@ mod checks;
 mod client;
 mod commit;
 mod commit_changes;
+mod ending_changes;
 mod endings;
 mod entry;
 mod error;
@@ -53,6 +55,8 @@ mod footprint;
 mod garbage;
 mod group_link;
 mod held_locks;
+mod intents;
+mod large_writes;
 mod leader;
 mod leader_tasks;
 mod local_node;

@@ -11,16 +11,18 @@ use core_types::{Error, is_injected};
 
 use crate::{
     commit_changes::{loaded_parts, plan_commit, put_new_keys},
+    ending_changes::{accepts_finish, plan_end, plan_resolve},
     entry::{Commit, Entry, Load, Stamp, Verdict},
     error::KvError,
     garbage::plan_step,
+    intents::Intents,
     local_node::LocalNode,
     prepared::Prepared,
     queue_changes::plan_dequeue,
     ranges::Range,
     records::{
         AttemptEvent, AttemptId, Authority, Decision, HistoryRecord, KeyChange, PrefixState, Progress,
-        RELEASED, RangeId, current_end, current_key, history_key, prefix_key,
+        RELEASED, RangeId, current_end, current_key, prefix_key,
     },
     replica::{Replica, Update},
     settings::InjectedKvBug,
@@ -57,7 +59,14 @@ impl KvMachine {
                 return self.decide_outcome(attempt, checked_at, self.timestamp(stamp, time_us, checked_at));
             }
             Entry::Load(load) => return self.load(&load),
-            Entry::Prepare { part, .. } if part.enqueued.is_empty() => return self.prepare(&part, bytes),
+            Entry::Prepare { decider, part } if is_preparable(replica.id, decider, &part) => {
+                return self.prepare(&part, bytes);
+            }
+            Entry::Extend { number, part } => return self.extend(number, &part),
+            Entry::Renew(attempt) => return Ok(self.renew(attempt)),
+            Entry::Resolve { attempt, time_us, has_committed } => {
+                return self.resolve(attempt, has_committed, self.timestamp(stamp, time_us, 0));
+            }
             Entry::Finish { attempt, timestamp } => return self.end_prepared(attempt, Some(timestamp)),
             Entry::Withdraw(attempt) => return self.end_prepared(attempt, None),
             Entry::Release(attempts) if stamp.is_some() => {
@@ -129,8 +138,8 @@ impl KvMachine {
         checked_at: u64,
         find: impl FnMut(&HistoryRecord) -> Option<Verdict>,
     ) -> Result<Option<Verdict>, KvError> {
-        if self.replica.decided_at(attempt).is_some() {
-            return Ok(Some(Verdict::Done));
+        if let Some(decision) = self.replica.decision(attempt) {
+            return Ok(Some(if decision.is_pending { Verdict::Pending } else { Verdict::Done }));
         }
         self.replica.search_history((checked_at, self.replica.newest()), ReadTier::Disk, find)
     }
@@ -149,42 +158,85 @@ impl KvMachine {
                     .all(|(key, _)| bounds.contains(key))
         };
         let locks_reads = !is_injected!(self.node.settings.injected_bug, InjectedKvBug::LeaveReadsUnlocked);
-        let blocks = |other: &Arc<Prepared>| {
+        let locks_intents =
+            !is_injected!(self.node.settings.injected_bug, InjectedKvBug::LeaveIntentsUnlocked);
+        if !self.replica.bounds().is_some_and(is_current) {
+            return Ok(true);
+        }
+        for other in self.replica.prepared().iter().filter(|other| other.attempt != part.attempt) {
             let mut own_changes = part.writes.iter().map(|(key, value)| KeyChange::of_write(key, *value));
-            other.changes().any(|change| part.conflicts_with(change))
+            let intents = other.intents.as_ref().filter(|_| locks_intents);
+            let is_blocked = other.changes().any(|change| part.conflicts_with(change))
                 || (locks_reads && own_changes.any(|change| other.forbids(change)))
-                || other.split_key.as_ref().is_some_and(|key| part.reaches(key))
-        };
-        Ok(!self.replica.bounds().is_some_and(is_current) || self.replica.prepared().iter().any(blocks))
+                || other.split_key.as_ref().is_some_and(|key| part.is_large || part.reaches(key))
+                || intents.map_or(Ok(false), |intents| intents.blocks(&self.replica, part))?;
+            if is_blocked && !intents.is_some_and(|intents| intents.is_withdrawn) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     fn commit(&self, commit: &Commit<'_>, stamp: Option<Stamp>) -> Result<Verdict, KvError> {
         if let Some(verdict) = self.check(commit)? {
             return Ok(verdict);
         }
+        // The first range also prepares its own split, large transactions, and those with a deciding group.
+        let own = self.replica.prepared_part(commit.attempt);
         let timestamp = match self.timestamp(stamp, commit.time_us, commit.checked_at) {
             Ok(timestamp) if self.is_blocked(commit)? => return Ok(self.abort(commit.attempt, timestamp)),
             Ok(timestamp) => timestamp,
             Err(refusal) => return Ok(refusal),
         };
-        let mut update = plan_commit(&self.replica, commit, timestamp)?;
+        let (mut update, is_pending) =
+            (Update::default(), own.as_ref().is_some_and(|own| own.request.is_some()));
+        if is_pending {
+            update.set_history(HistoryRecord::parts(timestamp, commit.attempt, AttemptEvent::Pending, &[]));
+        } else {
+            plan_commit(&self.replica, commit, (timestamp, 0), &mut update)?;
+        }
         if !commit.participants.is_empty() {
-            update.set_decision(
-                commit.attempt,
-                Some(Decision { timestamp, participants: commit.participants.clone() }),
-            );
+            let participants = commit.participants.clone();
+            update.set_decision(commit.attempt, Some(Decision { timestamp, participants, is_pending }));
         }
-        // The first range both prepares and decides its own split.
-        if let Some(own) = commit.split.and_then(|_| self.replica.prepared_part(commit.attempt)) {
-            update.remove_prepared(&own);
+        if let Some(own) = own.as_ref().filter(|_| commit.split.is_some()) {
+            update.remove_prepared(own);
         }
-        if commit.writes.first().is_some_and(|(key, _)| *key < self.node.settings.metadata_end()) {
+        let metadata_end = self.node.settings.metadata_end();
+        if commit.writes.first().is_some_and(|(key, _)| *key < metadata_end)
+            || own.as_ref().is_some_and(|own| own.writes_below(metadata_end))
+        {
             self.node.metadata_changed_at.fetch_max(timestamp, SeqCst);
         }
         self.replica.publish(update);
-        self.node.locks.on_commit(commit.attempt.transaction);
+        // Otherwise the coordinator releases the locks, when it knows the outcome and the keys are free.
+        if own.is_none() {
+            self.node.locks.on_commit(commit.attempt.transaction);
+        }
         if !commit.enqueued.is_empty() && self.replica.is_leader() {
             self.replica.queues_changed.notify_one();
+        }
+        Ok(if is_pending { Verdict::Pending } else { Verdict::Done })
+    }
+
+    fn resolve(
+        &self,
+        attempt: AttemptId,
+        has_committed: bool,
+        timestamp: Result<u64, Verdict>,
+    ) -> Result<Verdict, KvError> {
+        match (self.replica.decision(attempt).filter(|decision| decision.is_pending), timestamp) {
+            (None, _) => {}
+            (Some(_), Err(refusal)) => return Ok(refusal),
+            (Some(decision), Ok(timestamp)) => {
+                self.replica.publish(plan_resolve(
+                    &self.replica,
+                    (attempt, decision),
+                    has_committed,
+                    timestamp,
+                )?);
+                self.replica.queues_changed.notify_one();
+            }
         }
         Ok(Verdict::Done)
     }
@@ -231,32 +283,64 @@ impl KvMachine {
         Ok(Verdict::Done)
     }
 
-    /// Finishes a prepared part at `committed_at`, or withdraws it.
-    fn end_prepared(&self, attempt: AttemptId, committed_at: Option<u64>) -> Result<Verdict, KvError> {
-        let Some(prepared) = self.replica.prepared_part(attempt) else { return Ok(Verdict::Done) };
-        let mut update = match committed_at {
-            Some(timestamp) if timestamp <= prepared.after || self.is_taken(timestamp)? => {
-                return Ok(Verdict::Malformed);
-            }
-            Some(timestamp) => plan_commit(&self.replica, &prepared.part()?, timestamp)?,
-            None => Update::default(),
+    /// Returns a large part that is not being withdrawn, with the state of its intents.
+    fn large_part(&self, attempt: AttemptId) -> Option<(Arc<Prepared>, Intents)> {
+        let prepared = self.replica.prepared_part(attempt)?;
+        let intents = prepared.intents.clone().filter(|intents| !intents.is_withdrawn)?;
+        Some((prepared, intents))
+    }
+
+    fn extend(&self, number: u64, part: &Commit<'_>) -> Result<Verdict, KvError> {
+        let Some((prepared, mut intents)) = self.large_part(part.attempt) else {
+            return Ok(Verdict::Aborted);
         };
-        update.remove_prepared(&prepared);
+        if number != intents.entries {
+            return Ok(if number < intents.entries { Verdict::Done } else { Verdict::Aborted });
+        } else if let Some(verdict) = self.check(part)? {
+            return Ok(verdict);
+        } else if self.is_blocked(part)? {
+            return Ok(Verdict::Aborted);
+        }
+        let mut update = Update::default();
+        if !intents.extend(&part.writes, &mut update) {
+            return Ok(Verdict::Malformed);
+        }
+        update.set_intents(&prepared, intents);
         self.replica.publish(update);
         Ok(Verdict::Done)
     }
 
-    /// Returns whether the history has a record with this timestamp.
-    fn is_taken(&self, timestamp: u64) -> Result<bool, KvError> {
-        Ok(timestamp <= self.replica.newest()
-            && self.replica.get(&history_key(timestamp, 0), ReadTier::Disk)?.is_some())
+    fn renew(&self, attempt: AttemptId) -> Verdict {
+        let Some((prepared, mut intents)) = self.large_part(attempt) else { return Verdict::Aborted };
+        let mut update = Update::default();
+        intents.renewals += 1;
+        update.set_intents(&prepared, intents);
+        self.replica.publish(update);
+        Verdict::Done
+    }
+
+    /// Finishes a prepared part at `committed_at`, or withdraws it.
+    fn end_prepared(&self, attempt: AttemptId, committed_at: Option<u64>) -> Result<Verdict, KvError> {
+        let Some(prepared) = self.replica.prepared_part(attempt) else { return Ok(Verdict::Done) };
+        if let Some(timestamp) = committed_at
+            && !accepts_finish(&self.replica, &prepared, timestamp)?
+        {
+            return Ok(Verdict::Malformed);
+        }
+        let (verdict, update) = plan_end(&self.replica, &prepared, committed_at)?;
+        self.replica.publish(update);
+        Ok(verdict)
     }
 
     /// Releases finished decisions. Garbage collection removes them once the history has passed `timestamp`.
     fn release(&self, attempts: &[AttemptId], timestamp: u64) -> Verdict {
         let (mut update, mut history) = (Update::default(), Vec::new());
         for &attempt in attempts {
-            let Some(decided_at) = self.replica.decided_at(attempt) else { continue };
+            let Some(Decision { timestamp: decided_at, is_pending: false, .. }) =
+                self.replica.decision(attempt)
+            else {
+                continue;
+            };
             update.set_decision(attempt, None);
             update.put(attempt.key(RELEASED), Bytes::copy_from_slice(&decided_at.to_le_bytes()));
             history.extend(HistoryRecord::parts(timestamp, attempt, AttemptEvent::Released, &[]));
@@ -303,12 +387,21 @@ impl KvMachine {
     }
 }
 
+/// Returns whether `range` may prepare `part` for the range `decider`.
+fn is_preparable(range: RangeId, decider: RangeId, part: &Commit<'_>) -> bool {
+    let may_have_request = [range, decider] == [RangeId::FIRST; 2];
+    (part.writes.is_empty() || !part.is_large)
+        && if part.request.is_some() { may_have_request } else { part.enqueued.is_empty() }
+}
+
 fn outcome_of(record: &HistoryRecord, attempt: AttemptId) -> Option<Verdict> {
-    (record.attempt == attempt).then_some(if record.event == AttemptEvent::Aborted {
-        Verdict::Aborted
-    } else {
-        Verdict::Done
-    })
+    match record.event {
+        _ if record.attempt != attempt => None,
+        AttemptEvent::Committed | AttemptEvent::Released => Some(Verdict::Done),
+        AttemptEvent::Aborted => Some(Verdict::Aborted),
+        AttemptEvent::Refused => Some(Verdict::Conflict),
+        AttemptEvent::Pending => None,
+    }
 }
 
 impl StateMachine for KvMachine {

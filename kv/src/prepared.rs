@@ -1,14 +1,18 @@
 //! Keeps the part of a transaction that a range has prepared. Its reads and writes act as locks until it ends.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use core_types::{DecodeError, Decoder};
 
 use crate::{
     entry::{Commit, Entry, Span, contains},
+    intents::Intents,
     records::{AttemptId, KeyChange, MAX_VALUE_BYTES, PREPARED, RangeId},
 };
 
 /// A prepared part.
+#[derive(Clone)]
 pub(crate) struct Prepared {
     pub(crate) attempt: AttemptId,
     pub(crate) decider: RangeId,
@@ -18,10 +22,14 @@ pub(crate) struct Prepared {
 
     /// If the part belongs to a split, the first key that moves. No other part may reach it.
     pub(crate) split_key: Option<Bytes>,
+    /// The request for the deciding group, if this part has it.
+    pub(crate) request: Option<Bytes>,
+    /// Set if the part is large. Its changes are then on the disk, and not in `writes`.
+    pub(crate) intents: Option<Intents>,
     /// Changes in ascending order of their keys.
     writes: Vec<(Bytes, Option<Bytes>)>,
-    unchanged: Vec<Span<Bytes>>,
-    not_deleted: Vec<Span<Bytes>>,
+    unchanged: Arc<[Span<Bytes>]>,
+    not_deleted: Arc<[Span<Bytes>]>,
     /// The content of its records: `after`, and the `Prepare` entry.
     stored: Bytes,
 }
@@ -52,6 +60,8 @@ impl Prepared {
             checked_at: part.checked_at,
             after,
             split_key: part.split.map(|split| shared(split.key)),
+            request: part.request.map(shared),
+            intents: part.is_large.then(|| Intents::new(part.attempt)),
             writes: part.writes.iter().map(|(key, value)| (shared(key), value.map(shared))).collect(),
             unchanged: spans(&part.unchanged),
             not_deleted: spans(&part.not_deleted),
@@ -80,6 +90,13 @@ impl Prepared {
         self.writes.binary_search_by(|(own, _)| own[..].cmp(key)).ok().map(|at| &self.writes[at].1)
     }
 
+    /// Returns whether the part changes a key below `bound`.
+    pub(crate) fn writes_below(&self, bound: &[u8]) -> bool {
+        !self.writes_in(&[], bound).is_empty()
+            || self.intents.as_ref().is_some_and(|it| it.overlaps(&[], bound))
+    }
+
+    /// Returns the changes that are in memory.
     pub(crate) fn changes(&self) -> impl Iterator<Item = KeyChange<'_>> {
         self.writes.iter().map(|(key, value)| KeyChange::of_write(key, value.as_deref()))
     }

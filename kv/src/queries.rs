@@ -24,6 +24,9 @@ pub(crate) enum Query<'a> {
     Decision(AttemptId),
     /// Asks whether a commit conflicts with the `Commit` in this entry, after its `checked_at`. If so, there is one key.
     Conflict(&'a [u8]),
+    /// Asks for the keys that commits after this timestamp have changed. The value is empty for a deletion. If they do not
+    /// fit into a page, it has a `resume` bound and no keys.
+    Changes(u64),
 }
 
 impl<'a> Query<'a> {
@@ -42,6 +45,10 @@ impl<'a> Query<'a> {
             Query::Decision(attempt) => {
                 out.u8(3);
                 attempt.encode(&mut out);
+            }
+            Query::Changes(after) => {
+                out.u8(5);
+                out.u64(after);
             }
             Query::Conflict(entry) => {
                 out.u8(4);
@@ -67,6 +74,7 @@ impl<'a> Query<'a> {
             },
             3 => Query::Decision(AttemptId::decode(reader)?),
             4 => Query::Conflict(reader.rest()),
+            5 => Query::Changes(reader.u64(WHAT)?),
             _ => return Err(DecodeError(WHAT)),
         })
     }

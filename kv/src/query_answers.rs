@@ -7,10 +7,11 @@ use bytes::Bytes;
 use core_types::DecodeError;
 
 use crate::{
+    changes::FRAMING_BYTES,
     entry::Entry,
     error::KvError,
-    queries::{Page, Query, bound_after},
-    records::{current_key, shortened},
+    queries::{MAX_PAGE_BYTES, Page, Query, bound_after},
+    records::{KeyChange, current_key, shortened},
     replica::Replica,
     snapshot::Snapshot,
 };
@@ -36,6 +37,7 @@ fn read_page(snapshot: Snapshot<'_>, replica: &Arc<Replica>, query: Query<'_>) -
             let timestamp = snapshot.decision_in(replica, attempt)?;
             Ok(Page::of_value(timestamp.map(|timestamp| Bytes::copy_from_slice(&timestamp.to_le_bytes()))))
         }
+        Query::Changes(after) => changes_page(snapshot, replica, after),
         Query::Conflict(entry) => {
             let Entry::Commit(part) = Entry::decode(entry)? else { return Err(DecodeError("query").into()) };
             let has_conflict =
@@ -43,6 +45,18 @@ fn read_page(snapshot: Snapshot<'_>, replica: &Arc<Replica>, query: Query<'_>) -
             Ok(Page::of_value(has_conflict.then(Bytes::new)))
         }
     }
+}
+
+fn changes_page(snapshot: Snapshot<'_>, replica: &Replica, after: u64) -> Result<Page, KvError> {
+    let (mut page, mut bytes) = (Page::default(), 0);
+    let overflows = |change: KeyChange<'_>| {
+        let value = Bytes::from_static(if change.is_deletion { &[] } else { &[1] });
+        page.keys.push((Bytes::copy_from_slice(change.key), value));
+        bytes += FRAMING_BYTES + change.key.len();
+        bytes > MAX_PAGE_BYTES as usize
+    };
+    let is_full = snapshot.find_change(replica, after, |_| true, overflows)?;
+    Ok(if is_full { Page { keys: Vec::new(), resume: Some(Bytes::new()) } } else { page })
 }
 
 fn scan_page(

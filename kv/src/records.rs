@@ -15,6 +15,8 @@
 //! 11 | key                                  keys from here on that a split has given to another range, until they are removed
 //! 12                                        bounds of a range that is in use. The first range has none before its first split
 //! 13                                        progress of the copy into a range that is not in use yet
+//! 14 | attempt | key                        an intent: a prepared change of a large transaction, in the format of a version
+//! 15 | attempt                              state of the intents of a large transaction
 //! ```
 //!
 //! A deletion stays as the current version until the horizon has passed it. So the current versions name
@@ -50,6 +52,8 @@ pub(crate) const BOUNDARIES: u8 = 10;
 pub(crate) const MOVED: u8 = 11;
 pub(crate) const BOUNDS_KEY: &[u8] = &[12];
 pub(crate) const IMPORT_KEY: &[u8] = &[13];
+pub(crate) const INTENTS: u8 = 14;
+pub(crate) const INTENT_STATES: u8 = 15;
 
 /// Identifies a transaction. The low [`SESSION_BITS`] count the transactions of a session, and the others identify it.
 pub type TransactionId = u128;
@@ -294,6 +298,8 @@ pub(crate) struct Decision {
     pub(crate) timestamp: u64,
     /// The ranges that have prepared.
     pub(crate) participants: Vec<RangeId>,
+    /// `true` until the [deciding group](api::DecidingGroup) has agreed. Readers of the transaction's keys wait meanwhile.
+    pub(crate) is_pending: bool,
 }
 
 impl Decision {
@@ -301,6 +307,7 @@ impl Decision {
         let mut out = Encoder::new();
         out.u64(self.timestamp);
         out.list(&self.participants, |out, range| range.encode(out));
+        out.u8(self.is_pending.into());
         out.into_vec().into()
     }
 
@@ -309,6 +316,7 @@ impl Decision {
         Ok(Decision {
             timestamp: reader.u64("decision")?,
             participants: reader.list("ranges", RangeId::decode)?,
+            is_pending: reader.u8("decision")? != 0,
         })
     }
 }
@@ -321,6 +329,10 @@ pub(crate) enum AttemptEvent {
     Committed,
     /// The attempt has committed earlier, and all its ranges have finished it.
     Released,
+    /// The attempt has got its timestamp, and waits for the deciding group. A later record has the outcome.
+    Pending,
+    /// The deciding group has refused the attempt.
+    Refused,
 }
 
 /// A change of one key in the history.
@@ -389,7 +401,8 @@ impl HistoryRecord {
         let timestamp = u64::from_be_bytes(*timestamp);
         let mut reader = Decoder::new(&encoded);
         let (attempt, code) = (AttemptId::decode(&mut reader)?, reader.u8("outcome")?);
-        let events = [AttemptEvent::Aborted, AttemptEvent::Committed, AttemptEvent::Released];
+        use AttemptEvent::{Aborted, Committed, Pending, Refused, Released};
+        let events = [Aborted, Committed, Released, Pending, Refused];
         let event = *events.get(usize::from(code)).ok_or(DecodeError("outcome"))?;
         let (changes_offset, mut change_count) = (encoded.len() - reader.rest().len(), 0);
         while !reader.is_empty() {

@@ -7,6 +7,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     mem,
+    pin::pin,
     sync::{
         Arc,
         atomic::{AtomicBool, AtomicU64, Ordering::SeqCst},
@@ -21,11 +22,12 @@ use tokio::sync::Notify;
 
 use crate::{
     error::KvError,
+    intents::Intents,
     prepared::Prepared,
     ranges::{Range, RangeMap},
     records::{
-        AttemptId, Authority, BOUNDARIES, BOUNDS_KEY, DECISIONS, Decision, HistoryRecord, PROGRESS_KEY,
-        Progress, QueueBounds, RangeId, Version, history_key, queue_key,
+        AttemptId, Authority, BOUNDARIES, BOUNDS_KEY, DECISIONS, Decision, HistoryRecord, INTENT_STATES,
+        PROGRESS_KEY, Progress, QueueBounds, RangeId, Version, history_key, queue_key,
     },
     resident::Resident,
     settings::{InjectedKvBug, Settings},
@@ -77,7 +79,12 @@ impl Update {
 
     /// Adds all history records of one timestamp.
     pub(crate) fn set_history(&mut self, parts: Vec<HistoryRecord>) {
-        for (part, record) in (0..).zip(&parts) {
+        self.continue_history(0, parts);
+    }
+
+    /// Adds history records of a timestamp that has `earlier` records already.
+    pub(crate) fn continue_history(&mut self, earlier: u32, parts: Vec<HistoryRecord>) {
+        for (part, record) in (earlier..).zip(&parts) {
             self.put(history_key(record.timestamp, part), record.encoded.clone());
         }
         self.history = parts;
@@ -93,8 +100,24 @@ impl Update {
         self.prepared = Some((prepared.attempt, Some(Arc::new(prepared))));
     }
 
+    /// Replaces the state of the intents of a large part.
+    pub(crate) fn set_intents(&mut self, prepared: &Prepared, intents: Intents) {
+        self.put(prepared.attempt.key(INTENT_STATES), intents.encode());
+        let mut changed = prepared.clone();
+        changed.intents = Some(intents);
+        self.prepared = Some((prepared.attempt, Some(Arc::new(changed))));
+    }
+
+    /// Returns the number of its history records.
+    pub(crate) fn history_parts(&self) -> u32 {
+        self.history.len() as u32
+    }
+
     pub(crate) fn remove_prepared(&mut self, prepared: &Prepared) {
         prepared.records().for_each(|(key, _)| self.remove(key));
+        if prepared.intents.is_some() {
+            self.remove(prepared.attempt.key(INTENT_STATES));
+        }
         self.prepared = Some((prepared.attempt, None));
     }
 
@@ -156,6 +179,8 @@ pub(crate) struct Replica {
     pub(crate) advanced: Notify,
     /// Wakes the one task that reads the queues.
     pub(crate) queues_changed: Notify,
+    /// Wakes the one task that waits for the first prepared part.
+    pub(crate) prepared_changed: Notify,
     /// Lets one reader ask the leader while the others wait for that answer.
     pub(crate) read_turn: tokio::sync::Mutex<()>,
 }
@@ -166,7 +191,7 @@ impl Replica {
         let (unwritten, resident, authority, bytes, watch) = Default::default();
         let state = RwLock::new(State { store, unwritten, window, resident, authority, bytes, watch });
         let (newest, horizon, index, has_prepared, has_splits, readable_until) = Default::default();
-        let (is_leader, advanced, queues_changed, read_turn) = Default::default();
+        let (is_leader, advanced, queues_changed, prepared_changed, read_turn) = Default::default();
         Replica {
             id,
             state,
@@ -179,6 +204,7 @@ impl Replica {
             is_leader,
             advanced,
             queues_changed,
+            prepared_changed,
             read_turn,
         }
     }
@@ -286,19 +312,33 @@ impl Replica {
         self.read().resident.prepared.get(&attempt).cloned()
     }
 
-    /// Returns the decisions that are not released, of the attempts that `is_wanted` selects.
-    pub(crate) fn decisions(&self, is_wanted: impl Fn(&AttemptId) -> bool) -> Vec<(AttemptId, Decision)> {
+    /// Returns the decisions that are not released, and that `is_wanted` selects.
+    pub(crate) fn decisions(
+        &self,
+        is_wanted: impl Fn(&AttemptId, &Decision) -> bool,
+    ) -> Vec<(AttemptId, Decision)> {
         let decisions = &self.read().resident.decisions;
         decisions
             .iter()
-            .filter(|(attempt, _)| is_wanted(attempt))
+            .filter(|(attempt, decision)| is_wanted(attempt, decision))
             .map(|(attempt, decision)| (*attempt, decision.clone()))
             .collect()
     }
 
-    /// Returns the timestamp of a decision that is not released.
-    pub(crate) fn decided_at(&self, attempt: AttemptId) -> Option<u64> {
-        self.read().resident.decisions.get(&attempt).map(|decision| decision.timestamp)
+    /// Returns a decision that is not released.
+    pub(crate) fn decision(&self, attempt: AttemptId) -> Option<Decision> {
+        self.read().resident.decisions.get(&attempt).cloned()
+    }
+
+    /// Returns once `is_reached` holds.
+    pub(crate) async fn wait_until(&self, is_reached: impl Fn(&Replica) -> bool) {
+        loop {
+            let advanced = pin!(self.advanced.notified());
+            if is_reached(self) {
+                return;
+            }
+            advanced.await;
+        }
     }
 
     pub(crate) fn store(&self) -> Arc<dyn StateStore> {
@@ -429,6 +469,9 @@ impl Replica {
         }
         set_all(queues, update.queues);
         set_all(decisions, update.decisions);
+        if update.prepared.is_some() {
+            self.prepared_changed.notify_one();
+        }
         set_all(prepared, update.prepared);
         self.has_prepared.store(!prepared.is_empty(), SeqCst);
         state.authority = update.authority.unwrap_or(state.authority);

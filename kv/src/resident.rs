@@ -7,9 +7,12 @@ use bytes::Bytes;
 use core_types::{Decoder, Error};
 
 use crate::{
+    intents::Intents,
     prepared::Prepared,
     ranges::{Range, RangeMap},
-    records::{AttemptId, BOUNDARIES, BOUNDS_KEY, DECISIONS, Decision, PREPARED, QUEUES, QueueBounds},
+    records::{
+        AttemptId, BOUNDARIES, BOUNDS_KEY, DECISIONS, Decision, INTENT_STATES, PREPARED, QUEUES, QueueBounds,
+    },
 };
 
 #[derive(Default)]
@@ -48,7 +51,11 @@ impl Resident {
             pieces.entry(attempt_of(&key)?).or_default().extend_from_slice(&value);
         }
         for (attempt, stored) in pieces {
-            resident.prepared.insert(attempt, Arc::new(Prepared::decode(stored.into())?));
+            let mut prepared = Prepared::decode(stored.into())?;
+            if let Some(state) = store.get(&attempt.key(INTENT_STATES), ReadTier::Disk)? {
+                prepared.intents = Some(Intents::decode(attempt, &state)?);
+            }
+            resident.prepared.insert(attempt, Arc::new(prepared));
         }
         Ok(resident)
     }

@@ -7,6 +7,8 @@ pub struct Settings {
     pub history_ms: u64,
     /// Number of changes in the conflict window. Default 50,000. It affects only the speed of commits.
     pub window_changes: usize,
+    /// Number of changed keys beyond which a commit is prepared in parts, if there are `splits`. Default 8,192.
+    pub part_keys: usize,
     /// Rules for further ranges. With `None`, the default, all keys stay in one range.
     pub splits: Option<SplitSettings>,
     /// Bug to inject, for tests. Release builds ignore it.
@@ -15,7 +17,13 @@ pub struct Settings {
 
 impl Default for Settings {
     fn default() -> Settings {
-        Settings { history_ms: 600_000, window_changes: 50_000, splits: None, injected_bug: None }
+        Settings {
+            history_ms: 600_000,
+            window_changes: 50_000,
+            part_keys: 8_192,
+            splits: None,
+            injected_bug: None,
+        }
     }
 }
 
@@ -59,4 +67,8 @@ pub enum InjectedKvBug {
     SplitOverPrepared,
     /// A leader stamps a commit although the metadata has changed since its checks.
     IgnoreMetadata,
+    /// The intents of a large transaction lock no keys.
+    LeaveIntentsUnlocked,
+    /// A reader ignores a transaction whose decision is pending.
+    IgnorePending,
 }

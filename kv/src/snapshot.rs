@@ -14,7 +14,7 @@ use crate::{
     prepared::Prepared,
     queries::Query,
     ranges::RangeMap,
-    records::{AttemptId, HistoryRecord, KeyChange, MAX_KEY_BYTES, RELEASED, RangeId},
+    records::{AttemptId, Decision, HistoryRecord, KeyChange, MAX_KEY_BYTES, RELEASED, RangeId},
     replica::Replica,
     settings::InjectedKvBug,
     versions::Versions,
@@ -97,10 +97,14 @@ impl<'a> Snapshot<'a> {
 
     pub(crate) fn get_in(self, replica: &Arc<Replica>, key: &[u8]) -> Result<Option<Bytes>, KvError> {
         for prepared in replica.prepared() {
-            if let Some(value) = prepared.write_of(key)
+            let change = match &prepared.intents {
+                Some(intents) => intents.get(replica, key, self.tier)?,
+                None => prepared.write_of(key).cloned(),
+            };
+            if let Some(value) = change
                 && self.committed_at(&prepared)?.is_some()
             {
-                return Ok(value.clone());
+                return Ok(value);
             }
         }
         self.versions(replica).get(key)
@@ -113,16 +117,22 @@ impl<'a> Snapshot<'a> {
         from: &[u8],
         to: &[u8],
     ) -> Result<KeyScan<'a>, KvError> {
-        let mut committed = Vec::new();
+        let (mut committed, mut large) = (Vec::new(), Vec::new());
         for prepared in replica.prepared() {
             let writes = prepared.writes_in(from, to);
-            if !writes.is_empty() && self.committed_at(&prepared)?.is_some() {
+            let intents = prepared.intents.as_ref().filter(|intents| intents.overlaps(from, to));
+            if (!writes.is_empty() || intents.is_some()) && self.committed_at(&prepared)?.is_some() {
                 committed.extend_from_slice(writes);
+                large.extend(
+                    intents.map(|it| it.scan(replica, direction, (from, to), self.tier)).transpose()?,
+                );
             }
         }
         committed.sort_unstable();
         let changes = direction.arrange(committed.into_iter()).map(Ok);
-        Ok(with_changes(direction, changes, Box::new(self.versions(replica).scan(direction, from, to)?)))
+        let keys =
+            with_changes(direction, changes, Box::new(self.versions(replica).scan(direction, from, to)?));
+        Ok(large.into_iter().fold(keys, |keys, intents| with_changes(direction, intents, keys)))
     }
 
     fn versions(self, replica: &Arc<Replica>) -> Versions {
@@ -136,18 +146,41 @@ impl<'a> Snapshot<'a> {
         after: u64,
         conflicts: impl Fn(KeyChange<'_>) -> bool,
     ) -> Result<bool, KvError> {
+        self.find_change(replica, after, &conflicts, &conflicts)
+    }
+
+    /// Calls `is_found` with the changes of such commits, until it returns `true`. A prepared part that is not large is
+    /// left out unless one of its changes `is_relevant`.
+    pub(crate) fn find_change(
+        self,
+        replica: &Replica,
+        after: u64,
+        is_relevant: impl Fn(KeyChange<'_>) -> bool,
+        mut is_found: impl FnMut(KeyChange<'_>) -> bool,
+    ) -> Result<bool, KvError> {
+        let is_ignored =
+            is_injected!(self.fetcher.link.node.settings.injected_bug, InjectedKvBug::ValidateOnlyHistory);
         for prepared in replica.prepared() {
-            if prepared.changes().any(&conflicts)
-                && !is_injected!(
-                    self.fetcher.link.node.settings.injected_bug,
-                    InjectedKvBug::ValidateOnlyHistory
-                )
-                && self.committed_at(&prepared)?.is_some_and(|timestamp| timestamp > after)
+            let intents = prepared.intents.as_ref().filter(|intents| !intents.is_empty());
+            if is_ignored
+                || !(intents.is_some() || prepared.changes().any(&is_relevant))
+                || self.committed_at(&prepared)?.is_none_or(|timestamp| timestamp <= after)
             {
+                continue;
+            }
+            for intent in
+                intents.map(|intents| intents.all(replica, self.tier)).transpose()?.into_iter().flatten()
+            {
+                let (key, value) = intent?;
+                if is_found(KeyChange::of_write(&key, value.as_deref())) {
+                    return Ok(true);
+                }
+            }
+            if prepared.changes().any(&mut is_found) {
                 return Ok(true);
             }
         }
-        let find = |record: &HistoryRecord| record.changes().any(&conflicts).then_some(());
+        let find = |record: &HistoryRecord| record.changes().any(&mut is_found).then_some(());
         Ok(replica.search_history((after, self.timestamp), self.tier, find)?.is_some())
     }
 
@@ -166,13 +199,25 @@ impl<'a> Snapshot<'a> {
     }
 
     pub(crate) fn decision_in(self, decider: &Replica, attempt: AttemptId) -> Result<Option<u64>, KvError> {
-        let decided_at = match decider.decided_at(attempt) {
+        let decided_at = match decider.decision(attempt) {
             None => {
                 let released = decider.get(&attempt.key(RELEASED), self.tier)?;
                 decider.confirm(self.timestamp)?;
                 decode_timestamp(released)?
             }
-            unreleased => unreleased,
+            Some(Decision { is_pending: true, .. })
+                if is_injected!(
+                    self.fetcher.link.node.settings.injected_bug,
+                    InjectedKvBug::IgnorePending
+                ) =>
+            {
+                None
+            }
+            Some(Decision { timestamp, is_pending: true, .. }) if timestamp <= self.timestamp => {
+                self.fetcher.await_resolution(attempt, self.tier)?;
+                return self.decision_in(decider, attempt);
+            }
+            Some(decision) => Some(decision.timestamp),
         };
         Ok(decided_at.filter(|timestamp| *timestamp <= self.timestamp))
     }

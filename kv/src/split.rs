@@ -8,7 +8,7 @@
 //! ```
 //! From step 3 on, the split is a transaction like any other. If this node fails, it is ended as an orphan.
 
-use std::{collections::VecDeque, pin::pin, sync::Arc, time::Duration};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use api::{Proposal, ReadTier, completion};
 use bytes::Bytes;
@@ -271,16 +271,7 @@ impl RangeCopy<'_> {
 
 /// Waits until `is_reached` holds. Returns `false` after [`MAX_WAIT`], before the split would count as an orphan.
 async fn wait_until(replica: &Replica, is_reached: impl Fn(&Replica) -> bool) -> bool {
-    let wait = async move {
-        loop {
-            let advanced = pin!(replica.advanced.notified());
-            if is_reached(replica) {
-                return;
-            }
-            advanced.await;
-        }
-    };
-    time::timeout(MAX_WAIT, wait).await.is_some()
+    time::timeout(MAX_WAIT, replica.wait_until(is_reached)).await.is_some()
 }
 
 fn size_of_record((key, value): &(Bytes, Option<Bytes>)) -> usize {

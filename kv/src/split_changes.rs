@@ -139,7 +139,9 @@ pub(crate) fn accepts_split(
         }
         Some(bounds) if replica.id == split.parent => {
             let is_inside = bounds.start < split.key && bounds.contains(split.key) && bounds.end == split.end;
-            is_new && is_inside && !has_other_split && !divides_load(replica, split.key)?
+            // A large part gets further keys later, and relies on the bounds of its first entry.
+            let has_large_part = replica.prepared().iter().any(|part| part.intents.is_some());
+            is_new && is_inside && !has_other_split && !has_large_part && !divides_load(replica, split.key)?
         }
         Some(_) => {
             replica.id == RangeId::FIRST

@@ -21,5 +21,6 @@ pub fn store_with(state_machines: Arc<dyn StateMachines>) -> Store {
         state_machines,
         logs: Arc::new(NoLogs),
         objects: None,
+        deciding_keys: None,
     }
 }

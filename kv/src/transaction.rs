@@ -5,6 +5,7 @@ use std::sync::Arc;
 use api::ReadTier;
 use bytes::Bytes;
 use core_types::ScanDirection;
+use replicated_state::read_blocking;
 
 use crate::{
     changes::check_sizes,
@@ -17,7 +18,7 @@ use crate::{
     held_locks::HeldLocks,
     lock_modes::LockMode,
     private_keys::{PrivateChanges, is_private},
-    records::{MAX_KEY_BYTES, RangeId, TransactionId, shortened},
+    records::{MAX_KEY_BYTES, TransactionId, shortened},
     snapshot::{Snapshot, with_changes},
     snapshot_pins::SnapshotPin,
     sorted_keys::SortedKeys,
@@ -25,6 +26,9 @@ use crate::{
 
 /// Number of keys that [`KvTransaction::validate_locked`] compares at once. More could be merged into ranges.
 const VALIDATED_KEYS: usize = 1_024;
+
+/// Number of changes beyond which another thread frees them after the commit.
+const MAX_FREED_CHANGES: usize = 50_000;
 
 /// A position in a transaction, to which the transaction can return. Returning to an earlier one invalidates
 /// it.
@@ -203,7 +207,7 @@ impl KvTransaction {
     /// Sets `key` to `value`.
     ///
     /// # Errors
-    /// `TooLarge` if the key, the value or all changes together exceed their limit. Nothing changes then.
+    /// `TooLarge` if the key or the value exceeds its limit. Nothing changes then.
     pub fn put(&mut self, key: Vec<u8>, value: Vec<u8>) -> Result<(), KvError> {
         self.set(key, Some(value))
     }
@@ -227,7 +231,7 @@ impl KvTransaction {
     /// Lets the commit add `value` to the end of `queue`. Transactions never conflict because of queues, and cannot read them.
     ///
     /// # Errors
-    /// As for [`KvTransaction::put`].
+    /// `TooLarge` if the value, or all such values together, exceed their limit.
     pub fn enqueue(&mut self, queue: &[u8], value: Vec<u8>) -> Result<(), KvError> {
         Arc::make_mut(&mut self.footprint).changes.enqueue(queue, value)
     }
@@ -265,7 +269,7 @@ impl KvTransaction {
 
     /// Returns the current position.
     pub fn savepoint(&mut self) -> KvSavepoint {
-        let Footprint { changes, checks } = &*self.footprint;
+        let Footprint { changes, checks, .. } = &*self.footprint;
         KvSavepoint {
             changes: changes.position(),
             private_changes: self.private.position(),
@@ -299,6 +303,11 @@ impl KvTransaction {
     /// Returns whether the transaction has taken a lock that makes this one unnecessary.
     pub fn holds(&self, key: &[u8], mode: LockMode) -> bool {
         self.locks.holds(key, mode)
+    }
+
+    /// Returns the number of the keys that it has locked.
+    pub fn lock_count(&self) -> usize {
+        self.locks.count()
     }
 
     /// Returns whether this node leads. [`KvTransaction::lock`] then takes a free lock without waiting.
@@ -408,15 +417,29 @@ impl KvTransaction {
     /// # Errors
     /// After every error except `OutcomeUnknown`, the transaction has had no effect and never will.
     pub async fn commit(mut self) -> Result<(), KvError> {
-        if self.has_changes() {
-            let decider = Committer::new(&self.fetcher.link, self.id, &self.footprint, self.validated_at)
-                .commit()
-                .await?;
-            if decider == RangeId::FIRST {
+        if self.has_changes() || self.footprint.request.is_some() {
+            let (link, footprint) = (&self.fetcher.link, &self.footprint);
+            if Committer::new(link, self.id, footprint, self.validated_at).commit().await? {
                 self.locks.on_commit();
             }
         }
+        if self.footprint.changes.position() > MAX_FREED_CHANGES {
+            let (store, footprint) = (self.fetcher.link.node.replica.store(), self.footprint);
+            drop(self.locks);
+            // Without a thread, this task frees them.
+            let _ = read_blocking(&store, move |_| drop(footprint)).await;
+        }
         self.private.commit();
         Ok(())
+    }
+
+    /// Works like [`KvTransaction::commit`], but the [deciding group](api::DecidingGroup) executes `request` in the same
+    /// transaction. The store must have [`splits`](crate::Settings::splits).
+    ///
+    /// # Errors
+    /// Those of [`KvTransaction::commit`]. `Conflict` also if that group refuses.
+    pub async fn commit_if(mut self, request: Bytes) -> Result<(), KvError> {
+        Arc::make_mut(&mut self.footprint).request = Some(request);
+        self.commit().await
     }
 }

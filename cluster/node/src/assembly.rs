@@ -148,6 +148,7 @@ pub(crate) fn assemble<L>(
         state_machines,
         logs: Arc::new(LogsHandle::new(logs)),
         objects: None,
+        deciding_keys: None,
     };
     let objects = context.objects.clone().map(|local| {
         let host = ObjectsHost {

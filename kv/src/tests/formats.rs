@@ -62,7 +62,7 @@ fn two_phase_entries() -> Vec<(Bytes, Verdict)> {
         writes: vec![(key, Some(b"1"))],
         ..Commit::default()
     };
-    let prepare = |number, key| Entry::Prepare { decider: RangeId::FIRST, part: part(number, key) }.encode();
+    let prepare = |number, key| Entry::Prepare { decider: RangeId(1), part: part(number, key) }.encode();
     let decide = |number, key| {
         Entry::Commit(Commit { participants: vec![RangeId::FIRST], ..part(number, key) }).encode()
     };
@@ -86,6 +86,76 @@ fn two_phase_entries() -> Vec<(Bytes, Verdict)> {
     ]
 }
 
+/// Returns the entries of a large transaction that a deciding group decides, up to the first step of its finish.
+fn large_entries() -> Vec<(Bytes, Verdict)> {
+    let attempt = AttemptId { transaction: 7, number: 8 };
+    let part = |writes| Commit { attempt, writes, ..Commit::default() };
+    let extend =
+        |number, key: &'static [u8]| Entry::Extend { number, part: part(vec![(key, Some(b"1"))]) }.encode();
+    let first =
+        Commit { is_large: true, request: Some(b"r"), enqueued: vec![(b"q", b"5")], ..part(Vec::new()) };
+    let decide =
+        Entry::Commit(Commit { time_us: 0x50, participants: vec![RangeId::FIRST], ..part(Vec::new()) });
+    let finish = Entry::Finish { attempt, timestamp: 0x50 };
+    vec![
+        (extend(0, b"x"), Verdict::Aborted),
+        (Entry::Prepare { decider: RangeId::FIRST, part: first }.encode(), Verdict::Done),
+        (extend(0, b"x"), Verdict::Done),
+        (extend(0, b"x"), Verdict::Done),
+        (extend(1, b"w"), Verdict::Malformed),
+        (extend(2, b"y"), Verdict::Aborted),
+        (extend(1, b"y"), Verdict::Done),
+        (Entry::Renew(attempt).encode(), Verdict::Done),
+        (decide.encode(), Verdict::Pending),
+        (Entry::Outcome { attempt, time_us: 0x51, checked_at: 0 }.encode(), Verdict::Pending),
+        (finish.encode(), Verdict::Malformed),
+        (Entry::Resolve { attempt, time_us: 0x60, has_committed: true }.encode(), Verdict::Done),
+        (Entry::Resolve { attempt, time_us: 0x61, has_committed: false }.encode(), Verdict::Done),
+        (finish.encode(), Verdict::Late),
+    ]
+}
+
+#[test]
+fn large_and_pending_transactions_keep_their_formats() {
+    let cluster = TestCluster::new();
+    let mut group = cluster.group();
+    let mut entries = Vec::new();
+    for (entry, verdict) in large_entries() {
+        entries.push(hex(&entry));
+        assert_eq!(Verdict::decode(&group.append(entry.into())), verdict, "{entries:?}");
+    }
+    let prepare =
+        "06 00000000 ID 08 0000000000000000 0000000000000000 00 00 00 00 00 00 01 0171 0135 00 00 01 01 0172";
+    let expected = [
+        prepare,
+        "0e 01 ID 08 0000000000000000 0000000000000000 00 00 01 0179 01 0131 00 00 00 00 00 00 00 00",
+        "0f ID 08",
+        "10 ID 08 6000000000000000 01",
+    ];
+    assert_eq!(
+        [1, 6, 7, 11].map(|number| entries[number].clone()),
+        expected.map(|entry| entry.replace(' ', ""))
+    );
+    let expected = [
+        "01 78 = 5000000000000000 01 31",
+        "03 0000000000000050 00000000 = ID 08 03",
+        "03 0000000000000050 00000001 = ID 08 01 00 0178",
+        "03 0000000000000060 00000000 = ID 08 01",
+        "05 71 = 0000000000000000 6000000000000000 0000000000000000 6000000000000000 4100000000000000",
+        "06 710001 0000000000000060 0000000000000000 = 35",
+        &format!("07 ID 08 00 = 0000000000000000 {prepare}"),
+        "08 ID 08 = 5000000000000000 01 00000000 00",
+        "0e ID 08 79 = 0000000000000000 01 31",
+        "0f ID 08 = 0179 027900 01 02 03 01000000 00",
+    ];
+    assert_eq!(stored_records(&mut group)[1..], expected.map(|record| record.replace(' ', "")));
+
+    let intents = |group: &Group| group.nodes[0].kv.node.replica.prepared()[0].intents.clone();
+    let before = intents(&group);
+    group.restart(0);
+    assert_eq!(intents(&group), before);
+}
+
 fn stored_records(group: &mut Group) -> Vec<String> {
     group.settle();
     group.nodes[0].disk.records().iter().map(|(key, value)| format!("{}={}", hex(key), hex(value))).collect()
@@ -103,10 +173,10 @@ fn two_phase_commit_keeps_its_formats() {
     let expected = [
         "0a 0100000000000000",
         "0b 0100000000000000 4000000000000000",
-        "06 00000000 ID 01 0000000000000000 0000000000000000 00 00 01 0161 01 0131 00 00 00 00 00 00",
+        "06 01000000 ID 01 0000000000000000 0000000000000000 00 00 01 0161 01 0131 00 00 00 00 00 00 00 00",
         "07 ID 01 1000000000000000",
         "08 ID 03",
-        "00 0100000000000000 2000000000000000 01 ID 05 0000000000000000 0000000000000000 00 00 01 0163 01 0131 00 00 00 00 01 00000000 00",
+        "00 0100000000000000 2000000000000000 01 ID 05 0000000000000000 0000000000000000 00 00 01 0163 01 0131 00 00 00 00 01 00000000 00 00 00",
         "00 0100000000000000 3000000000000000 09 01 ID 05",
     ];
     assert_eq!(
@@ -122,15 +192,15 @@ fn two_phase_commit_keeps_its_formats() {
         "03 0000000000000020 00000000 = ID 05 01 00 0163",
         "03 0000000000000021 00000000 = ID 06 01 00 0164",
         "03 0000000000000030 00000000 = ID 05 02",
-        "07 ID 04 00 = 1000000000000000 06 00000000 ID 04 0000000000000000 0000000000000000 00 00 01 0162 01 0131 00 00 00 00 00 00",
-        "08 ID 06 = 2100000000000000 01 00000000",
+        "07 ID 04 00 = 1000000000000000 06 01000000 ID 04 0000000000000000 0000000000000000 00 00 01 0162 01 0131 00 00 00 00 00 00 00 00",
+        "08 ID 06 = 2100000000000000 01 00000000 00",
         "09 ID 05 = 2000000000000000",
     ];
     assert_eq!(stored_records(&mut group), expected.map(|record| record.replace(' ', "")));
 
     group.restart(0);
     let replica = &group.nodes[0].kv.node.replica;
-    assert_eq!((replica.prepared().len(), replica.decisions(|_| true).len()), (1, 1));
+    assert_eq!((replica.prepared().len(), replica.decisions(|_, _| true).len()), (1, 1));
 }
 
 #[test]
@@ -138,8 +208,8 @@ fn entries_and_records_keep_their_formats() {
     let cluster = TestCluster::new();
     let mut group = cluster.group();
     let expected = [
-        "01 ID 01 1000000000000000 0000000000000000 00 00 02 026100010131 01620100 01016e00 01026e310132 00 00 00 00",
-        "01 ID 02 0000000000000000 1000000000000000 01 0163 0164 01 0165 00 01 026100 00 00 00 01 016e 02 0171 0135 0171 0136 00 00",
+        "01 ID 01 1000000000000000 0000000000000000 00 00 02 026100010131 01620100 01016e00 01026e310132 00 00 00 00 00 00",
+        "01 ID 02 0000000000000000 1000000000000000 01 0163 0164 01 0165 00 01 026100 00 00 00 01 016e 02 0171 0135 0171 0136 00 00 00 00",
         "02 ID 03 2000000000000000 1100000000000000",
         "03 ID 3000000000000000 1000000000000000 016c 00 02 026c31 0133 026c32 0134",
         "04 1000000000000000 3000000000000000 01000000",
@@ -180,7 +250,7 @@ fn damaged_entries_and_notifications_do_no_harm() {
         LockNote::Renew { running: vec![7], ended: vec![8] },
         LockNote::Pin { timestamp: 9 },
     ];
-    let two_phase = two_phase_entries().into_iter().map(|(entry, _)| entry);
+    let two_phase = two_phase_entries().into_iter().chain(large_entries()).map(|(entry, _)| entry);
     let (entries, notes) = (
         Vec::from_iter(
             entries()

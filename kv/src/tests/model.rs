@@ -233,7 +233,10 @@ fn apply(state: &mut BTreeMap<Key, Vec<u8>>, writes: &Writes) {
 async fn run(seed: u64, injected_bug: Option<InjectedKvBug>) -> [usize; 3] {
     let (history_ms, window_changes) = ([60, 400][seed as usize % 2], [1, 8, 1_000][seed as usize % 3]);
     let mut run = Run {
-        cluster: TestCluster::with(Settings { history_ms, window_changes, injected_bug, splits: None }, seed),
+        cluster: TestCluster::with(
+            Settings { history_ms, window_changes, injected_bug, ..Settings::default() },
+            seed,
+        ),
         entropy: Entropy::seeded(!seed),
         commits: vec![ModelCommit { timestamp: 0, writes: Writes::new(), state: BTreeMap::new() }],
         counts: [0; 3],

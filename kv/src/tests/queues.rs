@@ -92,13 +92,13 @@ async fn a_new_leader_finds_the_values_that_were_not_removed() {
 }
 
 #[tokio::test]
-async fn values_count_for_the_size_of_a_transaction() {
+async fn the_values_of_a_transaction_have_a_limit() {
     let mut transaction = TestCluster::new().begin(0).await;
     let start = transaction.savepoint();
-    transaction.put(b"key".into(), vec![0; 6 << 20]).unwrap();
+    transaction.enqueue(b"other", vec![0; 6 << 20]).unwrap();
     transaction.enqueue(b"q", vec![0; 6 << 20]).unwrap();
     assert!(matches!(transaction.enqueue(b"q", vec![0; 6 << 20]), Err(KvError::TooLarge(_))));
-    assert!(matches!(transaction.put(b"other".into(), vec![0; 6 << 20]), Err(KvError::TooLarge(_))));
+    transaction.put(b"key".into(), vec![0; 6 << 20]).unwrap();
     transaction.undo(start);
     assert_eq!((transaction.has_changes(), transaction.memory_bytes()), (false, 0));
 }

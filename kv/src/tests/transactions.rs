@@ -138,7 +138,6 @@ async fn limits_are_errors_that_change_nothing() {
     assert!(is_too_large(transaction.put(vec![1], vec![0; MAX_VALUE_BYTES + 1])));
     assert_eq!((transaction.has_changes(), transaction.memory_bytes()), (false, 0));
     transaction.put(longest.clone(), vec![0; MAX_VALUE_BYTES]).unwrap();
-    assert!(is_too_large(transaction.put(vec![1], vec![0; MAX_VALUE_BYTES])));
     transaction.check_range(&too_long, &[1]);
     transaction.commit().await.unwrap();
 

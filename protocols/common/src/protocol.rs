@@ -9,7 +9,7 @@
 
 use std::{any::Any, net::SocketAddr, sync::Arc};
 
-use api::{IndexEntryBuilder, StateMachine, Store};
+use api::{DecidingKeys, IndexEntryBuilder, StateMachine, Store};
 use core_types::{Error, GroupId};
 use runtime::{Clock, Disk, Entropy, net::Listener};
 
@@ -92,6 +92,11 @@ pub trait ProtocolServer: Any + Send + Sync {
 
     /// Returns the object that defines the entries of the secondary indexes of tables. At most one protocol has one.
     fn index_entry_builder(&self) -> Option<Arc<dyn IndexEntryBuilder>> {
+        None
+    }
+
+    /// Returns the keys that transactions of other protocols may read and change. At most one protocol has them.
+    fn deciding_keys(&self, _host: &ProtocolHost, _shutdown: Shutdown) -> Option<Arc<dyn DecidingKeys>> {
         None
     }
 

@@ -16,7 +16,7 @@ use crate::{
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct Entry {
     /// The command. `None` if the entry contains no known one.
-    #[prost(oneof = "Command", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10")]
+    #[prost(oneof = "Command", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11")]
     pub(crate) command: Option<Command>,
     /// Id of the role that gets the lease of a [`Command::LeaseGrant`], if its client has logged in.
     #[prost(uint64, optional, tag = "100")]
@@ -52,6 +52,8 @@ pub(crate) enum Command {
     Restore(RestoreStep),
     #[prost(message, tag = "10")]
     JumpAhead(JumpAhead),
+    #[prost(message, tag = "11")]
+    Decide(Decide),
 }
 
 impl Command {
@@ -60,6 +62,9 @@ impl Command {
         match self {
             Command::Put(_) | Command::LeaseGrant(_) | Command::Restore(_) => true,
             Command::Txn(request) => has_puts(request),
+            Command::Decide(decide) => {
+                decide.request.as_ref().is_some_and(|request| !request.puts.is_empty())
+            }
             Command::DeleteRange(_)
             | Command::Compact(_)
             | Command::LeaseRevoke(_)
@@ -98,6 +103,42 @@ pub(crate) struct JumpAhead {
     /// Number by which the revision rises.
     #[prost(uint64, tag = "2")]
     pub(crate) distance: u64,
+}
+
+/// Decides a transaction of SQL; see [`api::DecidingGroup::decide`]. The response is the byte 1 if it commits, and else 0.
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct Decide {
+    #[prost(uint64, tag = "1")]
+    pub(crate) timestamp: u64,
+    #[prost(uint64, tag = "2")]
+    pub(crate) oldest_pending: u64,
+    /// `None` refuses the transaction.
+    #[prost(message, optional, tag = "3")]
+    pub(crate) request: Option<DecisionRequest>,
+}
+
+/// The part of such a transaction that concerns etcd. All its changes get one revision.
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct DecisionRequest {
+    #[prost(message, repeated, tag = "1")]
+    pub(crate) conditions: Vec<Condition>,
+    #[prost(message, repeated, tag = "2")]
+    pub(crate) puts: Vec<PutRequest>,
+    #[prost(bytes = "bytes", repeated, tag = "3")]
+    pub(crate) deleted: Vec<Bytes>,
+}
+
+/// The encoded form of an [`api::KeysCondition`]. `key` and `range_end` are those of a range request.
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct Condition {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub(crate) key: Bytes,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub(crate) range_end: Bytes,
+    #[prost(int64, tag = "3")]
+    pub(crate) revision: i64,
+    #[prost(uint64, tag = "4")]
+    pub(crate) count: u64,
 }
 
 /// A step of the restoration of a snapshot.

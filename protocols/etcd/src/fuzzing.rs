@@ -31,7 +31,7 @@ use tokio::{
 
 use crate::{
     RestoreStep, Settings, SnapshotFile, empty_snapshot,
-    entry::{Command, Entry, JumpAhead, Outcome, RemoveObsolete},
+    entry::{Command, Condition, Decide, DecisionRequest, Entry, JumpAhead, Outcome, RemoveObsolete},
     messages::{
         ALL, AlarmRequest, AlarmType, AuthRoleGrantPermissionRequest, CampaignRequest, CompactionRequest,
         Compare, DeleteRangeRequest, LeaseGrantRequest, LeaseRevokeRequest, MessageType, Permission,
@@ -198,6 +198,15 @@ fn commands() -> Vec<Command> {
         Command::Alarm(AlarmRequest { action, member_id: 1, alarm }),
         Command::Restore(RestoreStep { restoration: 1, number: 0, part: first_part.into() }),
         Command::JumpAhead(JumpAhead { restoration: 1, distance: 1 << 30 }),
+        Command::Decide(Decide {
+            timestamp: 9,
+            oldest_pending: 9,
+            request: Some(DecisionRequest {
+                conditions: vec![Condition { key: "a".into(), range_end: "c".into(), revision: 9, count: 0 }],
+                puts: vec![PutRequest { key: "d".into(), ..PutRequest::default() }],
+                deleted: vec!["e".into()],
+            }),
+        }),
     ]
 }
 

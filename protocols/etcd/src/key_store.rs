@@ -8,6 +8,7 @@
 //! store. If they need the disk, they start again on a thread that may wait, and if they take long, on a compute thread.
 
 mod commands;
+mod decisions;
 mod history;
 mod jump;
 mod needed_keys;
@@ -25,7 +26,7 @@ use std::sync::Arc;
 
 use api::{ReadError, ReadTier, StateChanges, StateStore};
 use bytes::Bytes;
-use core_types::{Error, RoleId};
+use core_types::{Error, ErrorKind, RoleId};
 use prost::Message;
 use protocol_common::{HttpClient, grpc::Code};
 use replicated_state::read_blocking;
@@ -40,7 +41,7 @@ pub(crate) use self::{
     history::{EventPage, RevisionEvents},
     restoration::{MAX_REVISION, is_restorable},
     snapshot::StoreSnapshot,
-    transaction::is_read_only,
+    transaction::{is_read_only, is_storable},
 };
 use self::{
     needed_keys::{NeededKeys, load_within, needed_keys},
@@ -54,7 +55,7 @@ use crate::{
     entry::{Command, Entry, Outcome, RemoveObsolete},
     errors::{self, EtcdError},
     lease_deadlines::LeaseDeadlines,
-    messages::{AlarmMember, RangeRequest, RangeResponse, TxnRequest, TxnResponse},
+    messages::{AlarmMember, KeyValue, RangeRequest, RangeResponse, TxnRequest, TxnResponse},
     watch_hub::WatchHub,
 };
 
@@ -197,12 +198,47 @@ impl KeyStore {
 
     /// Returns the keys that are attached to a lease, in ascending order.
     pub(crate) async fn lease_keys(&self, id: i64) -> Result<Vec<Bytes>, EtcdError> {
-        self.read(move |view| {
-            let attached = view.scan(records::attached_to(id))?.0;
-            let keys = attached.map(|record| Ok(records::attached_key(&record?.0)));
-            keys.collect::<Result<Vec<Bytes>, QueryError>>()
+        self.read(move |view| attached_keys(view, id)).await
+    }
+
+    /// Works like [`KeyStore::lease_keys`], on this thread.
+    pub(crate) fn lease_keys_in(&self, id: i64, tier: ReadTier) -> Result<Vec<Bytes>, ReadError> {
+        self.read_here(tier, |view| attached_keys(view, id))
+    }
+
+    pub(crate) fn has_lease(&self, id: i64) -> bool {
+        self.lock().leases.contains_key(&id)
+    }
+
+    /// Fails if a restoration or an active alarm forbids `command` now.
+    pub(crate) fn check_allowed(&self, command: &Command) -> Result<(), EtcdError> {
+        commands::check_allowed(&self.lock(), command)
+    }
+
+    /// Calls `visit` on this thread with each key of a range at `revision`, in ascending order, until it returns `false`.
+    pub(crate) fn visit(
+        &self,
+        (key, range_end): (&[u8], &[u8]),
+        revision: i64,
+        tier: ReadTier,
+        visit: impl FnMut(KeyValue) -> bool,
+    ) -> Result<(), ReadError> {
+        self.read_here(tier, |view| {
+            view.visit(KeyRange::new(key, range_end), view.check_revision(revision)?, visit)
         })
-        .await
+    }
+
+    /// Calls `query` on this thread. A read from memory must be short. A revision that is gone gives a conflict.
+    fn read_here<T>(
+        &self,
+        tier: ReadTier,
+        query: impl FnOnce(&View<'_>) -> Result<T, QueryError>,
+    ) -> Result<T, ReadError> {
+        let view = View::of_client(&self.state, tier);
+        query(&if tier == ReadTier::Memory { view.short() } else { view }).map_err(|error| match error {
+            QueryError::Store(error) => error,
+            QueryError::Rejected(error) => ReadError::Failed(Error::new(ErrorKind::Conflict, error.message)),
+        })
     }
 
     /// Executes a range request. Returns the current revision, and the response without its header.
@@ -389,6 +425,10 @@ impl KeyStore {
         let job = move || query(&View::of_client(&state, ReadTier::Disk).until(&|| caller.is_closed()));
         Ok(self.long_reads.run(None, job).await.ok_or(errors::STOPPED)??)
     }
+}
+
+fn attached_keys(view: &View<'_>, lease: i64) -> Result<Vec<Bytes>, QueryError> {
+    view.scan(records::attached_to(lease))?.0.map(|record| Ok(records::attached_key(&record?.0))).collect()
 }
 
 /// Returns the output of `query`, or `query` itself if it needs another thread or a view with higher limits.

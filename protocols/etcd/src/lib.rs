@@ -5,6 +5,7 @@
 mod bbolt;
 mod call_counters;
 mod calls;
+mod deciding_keys;
 mod entry;
 mod errors;
 mod exported_metrics;

@@ -6,7 +6,7 @@ mod jump_tests;
 
 use std::{sync::Arc, time::Duration};
 
-use api::{Authorizer, KeyInterval, ResourceName, Restoration, StateMachine, Store};
+use api::{Authorizer, DecidingKeys, KeyInterval, ResourceName, Restoration, StateMachine, Store};
 use bytes::Bytes;
 use core_types::{MemoryPool, MemoryShares};
 use prost::Message;
@@ -94,6 +94,10 @@ pub(crate) struct EtcdServer {
 impl ProtocolServer for EtcdServer {
     fn state_machines(&self) -> Vec<Box<dyn StateMachine>> {
         vec![Box::new(EtcdStateMachine { keys: self.keys.clone() })]
+    }
+
+    fn deciding_keys(&self, host: &ProtocolHost, shutdown: Shutdown) -> Option<Arc<dyn DecidingKeys>> {
+        Some(self.service(host.store.clone(), host.authenticator.clone(), shutdown))
     }
 
     /// Revokes expired leases and those of dropped users, and removes old history.

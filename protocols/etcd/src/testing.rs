@@ -89,6 +89,7 @@ pub(crate) fn test_service_with(
         state_machines: test_store.clone(),
         logs: Arc::new(NoLogs),
         objects: None,
+        deciding_keys: None,
     };
     let authenticator = Authenticator::new(&store, clock.clone(), &Entropy::seeded(2));
     let (trigger, shutdown) = shutdown();

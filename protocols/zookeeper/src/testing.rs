@@ -46,6 +46,7 @@ fn store_of(group: &Arc<TestGroup>, authorizer: Authorizer, catalog: Arc<dyn Cat
         state_machines: group.clone(),
         logs: Arc::new(NoLogs),
         objects: None,
+        deciding_keys: None,
     }
 }
 

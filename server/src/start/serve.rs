@@ -167,11 +167,13 @@ fn serve_clients(
     tasks: &mut BackgroundTasks,
 ) {
     let rendering = http_context.clone();
-    let host = ProtocolHost {
+    let mut host = ProtocolHost {
         store: node.store().clone(),
         authenticator: http_context.client_access.authenticator.clone(),
         metrics: Arc::new(move || rendering.render_metrics()),
     };
+    host.store.deciding_keys =
+        parts.servers.iter().find_map(|server| server.deciding_keys(&host, tasks.shutdown()));
     for (index, server) in parts.servers.iter().enumerate() {
         parts.in_protocol(index, || {
             tasks.spawn(server.clone().run_background(host.clone(), tasks.shutdown()))

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use api::{KeyInterval, StateMachine, Store};
+use api::{DecidingGroup, KeyInterval, StateMachine, Store};
 use core_types::{GroupId, MemoryPool, MemoryShares};
 use kv::{KvClient, KvStore};
 use outbox::Deliverer;
@@ -149,7 +149,8 @@ impl SqlEngine {
 
     pub(crate) fn client(&self, store: &Store, group: GroupId) -> KvClient {
         let all_tables = || resource(KeyInterval::all());
-        self.store.client(GroupClient::new(store, group, all_tables))
+        let deciding_group = store.deciding_keys.clone().map(|keys| keys as Arc<dyn DecidingGroup>);
+        self.store.client_with(GroupClient::new(store, group, all_tables), deciding_group)
     }
 
     pub(crate) fn cached_schema(&self, database: u32, version: u64) -> Option<Arc<DatabaseSchema>> {

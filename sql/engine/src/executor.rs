@@ -6,6 +6,7 @@
 
 mod deferred;
 mod duplicates;
+mod etcd_rows;
 mod facts;
 mod frame;
 mod group;
@@ -54,6 +55,7 @@ pub(crate) use self::{
     sequence_calls::read_only_error,
 };
 use self::{
+    etcd_rows::EtcdReads,
     frame::{Flow, Frame},
     key_set::KeySet,
     large_values::{LARGE_BYTES, LargeValues},
@@ -114,6 +116,8 @@ pub(crate) struct WriterState {
     pub(crate) row_changes: BTreeMap<StorageId, RowChanges>,
     /// The summaries that `ANALYZE` has made. Others get them after the commit.
     pub(crate) summaries: BTreeMap<StorageId, Arc<TableSummary>>,
+    /// The reads of `etcd.kv`, and their memory.
+    pub(crate) etcd_reads: Mutex<(EtcdReads, Reservation)>,
     /// Accounts for the transaction's changes.
     memory: Reservation,
 }
@@ -127,6 +131,7 @@ impl WriterState {
             created: BTreeSet::new(),
             row_changes: BTreeMap::new(),
             summaries: BTreeMap::new(),
+            etcd_reads: Mutex::new((EtcdReads::default(), memory.reservation())),
             memory: memory.reservation(),
         }
     }
@@ -172,6 +177,10 @@ pub(crate) struct Attempts {
     /// `true` if a cursor takes the [skipping locks](Plan::skipping_locks) later. Each row then ends with their keys.
     pub(crate) leaves_locks: bool,
     refused_advisory_locks: RefCell<BTreeSet<LockName>>,
+    /// `true` once this node has every change of etcd from before the statement.
+    has_etcd_barrier: Cell<bool>,
+    /// The revision at which the statement reads `etcd.kv`.
+    etcd_revision: Cell<Option<i64>>,
     /// Time for which the runs have slept. A later run does not sleep for it again.
     slept: Cell<Duration>,
     pub(crate) sequence_values: Arc<SequenceValues>,
@@ -192,12 +201,18 @@ impl Attempts {
     pub(crate) fn record(&self, wait: Wait, is_granted: bool) {
         match wait {
             Wait::Sleep(time) => self.slept.set(self.slept.get() + time),
+            Wait::Etcd => self.has_etcd_barrier.set(true),
             Wait::RowLock(key, _) if !is_granted => _ = self.skipped.borrow_mut().insert(key),
             Wait::Advisory(name, _) if !is_granted => {
                 _ = self.refused_advisory_locks.borrow_mut().insert(name)
             }
             Wait::RowLock(..) | Wait::Advisory(..) => {}
         }
+    }
+
+    /// Lets the next run read the keys of etcd as they are then.
+    pub(crate) fn forget_etcd_revision(&mut self) {
+        (self.has_etcd_barrier, self.etcd_revision) = Default::default();
     }
 
     pub(crate) fn with(parameters: Vec<Datum>, input: Vec<Vec<Datum>>) -> Attempts {
@@ -220,6 +235,8 @@ pub(crate) struct Effects {
     pub(crate) immediate_locks: Vec<(Vec<u8>, LockMode)>,
     /// Locks that nobody waits for, such as those of `SKIP LOCKED`. After a refusal, the statement runs again.
     pub(crate) optional_locks: Vec<(Vec<u8>, LockMode)>,
+    /// Number of the rows of each table that the run has changed or deleted, as far as they need locks.
+    changed_rows: BTreeMap<u32, usize>,
     /// The locks that replace all others if a schema change fails.
     pub(crate) failure_locks: BTreeMap<Vec<u8>, LockMode>,
     /// The rows of `FOR KEY SHARE`. Their locks permit changes, but a change of a unique key may have made them wait.
@@ -390,7 +407,8 @@ impl<'a> Executor<'a> {
 
     /// Checks the permissions, and protects the definitions of the tables against concurrent schema changes.
     fn begin_accesses(&self, layout: &Layout) -> RunResult<()> {
-        for (table, privilege) in &layout.accesses {
+        // The permissions of `etcd.kv` are those of its keys.
+        for (table, privilege) in layout.accesses.iter().filter(|(table, _)| !table.is_etcd()) {
             self.state.rights.require(&self.state.schema, Protected::table(table), *privilege)?;
         }
         if self.is_serializable() {

@@ -28,6 +28,8 @@ pub(crate) enum Wait {
     /// Takes an advisory lock. With `false`, only if it is free.
     Advisory(LockName, bool),
     Sleep(Duration),
+    /// Waits until this node has every change of etcd that was acknowledged so far.
+    Etcd,
 }
 
 /// Identifies an advisory lock of a session. The shared and the exclusive lock of one key are counted apart.

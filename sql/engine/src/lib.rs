@@ -22,6 +22,7 @@ mod consistency;
 mod constraint_modes;
 mod ddl;
 mod engine;
+mod etcd_table;
 mod executor;
 #[cfg(any(test, feature = "fuzzing"))]
 #[doc(hidden)]

@@ -213,7 +213,12 @@ impl Plan {
     /// Returns whether the plan is a query that locks nothing, never waits, and has no effects.
     pub(crate) fn is_plain_query(&self) -> bool {
         let Action::Select(rows) = &self.action else { return false };
-        self.layout.locked_tables.is_empty() && !rows.is_volatile() && !self.has_volatile_subplans()
+        // A read of etcd waits, and adds a condition to its transaction.
+        let reads_etcd = self.layout.accesses.iter().any(|(table, _)| table.is_etcd());
+        self.layout.locked_tables.is_empty()
+            && !reads_etcd
+            && !rows.is_volatile()
+            && !self.has_volatile_subplans()
     }
 
     /// Returns the input and the locks of a query's last step, if that step is `SKIP LOCKED` and nothing else has effects.

@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use api::{AccessRules, KeyInterval, Permission, Principal, ResourceName, Role, Store, Topic};
+use api::{AccessRules, DecidingKeys, KeyInterval, Permission, Principal, ResourceName, Role, Store, Topic};
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use crate::schema::{DatabaseSchema, Grant, Privilege, Sequence, Table, is_temporary};
@@ -161,6 +161,32 @@ impl Rights {
             return Ok(());
         }
         self.check(Permission::Write, &resource, "topic", topic)
+    }
+
+    /// Returns the keys of etcd.
+    pub(crate) fn etcd(&self) -> SqlResult<&dyn DecidingKeys> {
+        self.store
+            .deciding_keys
+            .as_deref()
+            .ok_or_else(|| SqlError::unsupported("etcd.kv on a node without etcd"))
+    }
+
+    /// Fails unless the client has a permission on these keys of etcd. The grants are those that apply to clients of etcd.
+    pub(crate) fn require_keys(&self, permission: Permission, keys: &KeyInterval) -> SqlResult<()> {
+        let refusal = || {
+            SqlError::new(
+                SqlState::INSUFFICIENT_PRIVILEGE,
+                format!("permission denied for the keys {keys} of etcd"),
+            )
+        };
+        let authorized = self.etcd()?.authorize(&self.principal, permission, keys.clone());
+        authorized.map_err(|cause| refusal().with_detail(cause.to_string()))?;
+        // The authorizer knows only the client, and not the role that it has set.
+        let has =
+            |name| self.roles().permissions(name, &ResourceName::Keys(keys.clone())).contains(permission);
+        let is_granted =
+            self.role.is_none() || self.is_superuser() || self.own_name(&self.roles()).is_some_and(has);
+        if is_granted { Ok(()) } else { Err(refusal()) }
     }
 
     /// Returns whether the client may change the schema. A refusal does not reach the audit log.

@@ -21,6 +21,10 @@ pub(crate) const PG_CATALOG: u32 = 11;
 pub(crate) const INFORMATION_SCHEMA: u32 = 13_000;
 /// OID of the namespace of the tables that stand for topics. The catalog lists neither it nor them.
 pub(crate) const TOPICS: u32 = 12_999;
+/// OID of the namespace of the table `etcd.kv`. The catalog lists neither.
+pub(crate) const ETCD: u32 = 12_998;
+/// Name of the namespace [`ETCD`].
+const ETCD_NAME: &str = "etcd";
 /// OID of the namespace `public` of a new database, as in PostgreSQL.
 pub(crate) const PUBLIC: u32 = 2200;
 /// First OID of objects that users create, as in PostgreSQL.
@@ -344,6 +348,10 @@ impl Table {
         self.namespace == TOPICS
     }
 
+    pub(crate) fn is_etcd(&self) -> bool {
+        self.namespace == ETCD
+    }
+
     /// Returns the columns that are not dropped, with their positions.
     pub(crate) fn live_columns(&self) -> impl Iterator<Item = (usize, &Column)> {
         self.columns.iter().enumerate().filter(|(_, column)| !column.is_dropped)
@@ -542,6 +550,7 @@ impl DatabaseSchema {
             PG_CATALOG => "pg_catalog",
             INFORMATION_SCHEMA => "information_schema",
             TOPICS => ast::TOPIC_NAMESPACE,
+            ETCD => ETCD_NAME,
             _ => self.namespaces.get(&oid).map_or("", |namespace| &namespace.name),
         }
     }
@@ -550,6 +559,13 @@ impl DatabaseSchema {
     pub(crate) fn names_topic(&self, name: &QualifiedName) -> bool {
         name.schema.as_deref() == Some(ast::TOPIC_NAMESPACE)
             && self.namespace_oid(ast::TOPIC_NAMESPACE).is_none()
+    }
+
+    /// Returns whether `name` stands for the keys of etcd. A namespace of the database with the same name hides them.
+    pub(crate) fn names_etcd(&self, name: &QualifiedName) -> bool {
+        name.schema.as_deref() == Some(ETCD_NAME)
+            && name.name == "kv"
+            && self.namespace_oid(ETCD_NAME).is_none()
     }
 
     /// Returns the namespaces in which `name` is searched, in order. Those that do not exist are left out.

@@ -9,6 +9,7 @@ mod commands;
 mod constraints;
 mod control;
 mod cursor_locks;
+mod etcd_commit;
 mod host;
 mod index_build;
 mod locks;

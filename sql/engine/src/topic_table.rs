@@ -17,7 +17,12 @@ const COLUMNS: [(&str, SqlType); 5] = [
 
 /// Returns the table for the topic with this name. Each run of a statement finds out whether the topic exists.
 pub(crate) fn topic_table(name: &str) -> Table {
-    let column = |(name, sql_type): (&str, SqlType)| Column {
+    table_of(TOPICS, name, &COLUMNS)
+}
+
+/// Returns a table that no schema has. It has neither a storage nor constraints.
+pub(crate) fn table_of(namespace: u32, name: &str, columns: &[(&str, SqlType)]) -> Table {
+    let column = |&(name, sql_type): &(&str, SqlType)| Column {
         name: name.to_owned(),
         sql_type,
         modifier: -1,
@@ -30,10 +35,10 @@ pub(crate) fn topic_table(name: &str) -> Table {
     };
     Table {
         oid: 0,
-        namespace: TOPICS,
+        namespace,
         name: name.to_owned(),
         storage: StorageId { database: 0, owner: 0, number: 0 },
-        columns: COLUMNS.map(column).into(),
+        columns: columns.iter().map(column).collect(),
         indexes: Vec::new(),
         checks: Vec::new(),
         foreign_keys: Vec::new(),

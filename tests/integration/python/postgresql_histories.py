@@ -1,11 +1,13 @@
 """Records transactions at all isolation levels until its input ends, and then checks their history.
 
-The arguments are the addresses of the nodes. A transaction reads lists, and appends numbers that are unique. So the final
+The arguments are the addresses of PostgreSQL and etcd on each node. A transaction reads lists, and appends numbers that are unique. So the final
 lists show the order of all writes, and each read shows which of them it has seen (as in Jepsen's checker Elle).
 
 Each append also adds a record to a topic, which a consumer of Kafka reads meanwhile. The records of a key must be its list.
+Half of the lists are also keys of etcd. The reads of a client of etcd are part of the history.
 """
 
+import contextlib
 import graphlib
 import itertools
 import random
@@ -14,6 +16,8 @@ import threading
 import time
 from dataclasses import dataclass, field
 
+import etcd3
+import grpc
 import kafka_checks
 import psycopg
 from checks import expect, say, soon
@@ -21,6 +25,7 @@ from confluent_kafka import TopicPartition
 
 LEVELS = {"committed": "READ COMMITTED", "repeatable": "REPEATABLE READ", "serial": "SERIALIZABLE"}
 KEYS, PARTITIONS = 6, 3
+ETCD_KEYS = range(0, KEYS, 2)
 numbers, stop, is_checked = itertools.count(1), threading.Event(), threading.Event()
 
 
@@ -47,6 +52,9 @@ def attempt(db, table, transaction):
             append = f"INSERT INTO {table} AS t VALUES (%s, %s, ARRAY[%s::int]) ON CONFLICT (id) DO UPDATE"
             db.execute(f"{append} SET list = t.list || excluded.list", [key, key, transaction.appends[-1][1]])
             db.execute(f"INSERT INTO kafka.{table} (key, value) VALUES (%s, %s)", transaction.appends[-1])
+            if key in ETCD_KEYS:
+                append = "INSERT INTO etcd.kv AS e VALUES (%s, %s) ON CONFLICT (key) DO UPDATE SET value = e.value || excluded.value"
+                db.execute(append, [f"/{table}/{key}", f"{transaction.appends[-1][1]} "])
         else:
             column = random.choice(["id", "indexed"])
             found = dict(db.execute(f"SELECT id, list FROM {table} WHERE {column} BETWEEN %s AND %s", [key, key + 1]).fetchall())
@@ -73,6 +81,20 @@ def client(address, table, history):
                 transaction.outcome = "failed"
             db = db and db.close()
             time.sleep(0.05)
+
+
+def read_etcd(etcd, table):
+    found = {int(found.key.rsplit(b"/")[-1]): list(map(int, items.split())) for items, found in etcd.get_prefix(f"/{table}/")}
+    return [(key, found.get(key, [])) for key in ETCD_KEYS]
+
+
+def etcd_client(address, observations):
+    etcd = etcd3.client(*address.rsplit(":", 1), timeout=2, grpc_options=[("grpc.max_reconnect_backoff_ms", 500)])
+    while not stop.wait(0.05):
+        table, began = random.choice(list(LEVELS)), time.monotonic()
+        with contextlib.suppress(etcd3.exceptions.Etcd3Exception, grpc.RpcError):
+            reads = read_etcd(etcd, table)
+            observations[table].append(Transaction(began, time.monotonic(), "committed", [], reads))
 
 
 def consume(records):
@@ -146,14 +168,17 @@ def check_the_checker():
 
 
 check_the_checker()
-addresses, histories, crashes = sys.argv[1:], {table: [] for table in LEVELS}, []
+addresses, etcd_addresses, crashes = sys.argv[1::2], sys.argv[2::2], []
+histories, observations = ({table: [] for table in LEVELS} for _ in range(2))
 threading.excepthook = lambda crash: crashes.append(repr(crash.exc_value))
 admin, records = kafka_checks.admin(), {table: {} for table in LEVELS}
 with connect(addresses[0]) as db:
     for table in LEVELS:
         kafka_checks.create(admin, table, PARTITIONS)
         db.execute(f"CREATE TABLE {table} (id int PRIMARY KEY, indexed int, list int[]); CREATE INDEX ON {table} (indexed)")
+    db.execute(f"ALTER TABLE repeatable SPLIT AT VALUES ({KEYS // 2})")
 threads = [threading.Thread(target=client, args=(a, table, histories[table]), daemon=True) for a in addresses for table in LEVELS]
+threads += [threading.Thread(target=etcd_client, args=(address, observations), daemon=True) for address in etcd_addresses]
 reader = threading.Thread(target=consume, args=(records,), daemon=True)
 for thread in [*threads, reader]:
     thread.start()
@@ -171,7 +196,10 @@ expect(crashes, [], "errors of the clients")
 with connect(addresses[0]) as db:
     for table, history in histories.items():
         final = dict(db.execute(f"SELECT id, list FROM {table}").fetchall())
-        count = check(table, history, final)
+        count = check(table, history + observations[table], final) - len(observations[table])
+        assert observations[table], "the clients of etcd have read nothing"
+        in_etcd = read_etcd(etcd3.client(*etcd_addresses[0].rsplit(":", 1)), table)
+        expect(in_etcd, [(key, final.get(key, [])) for key in ETCD_KEYS], f"keys of {table} in etcd")
         soon("the last records arrive", lambda: all(items[-1] in records[table].get(key, []) for key, items in final.items()), 60)
         expect(records[table], final, f"records of {table}")
         say(f"{LEVELS[table]}: {count} of {len(history)} transactions have committed")

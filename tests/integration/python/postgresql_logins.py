@@ -3,9 +3,12 @@
 Arguments: the name of a superuser, and the password of all users. The user `ann` has no permissions at first."""
 
 import asyncio
+import os
 import sys
 
 import asyncpg
+import etcd3
+import grpc
 import kafka_checks
 import psycopg
 from checks import expect, refused, say, wait_for_line
@@ -48,6 +51,7 @@ def check_rejected(statements, table=""):
 
 check_rejected(READS + WRITES + SCHEMA_CHANGES, "mine")
 check_rejected(["INSERT INTO kafka.mine VALUES (1)", "INSERT INTO kafka.missing SELECT WHERE false"])
+check_rejected(["SELECT * FROM etcd.kv WHERE key = '/mine/a'", "ALTER TABLE mine SPLIT AT VALUES (5)"])
 say("grant")
 wait_for_line("granted")
 for statement in READS + WRITES:
@@ -63,7 +67,20 @@ rejects(ann, "INSERT INTO kafka.mine_too VALUES (1)", "42P01")
 check_rejected(["INSERT INTO {} VALUES (1)", "COPY {} FROM STDIN", "INSERT INTO kafka.mine SELECT id FROM secret"], "kafka.shared")
 admin.execute("SET ROLE ann; INSERT INTO kafka.mine VALUES (1)")
 rejects(admin, "INSERT INTO kafka.shared VALUES (1)", "42501")
+rejects(admin, "INSERT INTO etcd.kv VALUES ('/shared', '')", "42501")
 admin.execute("RESET ROLE")
+
+lease = etcd3.etcdrpc.LeaseStub(channel := grpc.insecure_channel(os.environ["HOLDFAST_ETCD"]))
+token = etcd3.etcdrpc.AuthStub(channel).Authenticate(etcd3.etcdrpc.AuthenticateRequest(name=ADMIN, password=PASSWORD)).token
+lease.LeaseGrant(etcd3.etcdrpc.LeaseGrantRequest(TTL=600, ID=7), metadata=[("token", token)])
+admin.execute("INSERT INTO etcd.kv VALUES ('/shared', 's', 7), ('/secret', '', NULL)")
+ann.execute("INSERT INTO etcd.kv SELECT '/mine/a', value FROM etcd.kv WHERE key = '/shared'")
+expect(rows(ann, "SELECT value FROM etcd.kv WHERE key LIKE '/mine/%'"), [(b"s",)])
+for statement in ["TABLE etcd.kv", "SELECT 1 FROM etcd.kv WHERE key = '/secret'", "DELETE FROM etcd.kv WHERE key = '/shared'",
+                  "UPDATE etcd.kv SET key = '/other' WHERE key = '/mine/a'", "INSERT INTO etcd.kv VALUES ('/mine/b', '', 7)"]:
+    # The statement fails, and not the commit.
+    rejects(ann, f"BEGIN; {statement}", "42501")
+    ann.execute("ROLLBACK")
 
 admin.execute("GRANT SELECT, DELETE ON secret TO ann")
 expect(rows(ann, "SELECT * FROM secret"), [(1,)])

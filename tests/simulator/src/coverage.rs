@@ -90,6 +90,8 @@ probes! {
     RecordsDelivered = "a partition got the records of a transaction",
     UnknownCommitDelivered = "a partition got the records of a commit with unknown outcome",
     CommittedInSeveralRanges = "a transaction committed changes in several ranges",
+    CommittedInParts = "a large transaction committed in parts",
+    DecidedOutside = "a group outside the ranges agreed to a transaction",
     RangeReturned = "a range moved to a node that had given it away before",
     RangeSplitBySize = "a range split because of its size",
     LeaderAsked = "a reader got data, or the permission to use the local replica, from the leader of a range",

@@ -69,6 +69,8 @@ bugs! {
     ReadsNotLocked = "a prepared transaction locks only the keys that it writes",
     SplitOverPrepared = "a split does not wait for the transactions that are prepared in the keys that move",
     MetadataIgnored = "a commit outside the first range gets a timestamp although the metadata has changed since its checks",
+    IntentsNotLocked = "the intents of a large transaction do not lock their keys",
+    PendingIgnored = "a reader ignores a transaction that etcd may have committed already",
     LeadershipTrusted = "a leader gives snapshots and timestamps without confirming that it still leads",
     DeliveryAssumed = "records leave the outbox although their partition has not answered",
     OverlapDelivered = "a partition takes a batch of the outbox whose first records it already has",
@@ -202,6 +204,8 @@ impl Bug {
             Bug::PreparedNotValidated
             | Bug::ReadsNotLocked
             | Bug::SplitOverPrepared
+            | Bug::IntentsNotLocked
+            | Bug::PendingIgnored
             | Bug::MetadataIgnored => (3, &[Transfer]),
             Bug::LeadershipTrusted => (3, &[Pause, Isolate]),
             Bug::DeliveryAssumed | Bug::OverlapDelivered => (3, &[Isolate, Kill, Transfer]),
@@ -279,7 +283,7 @@ impl Bug {
     fn with_ranges(self, scenario: Scenario) -> Scenario {
         let (splits, registers, fsync_us) = match self {
             // The accounts are in two ranges, and conflicts are frequent.
-            Bug::PreparedNotValidated | Bug::ReadsNotLocked => {
+            Bug::PreparedNotValidated | Bug::ReadsNotLocked | Bug::IntentsNotLocked | Bug::PendingIgnored => {
                 (vec![b"r\x02".to_vec(), b"s".to_vec()], 2, 2_000)
             }
             // Most commits prepare in the range that is split next.
@@ -293,6 +297,8 @@ impl Bug {
         let storm_us = if self == Bug::LeadershipTrusted { scenario.storm_us } else { 3_000_000 };
         Scenario {
             splits,
+            part_keys: if self == Bug::IntentsNotLocked { 3 } else { usize::MAX },
+            has_deciding_group: self == Bug::PendingIgnored,
             split_pause_us: if self == Bug::SplitOverPrepared { 600_000 } else { 1 },
             registers,
             fsync_us,
@@ -376,6 +382,7 @@ impl Bug {
             Bug::ManifestChangeIgnored => InjectedBug::ManifestChangeIgnored,
             Bug::ResumedAtMark => InjectedBug::ResumedAtMark,
             Bug::LocksTrusted | Bug::WindowLost | Bug::OutcomeForgotten => return None,
+            Bug::IntentsNotLocked | Bug::PendingIgnored => return None,
             Bug::EpochKept | Bug::MarkerSkipped => return None,
             Bug::DeliveryAssumed | Bug::OverlapDelivered => return None,
             Bug::MarkedAfterTimestamp | Bug::PreparedNotValidated | Bug::ReadsNotLocked => return None,
@@ -412,6 +419,8 @@ impl Bug {
             Bug::ReadsNotLocked => Some(InjectedKvBug::LeaveReadsUnlocked),
             Bug::SplitOverPrepared => Some(InjectedKvBug::SplitOverPrepared),
             Bug::MetadataIgnored => Some(InjectedKvBug::IgnoreMetadata),
+            Bug::IntentsNotLocked => Some(InjectedKvBug::LeaveIntentsUnlocked),
+            Bug::PendingIgnored => Some(InjectedKvBug::IgnorePending),
             Bug::LeadershipTrusted => Some(InjectedKvBug::TrustLeadership),
             _ => None,
         }

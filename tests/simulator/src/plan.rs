@@ -231,6 +231,10 @@ pub struct Scenario {
     pub history_ms: u64,
     /// Number of changes in the conflict window of transactions.
     pub window_changes: usize,
+    /// Number of changed keys beyond which a commit is large, if there are `splits`.
+    pub part_keys: usize,
+    /// True if a group outside the ranges decides some transactions, as etcd does. It needs `splits`.
+    pub has_deciding_group: bool,
     /// The keys at which clients ask for splits, ascending.
     pub splits: Vec<Vec<u8>>,
     /// Maximum time that a client waits before it asks for its next split.
@@ -292,6 +296,8 @@ impl Scenario {
             support_ms: pick(&[400, 1_500, 4_000]),
             history_ms: pick(&[200, 2_000, 20_000]),
             window_changes: pick(&[2, 20, 1_000]) as usize,
+            part_keys: usize::MAX,
+            has_deciding_group: false,
             splits: Vec::new(),
             split_pause_us: 3_000_000,
             range_bytes: u64::MAX,
@@ -323,14 +329,17 @@ impl Scenario {
     }
 
     /// Lets the clients of the outbox split the keys up to three times. The first range may be left with no keys, or only
-    /// with an account that counts as metadata. In some runs, ranges also split by size.
+    /// with an account that counts as metadata. In some runs, ranges also split by size, most commits are large, or a group
+    /// outside the ranges decides.
     pub fn with_ranges(self) -> Scenario {
         const SPLITS: [&[u8]; 6] = [b"r", b"r\x01", b"r\x02", b"s", b"s\x02", b"t"];
         let entropy = Entropy::seeded(self.seed ^ 0x7261_6e67_6573);
         let split = |_| SPLITS[entropy.below(SPLITS.len() as u64) as usize].to_vec();
         let splits = BTreeSet::from_iter((0..=entropy.below(3)).map(split));
         let range_bytes = if entropy.below(4) == 0 { 1_500 } else { u64::MAX };
-        Scenario { splits: splits.into_iter().collect(), range_bytes, ..self.with_outbox() }
+        let part_keys = [1, 3, usize::MAX, usize::MAX][entropy.below(4) as usize];
+        let (splits, has_deciding_group) = (splits.into_iter().collect(), entropy.below(2) == 0);
+        Scenario { splits, range_bytes, part_keys, has_deciding_group, ..self.with_outbox() }
     }
 
     /// Lets the clients run Kafka's transactions instead. Faults are rarer, because a commit needs four Raft groups.
@@ -505,6 +514,12 @@ impl fmt::Display for Scenario {
         if self.workload.has_transactions() {
             write!(f, "{} clients with transactions on {} accounts, ", self.clients, self.accounts())?;
             write!(f, "{} ms of history, a window of {} changes, ", self.history_ms, self.window_changes)?;
+            if self.part_keys < usize::MAX {
+                write!(f, "commits in parts of {} keys, ", self.part_keys)?;
+            }
+            if self.has_deciding_group {
+                write!(f, "a deciding group, ")?;
+            }
             for split in &self.splits {
                 write!(f, "a split at {}, ", split.escape_ascii())?;
             }

@@ -1,18 +1,20 @@
 //! Runs transactions of the crate `kv` on all nodes, and checks what the store promises about them.
 //!
 //! ```text
-//! tasks        async tasks of the hosts: the clients, and the background work of `kv`
-//! client       runs random transactions, with or without row locks
-//! statement    reads and writes rows and tables; checks sums, and that a snapshot shows whole commits
-//! machine      lets the safety checker compare the result of each entry on all replicas
-//! records      adds records to the outbox, and reads them from their partitions at the end
-//! checker      checks that the history is strictly serializable
+//! tasks           async tasks of the hosts: the clients, and the background work of `kv`
+//! client          runs random transactions, with or without row locks
+//! deciding_group  stands in for etcd
+//! statement       reads and writes rows and tables; checks sums, and that a snapshot shows whole commits
+//! machine         lets the safety checker compare the result of each entry on all replicas
+//! records         adds records to the outbox, and reads them from their partitions at the end
+//! checker         checks that the history is strictly serializable
 //! ```
 //! Tasks run in the process of their node, so they pause and die with it. Their timers are those of
 //! [`runtime::simulation`], whose time the scheduler keeps equal to its own.
 
 mod checker;
 mod client;
+mod deciding_group;
 mod machine;
 mod records;
 mod statement;
@@ -27,7 +29,7 @@ use std::{
     time::Duration,
 };
 
-use api::{ReadTier, ResourceName, StateMachine};
+use api::{DecidingGroup, ReadTier, ResourceName, StateMachine};
 use bytes::Bytes;
 use kv::{KvError, KvStore};
 use outbox::Deliverer;
@@ -45,6 +47,7 @@ use crate::{
 };
 use checker::{Outcome, Transaction, TransactionNumber};
 use client::{Journal, Report, Session, Stage};
+use deciding_group::SimulatedGroup;
 pub(crate) use machine::CheckedMachine;
 use machine::StoredStates;
 use statement::{Failure, table_bytes};
@@ -80,14 +83,26 @@ pub(crate) struct TransactionClients {
     last_writers: BTreeMap<usize, TransactionNumber>,
     /// The first transaction after the repair of the quorum.
     first_after_repair: TransactionNumber,
+    deciding_group: Option<Arc<SimulatedGroup>>,
+    /// Each transaction to which that group has agreed, with the number of transactions that had begun then.
+    agreed: Vec<(TransactionNumber, TransactionNumber)>,
 }
 
 impl TransactionClients {
     pub(crate) fn new() -> TransactionClients {
-        let (tasks, sessions, processes, last_writers) = Default::default();
+        let (tasks, sessions, processes, last_writers, deciding_group, agreed) = Default::default();
         let journal: Rc<RefCell<Journal>> = Rc::default();
         journal.borrow_mut().history.push(Transaction::default());
-        TransactionClients { tasks, sessions, processes, journal, last_writers, first_after_repair: 0 }
+        TransactionClients {
+            tasks,
+            sessions,
+            processes,
+            journal,
+            last_writers,
+            first_after_repair: 0,
+            deciding_group,
+            agreed,
+        }
     }
 
     /// Returns the number of transactions so far.
@@ -136,6 +151,7 @@ impl<N: SimulatedNode> Simulation<N> {
         let settings = kv::Settings {
             history_ms: self.plan.history_ms,
             window_changes: self.plan.window_changes,
+            part_keys: self.plan.part_keys,
             splits: self.plan.split_settings(),
             injected_bug: self.bug.and_then(Bug::as_injected_kv_bug),
         };
@@ -151,10 +167,16 @@ impl<N: SimulatedNode> Simulation<N> {
 
     /// Starts the tasks of a host whose node has started, if the run has transactions.
     pub(crate) fn start_tasks(&mut self, host: usize) {
-        let TransactionClients { tasks, sessions, processes, journal, .. } = &mut self.transactions;
+        let TransactionClients { tasks, sessions, processes, journal, deciding_group, .. } =
+            &mut self.transactions;
         let node = self.hosts[host].node.as_ref().and_then(N::as_manual);
         let (Some(process), Some(node)) = (processes.get(&host), node) else { return };
-        let client = process.store.client(GroupClient::new(node.store(), GROUP, || ResourceName::Cluster));
+        if self.plan.has_deciding_group {
+            deciding_group.get_or_insert_with(|| Arc::new(SimulatedGroup::new(self.plan.seed)));
+        }
+        let group = GroupClient::new(node.store(), GROUP, || ResourceName::Cluster);
+        let client =
+            process.store.client_with(group, deciding_group.clone().map(|it| it as Arc<dyn DecidingGroup>));
         let outbox = (self.plan.workload == Workload::Outbox).then(|| node.store().clone());
         let session = || Session {
             client: client.clone(),
@@ -164,6 +186,7 @@ impl<N: SimulatedNode> Simulation<N> {
             entropy: Entropy::seeded(self.entropy.u64()),
             accounts: self.plan.accounts(),
             has_metadata: self.plan.splits.first() == Some(&row_key(1)),
+            has_deciding_group: self.plan.has_deciding_group,
             think_us: self.plan.think_us,
             patience_us: self.plan.patience_us,
         };
@@ -193,6 +216,12 @@ impl<N: SimulatedNode> Simulation<N> {
         self.touch(host);
         self.transactions.tasks.poll(task);
         self.trace.note(self.now_us, "poll", &[task], String::new);
+        for number in
+            self.transactions.deciding_group.as_ref().map(|group| group.take_agreed()).unwrap_or_default()
+        {
+            self.transactions.agreed.push((number, self.transactions.count() + 1));
+            self.probes.sometimes(CoveragePoint::DecidedOutside, true);
+        }
         let reports = mem::take(&mut self.transactions.journal.borrow_mut().reports);
         for report in reports {
             match report {
@@ -230,6 +259,10 @@ impl<N: SimulatedNode> Simulation<N> {
                 self.probes.sometimes(
                     CoveragePoint::CommittedInSeveralRanges,
                     ranges.len() > 1 && self.transactions.journal.borrow().has_all_splits,
+                );
+                self.probes.sometimes(
+                    CoveragePoint::CommittedInParts,
+                    transaction.accesses.writes.len() > self.plan.part_keys,
                 );
                 for (_, table) in transaction.accesses.writes.range(self.plan.accounts()..) {
                     let is_large =
@@ -324,6 +357,16 @@ impl<N: SimulatedNode> Simulation<N> {
             return;
         }
         let journal = self.transactions.journal.clone();
+        // Clients of the deciding group have seen the commit from the moment at which that group agreed.
+        for (number, begun) in mem::take(&mut self.transactions.agreed) {
+            let transaction = &mut journal.borrow_mut().history[number];
+            if transaction.outcome == Outcome::Aborted {
+                self.violated(format!(
+                    "transaction {number} has failed, although the deciding group has agreed"
+                ));
+            }
+            (transaction.outcome, transaction.ended_before) = (Outcome::Committed, Some(begun));
+        }
         let history = &journal.borrow().history;
         let delivered = self.delivered_records().expect("the run has waited for the records");
         match checker::check(history, &delivered) {

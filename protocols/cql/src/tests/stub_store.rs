@@ -108,6 +108,7 @@ impl StubStore {
             state_machines: machines,
             logs: Arc::new(replicated_state::testing::NoLogs),
             objects: None,
+            deciding_keys: None,
         }
     }
 

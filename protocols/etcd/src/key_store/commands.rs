@@ -4,7 +4,7 @@ use bytes::Bytes;
 use prost::Message;
 
 use super::{
-    KeyStore, jump, records, restoration,
+    KeyStore, decisions, jump, records, restoration,
     state::State,
     transaction::{self, Branch},
     view::{QueryError, View},
@@ -35,11 +35,10 @@ impl KeyStore {
         command: &Command,
         owner: Option<u64>,
     ) -> Result<Bytes, QueryError> {
-        if !matches!(command, Command::Restore(_) | Command::JumpAhead(_)) {
-            if state.is_restoring() {
-                return Err(RESTORING.into());
-            }
-            check_alarms(&state.counters.alarms, command)?;
+        let allowed = check_allowed(state, command);
+        // A refusal is an outcome of `Decide`, which must be remembered.
+        if !matches!(command, Command::Restore(_) | Command::JumpAhead(_) | Command::Decide(_)) {
+            allowed.clone()?;
         }
         let response = match command {
             Command::Put(request) => {
@@ -97,6 +96,7 @@ impl KeyStore {
                 }
                 next_step.to_le_bytes().to_vec()
             }
+            Command::Decide(decide) => vec![decisions::execute(state, decide, allowed.is_ok())?.into()],
             Command::JumpAhead(request) => {
                 if jump::execute(&mut state.counters, request) {
                     self.hub.reset(state.counters.revision);
@@ -108,9 +108,13 @@ impl KeyStore {
     }
 }
 
-/// Fails if an active alarm forbids a command.
-fn check_alarms(alarms: &[AlarmMember], command: &Command) -> Result<(), EtcdError> {
-    let is_active = |alarm_type: AlarmType| alarms.iter().any(|alarm| alarm.alarm() == alarm_type);
+/// Fails if a restoration or an active alarm forbids a command.
+pub(super) fn check_allowed(state: &State, command: &Command) -> Result<(), EtcdError> {
+    if state.is_restoring() {
+        return Err(RESTORING);
+    }
+    let is_active =
+        |alarm_type: AlarmType| state.counters.alarms.iter().any(|alarm| alarm.alarm() == alarm_type);
     if is_active(AlarmType::Corrupt) && !matches!(command, Command::Alarm(_) | Command::RemoveObsolete(_)) {
         return Err(CORRUPT);
     }

@@ -7,7 +7,7 @@ use super::{
     view::{QueryError, View},
 };
 use crate::{
-    entry::Command,
+    entry::{Command, Decide, DecisionRequest},
     messages::{RequestOp, TxnRequest, request_op::Request},
 };
 
@@ -41,7 +41,13 @@ pub(super) fn needed_keys(command: &Command) -> Vec<NeededKeys> {
         Command::Put(request) => keys.push(NeededKeys::changed(&request.key, &Bytes::new())),
         Command::DeleteRange(request) => keys.push(NeededKeys::changed(&request.key, &request.range_end)),
         Command::Txn(request) => add_keys(request, &mut keys),
-        Command::Compact(_)
+        Command::Decide(Decide { request: Some(DecisionRequest { conditions, puts, deleted }), .. }) => {
+            keys.extend(conditions.iter().map(|read| NeededKeys::read(&read.key, &read.range_end, 0)));
+            let written = puts.iter().map(|put| &put.key).chain(deleted);
+            keys.extend(written.map(|key| NeededKeys::changed(key, &Bytes::new())));
+        }
+        Command::Decide(_)
+        | Command::Compact(_)
         | Command::LeaseGrant(_)
         | Command::LeaseRevoke(_)
         | Command::Alarm(_)

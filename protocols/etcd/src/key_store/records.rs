@@ -66,6 +66,18 @@ pub(super) struct Counters {
     /// Id of the cluster's restoration for which the revision has jumped ahead last.
     #[prost(uint64, optional, tag = "9")]
     pub(super) jumped_for: Option<u64>,
+    /// The outcomes of the transactions of SQL that may still be pending there, by ascending timestamp.
+    #[prost(message, repeated, tag = "10")]
+    pub(super) outcomes: Vec<DecisionOutcome>,
+}
+
+/// Says whether the transaction of SQL with this timestamp has committed.
+#[derive(Clone, PartialEq, prost::Message)]
+pub(super) struct DecisionOutcome {
+    #[prost(uint64, tag = "1")]
+    pub(super) timestamp: u64,
+    #[prost(bool, tag = "2")]
+    pub(super) has_committed: bool,
 }
 
 /// A change of a key in the history.

@@ -19,6 +19,7 @@ use super::{
 };
 use crate::{
     Settings,
+    entry::{Condition, Decide, DecisionRequest},
     errors::{COMPACTED, NO_SPACE, REQUEST_TOO_LARGE},
     messages::{
         AlarmRequest, AlarmType, CompactionRequest, Compare, DeleteRangeRequest, KeyValue, LeaseGrantRequest,
@@ -513,4 +514,29 @@ fn a_state_without_its_counters_is_corrupt() {
     records.remove(&b"M"[..]).unwrap();
     let error = State::restore(Arc::new(MemoryState::of(records))).err().unwrap();
     assert_eq!(error.kind, ErrorKind::Corrupt);
+}
+
+#[test]
+fn a_decision_is_made_once_and_in_the_order_of_the_timestamps() {
+    let mut replica = Replica::new(Arc::default());
+    let decide = |replica: &Replica, timestamp, oldest_pending, count| {
+        let conditions =
+            vec![Condition { key: "a".into(), range_end: Bytes::new(), revision: i64::MAX, count }];
+        let puts = vec![PutRequest { key: "a".into(), ..PutRequest::default() }];
+        let request = Some(DecisionRequest { conditions, puts, deleted: Vec::new() });
+        let outcome = replica.apply(&Command::Decide(Decide { timestamp, oldest_pending, request }));
+        (outcome.response.unwrap()[..] == [1], outcome.revision)
+    };
+    assert_eq!(decide(&replica, 10, 10, 1), (false, 1));
+    assert_eq!(decide(&replica, 30, 10, 0), (true, 2));
+    (0..2).for_each(|_| replica.finish_batch());
+    let replica = Replica::new(replica.state);
+
+    // The conditions would now give the opposite answers.
+    assert_eq!([decide(&replica, 10, 10, 1), decide(&replica, 30, 10, 0)], [(false, 2), (true, 2)]);
+    assert_eq!(decide(&replica, 20, 10, 1), (false, 2));
+    let (action, alarm) = (AlarmAction::Activate.into(), AlarmType::Nospace.into());
+    replica.apply(&Command::Alarm(AlarmRequest { action, member_id: 1, alarm }));
+    assert_eq!([decide(&replica, 40, 30, 1), decide(&replica, 30, 30, 0)], [(false, 2), (true, 2)]);
+    assert_eq!(replica.keys.lock().counters.outcomes.len(), 2);
 }

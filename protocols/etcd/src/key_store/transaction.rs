@@ -125,7 +125,7 @@ fn add_header(response: &mut Response, revision: i64) {
 }
 
 /// Returns whether the state store can have a key with this value.
-pub(super) fn is_storable(key: &[u8], value: &[u8]) -> bool {
+pub(crate) fn is_storable(key: &[u8], value: &[u8]) -> bool {
     key.len() <= MAX_KEY_BYTES && key.len() + value.len() <= MAX_KEY_VALUE_BYTES
 }
 

@@ -104,7 +104,15 @@ fn responses(mut bytes: &[u8]) -> (Vec<Vec<u8>>, bool) {
     let state_machines = TestGroup::new(setup.state_machine(), MemoryState::default());
     let (authorizer, catalog) = (Arc::new(Authorizer::allow_all()), Arc::new(RoleCatalog::default()));
     let (tables, logs) = (Arc::new(NoTables), Arc::new(MemoryLogs::with_topic(catalog.cluster().local, "a")));
-    let broker = setup.start(Store { authorizer, catalog, tables, state_machines, logs, objects: None });
+    let broker = setup.start(Store {
+        authorizer,
+        catalog,
+        tables,
+        state_machines,
+        logs,
+        objects: None,
+        deciding_keys: None,
+    });
     let (mut waiting, mut responses, mut is_valid) = (Vec::new(), Vec::new(), true);
     RUNTIME.block_on(async {
         for _ in 0..MAX_REQUESTS {

@@ -15,6 +15,7 @@ use super::{
     scope::{CommonSource, NamedRelation, find_column, in_slots, rename_columns, table_relation},
 };
 use crate::{
+    etcd_table::etcd_table,
     plan::{self, BoundIndex, Expand, Node, NodeKind, Scalar, TableSlots},
     schema::{Privilege, Relation, Table, undefined_relation},
     system::{SystemRelation, find_relation, is_missing_relation},
@@ -64,6 +65,10 @@ impl Binder<'_> {
         let schema = &self.state.schema;
         if schema.names_topic(name) {
             return Err(only_inserts().at(name.position));
+        } else if schema.names_etcd(name) && self.notes.is_some() {
+            return Err(SqlError::unsupported("etcd.kv in a view").at(name.position));
+        } else if schema.names_etcd(name) {
+            return Ok(Readable::Table(Arc::new(etcd_table())));
         }
         for namespace in schema.namespaces_for(name, self.state.search_path()) {
             if let Some(relation) = find_relation(namespace, &name.name) {

@@ -290,9 +290,10 @@ impl Binder<'_> {
     }
 }
 
-/// Returns whether a column is the key or the value of a topic. In the syntax of `bytea`, the backslashes of JSON would be lost.
+/// Returns whether a column is the key or the value of a topic or of etcd. In the syntax of `bytea`, the backslashes
+/// of JSON would be lost.
 fn takes_text(table: &Table, column: &Column) -> bool {
-    table.is_topic() && column.sql_type == SqlType::BYTEA
+    (table.is_topic() || table.is_etcd()) && column.sql_type == SqlType::BYTEA
 }
 
 /// Keeps as many target columns as there are values. Only an `INSERT` without a column list may have fewer values.

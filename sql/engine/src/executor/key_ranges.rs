@@ -1,5 +1,6 @@
 //! Turns the values of an access path into a range of keys.
 
+use api::KeyInterval;
 use core_types::key_encoding::after_prefix;
 use sql_types::Datum;
 
@@ -58,11 +59,15 @@ impl PathValues {
             if is_inclusive == is_start { key_of(values) } else { after_prefix(&key_of(values)) }
         };
         let (mut from, mut to) = (end(true), end(false));
-        if let Some(pattern) = self.pattern.as_ref().and_then(Datum::as_str) {
-            let mut start = key_of(&[pattern_prefix(pattern).into()]);
-            start.truncate(start.len() - TEXT_END_BYTES);
-            // No text has the byte that follows the prefix here.
-            (to, from) = (to.min(after_prefix(&start)), from.max(start));
+        if let Some((pattern, prefix)) = self.pattern.as_ref().and_then(|it| Some((it, pattern_prefix(it)?)))
+        {
+            let prefix = match pattern {
+                Datum::Bytes(_) => Datum::bytes(prefix),
+                _ => String::from_utf8_lossy(&prefix).into_owned().into(),
+            };
+            let key = key_of(&[prefix]);
+            let KeyInterval { start, end } = KeyInterval::prefix(&key[..key.len() - TEXT_END_BYTES]);
+            (to, from) = (end.into_iter().fold(to, Vec::min), from.max(start));
         }
         (from, to)
     }

@@ -11,6 +11,7 @@ use super::{
     large_values::LARGE_BYTES,
 };
 use crate::{
+    etcd_table::is_etcd_key,
     index_entries::{decode_entry, index_prefix, order_at, split_value},
     interruption::RunResult,
     keys::{STORAGE_PREFIX_BYTES, prefix_range, storage_prefix},
@@ -25,7 +26,9 @@ pub(super) type RowVisitor<'v> = &'v mut dyn FnMut(Bytes, Bytes) -> RunResult<Fl
 impl Executor<'_> {
     pub(super) fn read_key(&self, key: &[u8]) -> RunResult<Option<Bytes>> {
         self.count_row()?;
-        if self.is_serializable() {
+        if is_etcd_key(key) {
+            return self.read_etcd_key(key);
+        } else if self.is_serializable() {
             self.check(ReadCheck::Key(key.to_vec()))?;
         }
         Ok(self.transaction.get(key, self.tier)?)
@@ -41,6 +44,8 @@ impl Executor<'_> {
         self.count_row()?;
         if from >= to {
             return Ok(Flow::Continue);
+        } else if is_etcd_key(&from) {
+            return self.read_etcd_range((&from, &to), direction, visit);
         }
         let (is_serializable, mut last) = (self.is_serializable(), Bytes::new());
         let result = for_each(self.transaction.scan_in(direction, &from, &to, self.tier)?, |found| {

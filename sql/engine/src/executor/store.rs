@@ -14,6 +14,7 @@ use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType, quote_identifier,
 use super::{Executor, ReadCheck};
 use crate::{
     binder::bind_index,
+    etcd_table::is_etcd_key,
     index_entries::{IndexEntry, index_prefix, split_value, unique_key},
     interruption::RunResult,
     keys::{storage_prefix, summary_key},
@@ -60,7 +61,10 @@ impl Executor<'_> {
 
     /// Locks a key of a table or of one of its indexes, unless only this transaction can see the table.
     pub(super) fn lock_in(&self, table: &Table, key: &[u8], mode: LockMode) -> RunResult<()> {
-        if !self.writer.created.contains(&table.storage) && !is_temporary(table.oid) {
+        if !self.writer.created.contains(&table.storage)
+            && !is_temporary(table.storage.owner)
+            && self.needs_row_lock(table, mode)
+        {
             self.memory.borrow_mut().add(64 + key.len())?;
             self.lock(key.to_vec(), mode);
         }
@@ -69,6 +73,7 @@ impl Executor<'_> {
 
     pub(super) fn write(&mut self, key: Vec<u8>, value: Option<Vec<u8>>) -> RunResult<()> {
         self.count_row()?;
+        let value = if is_etcd_key(&key) { Some(self.etcd_change(&key, value)?) } else { value };
         if let Some(value) = value.as_ref().filter(|_| key.first() == Some(&PRIVATE_KEYS)) {
             self.check_free_memory(key.len() + value.len())?;
         }

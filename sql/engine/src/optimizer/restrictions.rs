@@ -48,7 +48,10 @@ pub(super) fn restriction<'a>(condition: &'a Scalar, slots: &Slots) -> Option<Re
         Scalar::Quantified(any) if any.is_equal_to_any() && is_known(&any.array) => {
             of(&any.left, Test::AnyOf(&any.array))
         }
-        Scalar::Call(call) if call.function.name == "~~" && call.function.arguments[0] == SqlType::TEXT => {
+        Scalar::Call(call)
+            if call.function.name == "~~"
+                && [SqlType::TEXT, SqlType::BYTEA].contains(&call.function.arguments[0]) =>
+        {
             of(&call.arguments[0], Test::Like(&call.arguments[1])).filter(|_| is_known(&call.arguments[1]))
         }
         Scalar::IsNull(column) => of(column, Test::IsNull),

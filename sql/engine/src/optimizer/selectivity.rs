@@ -215,7 +215,7 @@ impl<'a> Estimator<'a> {
     }
 
     fn prefix(&self, pattern: &Scalar) -> Option<String> {
-        self.value(pattern, &[])?.as_str().map(pattern_prefix)
+        Some(String::from_utf8_lossy(&pattern_prefix(&self.value(pattern, &[])?)?).into_owned())
     }
 
     /// Returns the number of elements of an array whose elements are looked up in a table.

@@ -1,6 +1,7 @@
 //! Describes how a scan finds the rows of a table.
 
 use core_types::ScanDirection;
+use sql_types::Datum;
 
 use super::scalar::Scalar;
 use crate::schema::Index;
@@ -51,13 +52,16 @@ impl AccessPath {
     }
 }
 
-/// Returns the text with which all values begin that match a pattern of `LIKE`.
-pub(crate) fn pattern_prefix(pattern: &str) -> String {
-    let mut characters = pattern.chars();
-    let literal = || match characters.next()? {
-        '%' | '_' => None,
-        '\\' => characters.next(),
+/// Returns the bytes with which all values begin that match a pattern of `LIKE`, unless the pattern is NULL.
+pub(crate) fn pattern_prefix(pattern: &Datum) -> Option<Vec<u8>> {
+    let mut bytes = match pattern {
+        Datum::Bytes(bytes) => bytes.iter().copied(),
+        text => text.as_str()?.as_bytes().iter().copied(),
+    };
+    let literal = || match bytes.next()? {
+        b'%' | b'_' => None,
+        b'\\' => bytes.next(),
         other => Some(other),
     };
-    std::iter::from_fn(literal).collect()
+    Some(std::iter::from_fn(literal).collect())
 }

@@ -177,9 +177,13 @@ impl SqlSession {
             Some(OpenTransaction { transaction, mut writer, .. }) => {
                 let (summaries, changes) =
                     (std::mem::take(&mut writer.summaries), std::mem::take(&mut writer.row_changes));
-                let count =
-                    |()| self.services.statistics.add_commit(&self.state.schema.database, summaries, changes);
-                transaction.commit().await.map(count).map_err(sql_error)
+                let result = match writer.etcd_reads.get_mut().0.conditions.is_empty() {
+                    true => transaction.commit().await.map_err(sql_error),
+                    false => Box::pin(self.commit_with_etcd(transaction, &mut writer)).await,
+                };
+                result.map(|()| {
+                    self.services.statistics.add_commit(&self.state.schema.database, summaries, changes)
+                })
             }
             None => prepared,
         };

@@ -1,4 +1,4 @@
-//! Lets a running statement wait: for a lock that decides what it returns, or for `pg_sleep`.
+//! Lets a running statement wait: for a lock that decides what it returns, for etcd, or for `pg_sleep`.
 //!
 //! A run waits on its statement thread. If it has none, or too many wait already, it ends. The session then waits without a
 //! thread, and runs the statement again with the outcome.
@@ -21,6 +21,7 @@ use crate::{
     advisory::AdvisoryLocks,
     executor::Services,
     interruption::{Interruption, RunResult, Wait, sql_error},
+    privileges::Rights,
     statement_threads::wait_on_thread,
 };
 
@@ -29,6 +30,7 @@ pub(super) struct StatementHost<'a> {
     pub(super) services: &'a Services,
     pub(super) supervisor: Supervisor,
     pub(super) client: &'a KvClient,
+    pub(super) rights: &'a Rights,
     pub(super) advisory_locks: &'a Arc<AdvisoryLocks>,
     pub(super) node: NodeId,
     pub(super) lock_timeout: Option<Duration>,
@@ -40,6 +42,15 @@ impl StatementHost<'_> {
         match wait {
             Wait::Sleep(time) => {
                 self.supervisor.wait_for(runtime::time::sleep(*time), None).await.map(|()| true)
+            }
+            Wait::Etcd => {
+                let etcd = self.rights.etcd()?;
+                let barrier = kv::with_patience(&self.services.clock, || etcd.barrier());
+                self.supervisor
+                    .wait_for(barrier, None)
+                    .await?
+                    .map(|()| true)
+                    .map_err(|cause| sql_error(cause.into()))
             }
             Wait::RowLock(key, mode) => {
                 let refused =

@@ -146,6 +146,7 @@ impl SqlSession {
             let commits = commits && !matches!(output, JobOutput::Stream(_));
             match if commits { self.commit_block().await } else { Ok(()) } {
                 Err(error) if error.code == SqlState::SERIALIZATION_FAILURE && may_retry => {
+                    attempts.forget_etcd_revision();
                     self.notices.clear()
                 }
                 result => return result.map(|()| output),
@@ -300,6 +301,7 @@ impl SqlSession {
             services: &self.services,
             supervisor: self.supervisor(),
             client: &self.client,
+            rights: &self.state.rights,
             advisory_locks: &self.engine.advisory_locks,
             node: self.node,
             lock_timeout: self.state.variables.lock_timeout(),

@@ -30,13 +30,48 @@ async fn a_statement_that_needs_too_much_memory_fails_and_returns_what_it_took()
 }
 
 #[tokio::test]
-async fn only_tables_that_a_transaction_has_created_take_more_than_16_mib() {
+async fn new_and_existing_tables_take_more_than_one_entry_of_the_log() {
     let engine = TestEngine::new(Settings::default());
     let mut session = engine.session().await;
     let insert = "INSERT INTO t SELECT repeat('a', 100000) FROM generate_series(1, 200)";
     assert_eq!(ask(&mut session, &format!("CREATE TABLE t (line text); {insert}")).await, "INSERT 0 200");
-    assert_eq!(ask(&mut session, insert).await, "54000");
-    assert_eq!(ask(&mut session, "SELECT count(*) FROM t").await, "200");
+    assert_eq!(ask(&mut session, insert).await, "INSERT 0 200");
+    assert_eq!(ask(&mut session, "SELECT count(*) FROM t").await, "400");
+}
+
+#[tokio::test]
+async fn a_change_of_very_many_rows_locks_their_table() {
+    let engine = TestEngine::new(Settings::default());
+    let (mut session, mut other) = (engine.session().await, engine.session().await);
+    ask(&mut session, "CREATE TABLE t (id int PRIMARY KEY, n int); SET lock_timeout = 50").await;
+    ask(&mut other, "SET lock_timeout = 50").await;
+
+    ask(&mut session, "BEGIN; INSERT INTO t SELECT generate_series(1, 2100)").await;
+    assert_eq!(ask(&mut other, "INSERT INTO t VALUES (0)").await, "INSERT 0 1");
+    assert_eq!(ask(&mut other, "INSERT INTO t VALUES (1)").await, "55P03");
+    // The last rows have no locks.
+    assert_eq!(ask(&mut other, "INSERT INTO t VALUES (2100)").await, "INSERT 0 1");
+    assert_eq!(ask(&mut session, "COMMIT").await, "40001");
+
+    ask(&mut session, "INSERT INTO t SELECT generate_series(1, 2099)").await;
+    assert_eq!(ask(&mut session, "BEGIN; UPDATE t SET n = 1 WHERE id > 0").await, "UPDATE 2100");
+    assert_eq!(ask(&mut other, "UPDATE t SET n = 2 WHERE id = 0").await, "55P03");
+    assert_eq!(ask(&mut other, "SELECT count(n) FROM t").await, "0");
+    ask(&mut session, "COMMIT").await;
+    assert_eq!(ask(&mut other, "SELECT count(n) FROM t").await, "2100");
+}
+
+#[tokio::test]
+async fn like_finds_bytes_through_an_index() {
+    let mut session = TestEngine::new(Settings::default()).session().await;
+    let create = r"CREATE TABLE t (k bytea PRIMARY KEY); INSERT INTO t VALUES ('a'), ('a\000'), ('a\377'), ('a\377\377'), ('b')";
+    ask(&mut session, create).await;
+    for (pattern, count) in [("a%", "4"), (r"a\377%", "2"), (r"a\000%", "1"), ("_", "2"), ("b", "1")] {
+        assert_eq!(
+            ask(&mut session, &format!("SELECT count(*) FROM t WHERE k LIKE '{pattern}'")).await,
+            count
+        );
+    }
 }
 
 #[tokio::test]

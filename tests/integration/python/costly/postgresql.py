@@ -120,5 +120,22 @@ def records_for_topics(target):
             assert attempt(db, f"INSERT INTO kafka.{MARKER} ({columns}) SELECT {source}") in ("42501", "53200", "54000")
 
 
+def keys_of_etcd(target):
+    """Very many reads of single keys, very many changes, and very large ones."""
+    with connect(target) as db:
+        for text in ["INSERT INTO etcd.kv SELECT 'costly-sql/' || n, '' FROM generate_series(1, 20000) n",
+                     "INSERT INTO etcd.kv SELECT 'costly-sql/' || n, repeat('x', 1000000) FROM generate_series(1, 100) n"]:
+            assert attempt(db, text) in (("53200", "54000") if target.is_granted else ("42501",))
+
+
+def large_transactions(target):
+    """One commit adds 20 MB to an existing table, and another one 20,000 rows."""
+    with connect(target) as db:
+        attempt(db, "CREATE TABLE IF NOT EXISTS costly_rows (v text)")
+        for source in "repeat('x', 100000) FROM generate_series(1, 200)", "'' FROM generate_series(1, 20000)":
+            assert attempt(db, f"INSERT INTO costly_rows SELECT {source}") == (None if target.is_granted else "42P01")
+        assert attempt(db, "ALTER TABLE costly SPLIT AT VALUES (1)") == (None if target.is_granted else "42501")
+
+
 ATTACKS = [patterns_and_exponents, long_calls, uncounted_memory, wide_rows, session_state, unread_results,
-           cursors_and_files, nested_views, records_for_topics]
+           cursors_and_files, nested_views, records_for_topics, keys_of_etcd, large_transactions]

@@ -1,4 +1,6 @@
-"""Stores each item as a row of SQL and as a record of Kafka, in one transaction. Both must always exist together."""
+"""Stores each item as a row of SQL and as a record of Kafka, in one transaction. Both must always exist together.
+
+Every third item is also a key of etcd."""
 
 from checks import expect
 from probes import MARKER, kafka, postgresql
@@ -17,8 +19,9 @@ class Probe:
         self.database.execute(f"CREATE TABLE IF NOT EXISTS {NAME} (number bigint PRIMARY KEY)")
 
     def write(self, number, value):
-        both = SQL(f"INSERT INTO {NAME} VALUES ({{0}}); INSERT INTO kafka.{NAME} VALUES ({{0}}, {{1}})")
-        self.database.execute(both.format(number, value))
+        both = f"INSERT INTO {NAME} VALUES ({{0}}); INSERT INTO kafka.{NAME} VALUES ({{0}}, {{1}})"
+        key = f"; INSERT INTO etcd.kv VALUES ('/{NAME}/{number}', {number})" if number % 3 == 0 else ""
+        self.database.execute(SQL(both + key).format(number, value))
 
     def rows(self):
         return {number for number, in self.database.execute(f"TABLE {NAME}")}
@@ -28,7 +31,9 @@ class Probe:
         numbers = {number for number, _ in items}
         expect(len(items), len(numbers), "number of records")
         expect(earlier_rows - numbers, set(), "rows without records")
-        expect(numbers - self.rows(), set(), "records without rows")
+        keys = {int(key) for key, in self.database.execute(f"SELECT value FROM etcd.kv WHERE key BETWEEN '/{NAME}/' AND '/{NAME}0'")}
+        expect({number for number in numbers if number % 3 == 0} - keys, set(), "records without keys")
+        expect((numbers | keys) - self.rows(), set(), "records or keys without rows")
         return items
 
     def close(self):

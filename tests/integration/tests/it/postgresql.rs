@@ -2,6 +2,8 @@
 //! without a client. `tls.rs` tests them with TLS.
 
 mod drivers;
+mod etcd;
+mod large;
 mod outbox;
 mod ranges;
 mod streams;
@@ -106,6 +108,8 @@ fn every_statement_needs_a_login_and_a_permission() {
     operate(&server, &["grant", "ann", "read", "data:postgresql:postgres/public/shared"]);
     operate(&server, &["grant", "ann", "write", "data:kafka:topic/mine*"]);
     operate(&server, &["grant", "ann", "read", "data:kafka:topic/shared"]);
+    operate(&server, &["grant", "ann", "read,write", "keys:/mine/*"]);
+    operate(&server, &["grant", "ann", "read", "keys:/shared"]);
     program.tell("granted");
     program.expect("revoke", LIMIT);
     operate(&server, &["revoke", "ann", "read", "data:postgresql:postgres/public/shared"]);
@@ -192,7 +196,8 @@ fn asyncpg_and_sqlalchemy_work_on_followers() {
 fn histories_have_no_anomalies_while_leaders_are_killed_paused_and_cut_off() {
     need_python!();
     let mut cluster = Cluster::start("postgresql-histories", &["a", "b", "c"]);
-    let addresses: Vec<String> = cluster.nodes.iter().map(|node| node.postgresql().to_string()).collect();
+    let addresses = cluster.nodes.iter().flat_map(|node| [node.postgresql(), node.etcd()]);
+    let addresses: Vec<String> = addresses.map(|address| address.to_string()).collect();
     let addresses: Vec<&str> = addresses.iter().map(String::as_str).collect();
     let mut program = Program::start(&cluster.nodes[0], "postgresql_histories.py", &addresses);
     let mut expect_commits = || {

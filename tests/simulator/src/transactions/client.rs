@@ -8,6 +8,7 @@ use runtime::{Entropy, time};
 
 use super::{
     checker::{Accesses, DeliveredRecord, Outcome, Transaction, TransactionNumber},
+    deciding_group::SimulatedGroup,
     records::add_record,
     statement::{Execution, Failure, Statement, TABLES},
 };
@@ -54,6 +55,7 @@ pub(super) struct Session {
     pub(super) accounts: u8,
     /// True if the first account is metadata. Like a table's definition, most transactions then read it without a lock.
     pub(super) has_metadata: bool,
+    pub(super) has_deciding_group: bool,
     pub(super) think_us: u64,
     pub(super) patience_us: u64,
 }
@@ -193,12 +195,27 @@ impl Session {
             return Err(Failure::GaveUp);
         }
         self.record_outcome(number, Outcome::Unknown);
+        let holds = (self.has_deciding_group && self.one_in(3)).then(|| !self.one_in(5));
+        let commit = async {
+            match holds {
+                Some(holds) => transaction.commit_if(SimulatedGroup::request(number, holds)).await,
+                None => transaction.commit().await,
+            }
+        };
+        if holds == Some(false) {
+            self.record_outcome(number, Outcome::Aborted);
+        }
         let result = if self.one_in(30) {
-            time::timeout(self.up_to(50_000), transaction.commit()).await.ok_or(Failure::GaveUp)?
+            time::timeout(self.up_to(50_000), commit).await.ok_or(Failure::GaveUp)?
         } else {
-            transaction.commit().await
+            commit.await
         };
         match result {
+            Ok(()) if holds == Some(false) => {
+                return Err(Failure::Violation(
+                    "it has committed, although the deciding group has refused".to_owned(),
+                ));
+            }
             Ok(()) => self.record_outcome(number, Outcome::Committed),
             Err(KvError::OutcomeUnknown(_)) => {}
             Err(_) => self.record_outcome(number, Outcome::Aborted),

@@ -155,6 +155,7 @@ impl Model {
             state_machines: model,
             logs: Arc::new(replicated_state::testing::NoLogs),
             objects: None,
+            deciding_keys: None,
         }
     }
 

@@ -94,9 +94,11 @@ impl Model {
                 }
                 Ok(Vec::new())
             }
-            Command::Alarm(_) | Command::RemoveObsolete(_) | Command::Restore(_) | Command::JumpAhead(_) => {
-                Ok(Vec::new())
-            }
+            Command::Alarm(_)
+            | Command::RemoveObsolete(_)
+            | Command::Restore(_)
+            | Command::JumpAhead(_)
+            | Command::Decide(_) => Ok(Vec::new()),
         }
     }
 
