@@ -59,8 +59,6 @@ pub(crate) fn plan_end(
 }
 
 /// Returns the effect of a `Resolve` entry with this `timestamp` on a pending decision. Changes nothing.
-///
-/// The values for queues get this timestamp, and not that of the commit. Later ones may have left their queues already.
 pub(crate) fn plan_resolve(
     replica: &Replica,
     (attempt, decision): (AttemptId, Decision),
@@ -69,7 +67,7 @@ pub(crate) fn plan_resolve(
 ) -> Result<Update, KvError> {
     let mut update = Update::default();
     if let Some(prepared) = replica.prepared_part(attempt).filter(|_| has_committed) {
-        plan_enqueue(replica, &prepared.part()?.enqueued, timestamp, &mut update);
+        plan_enqueue(replica, &prepared.part()?.enqueued, decision.timestamp, &mut update);
     }
     update.set_decision(attempt, has_committed.then_some(Decision { is_pending: false, ..decision }));
     let event = if has_committed { AttemptEvent::Committed } else { AttemptEvent::Refused };

@@ -23,6 +23,9 @@ const RENEWAL_INTERVAL: Duration = Duration::from_secs(1);
 /// Pause after a part has met prepared locks, and the number of such pauses. The other transaction may be waiting too.
 const BLOCKED_PAUSES: (Duration, usize) = (Duration::from_millis(20), 100);
 
+/// An entry has this fraction of [`part_keys`](crate::Settings::part_keys), because many such entries follow each other.
+const ENTRY_DIVISOR: usize = 4;
+
 /// The writes of one attempt.
 pub(crate) struct LargeWrites<'a> {
     pub(crate) link: &'a Arc<GroupLink>,
@@ -60,7 +63,7 @@ impl LargeWrites<'_> {
             let (mut rest, mut number) = (values.range::<[u8], _>(bounds).peekable(), 0);
             while rest.peek().is_some() {
                 let (mut writes, mut bytes) = (Vec::new(), 0);
-                while writes.len() < node.settings.part_keys
+                while writes.len() < node.settings.part_keys.div_ceil(ENTRY_DIVISOR)
                     && let Some((key, value)) = rest.next_if(|(key, value)| {
                         bytes == 0 || bytes + entry_bytes(key, value) <= self.part_bytes
                     })

@@ -1,6 +1,6 @@
 //! Keeps the part of a transaction that a range has prepared. Its reads and writes act as locks until it ends.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use bytes::Bytes;
 use core_types::{DecodeError, Decoder};
@@ -24,6 +24,8 @@ pub(crate) struct Prepared {
     pub(crate) split_key: Option<Bytes>,
     /// The request for the deciding group, if this part has it.
     pub(crate) request: Option<Bytes>,
+    /// The names of the queues to which it adds values.
+    pub(crate) queues: BTreeSet<Bytes>,
     /// Set if the part is large. Its changes are then on the disk, and not in `writes`.
     pub(crate) intents: Option<Intents>,
     /// Changes in ascending order of their keys.
@@ -61,6 +63,7 @@ impl Prepared {
             after,
             split_key: part.split.map(|split| shared(split.key)),
             request: part.request.map(shared),
+            queues: part.enqueued.iter().map(|(queue, _)| shared(queue)).collect(),
             intents: part.is_large.then(|| Intents::new(part.attempt)),
             writes: part.writes.iter().map(|(key, value)| (shared(key), value.map(shared))).collect(),
             unchanged: spans(&part.unchanged),

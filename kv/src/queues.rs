@@ -26,9 +26,11 @@ pub struct Queues {
 
 impl Queues {
     /// Returns the queues that are not empty, by their names. Returns none unless this node leads.
+    ///
+    /// No later commit adds a value up to `last`. While a decision is pending, `last` may therefore be below `first`.
     pub fn list(&self) -> BTreeMap<Bytes, QueueBounds> {
         let replica = &self.link.node.replica;
-        if replica.is_leader() { replica.queues() } else { BTreeMap::new() }
+        if replica.is_leader() { replica.settled_queues() } else { BTreeMap::new() }
     }
 
     /// Returns when [`Queues::list`] may have got new values since the last call, or the leader has changed.

@@ -27,7 +27,7 @@ use crate::{
     ranges::{Range, RangeMap},
     records::{
         AttemptId, Authority, BOUNDARIES, BOUNDS_KEY, DECISIONS, Decision, HistoryRecord, INTENT_STATES,
-        PROGRESS_KEY, Progress, QueueBounds, RangeId, Version, history_key, queue_key,
+        PROGRESS_KEY, Progress, QueueBounds, QueuePosition, RangeId, Version, history_key, queue_key,
     },
     resident::Resident,
     settings::{InjectedKvBug, Settings},
@@ -351,6 +351,19 @@ impl Replica {
 
     pub(crate) fn queues(&self) -> BTreeMap<Bytes, QueueBounds> {
         self.read().resident.queues.clone()
+    }
+
+    /// Works like [`Replica::queues`], but each queue ends before the first pending decision that may still add to it.
+    pub(crate) fn settled_queues(&self) -> BTreeMap<Bytes, QueueBounds> {
+        let Resident { queues, prepared, decisions, .. } = &self.read().resident;
+        let mut queues = queues.clone();
+        for (attempt, decision) in decisions.iter().filter(|(_, decision)| decision.is_pending) {
+            let before = QueuePosition::new(decision.timestamp - 1, u64::MAX);
+            for queue in prepared.get(attempt).into_iter().flat_map(|part| &part.queues) {
+                queues.entry(queue.clone()).and_modify(|bounds| bounds.last = bounds.last.min(before));
+            }
+        }
+        queues
     }
 
     /// Fails unless the records that were read before this call were complete for `snapshot`.

@@ -10,7 +10,7 @@
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
-use api::{Proposal, ReadTier, completion};
+use api::{Proposal, ReadTier, ScanDirection, completion};
 use bytes::Bytes;
 use core_types::{Error, ErrorKind, is_injected};
 use replicated_state::read_blocking;
@@ -25,6 +25,7 @@ use crate::{
     held_locks::HeldLocks,
     lock_modes::LockMode,
     private_keys::PRIVATE_KEYS,
+    queries::bound_after,
     ranges::Range,
     records::{AttemptId, PREFIXES, RangeId, TransactionId, Version, current_key},
     replica::Replica,
@@ -147,7 +148,7 @@ impl RangeCopy<'_> {
             };
             let mut records = read_blocking(&self.replica.store(), read).await??;
             let Some((last, _)) = records.last() else { return Ok(()) };
-            from = [&last[..], &[0]].concat();
+            from = bound_after(ScanDirection::Forward, last).into();
             records.retain(|(_, value)| value.is_some());
             self.import(records).await?;
         }

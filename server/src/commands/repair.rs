@@ -28,7 +28,8 @@ pub(crate) enum RepairCommand {
     QuorumLoss(QuorumLossArgs),
     /// Let clients use a keyspace or the ranges of SQL again, although some of their rows were lost.
     ///
-    /// Until then, reads that could miss such rows fail. Writes succeed, so the rows can be imported first.
+    /// Until then, reads that could miss such rows fail. Writes to a keyspace succeed, so its rows can be imported first.
+    /// A lost range of SQL takes no writes either.
     AcceptLoss(AcceptLossArgs),
     /// Skip the entry before which a Raft group is halted, so that the group serves clients again.
     ///

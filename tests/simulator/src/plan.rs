@@ -337,7 +337,7 @@ impl Scenario {
         let split = |_| SPLITS[entropy.below(SPLITS.len() as u64) as usize].to_vec();
         let splits = BTreeSet::from_iter((0..=entropy.below(3)).map(split));
         let range_bytes = if entropy.below(4) == 0 { 1_500 } else { u64::MAX };
-        let part_keys = [1, 3, usize::MAX, usize::MAX][entropy.below(4) as usize];
+        let part_keys = [1, 5, usize::MAX, usize::MAX][entropy.below(4) as usize];
         let (splits, has_deciding_group) = (splits.into_iter().collect(), entropy.below(2) == 0);
         Scenario { splits, range_bytes, part_keys, has_deciding_group, ..self.with_outbox() }
     }

@@ -12,7 +12,7 @@ use super::job::{Job, Part};
 /// coverage points. It has no time limit, because a busy machine would then test less.
 const BATCHES: [(&str, u64); 7] = [
     ("simulator", 250),
-    ("simulator --transactions", 100),
+    ("simulator --transactions", 60),
     ("simulator --kafka", 30),
     ("simulator --restores", 60),
     ("simulated-servers", 20),

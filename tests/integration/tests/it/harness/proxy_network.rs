@@ -3,14 +3,15 @@
 //!
 //! A cut acts like dropped packets: connections stay open, and data that was sent waits until the cut is removed. A cut
 //! affects one direction between two nodes. The proxy must therefore know which node opened a connection. The nodes
-//! identify themselves only inside TLS, so the proxy finds the process at the other end in `/proc`.
+//! identify themselves only inside TLS, so the proxy finds the process at the other end in `/proc`. That reads a list of all
+//! sockets of the machine, so the proxy does it only when there is a cut.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
     io::{Read, Write},
     net::{Shutdown, SocketAddr, SocketAddrV4, TcpListener, TcpStream},
-    sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError},
     thread::JoinHandle,
     time::Duration,
 };
@@ -32,6 +33,21 @@ struct End {
     door: SocketAddrV4,
     /// The proxy's address, at which other nodes reach the node.
     proxy: SocketAddrV4,
+}
+
+/// A connection to the node `to`.
+struct Link<'a> {
+    ends: &'a [End],
+    to: usize,
+    source: SocketAddrV4,
+    /// The node that has opened it, or `None` if that node has closed it already.
+    caller: OnceLock<Option<usize>>,
+}
+
+#[derive(Clone, Copy)]
+enum Direction {
+    Request,
+    Response,
 }
 
 #[derive(Debug, Default)]
@@ -131,19 +147,28 @@ impl Exchange {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Waits while there is a cut for which `is_needed` returns true. Returns the current delay, or `None` when the
-    /// network shuts down.
-    fn pass(&self, is_needed: impl Fn(&(usize, usize)) -> bool) -> Option<Duration> {
-        let is_shut = |state: &mut State| !state.is_over && state.cut.iter().any(&is_needed);
+    /// Waits while one of the `directions` of a connection is cut. Returns the current delay, or `None` when the connection
+    /// must end.
+    fn pass(&self, link: &Link, directions: &[Direction]) -> Option<Duration> {
+        let has_cuts = !self.lock().cut.is_empty();
+        let caller = if has_cuts { Some((*link.caller.get_or_init(|| caller(link)))?) } else { None };
+        let pair = |direction: &Direction| match direction {
+            Direction::Request => caller.zip(Some(link.to)),
+            Direction::Response => Some(link.to).zip(caller),
+        };
+        let is_shut = |state: &mut State| {
+            !state.is_over && directions.iter().filter_map(pair).any(|pair| state.cut.contains(&pair))
+        };
         let state = self.changed.wait_while(self.lock(), is_shut).unwrap_or_else(PoisonError::into_inner);
         (!state.is_over).then_some(state.delay)
     }
 
     /// Forwards a connection to node `to` until it ends.
-    fn forward(self: Arc<Self>, ends: &[End], to: usize, client: TcpStream) {
-        let Some(from) = caller(ends, &client, ends[to].proxy) else { return };
+    fn forward(&self, ends: &[End], to: usize, client: TcpStream) {
+        let Ok(source) = client.peer_addr().map(v4) else { return };
+        let link = &Link { ends, to, source, caller: OnceLock::new() };
         // A connection needs packets in both directions before it opens.
-        if self.pass(|cut| *cut == (from, to) || *cut == (to, from)).is_none() {
+        if self.pass(link, &[Direction::Request, Direction::Response]).is_none() {
             return;
         }
         let Ok(server) = TcpStream::connect(ends[to].door) else { return };
@@ -158,20 +183,20 @@ impl Exchange {
         let number = state.last;
         state.open.insert(number, [client, server]);
         drop(state);
-        let exchange = self.clone();
-        let request_thread = std::thread::spawn(move || exchange.pump((from, to), client_in, server_out));
-        self.pump((to, from), server_in, client_out);
-        let _ = request_thread.join();
+        std::thread::scope(|scope| {
+            scope.spawn(|| self.pump(link, Direction::Request, client_in, server_out));
+            self.pump(link, Direction::Response, server_in, client_out);
+        });
         self.lock().open.remove(&number);
     }
 
     /// Forwards the data of one direction, then closes the sending side.
-    fn pump(&self, direction: (usize, usize), mut source: TcpStream, mut sink: TcpStream) {
+    fn pump(&self, link: &Link, direction: Direction, mut source: TcpStream, mut sink: TcpStream) {
         let mut chunk = vec![0; 64 << 10];
         loop {
             // A read error counts as the end of the stream.
             let length = source.read(&mut chunk).unwrap_or(0);
-            let Some(delay) = self.pass(|cut| *cut == direction) else { break };
+            let Some(delay) = self.pass(link, &[direction]) else { break };
             std::thread::sleep(delay);
             if length == 0 || sink.write_all(&chunk[..length]).is_err() {
                 break;
@@ -196,17 +221,16 @@ fn v4(address: SocketAddr) -> SocketAddrV4 {
     address
 }
 
-/// Returns the node whose process opened the connection `client` to `proxy`. The node is recognized by the address in
-/// its `--listen` flag.
-fn caller(ends: &[End], client: &TcpStream, proxy: SocketAddrV4) -> Option<usize> {
+/// Returns the node whose process opened a connection. The node is recognized by the address in its `--listen` flag.
+fn caller(&Link { ends, to, source, .. }: &Link) -> Option<usize> {
     let written = |address: SocketAddrV4| {
         format!("{:08X}:{:04X}", u32::from_ne_bytes(address.ip().octets()), address.port())
     };
-    let (own, other) = (written(v4(client.peer_addr().ok()?)), written(proxy));
-    let sockets = fs::read_to_string("/proc/net/tcp").unwrap();
-    let inode = sockets.lines().find_map(|line| {
-        let fields: Vec<&str> = line.split_whitespace().collect();
-        (fields.get(1..3)? == [&own, &other]).then(|| format!("socket:[{}]", fields[9]))
+    let addresses = format!("{} {}", written(source), written(ends[to].proxy));
+    // The list may skip a socket if others close while it is read.
+    let inode = (0..3).find_map(|_| {
+        let sockets = fs::read_to_string("/proc/net/tcp").unwrap();
+        Some(format!("socket:[{}]", sockets.split_once(&addresses)?.1.split_whitespace().nth(6)?))
     })?;
     let processes = fs::read_dir("/proc").unwrap().flatten().map(|entry| entry.path());
     processes.into_iter().find_map(|process| {
