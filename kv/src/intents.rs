@@ -4,13 +4,13 @@
 
 use api::{ReadTier, ScanDirection};
 use bytes::Bytes;
-use core_types::{DecodeError, Decoder, Encoder};
 
 use crate::{
     entry::{Commit, Span, Write},
     error::KvError,
+    intent_state::Intents,
     queries::bound_after,
-    records::{AttemptId, INTENTS, Version},
+    records::{INTENTS, Version},
     replica::{Replica, Update},
 };
 
@@ -20,69 +20,13 @@ const STEP_BYTES: usize = 1 << 20;
 /// A key with its new value, or with `None` if the key is deleted.
 pub(crate) type Intent = (Bytes, Option<Bytes>);
 
-/// Describes the intents of one attempt in one range.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Intents {
-    attempt: AttemptId,
-    /// All remaining intents have keys with `from <= key < to`.
-    from: Bytes,
-    to: Bytes,
-    /// Number of keys in the largest `Extend` entry. An entry finishes or withdraws at most as many.
-    step_keys: u64,
-    /// Number of the applied `Extend` entries.
-    pub(crate) entries: u64,
-    /// Number of all entries by which the coordinator has shown that it is at work.
-    pub(crate) renewals: u64,
-    /// Number of the history records that the finish has written so far.
-    pub(crate) history_parts: u32,
-    /// `true` once the removal has begun. The intents then lock nothing.
-    pub(crate) is_withdrawn: bool,
-}
-
 impl Intents {
-    pub(crate) fn new(attempt: AttemptId) -> Intents {
-        Intents { attempt, ..Intents::default() }
-    }
-
-    pub(crate) fn encode(&self) -> Bytes {
-        let mut out = Encoder::new();
-        [&self.from, &self.to].into_iter().for_each(|bound| out.bytes(bound));
-        [self.step_keys, self.entries, self.renewals].into_iter().for_each(|number| out.varint(number));
-        out.u32(self.history_parts);
-        out.u8(self.is_withdrawn.into());
-        out.into_vec().into()
-    }
-
-    pub(crate) fn decode(attempt: AttemptId, record: &[u8]) -> Result<Intents, DecodeError> {
-        const WHAT: &str = "state of intents";
-        let reader = &mut Decoder::new(record);
-        Ok(Intents {
-            attempt,
-            from: Bytes::copy_from_slice(reader.bytes(WHAT)?),
-            to: Bytes::copy_from_slice(reader.bytes(WHAT)?),
-            step_keys: reader.varint(WHAT)?,
-            entries: reader.varint(WHAT)?,
-            renewals: reader.varint(WHAT)?,
-            history_parts: reader.u32(WHAT)?,
-            is_withdrawn: reader.u8(WHAT)? != 0,
-        })
-    }
-
     fn record_key(&self, key: &[u8]) -> Vec<u8> {
         [&self.attempt.key(INTENTS), key].concat()
     }
 
-    /// Returns whether an intent may have a key with `from <= key < to`.
-    pub(crate) fn overlaps(&self, from: &[u8], to: &[u8]) -> bool {
-        !self.is_withdrawn && from.max(&self.from) < to.min(&self.to)
-    }
-
-    pub(crate) fn is_empty(&self) -> bool {
-        self.from >= self.to
-    }
-
     /// Returns whether `key` is within the bounds.
-    pub(crate) fn may_have(&self, key: &[u8]) -> bool {
+    fn may_have(&self, key: &[u8]) -> bool {
         !self.is_withdrawn && self.from <= key && key < self.to
     }
 

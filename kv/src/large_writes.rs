@@ -24,7 +24,7 @@ const RENEWAL_INTERVAL: Duration = Duration::from_secs(1);
 const BLOCKED_PAUSES: (Duration, usize) = (Duration::from_millis(20), 100);
 
 /// An entry has this fraction of [`part_keys`](crate::Settings::part_keys), because many such entries follow each other.
-const ENTRY_DIVISOR: usize = 4;
+const ENTRY_DIVISOR: usize = 8;
 
 /// The writes of one attempt.
 pub(crate) struct LargeWrites<'a> {

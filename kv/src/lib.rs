@@ -11,7 +11,7 @@
 //! |---|---|
 //! | `records`, `entry`, `lock_notes`, `calls`, `queries` | formats of the stored state, of log entries, of notifications, of calls and of remote reads |
 //! | `replica`, `unwritten`, `window`, `resident`, `versions` | read a local replica while entries are applied |
-//! | `ranges`, `prepared`, `intents`, `snapshot` | find the range of a key, and read all ranges with their prepared writes |
+//! | `ranges`, `prepared`, `intents`, `intent_state`, `snapshot` | find the range of a key, and read all ranges with their prepared writes |
 //! | `fetcher`, `range_scan`, `query_answers` | read the ranges whose replicas lag, or are on other nodes |
 //! | `range_admin`, `splitter`, `split`, `split_changes`, `watch` | ask for a split, choose one, run it, and apply its entries |
 //! | `machine`, `commit_changes`, `ending_changes`, `garbage`, `snapshot_pins` | apply entries, and remove the versions that nobody needs |
@@ -55,6 +55,7 @@ mod footprint;
 mod garbage;
 mod group_link;
 mod held_locks;
+mod intent_state;
 mod intents;
 mod large_writes;
 mod leader;

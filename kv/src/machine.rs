@@ -15,7 +15,7 @@ use crate::{
     entry::{Commit, Entry, Load, Stamp, Verdict},
     error::KvError,
     garbage::plan_step,
-    intents::Intents,
+    intent_state::Intents,
     local_node::LocalNode,
     prepared::Prepared,
     queue_changes::plan_dequeue,

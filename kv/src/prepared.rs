@@ -7,7 +7,7 @@ use core_types::{DecodeError, Decoder};
 
 use crate::{
     entry::{Commit, Entry, Span, contains},
-    intents::Intents,
+    intent_state::Intents,
     records::{AttemptId, KeyChange, MAX_VALUE_BYTES, PREPARED, RangeId},
 };
 

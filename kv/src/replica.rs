@@ -22,7 +22,7 @@ use tokio::sync::Notify;
 
 use crate::{
     error::KvError,
-    intents::Intents,
+    intent_state::Intents,
     prepared::Prepared,
     ranges::{Range, RangeMap},
     records::{

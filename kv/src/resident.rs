@@ -7,7 +7,7 @@ use bytes::Bytes;
 use core_types::{Decoder, Error};
 
 use crate::{
-    intents::Intents,
+    intent_state::Intents,
     prepared::Prepared,
     ranges::{Range, RangeMap},
     records::{

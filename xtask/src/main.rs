@@ -52,8 +52,8 @@ const USAGE: &str = "usage: cargo xtask test [--long | --record | fmt | clippy |
        cargo xtask sim --commits [--seeds N | --omissions | --without RULE | --lesson]
 
 test    builds everything and runs all tests, or those of one part; the last line counts them; --long also
-        checks the tests with clippy, gives the release build to the clients, and tries new seeds and bugs; --record
-        writes the list of the slow tests, which start first
+        runs five long ones, checks the tests with clippy, gives the release build to the clients,
+        and tries new seeds and bugs; --record writes the list of the slow tests, which start first
 check   runs the tests that the changes since COMMIT can have broken; by default, the changes that are not pushed
 promises
         repeats the tests of the promises with each protocol alone and 100 MB of its data, on a release build

@@ -27,6 +27,16 @@ use self::{
 };
 use crate::{run, target, tidy};
 
+/// The beginnings of the names of tests that need about three minutes of CPU time each, and have shorter relatives. They run only
+/// with `--long` or `--record`, with their part, or in `cargo xtask check`.
+const LONG: [&str; 5] = [
+    "it::zookeeper::kazoo_test_suite::",
+    "simulated-servers --files",
+    "simulated-servers --objects",
+    "simulator --restores",
+    "simulator::tests::every_other_bug",
+];
+
 /// Runs the part that `args` names, or all parts.
 pub(crate) fn run(root: &Path, args: &[&str]) -> ExitCode {
     let mut report = Report::start();
@@ -34,7 +44,9 @@ pub(crate) fn run(root: &Path, args: &[&str]) -> ExitCode {
         [] | ["--record"] => {
             check_sources(root, &mut report);
             if let Some(built) = Built::new(root, &mut report, true) {
-                execute(root, built.jobs(), &mut report);
+                let mut jobs = built.jobs();
+                jobs.retain(|job| !args.is_empty() || !LONG.iter().any(|name| job.name.starts_with(name)));
+                execute(root, jobs, &mut report);
             }
             if !args.is_empty() {
                 let recorded = SlowTests::record(root, report.outcomes());
@@ -66,7 +78,7 @@ fn run_part(root: &Path, part: Part, filters: &[&str], report: &mut Report) {
     execute(root, jobs, report);
 }
 
-/// Runs all tests, with three differences: clippy checks the tests too, real clients use the release build on the real
+/// Runs all tests including the [`LONG`] ones, with three differences: clippy checks the tests too, real clients use the release build on the real
 /// disk, and the simulators also try new seeds and further injected bugs.
 fn run_long(root: &Path, report: &mut Report) {
     check_sources(root, report);

@@ -62,8 +62,13 @@ fn every_injected_bug_is_found() {
 const DIRECTED_SEEDS: u64 = 200;
 
 #[test]
-fn every_bug_is_found_in_its_own_scenario() {
-    find_in_own_scenarios(|bug| bug.as_injected_kafka_bug().is_none());
+fn every_other_bug_is_found_in_its_own_scenario() {
+    find_in_own_scenarios(|bug| bug.as_injected_kafka_bug().is_none() && !bug.is_about_transactions());
+}
+
+#[test]
+fn every_bug_of_transactions_is_found_in_its_own_scenario() {
+    find_in_own_scenarios(|bug| bug.is_about_transactions());
 }
 
 #[test]
