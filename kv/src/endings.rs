@@ -22,8 +22,8 @@ use crate::{
 
 /// Time after which a prepared range asks for the outcome, and so aborts a transaction that is still undecided.
 const ORPHAN_TIME: Duration = Duration::from_secs(1);
-/// Like [`ORPHAN_TIME`], for a large part whose coordinator has not renewed it. A new attempt would cost much more.
-const LARGE_ORPHAN_TIME: Duration = Duration::from_secs(5);
+/// Number of times that this time must pass for a large part, without a renewal. A new attempt would cost much more.
+const LARGE_ORPHAN_FACTOR: usize = 4;
 
 /// Pause after a pending decision could not be resolved.
 const RESOLVE_PAUSE: Duration = Duration::from_millis(50);
@@ -89,8 +89,14 @@ async fn end_orphan(link: &Arc<GroupLink>, replica: &Replica, part: Arc<Prepared
     let renewals = |part: &Prepared| part.intents.as_ref().map(|intents| intents.renewals);
     let earlier = renewals(&part);
     drop(part);
-    time::sleep(if earlier.is_some() { LARGE_ORPHAN_TIME } else { ORPHAN_TIME }).await;
-    let Some(part) = replica.prepared_part(attempt).filter(|part| renewals(part) == earlier) else { return };
+    let unchanged = || replica.prepared_part(attempt).filter(|part| renewals(part) == earlier);
+    for _ in 0..if earlier.is_some() { LARGE_ORPHAN_FACTOR } else { 1 } {
+        time::sleep(ORPHAN_TIME).await;
+        if unchanged().is_none() {
+            return;
+        }
+    }
+    let Some(part) = unchanged() else { return };
     let entry = match link.force_outcome(decider, attempt, checked_at).await {
         // A decision to commit is never too old while this part is prepared.
         Ok(Verdict::Aborted | Verdict::Conflict | Verdict::TooOld) => Entry::Withdraw(attempt),

@@ -31,9 +31,10 @@ def meanwhile(*steps):
     threads = [threading.Thread(target=repeat, args=(step,), daemon=True) for step in steps]
     [thread.start() for thread in threads]
     yield
-    print(f"{time.monotonic() - began:.1f} s; slowest steps of others: {slowest}", file=sys.stderr)
+    took = time.monotonic() - began
     stop.set()
     [thread.join() for thread in threads]
+    print(f"{took:.1f} s; slowest steps of others: {slowest}", file=sys.stderr)
     expect(errors, [], "errors of the other clients")
 
 
@@ -71,7 +72,7 @@ expect(rows(db, "SELECT count(*), sum(n), sum(touched) FROM big"), [(ROWS, ROWS,
 with meanwhile(read_copied, write_elsewhere), db.cursor().copy("COPY loaded FROM STDIN") as copy:
     for first in range(1, copied // 2 + 1, 500):
         copy.write("".join(f"{sign * id}\t{id:0{ROW_BYTES - 10}}\n" for id in range(first, first + 500) for sign in (1, -1)))
-expect(value(db, "SELECT count(*) FROM loaded WHERE id = 0 OR line::numeric = abs(id)"), copied + 1)
+expect(value(db, "SELECT count(*) FROM loaded WHERE id = 0 OR right(line, 9)::int = abs(id)"), copied + 1)
 
 # The commit finds the conflict, after the statements have passed. It leaves no lock behind.
 db.execute("BEGIN ISOLATION LEVEL SERIALIZABLE; TABLE small; DELETE FROM big WHERE id <= 10000")

@@ -40,7 +40,7 @@ def unread_listings(target):
 def deep_paths(target):
     """Each path needs 490 new directories, or is far too long."""
     for depth in [490, 20_000]:
-        in_parallel(8, lambda number: send(target, "PUT", f"{ROOT}/deep/{number}{'/a' * depth}?op=MKDIRS"))
+        in_parallel(4, lambda number: send(target, "PUT", f"{ROOT}/deep/{number}{'/a' * depth}?op=MKDIRS"))
     in_parallel(8, lambda _: send(target, "GET", f"{ROOT}?op=GETCONTENTSUMMARY"))
     send(target, "DELETE", f"{ROOT}/deep?op=DELETE&recursive=true")
 

@@ -6,13 +6,11 @@ use crate::{
     need_python,
 };
 
-/// `HOLDFAST_LARGE="1000000 200"` gives the number of updated rows and the megabytes of the copy.
 #[test]
 fn other_clients_see_all_of_a_large_transaction_or_nothing() {
     need_python!();
-    let sizes = std::env::var("HOLDFAST_LARGE").unwrap_or_else(|_| "20000 4".to_owned());
     let mut server = ServerOptions::new("large").large_files().start();
-    assert_eq!(Program::run(&server, "postgresql_large.py", &Vec::from_iter(sizes.split(' '))), ["done"]);
+    assert_eq!(Program::run(&server, "postgresql_large.py", &["20000", "4"]), ["done"]);
 
     let checked = tool(&["check", "sql", "--json"], server.http());
     assert!(checked.0, "{}", checked.1);

@@ -139,7 +139,8 @@ fn lose_two_nodes(nodes: &mut [Server]) {
     }
     await_problem(&nodes[..3], "accept-loss --sql");
     eventually("the range says that it is lost", LIMIT, || {
-        error_of(&nodes[1], &lost).contains("accept-loss --sql").then_some(())
+        let error = error_of(&nodes[1], &lost);
+        (error.contains("XX001") && error.contains("accept-loss --sql")).then_some(())
     });
     succeed(&nodes[2], &["repair", "accept-loss", "--sql"]);
     await_health(&nodes[0]);
