@@ -46,8 +46,7 @@ impl Attempt {
             && commit.enqueued.is_empty()
             && commit.writes.iter().all(|(_, value)| value.is_none());
         let drops_prefix = !commit.dropped.is_empty();
-        let changes_metadata = commit.writes.first().is_some_and(|(key, _)| *key < metadata_end);
-        let mut metadata = if changes_metadata { MetadataUse::Changes } else { MetadataUse::None };
+        let mut metadata = MetadataUse::of_writes(commit.writes.first().map(|(key, _)| *key), metadata_end);
         let mut parts =
             if map.is_empty() { vec![(RangeId::FIRST, commit)] } else { parts_of(map, &commit, &[]) };
         // The first attempt leaves its checks of metadata to the timestamp service, which refuses it after any change.
@@ -111,7 +110,7 @@ impl Attempt {
         self.run_with(link, async { Ok(Verdict::Done) }).await
     }
 
-    /// Works like [`Attempt::run`], but decides only if `extend` is `Done`. That runs after all ranges have prepared.
+    /// Prepares all ranges, awaits `extend`, and decides if that returns `Done`. The result is that of [`Attempt::run`].
     pub(crate) async fn run_with(
         self,
         link: &GroupLink,

@@ -38,6 +38,13 @@ pub(crate) enum MetadataUse {
     CheckedAt(u64),
 }
 
+impl MetadataUse {
+    /// Returns whether a commit changes metadata, from the lowest key that it writes.
+    pub(crate) fn of_writes(first_key: Option<&[u8]>, metadata_end: &[u8]) -> MetadataUse {
+        if first_key.is_some_and(|key| key < metadata_end) { MetadataUse::Changes } else { MetadataUse::None }
+    }
+}
+
 impl Call {
     pub(crate) fn encode(&self) -> Bytes {
         let mut out = Encoder::new();

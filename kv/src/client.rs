@@ -64,8 +64,8 @@ impl KvStore {
         self.client_with(group, None)
     }
 
-    /// Works like [`KvStore::client`]. Its [background work](KvClient::run_background) passes the
-    /// [requests](KvTransaction::commit_if) of all transactions to `deciding_group`.
+    /// Returns a client whose [background work](KvClient::run_background) asks `deciding_group` whether
+    /// [conditional transactions](KvTransaction::commit_if) commit.
     pub fn client_with(
         &self,
         group: GroupClient,

@@ -166,7 +166,7 @@ impl<'a> Committer<'a> {
         }
     }
 
-    /// Runs the attempt of a large commit. It returns after the finish, because the next holders of its locks would have to wait.
+    /// Runs the attempt of a large commit, and finishes it. The next holders of its row locks then meet no intents.
     async fn run_large(&self, attempt: Attempt, ranges: &[Range]) -> Result<Result<Verdict, Error>, KvError> {
         let Committer { link, footprint, attempt: id, checked_at, part_bytes, .. } = *self;
         // The decision needs the history of the time that the entries take.
@@ -344,9 +344,8 @@ impl<'a> Committer<'a> {
         let metadata_end = self.link.node.settings.metadata_end();
         let large_ranges = if is_large { self.footprint.ranges(map, self.checked_at) } else { Vec::new() };
         let attempt = if self.prepares_all() {
-            let changes_metadata =
-                changes.writes.values.keys().next().is_some_and(|key| **key < *metadata_end);
-            let metadata = if changes_metadata { MetadataUse::Changes } else { MetadataUse::None };
+            let metadata =
+                MetadataUse::of_writes(changes.writes.values.keys().next().map(|key| &**key), metadata_end);
             // The `Extend` entries add the data. Those that only delete are accepted although the disk is full.
             let frees_memory = is_large && changes.enqueued.is_empty();
             Attempt::preparing_all(map, commit, &large_ranges, metadata, frees_memory)

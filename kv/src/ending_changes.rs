@@ -12,7 +12,7 @@ use crate::{
     replica::{Replica, Update},
 };
 
-/// Returns whether a part can have committed at `timestamp`.
+/// Returns whether `timestamp` is a valid commit timestamp for a prepared part.
 pub(crate) fn accepts_finish(
     replica: &Replica,
     prepared: &Prepared,

@@ -22,7 +22,8 @@ use crate::{
 
 /// Time after which a prepared range asks for the outcome, and so aborts a transaction that is still undecided.
 const ORPHAN_TIME: Duration = Duration::from_secs(1);
-/// Number of times that this time must pass for a large part, without a renewal. A new attempt would cost much more.
+/// A large part counts as an orphan after this multiple of [`ORPHAN_TIME`] without a renewal.
+/// A new attempt would cost much more.
 const LARGE_ORPHAN_FACTOR: usize = 4;
 
 /// Pause after a pending decision could not be resolved.
@@ -35,7 +36,7 @@ const RELEASED_PER_ENTRY: usize = 32;
 
 /// Finishes decided transactions and ends orphans whenever `replica` leads. Never returns.
 pub(crate) async fn end_transactions(link: &Arc<GroupLink>, replica: &Replica) {
-    // The usual entries of a single range need not wake these tasks.
+    // A single range needs these tasks only once it prepares a transaction. Until then, its entries do not wake them.
     while link.group.ranges().is_empty()
         && replica.prepared().is_empty()
         && replica.decisions(|_, _| true).is_empty()

@@ -23,7 +23,7 @@ const RENEWAL_INTERVAL: Duration = Duration::from_secs(1);
 /// Pause after a part has met prepared locks, and the number of such pauses. The other transaction may be waiting too.
 const BLOCKED_PAUSES: (Duration, usize) = (Duration::from_millis(20), 100);
 
-/// An entry has this fraction of [`part_keys`](crate::Settings::part_keys), because many such entries follow each other.
+/// Divides [`part_keys`](crate::Settings::part_keys) to give the number of keys in one entry. Each entry delays other protocols.
 const ENTRY_DIVISOR: usize = 8;
 
 /// The writes of one attempt.

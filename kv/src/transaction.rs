@@ -433,8 +433,8 @@ impl KvTransaction {
         Ok(())
     }
 
-    /// Works like [`KvTransaction::commit`], but the [deciding group](api::DecidingGroup) executes `request` in the same
-    /// transaction. The store must have [`splits`](crate::Settings::splits).
+    /// Commits the transaction only if the [deciding group](api::DecidingGroup) accepts and executes `request`.
+    /// The store must have [`splits`](crate::Settings::splits).
     ///
     /// # Errors
     /// Those of [`KvTransaction::commit`]. `Conflict` also if that group refuses.

@@ -15,7 +15,7 @@ use crate::{
     variables::Isolation,
 };
 
-/// Number of changed keys that no setting of etcd allows in one transaction.
+/// Number of changed keys that the commit collects at most. It exceeds the highest `etcd.max_txn_ops`, so etcd refuses them.
 const MAX_WRITES: usize = 100_001;
 
 impl SqlSession {
