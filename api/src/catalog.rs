@@ -629,6 +629,8 @@ pub struct Cluster {
     pub settings: BTreeMap<String, String>,
     /// The other nodes that are alive. This is not part of the catalog: each node finds it out for itself.
     pub live_nodes: BTreeMap<NodeId, LiveNode>,
+    /// The nodes that have been down for so long that others take over their replicas. Each node finds this out for itself.
+    pub failed_nodes: Vec<NodeId>,
     /// Nodes that keep replicas of the partitions of topics, ascending.
     pub partition_nodes: Vec<NodeId>,
     /// Volumes of objects, by their numbers. Empty until the first chunk is written.

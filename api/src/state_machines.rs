@@ -65,10 +65,16 @@ pub trait StateMachine: Send {
     }
 
     /// Receives a notification ([`StateMachines::notify_leader`]) on the replica that is the leader. Returns the answer
-    /// to the sender, which may be empty and should be short. This method must not change replicated state.
-    fn on_notification(&mut self, note: &[u8]) -> Bytes {
-        let _ = note;
+    /// to `sender`, which may be empty and should be short. This method must not change replicated state.
+    fn on_notification(&mut self, sender: NodeId, note: &[u8]) -> Bytes {
+        let _ = (sender, note);
         Bytes::new()
+    }
+
+    /// Called when another node has restarted, or has begun to count as down. It may still run. This method must not change
+    /// replicated state.
+    fn on_node_lost(&mut self, node: NodeId) {
+        let _ = node;
     }
 }
 

@@ -1,4 +1,4 @@
-//! Does the periodic work of a node: renews its locks, and collects the garbage of the ranges that it leads.
+//! Does the periodic work of a node: renews its locks, publishes metrics, and collects the garbage of the ranges that it leads.
 
 use std::{pin::pin, sync::Arc, time::Duration};
 
@@ -11,6 +11,7 @@ use crate::{
     calls::Call,
     entry::{Collect, Entry},
     garbage::plan_step,
+    gauges,
     group_link::GroupLink,
     leader_tasks,
     records::RangeId,
@@ -40,6 +41,9 @@ pub(crate) async fn run(link: &Arc<GroupLink>, is_stopped: impl Fn() -> bool + S
                 link.renew_locks();
                 link.report_pins();
                 link.node.replicas().iter().for_each(|replica| replica.free_written_batch());
+                if link.node.settings.splits.is_some() {
+                    gauges::publish(&link.node);
+                }
             }
             time::sleep(INTERVAL / STOP_CHECKS).await;
         }

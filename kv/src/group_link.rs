@@ -1,6 +1,11 @@
 //! Sends a node's requests to the Raft groups of the ranges, and repeats them during an election.
 
-use std::{borrow::Cow, pin::pin, sync::Arc, time::Duration};
+use std::{
+    borrow::Cow,
+    pin::pin,
+    sync::{Arc, atomic::Ordering::SeqCst},
+    time::Duration,
+};
 
 use api::{CompletionFuture, DecidingGroup, Principal, Proposal, completion, on_completion};
 use bytes::Bytes;
@@ -13,7 +18,7 @@ use crate::{
     calls::{Answer, Call, MetadataUse},
     entry::{Entry, Verdict},
     error::{KvError, is_temporary},
-    local_node::LocalNode,
+    local_node::{LastSnapshot, LocalNode},
     lock_notes::LockNote,
     records::{AttemptId, Decision, RangeId, TransactionId},
     replica::Replica,
@@ -125,13 +130,31 @@ impl GroupLink {
                 return Ok(());
             }
         }
-        let Answer { timestamp, index, .. } = self.call_repeatedly(first, Call::Snapshot).await?;
-        self.wait_until(|replica| replica.index() >= index).await?;
-        node.hear_of(timestamp);
-        node.replica.set_readable(timestamp, index);
+        let earlier_requests = node.snapshot_requests.load(SeqCst);
+        let ask = with_patience(&node.clock, || self.ask_for_snapshot(earlier_requests));
+        let timestamp = Box::pin(time::timeout(PATIENCE, ask))
+            .await
+            .unwrap_or_else(|| Err(Error::busy("no leader of the first range has answered in time")))?;
         // Only a state that was replaced meanwhile needs this.
         self.make_readable(&node.replica, timestamp).await?;
         Ok(())
+    }
+
+    /// Returns a snapshot from a request that has begun after the first `earlier_requests`. All who wait share the next request.
+    async fn ask_for_snapshot(&self, earlier_requests: u64) -> Result<u64, Error> {
+        let node = &*self.node;
+        let mut last = node.last_snapshot.lock().await;
+        if last.request <= earlier_requests {
+            let request = node.snapshot_requests.fetch_add(1, SeqCst) + 1;
+            let Answer { timestamp, index, .. } = self.call(RangeId::FIRST, Call::Snapshot).await?;
+            if !wait_briefly(&node.replica, |replica| replica.index() >= index).await {
+                self.barrier(RangeId::FIRST).await?;
+            }
+            node.hear_of(timestamp);
+            node.replica.set_readable(timestamp, index);
+            *last = LastSnapshot { request, timestamp };
+        }
+        Ok(last.timestamp)
     }
 
     /// Lets [`LocalNode::latest`] reach `timestamp`, which it has on the leader of the first range.

@@ -53,6 +53,7 @@ mod error;
 mod fetcher;
 mod footprint;
 mod garbage;
+mod gauges;
 mod group_link;
 mod held_locks;
 mod intent_state;

@@ -26,6 +26,14 @@ use crate::{
 /// and renewals need some of them.
 const MAX_LOCK_REQUESTS: usize = 28;
 
+/// The answer to the last successful request for a snapshot.
+#[derive(Default)]
+pub(crate) struct LastSnapshot {
+    /// Number of the request. The first one has the number 1.
+    pub(crate) request: u64,
+    pub(crate) timestamp: u64,
+}
+
 pub(crate) struct LocalNode {
     pub(crate) clock: Clock,
     pub(crate) settings: Settings,
@@ -40,6 +48,10 @@ pub(crate) struct LocalNode {
     pub(crate) failing_ranges: Mutex<BTreeSet<RangeId>>,
     /// The latest snapshot that this node has heard of, apart from those in the first range's log.
     latest_heard: AtomicU64,
+    /// Number of the requests for a snapshot that this node has begun.
+    pub(crate) snapshot_requests: AtomicU64,
+    /// Its holder makes the one request that is under way.
+    pub(crate) last_snapshot: tokio::sync::Mutex<LastSnapshot>,
     /// No change of [metadata](crate::SplitSettings::metadata_end) that this node has applied or stamped is later.
     pub(crate) metadata_changed_at: AtomicU64,
     pub(crate) locks: Arc<NodeLocks>,
@@ -60,6 +72,8 @@ impl LocalNode {
             failing_ranges: Mutex::default(),
             replicas_changed: Notify::new(),
             latest_heard: AtomicU64::new(0),
+            snapshot_requests: AtomicU64::new(0),
+            last_snapshot: Default::default(),
             metadata_changed_at: AtomicU64::new(0),
             lock_report: LockReport::default(),
             lock_requests: Semaphore::new(MAX_LOCK_REQUESTS),

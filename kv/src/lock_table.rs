@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use core_types::NodeId;
 use tokio::sync::Notify;
 
 use crate::{
@@ -39,6 +40,15 @@ const OWNER_BYTES: usize = 256;
 /// which is very rare and never lets a conflicting transaction pass.
 type KeyHash = i64;
 
+/// Says where the transaction of a request runs.
+#[derive(Clone, Copy)]
+pub(crate) enum Requester<'a> {
+    /// It runs on this node, and is notified when it gets a lock for which it waits.
+    Local(&'a Arc<Notify>),
+    /// This node has sent the request as a notification.
+    Node(NodeId),
+}
+
 /// A lock that the request with `number` has taken or strengthened.
 struct Grant {
     number: u64,
@@ -61,6 +71,8 @@ struct Owner {
     grants: Vec<Grant>,
     wait: Option<Wait>,
     renewed_at: Duration,
+    /// The sender of the last request. `None` if the transaction has used the table directly.
+    node: Option<NodeId>,
 }
 
 /// Row locks by key, and by transaction.
@@ -74,16 +86,20 @@ pub(crate) struct LockTable {
 }
 
 impl LockTable {
-    /// Takes the locks of `request` up to the first one for which it must wait. `wakeup` is notified when
-    /// that lock is granted.
+    /// Takes the locks of `request` up to the first one for which it must wait.
     pub(crate) fn acquire(
         &mut self,
         request: &LockRequest<'_>,
         now: Duration,
-        wakeup: Option<&Arc<Notify>>,
+        requester: Requester<'_>,
     ) -> LockAnswer {
         let (id, number) = (request.transaction, request.number);
-        self.owners.entry(id).or_default().renewed_at = now;
+        let (node, wakeup) = match requester {
+            Requester::Local(wakeup) => (None, Some(wakeup)),
+            Requester::Node(node) => (Some(node), None),
+        };
+        let owner = self.owners.entry(id).or_default();
+        (owner.renewed_at, owner.node) = (now, node);
         let mut refused = Vec::new();
         for (position, &(key, mode)) in (0..).zip(&request.locks) {
             let key = core_types::token_of(key);
@@ -316,9 +332,22 @@ impl LockTable {
                 owner.renewed_at = now;
             }
         }
-        let expired = self.owners.iter().filter(|(_, owner)| owner.renewed_at + LOCK_LIFETIME <= now);
-        let expired: Vec<TransactionId> = expired.map(|(id, _)| *id).collect();
-        expired.into_iter().for_each(|id| self.release(id, 0));
+        self.release_where(|owner| owner.renewed_at + LOCK_LIFETIME <= now);
+    }
+
+    /// Releases the locks of all transactions whose last request has come from `node`.
+    pub(crate) fn release_all_of(&mut self, node: NodeId) {
+        self.release_where(|owner| owner.node == Some(node));
+    }
+
+    fn release_where(&mut self, has_ended: impl Fn(&Owner) -> bool) {
+        let ended = self.owners.iter().filter(|(_, owner)| has_ended(owner));
+        let ended: Vec<TransactionId> = ended.map(|(id, _)| *id).collect();
+        ended.into_iter().for_each(|id| self.release(id, 0));
+    }
+
+    pub(crate) fn count(&self) -> usize {
+        self.grants
     }
 
     pub(crate) fn memory_bytes(&self) -> usize {
@@ -368,7 +397,7 @@ mod tests {
                     let (key, mode) = ([below(3) as u8], LockMode::ALL[below(14) as usize]);
                     let request =
                         LockRequest { transaction, number, waits: below(5) > 0, locks: vec![(&key, mode)] };
-                    table.acquire(&request, Duration::ZERO, None);
+                    table.acquire(&request, Duration::ZERO, Requester::Node(NodeId(1)));
                 }
                 table.check();
             }

@@ -7,7 +7,7 @@ use std::{sync::Arc, sync::atomic::Ordering::SeqCst};
 
 use api::{RaftRole, RangeMachines, ReadTier, StateChanges, StateMachine, StateStore};
 use bytes::Bytes;
-use core_types::{Error, is_injected};
+use core_types::{Error, NodeId, is_injected};
 
 use crate::{
     commit_changes::{loaded_parts, plan_commit, put_new_keys},
@@ -456,8 +456,14 @@ impl StateMachine for KvMachine {
         self.replica.set_leader(raft_role.is_leader());
     }
 
-    fn on_notification(&mut self, note: &[u8]) -> Bytes {
-        self.node.locks.on_notification(note, self.node.latest())
+    fn on_notification(&mut self, sender: NodeId, note: &[u8]) -> Bytes {
+        self.node.locks.on_notification(sender, note, self.node.latest())
+    }
+
+    fn on_node_lost(&mut self, node: NodeId) {
+        if self.is_first {
+            self.node.locks.on_node_lost(node);
+        }
     }
 }
 

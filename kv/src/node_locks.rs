@@ -11,6 +11,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use core_types::NodeId;
 use runtime::{
     Clock,
     sync::{Mutex, MutexGuard},
@@ -19,7 +20,7 @@ use tokio::sync::Notify;
 
 use crate::{
     lock_notes::{LockAnswer, LockNote, LockRequest},
-    lock_table::LockTable,
+    lock_table::{LockTable, Requester},
     records::TransactionId,
     snapshot_pins::SnapshotPins,
 };
@@ -82,13 +83,20 @@ impl NodeLocks {
         state.wake_watchers(transaction);
     }
 
+    /// Releases the locks that `node` has requested. If it still runs, its commits find any conflict.
+    pub(crate) fn on_node_lost(&self, node: NodeId) {
+        self.state().table.release_all_of(node);
+    }
+
     /// Executes a [`LockNote`]. `newest` is the timestamp of this replica. A malformed note gets an empty
     /// answer.
-    pub(crate) fn on_notification(&self, note: &[u8], newest: u64) -> Bytes {
+    pub(crate) fn on_notification(&self, sender: NodeId, note: &[u8], newest: u64) -> Bytes {
         let Ok(note) = LockNote::decode(note) else { return Bytes::new() };
         let (now, table) = (self.clock.time_since_boot(), &mut self.state().table);
         match note {
-            LockNote::Acquire(request) => return table.acquire(&request, now, None).encode(newest),
+            LockNote::Acquire(request) => {
+                return table.acquire(&request, now, Requester::Node(sender)).encode(newest);
+            }
             LockNote::Release { transaction, first } => table.release(transaction, first),
             LockNote::Renew { running, ended } => {
                 ended.into_iter().for_each(|transaction| table.release(transaction, 0));
@@ -104,7 +112,7 @@ impl NodeLocks {
     pub(crate) fn acquire_here(&self, request: &LockRequest<'_>, wakeup: &Arc<Notify>) -> Option<LockAnswer> {
         let (now, mut state) = (self.clock.time_since_boot(), self.state());
         state.running.insert(request.transaction);
-        state.is_leader.then(|| state.table.acquire(request, now, Some(wakeup)))
+        state.is_leader.then(|| state.table.acquire(request, now, Requester::Local(wakeup)))
     }
 
     /// Undoes the requests of `transaction` from the number `first` on. Returns `false` if another node
@@ -155,6 +163,11 @@ impl NodeLocks {
     ) -> Watch<'_> {
         self.state().watchers.insert((ahead, waiter), wakeup.clone());
         Watch { locks: self, key: (ahead, waiter) }
+    }
+
+    /// Returns the number of locks in the table, which is 0 on a follower.
+    pub(crate) fn count(&self) -> usize {
+        self.state().table.count()
     }
 
     pub(crate) fn memory_bytes(&self) -> usize {

@@ -5,7 +5,7 @@
 //! because nodes with different builds must come to the same result. So the catalog may contain a value that this build
 //! does not accept. This build then uses the default.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use api::StateChanges;
 use core_types::Error;
@@ -56,7 +56,16 @@ const MOVE_PERCENT: ClusterSetting = ClusterSetting {
                   pauses, and several ranges at once",
 };
 
-pub const CLUSTER_SETTINGS: &[ClusterSetting] = &[VOTERS, REBALANCE, MOVE_PERCENT];
+/// Time for which a node must be down before other nodes take over its replicas, in seconds.
+const REPLACE_AFTER: ClusterSetting = ClusterSetting {
+    name: "replicas.replace_after_seconds",
+    default: 600,
+    range: (0, 30 * 86_400),
+    description: "time for which a node must be down before others take over its ranges of SQL, partitions and \
+                  volumes; 0: never",
+};
+
+pub const CLUSTER_SETTINGS: &[ClusterSetting] = &[VOTERS, REPLACE_AFTER, REBALANCE, MOVE_PERCENT];
 
 impl ClusterSetting {
     /// Returns the value of this setting in `set`, or the default if the value is missing or not allowed.
@@ -79,6 +88,11 @@ pub(crate) fn rebalances_tables(set: &BTreeMap<String, String>) -> bool {
 /// Returns the share of the time in which a node copies large tables, from 1 to 100 percent.
 pub fn move_percent(set: &BTreeMap<String, String>) -> u32 {
     MOVE_PERCENT.value_in(set) as u32
+}
+
+/// Returns the time after which a node that is down has [failed](api::Cluster::failed_nodes), or `None` if it never does.
+pub fn replace_after(set: &BTreeMap<String, String>) -> Option<Duration> {
+    Some(Duration::from_secs(REPLACE_AFTER.value_in(set))).filter(|time| !time.is_zero())
 }
 
 /// Checks that the setting `name` exists and accepts `value`.

@@ -52,7 +52,9 @@ mod token_placement;
 mod topics;
 mod volumes;
 
-pub use cluster_settings::{CLUSTER_SETTINGS, ClusterSetting, check as check_setting, move_percent};
+pub use cluster_settings::{
+    CLUSTER_SETTINGS, ClusterSetting, check as check_setting, move_percent, replace_after,
+};
 pub use command::{CatalogCommand, CommandProposer, Growth, decode_result};
 pub use identity::{FIRST_NODE, NodeIdentity};
 pub use published::PublishedCatalog;

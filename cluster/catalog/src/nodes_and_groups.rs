@@ -408,6 +408,7 @@ impl CatalogState {
             groups: self.groups.clone(),
             settings: self.settings.clone(),
             live_nodes: BTreeMap::new(),
+            failed_nodes: Vec::new(),
             partition_nodes: self.topics.nodes().collect(),
             volumes: self.volumes.clone(),
             ranges: self.ranges.clone(),

@@ -84,15 +84,26 @@ impl PublishedCatalog {
         *self.schema.write() = schema;
     }
 
-    /// Publishes what the catalog says about the cluster. The live nodes stay the same.
+    /// Publishes what the catalog says about the cluster. The live and the failed nodes stay the same.
     pub(crate) fn publish_cluster(&self, cluster: Cluster) {
-        self.change_cluster(|before| Cluster { live_nodes: before.live_nodes.clone(), ..cluster });
+        self.change_cluster(|before| Cluster {
+            live_nodes: before.live_nodes.clone(),
+            failed_nodes: before.failed_nodes.clone(),
+            ..cluster
+        });
     }
 
     /// Publishes which other nodes are alive.
     pub fn publish_live_nodes(&self, live_nodes: BTreeMap<NodeId, LiveNode>) {
         if self.cluster().live_nodes != live_nodes {
             self.change_cluster(|before| Cluster { live_nodes, ..before.clone() });
+        }
+    }
+
+    /// Publishes the [failed nodes](Cluster::failed_nodes).
+    pub fn publish_failed_nodes(&self, failed_nodes: Vec<NodeId>) {
+        if self.cluster().failed_nodes != failed_nodes {
+            self.change_cluster(|before| Cluster { failed_nodes, ..before.clone() });
         }
     }
 

@@ -3,6 +3,7 @@
 //! The goals are, in this order:
 //!
 //! 1. A partition has its number of replicas, on active nodes with the listener for topics. Volumes and ranges need no listener.
+//!    A node that has [failed](Cluster::failed_nodes) loses its replicas if other nodes can take them.
 //! 2. Its replicas are spread over the zones.
 //! 3. The nodes have equally many replicas: first of each topic, then of all topics together.
 //! 4. The same holds for the preferred leaders of partitions and ranges.
@@ -46,16 +47,18 @@ pub fn place(
 
 /// Chooses the nodes of `count` new volumes. Each has three replicas, or one on each node of a smaller cluster.
 pub fn place_volumes(cluster: &Cluster, count: usize) -> Vec<Vec<NodeId>> {
-    let mut planner = Planner::new(cluster, is_active, &[]);
-    let replicas = planner.candidates.len().min(DEFAULT_REPLICAS);
-    if replicas == 0 { Vec::new() } else { planner.place(count, replicas) }
+    place_on_active_nodes(cluster, &[], count)
 }
 
 /// Chooses the nodes of a new range: three, or each node of a smaller cluster.
 pub fn place_range(cluster: &Cluster) -> Vec<NodeId> {
-    let mut planner = Planner::new(cluster, is_active, &[Family::of_ranges(cluster)]);
+    place_on_active_nodes(cluster, &[Family::of_ranges(cluster)], 1).concat()
+}
+
+fn place_on_active_nodes(cluster: &Cluster, existing: &[Family<'_>], count: usize) -> Vec<Vec<NodeId>> {
+    let mut planner = Planner::new(cluster, is_active, existing);
     let replicas = planner.candidates.len().min(DEFAULT_REPLICAS);
-    if replicas == 0 { Vec::new() } else { planner.place(1, replicas).concat() }
+    if replicas == 0 { Vec::new() } else { planner.place(count, replicas) }
 }
 
 fn is_active(node: &NodeDescriptor) -> bool {
@@ -89,7 +92,7 @@ fn plan_moves(
     let running = all.filter(|set| set.is_moving() && planner.can_move(set, set.wanted()));
     let (room, mut steps) = (max_moves.saturating_sub(running.count()), Vec::new());
     // Missing replicas come first, in all families.
-    for plan in [Planner::repair, Planner::improve] {
+    for plan in [Planner::repair, Planner::replace_failed, Planner::improve] {
         for family in families {
             planner.family = Load::of(family.sets.iter());
             for (index, set) in family.sets.iter().enumerate() {
@@ -276,6 +279,18 @@ impl<'a> Planner<'a> {
         (partition.is_moving() && stays).then(|| partition.replicas.clone())
     }
 
+    /// Returns new nodes for a partition that has replicas on failed nodes, if live nodes can take all of them.
+    fn replace_failed(&self, family: &Family<'_>, partition: &ReplicaSet) -> Option<Vec<NodeId>> {
+        let wanted = partition.wanted();
+        let has_failed = |node: &NodeId| self.cluster.failed_nodes.contains(node) && !self.is_live(*node);
+        if family.is_assigned || !wanted.iter().any(has_failed) {
+            return None;
+        }
+        let kept = wanted.iter().copied().filter(|node| !has_failed(node)).collect();
+        Some(self.fill(kept, wanted.len(), |node| self.is_live(node)))
+            .filter(|target| target.len() == wanted.len())
+    }
+
     /// Returns new nodes for a partition if the zones or the load of the nodes get more even by this.
     fn improve(&self, family: &Family<'_>, partition: &ReplicaSet) -> Option<Vec<NodeId>> {
         let mut replicas = partition.replicas.clone();
@@ -385,6 +400,27 @@ mod tests {
         assert_eq!(load(&state), [vec![24; 3], vec![8; 3]]);
         state.nodes[1].state = NodeState::Removed;
         assert_eq!(settle(&mut state), 0, "a lost node keeps its votes until it is replaced");
+    }
+
+    #[test]
+    fn a_failed_node_loses_its_replicas_only_to_a_live_node() {
+        let mut state = CatalogState::default();
+        (0..3).for_each(|_| add_node(&mut state, 0));
+        create(&mut state, 4, None);
+        let planned = |state: &CatalogState, down: &[u64], failed: &[u64]| {
+            let mut cluster = cluster(state);
+            cluster.live_nodes.retain(|node, _| !down.contains(&node.0));
+            cluster.failed_nodes = failed.iter().copied().map(NodeId).collect();
+            next_moves(&cluster, &state.topics)
+        };
+        assert_eq!(planned(&state, &[3], &[3]), [], "no other node is free");
+        add_node(&mut state, 0);
+        assert_eq!(planned(&state, &[3], &[]), [], "the node may return soon");
+        assert_eq!(planned(&state, &[3, 4], &[3]), [], "the free node is down");
+        assert_eq!(planned(&state, &[2, 3], &[3]), [], "the partitions have no majority");
+        let steps = planned(&state, &[3], &[3]);
+        let is_replaced = |step: &MoveStep| matches!(&step.action, MoveAction::Begin(nodes) if nodes[2] == NodeId(4) && !nodes.contains(&NodeId(3)));
+        assert!(steps.len() == 4 && steps.iter().all(is_replaced), "{steps:?}");
     }
 
     proptest! {

@@ -73,6 +73,7 @@ mod manual_driver;
 mod membership_change;
 mod node_removal;
 mod observed_group;
+mod outages;
 mod peer_authorizer;
 mod protocol_service;
 mod quorum_loss;

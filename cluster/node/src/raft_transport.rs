@@ -29,7 +29,7 @@ use runtime::CLOCK_DIFFERENCE_MAX_US;
 use transport::{IncomingMessage, MessageClass, MessageHandler, Transport};
 use wal::LogWriter;
 
-use crate::{NodeStart, context::NodeContext, event_loop::Event, identity::add_advice};
+use crate::{NodeStart, context::NodeContext, event_loop::Event, identity::add_advice, outages::Outages};
 
 /// Size in bytes at which a frame is sent at once. Smaller frames are sent at the end of each pass of the event loop.
 const FRAME_BYTES: usize = 128 << 10;
@@ -51,6 +51,7 @@ pub(crate) struct RaftTransport {
     announced: BTreeMap<NodeId, LiveNode>,
     /// Nodes that exchange no rows with this one, because the clocks differ too much.
     wrong_clocks: BTreeSet<NodeId>,
+    outages: Outages,
     ticks: u64,
     /// Number of appends that are not durable yet.
     unsynced: usize,
@@ -100,6 +101,7 @@ impl RaftTransport {
             peer_table,
             announced: BTreeMap::new(),
             wrong_clocks: BTreeSet::new(),
+            outages: Outages::default(),
             ticks: 0,
             unsynced: 0,
             partitions_progress: (Lsn(0), false),
@@ -203,6 +205,8 @@ impl RaftTransport {
             let tables_at = context.tables.tables_at.load(Ordering::Acquire);
             self.incarnation.log_durable = self.incarnation.log_durable.max(tables_at);
             self.send_heartbeats(context, groups);
+            let failed = self.outages.observe(&context.published.cluster(), context.clock.time_since_boot());
+            context.published.publish_failed_nodes(failed);
         }
         if self.starts_changed && self.starts_under_way.is_none() {
             self.write_starts(context, log);

@@ -151,9 +151,9 @@ impl Group {
         }
     }
 
-    pub(super) fn notify(&mut self, note: &[u8]) -> Bytes {
+    pub(super) fn notify(&mut self, sender: usize, note: &[u8]) -> Bytes {
         self.notifications += 1;
-        self.nodes[self.leader].machine.on_notification(note)
+        self.nodes[self.leader].machine.on_notification(NodeId(sender as u64), note)
     }
 
     fn admit(&mut self) -> Result<(), Error> {
@@ -206,7 +206,7 @@ impl StateMachines for NodeHandle {
 
     fn notify_leader(&self, _: Permit, _: GroupId, note: Bytes, completion: Completion<Bytes>) {
         let mut group = self.0.lock().unwrap();
-        completion.complete(group.admit().map(|()| group.notify(&note)));
+        completion.complete(group.admit().map(|()| group.notify(self.1, &note)));
     }
 
     fn raft_status(&self, _: GroupId) -> Result<RaftStatus, Error> {

@@ -277,7 +277,7 @@ fn damaged_entries_and_notifications_do_no_harm() {
         assert_eq!(Verdict::decode(&group.append(Bytes::new().into())), Verdict::Malformed);
         for _ in 0..100 {
             group.append(damaged(&entries).into());
-            group.notify(&damaged(&notes));
+            group.notify(1, &damaged(&notes));
         }
         group.restart(0);
         group.settle();

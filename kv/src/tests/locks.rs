@@ -189,6 +189,16 @@ async fn locks_expire_without_renewal_and_the_commit_finds_the_conflict() {
 }
 
 #[tokio::test]
+async fn the_locks_of_a_lost_node_are_free_at_once() {
+    let cluster = TestCluster::new();
+    let _others = [holder(&cluster, 0, "a", Update).await, holder(&cluster, 1, "b", Update).await];
+    let _lost = holder(&cluster, 2, "c", Update).await;
+    cluster.group().nodes[0].machine.on_node_lost(core_types::NodeId(2));
+    assert!(is_free(&cluster, "c", Update).await);
+    assert!(!is_free(&cluster, "a", Update).await && !is_free(&cluster, "b", Update).await);
+}
+
+#[tokio::test]
 async fn a_failed_release_is_repeated() {
     let cluster = TestCluster::new();
     let transaction = holder(&cluster, 1, "a", Update).await;

@@ -15,7 +15,7 @@ use std::{
 
 use api::{RaftRole, ResourceName, StateChanges, StateMachine};
 use bytes::Bytes;
-use core_types::{Encoder, Error};
+use core_types::{Encoder, Error, NodeId};
 use credentials::SessionToken;
 use http::HeaderMap;
 use prost::Message;
@@ -424,7 +424,7 @@ fn answer_lease_questions(bytes: &[u8]) -> bool {
     let mut leader = replica(&Arc::default());
     leader.on_role_change(RaftRole::Leader);
     leader.apply(1, &entries()[0], &mut StateChanges::new()).expect("the entry is valid");
-    let answers = leader.on_notification(bytes);
+    let answers = leader.on_notification(NodeId(1), bytes);
     assert_eq!(answers.len(), bytes.len() / QUESTION_BYTES * ANSWER_BYTES);
     bytes.len().is_multiple_of(QUESTION_BYTES)
 }

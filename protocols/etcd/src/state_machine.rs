@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use api::{RaftRole, StateChanges, StateStore};
 use bytes::Bytes;
-use core_types::Error;
+use core_types::{Error, NodeId};
 
 use crate::key_store::KeyStore;
 
@@ -34,7 +34,7 @@ impl api::StateMachine for EtcdStateMachine {
         self.keys.deadlines.on_role_change(raft_role);
     }
 
-    fn on_notification(&mut self, note: &[u8]) -> Bytes {
+    fn on_notification(&mut self, _: NodeId, note: &[u8]) -> Bytes {
         self.keys.deadlines.on_notification(note)
     }
 }

@@ -32,7 +32,7 @@ impl Hasher {
     pub(crate) fn update(&mut self, batch: &[Bytes]) {
         for bytes in batch {
             self.crc.update(bytes);
-            self.md5.iter_mut().for_each(|md5| md5.update(bytes));
+            self.md5.iter_mut().for_each(|md5| core_types::update_md5(md5, bytes));
             self.size += bytes.len() as u64;
         }
     }

@@ -172,7 +172,7 @@ impl Hasher {
         match &mut *self.state {
             State::Crc(crc) => crc.update(bytes),
             State::Sha(hash) => hash.update(bytes),
-            State::Md5(hash) => hash.update(bytes),
+            State::Md5(hash) => core_types::update_md5(hash, bytes),
             State::XxHash64(hash) => hash.write(bytes),
             State::XxHash3(hash) => hash.write(bytes),
             State::XxHash128(hash) => hash.write(bytes),

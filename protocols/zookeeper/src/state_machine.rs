@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use api::{RaftRole, StateChanges, StateStore};
 use bytes::Bytes;
-use core_types::Error;
+use core_types::{Error, NodeId};
 
 use crate::{client_connection::ConnectionList, server_state::ServerState, session_heartbeats};
 
@@ -39,7 +39,7 @@ impl api::StateMachine for ZooKeeperStateMachine {
         self.server.on_role_change(raft_role);
     }
 
-    fn on_notification(&mut self, notification: &[u8]) -> Bytes {
+    fn on_notification(&mut self, _: NodeId, notification: &[u8]) -> Bytes {
         session_heartbeats::receive_heartbeats(&self.server, notification);
         Bytes::new()
     }

@@ -197,7 +197,7 @@ impl StateMachines for TestGroup {
     fn notify_leader(&self, permit: Permit, group: GroupId, note: Bytes, completion: Completion<Bytes>) {
         permit.check(Action::Write, Resource::StateMachine(group)).unwrap();
         let mut inner = self.lock();
-        let answer = inner.check().map(|()| inner.machine.on_notification(&note));
+        let answer = inner.check().map(|()| inner.machine.on_notification(NodeId(1), &note));
         drop(inner);
         completion.complete(answer);
     }

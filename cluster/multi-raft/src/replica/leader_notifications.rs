@@ -78,7 +78,7 @@ impl RaftReplica {
         if self.is_sole_voter() {
             // No other replica can be the leader, so the answer needs no round, and the group may stay quiesced.
             let answer = if self.is_ready() {
-                Ok(self.machine.on_notification(&note))
+                Ok(self.machine.on_notification(self.node, &note))
             } else {
                 Err(Error::busy("this node is not the leader yet"))
             };
@@ -118,7 +118,7 @@ impl RaftReplica {
         }
         self.unquiesce();
         let progress = if is_current {
-            let answer = self.machine.on_notification(&note);
+            let answer = self.machine.on_notification(from, &note);
             NotificationProgress::Answered { term: self.core.raft.term, answer }
         } else {
             NotificationProgress::Received(note)

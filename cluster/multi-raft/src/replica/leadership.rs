@@ -236,6 +236,7 @@ impl RaftReplica {
     /// Called when `node` has failed or restarted. If `node` was the leader, this replica forgets it and can elect
     /// another leader.
     pub fn on_node_lost(&mut self, node: NodeId) {
+        self.machine.on_node_lost(node);
         if self.core.raft.leader_id == node.0 && node != self.node {
             self.unquiesce();
             let term = self.core.raft.term;

@@ -63,7 +63,7 @@ impl StateMachine for ObservedStateMachine {
     }
 
     /// Answers with the note and the number of entries in `view`.
-    fn on_notification(&mut self, note: &[u8]) -> Bytes {
+    fn on_notification(&mut self, _: NodeId, note: &[u8]) -> Bytes {
         self.notifications.lock().push(Bytes::copy_from_slice(note));
         let count = self.view.lock().as_ref().map_or(0, Vec::len);
         [note, format!(" after {count}").as_bytes()].concat().into()

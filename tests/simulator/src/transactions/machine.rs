@@ -8,7 +8,7 @@ use std::{
 
 use api::{RaftRole, RangeMachines, StateChanges, StateMachine, StateStore};
 use bytes::Bytes;
-use core_types::Error;
+use core_types::{Error, NodeId};
 use runtime::sync::Mutex;
 
 use crate::safety_checker::SafetyChecker;
@@ -97,7 +97,11 @@ impl StateMachine for CheckedMachine {
         self.machine.on_role_change(raft_role);
     }
 
-    fn on_notification(&mut self, note: &[u8]) -> Bytes {
-        self.machine.on_notification(note)
+    fn on_notification(&mut self, sender: NodeId, note: &[u8]) -> Bytes {
+        self.machine.on_notification(sender, note)
+    }
+
+    fn on_node_lost(&mut self, node: NodeId) {
+        self.machine.on_node_lost(node);
     }
 }

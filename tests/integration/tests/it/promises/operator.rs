@@ -17,7 +17,7 @@ use crate::{
     cql::replicated_tables::{ask, create_keyspace},
     harness::{
         SeededRng, Server, ServerOptions,
-        cluster::{LIMIT, await_health, tool},
+        cluster::{LIMIT, await_health, await_problem, tool},
         eventually,
         probes::{Probes, megabytes, selected_protocols, with_outbox},
         raw_cql::{ALL, ONE, QUORUM, RawCqlConnection},
@@ -34,6 +34,8 @@ const FIRST_ROWS: u64 = 1_000;
 const VALUE_BYTES: usize = 16 << 10;
 /// Exit code of a node that was removed.
 const REMOVED: i32 = 65;
+/// The node whose replicas the others take over before it is replaced.
+const FAILING_NODE: u64 = 2;
 
 /// The nodes of a cluster, by id.
 struct Operator {
@@ -123,6 +125,9 @@ impl Operator {
         let mut old = self.nodes.remove(&id).unwrap();
         self.publish_addresses();
         old.kill();
+        if id == FAILING_NODE && self.nodes.len() > 3 {
+            self.await_takeover();
+        }
         if !keeps_address {
             return self.add(&[zone], &["--replace", &id.to_string()]);
         }
@@ -132,6 +137,19 @@ impl Operator {
         old.set_flag("--token", &token);
         old.restart();
         self.register(old);
+    }
+
+    /// Waits until no range, partition or volume is left on a dead node, although nobody has removed it.
+    fn await_takeover(&self) {
+        let node = &self.nodes[&self.last_id];
+        await_problem(std::slice::from_ref(node), &format!("node {FAILING_NODE} does not respond"));
+        self.run(self.last_id, &["settings", "replicas.replace_after_seconds=3"]);
+        eventually("the other nodes have all replicas", 3 * LIMIT, || {
+            let (_, status) = tool(&["status"], node.http());
+            let problems = ["have a replica that is down", "are being moved", "have no leader"];
+            (!problems.iter().any(|problem| status.contains(problem))).then_some(())
+        });
+        self.run(self.last_id, &["settings", "replicas.replace_after_seconds=default"]);
     }
 
     /// Removes a running node.

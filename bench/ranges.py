@@ -1,0 +1,159 @@
+"""Measures transactions of SQL over ranges with pgbench: `python3 bench/ranges.py BINARY [EARLIER_BINARY]`.
+
+It needs `psql` and `pgbench`, and prints tables in Markdown. An earlier binary runs only the cases without a split.
+"""
+
+import contextlib
+import json
+import os
+import pathlib
+import re
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+
+SECONDS = 4
+ROWS = 20_000
+OFF = ["cql", "zookeeper", "kafka", "s3", "gcs", "hdfs", "webhdfs"]
+KEY = f"\\set id random(1, {ROWS // 2})\n"
+# The table `split` has two ranges of its own, and `whole` is in the first range.
+CASES = {
+    "update, first range": "UPDATE whole SET n = n + 1 WHERE id = :id",
+    "update, another range": "UPDATE split SET n = n + 1 WHERE id = :id",
+    "two rows, first range": f"UPDATE whole SET n = n + 1 WHERE id IN (:id, :id + {ROWS // 2})",
+    "two rows, another range": "UPDATE split SET n = n + 1 WHERE id IN (:id, :id - 1)",
+    "two rows, two ranges": f"UPDATE split SET n = n + 1 WHERE id IN (:id, :id + {ROWS // 2})",
+    "read, first range": "SELECT n FROM whole WHERE id = :id",
+    "read, another range": "SELECT n FROM split WHERE id = :id",
+}
+
+
+def output(*command, **options):
+    return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True, **options).stdout
+
+
+class Node:
+    """A server on the address 127.0.0.`number`, with the default ports."""
+
+    def __init__(self, binary, folder, number, options=()):
+        self.binary, self.data, self.host = binary, folder / str(number), f"127.0.0.{number}"
+        ports = {"postgresql": 5432, "etcd": 2379, "http": 7070, "node": 7071}
+        self.options = [*options, *(f"--listen={name}=off" for name in OFF)]
+        self.options += [f"--listen={name}={self.host}:{port}" for name, port in ports.items()]
+        self.start()
+
+    def start(self):
+        with open(self.data.with_suffix(".log"), "a") as log:
+            self.process = subprocess.Popen([self.binary, "start", "--data-dir", self.data, *self.options], stdout=log, stderr=log)
+        listeners = self.data / "listen.json"
+        while not (listeners.exists() and json.loads(listeners.read_text())["pid"] == self.process.pid):
+            assert self.process.poll() is None, self.data.with_suffix(".log").read_text()
+            time.sleep(0.05)
+
+    def kill(self):
+        self.process.kill()
+        self.process.wait()
+
+    def await_health(self):
+        output(self.binary, "status", "--wait", "120", "--http", f"{self.host}:7070")
+
+    def sql(self, text):
+        return output("psql", "-qAt", "-h", self.host, "-U", "postgres", "-c", text)
+
+    def cpu_seconds(self):
+        fields = pathlib.Path(f"/proc/{self.process.pid}/stat").read_text().split()
+        return (int(fields[13]) + int(fields[14])) / os.sysconf("SC_CLK_TCK")
+
+
+@contextlib.contextmanager
+def cluster(binary, size, options=()):
+    with tempfile.TemporaryDirectory() as folder, contextlib.ExitStack() as stack:
+        nodes, join = [], []
+        for number in range(1, size + 1):
+            nodes.append(Node(binary, pathlib.Path(folder), number, [*join, *options]))
+            stack.callback(nodes[-1].kill)
+            join = join or ["--join=127.0.0.1:7071", "--token=" + output(binary, "token", "--data-dir", nodes[0].data).strip()]
+        nodes[0].await_health()
+        yield nodes
+
+
+def create(node, table):
+    node.sql(f"CREATE TABLE {table} (id int PRIMARY KEY, n int); INSERT INTO {table} SELECT generate_series(0, {ROWS}), 0")
+
+
+def pgbench(node, script, clients, seconds=SECONDS):
+    command = ["pgbench", "-n", "-Mprepared", f"-c{clients}", f"-T{seconds}", "-f-", "-h", node.host, "-U", "postgres"]
+    process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    process.stdin.write(script)
+    process.stdin.close()
+    return process
+
+
+def measure(nodes, statement, clients):
+    """Runs `clients` on each node. Returns the transactions per second, and each node's CPU time for one, in microseconds."""
+    before = [node.cpu_seconds() for node in nodes]
+    runs = [[node] for node in nodes] if clients == 1 else [nodes]
+    count = 0
+    for together in runs:
+        for process in [pgbench(node, KEY + statement, clients) for node in together]:
+            report = process.stdout.read()
+            assert process.wait() == 0, report
+            count += int(re.search(r"processed: (\d+)", report)[1])
+    return count / SECONDS / len(runs), [(node.cpu_seconds() - cpu) / count * 1e6 for node, cpu in zip(nodes, before)]
+
+
+def print_cases(nodes, label, names):
+    for name in names:
+        (alone, _), (rate, cpu) = (measure(nodes, CASES[name], clients) for clients in (1, 24 // len(nodes)))
+        each = " + ".join(f"{time:.0f}" for time in cpu)
+        print(f"| {len(nodes)} | {label} | {name} | {1000 / alone:.2f} | {rate:,.0f} | {sum(cpu):.0f} | {each} |", flush=True)
+
+
+def print_delays(nodes, name):
+    """Sends a signal to a node that leads no range while it commits, and prints how long a reader and a writer wait."""
+    leaders = {f"127.0.0.{line.split('|')[4]}" for line in nodes[0].sql("SHOW RANGES").splitlines()}
+    victim = next(node for node in nodes if node.host not in leaders)
+    other, rows = next(node for node in nodes if node is not victim), f"id < 9 OR id > {ROWS - 8}"
+    script = f"BEGIN;\nUPDATE split SET n = n + 1 WHERE id IN (:client_id, {ROWS} - :client_id);\nEND;"
+    load = pgbench(victim, script, 8, seconds=30)
+    time.sleep(1)
+    victim.process.send_signal(signal.Signals[name])
+    times = [time.monotonic()]
+    for statement in f"SELECT sum(n) FROM split WHERE {rows}", f"UPDATE split SET n = n WHERE {rows}":
+        other.sql(statement)
+        times.append(time.monotonic())
+    print(f"| {name} | {times[1] - times[0]:.2f} | {times[2] - times[0]:.2f} |", flush=True)
+    victim.kill()
+    load.wait()
+    victim.start()
+    other.await_health()
+
+
+def main(binary, earlier=None):
+    unsplit = ["update, first range", "read, first range"]
+    print("| nodes | ranges | transaction | one client, ms | 24 clients, per second | CPU, µs | of each node |\n|---|---|---|--:|--:|--:|--:|")
+    for size in 1, 3:
+        if earlier:
+            with cluster(earlier, size) as nodes:
+                create(nodes[0], "whole")
+                print_cases(nodes, "earlier binary", unsplit)
+        with cluster(binary, size) as nodes:
+            for table in "whole", "split":
+                create(nodes[0], table)
+            print_cases(nodes, "one", unsplit)
+            nodes[0].sql(f"ALTER TABLE split SPLIT AT VALUES (0), ({ROWS // 2 + 1})")
+            nodes[0].await_health()
+            print_cases(nodes, "three", CASES)
+    print("\n| signal to the coordinator | reader waits, s | writer waits, s |\n|---|--:|--:|")
+    with cluster(binary, 3) as nodes:
+        create(nodes[0], "split")
+        nodes[0].sql(f"ALTER TABLE split SPLIT AT VALUES ({ROWS // 2})")
+        nodes[0].await_health()
+        for name in ["SIGKILL", "SIGSTOP"] * 2:
+            print_delays(nodes, name)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
