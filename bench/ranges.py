@@ -1,6 +1,6 @@
 """Measures transactions of SQL over ranges with pgbench: `python3 bench/ranges.py BINARY [EARLIER_BINARY]`.
 
-It needs `psql` and `pgbench`, and prints tables in Markdown. An earlier binary runs only the cases without a split.
+It needs `psql` and `pgbench`, and prints tables in Markdown. With an earlier binary, it compares both without a split instead.
 """
 
 import contextlib
@@ -30,8 +30,10 @@ CASES = {
 }
 
 
-def output(*command, **options):
-    return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True, **options).stdout
+def output(*command):
+    result = subprocess.run(command, capture_output=True, text=True)
+    assert result.returncode == 0, result.stdout + result.stderr
+    return result.stdout
 
 
 class Node:
@@ -68,13 +70,13 @@ class Node:
 
 
 @contextlib.contextmanager
-def cluster(binary, size, options=()):
+def cluster(binary, size, options=(), first=1):
     with tempfile.TemporaryDirectory() as folder, contextlib.ExitStack() as stack:
         nodes, join = [], []
-        for number in range(1, size + 1):
+        for number in range(first, first + size):
             nodes.append(Node(binary, pathlib.Path(folder), number, [*join, *options]))
             stack.callback(nodes[-1].kill)
-            join = join or ["--join=127.0.0.1:7071", "--token=" + output(binary, "token", "--data-dir", nodes[0].data).strip()]
+            join = join or [f"--join={nodes[0].host}:7071", "--token=" + output(binary, "token", "--data-dir", nodes[0].data).strip()]
         nodes[0].await_health()
         yield nodes
 
@@ -84,31 +86,50 @@ def create(node, table):
 
 
 def pgbench(node, script, clients, seconds=SECONDS):
-    command = ["pgbench", "-n", "-Mprepared", f"-c{clients}", f"-T{seconds}", "-f-", "-h", node.host, "-U", "postgres"]
+    command = ["pgbench", "-n", "-Mprepared", f"-c{clients}", f"-T{seconds}", "-f-", "-h", node.host, "-U", "postgres", "postgres"]
     process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-    process.stdin.write(script)
+    process.stdin.write(script + ";\n")
     process.stdin.close()
     return process
 
 
-def measure(nodes, statement, clients):
-    """Runs `clients` on each node. Returns the transactions per second, and each node's CPU time for one, in microseconds."""
-    before = [node.cpu_seconds() for node in nodes]
-    runs = [[node] for node in nodes] if clients == 1 else [nodes]
-    count = 0
-    for together in runs:
-        for process in [pgbench(node, KEY + statement, clients) for node in together]:
-            report = process.stdout.read()
-            assert process.wait() == 0, report
-            count += int(re.search(r"processed: (\d+)", report)[1])
-    return count / SECONDS / len(runs), [(node.cpu_seconds() - cpu) / count * 1e6 for node, cpu in zip(nodes, before)]
+def finish(processes):
+    """Waits for runs of pgbench, and returns the number of their transactions."""
+    reports = [process.stdout.read() for process in processes]
+    assert not any(process.wait() for process in processes), reports
+    return sum(int(re.search(r"processed: (\d+)", report)[1]) for report in reports)
 
 
-def print_cases(nodes, label, names):
-    for name in names:
-        (alone, _), (rate, cpu) = (measure(nodes, CASES[name], clients) for clients in (1, 24 // len(nodes)))
-        each = " + ".join(f"{time:.0f}" for time in cpu)
-        print(f"| {len(nodes)} | {label} | {name} | {1000 / alone:.2f} | {rate:,.0f} | {sum(cpu):.0f} | {each} |", flush=True)
+def measure(clusters, statement):
+    """Loads all clusters at once, each with 24 clients. Returns their rates, and each node's microseconds for a transaction."""
+    before = {node: node.cpu_seconds() for nodes in clusters for node in nodes}
+    runs = [[pgbench(node, KEY + statement, 24 // len(nodes)) for node in nodes] for nodes in clusters]
+    counts = [finish(processes) for processes in runs]
+    return [(count / SECONDS, [(node.cpu_seconds() - before[node]) / count * 1e6 for node in nodes]) for count, nodes in zip(counts, clusters)]
+
+
+def print_cases(binary, size):
+    with cluster(binary, size) as nodes:
+        for table in "whole", "split":
+            create(nodes[0], table)
+        nodes[0].sql(f"ALTER TABLE split SPLIT AT VALUES (0), ({ROWS // 2 + 1})")
+        nodes[0].await_health()
+        for name, statement in CASES.items():
+            milliseconds = 1000 * SECONDS * size / sum(finish([pgbench(node, KEY + statement, 1)]) for node in nodes)
+            [(rate, cpu)] = measure([nodes], statement)
+            each = " + ".join(f"{time:.0f}" for time in cpu)
+            print(f"| {size} | {name} | {milliseconds:.2f} | {rate:,.0f} | {sum(cpu):.0f} | {each} |", flush=True)
+
+
+def print_comparison(binary, earlier, size):
+    """Runs both binaries at the same time, because the speed of a shared machine changes from one second to the next."""
+    with cluster(binary, size) as nodes, cluster(earlier, size, first=11) as earlier_nodes:
+        for node in nodes[0], earlier_nodes[0]:
+            create(node, "whole")
+        for name in "update, first range", "read, first range":
+            rounds = [measure([nodes, earlier_nodes], CASES[name]) for _ in range(3)]
+            ratios = ", ".join(f"{sum(cpu) / sum(earlier_cpu):.2f}" for (_, cpu), (_, earlier_cpu) in rounds)
+            print(f"| {size} | {name} | {ratios} |", flush=True)
 
 
 def print_delays(nodes, name):
@@ -116,7 +137,7 @@ def print_delays(nodes, name):
     leaders = {f"127.0.0.{line.split('|')[4]}" for line in nodes[0].sql("SHOW RANGES").splitlines()}
     victim = next(node for node in nodes if node.host not in leaders)
     other, rows = next(node for node in nodes if node is not victim), f"id < 9 OR id > {ROWS - 8}"
-    script = f"BEGIN;\nUPDATE split SET n = n + 1 WHERE id IN (:client_id, {ROWS} - :client_id);\nEND;"
+    script = f"BEGIN;\nUPDATE split SET n = n + 1 WHERE id IN (:client_id, {ROWS} - :client_id);\nEND"
     load = pgbench(victim, script, 8, seconds=30)
     time.sleep(1)
     victim.process.send_signal(signal.Signals[name])
@@ -132,20 +153,14 @@ def print_delays(nodes, name):
 
 
 def main(binary, earlier=None):
-    unsplit = ["update, first range", "read, first range"]
-    print("| nodes | ranges | transaction | one client, ms | 24 clients, per second | CPU, µs | of each node |\n|---|---|---|--:|--:|--:|--:|")
+    if earlier:
+        print("| nodes | transaction | CPU time, as a multiple of the earlier binary's |\n|---|---|--:|")
+        for size in 1, 3:
+            print_comparison(binary, earlier, size)
+        return
+    print("| nodes | transaction | one client, ms | 24 clients, per second | CPU, µs | of each node |\n|---|---|--:|--:|--:|--:|")
     for size in 1, 3:
-        if earlier:
-            with cluster(earlier, size) as nodes:
-                create(nodes[0], "whole")
-                print_cases(nodes, "earlier binary", unsplit)
-        with cluster(binary, size) as nodes:
-            for table in "whole", "split":
-                create(nodes[0], table)
-            print_cases(nodes, "one", unsplit)
-            nodes[0].sql(f"ALTER TABLE split SPLIT AT VALUES (0), ({ROWS // 2 + 1})")
-            nodes[0].await_health()
-            print_cases(nodes, "three", CASES)
+        print_cases(binary, size)
     print("\n| signal to the coordinator | reader waits, s | writer waits, s |\n|---|--:|--:|")
     with cluster(binary, 3) as nodes:
         create(nodes[0], "split")

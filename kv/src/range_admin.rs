@@ -20,6 +20,9 @@ use crate::{
 const SPLIT_POLL: Duration = Duration::from_millis(20);
 /// Number of failed tries after which a client gives up its split.
 const MAX_SPLIT_FAILURES: u32 = 3;
+
+/// Number of ranges from which clients get no further splits. Ranges are never merged, so the others are kept for growing tables.
+const MAX_RANGES_ON_REQUEST: usize = 1_024;
 /// Time for which [`KvClient::ranges`] waits for the leader of each range.
 const DESCRIBE_LIMIT: Duration = Duration::from_secs(2);
 
@@ -59,12 +62,17 @@ impl KvClient {
         if self.link.node.settings.splits.as_ref().is_none_or(|splits| key < &splits.lowest_split[..]) {
             return Err(KvError::TooLarge("this key must stay in the first range".into()));
         }
-        let (key, mut failures) = (Bytes::copy_from_slice(key), 0);
+        let (key, mut failures, mut has_asked) = (Bytes::copy_from_slice(key), 0, false);
         loop {
             let range = current_map(&self.link).await?.of_key(&key, u64::MAX);
             if range.start == key {
                 return Ok(());
+            } else if !has_asked && self.link.group.ranges().len() + 1 >= MAX_RANGES_ON_REQUEST {
+                return Err(KvError::TooLarge(format!(
+                    "the cluster has {MAX_RANGES_ON_REQUEST} ranges or more, so they split only because of their size"
+                )));
             }
+            has_asked = true;
             match self.link.call(range.id, Call::Split(key.clone())).await {
                 Ok(_) => time::sleep(SPLIT_POLL).await,
                 Err(cause) if cause.kind == ErrorKind::Invalid => {

@@ -61,8 +61,8 @@ const REPLACE_AFTER: ClusterSetting = ClusterSetting {
     name: "replicas.replace_after_seconds",
     default: 600,
     range: (0, 30 * 86_400),
-    description: "time for which a node must be down before others take over its ranges of SQL, partitions and \
-                  volumes; 0: never",
+    description: "time for which a node must be down before others take over its votes, ranges of SQL, \
+                  partitions and volumes; 0: never",
 };
 
 pub const CLUSTER_SETTINGS: &[ClusterSetting] = &[VOTERS, REPLACE_AFTER, REBALANCE, MOVE_PERCENT];

@@ -8,7 +8,8 @@
 //! 2. *Smallest change.* Among equally well spread placements, the one that keeps the most current voters wins, because
 //!    a replica on a new node needs a copy of the whole state.
 //!
-//! So if a new zone is added, some votes move to this zone.
+//! So if a new zone is added, some votes move to this zone. Before both goals comes that a [failed](api::Cluster::failed_nodes)
+//! node has no vote if another one can have it.
 //!
 //! **Every node has a replica of every group**: of the catalog, and of the state machines of the protocols. Any node
 //! serves any client, and needs a local copy of the state for this. Only a few replicas vote, because every write waits
@@ -40,6 +41,7 @@ const CATALOG_VOTERS: usize = 5;
 /// (`has_data`), because it learns from the catalog which nodes need them.
 pub(crate) fn place_catalog(
     nodes: &[NodeDescriptor],
+    failed: &[NodeId],
     current: &Placement,
     has_data: impl Fn(NodeId) -> bool,
 ) -> Placement {
@@ -48,26 +50,28 @@ pub(crate) fn place_catalog(
         NodeState::Decommissioning => has_data(node.id),
         NodeState::Removed => false,
     };
-    place_on_all_nodes(nodes, current, CATALOG_VOTERS, &BTreeMap::new(), has_replica)
+    place_on_all_nodes(nodes, failed, current, CATALOG_VOTERS, &BTreeMap::new(), has_replica)
 }
 
 /// Returns the placement of a protocol's state machine, with up to `max_voters` voters. `load` contains the number of
 /// votes that each node has in other groups. New votes go to the nodes with the fewest votes.
 pub(crate) fn place_group(
     nodes: &[NodeDescriptor],
+    failed: &[NodeId],
     current: &Placement,
     max_voters: usize,
     load: &BTreeMap<NodeId, usize>,
 ) -> Placement {
     // With two nodes, all groups get the same voter. Otherwise, the cluster would survive the loss of neither node.
     let load = if members(nodes).len() > 2 { load } else { &BTreeMap::new() };
-    place_on_all_nodes(nodes, current, max_voters, load, |node| node.state == NodeState::Active)
+    place_on_all_nodes(nodes, failed, current, max_voters, load, |node| node.state == NodeState::Active)
 }
 
 /// Places an odd number of voters, up to `max_voters`. Each other node for which `has_replica` returns `true` gets a
 /// learner.
 fn place_on_all_nodes(
     nodes: &[NodeDescriptor],
+    failed: &[NodeId],
     current: &Placement,
     max_voters: usize,
     load: &BTreeMap<NodeId, usize>,
@@ -75,7 +79,7 @@ fn place_on_all_nodes(
 ) -> Placement {
     let members = members(nodes);
     let mut voters =
-        spread(&members, round_down_to_odd(members.len().min(max_voters)), &current.voters, load);
+        spread(&members, failed, round_down_to_odd(members.len().min(max_voters)), &current.voters, load);
     if voters.is_empty() {
         return current.clone();
     }
@@ -104,12 +108,13 @@ fn round_down_to_odd(count: usize) -> usize {
 }
 
 /// Selects `count` of the nodes, spread over the zones as evenly as possible. Among equally even selections, prefers
-/// the one with the most nodes in `kept`.
+/// the one with the most nodes in `kept`. The `failed` nodes come last.
 ///
 /// The nodes are selected in rounds. In each round, every zone that still has nodes provides one. Only the last round
 /// may need fewer nodes than there are zones, and then prefers zones that still have a node in `kept`.
 fn spread(
     nodes: &[&NodeDescriptor],
+    failed: &[NodeId],
     count: usize,
     kept: &[NodeId],
     load: &BTreeMap<NodeId, usize>,
@@ -120,7 +125,8 @@ fn spread(
     while selected.len() < count {
         let cost = |node: &NodeDescriptor| {
             let selected_in_zone = per_zone.get(&node.locality).copied().unwrap_or(0);
-            (selected_in_zone, !kept.contains(&node.id), load.get(&node.id).copied().unwrap_or(0), node.id)
+            let votes = load.get(&node.id).copied().unwrap_or(0);
+            (failed.contains(&node.id), selected_in_zone, !kept.contains(&node.id), votes, node.id)
         };
         let Some(next) = (0..left.len()).min_by_key(|at| cost(left[*at])) else { break };
         let node = left.swap_remove(next);
@@ -146,7 +152,16 @@ pub(crate) mod tests {
 
     /// Returns the placement of the catalog in a cluster without rows.
     fn place_catalog(nodes: &[NodeDescriptor], current: &Placement) -> Placement {
-        super::place_catalog(nodes, current, |_| false)
+        super::place_catalog(nodes, &[], current, |_| false)
+    }
+
+    fn place_group(
+        nodes: &[NodeDescriptor],
+        current: &Placement,
+        voters: usize,
+        load: &BTreeMap<NodeId, usize>,
+    ) -> Placement {
+        super::place_group(nodes, &[], current, voters, load)
     }
 
     pub(crate) fn node(id: u64, zone: &str, state: NodeState) -> NodeDescriptor {
@@ -295,7 +310,7 @@ pub(crate) mod tests {
         assert_eq!(ids(&current), (vec![1, 2, 5], vec![]));
 
         nodes[0].state = Decommissioning;
-        let with_rows = super::place_catalog(&nodes, &current, |id| id == NodeId(1));
+        let with_rows = super::place_catalog(&nodes, &[], &current, |id| id == NodeId(1));
         assert_eq!(ids(&with_rows), (vec![2], vec![1, 5]), "node 1 must know which nodes need its rows");
         assert_eq!(ids(&place_catalog(&nodes, &with_rows)), (vec![2], vec![5]));
 

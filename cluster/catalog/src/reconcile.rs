@@ -66,10 +66,20 @@ fn wanted(
     current: &Placement,
     load: &BTreeMap<NodeId, usize>,
 ) -> Placement {
+    // Without a majority, the group could not change its voters.
+    let can_change =
+        current.voters.iter().filter(|id| cluster.is_live(**id)).count() * 2 > current.voters.len();
+    let failed = if can_change { &cluster.failed_nodes[..] } else { &[] };
     if group == CATALOG_GROUP {
-        placement::place_catalog(&cluster.nodes, current, |node| cluster.stores_data_on(schema, node))
+        placement::place_catalog(&cluster.nodes, failed, current, |node| cluster.stores_data_on(schema, node))
     } else {
-        placement::place_group(&cluster.nodes, current, cluster_settings::voters(&cluster.settings), load)
+        placement::place_group(
+            &cluster.nodes,
+            failed,
+            current,
+            cluster_settings::voters(&cluster.settings),
+            load,
+        )
     }
 }
 
@@ -165,6 +175,25 @@ mod tests {
 
     fn has_reached(wanted: &Placement, actual: &ObservedGroup) -> bool {
         actual.voters.iter().eq(&wanted.voters) && actual.learners.iter().eq(&wanted.learners)
+    }
+
+    #[test]
+    fn a_failed_node_loses_its_vote_if_the_group_has_a_majority_and_a_learner() {
+        let voters_with = |size: usize, down: &[u64]| {
+            let mut cluster = crate::testing::cluster(&vec![NodeState::Active; size]);
+            let live = api::LiveNode { serves_clients: true, schema_version: 0 };
+            cluster.live_nodes =
+                (1..=5).filter(|id| !down.contains(id)).map(|id| (NodeId(id), live)).collect();
+            cluster.failed_nodes = crate::testing::ids(down);
+            let current = Placement { voters: crate::testing::ids(&[1, 2, 3]), learners: Vec::new() };
+            BTreeSet::from_iter(
+                wanted(&cluster, &Schema::default(), GroupId(1), &current, &BTreeMap::new()).voters,
+            )
+        };
+        assert_eq!(voters_with(5, &[2]), ids([1, 3, 4]));
+        assert_eq!(voters_with(5, &[2, 4]), ids([1, 3, 5]));
+        assert_eq!(voters_with(3, &[2]), ids([1, 2, 3]));
+        assert_eq!(voters_with(5, &[2, 3]), ids([1, 2, 3]));
     }
 
     /// Applies a step as a group would, and checks that the step is allowed.

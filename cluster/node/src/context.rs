@@ -53,6 +53,8 @@ pub(crate) struct NodeContext {
     pub(crate) resigned_until: Mutex<Duration>,
     /// True if the disk had no space for another segment of the log at the last tick.
     pub(crate) is_disk_full: AtomicBool,
+    /// True while writes are rejected because the disk has no space for the memtables. The log may still have some.
+    pub(crate) is_flush_blocked: AtomicBool,
     /// True as soon as the catalog has rejected the registration of this node.
     pub(crate) was_rejected: AtomicBool,
     /// True while a restore point needs the manifest unchanged.
@@ -79,6 +81,11 @@ impl TablesHost for NodeThreads {
 }
 
 impl NodeContext {
+    /// See [`Node::is_disk_full`](crate::Node::is_disk_full).
+    pub(crate) fn lacks_space(&self, log: &wal::LogWriter) -> bool {
+        !log.stats().has_reserve || self.is_flush_blocked.load(Ordering::Relaxed)
+    }
+
     /// Creates the state of a node. See [`TablesContext::new`] for `network`.
     pub(crate) fn new(
         env: &Env,
@@ -111,6 +118,7 @@ impl NodeContext {
             is_drained: AtomicBool::new(false),
             resigned_until: Mutex::default(),
             is_disk_full: AtomicBool::new(false),
+            is_flush_blocked: AtomicBool::new(false),
             was_rejected: AtomicBool::new(false),
             is_maintenance_paused: AtomicBool::new(false),
             partitions_bytes: AtomicUsize::new(0),

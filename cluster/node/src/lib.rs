@@ -345,10 +345,10 @@ impl Node {
         self.node_core.repairer.update_gauges();
     }
 
-    /// Returns whether the disk has no space for another segment of the write-ahead log. The node rejects writes soon, or
-    /// already does.
+    /// Returns whether the disk has no space for another segment of the write-ahead log, or for the memtables. The node
+    /// rejects writes soon, or already does.
     pub fn is_disk_full(&self) -> bool {
-        !self.node_core.log.stats().has_reserve
+        self.node_core.context.lacks_space(&self.node_core.log)
     }
 
     /// Stops the event loop, then closes the log and records the clean shutdown in the log. Acknowledged changes are

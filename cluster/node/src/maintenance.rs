@@ -101,6 +101,10 @@ impl MaintenanceWorker {
                 return MaintenanceResult::Done;
             }
         };
+        let is_flush_blocked = result == MaintenanceResult::DiskFull
+            && lsm.compaction_debt().memtable_bytes
+                > self.context.settings.tables_settings().memtables_max as u64;
+        self.context.is_flush_blocked.store(is_flush_blocked, Ordering::Relaxed);
         self.trim();
         result
     }

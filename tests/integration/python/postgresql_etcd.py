@@ -33,6 +33,17 @@ def check_rows_are_keys():
     expect(value(db, "SELECT count(*) FROM copied JOIN etcd.kv USING (key, value)"), 3)
 
 
+def check_literals_and_copy_name_the_same_keys_when_they_read_and_write():
+    db.execute(r"INSERT INTO etcd.kv VALUES ('\x01ff', '\x00'::bytea)")
+    expect(keys(r"key = '\x01ff'"), [b"\x01\xff"])
+    with db.cursor().copy(r"COPY (SELECT key, value FROM etcd.kv WHERE key = '\x01ff') TO STDOUT") as copy:
+        exported = b"".join(copy)
+    etcd.delete(b"\x01\xff")
+    with db.cursor().copy("COPY etcd.kv (key, value) FROM STDIN") as copy:
+        copy.write(exported)
+    expect(etcd.get(b"\x01\xff")[0], b"\0")
+
+
 def check_changes_have_one_revision_and_reach_watchers():
     etcd.put("/b/old", "")
     events, cancel = etcd.watch_prefix("/b/")

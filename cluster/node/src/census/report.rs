@@ -166,7 +166,7 @@ impl Reporter {
             (peer.node, ClockDifference { hybrid_us: peer.clock_ahead_us, wall_us: peer.wall_clock_ahead_us })
         };
         NodeReport {
-            is_disk_full: !self.log.stats().has_reserve,
+            is_disk_full: self.context.lacks_space(&self.log),
             live_peers: status.peers.iter().filter(|peer| peer.alive).map(clocks).collect(),
             replicas: status.groups.into_iter().map(replica).collect(),
             replica_faults: range_faults(&self.context.published.cluster(), &status.ranges, current),

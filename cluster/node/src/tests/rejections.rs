@@ -105,6 +105,28 @@ fn a_table_can_be_dropped_when_memory_is_used_up() {
     dropped.block().unwrap();
 }
 
+#[test]
+fn a_disk_counts_as_full_while_it_has_space_for_the_log_but_not_for_the_memtables() {
+    let ((disk, sim), mut settings) = (Disk::simulated(1), tiny());
+    settings.tree.all_memtables_bytes = 8_000;
+    let mut node =
+        ManualNode::start(&simulated_env(disk, 1), settings, tally(), AdvertisedAddresses::new()).unwrap();
+    let table = power_cut::define(&mut node);
+    for key in 0.. {
+        if is_rejected(node.store(), table, key, 100) {
+            break;
+        }
+        node.step_event_loop();
+        while node.step_log().unwrap() {}
+    }
+    for (capacity, is_full) in [(0, true), (u64::MAX, false)] {
+        sim.set_capacity(capacity);
+        node.step_maintenance();
+        assert!(node.node_core.log.stats().has_reserve);
+        assert_eq!(node.node_core.context.lacks_space(&node.node_core.log), is_full);
+    }
+}
+
 /// A node that crashed with full memtables accepts writes right after its restart, because the replay of the log
 /// flushes the memtables.
 #[test]

@@ -54,7 +54,9 @@ impl Binder<'_> {
 
     fn assign_column(&mut self, table: &Table, position: usize, mut value: Typed) -> SqlResult<Scalar> {
         let column = &table.columns[position];
-        if takes_text(table, column) && value.sql_type != SqlType::BYTEA {
+        // A literal must name the same key here as in a condition.
+        let is_key_literal = table.is_etcd() && position == 0 && value.sql_type == SqlType::UNKNOWN;
+        if takes_text(table, column) && value.sql_type != SqlType::BYTEA && !is_key_literal {
             let at = value.position;
             let encoding = Typed::new(Scalar::Constant("UTF8".into()), SqlType::TEXT, at);
             let text = self.cast(value, (SqlType::TEXT, -1), at)?;
@@ -269,7 +271,9 @@ impl Binder<'_> {
         for (position, slot) in positions.into_iter().zip(slots.clone()) {
             accepts_value(&table, position, Some(Overriding::SystemValue))?;
             let column = &table.columns[position];
-            let sql_type = if takes_text(&table, column) { SqlType::TEXT } else { column.sql_type };
+            // The keys of etcd must come back as `COPY TO` has written them.
+            let is_text = table.is_topic() && takes_text(&table, column);
+            let sql_type = if is_text { SqlType::TEXT } else { column.sql_type };
             outputs[position] =
                 self.assign_column(&table, position, Typed::new(Scalar::Slot(slot), sql_type, 0))?;
             let modifier = column.modifier;

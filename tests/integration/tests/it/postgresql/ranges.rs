@@ -10,7 +10,7 @@ use crate::{
     harness::{
         Program, Server, ServerOptions,
         cluster::{Cluster, LIMIT, await_health, await_problem, tool},
-        eventually,
+        eventually, http,
     },
     need_python,
 };
@@ -43,6 +43,12 @@ fn statements_work_over_the_ranges_of_one_node_and_after_its_crash() {
     server.restart();
     assert_eq!(succeed(&server, &["check", "sql", "--json"]), checked);
     await_health(&server);
+    let ranges = psql(&server, "SHOW RANGES").lines().count() as f64;
+    eventually("the metrics count the ranges, and no unfinished transaction", LIMIT, || {
+        let [leaders, prepared] = ["range_leaders", "prepared_parts"]
+            .map(|name| http::metric(server.http(), &format!("holdfast_sql_{name}")));
+        (leaders >= ranges && prepared == 0.0).then_some(())
+    });
 }
 
 /// Creates the tables of `pgbench` with 1,000 accounts, which are in ten ranges.
