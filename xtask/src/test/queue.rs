@@ -10,10 +10,12 @@ const JOB_LIMIT: Duration = Duration::from_secs(25 * 60);
 /// Maximum number of cores that the queue uses. Each integration test needs memory for its servers and clients.
 const CORES_MAX: usize = 8;
 
-/// Tests that saturate all cores themselves, and check that nodes still keep their timeouts. Each runs without other tests.
-const ALONE: [&str; 2] = [
+/// Each of these tests runs without others. Two saturate all cores themselves, and check that nodes still keep their timeouts.
+/// An upload of S3 passes each piece through several threads, so beside other tests it mostly waits for a core.
+const ALONE: [&str; 3] = [
     "it::isolation::the_costliest_requests_of_one_protocol_delay_no_other",
     "it::kafka::a_busy_producer_causes_no_election_and_ends_no_session",
+    "it::s3::large_objects_pass_with_and_without_tls_and_through_a_restore",
 ];
 
 /// Jobs of one kind, in the order in which they start.
