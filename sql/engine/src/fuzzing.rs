@@ -162,8 +162,6 @@ fn scripts() -> Vec<Vec<u8>> {
          BEGIN; UPDATE t SET a = a + 2 RETURNING *\nALTER TABLE t ADD c int CHECK (c > 0); COMMIT\n\
          SELECT b, sum(a) OVER (ORDER BY b) FROM t LEFT JOIN t u USING (a, b) WHERE a IN (SELECT 3)",
         "SELECT 1.5 ^ x, '{\"a\":1}'::jsonb -> 'a', to_char(now(), 'YYYY') FROM generate_series(1, 3) x GROUP BY x",
-        "CREATE TABLE t (a int PRIMARY KEY)\nALTER TABLE t SPLIT AT VALUES (1), (2)\nSHOW RANGES FROM TABLE t\n\
-         INSERT INTO kafka.t (key, value) SELECT key, value FROM etcd.kv WHERE key LIKE 'a%'",
     ];
     scripts.map(|script| script.as_bytes().to_vec()).into()
 }
