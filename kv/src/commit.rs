@@ -166,7 +166,7 @@ impl<'a> Committer<'a> {
         }
     }
 
-    /// Runs the attempt of a large commit, and finishes it. The next holders of its row locks then meet no intents.
+    /// Runs the attempt of a large commit, and waits until its writes are applied. Only then may others take its row locks.
     async fn run_large(&self, attempt: Attempt, ranges: &[Range]) -> Result<Result<Verdict, Error>, KvError> {
         let Committer { link, footprint, attempt: id, checked_at, part_bytes, .. } = *self;
         // The decision needs the history of the time that the entries take.

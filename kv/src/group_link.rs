@@ -140,7 +140,7 @@ impl GroupLink {
         Ok(())
     }
 
-    /// Returns a snapshot from a request that has begun after the first `earlier_requests`. All who wait share the next request.
+    /// Returns a snapshot timestamp from a request whose number exceeds `earlier_requests`. Concurrent callers share one request.
     async fn ask_for_snapshot(&self, earlier_requests: u64) -> Result<u64, Error> {
         let node = &*self.node;
         let mut last = node.last_snapshot.lock().await;

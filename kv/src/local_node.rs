@@ -50,7 +50,7 @@ pub(crate) struct LocalNode {
     latest_heard: AtomicU64,
     /// Number of the requests for a snapshot that this node has begun.
     pub(crate) snapshot_requests: AtomicU64,
-    /// Its holder makes the one request that is under way.
+    /// The last snapshot from the leader. A task holds this mutex while it requests the next one.
     pub(crate) last_snapshot: tokio::sync::Mutex<LastSnapshot>,
     /// No change of [metadata](crate::SplitSettings::metadata_end) that this node has applied or stamped is later.
     pub(crate) metadata_changed_at: AtomicU64,

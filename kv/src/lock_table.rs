@@ -43,9 +43,9 @@ type KeyHash = i64;
 /// Says where the transaction of a request runs.
 #[derive(Clone, Copy)]
 pub(crate) enum Requester<'a> {
-    /// It runs on this node, and is notified when it gets a lock for which it waits.
+    /// The transaction runs on the leader. The table wakes it when it gets the lock for which it waits.
     Local(&'a Arc<Notify>),
-    /// This node has sent the request as a notification.
+    /// The request has arrived as a notification from the node with this id.
     Node(NodeId),
 }
 
@@ -71,7 +71,7 @@ struct Owner {
     grants: Vec<Grant>,
     wait: Option<Wait>,
     renewed_at: Duration,
-    /// The sender of the last request. `None` if the transaction has used the table directly.
+    /// The node that has sent the last lock request. `None` if the transaction runs on the leader itself.
     node: Option<NodeId>,
 }
 

@@ -20,8 +20,7 @@ use crate::{
 const SPLIT_POLL: Duration = Duration::from_millis(20);
 /// Number of failed tries after which a client gives up its split.
 const MAX_SPLIT_FAILURES: u32 = 3;
-
-/// Number of ranges from which clients get no further splits. Ranges are never merged, so the others are kept for growing tables.
+/// Number of ranges at which [`KvClient::split_at`] begins to fail. This leaves room for splits by size, since ranges never merge.
 const MAX_RANGES_ON_REQUEST: usize = 1_024;
 /// Time for which [`KvClient::ranges`] waits for the leader of each range.
 const DESCRIBE_LIMIT: Duration = Duration::from_secs(2);

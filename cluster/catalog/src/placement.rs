@@ -8,8 +8,8 @@
 //! 2. *Smallest change.* Among equally well spread placements, the one that keeps the most current voters wins, because
 //!    a replica on a new node needs a copy of the whole state.
 //!
-//! So if a new zone is added, some votes move to this zone. Before both goals comes that a [failed](api::Cluster::failed_nodes)
-//! node has no vote if another one can have it.
+//! So if a new zone is added, some votes move to this zone. One rule takes precedence over both goals:
+//! a [failed node](api::Cluster::failed_nodes) loses its vote if another node can take it.
 //!
 //! **Every node has a replica of every group**: of the catalog, and of the state machines of the protocols. Any node
 //! serves any client, and needs a local copy of the state for this. Only a few replicas vote, because every write waits

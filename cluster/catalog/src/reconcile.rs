@@ -67,8 +67,8 @@ fn wanted(
     load: &BTreeMap<NodeId, usize>,
 ) -> Placement {
     // Without a majority, the group could not change its voters.
-    let can_change =
-        current.voters.iter().filter(|id| cluster.is_live(**id)).count() * 2 > current.voters.len();
+    let live = cluster.live_nodes.keys().copied().chain([cluster.local]).collect();
+    let can_change = majority_is_alive(&current.voters.iter().copied().collect(), &live);
     let failed = if can_change { &cluster.failed_nodes[..] } else { &[] };
     if group == CATALOG_GROUP {
         placement::place_catalog(&cluster.nodes, failed, current, |node| cluster.stores_data_on(schema, node))

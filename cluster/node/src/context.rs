@@ -81,7 +81,7 @@ impl TablesHost for NodeThreads {
 }
 
 impl NodeContext {
-    /// See [`Node::is_disk_full`](crate::Node::is_disk_full).
+    /// Returns whether the disk has no space for another segment of the log, or for the memtables.
     pub(crate) fn lacks_space(&self, log: &wal::LogWriter) -> bool {
         !log.stats().has_reserve || self.is_flush_blocked.load(Ordering::Relaxed)
     }

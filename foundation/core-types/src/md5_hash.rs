@@ -2,7 +2,7 @@
 
 use md5::{Digest, Md5};
 
-/// Adds `bytes` to `hash`. A direct call would be compiled with its caller, and take three times as long in tests.
+/// Adds `bytes` to `hash`. Debug builds optimize this crate, but not the protocols that call this function.
 #[inline(never)]
 pub fn update_md5(hash: &mut Md5, bytes: &[u8]) {
     hash.update(bytes);

@@ -54,7 +54,7 @@ impl Binder<'_> {
 
     fn assign_column(&mut self, table: &Table, position: usize, mut value: Typed) -> SqlResult<Scalar> {
         let column = &table.columns[position];
-        // A literal must name the same key here as in a condition.
+        // An untyped literal for a key of etcd is parsed as `bytea`, as it is in WHERE.
         let is_key_literal = table.is_etcd() && position == 0 && value.sql_type == SqlType::UNKNOWN;
         if takes_text(table, column) && value.sql_type != SqlType::BYTEA && !is_key_literal {
             let at = value.position;
@@ -271,7 +271,7 @@ impl Binder<'_> {
         for (position, slot) in positions.into_iter().zip(slots.clone()) {
             accepts_value(&table, position, Some(Overriding::SystemValue))?;
             let column = &table.columns[position];
-            // The keys of etcd must come back as `COPY TO` has written them.
+            // For `etcd.kv`, COPY FROM reads the `bytea` format that COPY TO writes.
             let is_text = table.is_topic() && takes_text(&table, column);
             let sql_type = if is_text { SqlType::TEXT } else { column.sql_type };
             outputs[position] =
