@@ -29,12 +29,14 @@ use crate::{run, target, tidy};
 
 /// The beginnings of the names of tests that need about three minutes of CPU time each, and have shorter relatives. They run only
 /// with `--long` or `--record`, with their part, or in `cargo xtask check`.
-const LONG: [&str; 5] = [
+const LONG: [&str; 7] = [
     "it::zookeeper::kazoo_test_suite::",
     "simulated-servers --files",
     "simulated-servers --objects",
     "simulator --restores",
     "simulator::tests::every_other_bug",
+    "simulator::tests::every_bug_of_transactions",
+    "node::tests::power_cut::acknowledged_work_survives_a_power_cut_at_every_disk_operation",
 ];
 
 /// Runs the part that `args` names, or all parts.

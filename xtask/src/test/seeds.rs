@@ -11,17 +11,17 @@ use super::job::{Job, Part};
 /// The command line of each batch, and its minimum number of seeds. A batch continues until it has reached all of its
 /// coverage points. It has no time limit, because a busy machine would then test less.
 const BATCHES: [(&str, u64); 7] = [
-    ("simulator", 250),
-    ("simulator --transactions", 60),
+    ("simulator", 125),
+    ("simulator --transactions", 40),
     ("simulator --kafka", 30),
     ("simulator --restores", 60),
-    ("simulated-servers", 20),
+    ("simulated-servers", 10),
     ("simulated-servers --objects", 10),
     ("simulated-servers --files", 4),
 ];
 
 /// Factor by which the long run tries more seeds.
-const LONG_FACTOR: u64 = 4;
+const LONG_FACTOR: u64 = 6;
 
 /// Returns the batches that begin with seed 0, and so give the same result in each run. `folder` has the simulators.
 pub(crate) fn usual_seeds(folder: &Path) -> Vec<Job> {

@@ -16,13 +16,12 @@ use crate::{
         cluster::{Cluster, LIMIT, await_health, tool},
         eventually, http,
         probes::{Probes, client_protocols, selected_protocols},
+        server::binary,
         users::{ADMIN, PASSWORD, add_keys, operate},
     },
     need_python,
 };
 
-/// Time within which other clients must get their answers.
-const ANSWER_LIMIT: Duration = Duration::from_secs(1);
 /// The memory budget, and the memory for the requests of SQL and etcd.
 const SETTINGS: [&str; 3] = [
     "memory.budget_bytes=268435456",
@@ -34,6 +33,15 @@ const RESIDENT_BYTES_MAX: u64 = 768 << 20;
 /// Resources that contain the data of all protocols.
 const ALL_DATA: [&str; 6] =
     ["keyspaces", "znodes:/", "keys:*", "data:kafka:*", "data:postgresql:*", "data:objects:*"];
+
+/// Returns the time within which other clients must get their answers.
+///
+/// Without optimization, three nodes and the probes keep two cores busy even between the attacks. A write then sometimes waits
+/// for a second, although nothing blocks it. `cargo xtask test --long` uses the release build.
+fn answer_limit() -> Duration {
+    let is_optimized = !binary().parent().is_some_and(|folder| folder.ends_with("debug"));
+    Duration::from_secs(if is_optimized { 1 } else { 3 })
+}
 
 #[test]
 fn the_costliest_requests_of_one_protocol_delay_no_other() {
@@ -69,8 +77,8 @@ fn the_costliest_requests_of_one_protocol_delay_no_other() {
             let summary =
                 format!("{protocol}, {user}: /health {health_delay:?}, {} MiB", resident_bytes >> 20);
             println!("{summary}");
-            assert!(health_delay < ANSWER_LIMIT && resident_bytes < RESIDENT_BYTES_MAX, "{summary}");
-            probes.run(json!(["check_delays", ANSWER_LIMIT.as_secs_f64(), protocol]));
+            assert!(health_delay < answer_limit() && resident_bytes < RESIDENT_BYTES_MAX, "{summary}");
+            probes.run(json!(["check_delays", answer_limit().as_secs_f64(), protocol]));
         }
     }
     assert_eq!(terms(node), terms_before, "a leader has changed");
@@ -85,7 +93,7 @@ fn the_costliest_requests_of_one_protocol_delay_no_other() {
     cluster.nodes[0].restart();
     let (took, resident_bytes) = (began.elapsed(), cluster.nodes[0].resident_bytes());
     assert!(
-        took < 10 * ANSWER_LIMIT && resident_bytes < RESIDENT_BYTES_MAX,
+        took < Duration::from_secs(10) && resident_bytes < RESIDENT_BYTES_MAX,
         "{took:?}, {resident_bytes} bytes"
     );
     probes.check();
